@@ -18,9 +18,9 @@ enable_testing()
 
 # The directories below libs/, in dependency order. A library may link only the libraries listed before it.
 set(TRUSS_LIBS
-  common cli raft cluster wal bolt
+  common store/datadir cli raft cluster wal bolt
   rpc/proto rpc/net rpc/client
-  store/snap store/schema store/auth store/mvcc
+  store/snap store/schema store/auth store/mvcc store/apply
   peer
   node/server node/api node/status/top node/status/ui node/proxy node/discovery node/disk node/rejoin
   tools/waltool tools/snaptool tools/archive tools/bolttool tools/measure tools/peertool)

@@ -4,16 +4,16 @@
 
 #include "truss/bolt/format.h"
 #include "truss/bolttool/summary.h"
+#include "truss/datadir/data_dir.h"
 #include "truss/schema/readable.h"
 #include "truss/tool/file_kind.h"
-#include "truss/tool/member_files.h"
 #include "truss/tool/next.h"
 #include "truss/waltool/newer_entries.h"
 
 namespace truss::boltctl {
 
 void warn_of_newer_entries(FileSystem& fs, tool::Console& console, const Image& image) {
-  if (image.live() || tool::member_files(fs, image.path()).db.empty()) return;
+  if (image.live() || datadir::find(fs, image.path()).db.empty()) return;
   const auto summary = read_summary(image).value_or(std::nullopt);
   if (!summary) return;
   const std::string warning =
@@ -37,17 +37,16 @@ void add_state_option(tool::Command& command, std::int64_t* slot) {
 
 std::vector<std::string> next_for_damage(FileSystem& fs, const std::string& path) {
   const std::string db = db_path(fs, path);
-  const tool::MemberFiles member = tool::member_files(fs, path);
+  const datadir::DataDir member = datadir::find(fs, path);
   // A member that keeps its WAL elsewhere can repair its database too, and walctl asks for the
   // path.
-  const bool has_wal =
-      !member.wal.empty() || exists(fs, join_path(parent_path(member.snap), "wal-location"));
+  const bool has_wal = !member.wal.empty() || exists(fs, member.wal_location());
   if (member.db == db && has_wal) return {"walctl", "fsck", path};
   return {"boltctl", "salvage", db, "--to", tool::beside(db, ".salvaged")};
 }
 
 std::vector<std::string> next_for_nothing(FileSystem& fs, const std::string& path) {
-  const tool::MemberFiles member = tool::member_files(fs, path);
+  const datadir::DataDir member = datadir::find(fs, path);
   if (!member.wal.empty() && member.db == db_path(fs, path)) return {"walctl", "log", path};
   return {"snapctl", "restore", "--help"};
 }

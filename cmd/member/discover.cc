@@ -9,9 +9,7 @@ namespace {
 
 /// Whether the member already has a write-ahead log.
 bool has_data(const server::Config& config, FileSystem& files) {
-  const std::string directory =
-      config.wal_dir.empty() ? join_path(config.data_dir, "member/wal") : config.wal_dir;
-  const auto names = files.list(directory);
+  const auto names = files.list(config.dir().wal);
   return names && !names->empty();
 }
 

@@ -81,14 +81,13 @@ Result<std::unique_ptr<member::Member>> start(const member::DiscoveryOptions& di
 /// Stops a member whose database fills its disk, and deletes that database. The next start fetches
 /// the cluster's smaller one.
 void discard_database(std::unique_ptr<member::Member> running, Logger& logger) {
-  const std::string dir = join_path(running->options.server.data_dir, "member/snap");
-  const Result<> same = running->pinned_directories.check(dir);
+  const datadir::DataDir dir = running->options.server.dir();
+  const Result<> same = running->pinned_directories.check(dir.snap);
   running.reset();
   PosixFileSystem files;
-  const auto removed =
-      same.and_then([&] { return files.remove(join_path(dir, "db")); }).and_then([&] {
-        return files.sync_dir(dir);
-      });
+  const auto removed = same.and_then([&] { return files.remove(dir.db); }).and_then([&] {
+    return files.sync_dir(dir.snap);
+  });
   if (!removed) logger.warn("failed to delete the database", {{"error", removed.error().message}});
 }
 
@@ -174,7 +173,6 @@ int main(int argc, char** argv) {
     return refuse(member::refusal(opened.error()), *log, **logger);
   }
   // A page that is unreadable raises SIGBUS, and only a start without the checkpoint finds it.
-  remove_at_crash(mvcc::checkpoint_marker(
-      join_path(join_path(options.server.data_dir, "member"), mvcc::kCheckpointDirName)));
+  remove_at_crash(mvcc::checkpoint_marker(options.server.dir().checkpoint()));
   return run(*discovery, std::move(options), **logger);
 }

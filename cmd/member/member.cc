@@ -72,7 +72,7 @@ net::ServerOptions peer_port_options(net::ServerOptions options, const peer::Opt
 
 peer::Options resuming_snapshots(peer::Options options, FileSystem& files,
                                  const std::string& data_dir) {
-  options.resume_snapshot = [&files, dir = join_path(data_dir, "member/snap")] {
+  options.resume_snapshot = [&files, dir = datadir::DataDir::at(data_dir).snap] {
     return snap::DbReceiver::resume(files, dir);
   };
   return options;
@@ -81,7 +81,7 @@ peer::Options resuming_snapshots(peer::Options options, FileSystem& files,
 /// The directory need not exist yet. A volume that reports no size passes.
 Result<> check_database_fits(FileSystem& files, disk::Volumes& volumes, const std::string& data_dir,
                              std::uint64_t bytes) {
-  std::string dir = join_path(data_dir, "member/snap");
+  std::string dir = datadir::DataDir::at(data_dir).snap;
   while (!exists(files, dir) && parent_path(dir) != dir) dir = parent_path(dir);
   const auto space = volumes.space(dir);
   if (!space || space->free_bytes >= bytes) return {};
@@ -125,7 +125,7 @@ Result<std::unique_ptr<Member>> Member::start(Options options, Logger& logger) {
   });
   member->server->on_ready([m = member.get()] { m->prepare(); });
   // A member that has lost data must not even serve maintenance requests, such as a snapshot.
-  if (!exists(member->files, server::lost_data_mark(member->options.server))) {
+  if (!exists(member->files, member->options.server.dir().lost_data())) {
     member->open_client_port_if_full();
   }
   return member;
@@ -200,17 +200,14 @@ Result<> Member::start_server() {
     discards_database = true;
     raise_stop_signal();
   };
-  const std::string member_dir = join_path(options.server.data_dir, "member");
-  const std::string snap_dir = join_path(member_dir, "snap");
-  const std::string wal_dir =
-      options.server.wal_dir.empty() ? join_path(member_dir, "wal") : options.server.wal_dir;
-  for (const std::string& dir : {snap_dir, wal_dir}) TRUSS_TRY(check_writable(dir));
+  const datadir::DataDir paths = options.server.dir();
+  for (const std::string& dir : {paths.snap, paths.wal}) TRUSS_TRY(check_writable(dir));
   TRUSS_ASSIGN(server,
                server::Server::start(
                    options.server, {runtime, data_files, random, logger, process, peers, queries,
                                     *tokens, &data_files, free_bytes_in, &early_peer_port, download,
                                     discard_database, identify_file}));
-  for (const std::string& dir : {member_dir, snap_dir, wal_dir}) pinned_directories.pin(dir);
+  for (const std::string& dir : {paths.member, paths.snap, paths.wal}) pinned_directories.pin(dir);
   warn_if_open(files, options.server.data_dir, logger);
   warn_if_open(files, options.server.wal_dir, logger);
   if (server->level() == server::CompatLevel::k34) {

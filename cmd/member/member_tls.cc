@@ -9,7 +9,7 @@ namespace truss::member {
 Result<> MemberTls::load(const Options& options) {
   TlsSettings settings = options.tls;
   net::TlsOptions clients = options.client_tls;
-  const std::string directory = join_path(options.server.data_dir, "fixtures");
+  const std::string directory = options.server.dir().fixtures();
   const std::uint64_t years = settings.self_signed_years;
   if (settings.auto_clients) {
     TRUSS_TRY(make_self_signed(clients, join_path(directory, "client"), options.all_client_urls(),

@@ -1,5 +1,5 @@
 #include "session.h"
-#include "truss/tool/member_files.h"
+#include "truss/datadir/data_dir.h"
 #include "typed_options.h"
 
 namespace truss::peerbench {
@@ -8,7 +8,7 @@ namespace {
 /// Returns the --data-dir value if that directory contains a member's WAL, or else an empty string.
 std::string member_dir(Session& session) {
   const std::string& dir = session.doctor.data_dir;
-  return tool::member_files(session.files, dir).wal.empty() ? "" : dir;
+  return datadir::find(session.files, dir).wal.empty() ? "" : dir;
 }
 
 int run_doctor(Session& session, tool::Console& console) {

@@ -11,6 +11,7 @@
 #include "truss/cluster/member.h"
 #include "truss/cluster/revision_bump.h"
 #include "truss/common/log.h"
+#include "truss/datadir/data_dir.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/next.h"
 #include "truss/tool/report.h"
@@ -58,7 +59,7 @@ void warn_of_owner(const snaptool::Restored& made, tool::Console& console) {
   console.err << "snapctl: the restored files belong to you, not to the owner of the directory: "
               << made.owner_not_kept
               << tool::next_line({"sudo", "chown", "-R", "--reference", dir,
-                                  join_path(dir, "member"), made.plan.wal_dir})
+                                  datadir::DataDir::at(dir).member, made.plan.wal_dir})
               << "\n";
 }
 

@@ -5,10 +5,10 @@
 #include <cstdio>
 
 #include "truss/bolt/meta_pages.h"
+#include "truss/datadir/data_dir.h"
 #include "truss/schema/meta.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/lock_holder.h"
-#include "truss/tool/member_files.h"
 #include "truss/tool/next.h"
 #include "truss/waltool/newer_entries.h"
 
@@ -40,7 +40,7 @@ void warn_of_lost_meta(Session& session, tool::Console& console, const std::stri
 }
 
 void warn_of_newer_entries(Session& session, tool::Console& console, const std::string& path) {
-  if (tool::member_files(session.files, path).db.empty()) return;
+  if (datadir::find(session.files, path).db.empty()) return;
   auto file = snaptool::DbFile::open(session.files, path, snaptool::DbFile::Lock::kNone);
   if (!file) return;
   const auto meta = schema::read_meta(file->tx());

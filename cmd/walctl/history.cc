@@ -67,7 +67,7 @@ EntryForm form_of(const LogOptions& options, bool live) {
 
 /// The first entry asked for; 0 if none was.
 Result<raft::Index> first_of(Session& session, const LogOptions& options,
-                             const waltool::DataDir& where) {
+                             const datadir::DataDir& where) {
   const raft::Index index(options.from_index);
   if (!options.from_revision) return index;
   const auto revision = static_cast<std::int64_t>(*options.from_revision);
@@ -218,7 +218,7 @@ class Totals {
 };
 
 /// Counts what is appended from now on.
-Result<> watch(Session& session, const waltool::DataDir& where, const TopOptions& options,
+Result<> watch(Session& session, const datadir::DataDir& where, const TopOptions& options,
                Totals& totals, tool::Console& console) {
   session.report_lock_holder(where, console);
   const tool::InterruptFlag interrupt;

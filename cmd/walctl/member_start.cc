@@ -8,8 +8,8 @@
 #include <cerrno>
 
 #include "truss/cluster/revision_bump.h"
+#include "truss/datadir/data_dir.h"
 #include "truss/tool/lock_holder.h"
-#include "truss/tool/member_files.h"
 #include "truss/tool/next.h"
 #include "truss/tool/unlocked_files.h"
 #include "truss/wal/sync_record.h"
@@ -37,7 +37,7 @@ const OutcomeWords& words_for(Outcome outcome) {
 }
 
 /// Returns nullopt unless the snapshot directory is the `member/snap` of some data directory.
-std::optional<server::Config> config_of(const waltool::DataDir& where) {
+std::optional<server::Config> config_of(const datadir::DataDir& where) {
   const std::string& member = where.member;
   server::Config config;
   config.wal_dir = where.wal;
@@ -46,7 +46,7 @@ std::optional<server::Config> config_of(const waltool::DataDir& where) {
   if (member == "member" || member.ends_with("/member")) return config;
   config.data_dir = join_path(member, "..");
   const auto given = identify_file(member);
-  const auto expected = identify_file(join_path(config.data_dir, "member"));
+  const auto expected = identify_file(config.dir().member);
   if (given && expected && given->inode == expected->inode) return config;
   return std::nullopt;
 }
@@ -118,7 +118,7 @@ void disregard_leftover_snaps(waltool::Evidence& evidence,
 
 }  // namespace
 
-MemberStart forecast_member(Session& session, const waltool::DataDir& where,
+MemberStart forecast_member(Session& session, const datadir::DataDir& where,
                             waltool::Evidence& evidence) {
   const auto config = config_of(where);
   if (!config || evidence.other_programs || evidence.db_unsettled ||
@@ -151,7 +151,7 @@ MemberStart forecast_member(Session& session, const waltool::DataDir& where,
 }
 
 Error with_forecast(Session& session, Error error) {
-  const tool::MemberFiles own = tool::member_files(session.files, session.asked);
+  const datadir::DataDir own = datadir::find(session.files, session.asked);
   if (error.code != Code::kNotFound || own.db.empty() || !tool::next_after(error).empty())
     return error;
   // A member bootstraps on the empty database that a failed first start has left.
@@ -162,7 +162,7 @@ Error with_forecast(Session& session, Error error) {
   return error;
 }
 
-MemberStart require_writable(MemberStart member, const waltool::DataDir& where,
+MemberStart require_writable(MemberStart member, const datadir::DataDir& where,
                              const waltool::Evidence& evidence) {
   if (!member || member->outcome == Outcome::kRefuses) return member;
   // The member's user is unknown, unless the owner of the directory runs this command.
@@ -183,21 +183,20 @@ MemberStart require_writable(MemberStart member, const waltool::DataDir& where,
   return member;
 }
 
-Result<> repair_as_member(Session& session, const waltool::DataDir& where,
+Result<> repair_as_member(Session& session, const datadir::DataDir& where,
                           const waltool::Evidence& evidence, bool discard_lost) {
   server::Config config = config_of(where).value();
   config.force_new_cluster = discard_lost;
-  const std::string member = join_path(config.data_dir, "member");
+  const datadir::DataDir paths = config.dir();
   if (where.snap.empty()) {
-    TRUSS_TRY(make_dirs(session.files, join_path(member, "snap")));
-    TRUSS_TRY(session.files.sync_dir(member));
+    TRUSS_TRY(make_dirs(session.files, paths.snap));
+    TRUSS_TRY(session.files.sync_dir(paths.member));
   }
   const Result<> repaired = with_offline_member(
       session.files, session.environment.process, [&](const server::Environment& env) {
         return server::repair_data_dir(config, env, evidence.db_lost() && !evidence.db_loads);
       });
-  for (const std::string& dir :
-       {where.wal, join_path(member, "snap"), join_path(member, "quarantine")}) {
+  for (const std::string& dir : {where.wal, paths.snap, paths.quarantine()}) {
     if (exists(session.files, dir)) TRUSS_TRY(session.environment.names.keep_owner(where.wal, dir));
   }
   return repaired;
@@ -207,7 +206,7 @@ bool may_discard_lost(const MemberStart& member) {
   return member && member->cases.back() == "no-copy";
 }
 
-std::vector<std::string> advise(Session& session, const waltool::DataDir& where,
+std::vector<std::string> advise(Session& session, const datadir::DataDir& where,
                                 const MemberStart& member, const waltool::Evidence& evidence,
                                 const waltool::Judgement& judgement,
                                 std::vector<std::string>& lines) {

@@ -16,7 +16,7 @@ namespace truss::walctl {
 using MemberStart = std::optional<server::StartForecast>;
 
 /// Also records the forecast in `evidence`. Takes no lock and writes nothing.
-MemberStart forecast_member(Session& session, const waltool::DataDir& where,
+MemberStart forecast_member(Session& session, const datadir::DataDir& where,
                             waltool::Evidence& evidence);
 
 /// Adds the forecast to an error of Session::locate(), if the directory has a database but no WAL.
@@ -24,14 +24,14 @@ Error with_forecast(Session& session, Error error);
 
 /// Turns the forecast into a refusal if the member cannot write its files. The result is only for
 /// display, because the verdict and the advice concern the files, which may be a mounted backup.
-MemberStart require_writable(MemberStart member, const waltool::DataDir& where,
+MemberStart require_writable(MemberStart member, const datadir::DataDir& where,
                              const waltool::Evidence& evidence);
 
 /// Carries out the repairs that the member would make, and gives new files the owner of the WAL.
 /// Invariant: forecast_member() has set `evidence.member_recovers`, or `discard_lost` is set and
 /// may_discard_lost() holds.
 /// Errors: those of server::repair_data_dir().
-Result<> repair_as_member(Session& session, const waltool::DataDir& where,
+Result<> repair_as_member(Session& session, const datadir::DataDir& where,
                           const waltool::Evidence& evidence, bool discard_lost);
 
 /// Whether the only obstacle to a start is that a member without peers has lost entries.
@@ -40,7 +40,7 @@ bool may_discard_lost(const MemberStart& member);
 /// Returns the command that keeps the most data, or nothing if the operator should start the
 /// member. Adds explanations and alternatives to `lines`. Invariant: Session::locate() has returned
 /// `where`.
-std::vector<std::string> advise(Session& session, const waltool::DataDir& where,
+std::vector<std::string> advise(Session& session, const datadir::DataDir& where,
                                 const MemberStart& member, const waltool::Evidence& evidence,
                                 const waltool::Judgement& judgement,
                                 std::vector<std::string>& lines);

@@ -20,7 +20,7 @@ struct MigrateOptions {
 
 std::string release(unsigned minor) { return "3." + std::to_string(minor); }
 
-Result<std::string> correct_members(Session& session, const waltool::DataDir& where,
+Result<std::string> correct_members(Session& session, const datadir::DataDir& where,
                                     const waltool::MemberDrift& drift) {
   TRUSS_ASSIGN(const auto lock, waltool::LogLock::take(session.files, where));
   const auto& env = session.environment;

@@ -5,9 +5,9 @@
 #include <ostream>
 
 #include "truss/cluster/revision_bump.h"
+#include "truss/datadir/data_dir.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/lock_holder.h"
-#include "truss/tool/member_files.h"
 #include "truss/tool/next.h"
 #include "truss/tool/progress.h"
 #include "truss/tool/report.h"
@@ -41,12 +41,12 @@ int Session::run(tool::Console& console, const std::function<Result<int>()>& bod
   return tool::report_error(console, "walctl", error);
 }
 
-Result<waltool::DataDir> Session::locate(const std::string& dir) {
+Result<datadir::DataDir> Session::locate(const std::string& dir) {
   asked = dir;
   return waltool::locate(files, dir, wal_dir);
 }
 
-Result<std::uint64_t> Session::log_bytes(const waltool::DataDir& where) {
+Result<std::uint64_t> Session::log_bytes(const datadir::DataDir& where) {
   std::uint64_t total = 0;
   TRUSS_ASSIGN(const auto names, waltool::segments_of(files, where.wal));
   for (const auto& name : names) {
@@ -56,7 +56,7 @@ Result<std::uint64_t> Session::log_bytes(const waltool::DataDir& where) {
   return total;
 }
 
-Result<> Session::each_entry(const waltool::DataDir& where, tool::Console& console,
+Result<> Session::each_entry(const datadir::DataDir& where, tool::Console& console,
                              const std::function<bool(const waltool::LogEntry&)>& visit) {
   report_lock_holder(where, console);
   TRUSS_ASSIGN(const std::uint64_t total, log_bytes(where));
@@ -88,13 +88,13 @@ Result<waltool::Evidence> Session::look(const std::string& dir, tool::Console& c
   return gather(dir, console);
 }
 
-bool Session::report_lock_holder(const waltool::DataDir& where, tool::Console& console) {
+bool Session::report_lock_holder(const datadir::DataDir& where, tool::Console& console) {
   const std::string holder = holder_of(files, where.wal);
   if (!holder.empty()) console.err << "walctl: " << where.wal << ": in use" << holder << "\n";
   return !holder.empty();
 }
 
-Error Session::with_holder(Error error, const waltool::DataDir& where) {
+Error Session::with_holder(Error error, const datadir::DataDir& where) {
   if (error.code != Code::kUnavailable) return error;
   const std::string holder = holder_of(files, where.wal);
   error.message += holder + tool::next_line_to_stop(holder);
@@ -104,9 +104,8 @@ Error Session::with_holder(Error error, const waltool::DataDir& where) {
 std::vector<std::string> restore_of(Session& session, const std::string& dir,
                                     const waltool::Evidence& evidence) {
   if (!evidence.db || evidence.db_lost()) return {};
-  return cluster::with_revision_bump({"snapctl", "restore",
-                                      tool::member_files(session.files, dir).db, "--data-dir",
-                                      tool::beside(dir, ".restored")});
+  return cluster::with_revision_bump({"snapctl", "restore", datadir::find(session.files, dir).db,
+                                      "--data-dir", tool::beside(dir, ".restored")});
 }
 
 tool::Table release_table(const waltool::Evidence& evidence) {
@@ -123,7 +122,7 @@ namespace {
 std::vector<std::string> next_after_mismatch(Session& session, const std::string& dir,
                                              const waltool::Evidence& evidence,
                                              const waltool::Mismatch& first) {
-  const tool::MemberFiles own = tool::member_files(session.files, dir);
+  const datadir::DataDir own = datadir::find(session.files, dir);
   // A restore that ran without --wal-dir wrote the matching WAL into the data directory.
   if (!session.wal_dir.empty() && !own.wal.empty()) return {"walctl", "fsck", dir};
   const std::string snap = join_path(own.snap, first.snap);

@@ -30,9 +30,9 @@ struct Session : tool::Session {
   /// Runs `body` and returns its exit code. If `body` fails, prints the error and returns the
   /// exit code for that error.
   int run(tool::Console& console, const std::function<Result<int>()>& body);
-  Result<waltool::DataDir> locate(const std::string& dir);
+  Result<datadir::DataDir> locate(const std::string& dir);
   /// Returns the total size of all WAL segments.
-  Result<std::uint64_t> log_bytes(const waltool::DataDir& where);
+  Result<std::uint64_t> log_bytes(const datadir::DataDir& where);
   /// Calls waltool::gather() and shows a progress bar.
   Result<waltool::Evidence> gather(const std::string& dir, tool::Console& console);
   /// Calls report_lock_holder() and then gather(). Read-only commands use it.
@@ -41,13 +41,13 @@ struct Session : tool::Session {
   Result<waltool::Evidence> examine(const std::string& dir, tool::Console& console);
   /// Calls report_lock_holder() and then waltool::each_entry(). Shows a progress bar unless
   /// standard output is a terminal, where the entries are printed.
-  Result<> each_entry(const waltool::DataDir& where, tool::Console& console,
+  Result<> each_entry(const datadir::DataDir& where, tool::Console& console,
                       const std::function<bool(const waltool::LogEntry&)>& visit);
   /// If a process has locked the WAL, names it on standard error, because it may be writing, and
   /// returns true.
-  bool report_lock_holder(const waltool::DataDir& where, tool::Console& console);
+  bool report_lock_holder(const datadir::DataDir& where, tool::Console& console);
   /// If `error` reports a locked WAL, adds the process that holds the lock. Returns the error.
-  Error with_holder(Error error, const waltool::DataDir& where);
+  Error with_holder(Error error, const datadir::DataDir& where);
 };
 
 // Each of these functions adds its commands to `root`.

@@ -87,7 +87,7 @@ Result<int> survey(Session& session, const std::vector<std::string>& dirs, tool:
   }
   TRUSS_ASSIGN(const auto divergences, waltool::compare_histories(session.files, logs));
   for (std::size_t i = 0; i < survivors.size(); ++i) survivors[i].divergence = divergences[i];
-  std::vector<waltool::DataDir> places;
+  std::vector<datadir::DataDir> places;
   for (const waltool::LogOfMember& log : logs) places.push_back(log.dir);
   TRUSS_TRY(waltool::compare_dbs(session.files, places, survivors));
   TRUSS_TRY(waltool::rank(survivors));

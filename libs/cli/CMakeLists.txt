@@ -27,6 +27,6 @@ truss_library(tool
     src/ignored_options.cc
     src/shared_names.cc
     src/table_layout.cc
-  PUBLIC common
+  PUBLIC common datadir
   PRIVATE CLI11::CLI11 absl::strings)
 target_compile_definitions(truss_tool PRIVATE TRUSS_VERSION="${PROJECT_VERSION}")

@@ -7,8 +7,8 @@
 
 #include "truss/common/coding.h"
 #include "truss/common/zeros.h"
+#include "truss/datadir/data_dir.h"
 #include "truss/tool/exit_code.h"
-#include "truss/tool/member_files.h"
 #include "truss/tool/next.h"
 
 namespace truss::tool {
@@ -152,7 +152,7 @@ std::optional<OtherFile> other_file(FileSystem& fs, const std::string& path) {
   if (auto known = by_signature(head, path)) return known;
   auto other = by_contents(**file, head, path);
   // If the file is a member's database, the member's WAL may still contain the keys.
-  const MemberFiles member = member_files(fs, path);
+  const datadir::DataDir member = datadir::find(fs, path);
   if (other && member.db == path && !member.wal.empty())
     other->next = command_line({"walctl", "fsck", parent_path(member.wal)});
   return other;

@@ -2,7 +2,6 @@ truss_library(server
   SOURCES
     src/errors.cc
     src/node.cc
-    src/proposal.cc
     src/serving.cc
     src/start/bootstrap.cc
     src/members/cluster_inquiry.cc
@@ -10,7 +9,6 @@ truss_library(server
     src/start/force_new_cluster.cc
     src/start/initial_check.cc
     src/start/joining.cc
-    src/members/level.cc
     src/start/wal_location.cc
     src/start/wal_repair.cc
     src/serve/downgrade_requests.cc
@@ -37,12 +35,8 @@ truss_library(server
     src/upkeep/peer_url_check.cc
     src/upkeep/upkeep.cc
     src/upkeep/version_monitor.cc
-    src/apply/alarms.cc
-    src/apply/applier_auth.cc
     src/apply/apply_loop.cc
-    src/apply/applier.cc
     src/apply/apply_snapshot.cc
-    src/apply/permissions.cc
     src/repair/corrupt_pages.cc
     src/repair/database_donor.cc
     src/repair/database_protocol.cc
@@ -60,7 +54,6 @@ truss_library(server
     src/repair/unreadable_pages.cc
     src/repair/wal_puts.cc
     src/repair/wal_survey.cc
-    src/snapshots/db_summary.cc
     src/snapshots/received_snapshot.cc
     src/snapshots/received_database.cc
     src/upkeep/wal_verifier.cc
@@ -89,29 +82,23 @@ truss_library(server
     src/members/health.cc
     src/members/health_policy.cc
     src/members/lost_data.cc
-    src/members/membership.cc
     src/members/newcomer_check.cc
     src/members/pending_revocations.cc
     src/members/reconfiguration.cc
     src/members/this_member.cc
     src/members/version_form.cc
     src/members/version_poll.cc
-    src/requests/log_request.cc
-    src/requests/v2_keys.cc
     src/requests/waiters.cc
     src/repair/record_matching.cc
-    src/snapshots/database_membership.cc
     src/repair/fetched_records.cc
-    src/apply/offline_applier.cc
     src/start/inspection.cc
     src/start/recovery.cc
     src/start/recovery_table.cc
-    src/apply/membership_applier.cc
     src/admission/admission_queue.cc
     src/admission/write_admission.cc
     src/serve/renewal_forwarder.cc
     src/apply/deferred_response.cc
     src/snapshots/snap_files.cc
     src/members/removal.cc
-  PUBLIC common raft cluster mvcc lease auth
+  PUBLIC common raft cluster mvcc lease auth apply datadir
   PRIVATE wal snap bolt schema absl::flat_hash_map)

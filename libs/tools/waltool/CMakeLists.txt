@@ -23,7 +23,6 @@ truss_library(waltool
     src/refill.cc
     src/remember.cc
     src/repair.cc
-    src/replay.cc
     src/revisions.cc
     src/snap_facts.cc
     src/start.cc
@@ -33,5 +32,5 @@ truss_library(waltool
     src/bumped_db.cc
     src/output_path.cc
     src/refill_survey.cc
-  PUBLIC common raft cluster schema snap tool wal
+  PUBLIC common raft cluster schema snap tool wal apply datadir
   PRIVATE auth bolt mvcc lease proto server)

@@ -116,9 +116,7 @@ struct History {
 
 /// Creates data directories on a simulated disk and runs walctl on them.
 struct Site {
-  static waltool::DataDir place(const std::string& dir) {
-    return {dir + "/wal", dir + "/snap", dir + "/snap/db"};
-  }
+  static datadir::DataDir place(const std::string& dir) { return datadir::DataDir::in_member(dir); }
 
   /// \param purged  the number of entries that only a snapshot covers
   std::unique_ptr<wal::Wal> write_log(const std::string& dir, const History& past,

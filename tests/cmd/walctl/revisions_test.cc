@@ -53,7 +53,7 @@ bool writes(const waltool::Operation& operation, const Written& change) {
 }
 
 /// The directory's log without the zeros behind it, which would be read again and again.
-waltool::DataDir without_zeros(const test_support::TempDir& copy, const std::string& dir) {
+datadir::DataDir without_zeros(const test_support::TempDir& copy, const std::string& dir) {
   std::filesystem::copy(dir + "/member/wal", copy / "wal");
   const auto names = wal::list_segments(machine, copy / "wal").value();
   const std::string last = copy / ("wal/" + names.back().file_name());

@@ -19,7 +19,7 @@ TEST_CASE("a member's files are found from any path that belongs to it") {
   for (const char* path : {"", "/", "/member", "/member/snap", "/member/wal/", "/member/snap/db",
                            "/member/wal/0.wal"}) {
     CAPTURE(path);
-    const tool::MemberFiles found = tool::member_files(fs, dir / "data" + path);
+    const datadir::DataDir found = datadir::find(fs, dir / "data" + path);
     CHECK(found.wal == member + "/wal");
     CHECK(found.snap == member + "/snap");
     CHECK(found.db == member + "/snap/db");
@@ -32,8 +32,8 @@ TEST_CASE("other paths have no member files, and a directory without a database 
   PosixFileSystem fs;
   const test_support::TempDir dir;
   std::ofstream(dir / "backup.db") << "x";
-  CHECK(tool::member_files(fs, dir.path()).db.empty());
-  CHECK(tool::member_files(fs, dir / "backup.db").db.empty());
+  CHECK(datadir::find(fs, dir.path()).db.empty());
+  CHECK(datadir::find(fs, dir / "backup.db").db.empty());
   CHECK(tool::db_of(fs, dir / "backup.db") == dir / "backup.db");
   CHECK(tool::db_of(fs, dir.path()).error().code == Code::kNotFound);
   CHECK(tool::db_of(fs, dir / "nowhere").error().code == Code::kNotFound);

@@ -18,7 +18,7 @@ Cluster::Cluster(std::uint64_t seed, const FaultSelection& faults, TraceSink sin
   if (configuration.uses(Fault::kOlderCopy)) {
     network.is_unaware_of_loss = [this](const std::string& url) {
       Host& host = *std::ranges::find(hosts_, url, &Host::url);
-      return host.on_older_copy && !host.has_file(server::lost_data_mark(host.config));
+      return host.on_older_copy && !host.has_file(host.config.dir().lost_data());
     };
   }
   server::InitialCluster initial;

@@ -1,6 +1,7 @@
 #include "durability_check.h"
 
-#include "snapshots/db_summary.h"
+#include "truss/apply/db_summary.h"
+#include "truss/server/vocabulary.h"
 #include "truss/wal/maintenance.h"
 
 namespace truss::simulator {

@@ -4,7 +4,7 @@
 #include <cerrno>
 
 #include "administrator.h"
-#include "snapshots/db_summary.h"
+#include "truss/apply/db_summary.h"
 #include "truss/server/lost_data.h"
 
 namespace truss::simulator {

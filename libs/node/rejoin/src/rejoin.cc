@@ -76,12 +76,7 @@ Unexpected refuse(std::string why) { return fail(Code::kFailedPrecondition, std:
 }  // namespace
 
 Rejoin::Rejoin(server::Config& config, Environment env)
-    : config_(config),
-      env_(std::move(env)),
-      member_dir_(join_path(config_.data_dir, "member")),
-      wal_dir_(config_.wal_dir.empty() ? join_path(member_dir_, "wal") : config_.wal_dir),
-      voter_marker_(join_path(member_dir_, "rejoin-as-voter")),
-      learner_marker_(join_path(member_dir_, "rejoin-as-learner")) {}
+    : config_(config), env_(std::move(env)), dir_(config_.dir()) {}
 
 // --- Recognizing this member -----------------------------------------------------------------
 
@@ -92,16 +87,18 @@ bool Rejoin::is_marked_wiped() const {
 
 bool Rejoin::has_data() const {
   if (is_marked_wiped() && !config_.force_new_cluster) return false;
-  const auto names = env_.files.list(wal_dir_);
+  const auto names = env_.files.list(dir_.wal);
   if (!names && names.error().code != Code::kNotFound) return true;  // Startup reports the error.
   const auto is_segment = [](const std::string& name) { return name.ends_with(".wal"); };
   return (names && std::any_of(names->begin(), names->end(), is_segment)) ||
-         exists(env_.files, join_path(member_dir_, "snap/db"));
+         exists(env_.files, dir_.db);
 }
 
-bool Rejoin::has_begun() const { return was_voter() || exists(env_.files, learner_marker_); }
+bool Rejoin::has_begun() const {
+  return was_voter() || exists(env_.files, dir_.rejoin_as_learner());
+}
 
-bool Rejoin::was_voter() const { return exists(env_.files, voter_marker_); }
+bool Rejoin::was_voter() const { return exists(env_.files, dir_.rejoin_as_voter()); }
 
 /// Returns the peer URLs that the new identity gets.
 std::vector<std::string> Rejoin::own_urls() const {
@@ -338,16 +335,16 @@ Result<> Rejoin::prepare(const std::function<Result<>()>& claim_resources) {
 
 /// Checks that the WAL can be created, and creates the marker file.
 Result<> Rejoin::begin(bool voter) {
-  TRUSS_TRY(make_dirs(env_.files, member_dir_));
-  TRUSS_TRY(make_dirs(env_.files, parent_path(wal_dir_)));
-  const bool provided = exists(env_.files, wal_dir_);
-  const std::string probe = provided ? join_path(wal_dir_, "repair.tmp") : wal_dir_;
+  TRUSS_TRY(make_dirs(env_.files, dir_.member));
+  TRUSS_TRY(make_dirs(env_.files, parent_path(dir_.wal)));
+  const bool provided = exists(env_.files, dir_.wal);
+  const std::string probe = provided ? join_path(dir_.wal, "repair.tmp") : dir_.wal;
   TRUSS_TRY(provided ? create_anew(env_.files, probe).map([](const auto&) {})
                      : env_.files.make_dir(probe));
   TRUSS_TRY(env_.files.remove(probe));
-  TRUSS_TRY(
-      env_.files.open(voter ? voter_marker_ : learner_marker_, {.write = true, .create = true}));
-  TRUSS_TRY(env_.files.sync_dir(member_dir_));
+  TRUSS_TRY(env_.files.open(voter ? dir_.rejoin_as_voter() : dir_.rejoin_as_learner(),
+                            {.write = true, .create = true}));
+  TRUSS_TRY(env_.files.sync_dir(dir_.member));
   // An earlier attempt may have created these directories and ended before it synced them.
   for (std::string dir = config_.data_dir; parent_path(dir) != dir;) {
     const Result<> synced = env_.files.sync_dir(dir = parent_path(dir));
@@ -390,23 +387,22 @@ Result<> Rejoin::add_identity(MembershipClient& client) {
 /// member that bootstrapped alone may have accepted writes. The marker is removed last.
 Result<> Rejoin::discard_wiped_directory() {
   if (!is_marked_wiped()) return {};
-  const std::string snap_dir = join_path(member_dir_, "snap");
-  if (const std::string db = join_path(snap_dir, "db"); exists(env_.files, db)) {
-    const std::string first = join_path(member_dir_, "db.discarded");
+  if (exists(env_.files, dir_.db)) {
+    const std::string first = dir_.discarded_db();
     std::string kept = first;
     for (int n = 1; exists(env_.files, kept); ++n) kept = first + "." + std::to_string(n);
-    TRUSS_TRY(env_.files.rename(db, kept));
+    TRUSS_TRY(env_.files.rename(dir_.db, kept));
     env_.logger.warn(
         "moved this member's database aside, because it was created after the member lost its data",
         {{"path", kept}});
   }
   for (const auto& [dir, kind] :
-       {std::pair(wal_dir_, OwnFile::kWal), {snap_dir, OwnFile::kState}}) {
+       {std::pair(dir_.wal, OwnFile::kWal), {dir_.snap, OwnFile::kState}}) {
     if (!exists(env_.files, dir)) continue;
     TRUSS_TRY(remove_own_files(env_.files, dir, kind));
     TRUSS_TRY(env_.files.sync_dir(dir));
   }
-  TRUSS_TRY(env_.files.sync_dir(member_dir_));
+  TRUSS_TRY(env_.files.sync_dir(dir_.member));
   return server::clear_lost_data(env_.files, config_);
 }
 
@@ -458,13 +454,13 @@ void Rejoin::promote(const server::Server& self) {
         !done && done.error().message == server::errors::member_not_learner().message;
     return votes ? Result<>() : done;
   };
-  (void)env_.files.remove(learner_marker_);
+  (void)env_.files.remove(dir_.rejoin_as_learner());
   if (!was_voter()) return;
   std::string logged_error;
   while (env_.sleep(kRejoinPause)) {
     const Result<> done = send_to_any_voter({self.cluster_id(), *self.members()}, promotion);
     if (done) {
-      (void)env_.files.remove(voter_marker_);
+      (void)env_.files.remove(dir_.rejoin_as_voter());
       return env_.logger.info("rejoined: this member has caught up and is a voting member again");
     }
     if (std::exchange(logged_error, done.error().message) != done.error().message) {

@@ -13,8 +13,6 @@ Error compacted() { return make(Code::kOutOfRange, "mvcc: required revision has 
 Error future_revision() {
   return make(Code::kOutOfRange, "mvcc: required revision is a future revision");
 }
-Error no_space() { return make(Code::kResourceExhausted, "mvcc: database space exceeded"); }
-Error corrupt() { return make(Code::kDataLoss, "corrupt cluster"); }
 Error too_many_requests() { return make(Code::kUnknown, "too many requests"); }
 Error request_too_large() { return make(Code::kInvalidArgument, "request is too large"); }
 Error key_not_found() { return make(Code::kInvalidArgument, "key not found"); }
@@ -40,22 +38,13 @@ Error timeout_connection_lost() {
   return make(Code::kUnavailable, "request timed out, possibly due to connection lost");
 }
 Error unhealthy() { return make(Code::kUnavailable, "unhealthy cluster"); }
-Error member_exists() { return make(Code::kFailedPrecondition, "member ID already exist"); }
-Error peer_url_exists() { return make(Code::kFailedPrecondition, "Peer URLs already exists"); }
 Error member_not_enough_started() {
   return make(Code::kUnknown, "re-configuration failed due to not enough started members");
 }
 Error member_bad_urls() { return make(Code::kInvalidArgument, "given member URLs are invalid"); }
-Error member_not_found() { return make(Code::kNotFound, "member not found"); }
-Error member_not_learner() {
-  return make(Code::kFailedPrecondition, "can only promote a learner member");
-}
 Error learner_not_ready() {
   return make(Code::kFailedPrecondition,
               "can only promote a learner member which is in sync with leader");
-}
-Error too_many_learners() {
-  return make(Code::kFailedPrecondition, "too many learner members in cluster");
 }
 Error bad_leader_transferee() { return make(Code::kFailedPrecondition, "bad leader transferee"); }
 Error downgrade_version_format() {

@@ -41,7 +41,7 @@ mvcc::BackendOptions backend_options(const ThisMember& member) {
       config.backend_freelist_map ? bolt::FreelistType::kHashMap : bolt::FreelistType::kArray;
   // The next start must find the page too, in case this process cannot repair it.
   options.bolt.on_corruption = [&files = member.env.files,
-                                marker = mvcc::checkpoint_marker(member.dir.checkpoint)](
+                                marker = mvcc::checkpoint_marker(member.dir.checkpoint())](
                                    const bolt::Corruption&) { (void)files.remove(marker); };
   options.bolt.walk_threads = config.processors;
   options.bolt.initial_mmap_size = config.backend_initial_mmap_bytes;
@@ -174,12 +174,12 @@ Result<> Node::open() {
   const auto index = loaded_index(opened);
   opened.db_root.reset();
   (void)remove_own_files(env_.files, member_->dir.snap, OwnFile::kRepairProgress);
-  const bool restored = has_restored_keys(opened, store_->current_revision());
+  const bool restored = has_restored_keys(opened, state_.store->current_revision());
   repair_desk_.handle(kOriginExtension, [restored](const std::string&, RepairDesk::Reply reply) {
     reply(std::string(restored ? kRestoredOrigin : ""));
   });
   if (config().initial_corrupt_check && !opened.fresh) {
-    TRUSS_TRY(compare_with_peers(*member_, *backend_, *store_, inquiry));
+    TRUSS_TRY(compare_with_peers(*member_, *state_.backend, *state_.store, inquiry));
   }
   const auto wal_skipped_to = opened.wal_skipped_to;
   TRUSS_TRY(make_loops(std::move(opened)));
@@ -196,7 +196,7 @@ Result<> Node::open() {
   env_.logger.info("started the server", {{"local-member-id", id_text(member_->id)},
                                           {"cluster-id", id_text(member_->cluster)},
                                           {"local-server-version", server_version(level())},
-                                          {"revision", store_->current_revision()}});
+                                          {"revision", state_.store->current_revision()}});
   return {};
 }
 
@@ -238,11 +238,7 @@ void Node::close_storage() {
   if (!member_) return;
   watch_executor_->stop();
   backend_executor_->stop();
-  store_.reset();
-  lessor_.reset();
-  auth_.reset();
-  auth_records_.reset();
-  backend_.reset();
+  state_.release();
   removal_.reset();
   member_.reset();
   // The timers of the old executors keep the database open.
@@ -261,20 +257,14 @@ Result<> Node::open_store(const Opened& opened) {
   store.loaded_index = loaded_index(opened).get();
   options.unverified = store.loaded_index != nullptr;
   options.warm_cache = options.unverified && config().map_populate;
-  TRUSS_ASSIGN(backend_, mvcc::Backend::open(env_.files, *backend_executor_, clock, env_.process,
-                                             env_.logger, std::move(options)));
-  auth_records_ = std::make_unique<AuthRecords>(*backend_);
-  auth_ = std::make_unique<auth::AuthStore>(*auth_records_, env_.tokens, env_.logger,
-                                            auth::StoreOptions{level(), config().bcrypt_cost});
-  TRUSS_TRY(auth_->recover());
-  lessor_ = std::make_unique<lease::Lessor>(*backend_, clock, lessor_options(config()));
-  TRUSS_TRY(lessor_->restore());
-  TRUSS_ASSIGN(store_, mvcc::Store::open(*backend_, *watch_executor_, clock, env_.logger, store));
-  store_->set_lease_links(lessor_.get());
-  TRUSS_TRY(alarms_.load(*backend_));
-  TRUSS_TRY(member_->membership.recover(*backend_));
-  quota_ = std::make_unique<Quota>(*backend_, config().quota_backend_bytes);
-  return {};
+  TRUSS_ASSIGN(state_.backend, mvcc::Backend::open(env_.files, *backend_executor_, clock,
+                                                   env_.process, env_.logger, std::move(options)));
+  TRUSS_TRY(state_.load(*watch_executor_, clock, env_.tokens, env_.logger,
+                        {{level(), config().bcrypt_cost},
+                         lessor_options(config()),
+                         store,
+                         config().quota_backend_bytes}));
+  return member_->membership.recover(*state_.backend);
 }
 
 Result<> Node::make_loops(Opened opened) {
@@ -285,18 +275,19 @@ Result<> Node::make_loops(Opened opened) {
   auto log = log_in_memory(opened);
   wal_ = std::make_unique<WalThread>(
       WalThread::Parts{*member_, *wal_executor_, std::move(opened.wal), opened.hard_state});
-  backend_->set_wal_gate(wal_.get());
-  const FaultDetector::Database database{*backend_executor_, backend_->metrics()};
-  TRUSS_ASSIGN(raft_,
-               RaftLoop::create({*member_, *raft_executor_, waiters_, *wal_, *lessor_, *removal_,
-                                 std::move(log), snapshot.index, history_of(opened), database}));
-  snapshots_.reset(
-      new Snapshots({*member_, *snapshot_executor_, *backend_, *store_, *wal_, *raft_}));
+  state_.backend->set_wal_gate(wal_.get());
+  const FaultDetector::Database database{*backend_executor_, state_.backend->metrics()};
+  TRUSS_ASSIGN(raft_, RaftLoop::create({*member_, *raft_executor_, waiters_, *wal_, *state_.lessor,
+                                        *removal_, std::move(log), snapshot.index,
+                                        history_of(opened), database}));
+  snapshots_.reset(new Snapshots(
+      {*member_, *snapshot_executor_, *state_.backend, *state_.store, *wal_, *raft_}));
   make_requests();
   make_upkeep();
-  apply_.reset(new ApplyLoop({*member_, *apply_executor_, waiters_, *wal_, *backend_, *store_,
-                              *lessor_, *auth_, alarms_, *quota_, *raft_, *snapshots_, *removal_,
-                              *upkeep_, snapshot, *response_executor_}));
+  apply_.reset(
+      new ApplyLoop({*member_, *apply_executor_, waiters_, *wal_, *state_.backend, *state_.store,
+                     *state_.lessor, *state_.users, state_.alarms, *state_.quota, *raft_,
+                     *snapshots_, *removal_, *upkeep_, snapshot, *response_executor_}));
   raft_->apply_to(*apply_);
   repair_desk_.counts().last_unix_seconds =
       Quarantine(env_.files, env_.runtime.clock(), configured_).last_repair_seconds();
@@ -313,15 +304,18 @@ Result<> Node::make_loops(Opened opened) {
 }
 
 void Node::make_requests() {
-  proposer_.reset(new Proposer({*member_, waiters_, *raft_, alarms_, *quota_, *upkeep_executor_}));
-  leases_.reset(new LeaseRequests({*member_, *upkeep_executor_, *proposer_, *lessor_, *auth_}));
-  members_.reset(new MemberRequests({*member_, *upkeep_executor_, *proposer_, *raft_, *store_}));
+  proposer_.reset(
+      new Proposer({*member_, waiters_, *raft_, state_.alarms, *state_.quota, *upkeep_executor_}));
+  leases_.reset(
+      new LeaseRequests({*member_, *upkeep_executor_, *proposer_, *state_.lessor, *state_.users}));
+  members_.reset(
+      new MemberRequests({*member_, *upkeep_executor_, *proposer_, *raft_, *state_.store}));
   downgrades_ = std::make_unique<DowngradeRequests>(*member_, *proposer_);
-  maintenance_.reset(new MaintenanceRequests({*member_, *maintenance_executor_, *backend_executor_,
-                                              waiters_, alarms_, *quota_, *auth_, *backend_,
-                                              *store_, *raft_, repair_desk_.counts(),
-                                              [this] { return upkeep_->diverging_keys(); }}));
-  slots_ = std::make_unique<SlotRequests>(*member_, *maintenance_executor_, *store_);
+  maintenance_.reset(new MaintenanceRequests(
+      {*member_, *maintenance_executor_, *backend_executor_, waiters_, state_.alarms, *state_.quota,
+       *state_.users, *state_.backend, *state_.store, *raft_, repair_desk_.counts(),
+       [this] { return upkeep_->diverging_keys(); }}));
+  slots_ = std::make_unique<SlotRequests>(*member_, *maintenance_executor_, *state_.store);
   peers_.reset(new PeerRequests({*member_, *leases_, *members_, *downgrades_, *maintenance_,
                                  *slots_, *snapshots_, repair_desk_}));
 }
@@ -329,34 +323,34 @@ void Node::make_requests() {
 void Node::make_upkeep() {
   upkeep_.reset(new Upkeep({*member_, *upkeep_executor_, *maintenance_executor_, waiters_, *raft_,
                             *proposer_, *leases_, *downgrades_, *maintenance_, *slots_, *snapshots_,
-                            *lessor_, *backend_, *store_, published_}));
+                            *state_.lessor, *state_.backend, *state_.store, published_}));
 }
 
 void Node::watch_space() {
   if (!SpaceMonitor::is_needed(*member_)) return;
   space_executor_ = env_.runtime.make_executor("space");
-  space_.reset(
-      new SpaceMonitor({*member_, *space_executor_, *maintenance_executor_, *raft_, *apply_,
-                        *proposer_, repair_desk_, alarms_, *quota_, *backend_, *store_}));
+  space_.reset(new SpaceMonitor({*member_, *space_executor_, *maintenance_executor_, *raft_,
+                                 *apply_, *proposer_, repair_desk_, state_.alarms, *state_.quota,
+                                 *state_.backend, *state_.store}));
 }
 
 void Node::watch_corruption() {
-  donor_.attach(*backend_, *store_);
+  donor_.attach(*state_.backend, *state_.store);
   online_repair_.reset(
-      new OnlineRepair({*member_, repair_desk_, *backend_, *store_,
+      new OnlineRepair({*member_, repair_desk_, *state_.backend, *state_.store,
                         [this](Task paused) { apply_->pause_for_repair(std::move(paused)); },
                         [this](bool replaced) { apply_->resume_after_repair(replaced); }}));
-  backend_->set_corruption_listener(
+  state_.backend->set_corruption_listener(
       [this](const bolt::Corruption& corruption) { online_repair_->report(corruption); });
 }
 
 void Node::keep_checkpoint(mvcc::LoadedIndex* loaded) {
   const std::uint64_t min_bytes =
       uses_checkpoint(config()) ? config().checkpoint_min_bytes : UINT64_MAX;
-  checkpoint_writer_.reset(
-      new mvcc::CheckpointWriter({env_.files, *checkpoint_executor_, member_->clock(), env_.logger,
-                                  *backend_, *store_, member_->dir.checkpoint, min_bytes},
-                                 loaded));
+  checkpoint_writer_.reset(new mvcc::CheckpointWriter(
+      {env_.files, *checkpoint_executor_, member_->clock(), env_.logger, *state_.backend,
+       *state_.store, member_->dir.checkpoint(), min_bytes},
+      loaded));
 }
 
 void Node::connect_peers() {
@@ -399,7 +393,7 @@ void Node::shut_down(Shutdown how) {
   maintenance_executor_->stop();
   watch_executor_->stop();
   checkpoint_executor_->stop();
-  if (graceful && backend_) backend_->close();
+  if (graceful && state_.backend) state_.backend->close();
   backend_executor_->stop();
   wal_allocator_->stop();
   if (graceful && wal_) wal_->close();

@@ -7,7 +7,6 @@
 #include <vector>
 
 #include "apply/apply_loop.h"
-#include "apply/auth_records.h"
 #include "repair/database_donor.h"
 #include "repair/online_repair.h"
 #include "serve/downgrade_requests.h"
@@ -17,6 +16,7 @@
 #include "serve/peer_requests.h"
 #include "space/space_monitor.h"
 #include "start/bootstrap.h"
+#include "truss/apply/applied_state.h"
 #include "truss/server/server.h"
 #include "upkeep/serving_monitor.h"
 #include "upkeep/upkeep.h"
@@ -57,9 +57,9 @@ class Node final : public Server {
   Maintenance& maintenance() const override { return *maintenance_; }
   PeerRequests& for_peers() const override { return *peers_; }
 
-  mvcc::Store& store() override { return *store_; }
-  lease::Lessor& lessor() override { return *lessor_; }
-  const auth::AuthStore& auth_store() const override { return *auth_; }
+  mvcc::Store& store() override { return *state_.store; }
+  lease::Lessor& lessor() override { return *state_.lessor; }
+  const auth::AuthStore& auth_store() const override { return *state_.users; }
   std::shared_ptr<const std::vector<Member>> members() const override { return member_->members(); }
 
  private:
@@ -103,14 +103,8 @@ class Node final : public Server {
   std::unique_ptr<ThisMember> member_;
   std::unique_ptr<Removal> removal_;
 
-  std::unique_ptr<mvcc::Backend> backend_;
-  std::unique_ptr<AuthRecords> auth_records_;
-  std::unique_ptr<auth::AuthStore> auth_;
-  std::unique_ptr<lease::Lessor> lessor_;
-  std::unique_ptr<mvcc::Store> store_;
+  AppliedState state_;
   std::unique_ptr<mvcc::CheckpointWriter> checkpoint_writer_;
-  Alarms alarms_;
-  std::unique_ptr<Quota> quota_;
 
   std::unique_ptr<WalThread> wal_;
   std::unique_ptr<RaftLoop> raft_;
@@ -128,7 +122,7 @@ class Node final : public Server {
   std::unique_ptr<ServingMonitor> serving_;
   std::unique_ptr<SpaceMonitor> space_;  ///< null: not wanted
   std::unique_ptr<ApplyLoop> apply_;
-  DatabaseDonor donor_{repair_desk_, env_, DataDir(configured_).db};
+  DatabaseDonor donor_{repair_desk_, env_, configured_.dir().db};
   std::unique_ptr<OnlineRepair> online_repair_;
 
   std::mutex stop_mutex_;  // one stop at a time

@@ -1,9 +1,9 @@
-#include "apply/alarms.h"
+#include "truss/apply/alarms.h"
 
 #include "truss/schema/buckets.h"
 #include "truss/schema/records.h"
 
-namespace truss::server {
+namespace truss::apply {
 namespace {
 
 /// The value of an alarm that a full disk caused. etcd writes an empty value and never reads it.
@@ -103,4 +103,4 @@ void Alarms::count() {
   }
 }
 
-}  // namespace truss::server
+}  // namespace truss::apply

@@ -1,11 +1,11 @@
-#include "apply/applier.h"
+#include "truss/apply/applier.h"
 
 #include <absl/container/inlined_vector.h>
 
+#include "truss/apply/rejections.h"
 #include "truss/mvcc/txn.h"
-#include "truss/server/errors.h"
 
-namespace truss::server {
+namespace truss::apply {
 namespace {
 
 template <class Part>
@@ -45,11 +45,11 @@ void Applier::expect(std::span<const Result<LogRequest>> requests) {
 /// client gets a no-space error, and the resulting alarm rejects the next change on all members.
 template <class Change>
 Applier::Answer Applier::guarded(std::int64_t cost, Change change) {
-  if (p_.alarms.active(AlarmType::kCorrupt)) return Unexpected(errors::corrupt());
-  if (cost > 0 && p_.alarms.active(AlarmType::kNoSpace)) return Unexpected(errors::no_space());
+  if (p_.alarms.active(AlarmType::kCorrupt)) return Unexpected(rejections::corrupt());
+  if (cost > 0 && p_.alarms.active(AlarmType::kNoSpace)) return Unexpected(rejections::no_space());
   const bool fits = p_.quota.available(cost);
   Answer answer = change();
-  if (answer && !fits) return Unexpected(errors::no_space());
+  if (answer && !fits) return Unexpected(rejections::no_space());
   return answer;
 }
 
@@ -169,8 +169,8 @@ Applier::Answer Applier::execute(const AlarmRequest& request) {
   return answer_at(p_.store.current_revision(), std::move(result));
 }
 
-void Applier::compact(const CompactionRequest& request, ApplyCallback done) {
-  if (p_.alarms.active(AlarmType::kCorrupt)) return done(Unexpected(errors::corrupt()));
+void Applier::compact(const CompactionRequest& request, absl::AnyInvocable<void(Answer)> done) {
+  if (p_.alarms.active(AlarmType::kCorrupt)) return done(Unexpected(rejections::corrupt()));
   auto respond = [&store = p_.store, done = std::move(done)](const Result<>& compacted) mutable {
     if (!compacted) return done(Unexpected(compacted.error()));
     done(ApplyResponse{store.current_revision(), {}});
@@ -179,4 +179,4 @@ void Applier::compact(const CompactionRequest& request, ApplyCallback done) {
   (void)p_.store.compact(request.revision, std::move(respond));
 }
 
-}  // namespace truss::server
+}  // namespace truss::apply

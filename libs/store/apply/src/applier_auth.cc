@@ -1,8 +1,8 @@
-#include "apply/applier.h"
+#include "truss/apply/applier.h"
 #include "truss/auth/errors.h"
 
 /// Operations on users and roles. Source: server/etcdserver/apply/apply_auth.go and apply.go.
-namespace truss::server {
+namespace truss::apply {
 namespace {
 
 /// Requests that do not need the root role: logging in, and reading the user's own user and roles.
@@ -97,4 +97,4 @@ Applier::Answer Applier::execute(const auth::AuthInfo& by, const auth::Request& 
   return ApplyResponse{p_.store.current_revision(), std::move(result)};
 }
 
-}  // namespace truss::server
+}  // namespace truss::apply

@@ -1,9 +1,9 @@
-#include "snapshots/database_membership.h"
+#include "truss/apply/database_membership.h"
 
 #include <algorithm>
 #include <set>
 
-namespace truss::server {
+namespace truss::apply {
 namespace {
 
 using NodeIdSet = std::set<raft::NodeId>;
@@ -75,4 +75,4 @@ bool replaces_snap_file(const DbSummary& db, const wal::SnapshotRecord& record) 
   return db.meta.conf_state && members == configured_ids(*db.meta.conf_state);
 }
 
-}  // namespace truss::server
+}  // namespace truss::apply

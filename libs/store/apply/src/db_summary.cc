@@ -1,8 +1,8 @@
-#include "snapshots/db_summary.h"
+#include "truss/apply/db_summary.h"
 
 #include "truss/bolt/bolt.h"
 
-namespace truss::server {
+namespace truss::apply {
 
 Error explain_lock(const std::string& path, Error error) {
   if (error.code != Code::kUnavailable) return error;
@@ -20,4 +20,4 @@ Result<DbSummary> read_db_summary(FileSystem& files, const std::string& path, st
   return schema::read_summary(tx);
 }
 
-}  // namespace truss::server
+}  // namespace truss::apply

@@ -1,10 +1,10 @@
-#include "members/level.h"
+#include "truss/apply/level.h"
 
 #include <algorithm>
 
-#include "requests/log_request.h"
+#include "truss/apply/log_request.h"
 
-namespace truss::server {
+namespace truss::apply {
 namespace {
 
 /// Level of a directory at version `text`; nullopt for one before 3.4: that is what a cluster
@@ -71,4 +71,4 @@ Result<> raise_level(std::optional<CompatLevel> wanted, const std::vector<raft::
   return {};
 }
 
-}  // namespace truss::server
+}  // namespace truss::apply

@@ -1,10 +1,10 @@
-#include "requests/log_request.h"
+#include "truss/apply/log_request.h"
 
+#include "truss/apply/proposal.h"
 #include "truss/common/message.h"
 #include "truss/mvcc/request_codec.h"
-#include "truss/server/proposal.h"
 
-namespace truss::server {
+namespace truss::apply {
 namespace {
 
 /// Written by etcd's own tests.
@@ -219,4 +219,4 @@ Result<mvcc::PutRequest> decode_put_request(ByteView body) {
   return decode_body<mvcc::PutRequest>(body, "PutRequest");
 }
 
-}  // namespace truss::server
+}  // namespace truss::apply

@@ -1,13 +1,13 @@
-#include "members/membership.h"
+#include "truss/apply/membership.h"
 
 #include <algorithm>
 
+#include "truss/apply/rejections.h"
 #include "truss/cluster/member_json.h"
 #include "truss/schema/buckets.h"
 #include "truss/schema/membership.h"
-#include "truss/server/errors.h"
 
-namespace truss::server {
+namespace truss::apply {
 namespace {
 
 using Keys = std::map<std::string, std::string>;
@@ -99,24 +99,25 @@ Result<> Membership::check(const raft::ConfChange& change,
   const auto known = members_.find(change.node_id);
   const bool adds = change.type == raft::ConfChangeType::kAddNode ||
                     change.type == raft::ConfChangeType::kAddLearnerNode;
-  if (removed_.contains(change.node_id)) return error(errors::member_not_found());
+  if (removed_.contains(change.node_id)) return error(rejections::member_not_found());
   if (adds && !context.is_promote && known != members_.end()) {
-    return error(errors::member_exists());
+    return error(rejections::member_exists());
   }
   if ((!adds || context.is_promote) && known == members_.end()) {
-    return error(errors::member_not_found());
+    return error(rejections::member_not_found());
   }
-  if (context.is_promote && !known->second.is_learner) return error(errors::member_not_learner());
+  if (context.is_promote && !known->second.is_learner)
+    return error(rejections::member_not_learner());
   if (change.type == raft::ConfChangeType::kRemoveNode || context.is_promote) return {};
   for (const auto& [id, member] : members_) {
     if (id != change.node_id && shares_url(member, context.member.peer_urls)) {
-      return error(errors::peer_url_exists());
+      return error(rejections::peer_url_exists());
     }
   }
   const auto learners = std::count_if(members_.begin(), members_.end(),
                                       [](const auto& m) { return m.second.is_learner; });
   if (context.member.is_learner && learners >= std::int64_t{max_learners_}) {
-    return error(errors::too_many_learners());
+    return error(rejections::too_many_learners());
   }
   return {};
 }
@@ -248,4 +249,4 @@ void Membership::publish() {
   published_writes_ = writes_;
 }
 
-}  // namespace truss::server
+}  // namespace truss::apply

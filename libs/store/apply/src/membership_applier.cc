@@ -1,10 +1,10 @@
-#include "apply/membership_applier.h"
+#include "truss/apply/membership_applier.h"
 
 #include "truss/raft/codec.h"
 #include "truss/schema/buckets.h"
 #include "truss/schema/records.h"
 
-namespace truss::server {
+namespace truss::apply {
 namespace {
 
 schema::ConfState stored_conf_state(const raft::ConfState& state) {
@@ -56,24 +56,35 @@ bool MembershipApplier::set_version(const std::string& version) {
   return true;
 }
 
-bool MembershipApplier::set_attributes(const LogRequest& request) {
-  if (const auto* member = std::get_if<MemberAttributesSet>(&request.op)) {
+bool MembershipApplier::handles(const LogRequest& request) {
+  return std::holds_alternative<LegacyRequest>(request.op) ||
+         std::holds_alternative<ClusterVersionSet>(request.op) ||
+         std::holds_alternative<MemberAttributesSet>(request.op) ||
+         std::holds_alternative<DowngradeInfoSet>(request.op);
+}
+
+bool MembershipApplier::apply(const LogRequest& request, bool fresh) {
+  if (const std::string version = version_set_by(request); !version.empty())
+    return set_version(version);
+  if (const auto* legacy = std::get_if<LegacyRequest>(&request.op)) set_attributes(*legacy);
+  if (const auto* member = std::get_if<MemberAttributesSet>(&request.op))
     membership_.set_attributes(member->member, {member->name, member->client_urls});
-    return true;
-  }
+  if (const auto* downgrade = std::get_if<DowngradeInfoSet>(&request.op); downgrade && fresh)
+    membership_.set_downgrade(downgrade->info);
+  return false;
+}
+
+void MembershipApplier::set_attributes(const LegacyRequest& request) {
   constexpr std::string_view kPrefix = "/0/members/";
   constexpr std::string_view kSuffix = "/attributes";
-  const auto* legacy = std::get_if<LegacyRequest>(&request.op);
-  if (legacy == nullptr || legacy->method != "PUT") return false;
-  std::string_view path = legacy->path;
-  if (!path.starts_with(kPrefix)) return false;
+  std::string_view path = request.path;
+  if (request.method != "PUT" || !path.starts_with(kPrefix)) return;
   path.remove_prefix(kPrefix.size());
-  if (!path.ends_with(kSuffix)) return false;
+  if (!path.ends_with(kSuffix)) return;
   path.remove_suffix(kSuffix.size());
   const auto id = schema::parse_member_key(path);
-  const auto attributes = cluster::parse_attributes_json(legacy->value);
+  const auto attributes = cluster::parse_attributes_json(request.value);
   if (id && attributes) membership_.set_attributes(raft::NodeId(*id), *attributes);
-  return true;
 }
 
 /// Writes the version-dependent keys of bucket `meta`: confState from 3.5 on, and storageVersion
@@ -94,4 +105,4 @@ void MembershipApplier::store_versions() {
   backend_.put(schema::BucketId::kMeta, schema::kStorageVersionKey, version->minor_only().text());
 }
 
-}  // namespace truss::server
+}  // namespace truss::apply

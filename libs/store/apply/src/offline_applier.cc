@@ -1,68 +1,63 @@
-#include "apply/offline_applier.h"
-
 #include <future>
 #include <memory>
 #include <optional>
 
-#include "apply/applier.h"
-#include "apply/auth_records.h"
-#include "apply/membership_applier.h"
-#include "members/level.h"
-#include "snapshots/database_membership.h"
+#include "truss/apply/applied_state.h"
+#include "truss/apply/applier.h"
+#include "truss/apply/database_membership.h"
+#include "truss/apply/level.h"
+#include "truss/apply/membership_applier.h"
+#include "truss/apply/offline_apply.h"
 #include "truss/auth/nop_tokens.h"
 #include "truss/schema/history.h"
 
-namespace truss::server {
+namespace truss::apply {
 namespace {
 
-/// Drives an Applier without raft, clients or peers.
+/// Drives both appliers without raft, clients or peers.
 class OfflineApplier {
  public:
   OfflineApplier(const OfflineDatabase& db, const ReplayStart& start)
-      : db_(db), level_(start.level), membership_(start.max_learners) {
+      : db_(db), start_(start), membership_(start.max_learners) {
     membership_.load(start.membership);
   }
   OfflineApplier(const OfflineApplier&) = delete;
   OfflineApplier& operator=(const OfflineApplier&) = delete;
   ~OfflineApplier() {
     background_->stop();
-    if (backend_) backend_->close();
+    if (state_.backend) state_.backend->close();
     backend_executor_->stop();
   }
 
+  /// No quota is set, because it affects only the response to a request.
   Result<> open() {
     Clock& clock = db_.runtime.clock();
-    TRUSS_ASSIGN(backend_,
+    const CompatLevel level = start_.level;
+    TRUSS_ASSIGN(state_.backend,
                  mvcc::Backend::open(db_.files, *backend_executor_, clock, db_.process, db_.logger,
-                                     {.path = db_.path, .write_term = level_ >= CompatLevel::k35}));
-    auth_records_ = std::make_unique<AuthRecords>(*backend_);
-    auth_ = std::make_unique<auth::AuthStore>(*auth_records_, auth::NopTokens::instance(),
-                                              db_.logger, auth::StoreOptions{.level = level_});
-    TRUSS_TRY(auth_->recover());
-    lessor_ = std::make_unique<lease::Lessor>(*backend_, clock, lease::LessorOptions{});
-    TRUSS_TRY(lessor_->restore());
-    TRUSS_ASSIGN(store_, mvcc::Store::open(*backend_, *background_, clock, db_.logger,
-                                           {.compaction_pause = {}, .level = level_}));
-    store_->set_lease_links(lessor_.get());
-    TRUSS_TRY(alarms_.load(*backend_));
-    // The quota affects only the response to a request, never its result.
-    quota_ = std::make_unique<Quota>(*backend_, -1);
-    applier_ = std::make_unique<Applier>(Applier::Parts{level_, *store_, *lessor_, *auth_, alarms_,
-                                                        *quota_, db_.logger,
-                                                        [this] { return membership_.version(); }});
-    cluster_.emplace(membership_, *backend_, level_);
-    return membership_.recover(*backend_);
+                                     {.path = db_.path, .write_term = level >= CompatLevel::k35}));
+    TRUSS_TRY(state_.load(*background_, clock, auth::NopTokens::instance(), db_.logger,
+                          {.users = {.level = level},
+                           .keys = {.compaction_pause = {}, .level = level},
+                           .assumed_leases = start_.rollback.leases}));
+    applier_.emplace(Applier::Parts{level, *state_.store, *state_.lessor, *state_.users,
+                                    state_.alarms, *state_.quota, db_.logger,
+                                    [this] { return membership_.version(); }});
+    cluster_.emplace(membership_, *state_.backend, level);
+    if (start_.rollback.clears_alarms) {
+      for (const AlarmMember& alarm : state_.alarms.list()) state_.alarms.deactivate(alarm);
+    }
+    return membership_.recover(*state_.backend);
   }
 
   Result<> apply(const raft::Entry& entry) {
-    backend_->wait_for_room();
-    const mvcc::Backend::Hold hold(*backend_);
-    const bool fresh = entry.index.value() > backend_->consistent_index();
-    if (fresh && !cluster_->attached()) TRUSS_TRY(cluster_->attach());
-    TRUSS_TRY(entry.type == raft::EntryType::kNormal ? apply_normal(entry, fresh)
-                                                     : apply_conf_change(entry));
+    state_.backend->wait_for_room();
+    const mvcc::Backend::Hold hold(*state_.backend);
+    const bool fresh = entry.index.value() > state_.backend->consistent_index();
+    if (const Result<> status = execute(entry, fresh); !status)
+      return fail("cannot apply log entry " + std::to_string(entry.index.value()), status.error());
     if (!fresh) return {};
-    backend_->set_consistent_index(entry.index.value(), entry.term.value());
+    state_.backend->set_consistent_index(entry.index.value(), entry.term.value());
     membership_.touch();  // The batch must carry the index even if the entry has changed nothing.
     return {};
   }
@@ -71,8 +66,8 @@ class OfflineApplier {
   Result<snap::V2Membership> finish() {
     const auto done = std::make_shared<std::promise<Result<>>>();
     std::future<Result<>> compacted = done->get_future();
-    (void)store_->compact(store_->compact_revision(),
-                          [done](Result<> result) { done->set_value(std::move(result)); });
+    (void)state_.store->compact(state_.store->compact_revision(),
+                                [done](Result<> result) { done->set_value(std::move(result)); });
     background_->wait([&] { return compacted.wait_for(Duration{}) == std::future_status::ready; },
                       [&] { compacted.wait(); });
     TRUSS_TRY(only_corruption(compacted.get()));
@@ -87,50 +82,36 @@ class OfflineApplier {
     return Unexpected(result.error());
   }
 
-  Result<> apply_normal(const raft::Entry& entry, bool fresh) {
+  Result<> execute(const raft::Entry& entry, bool fresh) {
+    const bool repeated = entry.index <= start_.rollback.from;
+    if (fresh && !repeated && !cluster_->attached()) TRUSS_TRY(cluster_->attach());
+    if (entry.type != raft::EntryType::kNormal) {
+      if (repeated) return {};
+      TRUSS_ASSIGN(const MemberChange change, decode_member_change(entry));
+      return only_corruption(cluster_->apply(change));
+    }
     if (entry.data.empty()) return {};
     TRUSS_ASSIGN(const LogRequest request, decode_log_request(entry.data.view()));
-    if (const std::string version = version_set_by(request); !version.empty()) {
-      cluster_->set_version(version);
-    } else if (!cluster_->set_attributes(request) && fresh) {
-      return apply_to_data(request, entry.index);
-    }
-    return {};
-  }
-
-  Result<> apply_to_data(const LogRequest& request, raft::Index index) {
-    if (const auto* downgrade = std::get_if<DowngradeInfoSet>(&request.op)) {
-      membership_.set_downgrade(downgrade->info);
+    if (MembershipApplier::handles(request)) {
+      if (!repeated) cluster_->apply(request, fresh);
       return {};
     }
+    if (!fresh || (repeated && std::holds_alternative<auth::Request>(request.op))) return {};
     if (const auto* compaction = std::get_if<CompactionRequest>(&request.op)) {
       applier_->compact(*compaction, [](const Applier::Answer&) {});
       return {};
     }
     mvcc::ResponseReads unread(mvcc::ResponseReads::Mode::kSkip);
-    return only_corruption(applier_->apply(request, index, &unread));
-  }
-
-  /// A change that is rejected here was rejected by every member.
-  Result<> apply_conf_change(const raft::Entry& entry) {
-    TRUSS_ASSIGN(const MemberChange change, decode_member_change(entry));
-    (void)cluster_->apply(change);
-    return {};
+    return only_corruption(applier_->apply(request, entry.index, &unread));
   }
 
   const OfflineDatabase& db_;
-  const CompatLevel level_;
+  const ReplayStart& start_;
   std::unique_ptr<Executor> backend_executor_ = db_.runtime.make_executor("backend");
   std::unique_ptr<Executor> background_ = db_.runtime.make_executor("watch");
-  std::unique_ptr<mvcc::Backend> backend_;
-  std::unique_ptr<AuthRecords> auth_records_;
-  std::unique_ptr<auth::AuthStore> auth_;
-  std::unique_ptr<lease::Lessor> lessor_;
-  std::unique_ptr<mvcc::Store> store_;
-  Alarms alarms_;
-  std::unique_ptr<Quota> quota_;
+  AppliedState state_;
   Membership membership_;
-  std::unique_ptr<Applier> applier_;
+  std::optional<Applier> applier_;
   std::optional<MembershipApplier> cluster_;
 };
 
@@ -140,22 +121,24 @@ Result<snap::V2Membership> replay_offline(const OfflineDatabase& db, const Repla
                                           std::span<const raft::Entry> entries) {
   OfflineApplier applier(db, start);
   TRUSS_TRY(applier.open());
-  for (const raft::Entry& entry : entries) {
-    if (const Result<> applied = applier.apply(entry); !applied) {
-      return fail("cannot apply log entry " + std::to_string(entry.index.value()), applied.error());
-    }
-  }
+  for (const raft::Entry& entry : entries) TRUSS_TRY(applier.apply(entry));
   return applier.finish();
 }
 
-Result<> apply_offline(const OfflineDatabase& db, const std::vector<raft::Entry>& entries) {
-  DirectoryLevel verdict;
-  TRUSS_ASSIGN(verdict.db, read_db_summary(db.files, db.path));
-  TRUSS_ASSIGN(verdict.level, decide_level({}, verdict.db, "", db.path));
-  verdict.level_known = !verdict.db.membership.cluster_version.empty();
-  TRUSS_TRY(raise_level({}, entries, db.path, verdict));
-  TRUSS_TRY(replay_offline(db, {.level = verdict.level, .membership = membership_of(verdict.db)},
-                           entries));
+Result<> apply_offline(const OfflineDatabase& db, const EntrySource& entries,
+                       const Rollback& rollback) {
+  DirectoryLevel found;
+  TRUSS_ASSIGN(found.db, read_db_summary(db.files, db.path));
+  TRUSS_ASSIGN(found.level, decide_level({}, found.db, "", db.path));
+  found.level_known = !found.db.membership.cluster_version.empty();
+  TRUSS_TRY(
+      entries([&](const raft::Entry& entry) { return raise_level({}, {entry}, db.path, found); }));
+  const ReplayStart start{
+      .level = found.level, .membership = membership_of(found.db), .rollback = rollback};
+  OfflineApplier applier(db, start);
+  TRUSS_TRY(applier.open());
+  TRUSS_TRY(entries([&](const raft::Entry& entry) { return applier.apply(entry); }));
+  TRUSS_TRY(applier.finish());
   return {};
 }
 
@@ -177,4 +160,4 @@ Result<std::int64_t> bump_database(const OfflineDatabase& db, std::uint64_t bump
   return revision;
 }
 
-}  // namespace truss::server
+}  // namespace truss::apply

@@ -1,6 +1,6 @@
-#include "truss/server/permissions.h"
+#include "truss/apply/permissions.h"
 
-namespace truss::server {
+namespace truss::apply {
 Result<> Permissions::check(const auth::AuthInfo& by, const mvcc::RangeRequest& request) const {
   return store_.is_range_permitted(by, request.key, request.range_end);
 }
@@ -67,4 +67,4 @@ Result<> Permissions::check_lease(const auth::AuthInfo& by, lease::LeaseId lease
   });
 }
 
-}  // namespace truss::server
+}  // namespace truss::apply

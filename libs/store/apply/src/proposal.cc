@@ -1,10 +1,10 @@
-#include "truss/server/proposal.h"
+#include "truss/apply/proposal.h"
 
 #include <cstring>
 
 #include "truss/common/coding.h"
 
-namespace truss::server {
+namespace truss::apply {
 namespace {
 
 constexpr std::uint32_t kHeaderField = 100;
@@ -71,4 +71,4 @@ SharedBytes encode_legacy_put(std::uint64_t id, std::string_view path, std::stri
   return SharedBytes::copy(out);
 }
 
-}  // namespace truss::server
+}  // namespace truss::apply

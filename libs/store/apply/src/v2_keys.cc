@@ -1,6 +1,6 @@
-#include "requests/v2_keys.h"
+#include "truss/apply/v2_keys.h"
 
-namespace truss::server {
+namespace truss::apply {
 namespace {
 
 /// A cheap filter that avoids decoding most entries. Both encodings of a v2 request start with the
@@ -36,4 +36,4 @@ Result<> refuse_v2_keys(const std::vector<raft::Entry>& entries, const std::stri
   return {};
 }
 
-}  // namespace truss::server
+}  // namespace truss::apply

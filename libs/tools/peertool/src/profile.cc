@@ -10,6 +10,7 @@
 
 #include "one_line.h"
 #include "truss/common/saved_text.h"
+#include "truss/datadir/data_dir.h"
 #include "truss/raft/codec.h"
 #include "truss/wal/log_reader.h"
 #include "truss/wal/segment.h"
@@ -67,8 +68,9 @@ Result<> check(const Profile& p, const std::string& path) {
 
 /// The folder with segments: DIR, DIR/wal or DIR/member/wal.
 Result<std::string> wal_folder(FileSystem& files, const std::string& dir) {
-  for (const char* below : {"", "/wal", "/member/wal"}) {
-    if (wal::has_wal(files, dir + below)) return dir + below;
+  for (const std::string& path :
+       {dir, datadir::DataDir::in_member(dir).wal, datadir::DataDir::at(dir).wal}) {
+    if (wal::has_wal(files, path)) return path;
   }
   return fail(Code::kNotFound,
               dir + ": no WAL found in this directory or in its subdirectories wal and member/wal");

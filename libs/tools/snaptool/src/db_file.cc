@@ -38,7 +38,7 @@ Result<std::string> db_path_of(FileSystem& fs, const std::string& path) {
 
 bool is_members_own(FileSystem& fs, const std::string& path) {
   const auto db = tool::db_of(fs, path);
-  return db && tool::member_files(fs, path).db == *db;
+  return db && datadir::find(fs, path).db == *db;
 }
 
 Result<bool> carries_hash(const std::string& path, std::uint64_t file_bytes,

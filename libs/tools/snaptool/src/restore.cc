@@ -4,6 +4,7 @@
 #include "truss/cluster/member_json.h"
 #include "truss/cluster/membership.h"
 #include "truss/common/own_files.h"
+#include "truss/datadir/data_dir.h"
 #include "truss/raft/codec.h"
 #include "truss/snap/snapshotter.h"
 #include "truss/snap/v2_store.h"
@@ -47,14 +48,14 @@ struct StagingDirs {
         wal_base(nearest_existing(fs, plan.wal_dir)),
         data_dir_exists(data_base == plan.data_dir),
         wal_dir_exists(wal_base == plan.wal_dir),
-        own_wal_dir(plan.wal_dir != join_path(plan.data_dir, "member/wal")),
-        root(data_dir_exists ? join_path(plan.data_dir, std::string("member") + kPart)
+        own_wal_dir(plan.wal_dir != datadir::DataDir::at(plan.data_dir).wal),
+        root(data_dir_exists ? datadir::DataDir::at(plan.data_dir).member + kPart
                              : plan.data_dir + kPart),
-        member(data_dir_exists ? root : join_path(root, "member")),
-        snap(join_path(member, "snap")),
+        member(data_dir_exists ? root : datadir::DataDir::at(root).member),
+        snap(datadir::DataDir::in_member(member).snap),
         wal(own_wal_dir ? plan.wal_dir + (wal_dir_exists ? "/wal" : "") + kPart
-                        : join_path(member, "wal")),
-        target(data_dir_exists ? join_path(plan.data_dir, "member") : plan.data_dir) {}
+                        : datadir::DataDir::in_member(member).wal),
+        target(data_dir_exists ? datadir::DataDir::at(plan.data_dir).member : plan.data_dir) {}
 
   Result<> clear(FileSystem& fs) const {
     TRUSS_TRY(remove_own_directory(fs, root));
@@ -143,7 +144,7 @@ Result<Restored> build(FileSystem& fs, Process& process, Logger& log, const Rest
   // One by one: a root that an interruption has just removed must not come back.
   if (staging.member != staging.root) TRUSS_TRY(fs.make_dir(staging.member));
   TRUSS_TRY(fs.make_dir(staging.snap));
-  const std::string db = join_path(staging.snap, "db");
+  const std::string db = datadir::DataDir::in_member(staging.member).db;
   TRUSS_ASSIGN(const bolt::PageSet reached, make_db(fs, options, db, progress));
   // No other process uses the staging directories, so the file system need not support locks.
   tool::PrivateFiles staged(fs);

@@ -9,6 +9,7 @@
 #include "truss/common/join.h"
 #include "truss/common/spelling.h"
 #include "truss/common/url.h"
+#include "truss/datadir/data_dir.h"
 #include "truss/snaptool/restore.h"
 #include "truss/tool/next.h"
 
@@ -101,8 +102,7 @@ Result<RestorePlan> plan_restore(FileSystem& fs, const RestoreOptions& options) 
   RestorePlan plan;
   plan.data_dir =
       without_trailing_slash(options.data_dir.empty() ? options.name + ".etcd" : options.data_dir);
-  plan.wal_dir = without_trailing_slash(
-      options.wal_dir.empty() ? join_path(plan.data_dir, "member/wal") : options.wal_dir);
+  plan.wal_dir = without_trailing_slash(datadir::DataDir::at(plan.data_dir, options.wal_dir).wal);
   const std::string text = options.initial_cluster.empty() ? options.name + "=http://localhost:2380"
                                                            : options.initial_cluster;
   TRUSS_ASSIGN(const Cluster cluster, parse_cluster(text));

@@ -50,9 +50,9 @@ struct AddWrites {
     for (const auto* branch : {&txn.success, &txn.failure})
       for (const mvcc::RequestOp& op : *branch) std::visit(*this, op.op);
   }
-  void operator()(const server::LeaseRevokeRequest&) const { to.revokes = true; }
-  void operator()(const server::AlarmRequest& alarm) const {
-    to.sets_rules = alarm.action != server::AlarmAction::kGet;
+  void operator()(const apply::LeaseRevokeRequest&) const { to.revokes = true; }
+  void operator()(const apply::AlarmRequest& alarm) const {
+    to.sets_rules = alarm.action != apply::AlarmAction::kGet;
   }
   void operator()(const auth::Request&) const { to.sets_rules = true; }
   void operator()(const auto&) const {}

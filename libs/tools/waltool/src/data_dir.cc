@@ -14,7 +14,7 @@ namespace {
 /// etcd ends on a folder where a file belongs; out of the way it does no harm.
 Result<> refuse_folders(FileSystem& fs, const DataDir& dir) {
   std::vector<std::string> files;
-  if (!dir.snap.empty()) files.push_back(join_path(dir.snap, "db"));
+  if (!dir.snap.empty()) files.push_back(DataDir::in_member(dir.member).db);
   if (const auto names = fs.list(dir.wal); !dir.wal.empty() && names) {
     for (const std::string& name : *names)
       if (wal::parse_segment_name(name)) files.push_back(join_path(dir.wal, name));
@@ -50,7 +50,7 @@ std::string advice_without_wal(FileSystem& fs, const std::string& dir, const std
 
 Result<DataDir> locate(FileSystem& fs, const std::string& dir, const std::string& wal_dir) {
   TRUSS_TRY(tool::check_access(fs, dir));
-  tool::MemberFiles member = tool::member_files(fs, dir);
+  datadir::DataDir member = datadir::find(fs, dir);
   const std::string of_swarm = join_path(dir, "wal-v3-encrypted");  // Docker's name for it
   if (member.wal.empty() && exists(fs, of_swarm)) member.wal = of_swarm;
   DataDir out{!wal_dir.empty()        ? wal_dir
@@ -59,9 +59,11 @@ Result<DataDir> locate(FileSystem& fs, const std::string& dir, const std::string
               std::move(member.snap), std::move(member.db)};
   out.member = parent_path(out.snap.empty() ? out.wal : out.snap);
   if (out.snap.empty() && !wal_dir.empty() && !wal::has_wal(fs, dir)) {
-    const std::string inner = join_path(dir, "member");
-    out.member = exists(fs, inner) || !exists(fs, join_path(dir, "wal-location")) ? inner : dir;
+    const std::string inner = DataDir::at(dir).member;
+    out.member =
+        exists(fs, inner) || !exists(fs, DataDir::in_member(dir).wal_location()) ? inner : dir;
   }
+  out.data = parent_path(out.member);
   TRUSS_TRY(refuse_folders(fs, out));
   if (!out.wal.empty() && wal::has_wal(fs, out.wal)) return out;
   if (const auto names = fs.list(out.wal.empty() ? dir : out.wal);
@@ -81,8 +83,8 @@ Result<DataDir> locate(FileSystem& fs, const std::string& dir, const std::string
   if (!wal_dir.empty())
     what =
         wal_dir + ": no write-ahead log found in this directory; check that its volume is mounted";
-  const std::string inner = join_path(dir, "member");
-  if (wal::has_wal(fs, join_path(inner, "member/wal")))
+  const std::string inner = DataDir::at(dir).member;
+  if (wal::has_wal(fs, DataDir::at(inner).wal))
     return fail(Code::kNotFound, what + "; the data directory is one level deeper, at " + inner +
                                      tool::next_line({"walctl", "fsck", inner}));
   if (!out.db.empty()) {

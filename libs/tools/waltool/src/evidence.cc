@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <array>
 
+#include "truss/apply/log_request.h"
 #include "truss/raft/codec.h"
-#include "truss/server/log_request.h"
 #include "truss/snap/snap_file.h"
 #include "truss/tool/next.h"
 #include "truss/wal/copy.h"
@@ -25,9 +25,9 @@ constexpr std::uint64_t kMinEntryBytes = 24;
 std::optional<std::string> v2_request_path(ByteView data) {
   // Such a request begins with the tag of its ID, so most entries need no decoding.
   if (!data.starts_with('\x08')) return std::nullopt;
-  const auto request = server::decode_log_request(data);
+  const auto request = apply::decode_log_request(data);
   if (!request || !request->is_bare) return std::nullopt;
-  const auto& legacy = std::get<server::LegacyRequest>(request->op);
+  const auto& legacy = std::get<apply::LegacyRequest>(request->op);
   constexpr std::array<std::string_view, 6> kMethods = {"PUT",  "POST", "DELETE",
                                                         "QGET", "SYNC", "GET"};
   if (std::ranges::count(kMethods, std::string_view(legacy.method)) == 0) return std::nullopt;
@@ -319,8 +319,7 @@ Result<> read_log(FileSystem& fs, const DataDir& dir, const std::vector<wal::Seg
 
 Result<> read_snap_folder(FileSystem& fs, const DataDir& dir, Evidence& out) {
   out.has_snap_dir = !dir.snap.empty();
-  out.lost_data =
-      exists(fs, join_path(parent_path(out.has_snap_dir ? dir.snap : dir.wal), "lost-data"));
+  out.lost_data = !dir.member.empty() && exists(fs, dir.lost_data());
   if (out.has_snap_dir) {
     TRUSS_ASSIGN(out.snaps, read_snaps(fs, dir.snap));
     TRUSS_ASSIGN(const auto files, fs.list(dir.snap));

@@ -83,7 +83,7 @@ std::string user_of(const KeyEvent& event) {
 /// Returns the ID of the lease that the request revokes, or 0.
 std::int64_t revoked_lease(ByteView data) {
   const LoggedRequest request = decode_request(data);
-  const auto* revoke = std::get_if<server::LeaseRevokeRequest>(&request);
+  const auto* revoke = std::get_if<apply::LeaseRevokeRequest>(&request);
   return revoke != nullptr ? revoke->id : 0;
 }
 

@@ -68,7 +68,7 @@ DbMembers corrected(DbMembers stored, std::vector<cluster::Member> members,
 
 Result<std::string> back_up_member_list(FileSystem& fs, tool::Names& names, const DataDir& dir,
                                         const std::vector<cluster::Member>& members) {
-  std::string path = free_name(fs, join_path(parent_path(dir.snap), "members.broken"));
+  std::string path = free_name(fs, dir.replaced_members());
   TRUSS_ASSIGN(const auto file, fs.open(path, {.write = true, .create = true, .exclusive = true}));
   TRUSS_TRY(file->pwrite(cluster::members_json(members), 0));
   TRUSS_TRY(names.keep_owner(dir.db, path));

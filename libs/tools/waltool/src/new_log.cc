@@ -168,6 +168,18 @@ Result<std::vector<raft::Entry>> read_entries(FileSystem& fs, const DataDir& dir
   return entries;
 }
 
+apply::EntrySource entry_source(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
+                                IndexRange range) {
+  return [&fs, &dir, &evidence, range](const apply::EntryVisit& visit) -> Result<> {
+    Result<> status;
+    TRUSS_TRY(each_good_entry(fs, dir, evidence, range, [&](const LogEntry& entry) {
+      if (status)
+        status = visit({entry.term, entry.index, entry.type, SharedBytes::copy(entry.data)});
+    }));
+    return status;
+  };
+}
+
 Result<raft::ConfState> save_snapshot(FileSystem& fs, tool::Names& names, const DataDir& dir,
                                       raft::SnapshotMark mark,
                                       const snap::V2Membership& membership) {

@@ -3,12 +3,12 @@
 #include <algorithm>
 #include <array>
 
+#include "truss/apply/log_request.h"
+#include "truss/apply/proposal.h"
 #include "truss/cluster/member.h"
 #include "truss/common/message.h"
 #include "truss/mvcc/request_codec.h"
 #include "truss/raft/codec.h"
-#include "truss/server/log_request.h"
-#include "truss/server/proposal.h"
 
 namespace truss::waltool {
 namespace {
@@ -113,23 +113,23 @@ struct Describer {
                                  std::to_string(txn.failure.size()));
     for (const Touch& touch : out.touches) out.text += "; " + touch_text(touch);
   }
-  void operator()(const server::CompactionRequest& request) const {
+  void operator()(const apply::CompactionRequest& request) const {
     set(OperationKind::kCompaction, "compact revision=" + std::to_string(request.revision) +
                                         " physical=" + (request.physical ? "1" : "0"));
   }
-  void operator()(const server::LeaseGrantRequest& request) const {
+  void operator()(const apply::LeaseGrantRequest& request) const {
     set(OperationKind::kLeaseGrant,
         "lease grant ttl=" + std::to_string(request.ttl_seconds) + " id=" + lease_text(request.id));
   }
-  void operator()(const server::LeaseRevokeRequest& request) const {
+  void operator()(const apply::LeaseRevokeRequest& request) const {
     set(OperationKind::kLeaseRevoke, "lease revoke id=" + lease_text(request.id));
   }
-  void operator()(const server::LeaseCheckpointRequest& request) const {
+  void operator()(const apply::LeaseCheckpointRequest& request) const {
     const std::size_t count = request.checkpoints.size();
     set(OperationKind::kLeaseCheckpoint,
         "lease checkpoint for " + std::to_string(count) + (count == 1 ? " lease" : " leases"));
   }
-  void operator()(const server::AlarmRequest& request) const {
+  void operator()(const apply::AlarmRequest& request) const {
     const auto member = static_cast<std::int64_t>(request.alarm.member.value());
     set(OperationKind::kAlarm, "alarm action=" + std::to_string(static_cast<int>(request.action)) +
                                    " member=" + std::to_string(member) + " alarm=" +
@@ -139,17 +139,17 @@ struct Describer {
     named(OperationKind::kAuth, auth::field_of(request),
           std::visit([](const auto& one) { return subject_of(one); }, request));
   }
-  void operator()(const server::ClusterVersionSet& request) const {
-    of_cluster(server::Op::kClusterVersionSet, request.version);
+  void operator()(const apply::ClusterVersionSet& request) const {
+    of_cluster(apply::Op::kClusterVersionSet, request.version);
   }
-  void operator()(const server::MemberAttributesSet&) const {
-    of_cluster(server::Op::kMemberAttributesSet, {});
+  void operator()(const apply::MemberAttributesSet&) const {
+    of_cluster(apply::Op::kMemberAttributesSet, {});
   }
-  void operator()(const server::DowngradeInfoSet&) const {
-    of_cluster(server::Op::kDowngradeInfoSet, {});
+  void operator()(const apply::DowngradeInfoSet&) const {
+    of_cluster(apply::Op::kDowngradeInfoSet, {});
   }
-  void operator()(const server::NoChange& request) const {
-    if (request.field != server::NoChange::kRangeField) {
+  void operator()(const apply::NoChange& request) const {
+    if (request.field != apply::NoChange::kRangeField) {
       const auto version = decode_proto<ByteView>(request.encoded, kSingleField);
       return named(OperationKind::kCluster, request.field, version.value_or(""));
     }
@@ -158,7 +158,7 @@ struct Describer {
     mvcc::read(range, request.encoded, root);
     keyed(touch_of(range));
   }
-  void operator()(const server::LegacyRequest& request) const {
+  void operator()(const apply::LegacyRequest& request) const {
     const auto is_capital = [](char c) { return c >= 'A' && c <= 'Z'; };
     if (request.method.empty() || !std::ranges::all_of(request.method, is_capital)) return;
     set(OperationKind::kRequest,
@@ -182,7 +182,7 @@ struct Describer {
     out.name = known->name;
     set(kind, out.name + (subject.empty() ? "" : " " + truss::quoted(subject)));
   }
-  void of_cluster(server::Op op, ByteView subject) const {
+  void of_cluster(apply::Op op, ByteView subject) const {
     named(OperationKind::kCluster, static_cast<std::uint32_t>(op), subject);
   }
 
@@ -191,7 +191,7 @@ struct Describer {
 
 Operation normal_entry(ByteView data) {
   Operation out;
-  if (const auto request = server::decode_log_request(data)) {
+  if (const auto request = apply::decode_log_request(data)) {
     out.internal = !request->is_bare;
     std::visit(Describer{out}, request->op);
     if (out.kind != OperationKind::kUnknown) {

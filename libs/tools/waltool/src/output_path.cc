@@ -40,8 +40,7 @@ bool is_file_of_member(FileSystem& fs, const std::filesystem::path& path) {
   if (!exists(fs, path)) return false;
   if (own_file_kind(name) == OwnFile::kState)
     return directory.filename() == "snap" && is_member_directory(directory.parent_path());
-  return (name == "wal-location" || name == "remember.undo" || name.starts_with("lost-data")) &&
-         is_member_directory(directory);
+  return datadir::DataDir::is_marker(name) && is_member_directory(directory);
 }
 
 }  // namespace

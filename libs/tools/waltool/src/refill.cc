@@ -8,13 +8,12 @@
 #include "file_copy.h"
 #include "number.h"
 #include "refill_survey.h"
-#include "replay.h"
 #include "request.h"
+#include "truss/apply/offline_apply.h"
 #include "truss/schema/buckets.h"
 #include "truss/schema/key_value.h"
 #include "truss/schema/meta.h"
 #include "truss/schema/records.h"
-#include "truss/server/offline_apply.h"
 #include "truss/waltool/belonging.h"
 #include "truss/waltool/evidence.h"
 #include "truss/waltool/operation.h"
@@ -115,8 +114,8 @@ Result<std::vector<std::int64_t>> leases_at(FileSystem& fs, const DataDir& dir, 
   TRUSS_TRY(each_entry(fs, dir, [&](const LogEntry& entry) {
     if (entry.type != raft::EntryType::kNormal) return entry.index < until;
     const LoggedRequest request = decode_request(entry.data);
-    const auto* grant = std::get_if<server::LeaseGrantRequest>(&request);
-    const auto* revoke = std::get_if<server::LeaseRevokeRequest>(&request);
+    const auto* grant = std::get_if<apply::LeaseGrantRequest>(&request);
+    const auto* revoke = std::get_if<apply::LeaseRevokeRequest>(&request);
     if (entry.index <= base) {
       if (grant) decided.erase(grant->id);
       if (revoke) decided.insert(revoke->id);
@@ -131,20 +130,31 @@ Result<std::vector<std::int64_t>> leases_at(FileSystem& fs, const DataDir& dir, 
   return existing;
 }
 
+Result<> apply_to(FileSystem& fs, const std::string& db, const apply::EntrySource& entries,
+                  const apply::Rollback& rollback = {}) {
+  ThreadRuntime runtime;
+  SystemProcess process;
+  NullLogger logger;
+  return apply::apply_offline({runtime, fs, process, logger, db}, entries, rollback);
+}
+
 Result<> apply_log(FileSystem& fs, const DataDir& dir, const std::string& db, const LogSurvey& log,
                    const Anchor& base, Index applied, bool lacks_leases) {
   // Any other base is the start of the log or a put that took effect, so no alarm was active there.
-  ReplayPreconditions before{.keeps_alarms = applied > Index(0) && base.index == applied};
+  apply::Rollback rollback{.from = applied == Index(0) ? log.last : applied,
+                           .clears_alarms = applied == Index(0) || base.index != applied};
   const Index until = lacks_leases ? log.last : std::min(log.last, applied);
-  TRUSS_ASSIGN(before.leases, leases_at(fs, dir, base.index, until));
-  TRUSS_ASSIGN(Replay replay, Replay::begin(fs, db, before));
-  Result<> done;
-  TRUSS_TRY(each_entry(fs, dir, [&](const LogEntry& entry) {
-    if (entry.index > base.index && entry.index >= log.first) done = replay.apply(entry);
-    return done.has_value() && entry.index < log.last;
-  }));
-  replay.finish();
-  return done;
+  TRUSS_ASSIGN(rollback.leases, leases_at(fs, dir, base.index, until));
+  const auto entries = [&](const apply::EntryVisit& visit) -> Result<> {
+    Result<> status;
+    TRUSS_TRY(each_entry(fs, dir, [&](const LogEntry& entry) {
+      if (entry.index > base.index && entry.index >= log.first)
+        status = visit({entry.term, entry.index, entry.type, SharedBytes::copy(entry.data)});
+      return status.has_value() && entry.index < log.last;
+    }));
+    return status;
+  };
+  return apply_to(fs, db, entries, rollback);
 }
 
 /// A record of the bucket `key`.
@@ -179,7 +189,7 @@ Result<PutsByKey> kept_by_compaction(FileSystem& fs, const std::string& path,
 void drop_deleted(const LogEntry& entry, PutsByKey& puts) {
   if (entry.type != raft::EntryType::kNormal) return;
   const LoggedRequest request = decode_request(entry.data);
-  if (const auto* revoke = std::get_if<server::LeaseRevokeRequest>(&request);
+  if (const auto* revoke = std::get_if<apply::LeaseRevokeRequest>(&request);
       revoke && revoke->id != 0)
     std::erase_if(puts, [&](const auto& put) { return put.second.leases.contains(revoke->id); });
   const Operation operation = decode_operation(entry.type, entry.data);
@@ -305,20 +315,11 @@ class Refiller {
 
  private:
   Result<> apply_to_copy(const Evidence& evidence, IndexRange range) {
-    TRUSS_ASSIGN(const auto entries, read_entries(fs_, dir_, evidence, range));
-    ThreadRuntime runtime;
-    SystemProcess process;
-    NullLogger logger;
-    return server::apply_offline({runtime, fs_, process, logger, copy_}, entries);
+    return apply_to(fs_, copy_, entry_source(fs_, dir_, evidence, range));
   }
 
   /// Applies the entries 1 to `last`, as a member would, to a copy without etcd's buckets.
   Result<> apply_from_start(const Evidence& evidence, Index last) {
-    constexpr std::uint64_t kMaxWalBytes = std::uint64_t{1}
-                                           << 30;  // The entries are held in memory.
-    std::uint64_t bytes = 0;
-    for (const auto& segment : evidence.segments) bytes += segment.used_bytes;
-    if (bytes > kMaxWalBytes) return fail(Code::kResourceExhausted, "the WAL is too large");
     TRUSS_TRY(copy_and_sync(fs_, db_, copy_));
     TRUSS_TRY(clear_buckets(fs_, copy_));
     return apply_to_copy(evidence, {Index(1), last});
@@ -368,7 +369,7 @@ Result<Refill> refill(FileSystem& fs, const DataDir& dir, const std::string& db,
   TRUSS_ASSIGN(Evidence evidence, gather(fs, dir));
   // A corrupt database of etcd, which has no checksums, can look like one of another history. The
   // WAL in the same data directory is therefore still tried, but a path that was typed is not.
-  const std::string own_wal = join_path(dir.member, "wal");
+  const std::string own_wal = dir.default_wal();
   const bool separate = dir.wal != own_wal;
   if (!examine_db(fs, dir, evidence) || evidence.db_lost()) evidence.db_mismatch.clear();
   evidence.db = read_db(fs, db).value_or(schema::Summary());

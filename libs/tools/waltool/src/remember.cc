@@ -22,9 +22,8 @@ namespace truss::waltool {
 namespace {
 
 std::vector<std::string> undo_command(const DataDir& dir) {
-  const std::string member = parent_path(undo_path(dir));
-  std::vector<std::string> out = {"walctl", "remember", "--undo", undo_path(dir), member};
-  if (dir.wal != join_path(member, "wal")) out.insert(out.end(), {"--wal-dir", dir.wal});
+  std::vector<std::string> out = {"walctl", "remember", "--undo", dir.remember_undo(), dir.member};
+  if (dir.has_separate_wal()) out.insert(out.end(), {"--wal-dir", dir.wal});
   return out;
 }
 
@@ -129,7 +128,7 @@ snap::V2Membership document_of(const NewCluster& cluster, const schema::Membersh
 }
 
 Result<> write_undo(FileSystem& fs, tool::Names& names, const DataDir& dir, const UndoFile& undo) {
-  const std::string path = undo_path(dir);
+  const std::string path = dir.remember_undo();
   const std::string temporary = path + ".tmp";
   const std::string text = encode_undo(undo);
   TRUSS_ASSIGN(const auto file, create_anew(fs, temporary));
@@ -265,7 +264,7 @@ bool has_run_since(FileSystem& fs, const DataDir& dir, const UndoFile& undo, con
 /// Fails if an earlier remember() is unfinished or can still be undone. The undo file of an older
 /// recovery is useless, so it may be replaced.
 Result<> check_no_pending_undo(FileSystem& fs, const DataDir& dir) {
-  const std::string path = undo_path(dir);
+  const std::string path = dir.remember_undo();
   if (!exists(fs, path)) return {};
   const auto undo = read_file(fs, path, kMaxUndoBytes).and_then(decode_undo);
   if (const auto log = facts_of(fs, dir.wal); undo && log) {
@@ -310,7 +309,7 @@ Result<> check_kept_files(FileSystem& fs, Process& process, const DataDir& dir,
 Result<> restore_db(FileSystem& fs, Process& process, const DataDir& dir, const UndoFile& undo) {
   if (!undo.kept_db.empty()) {
     const std::string kept = join_path(dir.snap, undo.kept_db);
-    if (exists(fs, kept)) TRUSS_TRY(fs.rename(kept, join_path(dir.snap, "db")));
+    if (exists(fs, kept)) TRUSS_TRY(fs.rename(kept, DataDir::in_member(dir.member).db));
     return fs.sync_dir(dir.snap);
   }
   TRUSS_ASSIGN(const auto db, open_db(fs, process, dir.db));
@@ -333,10 +332,6 @@ Result<> remove_new_log(FileSystem& fs, const std::string& path, const wal::Iden
 }
 
 }  // namespace
-
-std::string undo_path(const DataDir& dir) {
-  return join_path(parent_path(dir.snap.empty() ? dir.wal : dir.snap), "remember.undo");
-}
 
 Result<RememberPlan> plan_remember(const Evidence& evidence, const Judgement& judgement,
                                    std::uint64_t bump_revision) {
@@ -405,7 +400,7 @@ std::vector<std::string> remember_steps(const DataDir& dir, const Evidence& evid
   if (plan.bump_revision > 0)
     out.push_back("apply all WAL entries to a copy of the database, raise its revision by " +
                   std::to_string(plan.bump_revision) + ", and mark it as compacted");
-  out.push_back("write " + undo_path(dir));
+  out.push_back("write " + dir.remember_undo());
   out.push_back("write a new WAL (snapshot index " + number(plan.base.index) + ", last index " +
                 number(plan.last) + "), and keep the old WAL as " + dir.wal + ".remembered.N");
   for (const Index index : plan.dropped_changes)

@@ -161,7 +161,7 @@ Result<std::string> go_back(FileSystem& fs, tool::Names& names, const DataDir& d
 /// Gives the received db the name of the member's own.
 Result<> adopt(FileSystem& fs, const DataDir& dir, raft::Index index) {
   const std::string received = join_path(dir.snap, snap::snap_db_file_name(index));
-  TRUSS_TRY(fs.rename(received, join_path(dir.snap, "db")));
+  TRUSS_TRY(fs.rename(received, DataDir::in_member(dir.member).db));
   return fs.sync_dir(dir.snap);
 }
 

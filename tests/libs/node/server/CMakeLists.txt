@@ -19,7 +19,6 @@ truss_test(server
     join_test.cc
     lease_forward_test.cc
     lease_stall_test.cc
-    level_test.cc
     lost_data_test.cc
     newcomer_test.cc
     online_repair_test.cc
@@ -29,7 +28,6 @@ truss_test(server
     purger_test.cc
     reconfiguration_test.cc
     repair_sources_test.cc
-    request_test.cc
     background_test.cc
     server_test.cc
     serving_test.cc
@@ -42,7 +40,6 @@ truss_test(server
     voting_test.cc
     wal_repair_test.cc
     wire_queries.cc
-    applier_test.cc
     proposal_queue_test.cc
     no_snap_files_test.cc
     commit_timing_test.cc

@@ -3,8 +3,8 @@
 #include "auth_steps.h"
 #include "disk_tools.h"
 #include "sim_cluster.h"
+#include "truss/apply/permissions.h"
 #include "truss/auth/errors.h"
-#include "truss/server/permissions.h"
 #include "truss/test_support/artefacts.h"
 
 /// Users and roles in the log, on disk and in snapshots.

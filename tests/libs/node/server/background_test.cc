@@ -2,8 +2,8 @@
 
 #include <cerrno>
 
-#include "requests/log_request.h"
 #include "sim_member.h"
+#include "truss/apply/log_request.h"
 #include "truss/wal/resume.h"
 #include "truss/wal/segment.h"
 

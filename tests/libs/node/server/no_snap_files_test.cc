@@ -2,7 +2,7 @@
 
 #include "disk_tools.h"
 #include "peer_cluster.h"
-#include "snapshots/database_membership.h"
+#include "truss/apply/database_membership.h"
 #include "truss/cluster/membership.h"
 #include "truss/snap/snap_file.h"
 

@@ -104,7 +104,7 @@ TEST_CASE("database repair: a state just before the oldest WAL segment is not us
   Lab lab;
   const std::string name = lab.follower();
   lab.stop(name);
-  const DataDir dir(lab.config(name));
+  const DataDir dir = lab.config(name).dir();
   const WalSurvey survey = survey_wal(lab.disk(name), dir.wal);
   const auto segments = wal::list_segments(lab.disk(name), dir.wal).value();
   const raft::Index first = segments.front().first_index;

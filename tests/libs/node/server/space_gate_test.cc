@@ -2,11 +2,11 @@
 
 #include <doctest/doctest.h>
 
-#include "requests/log_request.h"
 #include "space/space_plan.h"
+#include "truss/apply/log_request.h"
+#include "truss/apply/proposal.h"
 #include "truss/common/coding.h"
 #include "truss/common/testing/sim_runtime.h"
-#include "truss/server/proposal.h"
 
 using namespace truss;
 using namespace truss::server;

@@ -227,7 +227,7 @@ TEST_CASE_FIXTURE(WalCluster, "a member catches up although its lost-data marker
   corrupt_entry(disk, "last", true);
   start({names[1]});
   cluster.kill(names[1]);
-  REQUIRE(disk.open(lost_data_mark(config), {.write = true, .truncate = true}));
+  REQUIRE(disk.open(config.dir().lost_data(), {.write = true, .truncate = true}));
   SUBCASE("it keeps its ID") {
     start(names);
     check_serves(names[1], {"applied", "last"});
@@ -235,7 +235,7 @@ TEST_CASE_FIXTURE(WalCluster, "a member catches up although its lost-data marker
   SUBCASE("also if it does not know what it has lost") {
     REQUIRE(clear_lost_data(disk, config));
     REQUIRE(save_lost_data(disk, config, {LostData::Kind::kBehind}));
-    REQUIRE(disk.open(lost_data_mark(config), {.write = true, .truncate = true}));
+    REQUIRE(disk.open(config.dir().lost_data(), {.write = true, .truncate = true}));
     start(names);
     check_serves(names[1], {"applied", "last"});
   }
@@ -252,7 +252,7 @@ TEST_CASE_FIXTURE(WalCluster, "a member catches up although its lost-data marker
   corrupt_entry(disk, "last", true);
   start({names[1]});
   cluster.kill(names[1]);
-  overwrite_durably(disk, lost_data_mark(cluster.config(names[1])), "misdirected", 4096);
+  overwrite_durably(disk, cluster.config(names[1]).dir().lost_data(), "misdirected", 4096);
   start(names);
   check_serves(names[1], {"applied", "last"});
 }

@@ -1,11 +1,11 @@
-#include "apply/applier.h"
+#include "truss/apply/applier.h"
 
 #include "../mvcc/fixture.h"
-#include "apply/auth_records.h"
+#include "truss/apply/auth_records.h"
+#include "truss/apply/rejections.h"
 #include "truss/auth/nop_tokens.h"
-#include "truss/server/errors.h"
 
-namespace truss::server {
+namespace truss::apply {
 namespace {
 
 /// An Applier on a store, without a member.
@@ -33,10 +33,10 @@ struct LoneApplier {
 
 TEST_CASE("applier: a put over the quota is applied and reported; the alarm blocks only puts") {
   LoneApplier lone(CompatLevel::k36, 1);
-  CHECK(lone.apply(mvcc::PutRequest{.key = "a"}).error() == errors::no_space());
+  CHECK(lone.apply(mvcc::PutRequest{.key = "a"}).error() == rejections::no_space());
   CHECK(lone.data.store->current_revision() == 2);
   REQUIRE(lone.apply(AlarmRequest{AlarmAction::kActivate, {raft::NodeId(1), AlarmType::kNoSpace}}));
-  CHECK(lone.apply(mvcc::PutRequest{.key = "b"}).error() == errors::no_space());
+  CHECK(lone.apply(mvcc::PutRequest{.key = "b"}).error() == rejections::no_space());
   CHECK(lone.apply(mvcc::DeleteRangeRequest{.key = "a"}).value().revision == 3);
 }
 
@@ -57,4 +57,4 @@ TEST_CASE(
 }
 
 }  // namespace
-}  // namespace truss::server
+}  // namespace truss::apply

@@ -1,9 +1,11 @@
-#include "members/level.h"
+#include "truss/apply/level.h"
 
 #include <doctest/doctest.h>
 
+#include "truss/apply/proposal.h"
+
 using namespace truss;
-using namespace truss::server;
+using namespace truss::apply;
 
 namespace {
 

@@ -1,13 +1,13 @@
 #include <doctest/doctest.h>
 
-#include "requests/log_request.h"
+#include "truss/apply/log_request.h"
+#include "truss/apply/proposal.h"
 #include "truss/common/coding.h"
 #include "truss/common/random.h"
-#include "truss/server/proposal.h"
 #include "truss/test_support/hex.h"
 
 using namespace truss;
-using namespace truss::server;
+using namespace truss::apply;
 using test_support::from_hex;
 
 namespace {
@@ -181,7 +181,7 @@ TEST_CASE("changed and cut bytes are decoded or refused, never misread out of bo
 }
 
 TEST_CASE("typed operations have etcd's encoding") {
-  using namespace truss::server;
+  using namespace truss::apply;
   CHECK(encode_body(LeaseGrantRequest{5, 7}) == "\x08\x05\x10\x07");
   CHECK(encode_body(DowngradeInfoSet{}).empty());
   CHECK(encode_body(LeaseCheckpointRequest{{{truss::lease::LeaseId{3}, 0}}}) == "\x0a\x02\x08\x03");

@@ -15,7 +15,7 @@ using waltool::LogEntry;
 
 namespace {
 
-waltool::DataDir log_dir() { return {"/wal", "", ""}; }
+datadir::DataDir log_dir() { return {"/wal", "", ""}; }
 
 /// Index and term of entries.
 using Marks = std::vector<std::pair<std::uint64_t, std::uint64_t>>;

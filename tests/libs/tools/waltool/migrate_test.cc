@@ -40,7 +40,7 @@ struct MigratedMember {
 
   SimFileSystem disk;
   SystemProcess process;
-  waltool::DataDir dir;
+  datadir::DataDir dir;
 };
 
 }  // namespace

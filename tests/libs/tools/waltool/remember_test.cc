@@ -68,7 +68,7 @@ struct Member {
   }
   Result<std::vector<std::string>> undo(SimFileSystem& on) {
     SimNames on_names(on);
-    return waltool::undo_remember(on, on_names, process, dir, waltool::undo_path(dir));
+    return waltool::undo_remember(on, on_names, process, dir, dir.remember_undo());
   }
 
   SimFileSystem disk;
@@ -79,7 +79,7 @@ struct Member {
   std::uint64_t bump = 0;
   std::uint64_t base = 0;     ///< the snapshot index after remember()
   std::int64_t revision = 0;  ///< after remember(), if `bump` is set
-  waltool::DataDir dir;
+  datadir::DataDir dir;
   waltool::Evidence evidence;
   Entries entries;
 };
@@ -203,7 +203,7 @@ TEST_CASE(
                        const std::string state = state_of(member, crashed);
                        if (!is_whole(state)) return state;
                        sealed += state == "sealed";
-                       if (!exists(crashed, waltool::undo_path(member.dir))) {
+                       if (!exists(crashed, member.dir.remember_undo())) {
                          return state == "old" ? "" : state + " without an undo file";
                        }
                        const auto undone = member.undo(crashed);
@@ -229,7 +229,7 @@ TEST_CASE(
   CrashSweep sweep({.seed = 9, .copies_per_point = 3}, [&](SimFileSystem& crashed) -> std::string {
     const std::string state = state_of(member, crashed);
     if (!is_whole(state)) return state;
-    if (exists(crashed, waltool::undo_path(member.dir))) {
+    if (exists(crashed, member.dir.remember_undo())) {
       const auto undone = member.undo(crashed);
       if (!undone) return "undo: " + undone.error().message;
     }

@@ -41,9 +41,9 @@ void make_member(truss::testing::SimFileSystem& disk, const Files& files, std::u
     REQUIRE(disk.sync_dir(dir).has_value());
 }
 
-waltool::DataDir member_dir(FileSystem& fs) { return waltool::locate(fs, "/m").value(); }
+datadir::DataDir member_dir(FileSystem& fs) { return waltool::locate(fs, "/m").value(); }
 
-Entries entries_of(FileSystem& fs, const waltool::DataDir& dir) {
+Entries entries_of(FileSystem& fs, const datadir::DataDir& dir) {
   Entries out;
   const auto take = [&](const waltool::LogEntry& entry) {
     out.emplace_back(entry.index.value(), entry.term.value(), std::string(entry.data));
@@ -53,7 +53,7 @@ Entries entries_of(FileSystem& fs, const waltool::DataDir& dir) {
   return out;
 }
 
-std::vector<std::uint64_t> db_members(FileSystem& fs, const waltool::DataDir& dir) {
+std::vector<std::uint64_t> db_members(FileSystem& fs, const datadir::DataDir& dir) {
   std::vector<std::uint64_t> out;
   const auto facts = waltool::read_db(fs, dir.db).value();
   for (const auto& [id, learner] : waltool::member_ids(facts.membership.members)) out.push_back(id);

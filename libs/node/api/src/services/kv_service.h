@@ -3,8 +3,8 @@
 #include "admission/client_quota.h"
 #include "calls/context.h"
 #include "calls/method.h"
+#include "truss/apply/permissions.h"
 #include "truss/mvcc/cost.h"
-#include "truss/server/permissions.h"
 
 namespace truss::api {
 

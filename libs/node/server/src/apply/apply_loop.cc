@@ -8,7 +8,7 @@
 #include "apply/deferred_response.h"
 #include "repair/known_peers.h"
 #include "requests/request_id.h"
-#include "requests/v2_keys.h"
+#include "truss/apply/v2_keys.h"
 #include "truss/common/log_text.h"
 #include "truss/raft/codec.h"
 #include "truss/server/errors.h"
@@ -283,18 +283,22 @@ void ApplyLoop::note_slow(const raft::Entry& entry, const LogRequest& request, D
 
 /// Returns whether the request succeeded.
 bool ApplyLoop::apply_request(const LogRequest& request, bool fresh) {
-  if (std::holds_alternative<LegacyRequest>(request.op)) {
-    apply_legacy(request);
-  } else if (const auto* version = std::get_if<ClusterVersionSet>(&request.op)) {
-    set_version(version->version);
-  } else if (std::holds_alternative<MemberAttributesSet>(request.op)) {
-    cluster_.set_attributes(request);
-  } else if (!fresh) {
-    return true;
-  } else if (const auto* downgrade = std::get_if<DowngradeInfoSet>(&request.op)) {
-    set_downgrade(downgrade->info);
-  } else {
-    return apply_to_data(request);
+  if (!MembershipApplier::handles(request)) return !fresh || apply_to_data(request);
+  if (const auto* legacy = std::get_if<LegacyRequest>(&request.op)) note_legacy(*legacy);
+  const std::string before = membership_.version();
+  const std::string version = version_set_by(request);
+  if (!version.empty()) check_version(version);
+  if (cluster_.apply(request, fresh)) {
+    // An older release may now open this directory, so the log after the newest snapshot must hold
+    // nothing that it cannot read. Source: etcdserver ForceSnapshot.
+    logger_.info("Cluster version downgrade detected, forcing snapshot",
+                 {{"prev-cluster-version", before}, {"new-cluster-version", version}});
+    lowered_ = true;
+  }
+  if (const auto* set = std::get_if<DowngradeInfoSet>(&request.op);
+      set && fresh && set->info.enabled) {
+    logger_.info("cluster downgrade enabled", {{"target-version", set->info.target_version},
+                                               {"server-version", server_version(level_)}});
   }
   p_.waiters.answer(request.id, applier_.bare_answer());
   return true;
@@ -371,22 +375,14 @@ void ApplyLoop::on_became_leader() {
   p_.listener.leads();
 }
 
-void ApplyLoop::apply_legacy(const LogRequest& request) {
-  const auto& legacy = std::get<LegacyRequest>(request.op);
+void ApplyLoop::note_legacy(const LegacyRequest& request) {
   legacy_seen_ = true;
-  if (writes_v2_key(legacy)) return note_v2_key(legacy.path);
-  if (const std::string version = version_set_by(request); !version.empty())
-    return set_version(version);
-  cluster_.set_attributes(request);
-}
-
-void ApplyLoop::note_v2_key(const std::string& path) {
-  if (std::exchange(v2_key_seen_, true)) return;
+  if (!writes_v2_key(request) || std::exchange(v2_key_seen_, true)) return;
   logger_.warn("ignoring v2 API keys in the raft log: Truss does not store or serve them",
-               {{"first", std::string_view(path)}});
+               {{"first", std::string_view(request.path)}});
 }
 
-void ApplyLoop::set_version(const std::string& version) {
+void ApplyLoop::check_version(const std::string& version) {
   const auto agreed = parse_version(version);
   if (agreed && agreed->minor_only() > version_of(level_).minor_only()) {
     member_.env.process.fatal(
@@ -395,22 +391,8 @@ void ApplyLoop::set_version(const std::string& version) {
         "): start this member from the archive or image for that version, or with a higher "
         "--compat");
   }
-  const std::string before = membership_.version();
-  if (before != version) logger_.info("set cluster version", {{"cluster-version", version}});
-  if (!cluster_.set_version(version)) return;
-  // An older release may now open this directory, so the log after the newest snapshot must hold
-  // nothing that it cannot read. Source: etcdserver ForceSnapshot.
-  logger_.info("Cluster version downgrade detected, forcing snapshot",
-               {{"prev-cluster-version", before}, {"new-cluster-version", version}});
-  lowered_ = true;
-}
-
-void ApplyLoop::set_downgrade(const schema::Downgrade& info) {
-  membership_.set_downgrade(info);
-  if (info.enabled) {
-    logger_.info("cluster downgrade enabled", {{"target-version", info.target_version},
-                                               {"server-version", server_version(level_)}});
-  }
+  if (membership_.version() != version)
+    logger_.info("set cluster version", {{"cluster-version", version}});
 }
 
 void ApplyLoop::apply_conf_change(const raft::Entry& entry, bool fresh) {

@@ -7,11 +7,11 @@
 #include <span>
 #include <vector>
 
-#include "apply/applier.h"
-#include "apply/membership_applier.h"
 #include "consensus/raft_loop.h"
 #include "requests/waiters.h"
 #include "snapshots/snapshots.h"
+#include "truss/apply/applier.h"
+#include "truss/apply/membership_applier.h"
 #include "truss/common/log_rate_limit.h"
 
 namespace truss::server {
@@ -98,8 +98,7 @@ class ApplyLoop final : public StateMachine {
   void apply_conf_change(const raft::Entry& entry, bool fresh);
   void note_peer(const raft::ConfChange& change, const Member& peer);
   void replace_peers(const std::vector<Member>& before);
-  void apply_legacy(const LogRequest& request);
-  void note_v2_key(const std::string& path);
+  void note_legacy(const LegacyRequest& request);
   void snapshot_if_due();
   void bound_replay_time(Duration took);
 
@@ -113,8 +112,7 @@ class ApplyLoop final : public StateMachine {
   void report_skipped_revisions(std::int64_t first);
   Result<> load_installed(const raft::Snapshot& snapshot);
 
-  void set_version(const std::string& version);
-  void set_downgrade(const schema::Downgrade& info);
+  void check_version(const std::string& version);
   [[noreturn]] void diverged(const raft::Entry& entry, const std::string& why) const;
 
   const Parts p_;

@@ -5,11 +5,11 @@
 
 #include "consensus/raft_loop.h"
 #include "consensus/restored_data.h"
-#include "members/mark_file.h"
 #include "members/peer_poll.h"
-#include "requests/log_request.h"
+#include "truss/apply/log_request.h"
 #include "truss/cluster/revision_bump.h"
 #include "truss/common/coding.h"
+#include "truss/datadir/data_dir.h"
 
 namespace truss::server {
 namespace {
@@ -44,11 +44,12 @@ bool any_entry_after(const raft::MemoryStorage& log, raft::Index index,
 /// all, so a marker file keeps that knowledge.
 bool update_authoritative_marker(const ThisMember& member, bool fresh, bool restored) {
   FileSystem& files = member.env.files;
-  const std::string path = join_path(member.dir.member, "authoritative");
+  const std::string path = member.dir.authoritative();
   const bool recorded = exists(files, path);
   const bool chosen = !fresh && (recorded || restored || member.config.force_new_cluster);
   if (chosen == recorded) return chosen;
-  if (const Result<> updated = chosen ? make_mark(files, path) : files.remove(path); !updated) {
+  if (const Result<> updated = chosen ? datadir::make_mark(files, path) : files.remove(path);
+      !updated) {
     member.logger().warn("failed to update the marker file of a restored or forced cluster",
                          {{"path", path}, {"error", updated.error().message}});
   }
@@ -186,7 +187,7 @@ LostDataGuard::LostDataGuard(ThisMember& member, RaftLoop& loop, const raft::Mem
   member.logger().warn(
       "this member has lost data and has not caught up yet; it does not lead or serve clients "
       "until it has (see docs/reference/failure-behavior.md)",
-      {{"marker", lost_data_mark(config)}});
+      {{"marker", config.dir().lost_data()}});
 }
 
 // --- Events ----------------------------------------------------------------------------------

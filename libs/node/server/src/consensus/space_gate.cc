@@ -2,8 +2,9 @@
 
 #include <algorithm>
 
-#include "requests/log_request.h"
+#include "truss/apply/log_request.h"
 #include "truss/mvcc/txn.h"
+#include "truss/server/vocabulary.h"
 
 namespace truss::server {
 namespace {

@@ -3,13 +3,13 @@
 #include <algorithm>
 #include <sstream>
 
-#include "members/paths.h"
 #include "truss/cluster/revision_bump.h"
 #include "truss/common/coding.h"
 #include "truss/common/crc32c.h"
 #include "truss/common/join.h"
 #include "truss/common/own_files.h"
 #include "truss/raft/codec.h"
+#include "truss/server/config.h"
 #include "truss/server/vocabulary.h"
 #include "truss/wal/sync_record.h"
 
@@ -18,8 +18,6 @@ namespace truss::server {
 namespace {
 
 constexpr std::uint64_t kMaxMarkerBytes = 4096;
-
-std::string stranded_path(const Config& config) { return lost_data_mark(config) + ".entries"; }
 
 Result<> replace_durably(FileSystem& files, const std::string& path, ByteView bytes) {
   const std::string temporary = path + ".tmp";
@@ -40,7 +38,7 @@ Result<> save_stranded_entries(FileSystem& files, const Config& config, raft::Sn
   std::string bytes(sizeof(std::uint32_t), '\0');
   raft::encode(message, raft::MessageForm::k36, bytes);
   store_le(bytes.data(), crc32c(ByteView(bytes).substr(sizeof(std::uint32_t))));
-  return replace_durably(files, stranded_path(config), bytes);
+  return replace_durably(files, config.dir().stranded_entries(), bytes);
 }
 
 }  // namespace
@@ -85,14 +83,10 @@ std::string give_up_advice(const Config& config) {
          cluster::kRevisionBumpFlags;
 }
 
-std::string lost_data_mark(const Config& config) {
-  return join_path(DataDir(config).member, "lost-data");
-}
-
 /// The file holds `KIND LEADER INDEX FLOOR-INDEX FLOOR-TERM` in hexadecimal, or is empty for a
 /// wiped directory. Earlier releases omit the floor.
 Result<std::optional<LostData>> load_lost_data(FileSystem& files, const Config& config) {
-  const auto text = read_file(files, lost_data_mark(config), kMaxMarkerBytes);
+  const auto text = read_file(files, config.dir().lost_data(), kMaxMarkerBytes);
   if (!text && text.error().code == Code::kNotFound) return std::nullopt;
   // A file of this size is corrupt, so it is treated like any other unreadable marker.
   if (!text && text.error().code == Code::kResourceExhausted && text.error().sys_errno == 0) {
@@ -100,7 +94,7 @@ Result<std::optional<LostData>> load_lost_data(FileSystem& files, const Config& 
   }
   if (!text) return Unexpected(text.error());
   // A wiped directory has no stranded entries, so an empty marker next to them was truncated.
-  if (text->empty() && !exists(files, stranded_path(config))) return LostData{};
+  if (text->empty() && !exists(files, config.dir().stranded_entries())) return LostData{};
   // An unreadable marker must not make --rejoin discard the directory, so it also means "behind".
   std::istringstream fields(*text);
   std::string kind;
@@ -116,7 +110,7 @@ Result<std::optional<LostData>> load_lost_data(FileSystem& files, const Config& 
 }
 
 Result<> save_lost_data(FileSystem& files, const Config& config, const LostData& loss) {
-  const std::string stranded = stranded_path(config);
+  const std::string stranded = config.dir().stranded_entries();
   std::string text;
   if (loss.kind != LostData::Kind::kWiped) {
     // This file tells a marker that has lost its contents from that of a wiped directory.
@@ -128,7 +122,7 @@ Result<> save_lost_data(FileSystem& files, const Config& config, const LostData&
     TRUSS_TRY(files.remove(stranded));
     TRUSS_TRY(files.sync_dir(parent_path(stranded)));
   }
-  return replace_durably(files, lost_data_mark(config), text);
+  return replace_durably(files, config.dir().lost_data(), text);
 }
 
 Result<> record_lost_entries(FileSystem& files, const Config& config, raft::SnapshotMark floor,
@@ -154,7 +148,7 @@ Result<> record_lost_entries(FileSystem& files, const Config& config, raft::Snap
 
 std::vector<raft::Entry> load_stranded_entries(FileSystem& files, const Config& config,
                                                raft::SnapshotMark floor) {
-  const auto bytes = read_file(files, stranded_path(config));
+  const auto bytes = read_file(files, config.dir().stranded_entries());
   if (!bytes || bytes->size() < sizeof(std::uint32_t)) return {};
   const ByteView body = ByteView(*bytes).substr(sizeof(std::uint32_t));
   if (load_le<std::uint32_t>(bytes->data()) != crc32c(body)) return {};
@@ -164,9 +158,9 @@ std::vector<raft::Entry> load_stranded_entries(FileSystem& files, const Config& 
 }
 
 Result<> clear_lost_data(FileSystem& files, const Config& config) {
-  const std::string path = lost_data_mark(config);
+  const std::string path = config.dir().lost_data();
   if (!exists(files, path)) return {};
-  (void)files.remove(stranded_path(config));
+  (void)files.remove(config.dir().stranded_entries());
   TRUSS_TRY(files.remove(path));
   return files.sync_dir(parent_path(path));
 }

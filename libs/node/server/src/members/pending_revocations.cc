@@ -1,7 +1,8 @@
 #include "members/pending_revocations.h"
 
+#include "truss/apply/proposal.h"
 #include "truss/common/coding.h"
-#include "truss/server/proposal.h"
+#include "truss/server/vocabulary.h"
 
 namespace truss::server {
 namespace {

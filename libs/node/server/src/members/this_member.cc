@@ -23,7 +23,7 @@ Config fit_for(CompatLevel level, Config config) {
 ThisMember::ThisMember(Config configured, const Environment& environment, raft::NodeId self,
                        ClusterId cluster_id, CompatLevel compat)
     : config(fit_for(compat, std::move(configured))),
-      dir(config),
+      dir(config.dir()),
       env(environment),
       id(self),
       cluster(cluster_id),

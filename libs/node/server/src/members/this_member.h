@@ -6,9 +6,9 @@
 
 #include "members/health.h"
 #include "members/live_status.h"
-#include "members/membership.h"
-#include "members/paths.h"
 #include "requests/request_id.h"
+#include "truss/apply/membership.h"
+#include "truss/server/config.h"
 #include "truss/server/server.h"
 
 namespace truss::server {

@@ -5,7 +5,7 @@
 #include <set>
 
 #include "members/cluster_inquiry.h"
-#include "snapshots/db_summary.h"
+#include "truss/apply/db_summary.h"
 #include "truss/cluster/member_json.h"
 #include "truss/raft/codec.h"
 #include "truss/server/snap_files.h"

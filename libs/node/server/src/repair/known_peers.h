@@ -2,8 +2,8 @@
 
 #include <vector>
 
-#include "members/paths.h"
 #include "repair/wal_survey.h"
+#include "truss/server/config.h"
 #include "truss/server/vocabulary.h"
 
 namespace truss::server {

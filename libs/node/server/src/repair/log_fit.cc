@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <set>
 
-#include "members/level.h"
 #include "repair/database_view.h"
-#include "snapshots/database_membership.h"
+#include "truss/apply/database_membership.h"
+#include "truss/apply/level.h"
 #include "truss/cluster/membership.h"
 #include "truss/raft/codec.h"
 #include "truss/server/lost_data.h"
@@ -98,7 +98,7 @@ bool is_restored_without_wal(const DbSummary& db, const WalSurvey& wal, const Da
   // A member that has run on the restored data may have lost all its later transactions, which a
   // repair can bring back. Only a restore lowers the index from one transaction to the next.
   return newest.index == index.value() && newest.revision > 1 &&
-         (!exists(files, dir.wal_location) || views.back()->state().index > newest.index);
+         (!exists(files, dir.wal_location()) || views.back()->state().index > newest.index);
 }
 
 /// Whether the WAL that a restore wrote for this database lies unused in the data directory, while
@@ -106,14 +106,15 @@ bool is_restored_without_wal(const DbSummary& db, const WalSurvey& wal, const Da
 bool ignores_restored_wal(const DbSummary& db, const WalSurvey& wal, const DataDir& dir,
                           FileSystem& files) {
   const raft::Index index(db.meta.consistent_index);
-  if (!dir.has_separate_wal() || exists(files, dir.wal_location) || wal.hard_state.commit <= index)
+  if (!dir.has_separate_wal() || exists(files, dir.wal_location()) ||
+      wal.hard_state.commit <= index)
     return false;
   // etcd 3.4 can run on a copy of the restored WAL without raising the index, until a key changes.
   // Each term after the first begins with an empty entry.
   const bool has_writes =
       wal.first != raft::Index(1) || wal.last.value() >= wal.subjects.size() + wal.terms.size();
   if (!has_writes) return false;
-  const WalSurvey restored = survey_wal(files, dir.default_wal);
+  const WalSurvey restored = survey_wal(files, dir.default_wal());
   return restored.last == index &&
          restored.snapshots == std::vector{raft::SnapshotMark{index, raft::Term(1)}};
 }
@@ -198,7 +199,7 @@ Result<> check_database_belongs(const DbSummary& db, const WalSurvey& wal, const
 
 Result<> record_snapshot(raft::SnapshotMark mark, const std::string& db_path, const WalSurvey& wal,
                          const Config& config, const Environment& environment) {
-  const DataDir dir(config);
+  const DataDir dir = config.dir();
   TRUSS_ASSIGN(const DbSummary db, read_db_summary(environment.files, db_path));
   if (!wal.intact && db.meta.term != 0) return {};
   TRUSS_ASSIGN(const CompatLevel level, decide_level(config.compat, db, "", db_path));

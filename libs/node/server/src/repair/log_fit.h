@@ -2,10 +2,10 @@
 
 #include <optional>
 
-#include "members/paths.h"
 #include "repair/database_protocol.h"
 #include "repair/wal_survey.h"
-#include "snapshots/db_summary.h"
+#include "truss/apply/db_summary.h"
+#include "truss/server/config.h"
 #include "truss/server/server.h"
 
 namespace truss::server {

@@ -4,8 +4,8 @@
 #include <charconv>
 #include <cstdlib>
 
-#include "members/paths.h"
 #include "truss/common/own_files.h"
+#include "truss/server/config.h"
 
 namespace truss::server {
 namespace {
@@ -17,7 +17,7 @@ constexpr std::string_view kRollbackPrefix = "rollback-";
 Quarantine::Quarantine(FileSystem& files, Clock& clock, const Config& config)
     : files_(files),
       clock_(clock),
-      dir_(join_path(DataDir(config).member, "quarantine")),
+      dir_(config.dir().quarantine()),
       max_repairs_(config.max_repairs) {}
 
 std::int64_t Quarantine::now_seconds() const {

@@ -27,7 +27,7 @@ class StartupRepair {
       : config_(config),
         env_(environment),
         desk_(desk),
-        dir_(config),
+        dir_(config.dir()),
         fault_(fault),
         wal_(fault.wal),
         damage_(fault.damage),

@@ -1,8 +1,9 @@
 #include "repair/wal_puts.h"
 
 #include "repair/renamed_files.h"
-#include "requests/log_request.h"
+#include "truss/apply/log_request.h"
 #include "truss/raft/codec.h"
+#include "truss/server/vocabulary.h"
 #include "truss/wal/salvage.h"
 #include "truss/wal/scan.h"
 

@@ -2,10 +2,11 @@
 
 #include <algorithm>
 
-#include "requests/log_request.h"
+#include "truss/apply/log_request.h"
 #include "truss/cluster/membership.h"
 #include "truss/common/zeros.h"
 #include "truss/raft/codec.h"
+#include "truss/server/vocabulary.h"
 #include "truss/wal/log_reader.h"
 #include "truss/wal/maintenance.h"
 #include "truss/wal/segment.h"

@@ -1,6 +1,6 @@
 #include "serve/downgrade_requests.h"
 
-#include "requests/log_request.h"
+#include "truss/apply/log_request.h"
 #include "truss/server/errors.h"
 
 namespace truss::server {

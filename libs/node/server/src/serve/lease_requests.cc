@@ -5,8 +5,8 @@
 #include <mutex>
 
 #include "members/leader_request.h"
-#include "requests/log_request.h"
 #include "requests/once_callback.h"
+#include "truss/apply/log_request.h"
 #include "truss/mvcc/errors.h"
 #include "truss/server/errors.h"
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "requests/log_request.h"
+#include "truss/apply/log_request.h"
 #include "truss/mvcc/txn.h"
 #include "truss/server/errors.h"
 

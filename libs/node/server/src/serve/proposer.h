@@ -5,10 +5,10 @@
 
 #include "admission/quota_queue.h"
 #include "admission/write_admission.h"
-#include "apply/alarms.h"
-#include "apply/quota.h"
 #include "consensus/raft_loop.h"
-#include "truss/server/proposal.h"
+#include "truss/apply/alarms.h"
+#include "truss/apply/proposal.h"
+#include "truss/apply/quota.h"
 
 namespace truss::server {
 

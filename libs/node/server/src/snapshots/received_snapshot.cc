@@ -1,7 +1,7 @@
 #include "snapshots/received_snapshot.h"
 
-#include "snapshots/database_membership.h"
-#include "snapshots/db_summary.h"
+#include "truss/apply/database_membership.h"
+#include "truss/apply/db_summary.h"
 #include "truss/bolt/meta.h"
 #include "truss/bolt/verify.h"
 #include "truss/schema/auth.h"

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "requests/log_request.h"
+#include "truss/apply/log_request.h"
 
 namespace truss::server {
 namespace {
@@ -36,7 +36,7 @@ std::vector<raft::NodeId> quota_alarms(const DiskAlarm::Parts& parts,
 DiskAlarm::DiskAlarm(Parts parts)
     : p_(parts),
       member_(parts.member),
-      legacy_mark_(join_path(member_.dir.member, "disk-full")),
+      legacy_mark_(member_.dir.disk_full()),
       has_legacy_mark_(exists(member_.env.files, legacy_mark_)) {}
 
 bool DiskAlarm::is_on(raft::NodeId member) const {

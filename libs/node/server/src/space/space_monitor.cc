@@ -41,7 +41,7 @@ bool SpaceMonitor::is_needed(const ThisMember& member) {
 void SpaceMonitor::prepare(Config& config, const Environment& environment) {
   if (!keeps_reserve(config, environment)) return;
   DiskReserve& reserve = *environment.reserve;
-  const std::string dir = nearest_existing(environment.files, DataDir(config).wal);
+  const std::string dir = nearest_existing(environment.files, config.dir().wal);
   const auto usage = reserve.usage(GrowingFile::kWal, dir);
   if (!usage) return;
   config.wal_segment_bytes = SpacePlan::segment_bytes(config.wal_segment_bytes, usage->size_bytes);

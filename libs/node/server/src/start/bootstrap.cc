@@ -5,11 +5,11 @@
 #include <set>
 
 #include "repair/quarantine.h"
-#include "snapshots/database_membership.h"
 #include "start/force_new_cluster.h"
 #include "start/joining.h"
 #include "start/recovery.h"
 #include "start/wal_location.h"
+#include "truss/apply/database_membership.h"
 #include "truss/cluster/member_json.h"
 #include "truss/cluster/membership.h"
 #include "truss/raft/codec.h"
@@ -436,7 +436,7 @@ std::vector<raft::Entry> bootstrap_entries(const Config& config, ClusterId clust
 
 Result<Opened> open_data_dir(const Config& config, ClusterInquiry& inquiry, const Environment& env,
                              Executor& allocator, Recovery& recovery) {
-  const DataDir dir(config);
+  const DataDir dir = config.dir();
   TRUSS_ASSIGN(const bool vacant, is_vacant(dir, env.files));
   const bool bumps = config.force_new_cluster && config.bump_revision > 0;
   if (vacant && bumps) {

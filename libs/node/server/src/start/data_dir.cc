@@ -4,10 +4,10 @@
 #include <cerrno>
 
 #include "repair/log_fit.h"
-#include "requests/log_request.h"
-#include "requests/v2_keys.h"
-#include "snapshots/database_membership.h"
 #include "snapshots/received_snapshot.h"
+#include "truss/apply/database_membership.h"
+#include "truss/apply/log_request.h"
+#include "truss/apply/v2_keys.h"
 #include "truss/bolt/bolt.h"
 #include "truss/common/mapping_faults.h"
 #include "truss/snap/snap_file.h"
@@ -313,7 +313,7 @@ Result<StartingRoot> find_starting_root(const DataDir& dir, const Config& config
   if (config.map_populate) preload_small_database(dir.db, files);
   // A member that is recovered by force has no peer to repair it later, so it verifies everything.
   const auto checkpoint = uses_checkpoint(config) && !config.force_new_cluster
-                              ? mvcc::load_checkpoint(files, dir.checkpoint, dir.db)
+                              ? mvcc::load_checkpoint(files, dir.checkpoint(), dir.db)
                               : fail(Code::kNotFound, "");
   if (checkpoint) return StartingRoot{checkpoint->root, checkpoint};
   TRUSS_ASSIGN(bolt::SoundRoot root, bolt::find_sound_root(files, dir.db, config.processors));

@@ -4,11 +4,12 @@
 #include <string>
 #include <vector>
 
-#include "members/level.h"
-#include "members/paths.h"
-#include "snapshots/db_summary.h"
+#include "truss/apply/db_summary.h"
+#include "truss/apply/level.h"
 #include "truss/bolt/sound_root.h"
+#include "truss/mvcc/checkpoint.h"
 #include "truss/raft/types.h"
+#include "truss/server/config.h"
 #include "truss/server/server.h"
 #include "truss/wal/wal.h"
 

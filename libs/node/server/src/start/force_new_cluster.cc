@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "apply/offline_applier.h"
+#include "truss/apply/offline_apply.h"
 #include "truss/cluster/member_json.h"
 #include "truss/cluster/membership.h"
 #include "truss/cluster/revision_bump.h"

@@ -97,7 +97,7 @@ class Inspector {
         env_(env),
         progress_(progress),
         facts_(facts),
-        dir_(config),
+        dir_(config.dir()),
         record_(wal::read_sync_record(env.files, dir_.wal)) {}
 
   void run() {
@@ -274,7 +274,7 @@ DirectoryFacts inspect_directory(const Config& config, const Environment& env, E
   const WalExtent extent = reads_all ? WalExtent::kAll : WalExtent::kNeeded;
   DirectoryFacts facts{progress.start_error
                            ? Unexpected(*progress.start_error)
-                           : examine(DataDir(config), config, env.files, helper, extent)};
+                           : examine(config.dir(), config, env.files, helper, extent)};
   if (const auto loss = load_lost_data(env.files, config).value_or(std::nullopt)) {
     (loss->kind == LostData::Kind::kWiped ? facts.marked_wiped : facts.marked_behind) = true;
   }
@@ -285,7 +285,7 @@ DirectoryFacts inspect_directory(const Config& config, const Environment& env, E
 DirectoryFacts facts_after_repair(const DirectoryFacts& facts, const DatabaseState& state,
                                   const Config& config, const Environment& env) {
   const DatabaseFault& fault = *facts.database_fault;
-  const std::string path = DataDir(config).db;
+  const std::string path = config.dir().db;
   const auto corrupt = read_db_summary(env.files, path);
   StartingDb db{corrupt.value_or(DbSummary())};
   const bool unreadable = !corrupt && env.files.stat(path).value_or(FileInfo()).size > 0;

@@ -28,7 +28,7 @@ Result<> check_start_after_repair(const DirectoryFacts& facts, const Config& con
 /// Returns the forecast for the directory as wal::finish_rewrite() would leave it.
 StartForecast forecast_after_rewrite(const Config& config, const Environment& env,
                                      bool undecodable) {
-  const std::string dir = DataDir(config).wal;
+  const std::string dir = config.dir().wal;
   auto old = wal::list_segments(env.files, dir).value_or(std::vector<wal::SegmentName>());
   old.resize(wal::count_superseded(old));
   RenamedFiles files(env.files, dir);
@@ -51,7 +51,7 @@ Result<Verdict> Recovery::run() {
     env_.logger.info("inspected the data directory", {{"case", std::string_view(row.name)}});
     if (row.action == kStart) return start(std::move(facts));
     if (row.action == kFinishRewrite) {
-      TRUSS_TRY(wal::finish_rewrite(env_.files, DataDir(config_).wal));
+      TRUSS_TRY(wal::finish_rewrite(env_.files, config_.dir().wal));
     } else if (row.action == kAcceptRollback) {
       progress_.cluster_rolled_back = true;
     } else if (row.action == kRepairDatabase) {
@@ -101,7 +101,7 @@ Result<> Recovery::rebuild_database(const DirectoryFacts& facts) {
 /// Once the database has checksums, nothing would show that the record is stale.
 Result<> Recovery::remove_stale_record(const DirectoryFacts& facts) {
   if (!facts.stale_record) return {};
-  const DataDir dir(config_);
+  const DataDir dir = config_.dir();
   if (facts.record_is_ahead) {
     env_.logger.warn(
         "the WAL is older than its sync record, but another program has written the database "
@@ -116,7 +116,7 @@ void Recovery::warn_of_copy(const WalRepair& repair) {
   env_.logger.warn(
       "the data directory is a copy or a restored backup whose WAL is older than its sync record; "
       "starting without the later writes",
-      {{"path", DataDir(config_).wal},
+      {{"path", config_.dir().wal},
        {"lost", repair.has_lost() ? repair.lost_text() : "no entries"}});
 }
 

@@ -29,7 +29,7 @@ Error obstacle_error(Facts f, Flags) { return f.wal_repair->refusal(); }
 
 Error in_use_error(Facts f, Flags flags) {
   if (!f.opening) return f.opening.error();
-  return explain_lock(DataDir(flags).wal, {Code::kUnavailable, ""});
+  return explain_lock(flags.dir().wal, {Code::kUnavailable, ""});
 }
 
 Error wiped_error(Facts f, Flags flags) {
@@ -38,7 +38,7 @@ Error wiped_error(Facts f, Flags flags) {
               ". If this directory is meant to replace the whole old cluster, start the member "
               "once with --force-new-cluster " +
               cluster::kRevisionBumpFlags + ", or stop the old members and delete " +
-              lost_data_mark(flags)};
+              flags.dir().lost_data()};
 }
 
 Error limit_error(Facts f, Flags flags) {

@@ -42,7 +42,7 @@ std::string encode_wal_location(std::string wal, const wal::Identity& identity,
 Result<> record_wal_location(const DataDir& dir, const wal::Identity& identity,
                              const Environment& env) {
   if (!env.identify_file) return {};
-  const std::string& path = dir.wal_location;
+  const std::string path = dir.wal_location();
   const std::string bytes = encode_wal_location(dir.wal, identity, env.identify_file);
   if (read_file(env.files, path, kMaxWalLocationBytes).value_or("") == bytes) return {};
   const auto write = [&]() -> Result<> {
@@ -56,12 +56,12 @@ Result<> record_wal_location(const DataDir& dir, const wal::Identity& identity,
 }
 
 bool has_wal_location(const DataDir& dir, FileSystem& files) {
-  return exists(files, dir.wal_location);
+  return exists(files, dir.wal_location());
 }
 
 std::optional<wal::Identity> recorded_identity(const DataDir& dir, const Environment& env) {
   if (!env.identify_file) return std::nullopt;
-  const auto bytes = read_file(env.files, dir.wal_location, kMaxWalLocationBytes);
+  const auto bytes = read_file(env.files, dir.wal_location(), kMaxWalLocationBytes);
   if (!bytes || bytes->size() < 2 * sizeof(std::uint64_t)) return std::nullopt;
   const wal::Identity identity{raft::NodeId(load_le<std::uint64_t>(bytes->data())),
                                load_le<std::uint64_t>(bytes->data() + sizeof(std::uint64_t))};

@@ -2,7 +2,7 @@
 
 #include <optional>
 
-#include "members/paths.h"
+#include "truss/server/config.h"
 #include "truss/server/server.h"
 #include "truss/wal/record.h"
 

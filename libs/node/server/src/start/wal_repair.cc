@@ -6,8 +6,8 @@
 #include "repair/entry_search.h"
 #include "repair/quarantine.h"
 #include "repair/startup_repair.h"
-#include "snapshots/database_membership.h"
 #include "start/bootstrap.h"
+#include "truss/apply/database_membership.h"
 #include "truss/raft/codec.h"
 #include "truss/server/lost_data.h"
 #include "truss/server/snap_files.h"
@@ -56,8 +56,7 @@ bool WalRepair::diagnose() {
   if (applied_ > log_.last.index) note_database_ahead();
   if (log_.corruption.empty() && applied_ <= log_.last.index && !snapshot_leads_to_database() &&
       !record_leads_to_database() && consecutive_end(applied_) == log_.last.index) {
-    log_.corruption =
-        DataDir(*config_).snap + ": no intact .snap file matches the start of the WAL";
+    log_.corruption = config_->dir().snap + ": no intact .snap file matches the start of the WAL";
   }
   return !log_.corruption.empty();
 }
@@ -69,7 +68,7 @@ void WalRepair::note_database_ahead() {
   const auto is_self = [&](const Member& m) { return m.id == log_.identity->node_id; };
   if (!log_.corruption.empty() || !log_.identity) return;
   if (std::ranges::none_of(db_.membership.members, is_self)) return;
-  const DataDir dir(*config_);
+  const DataDir dir = config_->dir();
   log_.corruption = dir.wal + ": the log ends at entry " + std::to_string(log_.last.index.value()) +
                     ", but " + dir.db + " has applied entry " + std::to_string(applied_.value());
 }
@@ -232,7 +231,7 @@ raft::HardState WalRepair::hard_state() const {
 Result<> WalRepair::ask_peers(const Environment& env, RepairDesk& desk, bool restored_backup) {
   const std::vector<Member>& members = db_.membership.members;
   if (!has_lost() || gives_up() || !log_.end_known || members.empty() ||
-      count_member_changes() > 0 || exists(env.files, lost_data_mark(*config_))) {
+      count_member_changes() > 0 || exists(env.files, config_->dir().lost_data())) {
     return {};
   }
   env.logger.warn("the WAL has lost entries; asking the other members for a copy",
@@ -251,7 +250,7 @@ Result<> WalRepair::ask_peers(const Environment& env, RepairDesk& desk, bool res
 }
 
 Result<> WalRepair::write(const Environment& env) const {
-  const DataDir dir(*config_);
+  const DataDir dir = config_->dir();
   // The new WAL drops entries that the database covers. The process that wrote the database may
   // have ended before it synced the last transaction or the file's name.
   if (exists(env.files, dir.db)) {

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "repair/repair_desk.h"
-#include "snapshots/db_summary.h"
+#include "truss/apply/db_summary.h"
 #include "truss/cluster/membership.h"
 #include "truss/wal/salvage.h"
 

@@ -1,6 +1,6 @@
 #include "upkeep/lease_clock.h"
 
-#include "requests/log_request.h"
+#include "truss/apply/log_request.h"
 
 namespace truss::server {
 

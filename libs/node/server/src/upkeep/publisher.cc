@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "requests/log_request.h"
+#include "truss/apply/log_request.h"
 #include "truss/cluster/member_json.h"
 #include "truss/server/errors.h"
 

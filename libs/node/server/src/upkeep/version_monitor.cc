@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "requests/log_request.h"
+#include "truss/apply/log_request.h"
 
 namespace truss::server {
 namespace {

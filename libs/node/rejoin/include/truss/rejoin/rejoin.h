@@ -94,10 +94,7 @@ class Rejoin {
 
   server::Config& config_;
   const Environment env_;
-  const std::string member_dir_;
-  const std::string wal_dir_;
-  const std::string voter_marker_;
-  const std::string learner_marker_;
+  const datadir::DataDir dir_;
 };
 
 }  // namespace truss::rejoin

@@ -2,9 +2,10 @@
 
 #include <absl/functional/any_invocable.h>
 
+#include "truss/apply/response.h"
 #include "truss/common/error.h"
 #include "truss/server/requester.h"
-#include "truss/server/response.h"
+#include "truss/server/vocabulary.h"
 
 namespace truss::server {
 

@@ -102,6 +102,7 @@ struct Config {
   std::int64_t disk_reserve_bytes = -1;
   bool auto_disarm = false;  ///< end this member's NOSPACE once its db is well below the quota
 
+  DataDir dir() const { return DataDir::at(data_dir, wal_dir); }
   /// Ticks without a leader before a follower stands for election.
   std::uint32_t election_ticks() const {
     return static_cast<std::uint32_t>(election_timeout / heartbeat_interval);

@@ -1,5 +1,6 @@
 #pragma once
 
+#include "truss/apply/rejections.h"
 #include "truss/common/error.h"
 #include "truss/server/requester.h"
 
@@ -7,10 +8,10 @@
 /// that go on the wire. Source: api/v3rpc/rpctypes/error.go.
 namespace truss::server::errors {
 
+using namespace apply::rejections;
+
 Error compacted();            ///< OutOfRange
 Error future_revision();      ///< OutOfRange
-Error no_space();             ///< ResourceExhausted
-Error corrupt();              ///< DataLoss
 Error too_many_requests();    ///< Unknown on the wire, as etcd's own mapping has it
 Error request_too_large();    ///< InvalidArgument
 Error key_not_found();        ///< InvalidArgument
@@ -28,14 +29,9 @@ Error timeout();                    ///< Unavailable
 Error timeout_leader_fail();        ///< Unavailable
 Error timeout_connection_lost();    ///< Unavailable
 Error unhealthy();                  ///< Unavailable
-Error member_exists();              ///< FailedPrecondition
-Error peer_url_exists();            ///< FailedPrecondition
 Error member_not_enough_started();  ///< Unknown on the wire, as etcd's own mapping has it
 Error member_bad_urls();            ///< InvalidArgument
-Error member_not_found();           ///< NotFound
-Error member_not_learner();         ///< FailedPrecondition
 Error learner_not_ready();          ///< FailedPrecondition
-Error too_many_learners();          ///< FailedPrecondition
 Error bad_leader_transferee();      ///< FailedPrecondition
 Error downgrade_version_format();   ///< InvalidArgument
 Error downgrade_target();           ///< InvalidArgument

@@ -1,10 +1,10 @@
 #pragma once
 
+#include "truss/apply/proposal.h"
 #include "truss/auth/auth_info.h"
 #include "truss/common/bytes.h"
 #include "truss/server/admission_queue.h"
 #include "truss/server/callbacks.h"
-#include "truss/server/proposal.h"
 
 namespace truss::server {
 

@@ -57,8 +57,6 @@ struct LostData {
   raft::SnapshotMark floor{};
 };
 
-/// Returns the path of the marker file.
-std::string lost_data_mark(const Config& config);
 /// Returns nullopt if there is no marker file. Errors: I/O errors.
 Result<std::optional<LostData>> load_lost_data(FileSystem& files, const Config& config);
 /// Replaces the marker file atomically. The file is durable on return.

@@ -61,13 +61,6 @@ struct DivergingKeys {
   friend bool operator==(const DivergingKeys&, const DivergingKeys&) = default;
 };
 
-/// Counts of applied membership changes, named after the operations of etcd's v2 store.
-struct MembershipWrites {
-  std::uint64_t created = 0;
-  std::uint64_t set = 0;
-  std::uint64_t deleted = 0;
-};
-
 /// Values for /metrics. Counts are totals since the member started.
 struct Counters {
   std::uint64_t proposals_committed = 0;

@@ -1,31 +1,29 @@
 #pragma once
 
+#include "truss/apply/vocabulary.h"
 #include "truss/cluster/initial_cluster.h"
 #include "truss/cluster/member.h"
 #include "truss/cluster/peer_queries.h"
 #include "truss/cluster/release.h"
 #include "truss/cluster/transport.h"
+#include "truss/datadir/data_dir.h"
 
-/// Names from libs/cluster that are used throughout the server.
+/// Names from lower libraries that are used throughout the server.
 namespace truss::server {
+
+using namespace apply;
+using datadir::DataDir;
 
 using cluster::ClusterId;
 using cluster::compute_cluster_id;
 using cluster::compute_member_id;
-using cluster::id_text;
 using cluster::InitialCluster;
-using cluster::Member;
 using cluster::parse_initial_cluster;
 
 using cluster::cluster_version_of;
-using cluster::CompatLevel;
 using cluster::is_release_before;
-using cluster::kDefaultLevel;
-using cluster::level_name;
 using cluster::parse_compat_level;
-using cluster::parse_version;
 using cluster::server_version;
-using cluster::Version;
 using cluster::version_of;
 
 using cluster::NullPeerQueries;

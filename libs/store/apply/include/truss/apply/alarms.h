@@ -6,10 +6,10 @@
 #include <set>
 #include <vector>
 
+#include "truss/apply/response.h"
 #include "truss/mvcc/backend.h"
-#include "truss/server/response.h"
 
-namespace truss::server {
+namespace truss::apply {
 
 /// The alarms that are on, kept in bucket `alarm`. Thread: apply; those marked *any* take a lock.
 class Alarms {
@@ -40,4 +40,4 @@ class Alarms {
   std::array<std::atomic<int>, 3> counts_ = {};  // by type; requests may name others
 };
 
-}  // namespace truss::server
+}  // namespace truss::apply

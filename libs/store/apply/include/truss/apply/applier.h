@@ -1,17 +1,19 @@
 #pragma once
 
+#include <absl/functional/any_invocable.h>
+
 #include <functional>
 #include <span>
 #include <string>
 
-#include "apply/alarms.h"
-#include "apply/quota.h"
-#include "requests/log_request.h"
+#include "truss/apply/alarms.h"
+#include "truss/apply/log_request.h"
+#include "truss/apply/permissions.h"
+#include "truss/apply/quota.h"
+#include "truss/apply/response.h"
 #include "truss/mvcc/response_reads.h"
-#include "truss/server/callbacks.h"
-#include "truss/server/permissions.h"
 
-namespace truss::server {
+namespace truss::apply {
 
 /// Applies a request from the log to keys, leases, users and alarms, and returns its response.
 /// Every member must reach the same state, so the result depends only on the preceding requests.
@@ -42,7 +44,7 @@ class Applier {
   Answer apply(const LogRequest& request, raft::Index index, mvcc::ResponseReads* reads = nullptr);
   /// Calls `done` inside the call or, for a `physical` compaction, on any thread once the records
   /// are deleted.
-  void compact(const CompactionRequest& request, ApplyCallback done);
+  void compact(const CompactionRequest& request, absl::AnyInvocable<void(Answer)> done);
   /// Returns the response for a request whose only result is the current revision.
   Answer bare_answer() const { return ApplyResponse{p_.store.current_revision(), {}}; }
 
@@ -69,4 +71,4 @@ class Applier {
   mvcc::ResponseReads* reads_ = nullptr;  ///< of the request that is being applied
 };
 
-}  // namespace truss::server
+}  // namespace truss::apply

@@ -3,7 +3,7 @@
 #include "truss/auth/backend.h"
 #include "truss/mvcc/backend.h"
 
-namespace truss::server {
+namespace truss::apply {
 
 /// Stores the auth store's records in the backend. Thread: apply, or the thread that starts the
 /// server.
@@ -23,4 +23,4 @@ class AuthRecords final : public auth::AuthBackend {
   mvcc::Backend& backend_;
 };
 
-}  // namespace truss::server
+}  // namespace truss::apply

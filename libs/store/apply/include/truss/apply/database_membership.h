@@ -1,12 +1,12 @@
 #pragma once
 
-#include "snapshots/db_summary.h"
+#include "truss/apply/db_summary.h"
 #include "truss/snap/v2_store.h"
 #include "truss/wal/record.h"
 
 /// Reads the membership from the database, for snapshots that have no v2 data. etcd 3.8 writes no
 /// `.snap` files and sends such snapshots, and etcd 3.7 accepts both. Thread: any.
-namespace truss::server {
+namespace truss::apply {
 
 /// Returns the members as the database lists them, sorted by ID.
 snap::V2Membership stored_membership(const DbSummary& db);
@@ -23,4 +23,4 @@ snap::V2Membership membership_at(const raft::SnapshotMetadata& snapshot, const D
 /// etcd 3.6, the member list in the database could be wrong without anyone noticing.
 bool replaces_snap_file(const DbSummary& db, const wal::SnapshotRecord& record);
 
-}  // namespace truss::server
+}  // namespace truss::apply

@@ -5,7 +5,7 @@
 #include "truss/common/file_system.h"
 #include "truss/schema/summary.h"
 
-namespace truss::server {
+namespace truss::apply {
 
 using DbSummary = schema::Summary;
 
@@ -18,4 +18,4 @@ Result<DbSummary> read_db_summary(FileSystem& files, const std::string& path,
 /// returned unchanged.
 Error explain_lock(const std::string& path, Error error);
 
-}  // namespace truss::server
+}  // namespace truss::apply

@@ -5,12 +5,12 @@
 #include <string_view>
 #include <vector>
 
+#include "truss/apply/vocabulary.h"
 #include "truss/raft/types.h"
 #include "truss/schema/summary.h"
-#include "truss/server/config.h"
 
 /// Which release an existing directory belongs to.
-namespace truss::server {
+namespace truss::apply {
 
 /// A database, and the compatibility level at which it is opened.
 struct DirectoryLevel {
@@ -32,4 +32,4 @@ Result<CompatLevel> decide_level(std::optional<CompatLevel> wanted, const schema
 Result<> raise_level(std::optional<CompatLevel> wanted, const std::vector<raft::Entry>& entries,
                      const std::string& where, DirectoryLevel& verdict);
 
-}  // namespace truss::server
+}  // namespace truss::apply

@@ -5,6 +5,7 @@
 #include <variant>
 #include <vector>
 
+#include "truss/apply/response.h"
 #include "truss/auth/auth_info.h"
 #include "truss/auth/requests.h"
 #include "truss/common/bytes.h"
@@ -12,10 +13,9 @@
 #include "truss/lease/lessor.h"
 #include "truss/mvcc/requests.h"
 #include "truss/schema/membership.h"
-#include "truss/server/response.h"
 
 /// What one normal log entry asks for. All views point into the entry's bytes.
-namespace truss::server {
+namespace truss::apply {
 
 struct CompactionRequest {
   std::int64_t revision = 0;
@@ -85,4 +85,21 @@ struct LogRequest {
 /// Errors: kCorruption if it is neither.
 Result<LogRequest> decode_log_request(ByteView data);
 
-}  // namespace truss::server
+/// Encodes an operation for Proposer::propose() or encode_internal_request().
+std::string encode_body(const CompactionRequest& op);
+std::string encode_body(const LeaseGrantRequest& op);
+std::string encode_body(const LeaseRevokeRequest& op);
+std::string encode_body(const LeaseCheckpointRequest& op);
+std::string encode_body(const AlarmRequest& op);
+std::string encode_body(const ClusterVersionSet& op);
+std::string encode_body(const MemberAttributesSet& op);
+std::string encode_body(const DowngradeInfoSet& op);
+
+/// Returns the cluster version that `request` sets, or an empty string if it sets none.
+std::string version_set_by(const LogRequest& request);
+
+/// The request inside a txn's op field. Errors: kCorruption.
+Result<mvcc::TxnRequest> decode_txn_request(ByteView body);
+Result<mvcc::PutRequest> decode_put_request(ByteView body);
+
+}  // namespace truss::apply

@@ -7,15 +7,14 @@
 #include <string>
 #include <vector>
 
+#include "truss/apply/response.h"
+#include "truss/apply/vocabulary.h"
 #include "truss/cluster/member_json.h"
 #include "truss/mvcc/backend.h"
 #include "truss/schema/membership.h"
-#include "truss/server/config.h"
-#include "truss/server/maintenance.h"
-#include "truss/server/vocabulary.h"
 #include "truss/snap/v2_store.h"
 
-namespace truss::server {
+namespace truss::apply {
 
 /// Who is in the cluster, who was, and what version it agreed on: the state that membership entries
 /// of the log build, kept in bolt (`members`, `members_removed`, `cluster`) and, at each snapshot,
@@ -88,4 +87,4 @@ class Membership {
   MembershipWrites published_writes_;
 };
 
-}  // namespace truss::server
+}  // namespace truss::apply

@@ -1,9 +1,9 @@
 #pragma once
 
-#include "members/membership.h"
-#include "requests/log_request.h"
+#include "truss/apply/log_request.h"
+#include "truss/apply/membership.h"
 
-namespace truss::server {
+namespace truss::apply {
 
 /// A decoded entry that adds, promotes, updates or removes a member.
 struct MemberChange {
@@ -32,13 +32,15 @@ class MembershipApplier {
 
   /// Errors: those of Membership::check(). Every member then rejects the change.
   Result<> apply(const MemberChange& entry);
-  /// Returns whether the stored cluster version was lowered.
-  bool set_version(const std::string& version);
-  /// Applies a request that publishes a member's name and client URLs, in its v3 or v2 form.
-  /// Returns false for any other request.
-  bool set_attributes(const LogRequest& request);
+  /// Whether the request is for this class. All other requests are for the Applier.
+  static bool handles(const LogRequest& request);
+  /// Applies such a request. `fresh` says that the database lacks its entry. Returns whether the
+  /// stored cluster version was lowered.
+  bool apply(const LogRequest& request, bool fresh);
 
  private:
+  bool set_version(const std::string& version);
+  void set_attributes(const LegacyRequest& request);
   void store_versions();
 
   Membership& membership_;
@@ -47,4 +49,4 @@ class MembershipApplier {
   bool attached_ = false;
 };
 
-}  // namespace truss::server
+}  // namespace truss::apply

@@ -2,13 +2,13 @@
 
 #include <vector>
 
+#include "truss/apply/vocabulary.h"
 #include "truss/auth/auth_info.h"
 #include "truss/auth/store.h"
 #include "truss/lease/lessor.h"
 #include "truss/mvcc/requests.h"
-#include "truss/server/vocabulary.h"
 
-namespace truss::server {
+namespace truss::apply {
 
 /// Checks whether a user is permitted to do everything that a request would do. Log entries are
 /// checked when they are applied and must get the same result on every member, so the rule depends
@@ -47,4 +47,4 @@ class Permissions {
   const Rule rule_;
 };
 
-}  // namespace truss::server
+}  // namespace truss::apply

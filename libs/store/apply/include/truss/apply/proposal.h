@@ -6,7 +6,7 @@
 #include "truss/auth/auth_info.h"
 #include "truss/common/bytes.h"
 
-namespace truss::server {
+namespace truss::apply {
 
 /// Operations that go through the log, by their field number in etcd's InternalRaftRequest.
 enum class Op : std::uint32_t {
@@ -52,4 +52,4 @@ SharedBytes encode_internal_request(Op op, ByteView body, std::uint64_t id,
 /// zeros, but prevExist and refresh. Source: etcdserverpb.Request.
 SharedBytes encode_legacy_put(std::uint64_t id, std::string_view path, std::string_view value);
 
-}  // namespace truss::server
+}  // namespace truss::apply

@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <cstdint>
 
+#include "truss/apply/vocabulary.h"
 #include "truss/mvcc/backend.h"
 #include "truss/mvcc/txn.h"
-#include "truss/server/vocabulary.h"
 
-namespace truss::server {
+namespace truss::apply {
 
 /// How large the db file may grow. Applied writes count before they reach the file. Thread: any.
 class Quota {
@@ -41,4 +41,4 @@ class Quota {
   const std::int64_t limit_;
 };
 
-}  // namespace truss::server
+}  // namespace truss::apply

@@ -5,12 +5,12 @@
 #include <variant>
 #include <vector>
 
+#include "truss/apply/vocabulary.h"
 #include "truss/mvcc/requests.h"
 #include "truss/raft/types.h"
 #include "truss/schema/auth.h"
-#include "truss/server/vocabulary.h"
 
-namespace truss::server {
+namespace truss::apply {
 
 struct LeaseGrantResult {
   std::int64_t id = 0;
@@ -41,6 +41,13 @@ struct MembersResult {
   Member changed;  ///< the member added, or as it is after the change
 };
 
+/// Counts of applied membership changes, named after the operations of etcd's v2 store.
+struct MembershipWrites {
+  std::uint64_t created = 0;
+  std::uint64_t set = 0;
+  std::uint64_t deleted = 0;
+};
+
 /// Answer of an operation on users and roles: what it asked for.
 struct AuthResult {
   std::string token{};                            ///< of Authenticate
@@ -59,4 +66,4 @@ struct ApplyResponse {
       result;
 };
 
-}  // namespace truss::server
+}  // namespace truss::apply

@@ -3,12 +3,12 @@
 #include <string>
 #include <vector>
 
-#include "requests/log_request.h"
+#include "truss/apply/log_request.h"
 #include "truss/raft/types.h"
 
 /// Detects v2 API writes in a log from an etcd that ran with `--enable-v2`. Truss has no v2 store
 /// to apply them to.
-namespace truss::server {
+namespace truss::apply {
 
 /// Whether the request writes a key, user or role of the v2 API.
 bool writes_v2_key(const LegacyRequest& request);
@@ -17,4 +17,4 @@ bool writes_v2_key(const LegacyRequest& request);
 /// 3.6 and later also reject a log that has such an entry after its snapshot.
 Result<> refuse_v2_keys(const std::vector<raft::Entry>& entries, const std::string& where);
 
-}  // namespace truss::server
+}  // namespace truss::apply

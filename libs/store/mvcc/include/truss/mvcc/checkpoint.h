@@ -14,9 +14,6 @@
 /// and the free pages thus always come from the present tree, however old the checkpoint is.
 namespace truss::mvcc {
 
-/// The name of the checkpoint in the directory `member`, whose other entries etcd ignores.
-inline constexpr ByteView kCheckpointDirName = "checkpoint";
-
 struct LoadedCheckpoint {
   bolt::SoundRoot root;                ///< the newest state of the database, and its pages
   std::shared_ptr<LoadedIndex> index;  ///< for StoreOptions and CheckpointWriter

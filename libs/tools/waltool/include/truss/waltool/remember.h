@@ -49,9 +49,6 @@ Result<RememberPlan> plan_remember(const Evidence& evidence, const Judgement& ju
 std::vector<std::string> remember_steps(const DataDir& dir, const Evidence& evidence,
                                         const RememberPlan& plan, const NewCluster& cluster);
 
-/// Where remember() writes what undoes it: `remember.undo` in the member folder.
-std::string undo_path(const DataDir& dir);
-
 /// Does it. Returns what was done.
 /// *Errors:* kAlreadyExists if an earlier call can still be undone; kInvalidArgument for a cluster
 /// or a member that the directory knows already; kUnavailable if a process holds log or db; I/O.

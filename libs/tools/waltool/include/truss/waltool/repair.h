@@ -3,6 +3,7 @@
 #include <string>
 #include <vector>
 
+#include "truss/apply/offline_apply.h"
 #include "truss/common/error.h"
 #include "truss/common/file_system.h"
 #include "truss/common/process.h"
@@ -62,6 +63,9 @@ class NewLog {
 /// *Errors:* kCorruption if the WAL has changed since; I/O.
 Result<std::vector<raft::Entry>> read_entries(FileSystem& fs, const DataDir& dir,
                                               const Evidence& evidence, IndexRange range);
+/// Streams the same entries. The result refers to the first three arguments.
+apply::EntrySource entry_source(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
+                                IndexRange range);
 /// Writes a `.snap` file at `mark`, with the owner of the db. Returns its conf state.
 /// *Errors:* I/O. *Durability:* file and name are on disk.
 Result<raft::ConfState> save_snapshot(FileSystem& fs, tool::Names& names, const DataDir& dir,

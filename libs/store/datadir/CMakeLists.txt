@@ -1,0 +1,3 @@
+truss_library(datadir
+  SOURCES src/data_dir.cc
+  PUBLIC common)

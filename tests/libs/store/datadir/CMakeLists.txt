@@ -1,0 +1,3 @@
+truss_test(datadir
+  SOURCES data_dir_test.cc
+  LINK datadir)
