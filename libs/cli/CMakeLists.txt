@@ -4,14 +4,11 @@ truss_library(tool
     src/bus_error.cc
     src/child_process.cc
     src/command.cc
-    src/completion.cc
     src/console.cc
     src/documents.cc
     src/exit_code.cc
     src/file_kind.cc
-    src/json_writer.cc
     src/lock_holder.cc
-    src/man_page.cc
     src/member_files.cc
     src/names.cc
     src/nearest.cc
@@ -30,3 +27,8 @@ truss_library(tool
   PUBLIC common datadir
   PRIVATE CLI11::CLI11 absl::strings)
 target_compile_definitions(truss_tool PRIVATE TRUSS_VERSION="${PROJECT_VERSION}")
+
+# The generator of the man pages and completions in docs/. Only the tests that compare and rewrite them link it.
+add_library(truss_tool_documents STATIC EXCLUDE_FROM_ALL generator/completion.cc generator/man_page.cc)
+target_include_directories(truss_tool_documents PRIVATE src)
+target_link_libraries(truss_tool_documents PUBLIC truss_tool PRIVATE truss_flags)

@@ -41,6 +41,8 @@ truss_library(common
     src/own_files.cc
     src/batch_log.cc
     src/thread_pool.cc
+    src/json_writer.cc
+    src/metrics_text.cc
   PUBLIC absl::any_invocable Threads::Threads
   PRIVATE PkgConfig::isal spdlog::spdlog)
 

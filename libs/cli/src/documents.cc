@@ -133,11 +133,4 @@ std::string help_text(const Command& command, const std::string& path,
   return out;
 }
 
-std::vector<Document> documents(const Command& root) {
-  return {{"man/" + root.name() + ".1", man_page(root)},
-          {"completion/" + root.name() + ".bash", bash_completion(root)},
-          {"completion/_" + root.name(), zsh_completion(root)},
-          {"completion/" + root.name() + ".fish", fish_completion(root)}};
-}
-
 }  // namespace truss::tool

@@ -30,7 +30,6 @@ truss_library(api
     src/services/maintenance_service.cc
     src/calls/method.cc
     src/endpoints/metrics.cc
-    src/endpoints/metrics_text.cc
     src/services/observe_call.cc
     src/endpoints/peer_metrics_text.cc
     src/calls/permit.cc

@@ -7,7 +7,7 @@ truss_test(boltctl
     golden_test.cc
     other_programs_test.cc
     scan_test.cc
-  LINK boltctl_commands bolttool schema bolt tool common common_testing truss_test_support)
+  LINK tool_documents boltctl_commands bolttool schema bolt tool common common_testing truss_test_support)
 truss_test(boltctl_surgery
   SOURCES
     page_test.cc

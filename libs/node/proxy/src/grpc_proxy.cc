@@ -57,7 +57,7 @@ struct GrpcProxy::Impl {
 };
 
 std::string GrpcProxy::Impl::metrics() const {
-  api::MetricsText out;
+  MetricsText out;
   kv.show(out);
   out.gauge("etcd_grpc_proxy_watchers_coalescing_total",
             "Total number of current watchers coalescing",

@@ -241,7 +241,7 @@ void KvProxy::transact(const Upstream::Call& like, pb::TxnRequest txn, LeasedWri
       });
 }
 
-void KvProxy::show(api::MetricsText& out) const {
+void KvProxy::show(MetricsText& out) const {
   out.gauge("etcd_grpc_proxy_cache_hits_total", "Total number of cache hits",
             static_cast<double>(hits_));
   out.gauge("etcd_grpc_proxy_cache_misses_total", "Total number of cache misses",

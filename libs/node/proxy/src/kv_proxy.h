@@ -20,7 +20,7 @@ class KvProxy {
           const GrpcProxyOptions& options);
 
   void install(net::Server& server, Traffic& traffic);
-  void show(api::MetricsText& out) const;
+  void show(MetricsText& out) const;
 
   /// Must be called with every response from the cluster, before a client sees it.
   void observe(ByteView response);

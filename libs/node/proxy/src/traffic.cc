@@ -68,13 +68,13 @@ void Traffic::Port::ended(Code code) {
   if (!std::exchange(ended_, true)) traffic_->handled(*counts_, code);
 }
 
-void Traffic::show(api::MetricsText& out) const {
+void Traffic::show(MetricsText& out) const {
   const auto num = [](std::uint64_t v) { return static_cast<double>(v); };
   for (const auto& [path, counts] : counts_) {
     if (counts.started == 0) continue;
-    const api::MetricsText::Labels labels = {{"grpc_method", counts.method},
-                                             {"grpc_service", counts.service},
-                                             {"grpc_type", counts.type}};
+    const MetricsText::Labels labels = {{"grpc_method", counts.method},
+                                        {"grpc_service", counts.service},
+                                        {"grpc_type", counts.type}};
     out.counter("grpc_server_started_total", "Total number of RPCs started on the server.",
                 num(counts.started), labels);
     out.counter("grpc_server_msg_received_total",

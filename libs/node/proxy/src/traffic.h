@@ -7,8 +7,8 @@
 #include <memory>
 #include <string>
 
-#include "truss/api/metrics_text.h"
 #include "truss/common/log.h"
+#include "truss/common/metrics_text.h"
 #include "truss/net/server.h"
 #include "upstream.h"
 
@@ -62,7 +62,7 @@ class Traffic {
   /// unary method that may block for long and must notice when its client disconnects.
   void serve(net::Server& server, const std::string& path, std::string_view type, Stream method);
 
-  void show(api::MetricsText& out) const;
+  void show(MetricsText& out) const;
 
  private:
   Counts& counts_of(const std::string& path, std::string_view type);

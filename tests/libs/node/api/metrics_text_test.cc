@@ -1,4 +1,4 @@
-#include "truss/api/metrics_text.h"
+#include "truss/common/metrics_text.h"
 
 #include <doctest/doctest.h>
 

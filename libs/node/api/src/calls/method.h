@@ -16,11 +16,11 @@
 #include "calls/rpc_needs.h"
 #include "calls/rpc_profile.h"
 #include "codec/wire_scan.h"
-#include "truss/api/handling_times.h"
 #include "truss/auth/auth_info.h"
 #include "truss/common/bytes.h"
 #include "truss/common/duration_counts.h"
 #include "truss/common/error.h"
+#include "truss/common/handling_times.h"
 #include "truss/net/call.h"
 #include "truss/server/requester.h"
 

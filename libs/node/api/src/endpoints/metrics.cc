@@ -7,8 +7,8 @@
 #include "endpoints/peer_metrics_text.h"
 #include "endpoints/request_metrics.h"
 #include "endpoints/truss_metrics.h"
-#include "truss/api/metrics_text.h"
 #include "truss/api/process_metrics.h"
+#include "truss/common/metrics_text.h"
 #include "truss/mvcc/store.h"
 
 namespace truss::api {

@@ -2,8 +2,8 @@
 
 #include <vector>
 
-#include "truss/api/metrics_text.h"
 #include "truss/api/peer_metrics.h"
+#include "truss/common/metrics_text.h"
 #include "truss/server/vocabulary.h"
 
 namespace truss::api {

@@ -1,7 +1,7 @@
 #pragma once
 
 #include "calls/dispatcher.h"
-#include "truss/api/metrics_text.h"
+#include "truss/common/metrics_text.h"
 
 namespace truss::api {
 

@@ -1,6 +1,6 @@
 #pragma once
 
-#include "truss/api/metrics_text.h"
+#include "truss/common/metrics_text.h"
 #include "truss/server/config.h"
 #include "truss/server/maintenance.h"
 

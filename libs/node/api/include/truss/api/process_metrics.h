@@ -1,6 +1,6 @@
 #pragma once
 
-#include "truss/api/metrics_text.h"
+#include "truss/common/metrics_text.h"
 
 namespace truss::api {
 

@@ -1,11 +1,11 @@
-#include "truss/tool/json_writer.h"
+#include "truss/common/json_writer.h"
 
 #include <charconv>
 
 #include "truss/common/base64.h"
 #include "truss/common/text.h"
 
-namespace truss::tool {
+namespace truss {
 namespace {
 
 bool is_plain_text(ByteView bytes) {
@@ -86,4 +86,4 @@ void append_unquoted(std::string& out, ByteView bytes) {
   append_printable(out, bytes);
 }
 
-}  // namespace truss::tool
+}  // namespace truss

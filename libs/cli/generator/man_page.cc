@@ -1,6 +1,6 @@
 #include <algorithm>
 
-#include "help.h"
+#include "../src/help.h"
 #include "truss/tool/documents.h"
 
 namespace truss::tool {
@@ -109,6 +109,13 @@ std::string man_page(const Command& root) {
   append_examples(out, root);
   append_see_also(out, root.name());
   return out;
+}
+
+std::vector<Document> documents(const Command& root) {
+  return {{"man/" + root.name() + ".1", man_page(root)},
+          {"completion/" + root.name() + ".bash", bash_completion(root)},
+          {"completion/_" + root.name(), zsh_completion(root)},
+          {"completion/" + root.name() + ".fish", fish_completion(root)}};
 }
 
 }  // namespace truss::tool

@@ -7,10 +7,10 @@
 #include <string_view>
 #include <utility>
 
-#include "truss/api/handling_times.h"
 #include "truss/common/duration_counts.h"
+#include "truss/common/handling_times.h"
 
-namespace truss::api {
+namespace truss {
 
 /// Builds a scrape in Prometheus' text format: families by name, floats as Go prints them.
 class MetricsText {
@@ -46,4 +46,4 @@ class MetricsText {
 /// Shortest form that reads back the same, as Go's 'g' with exponents from 1e+06 on: `2.5e+09`.
 std::string go_float(double value);
 
-}  // namespace truss::api
+}  // namespace truss

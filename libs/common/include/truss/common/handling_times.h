@@ -7,7 +7,7 @@
 
 #include "truss/common/clock.h"
 
-namespace truss::api {
+namespace truss {
 
 /// A histogram of call durations with Prometheus's default buckets, as in go-grpc-prometheus.
 /// Thread: any.
@@ -32,4 +32,4 @@ class HandlingTimes {
   std::atomic<double> sum_seconds_{0};
 };
 
-}  // namespace truss::api
+}  // namespace truss

@@ -1,4 +1,4 @@
-#include "help.h"
+#include "../src/help.h"
 #include "truss/common/join.h"
 #include "truss/tool/documents.h"
 

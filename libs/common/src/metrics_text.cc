@@ -1,10 +1,10 @@
-#include "truss/api/metrics_text.h"
+#include "truss/common/metrics_text.h"
 
 #include <array>
 #include <charconv>
 #include <cmath>
 
-namespace truss::api {
+namespace truss {
 namespace {
 
 void append_label_value(std::string& out, std::string_view value) {
@@ -116,4 +116,4 @@ std::string MetricsText::text() const {
   return out;
 }
 
-}  // namespace truss::api
+}  // namespace truss
