@@ -8,6 +8,7 @@
 #include <ostream>
 
 #include "archive_options.h"
+#include "truss/common/metrics_text.h"
 #include "truss/common/own_files.h"
 #include "truss/tool/child_process.h"
 #include "truss/tool/exit_code.h"
@@ -63,9 +64,7 @@ Result<archive::DrillResult> run_drill(const Session& session, const DrillArgume
 std::string metrics_text(const Session& session, const Result<archive::DrillResult>& drilled) {
   std::string text;
   const auto gauge = [&](const std::string& ending, const std::string& help, auto value) {
-    const std::string name = "truss_archive_" + ending;
-    text += "# HELP " + name + " " + help + "\n# TYPE " + name + " gauge\n" + name + " " +
-            std::to_string(value) + "\n";
+    text += MetricsText::single("truss_archive_" + ending, help, "gauge", std::to_string(value));
   };
   gauge("drill_success", "1 if the last drill passed.", drilled ? 1 : 0);
   gauge("drill_timestamp_seconds", "When the last drill ended.",

@@ -43,8 +43,10 @@ truss_library(common
     src/thread_pool.cc
     src/json_writer.cc
     src/metrics_text.cc
+    src/format.cc
+    src/spelling.cc
   PUBLIC absl::any_invocable Threads::Threads
-  PRIVATE PkgConfig::isal spdlog::spdlog)
+  PRIVATE PkgConfig::isal spdlog::spdlog absl::strings absl::time)
 
 # The commit that it is built from: looked up by each build, in a file of its own that few things depend on.
 set(commit_header ${CMAKE_CURRENT_BINARY_DIR}/truss_commit.h)

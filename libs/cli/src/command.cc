@@ -5,15 +5,14 @@
 #include <algorithm>
 #include <utility>
 
+#include "truss/common/join.h"
+
 namespace truss::tool {
 namespace {
 
 std::string part_of(const std::string& names, bool want_long) {
-  for (std::size_t at = 0; at < names.size();) {
-    const std::size_t end = std::min(names.find(',', at), names.size());
-    const std::string name = names.substr(at, end - at);
-    if (name.starts_with("--") == want_long) return name.substr(want_long ? 2 : 1);
-    at = end + 1;
+  for (const std::string& name : split(names, ',')) {
+    if (!name.empty() && name.starts_with("--") == want_long) return name.substr(want_long ? 2 : 1);
   }
   return {};
 }

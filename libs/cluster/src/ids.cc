@@ -6,6 +6,7 @@
 
 #include "truss/cluster/member.h"
 #include "truss/common/coding.h"
+#include "truss/common/format.h"
 
 namespace truss::cluster {
 namespace {
@@ -39,14 +40,6 @@ ClusterId compute_cluster_id(std::vector<raft::NodeId> members) {
   return ClusterId(sha1_prefix(bytes));
 }
 
-std::string id_text(std::uint64_t id) {
-  static constexpr char kDigits[] = "0123456789abcdef";
-  std::string out;
-  do {
-    out.insert(out.begin(), kDigits[id & 15]);
-    id >>= 4;
-  } while (id != 0);
-  return out;
-}
+std::string id_text(std::uint64_t id) { return hex_text(id); }
 
 }  // namespace truss::cluster

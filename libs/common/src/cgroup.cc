@@ -1,5 +1,7 @@
 #include "truss/common/cgroup.h"
 
+#include <absl/strings/str_split.h>
+
 #include <algorithm>
 #include <charconv>
 #include <string_view>
@@ -16,11 +18,10 @@ constexpr std::size_t kMaxCgroupMounts = 16;
 
 std::vector<std::string_view> split_nonempty(std::string_view text, std::string_view separators) {
   std::vector<std::string_view> parts;
-  while (!text.empty()) {
-    const std::size_t end = std::min(text.find_first_of(separators), text.size());
-    if (end > 0) parts.push_back(text.substr(0, end));
-    text.remove_prefix(std::min(end + 1, text.size()));
-  }
+  const absl::ByAnyChar delimiter({separators.data(), separators.size()});
+  for (const auto part :
+       absl::StrSplit(absl::string_view(text.data(), text.size()), delimiter, absl::SkipEmpty()))
+    parts.emplace_back(part.data(), part.size());
   return parts;
 }
 

@@ -11,6 +11,7 @@
 #include "log_queue.h"
 #include "log_sinks.h"
 #include "truss/common/check.h"
+#include "truss/common/format.h"
 #include "truss/common/log_outputs.h"
 #include "truss/common/text.h"
 
@@ -66,19 +67,7 @@ Result<spdlog::sink_ptr> open_sink(const std::string& output, const LogOptions& 
   return file;
 }
 
-std::string utc_now() {
-  const auto now = std::chrono::system_clock::now();
-  const auto seconds = std::chrono::floor<std::chrono::seconds>(now);
-  const auto us = std::chrono::duration_cast<std::chrono::microseconds>(now - seconds).count();
-  const std::time_t t = std::chrono::system_clock::to_time_t(seconds);
-  std::tm utc{};
-  ::gmtime_r(&t, &utc);
-  char date[32];
-  char stamp[48];
-  std::strftime(date, sizeof date, "%Y-%m-%dT%H:%M:%S", &utc);
-  std::snprintf(stamp, sizeof stamp, "%s.%06dZ", date, static_cast<int>(us));
-  return stamp;
-}
+std::string utc_now() { return log_time_text(std::chrono::system_clock::now()); }
 
 /// `upkeep/upkeep.cc:31`; of files that lie in `src` itself the library's name and theirs.
 std::string caller_text(LogCaller by) {

@@ -107,6 +107,13 @@ void MetricsText::histogram(std::string_view name, std::string_view help,
   line(out, n + "_count", labels, {}, std::to_string(count));
 }
 
+std::string MetricsText::single(std::string_view name, std::string_view help, std::string_view type,
+                                std::string_view value) {
+  MetricsText out;
+  line(out.family(name, help, type), name, {}, {}, value);
+  return out.text();
+}
+
 std::string MetricsText::text() const {
   std::size_t size = 0;
   for (const auto& [name, block] : families_) size += block.size();

@@ -1,15 +1,14 @@
 #include "truss/peer/probe.h"
 
-#include <cstdio>
 #include <optional>
 
 #include "json.h"
+#include "truss/common/format.h"
 #include "truss/peer/text.h"
 
 namespace truss::peer {
 namespace {
 
-using std::chrono::days;
 using std::chrono::sys_days;
 
 constexpr std::size_t kMaxProbeBytes = 4u << 10;
@@ -95,21 +94,7 @@ std::optional<WallTime> parse_rfc3339(std::string_view text) {
 }
 
 /// As Go's RFC3339Nano: without zeros at the end of the fraction.
-std::string rfc3339(WallTime time) {
-  const auto day = std::chrono::floor<days>(time);
-  const std::chrono::year_month_day date(day);
-  const std::chrono::hh_mm_ss<Duration> clock(time - day);
-  char text[64];
-  std::snprintf(
-      text, sizeof text, "%04d-%02u-%02uT%02d:%02d:%02d.%09d", static_cast<int>(date.year()),
-      static_cast<unsigned>(date.month()), static_cast<unsigned>(date.day()),
-      static_cast<int>(clock.hours().count()), static_cast<int>(clock.minutes().count()),
-      static_cast<int>(clock.seconds().count()), static_cast<int>(clock.subseconds().count()));
-  std::string out = text;
-  while (out.ends_with('0')) out.pop_back();
-  if (out.ends_with('.')) out.pop_back();
-  return out + "Z";
-}
+std::string rfc3339(WallTime time) { return format_utc(time, "%Y-%m-%dT%H:%M:%E*SZ"); }
 
 }  // namespace
 

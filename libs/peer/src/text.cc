@@ -5,6 +5,8 @@
 #include <charconv>
 
 #include "truss/common/bytes.h"
+#include "truss/common/join.h"
+#include "truss/common/spelling.h"
 #include "truss/common/url.h"
 
 namespace truss::peer {
@@ -54,12 +56,6 @@ bool cut_suffix(std::string_view& text, char mark) {
 
 }  // namespace
 
-std::string id_text(std::uint64_t id) {
-  std::array<char, 16> text{};
-  const auto end = std::to_chars(text.data(), text.data() + text.size(), id, 16).ptr;
-  return {text.data(), end};
-}
-
 std::optional<std::uint64_t> parse_id(std::string_view hex) { return parse_number(hex, 16); }
 
 std::optional<std::uint64_t> parse_decimal(std::string_view text) { return parse_number(text, 10); }
@@ -68,18 +64,13 @@ Result<std::vector<std::string>> parse_peer_urls(std::string_view text) {
   if (text.size() > kMaxPeerUrlsBytes)
     return fail(Code::kInvalidArgument, "the list of peer URLs is too long");
   std::vector<std::string> urls;
-  while (true) {
-    const std::size_t comma = text.find(',');
-    std::string_view url = text.substr(0, comma);
-    while (url.starts_with(' ')) url.remove_prefix(1);
-    while (url.ends_with(' ')) url.remove_suffix(1);
+  for (const std::string& part : split(text, ',')) {
+    const std::string_view url = trim_space(part);
     if (!is_peer_url(url)) {
       return fail(Code::kInvalidArgument, "invalid peer URL: " + truss::quoted(url.substr(0, 200)));
     }
     urls.emplace_back(url);
     if (urls.size() > kMaxPeerUrls) return fail(Code::kInvalidArgument, "too many peer URLs");
-    if (comma == std::string_view::npos) break;
-    text.remove_prefix(comma + 1);
   }
   std::sort(urls.begin(), urls.end());
   return urls;

@@ -8,6 +8,7 @@
 #include "truss/common/check.h"
 #include "truss/common/coding.h"
 #include "truss/common/crc32c.h"
+#include "truss/common/format.h"
 #include "truss/common/zeros.h"
 #include "truss/wal/file_window.h"
 
@@ -18,12 +19,6 @@ constexpr std::uint64_t kWindowBytes = 256 << 10;
 constexpr const char* kAdvice =
     "; the WAL is corrupt and was not modified; run `walctl fsck` to see whether data is lost and "
     "what to do";
-
-std::string hex32(std::uint32_t value) {
-  char text[9];
-  std::snprintf(text, sizeof text, "%08x", value);
-  return text;
-}
 
 /// True if some sector's share of the bytes at file offset `offset` is all zeros: it was allocated
 /// but its write never arrived.
@@ -131,8 +126,8 @@ struct LogReader::Impl {
     const std::uint32_t own = chain_link ? crc : crc32c(record.data, crc);
     if (own != record.crc && !(chain_link && crc == 0)) {
       const std::string message = "crc mismatch in a record of type " + type_name(record.type) +
-                                  " (stored " + hex32(record.crc) + ", computed " + hex32(own) +
-                                  ")";
+                                  " (stored " + hex_text(record.crc, 8) + ", computed " +
+                                  hex_text(own, 8) + ")";
       return chain_link ? Unexpected(damaged(place, message)) : bad_record(message, padded);
     }
     crc = record.crc;

@@ -8,6 +8,7 @@
 #include "simple_tokens.h"
 #include "truss/auth/nop_tokens.h"
 #include "truss/common/go_duration.h"
+#include "truss/common/join.h"
 
 namespace truss::auth {
 namespace {
@@ -18,20 +19,10 @@ Unexpected invalid(const std::string& why) {
   return fail(Code::kInvalidArgument, "auth: invalid auth options: " + why);
 }
 
-std::vector<std::string> split(std::string_view text, char at) {
-  std::vector<std::string> parts;
-  for (std::size_t end = 0; end != text.npos;) {
-    end = text.find(at);
-    parts.emplace_back(text.substr(0, end));
-    if (end != text.npos) text.remove_prefix(end + 1);
-  }
-  return parts;
-}
-
 Result<Options> named_options(const std::vector<std::string>& parts) {
   Options options;
   for (std::size_t i = 1; i < parts.size(); ++i) {
-    const std::vector<std::string> pair = split(parts[i], '=');
+    const std::vector<std::string> pair = truss::split(parts[i], '=');
     if (pair.size() != 2) return invalid("\"" + parts[i] + "\" must have the form NAME=VALUE");
     if (!options.emplace(pair[0], pair[1]).second) return invalid(pair[0] + " is given twice");
   }
@@ -74,7 +65,7 @@ Result<JwtOptions> jwt_options(Options options, Logger& logger) {
 Result<std::unique_ptr<TokenProvider>> make_tokens(std::string_view options, Duration simple_ttl,
                                                    FileSystem& files, Runtime& runtime,
                                                    Logger& logger) {
-  const std::vector<std::string> parts = split(options, ',');
+  const std::vector<std::string> parts = truss::split(options, ',');
   TRUSS_ASSIGN(Options named, named_options(parts));
   if (parts[0] == "simple") {
     logger.warn("simple token is not cryptographically signed");

@@ -5,16 +5,13 @@
 #include "bucket_scan.h"
 #include "json.h"
 #include "truss/cluster/member_json.h"
+#include "truss/common/format.h"
 #include "truss/common/text.h"
 #include "truss/schema/buckets.h"
 
 namespace truss::schema {
 
-std::string member_key(std::uint64_t id) {
-  char text[16];
-  const auto end = std::to_chars(text, text + sizeof text, id, 16);
-  return std::string(text, end.ptr);
-}
+std::string member_key(std::uint64_t id) { return hex_text(id); }
 
 Result<std::uint64_t> parse_member_key(ByteView key) {
   std::uint64_t id = 0;

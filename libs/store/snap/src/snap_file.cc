@@ -5,6 +5,7 @@
 #include "hex_name.h"
 #include "truss/common/coding.h"
 #include "truss/common/crc32c.h"
+#include "truss/common/format.h"
 #include "truss/raft/codec.h"
 
 namespace truss::snap {
@@ -14,18 +15,12 @@ constexpr ByteView kSnapSuffix = ".snap";
 constexpr ByteView kDbSuffix = ".snap.db";
 constexpr std::size_t kDigits = 16;
 
-std::string format_hex(const char* format, std::uint64_t value) {
-  char text[kDigits + 1];
-  std::snprintf(text, sizeof text, format, static_cast<unsigned long long>(value));
-  return text;
-}
-
 Unexpected bad(const std::string& what) { return fail(Code::kCorruption, "snap file: " + what); }
 
 }  // namespace
 
-std::string hex16(std::uint64_t value) { return format_hex("%016llx", value); }
-std::string hex(std::uint64_t value) { return format_hex("%llx", value); }
+std::string hex16(std::uint64_t value) { return hex_text(value, kDigits); }
+std::string hex(std::uint64_t value) { return hex_text(value); }
 
 std::optional<std::uint64_t> parse_hex(ByteView text) {
   if (text.empty() || text.size() > kDigits) return std::nullopt;

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <optional>
 
+#include "truss/common/format.h"
 #include "truss/common/go_duration.h"
 
 namespace truss::archive {
@@ -50,11 +51,7 @@ Result<absl::Time> in_local_zone(absl::Time as_utc, const std::string& text, std
 
 }  // namespace
 
-std::string time_text(Time time) {
-  return absl::FormatTime("%Y-%m-%dT%H:%M:%E3SZ",
-                          absl::FromUnixMillis(time.time_since_epoch().count()),
-                          absl::UTCTimeZone());
-}
+std::string time_text(Time time) { return format_utc(time, "%Y-%m-%dT%H:%M:%E3SZ"); }
 
 std::string age_text(std::chrono::milliseconds age) {
   const std::int64_t seconds = std::max<std::int64_t>(age.count() / 1000, 0);

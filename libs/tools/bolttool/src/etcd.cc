@@ -6,6 +6,7 @@
 
 #include "auth_records.h"
 #include "truss/common/coding.h"
+#include "truss/common/format.h"
 #include "truss/common/text.h"
 #include "truss/schema/buckets.h"
 #include "truss/schema/key_value.h"
@@ -15,11 +16,7 @@
 namespace truss::bolttool {
 namespace {
 
-std::string hex16(std::uint64_t n) {
-  char text[17];
-  std::snprintf(text, sizeof text, "%016" PRIx64, n);
-  return text;
-}
+std::string hex16(std::uint64_t n) { return hex_text(n, 16); }
 
 void append_number(std::string& out, std::int64_t n) {
   char text[24];

@@ -5,6 +5,7 @@
 #include <cstdio>
 
 #include "truss/bolttool/replace.h"
+#include "truss/common/format.h"
 
 namespace truss::bolttool {
 namespace {
@@ -13,14 +14,6 @@ std::string number(double n) {
   char text[32];
   std::snprintf(text, sizeof text, "%.6g", n);
   return text;
-}
-
-std::string escaped(const std::string& words) {
-  std::string out;
-  for (const char c : words) {
-    out += c == '<' ? "&lt;" : c == '>' ? "&gt;" : c == '&' ? "&amp;" : std::string(1, c);
-  }
-  return out;
 }
 
 double highest(const std::vector<double>& values) {
@@ -51,7 +44,7 @@ void Svg::line(const std::vector<std::pair<double, double>>& points, const std::
 
 void Svg::text(double x, double y, const std::string& words, const char* anchor) {
   body_ += "<text x=\"" + number(x) + "\" y=\"" + number(y) + "\" text-anchor=\"" + anchor + "\">" +
-           escaped(words) + "</text>\n";
+           markup_escaped(words, MarkupQuotes::kKeep) + "</text>\n";
 }
 
 std::string draw_curves(const std::string& title, const std::string& x_name,

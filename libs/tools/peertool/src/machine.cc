@@ -5,6 +5,7 @@
 #include <fstream>
 #include <string>
 
+#include "truss/common/format.h"
 #include "truss/peertool/report.h"
 
 namespace truss::peertool {
@@ -28,14 +29,6 @@ std::string machine_text() {
          " processors, " + name.sysname + " " + name.release;
 }
 
-std::string utc_text(WallTime when) {
-  const std::time_t seconds = std::chrono::system_clock::to_time_t(
-      std::chrono::time_point_cast<std::chrono::system_clock::duration>(when));
-  std::tm parts{};
-  ::gmtime_r(&seconds, &parts);
-  char text[32];
-  const std::size_t size = std::strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", &parts);
-  return {text, size};
-}
+std::string utc_text(WallTime when) { return format_utc(when); }
 
 }  // namespace truss::peertool

@@ -3,6 +3,7 @@
 #include <cmath>
 #include <cstdio>
 
+#include "truss/common/format.h"
 #include "truss/peertool/heartbeat.h"
 
 namespace truss::peertool {
@@ -31,20 +32,6 @@ std::string label(double ns) {
   const double unit = ns < 1e3 ? 1 : ns < 1e6 ? 1e3 : ns < 1e9 ? 1e6 : 1e9;
   const int size = std::snprintf(buffer.data(), buffer.size(), format, ns / unit);
   return {buffer.data(), static_cast<std::size_t>(size)};
-}
-
-std::string escaped(const std::string& text) {
-  std::string out;
-  for (const char c : text) {
-    if (c == '&') {
-      out += "&amp;";
-    } else if (c == '<') {
-      out += "&lt;";
-    } else {
-      out += c;
-    }
-  }
-  return out;
 }
 
 /// Counts in steps of a quarter octave.
@@ -116,7 +103,7 @@ class Drawing {
 
   static std::string text(double x, double y, const char* anchor, const std::string& words) {
     return "<text x=\"" + number(x) + "\" y=\"" + number(y) + "\" text-anchor=\"" + anchor + "\">" +
-           escaped(words) + "</text>\n";
+           markup_escaped(words, MarkupQuotes::kKeep) + "</text>\n";
   }
 
  private:

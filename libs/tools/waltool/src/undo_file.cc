@@ -6,17 +6,12 @@
 
 #include "truss/common/base64.h"
 #include "truss/common/crc32c.h"
+#include "truss/common/format.h"
 
 namespace truss::waltool {
 namespace {
 
 constexpr ByteView kFirstLine = "truss-remember 1\n";
-
-std::string hex(std::uint64_t value) {
-  char text[17];
-  const auto end = std::to_chars(text, text + 16, value, 16);
-  return std::string(text, end.ptr);
-}
 
 std::string bytes(ByteView value) { return value.empty() ? "-" : base64_encode(value); }
 
@@ -109,7 +104,7 @@ std::string encode_undo(const UndoFile& undo) {
     out += word + " " + rest + "\n";
   };
   const auto who = [](const wal::Identity& id) {
-    return hex(id.node_id.value()) + " " + hex(id.cluster_id);
+    return hex_text(id.node_id.value()) + " " + hex_text(id.cluster_id);
   };
   line("was", who(undo.was));
   line("now", who(undo.now));
@@ -118,13 +113,13 @@ std::string encode_undo(const UndoFile& undo) {
   line("base",
        std::to_string(undo.base.index.value()) + " " + std::to_string(undo.base.term.value()));
   if (undo.replaced_snap) line("replaced-snap", "-");
-  line("end-crc", hex(undo.end_crc));
+  line("end-crc", hex_text(undo.end_crc));
   for (const auto& [key, value] : undo.members.members)
     line("member", bytes(key) + " " + bytes(value));
   for (const auto& [key, value] : undo.members.removed)
     line("removed", bytes(key) + " " + bytes(value));
   if (undo.members.conf_state) line("conf-state", bytes(*undo.members.conf_state));
-  return out + "crc " + hex(crc32c(out)) + "\n";
+  return out + "crc " + hex_text(crc32c(out)) + "\n";
 }
 
 Result<UndoFile> decode_undo(ByteView text) {
@@ -132,7 +127,7 @@ Result<UndoFile> decode_undo(ByteView text) {
   const std::size_t last = text.rfind("\ncrc ");
   if (last == ByteView::npos) return damaged("it is truncated");
   const ByteView checked = text.substr(0, last + 1);
-  if (text.substr(last + 1) != "crc " + hex(crc32c(checked)) + "\n")
+  if (text.substr(last + 1) != "crc " + hex_text(crc32c(checked)) + "\n")
     return damaged("its contents do not match its CRC");
   UndoFile out;
   for (std::size_t at = kFirstLine.size(); at < checked.size();) {

@@ -4,6 +4,7 @@
 #include <cstdio>
 
 #include "truss/common/coding.h"
+#include "truss/common/format.h"
 #include "truss/common/zeros.h"
 
 namespace truss::wal::inspect {
@@ -20,16 +21,10 @@ bool known(wal::RecordType type) {
   return type >= wal::RecordType::kMetadata && type <= wal::RecordType::kSnapshot;
 }
 
-std::string hex32(std::uint32_t value) {
-  char text[9];
-  std::snprintf(text, sizeof text, "%08x", value);
-  return text;
-}
-
 std::string detail_of(const FrameOrNot& at, std::uint32_t computed) {
   if (at.frame) {
     return "CRC mismatch in a record of type " + wal::type_name(at.frame->record.type) +
-           ": stored " + hex32(at.frame->record.crc) + ", computed " + hex32(computed);
+           ": stored " + hex_text(at.frame->record.crc, 8) + ", computed " + hex_text(computed, 8);
   }
   switch (at.why) {
     case NoFrame::kZeroLength:

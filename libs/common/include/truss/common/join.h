@@ -14,14 +14,6 @@ inline std::string join_words(const std::vector<std::string>& words, std::string
 }
 
 /// Returns the parts of `text` between the separators, including the empty ones.
-inline std::vector<std::string> split(std::string_view text, char separator) {
-  std::vector<std::string> out;
-  while (true) {
-    const std::size_t end = text.find(separator);
-    out.emplace_back(text.substr(0, end));
-    if (end == std::string_view::npos) return out;
-    text.remove_prefix(end + 1);
-  }
-}
+std::vector<std::string> split(std::string_view text, char separator);
 
 }  // namespace truss

@@ -32,6 +32,9 @@ class MetricsText {
   /// Without quantiles.
   void summary(std::string_view name, std::string_view help, double sum, std::uint64_t count);
   std::string text() const;
+  /// Returns one family with one sample, for a caller that chooses the order and the number format.
+  static std::string single(std::string_view name, std::string_view help, std::string_view type,
+                            std::string_view value);
 
  private:
   /// One sample; `bound` is the value of label `le`, if any.

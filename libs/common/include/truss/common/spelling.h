@@ -8,20 +8,13 @@
 namespace truss {
 
 /// Returns `text` without leading and trailing whitespace.
-inline std::string_view trim_space(std::string_view text) {
-  constexpr std::string_view kSpace = " \t\r\n\v\f";
-  text.remove_prefix(std::min(text.find_first_not_of(kSpace), text.size()));
-  return text.substr(0, text.find_last_not_of(kSpace) + 1);
-}
+std::string_view trim_space(std::string_view text);
 
 /// Returns `text` with ASCII letters converted to lower case.
-inline std::string ascii_lower(std::string_view text) {
-  std::string out(text);
-  for (char& c : out) {
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-  }
-  return out;
-}
+std::string ascii_lower(std::string_view text);
+
+/// Returns whether the texts differ at most in the case of ASCII letters.
+bool equals_ignoring_case(std::string_view a, std::string_view b);
 
 /// Normalizes a URL as etcd does before it stores the URL or hashes it into an ID: trims whitespace
 /// and converts the scheme to lower case. The host is not changed.

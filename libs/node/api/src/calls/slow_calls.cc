@@ -1,8 +1,8 @@
 #include "calls/slow_calls.h"
 
-#include "audit/json_line.h"
 #include "codec/proto_bytes.h"
 #include "codec/wire_peek.h"
+#include "truss/common/format.h"
 #include "truss/common/log_text.h"
 #include "truss/proto/rpc.pb.h"
 
@@ -92,8 +92,7 @@ std::optional<std::uint64_t> SlowCalls::admit(LogRateLimit& limit) const {
 
 void SlowCalls::log_stats(LogLevel level, const FinishedCall& call,
                           std::uint64_t suppressed) const {
-  std::string start;
-  append_utc_time(start, context_.clock.wall() - call.took);
+  const std::string start = log_time_text(context_.clock.wall() - call.took);
   const auto [request_count, response_count] = counts_of(call);
   context_.logger.log(level, "request stats",
                       {{"start time", start},

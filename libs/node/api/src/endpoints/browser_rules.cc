@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "truss/common/spelling.h"
 #include "truss/common/url.h"
 #include "truss/net/http_text.h"
 
@@ -11,7 +12,7 @@ namespace truss::api {
 
 bool allows(const std::vector<std::string>& list, std::string_view name) {
   return list.empty() || std::any_of(list.begin(), list.end(), [&](const auto& item) {
-           return item == "*" || net::same_but_for_case(item, name);
+           return item == "*" || equals_ignoring_case(item, name);
          });
 }
 
@@ -33,7 +34,7 @@ bool has_foreign_origin(const net::HttpRequest& request, const std::vector<std::
   if (allows(cors, std::string(origin) + (origin.starts_with("https:") ? ":443" : ":80")))
     return false;
   // WebSocket libraries send the server's own address as the origin.
-  return !net::same_but_for_case(split_url(origin).rest, request.header("host"));
+  return !equals_ignoring_case(split_url(origin).rest, request.header("host"));
 }
 
 }  // namespace truss::api

@@ -9,6 +9,7 @@
 #include "endpoints/browser_rules.h"
 #include "endpoints/probes.h"
 #include "endpoints/process_stats.h"
+#include "truss/common/spelling.h"
 #include "truss/mvcc/store.h"
 #include "truss/net/gzip.h"
 #include "truss/net/http_text.h"
@@ -34,7 +35,7 @@ std::string_view alarm_name(AlarmType type) {
 /// Whether an Accept-Encoding header such as `deflate, gzip;q=1.0` accepts gzip. A weight of zero
 /// means "not acceptable" (RFC 9110, 12.5.3).
 bool takes_gzip(std::string_view field) {
-  std::string bare = net::to_lower(field);
+  std::string bare = ascii_lower(field);
   std::erase_if(bare, [](char c) { return c == ' ' || c == '\t'; });
   constexpr std::string_view kWeighted = "gzip;q=";
   for (std::string_view rest = bare; !rest.empty();) {
@@ -95,7 +96,7 @@ bool HttpEndpoints::is_listed_host(const net::HttpRequest& request) const {
 bool HttpEndpoints::is_peer_host(std::string_view host) const {
   const auto names_it = [host](const std::vector<std::string>& urls) {
     return std::any_of(urls.begin(), urls.end(), [host](const std::string& url) {
-      return net::same_but_for_case(host_name(url), host);
+      return equals_ignoring_case(host_name(url), host);
     });
   };
   const auto members = context_.server.members();

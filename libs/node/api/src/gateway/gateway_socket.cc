@@ -3,20 +3,16 @@
 #include <algorithm>
 #include <utility>
 
+#include "truss/common/spelling.h"
+
 namespace truss::api {
 namespace {
-
-std::string_view trimmed(std::string_view text) {
-  while (text.starts_with(' ')) text.remove_prefix(1);
-  while (text.ends_with(' ')) text.remove_suffix(1);
-  return text;
-}
 
 std::string_view cookie(std::string_view all, std::string_view name) {
   while (!all.empty()) {
     const std::string_view one = all.substr(0, all.find(';'));
     all.remove_prefix(std::min(all.size(), one.size() + 1));
-    const std::string_view pair = trimmed(one);
+    const std::string_view pair = trim_space(one);
     if (pair.starts_with(name) && pair.substr(name.size()).starts_with('=')) {
       return pair.substr(name.size() + 1);
     }
@@ -76,7 +72,7 @@ std::string socket_authorization(const net::HttpRequest& request) {
   }
   const std::string_view protocols = request.header("sec-websocket-protocol");
   if (!protocols.starts_with(kBearer)) return {};
-  return "Bearer " + std::string(trimmed(protocols.substr(kBearer.size())));
+  return "Bearer " + std::string(trim_space(protocols.substr(kBearer.size())));
 }
 
 }  // namespace truss::api

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <cmath>
 #include <cstdio>
-#include <ctime>
 #include <utility>
 
+#include "truss/common/format.h"
 #include "truss/common/text.h"
 
 namespace truss::top {
@@ -83,11 +83,8 @@ std::string percent_text(double share) {
 
 std::string time_text(std::int64_t unix_seconds) {
   constexpr std::int64_t kEndOfYear9999 = 253'402'300'799;
-  const std::time_t time = std::clamp<std::int64_t>(unix_seconds, 0, kEndOfYear9999);
-  std::tm parts{};
-  gmtime_r(&time, &parts);
-  char text[32];
-  return {text, std::strftime(text, sizeof text, "%Y-%m-%d %H:%M:%S", &parts)};
+  const std::chrono::seconds time(std::clamp<std::int64_t>(unix_seconds, 0, kEndOfYear9999));
+  return format_utc(std::chrono::sys_seconds(time), "%Y-%m-%d %H:%M:%S");
 }
 
 std::string displayable(std::string_view bytes) {

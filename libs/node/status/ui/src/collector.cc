@@ -5,6 +5,7 @@
 
 #include "cluster_view.h"
 #include "key_groups.h"
+#include "truss/common/format.h"
 #include "truss/common/version.h"
 
 namespace truss::ui {
@@ -22,14 +23,7 @@ const char* alarm_word(server::AlarmType type) {
   return type == server::AlarmType::kCorrupt ? "CORRUPT" : "unknown";
 }
 
-std::string time_of_day(WallTime time) {
-  const auto seconds =
-      std::chrono::duration_cast<std::chrono::seconds>(time.time_since_epoch()).count() % 86400;
-  char text[16];
-  std::snprintf(text, sizeof text, "%02d:%02d:%02d", static_cast<int>(seconds / 3600),
-                static_cast<int>(seconds / 60 % 60), static_cast<int>(seconds % 60));
-  return text;
-}
+std::string time_of_day(WallTime time) { return format_utc(time, "%H:%M:%S"); }
 
 AlarmKind kind_of(server::AlarmType type) {
   if (type == server::AlarmType::kNoSpace) return AlarmKind::kNoSpace;

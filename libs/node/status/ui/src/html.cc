@@ -2,35 +2,11 @@
 
 #include <cstdio>
 
+#include "truss/common/format.h"
 #include "truss/common/text.h"
 #include "truss/top/text.h"
 
 namespace truss::ui {
-namespace {
-
-void append_escaped(std::string& out, std::string_view character) {
-  switch (character.front()) {
-    case '&':
-      out += "&amp;";
-      return;
-    case '<':
-      out += "&lt;";
-      return;
-    case '>':
-      out += "&gt;";
-      return;
-    case '"':
-      out += "&#34;";
-      return;
-    case '\'':
-      out += "&#39;";
-      return;
-    default:
-      out += character;
-  }
-}
-
-}  // namespace
 
 Html& Html::text(std::string_view bytes, std::size_t most) {
   out_ += "<bdi>";
@@ -41,7 +17,7 @@ Html& Html::text(std::string_view bytes, std::size_t most) {
     }
     const std::size_t length = utf8_length(bytes);
     const std::string_view character = bytes.substr(0, length == 0 ? 1 : length);
-    for (const char c : top::displayable(character)) append_escaped(out_, {&c, 1});
+    out_ += markup_escaped(top::displayable(character));
     bytes.remove_prefix(character.size());
   }
   out_ += "</bdi>";

@@ -6,13 +6,14 @@
 #include <string_view>
 #include <vector>
 
+#include "truss/cluster/member.h"
 #include "truss/common/error.h"
 
 /// Small texts of the peer protocol. *Thread:* any.
 namespace truss::peer {
 
 /// Lower-case hex without leading zeros (`0` of zero): ids in headers and stream paths.
-std::string id_text(std::uint64_t id);
+using cluster::id_text;
 /// 1 or more hex digits of either case that fit in 64 bits, padding allowed; nullopt for anything
 /// else. *Source:* Go's strconv.ParseUint(text, 16, 64).
 std::optional<std::uint64_t> parse_id(std::string_view hex);

@@ -9,6 +9,8 @@
 #include <charconv>
 #include <optional>
 
+#include "truss/common/spelling.h"
+
 namespace truss::net {
 namespace {
 
@@ -101,7 +103,6 @@ bool is_domain_name(std::string_view name) {
 
 /// A trailing dot makes a difference only for a name with a single label.
 bool is_same_host_name(std::string_view a, std::string_view b) {
-  const auto folded = [](char c) { return c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c; };
   if (unrooted(a).find('.') != std::string_view::npos) {
     a = unrooted(a);
     b = unrooted(b);

@@ -6,6 +6,7 @@
 #include <limits>
 
 #include "truss/common/base64.h"
+#include "truss/common/spelling.h"
 #include "truss/common/text.h"
 
 namespace truss::net {
@@ -81,11 +82,7 @@ Result<std::string> decode_base64(std::string_view text) {
 bool parse_grpc_content_type(std::string_view text, std::string_view& subtype) {
   constexpr std::string_view kBase = "application/grpc";
   subtype = {};
-  if (text.size() < kBase.size()) return false;
-  const auto lower = [](char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c + 32) : c; };
-  for (std::size_t i = 0; i < kBase.size(); ++i) {
-    if (lower(text[i]) != kBase[i]) return false;
-  }
+  if (!equals_ignoring_case(text.substr(0, kBase.size()), kBase)) return false;
   if (text.size() == kBase.size()) return true;
   const char separator = text[kBase.size()];
   if (separator != '+' && separator != ';') return false;

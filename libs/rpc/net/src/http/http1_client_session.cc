@@ -4,6 +4,7 @@
 #include <array>
 #include <charconv>
 
+#include "truss/common/spelling.h"
 #include "truss/net/http_text.h"
 
 namespace truss::net {
@@ -124,7 +125,7 @@ Result<void> Http1ClientSession::check_head(const Http1Head& head) const {
     return bad("too many 1xx responses");
   for (const auto& [name, value] : head.fields) {
     if (!is_http_token(name)) return bad("invalid header name " + truss::quoted(name));
-    if (name == "transfer-encoding" && !same_but_for_case(value, "chunked")) {
+    if (name == "transfer-encoding" && !equals_ignoring_case(value, "chunked")) {
       return bad("unsupported transfer encoding " + truss::quoted(value));
     }
   }

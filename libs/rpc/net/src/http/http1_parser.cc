@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "http/chunk_lines.h"
+#include "truss/common/spelling.h"
 
 namespace truss::net {
 namespace {
@@ -19,12 +20,6 @@ void lift_library_limit() {
 
 void trim(std::string& text) {
   while (!text.empty() && (text.back() == ' ' || text.back() == '\t')) text.pop_back();
-}
-
-void lower(std::string& text) {
-  for (char& c : text) {
-    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c + 32);
-  }
 }
 
 }  // namespace
@@ -89,7 +84,7 @@ struct Http1Parser::Native {
     me.whole_head_bytes = me.head_memory();
     Http1Head head = std::exchange(me.head, Http1Head());
     for (auto& [name, text] : head.fields) {
-      lower(name);
+      name = ascii_lower(name);
       trim(text);
     }
     if (p->type == HTTP_REQUEST) {

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "http/url.h"
+#include "truss/common/spelling.h"
 #include "truss/net/http_text.h"
 
 namespace truss::net {
@@ -130,7 +131,7 @@ void Http1ServerSession::on_head(Http1Head head) {
   current_ = std::make_shared<HttpState>(mailbox_, options_.stream_high_water, *this);
   current_->head_only = request_.method == "HEAD";
   current_->http10 = head.minor == 0;
-  if (head.minor >= 1 && same_but_for_case(request_.header("expect"), "100-continue")) {
+  if (head.minor >= 1 && equals_ignoring_case(request_.header("expect"), "100-continue")) {
     out_ += "HTTP/1.1 100 Continue\r\n\r\n";
   }
   if (target_.streams_body()) dispatch();

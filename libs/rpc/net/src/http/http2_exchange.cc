@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "truss/common/spelling.h"
 #include "truss/net/http_text.h"
 
 namespace truss::net {
@@ -17,7 +18,7 @@ Metadata for_http2(const Metadata& fields) {
     std::string clean = value;
     std::replace_if(
         clean.begin(), clean.end(), [](char c) { return c == '\r' || c == '\n'; }, ' ');
-    out.emplace_back(to_lower(name), std::move(clean));
+    out.emplace_back(ascii_lower(name), std::move(clean));
   }
   return out;
 }

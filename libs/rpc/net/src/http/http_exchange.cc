@@ -4,6 +4,7 @@
 
 #include "http/http1_client_session.h"
 #include "io/dialer.h"
+#include "truss/common/spelling.h"
 #include "truss/net/http_text.h"
 
 namespace truss::net {
@@ -11,7 +12,7 @@ namespace {
 
 bool has_header(const Metadata& fields, std::string_view lower_name) {
   return std::any_of(fields.begin(), fields.end(),
-                     [&](const auto& field) { return to_lower(field.first) == lower_name; });
+                     [&](const auto& field) { return ascii_lower(field.first) == lower_name; });
 }
 
 /// The framing of the body is this file's business.
@@ -52,7 +53,7 @@ Result<std::string> request_head(const HttpExchangeState& exchange, const std::s
   if (!has_header(call.headers, "user-agent")) append(out, "User-Agent", user_agent);
   append_framing(out, exchange);
   for (const auto& [name, value] : call.headers) {
-    if (!is_http_token(name) || !is_http_field_value(value) || is_ours(to_lower(name))) {
+    if (!is_http_token(name) || !is_http_field_value(value) || is_ours(ascii_lower(name))) {
       return fail(Code::kInvalidArgument, "header field " + truss::quoted(name) + " can't be sent");
     }
     append(out, name, value);

@@ -5,6 +5,8 @@
 #include <ctime>
 
 #include "http/redirect.h"
+#include "truss/common/format.h"
+#include "truss/common/spelling.h"
 #include "truss/net/http_text.h"
 
 namespace truss::net {
@@ -44,22 +46,13 @@ void dispatch(const ServiceTable& table, const HttpTarget& target, HttpRequest r
   target.route->handler(std::move(request), reply);
 }
 
-std::string http_date(WallTime now) {
-  const std::time_t seconds = std::chrono::system_clock::to_time_t(
-      std::chrono::time_point_cast<std::chrono::system_clock::duration>(now));
-  std::tm parts{};
-  gmtime_r(&seconds, &parts);
-  std::array<char, 40> text{};
-  const std::size_t size =
-      std::strftime(text.data(), text.size(), "%a, %d %b %Y %H:%M:%S GMT", &parts);
-  return {text.data(), size};
-}
+std::string http_date(WallTime now) { return format_utc(now, "%a, %d %b %Y %H:%M:%S GMT"); }
 
 bool has_no_body(int status) { return status < 200 || status == 204 || status == 304; }
 
 bool has_field(const Metadata& fields, std::string_view name) {
   return std::any_of(fields.begin(), fields.end(),
-                     [&](const auto& field) { return same_but_for_case(field.first, name); });
+                     [&](const auto& field) { return equals_ignoring_case(field.first, name); });
 }
 
 }  // namespace truss::net

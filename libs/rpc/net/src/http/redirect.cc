@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "truss/common/format.h"
 #include "truss/net/http_text.h"
 
 namespace truss::net {
@@ -46,7 +47,7 @@ std::string location_of(std::string_view path, std::string_view query) {
 }
 
 std::string moved_page(std::string_view location, int status) {
-  return "<a href=\"" + html_escaped(location) + "\">" + std::string(reason_of(status)) +
+  return "<a href=\"" + markup_escaped(location) + "\">" + std::string(reason_of(status)) +
          "</a>.\n\n";
 }
 

@@ -9,6 +9,7 @@
 
 #include "truss/common/base64.h"
 #include "truss/common/check.h"
+#include "truss/common/spelling.h"
 #include "truss/net/http_text.h"
 
 namespace truss::net {
@@ -21,11 +22,9 @@ constexpr std::size_t kFragmentOverhead = 64;  // wslay keeps each fragment in a
 /// Whether `token` appears in a comma-separated list such as `keep-alive, Upgrade`.
 bool lists(std::string_view fields, std::string_view token) {
   while (!fields.empty()) {
-    std::string_view one = fields.substr(0, fields.find(','));
+    const std::string_view one = fields.substr(0, fields.find(','));
     fields.remove_prefix(std::min(fields.size(), one.size() + 1));
-    while (one.starts_with(' ')) one.remove_prefix(1);
-    while (one.ends_with(' ')) one.remove_suffix(1);
-    if (same_but_for_case(one, token)) return true;
+    if (equals_ignoring_case(trim_space(one), token)) return true;
   }
   return false;
 }

@@ -11,6 +11,8 @@
 
 #include "tls/openssl_ptr.h"
 #include "truss/common/bytes.h"
+#include "truss/common/format.h"
+#include "truss/common/spelling.h"
 
 namespace truss::net {
 namespace {
@@ -57,12 +59,6 @@ std::string name_text(const X509_NAME* name) {
   return {text, size};
 }
 
-bool same_letters(std::string_view a, std::string_view b) {
-  const auto lower = [](char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c + 32) : c; };
-  return std::equal(a.begin(), a.end(), b.begin(), b.end(),
-                    [&](char x, char y) { return lower(x) == lower(y); });
-}
-
 /// Returns the subject alternative names that have a text form, each with its GEN_ type.
 std::vector<std::pair<int, std::string>> alternative_names(const X509& certificate) {
   const OpensslPtr<GENERAL_NAMES, GENERAL_NAMES_free> list(static_cast<GENERAL_NAMES*>(
@@ -84,9 +80,8 @@ std::vector<std::pair<int, std::string>> alternative_names(const X509& certifica
 
 std::string utc_text(const ASN1_TIME* time) {
   std::tm parts{};
-  std::array<char, 32> out{};
   if (ASN1_TIME_to_tm(time, &parts) != 1) return "?";
-  return {out.data(), std::strftime(out.data(), out.size(), "%Y-%m-%dT%H:%M:%SZ", &parts)};
+  return format_utc(std::chrono::sys_seconds(std::chrono::seconds(::timegm(&parts))));
 }
 
 CertificateNames names_of(const X509& certificate) {
@@ -99,13 +94,13 @@ CertificateNames names_of(const X509& certificate) {
 }
 
 bool certificate_name_matches(std::string_view pattern, std::string_view host) {
-  if (pattern.size() > 1 && pattern.ends_with('.')) return same_letters(pattern, host);
+  if (pattern.size() > 1 && pattern.ends_with('.')) return equals_ignoring_case(pattern, host);
   if (host.ends_with('.')) host.remove_suffix(1);
   if (host.empty()) return false;
   const std::size_t label = std::min(pattern.find('.'), pattern.size());
-  if (pattern.substr(0, label) != "*") return same_letters(pattern, host);
+  if (pattern.substr(0, label) != "*") return equals_ignoring_case(pattern, host);
   const std::size_t host_label = std::min(host.find('.'), host.size());
-  return host_label > 0 && same_letters(pattern.substr(label), host.substr(host_label));
+  return host_label > 0 && equals_ignoring_case(pattern.substr(label), host.substr(host_label));
 }
 
 std::string host_error(const CertificateNames& names, const std::string& host) {

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "tls/tls_files.h"
+#include "truss/common/format.h"
 
 namespace truss::net {
 namespace {
@@ -46,13 +47,7 @@ ExpiryStage LoadedCertificate::stage(WallTime now) const {
   return left < std::min(kExpirySoon, lifetime / 5) ? ExpiryStage::kSoon : ExpiryStage::kDistant;
 }
 
-std::string LoadedCertificate::expiry_text() const {
-  const std::time_t seconds = not_after.time_since_epoch().count();
-  std::tm parts{};
-  std::array<char, 32> out{};
-  if (::gmtime_r(&seconds, &parts) == nullptr) return "?";
-  return {out.data(), std::strftime(out.data(), out.size(), "%Y-%m-%dT%H:%M:%SZ", &parts)};
-}
+std::string LoadedCertificate::expiry_text() const { return format_utc(not_after); }
 
 std::vector<LoadedCertificate> list_certificates(const std::string& use, const std::string& file,
                                                  const std::string& pem) {

@@ -1,5 +1,6 @@
 #include "truss/archive/monitor.h"
 
+#include "truss/common/metrics_text.h"
 #include "write/schedule.h"
 
 namespace truss::archive {
@@ -83,10 +84,8 @@ std::string Monitor::metrics_text() const {
   const std::lock_guard lock(mutex_);
   std::string text;
   const auto add = [&](const std::string& suffix, const std::string& help, auto value) {
-    const std::string name = "truss_archiver_" + suffix;
-    text += "# HELP " + name + " " + help + "\n# TYPE " + name +
-            (suffix.ends_with("_total") ? " counter\n" : " gauge\n") + name + " " +
-            std::to_string(value) + "\n";
+    const char* const type = suffix.ends_with("_total") ? "counter" : "gauge";
+    text += MetricsText::single("truss_archiver_" + suffix, help, type, std::to_string(value));
   };
   const MonoTime now = clock_.now();
   add("healthy", "1 if /health reports that the backup is current.",
