@@ -8,6 +8,7 @@
 #include <ostream>
 
 #include "archive_options.h"
+#include "truss/common/file_writes.h"
 #include "truss/common/metrics_text.h"
 #include "truss/common/own_files.h"
 #include "truss/tool/child_process.h"
@@ -82,10 +83,7 @@ std::string metrics_text(const Session& session, const Result<archive::DrillResu
 /// Replaces the file atomically, because the collector may read it at any time.
 Result<> write_metrics(FileSystem& fs, const std::string& path, const std::string& text) {
   TRUSS_TRY(check_replaceable(fs, path));
-  const std::string part = path + ".part";
-  TRUSS_ASSIGN(const auto file, create_anew(fs, part, {.mode = 0644}));
-  TRUSS_TRY(file->pwrite(text, 0));
-  return fs.rename(part, path);
+  return replace_file(fs, path, text, {.suffix = ".part", .mode = 0644});
 }
 
 std::string verdict_json(const Result<archive::DrillResult>& drilled) {

@@ -45,6 +45,7 @@ truss_library(common
     src/metrics_text.cc
     src/format.cc
     src/spelling.cc
+    src/file_writes.cc
   PUBLIC absl::any_invocable Threads::Threads
   PRIVATE PkgConfig::isal spdlog::spdlog absl::strings absl::time)
 

@@ -46,7 +46,9 @@ class GradualRemoval::UnlinkedFile {
 };
 
 GradualRemoval::GradualRemoval(PosixFileSystem& files, Runtime& runtime)
-    : files_(files), clock_(runtime.clock()), executor_(runtime.make_executor("removal")) {}
+    : ForwardingFileSystem(files),
+      clock_(runtime.clock()),
+      executor_(runtime.make_executor("removal")) {}
 
 Result<> GradualRemoval::remove(const std::string& path) {
   const Result<FileInfo> info = files_.stat(path);

@@ -8,7 +8,7 @@
 namespace truss::disk {
 
 ReservingFiles::ReservingFiles(FileSystem& files, Volumes& volumes, std::function<void()> pause)
-    : files_(files),
+    : ForwardingFileSystem(files),
       volumes_(volumes),
       pause_(std::move(pause)),
       database_(std::make_unique<GrowthReserve>(volumes)),
@@ -47,10 +47,13 @@ auto ReservingFiles::retry(Kind kind, Operation operation) {
   }
 }
 
-class ReservingFiles::ReservingFile final : public File {
+class ReservingFiles::ReservingFile final : public ForwardingFile {
  public:
   ReservingFile(ReservingFiles& owner, std::string path, std::unique_ptr<File> file)
-      : owner_(owner), kind_(kind_of(path)), path_(std::move(path)), file_(std::move(file)) {}
+      : ForwardingFile(std::move(file)),
+        owner_(owner),
+        kind_(kind_of(path)),
+        path_(std::move(path)) {}
 
   Result<> pwrite(ByteView bytes, std::uint64_t offset) override {
     return owner_.retry(kind_, [&] { return file_->pwrite(bytes, offset); });
@@ -73,33 +76,10 @@ class ReservingFiles::ReservingFile final : public File {
     return file_->allocate(bytes);
   }
 
-  Result<std::size_t> pread(std::span<char> dst, std::uint64_t offset) override {
-    return file_->pread(dst, offset);
-  }
-  Result<> sync_data() override { return file_->sync_data(); }
-  Result<> sync() override { return file_->sync(); }
-  Result<> begin_write_back(std::uint64_t offset, std::uint64_t length) override {
-    return file_->begin_write_back(offset, length);
-  }
-  Result<> await_write_back(std::uint64_t offset, std::uint64_t length) override {
-    return file_->await_write_back(offset, length);
-  }
-  void read_ahead(std::uint64_t offset, std::uint64_t length) override {
-    file_->read_ahead(offset, length);
-  }
-  Result<std::uint64_t> size() override { return file_->size(); }
-  Result<> try_lock(LockKind kind, bool exclusive) override {
-    return file_->try_lock(kind, exclusive);
-  }
-  Result<std::unique_ptr<Mapping>> map(std::uint64_t length, MapOptions options) override {
-    return file_->map(length, options);
-  }
-
  private:
   ReservingFiles& owner_;
   const Kind kind_;
   const std::string path_;
-  const std::unique_ptr<File> file_;
 };
 
 /// The WAL can postpone a new segment, so its creation neither uses the reserve nor waits.

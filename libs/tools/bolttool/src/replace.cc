@@ -44,22 +44,9 @@ Result<> Replacement::lend(const std::function<Result<>(const std::string&)>& bo
 
 Result<> Replacement::commit(const std::string& like, const KeepOwner& keep_owner) {
   if (keep_owner) TRUSS_TRY(keep_owner(like, temporary_));
-  TRUSS_TRY(file_->sync());
-  TRUSS_TRY(fs_->rename(temporary_, target_));
+  TRUSS_TRY(commit_file(*fs_, *file_, temporary_, target_));
   file_.reset();
-  return fs_->sync_dir(parent_path(target_));
-}
-
-Result<> copy_file(FileSystem& fs, const std::string& from, File& to) {
-  constexpr std::size_t kPiece = 1 << 20;
-  TRUSS_ASSIGN(auto source, fs.open(from, {}));
-  std::string piece(kPiece, '\0');
-  for (std::uint64_t at = 0;;) {
-    TRUSS_ASSIGN(const std::size_t read, source->pread(piece, at));
-    if (read == 0) return {};
-    TRUSS_TRY(to.pwrite(ByteView(piece).substr(0, read), at));
-    at += read;
-  }
+  return {};
 }
 
 }  // namespace truss::bolttool

@@ -1,7 +1,8 @@
 #include "bumped_db.h"
 
-#include "file_copy.h"
 #include "truss/apply/offline_apply.h"
+#include "truss/common/file_writes.h"
+#include "truss/common/own_files.h"
 #include "truss/waltool/repair.h"
 
 namespace truss::waltool {

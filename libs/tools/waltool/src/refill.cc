@@ -5,11 +5,12 @@
 #include <optional>
 #include <set>
 
-#include "file_copy.h"
 #include "number.h"
 #include "refill_survey.h"
 #include "request.h"
 #include "truss/apply/offline_apply.h"
+#include "truss/common/file_writes.h"
+#include "truss/common/own_files.h"
 #include "truss/schema/buckets.h"
 #include "truss/schema/key_value.h"
 #include "truss/schema/meta.h"

@@ -9,6 +9,7 @@
 #include "truss/bolt/bolt.h"
 #include "truss/cluster/member_json.h"
 #include "truss/common/check.h"
+#include "truss/common/file_writes.h"
 #include "truss/common/own_files.h"
 #include "truss/schema/membership.h"
 #include "truss/schema/records.h"
@@ -128,15 +129,8 @@ snap::V2Membership document_of(const NewCluster& cluster, const schema::Membersh
 }
 
 Result<> write_undo(FileSystem& fs, tool::Names& names, const DataDir& dir, const UndoFile& undo) {
-  const std::string path = dir.remember_undo();
-  const std::string temporary = path + ".tmp";
-  const std::string text = encode_undo(undo);
-  TRUSS_ASSIGN(const auto file, create_anew(fs, temporary));
-  TRUSS_TRY(file->pwrite(text, 0));
-  TRUSS_TRY(file->sync());
-  TRUSS_TRY(names.keep_owner(dir.db, temporary));
-  TRUSS_TRY(fs.rename(temporary, path));
-  return fs.sync_dir(parent_path(path));
+  const auto keep_owner = [&](const std::string& path) { return names.keep_owner(dir.db, path); };
+  return replace_file(fs, dir.remember_undo(), encode_undo(undo), {.before_commit = keep_owner});
 }
 
 /// Puts the `.snap` of that name aside, if there is one.

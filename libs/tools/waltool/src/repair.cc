@@ -4,6 +4,7 @@
 
 #include "number.h"
 #include "truss/bolt/sound_root.h"
+#include "truss/common/file_writes.h"
 #include "truss/common/zeros.h"
 #include "truss/snap/snap_file.h"
 #include "truss/tool/unfinished.h"
@@ -13,24 +14,6 @@ namespace truss::waltool {
 namespace {
 
 using raft::Index;
-
-/// Copies a file, its zeros as holes. *Durability:* the bytes, not the name.
-Result<> copy_file(FileSystem& fs, const std::string& from, const std::string& to) {
-  constexpr std::size_t kPiece = 1 << 20;
-  TRUSS_ASSIGN(const auto in, fs.open(from, {}));
-  TRUSS_ASSIGN(const auto out, fs.open(to, {.write = true, .create = true, .exclusive = true}));
-  TRUSS_ASSIGN(const std::uint64_t size, in->size());
-  TRUSS_TRY(out->truncate(size));
-  std::string piece(kPiece, '\0');
-  for (std::uint64_t at = 0; at < size;) {
-    TRUSS_ASSIGN(const std::size_t got, in->pread(piece, at));
-    if (got == 0) break;
-    const ByteView bytes(piece.data(), got);
-    if (!all_zero(bytes)) TRUSS_TRY(out->pwrite(bytes, at));
-    at += got;
-  }
-  return out->sync();
-}
 
 std::string broken_name(FileSystem& fs, const std::string& path) {
   std::string out = path + ".broken";
@@ -42,7 +25,7 @@ Result<std::string> trim(FileSystem& fs, tool::Names& names, const DataDir& dir,
                          const Evidence& evidence, std::uint64_t offset) {
   const std::string path = evidence.segments.back().path;
   const std::string kept = broken_name(fs, path);
-  TRUSS_TRY(copy_file(fs, path, kept));
+  TRUSS_TRY(copy_and_sync(fs, path, kept, ZeroChunks::kLeaveHoles));
   TRUSS_TRY(names.keep_owner(path, kept));
   TRUSS_TRY(fs.sync_dir(dir.wal));
   TRUSS_ASSIGN(const auto file, fs.open(path, {.write = true}));
@@ -175,10 +158,13 @@ Result<std::vector<std::string>> keep_originals(FileSystem& fs, tool::Names& nam
   TRUSS_ASSIGN(const auto files, fs.list(dir.wal));
   for (const std::string& name : files) {
     if (!name.ends_with(".wal") && name != wal::kSyncRecordName) continue;
-    TRUSS_TRY(copy_file(fs, join_path(dir.wal, name), join_path(kept.front(), name)));
+    TRUSS_TRY(copy_and_sync(fs, join_path(dir.wal, name), join_path(kept.front(), name),
+                            ZeroChunks::kLeaveHoles));
   }
   TRUSS_TRY(fs.sync_dir(kept.front()));
-  if (!dir.db.empty()) TRUSS_TRY(copy_file(fs, dir.db, kept.emplace_back(broken_name(fs, dir.db))));
+  if (!dir.db.empty())
+    TRUSS_TRY(copy_and_sync(fs, dir.db, kept.emplace_back(broken_name(fs, dir.db)),
+                            ZeroChunks::kLeaveHoles));
   for (const std::string& path : kept) {
     TRUSS_TRY(names.keep_owner(dir.wal, path));
     TRUSS_TRY(fs.sync_dir(parent_path(path)));

@@ -6,6 +6,7 @@
 #include "truss/cluster/revision_bump.h"
 #include "truss/common/coding.h"
 #include "truss/common/crc32c.h"
+#include "truss/common/file_writes.h"
 #include "truss/common/join.h"
 #include "truss/common/own_files.h"
 #include "truss/raft/codec.h"
@@ -19,15 +20,6 @@ namespace {
 
 constexpr std::uint64_t kMaxMarkerBytes = 4096;
 
-Result<> replace_durably(FileSystem& files, const std::string& path, ByteView bytes) {
-  const std::string temporary = path + ".tmp";
-  TRUSS_ASSIGN(const auto file, create_anew(files, temporary));
-  if (!bytes.empty()) TRUSS_TRY(file->pwrite(bytes, 0));
-  TRUSS_TRY(file->sync());
-  TRUSS_TRY(files.rename(temporary, path));
-  return files.sync_dir(parent_path(path));
-}
-
 /// The file holds a CRC-32C, and a raft message with the floor and the entries.
 Result<> save_stranded_entries(FileSystem& files, const Config& config, raft::SnapshotMark floor,
                                std::vector<raft::Entry> entries) {
@@ -38,7 +30,7 @@ Result<> save_stranded_entries(FileSystem& files, const Config& config, raft::Sn
   std::string bytes(sizeof(std::uint32_t), '\0');
   raft::encode(message, raft::MessageForm::k36, bytes);
   store_le(bytes.data(), crc32c(ByteView(bytes).substr(sizeof(std::uint32_t))));
-  return replace_durably(files, config.dir().stranded_entries(), bytes);
+  return replace_file(files, config.dir().stranded_entries(), bytes);
 }
 
 }  // namespace
@@ -114,7 +106,7 @@ Result<> save_lost_data(FileSystem& files, const Config& config, const LostData&
   std::string text;
   if (loss.kind != LostData::Kind::kWiped) {
     // This file tells a marker that has lost its contents from that of a wiped directory.
-    if (!exists(files, stranded)) TRUSS_TRY(replace_durably(files, stranded, {}));
+    if (!exists(files, stranded)) TRUSS_TRY(replace_file(files, stranded, {}));
     text = (loss.kind == LostData::Kind::kBehind ? "behind " : "contested ") +
            id_text(loss.leader) + " " + id_text(loss.index.value()) + " " +
            id_text(loss.floor.index.value()) + " " + id_text(loss.floor.term.value()) + "\n";
@@ -122,7 +114,7 @@ Result<> save_lost_data(FileSystem& files, const Config& config, const LostData&
     TRUSS_TRY(files.remove(stranded));
     TRUSS_TRY(files.sync_dir(parent_path(stranded)));
   }
-  return replace_durably(files, config.dir().lost_data(), text);
+  return replace_file(files, config.dir().lost_data(), text);
 }
 
 Result<> record_lost_entries(FileSystem& files, const Config& config, raft::SnapshotMark floor,

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "truss/common/executor.h"
-#include "truss/common/file_system.h"
+#include "truss/common/forwarding_files.h"
 
 namespace truss::disk {
 
@@ -15,7 +15,7 @@ namespace truss::disk {
 /// in small steps. It never truncates a file that is still open or has another name.
 ///
 /// Thread: any.
-class GradualRemoval final : public FileSystem {
+class GradualRemoval final : public ForwardingFileSystem {
  public:
   static constexpr std::uint64_t kStepBytes = 2 << 20;
   static constexpr Duration kPause = std::chrono::milliseconds(4);
@@ -24,26 +24,10 @@ class GradualRemoval final : public FileSystem {
 
   Result<> remove(const std::string& path) override;
 
-  Result<std::unique_ptr<File>> open(const std::string& path, OpenOptions options) override {
-    return files_.open(path, options);
-  }
-  Result<FileInfo> stat(const std::string& path) override { return files_.stat(path); }
-  Result<std::vector<std::string>> list(const std::string& path) override {
-    return files_.list(path);
-  }
-  Result<> make_dir(const std::string& path, std::uint32_t mode) override {
-    return files_.make_dir(path, mode);
-  }
-  Result<> rename(const std::string& from, const std::string& to) override {
-    return files_.rename(from, to);
-  }
-  Result<> sync_dir(const std::string& path) override { return files_.sync_dir(path); }
-
  private:
   class UnlinkedFile;
   void schedule_step(std::unique_ptr<UnlinkedFile> file);
 
-  PosixFileSystem& files_;
   Clock& clock_;
   const std::unique_ptr<Executor> executor_;
 };

@@ -3,7 +3,7 @@
 #include <map>
 #include <mutex>
 
-#include "truss/common/file_system.h"
+#include "truss/common/forwarding_files.h"
 
 namespace truss::disk {
 
@@ -11,10 +11,10 @@ namespace truss::disk {
 /// member would then purge, create and replace files in a directory that is not its own. This
 /// wrapper rejects every access to the entries of a pinned directory once another one has its path.
 /// Thread: any.
-class PinnedDirectories final : public FileSystem {
+class PinnedDirectories final : public ForwardingFileSystem {
  public:
   /// `files` is borrowed, and must use the kernel's paths.
-  explicit PinnedDirectories(FileSystem& files) : files_(files) {}
+  explicit PinnedDirectories(FileSystem& files) : ForwardingFileSystem(files) {}
   ~PinnedDirectories() override;
   PinnedDirectories(const PinnedDirectories&) = delete;
   PinnedDirectories& operator=(const PinnedDirectories&) = delete;
@@ -29,8 +29,6 @@ class PinnedDirectories final : public FileSystem {
   Result<> make_dir(const std::string& path, std::uint32_t mode) override;
   Result<> rename(const std::string& from, const std::string& to) override;
   Result<> remove(const std::string& path) override;
-  Result<FileInfo> stat(const std::string& path) override { return files_.stat(path); }
-  Result<> sync_dir(const std::string& path) override { return files_.sync_dir(path); }
 
  private:
   struct Pin {
@@ -39,7 +37,6 @@ class PinnedDirectories final : public FileSystem {
     std::uint64_t inode = 0;
   };
 
-  FileSystem& files_;
   mutable std::mutex mutex_;
   std::map<std::string, Pin> pins_;  ///< by path, with a trailing slash; guarded by mutex_
 };

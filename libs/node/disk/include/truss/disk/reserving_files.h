@@ -5,7 +5,7 @@
 #include <memory>
 #include <string>
 
-#include "truss/common/file_system.h"
+#include "truss/common/forwarding_files.h"
 #include "truss/common/space_claims.h"
 #include "truss/disk/volumes.h"
 #include "truss/server/disk_reserve.h"
@@ -20,7 +20,7 @@ class SmallFileReserve;
 /// separate reserve and is retried. A failed sync is never retried.
 ///
 /// Thread: any. This object must outlive the files that it opens.
-class ReservingFiles final : public FileSystem,
+class ReservingFiles final : public ForwardingFileSystem,
                              public SpaceClaims,
                              public SectorSizes,
                              public server::DiskReserve {
@@ -30,14 +30,9 @@ class ReservingFiles final : public FileSystem,
   ~ReservingFiles() override;
 
   Result<std::unique_ptr<File>> open(const std::string& path, OpenOptions options) override;
-  Result<FileInfo> stat(const std::string& path) override { return files_.stat(path); }
-  Result<std::vector<std::string>> list(const std::string& path) override {
-    return files_.list(path);
-  }
   Result<> make_dir(const std::string& path, std::uint32_t mode) override;
   Result<> rename(const std::string& from, const std::string& to) override;
   Result<> remove(const std::string& path) override;
-  Result<> sync_dir(const std::string& path) override { return files_.sync_dir(path); }
 
   Result<> claim(const std::string& path, std::uint64_t end) override;
   std::size_t sector_bytes(const std::string& dir) override { return volumes_.sector_bytes(dir); }
@@ -62,7 +57,6 @@ class ReservingFiles final : public FileSystem,
   template <class Operation>
   auto retry(Kind kind, Operation operation);
 
-  FileSystem& files_;
   Volumes& volumes_;
   const std::function<void()> pause_;
   const std::unique_ptr<GrowthReserve> database_;

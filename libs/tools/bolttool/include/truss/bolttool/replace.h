@@ -5,6 +5,7 @@
 #include <string>
 
 #include "truss/common/file_system.h"
+#include "truss/common/file_writes.h"
 #include "truss/tool/unfinished.h"
 
 namespace truss::bolttool {
@@ -43,8 +44,5 @@ class Replacement {
   tool::Unfinished unfinished_;
   std::unique_ptr<File> file_;  ///< null once moved from, or ended
 };
-
-/// Appends all bytes of the file at `from` to the empty file `to`.
-Result<> copy_file(FileSystem& fs, const std::string& from, File& to);
 
 }  // namespace truss::bolttool
