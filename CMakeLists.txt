@@ -18,7 +18,7 @@ enable_testing()
 
 # The directories below libs/, in dependency order. A library may link only the libraries listed before it.
 set(TRUSS_LIBS
-  common store/datadir cli raft cluster wal bolt
+  common json store/datadir cli raft cluster wal bolt
   rpc/proto rpc/net rpc/client
   store/snap store/schema store/auth store/mvcc store/apply
   peer

@@ -1,5 +1,3 @@
-find_path(TRUSS_RAPIDJSON_INCLUDE rapidjson/rapidjson.h REQUIRED)
-
 truss_library(cluster
   SOURCES
     src/ids.cc
@@ -9,5 +7,4 @@ truss_library(cluster
     src/release.cc
     src/membership.cc
   PUBLIC common raft
-  PRIVATE OpenSSL::Crypto)
-target_include_directories(truss_cluster SYSTEM PRIVATE ${TRUSS_RAPIDJSON_INCLUDE})
+  PRIVATE json OpenSSL::Crypto)

@@ -1,5 +1,3 @@
-find_path(TRUSS_RAPIDJSON_INCLUDE rapidjson/rapidjson.h REQUIRED)
-
 truss_library(peer
   SOURCES
     src/activity.cc
@@ -7,7 +5,6 @@ truss_library(peer
     src/bodies.cc
     src/context.cc
     src/gather.cc
-    src/json.cc
     src/member_routes.cc
     src/message_stream.cc
     src/msgapp_stream.cc
@@ -33,5 +30,4 @@ truss_library(peer
     src/text.cc
     src/transport.cc
   PUBLIC common raft cluster snap net
-  PRIVATE absl::flat_hash_map)
-target_include_directories(truss_peer SYSTEM PRIVATE ${TRUSS_RAPIDJSON_INCLUDE})
+  PRIVATE json absl::flat_hash_map)

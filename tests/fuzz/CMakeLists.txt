@@ -5,7 +5,7 @@
 # ctest runs it as fuzz_NAME; `bin/fuzz-NAME --rounds N FOLDER` digs deeper. GCC builds without a
 # sanitizer leave them out, since they would see less for the same time: `fuzz-targets` has them.
 if(CMAKE_CXX_COMPILER_ID MATCHES "Clang" AND TRUSS_SANITIZE)
-  foreach(layer IN ITEMS cluster peer peertool schema snap top)  # RapidJSON adds to a null pointer while its stack is empty
+  foreach(layer IN ITEMS json peertool)  # RapidJSON adds to a null pointer while its stack is empty
     target_compile_options(truss_${layer} PRIVATE
       -fsanitize-ignorelist=${CMAKE_CURRENT_SOURCE_DIR}/ignorelist)
   endforeach()

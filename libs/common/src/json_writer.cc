@@ -39,7 +39,7 @@ JsonWriter& JsonWriter::close(char c) {
 
 JsonWriter& JsonWriter::key(ByteView name) {
   separate();
-  append_json_string(out_, name, JsonStyle::kLog);
+  append_json_string(out_, name, style_);
   out_ += ':';
   first_ = true;
   return *this;
@@ -53,7 +53,7 @@ JsonWriter& JsonWriter::raw(ByteView json) {
 
 JsonWriter& JsonWriter::value(ByteView text) {
   separate();
-  append_json_string(out_, text, JsonStyle::kLog);
+  append_json_string(out_, text, style_);
   return *this;
 }
 

@@ -12,35 +12,21 @@
 #include "log_sinks.h"
 #include "truss/common/check.h"
 #include "truss/common/format.h"
+#include "truss/common/json_writer.h"
 #include "truss/common/log_outputs.h"
 #include "truss/common/text.h"
 
 namespace truss {
 namespace {
 
-void append_json(std::string& out, std::string_view text) {
-  append_json_string(out, text, JsonStyle::kLog);
-}
-void append_json(std::string& out, bool v) { out += v ? "true" : "false"; }
-void append_json(std::string& out, std::int64_t v) { out += std::to_string(v); }
-void append_json(std::string& out, std::uint64_t v) { out += std::to_string(v); }
-
-void append_json(std::string& out, double v) {
-  if (!std::isfinite(v)) return append_json(out, std::string_view(std::isnan(v) ? "NaN" : "Inf"));
-  char buffer[32];
-  out.append(buffer, std::to_chars(buffer, buffer + sizeof buffer, v).ptr);
-}
-
-void append_json(std::string& out, const std::vector<std::string>& v) {
-  append_json_strings(out, v, JsonStyle::kLog);
-}
-
-void append_fields(std::string& out, std::span<const LogField> fields) {
+void write_fields(JsonWriter& json, std::span<const LogField> fields) {
   for (const LogField& field : fields) {
-    out += ',';
-    append_json(out, field.key);
-    out += ':';
-    std::visit([&](const auto& v) { append_json(out, v); }, field.value);
+    const double* const number = std::get_if<double>(&field.value);
+    if (number != nullptr && !std::isfinite(*number)) {
+      json.field(field.key, std::isnan(*number) ? "NaN" : "Inf");
+    } else {
+      std::visit([&](const auto& value) { json.field(field.key, value); }, field.value);
+    }
   }
 }
 
@@ -86,14 +72,11 @@ std::string caller_text(LogCaller by) {
 
 std::string json_line(LogLevel level, std::string_view message, std::span<const LogField> fields,
                       LogCaller by) {
-  std::string line = "{\"level\":";
-  append_json(line, zap_name(level));
-  line += ",\"ts\":\"" + utc_now() + "\",\"caller\":";
-  append_json(line, caller_text(by));
-  line += ",\"msg\":";
-  append_json(line, message);
-  append_fields(line, fields);
-  return line + '}';
+  const auto fill = [&](JsonWriter& json) {
+    json.field("level", zap_name(level)).field("ts", utc_now()).field("caller", caller_text(by));
+    write_fields(json.field("msg", message), fields);
+  };
+  return json_object(fill, JsonStyle::kLog);
 }
 
 /// Escapes control and invisible characters. The message is not quoted, so quotes and backslashes
@@ -114,10 +97,8 @@ std::string console_line(LogLevel level, std::string_view message, std::span<con
       utc_now() + '\t' + std::string(zap_name(level)) + '\t' + caller_text(by) + '\t';
   append_console_message(line, message);
   if (fields.empty()) return line;
-  std::string rest;
-  append_fields(rest, fields);
-  rest.front() = '{';  // was the comma before the first
-  return line + '\t' + rest + '}';
+  const auto fill = [&](JsonWriter& json) { write_fields(json, fields); };
+  return line + '\t' + json_object(fill, JsonStyle::kLog);
 }
 
 class LineLogger final : public Logger {

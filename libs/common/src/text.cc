@@ -178,8 +178,13 @@ std::string percent_decode(std::string_view text, bool plus_is_blank) {
 }
 
 void append_json_string(std::string& out, ByteView text, JsonStyle style) {
+  const auto is_plain = [](char c) { return plain_ascii(c) && c != '<' && c != '>' && c != '&'; };
   out += '"';
-  while (!text.empty()) {
+  while (true) {
+    const ByteView plain(text.begin(), std::ranges::find_if_not(text, is_plain));
+    out += plain;
+    text.remove_prefix(plain.size());
+    if (text.empty()) break;
     const std::size_t length = utf8_length(text);
     const ByteView rune = text.substr(0, length == 0 ? 1 : length);
     if (length == 0) {
@@ -194,15 +199,6 @@ void append_json_string(std::string& out, ByteView text, JsonStyle style) {
     text.remove_prefix(rune.size());
   }
   out += '"';
-}
-
-void append_json_strings(std::string& out, const std::vector<std::string>& texts, JsonStyle style) {
-  out += '[';
-  for (std::size_t i = 0; i < texts.size(); ++i) {
-    if (i > 0) out += ',';
-    append_json_string(out, texts[i], style);
-  }
-  out += ']';
 }
 
 std::string to_hex(ByteView bytes) {

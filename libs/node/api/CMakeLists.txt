@@ -56,7 +56,6 @@ truss_library(api
     src/gateway/large_response.cc
     src/audit/audit_fields.cc
     src/audit/audit_log.cc
-    src/audit/json_line.cc
     src/calls/call_record.cc
     src/calls/rpc_profile.cc
     src/calls/stream_record.cc

@@ -1,5 +1,3 @@
-find_path(TRUSS_RAPIDJSON_INCLUDE rapidjson/rapidjson.h REQUIRED)
-
 truss_library(proxy
   SOURCES
     src/cluster_proxy.cc
@@ -27,5 +25,4 @@ truss_library(proxy
     src/watch_terms.cc
     src/watch_backlog.cc
   PUBLIC common net
-  PRIVATE api mvcc proto absl::flat_hash_map)
-target_include_directories(truss_proxy SYSTEM PRIVATE ${TRUSS_RAPIDJSON_INCLUDE})
+  PRIVATE json api mvcc proto absl::flat_hash_map)

@@ -2,9 +2,10 @@
 
 #include <algorithm>
 
-#include "json.h"
 #include "truss/cluster/member_json.h"
+#include "truss/common/json_writer.h"
 #include "truss/common/message.h"
+#include "truss/json/json.h"
 
 namespace truss::peer {
 namespace {
@@ -96,12 +97,6 @@ Result<T> parse_wrapped(std::string_view bytes, const Layout& layout) {
   return *std::move(message);
 }
 
-void add_number(const char* name, std::int64_t value, std::string& out) {
-  if (value == 0) return;
-  out += out.ends_with('{') ? "\"" : ",\"";
-  out.append(name).append("\":").append(std::to_string(value));
-}
-
 }  // namespace
 
 Result<std::vector<Member>> parse_members(std::string_view json) {
@@ -112,72 +107,68 @@ Result<std::vector<Member>> parse_members(std::string_view json) {
 }
 
 std::string versions_json(const PeerVersions& v) {
-  const std::string cluster = v.cluster.empty() ? "not_decided" : v.cluster;
-  std::string out = R"({"etcdserver":")" + v.server + R"(","etcdcluster":")" + cluster + "\"";
-  if (v.storage) {
-    out += R"(,"storage":")" + (v.storage->empty() ? std::string("unknown") : *v.storage) + "\"";
-  }
-  if (v.disk_full) out += R"(,"diskFull":true)";
-  add_number("condition", static_cast<std::int64_t>(v.condition), out);
-  add_number("delayMs", v.delay / std::chrono::milliseconds(1), out);
-  return out + "}";
+  return json_object([&](JsonWriter& json) {
+    json.field("etcdserver", v.server);
+    json.field("etcdcluster", v.cluster.empty() ? "not_decided" : v.cluster);
+    if (v.storage) json.field("storage", v.storage->empty() ? "unknown" : *v.storage);
+    json.field_if_set("diskFull", v.disk_full)
+        .field_if_set("condition", static_cast<std::int64_t>(v.condition))
+        .field_if_set("delayMs", v.delay / std::chrono::milliseconds(1));
+  });
 }
 
 Result<PeerVersions> parse_versions(std::string_view json) {
-  TRUSS_ASSIGN(const auto document, parse_json(json, kMaxBodyBytes));
-  const auto server = json_string(document, "etcdserver");
+  TRUSS_ASSIGN(const auto document, Json::parse_body(json, kMaxBodyBytes));
+  const auto server = document["etcdserver"].text();
   if (!server) return malformed("version");
-  PeerVersions versions{*server, json_string(document, "etcdcluster").value_or(""),
-                        json_string(document, "storage")};
-  versions.disk_full = json_bool(document, "diskFull").value_or(false);
+  PeerVersions versions{*server, document["etcdcluster"].text().value_or(""),
+                        document["storage"].text()};
+  versions.disk_full = document["diskFull"].flag().value_or(false);
   versions.condition = static_cast<cluster::Condition>(
-      std::min(json_uint(document, "condition").value_or(0), kWorstCondition));
+      std::min(document["condition"].uint64().value_or(0), kWorstCondition));
   versions.delay = std::chrono::milliseconds(
-      std::min(json_uint(document, "delayMs").value_or(0), kLongestDelayMs));
+      std::min(document["delayMs"].uint64().value_or(0), kLongestDelayMs));
   if (versions.cluster == "not_decided") versions.cluster.clear();
   if (versions.storage == "unknown") versions.storage->clear();
   return versions;
 }
 
 std::string hash_kv_request_json(std::int64_t revision) {
-  std::string out = "{";
-  add_number("revision", revision, out);
-  return out + "}";
+  return json_object([&](JsonWriter& json) { json.field_if_set("revision", revision); });
 }
 
 Result<std::int64_t> parse_hash_kv_request(std::string_view json) {
-  TRUSS_ASSIGN(const auto document, parse_json(json, kMaxBodyBytes));
-  if (document.IsNull()) return 0;
-  if (!document.IsObject()) return malformed("hashkv request");
-  const auto* given = json_field(document, "revision");
-  if (given == nullptr || given->IsNull()) return 0;
-  const auto revision = json_int(document, "revision");
+  TRUSS_ASSIGN(const auto document, Json::parse_body(json, kMaxBodyBytes));
+  if (document.is_null()) return 0;
+  if (!document.is_object()) return malformed("hashkv request");
+  if (document["revision"].is_null()) return 0;
+  const auto revision = document["revision"].int64();
   if (!revision) return malformed("hashkv request");
   return *revision;
 }
 
 std::string hash_kv_json(const PeerHashKv& answer, bool with_hash_revision) {
-  std::string header = "{";
-  add_number("revision", answer.current_revision, header);
-  std::string out = "{\"header\":" + header + "}";
-  add_number("hash", answer.hash, out);
-  add_number("compact_revision", answer.compact_revision, out);
-  if (with_hash_revision) add_number("hash_revision", answer.hash_revision, out);
-  return out + "}";
+  return json_object([&](JsonWriter& json) {
+    json.key("header")
+        .begin_object()
+        .field_if_set("revision", answer.current_revision)
+        .end_object();
+    json.field_if_set("hash", answer.hash)
+        .field_if_set("compact_revision", answer.compact_revision);
+    if (with_hash_revision) json.field_if_set("hash_revision", answer.hash_revision);
+  });
 }
 
 Result<PeerHashKv> parse_hash_kv(std::string_view json) {
-  TRUSS_ASSIGN(const auto document, parse_json(json, kMaxBodyBytes));
-  if (!document.IsObject()) return malformed("hashkv");
+  TRUSS_ASSIGN(const auto document, Json::parse_body(json, kMaxBodyBytes));
+  if (!document.is_object()) return malformed("hashkv");
   PeerHashKv answer;
-  if (const auto* header = json_field(document, "header")) {
-    answer.current_revision = json_int(*header, "revision").value_or(0);
-  }
-  const std::uint64_t hash = json_uint(document, "hash").value_or(0);
+  answer.current_revision = document["header"]["revision"].int64().value_or(0);
+  const std::uint64_t hash = document["hash"].uint64().value_or(0);
   if (hash > UINT32_MAX) return malformed("hashkv");
   answer.hash = static_cast<std::uint32_t>(hash);
-  answer.compact_revision = json_int(document, "compact_revision").value_or(0);
-  answer.hash_revision = json_int(document, "hash_revision").value_or(0);
+  answer.compact_revision = document["compact_revision"].int64().value_or(0);
+  answer.hash_revision = document["hash_revision"].int64().value_or(0);
   return answer;
 }
 

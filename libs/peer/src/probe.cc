@@ -2,8 +2,9 @@
 
 #include <optional>
 
-#include "json.h"
 #include "truss/common/format.h"
+#include "truss/common/json_writer.h"
+#include "truss/json/json.h"
 #include "truss/peer/text.h"
 
 namespace truss::peer {
@@ -98,12 +99,15 @@ std::string rfc3339(WallTime time) { return format_utc(time, "%Y-%m-%dT%H:%M:%E*
 
 }  // namespace
 
-std::string probe_json(WallTime now) { return "{\"OK\":true,\"Now\":\"" + rfc3339(now) + "\"}\n"; }
+std::string probe_json(WallTime now) {
+  const auto fill = [&](JsonWriter& json) { json.field("OK", true).field("Now", rfc3339(now)); };
+  return json_object(fill) + "\n";
+}
 
 Result<ProbeAnswer> parse_probe_json(std::string_view text) {
-  TRUSS_ASSIGN(const auto document, parse_json(text, kMaxProbeBytes));
-  const auto ok = json_bool(document, "OK");
-  const auto now = json_string(document, "Now");
+  TRUSS_ASSIGN(const auto document, Json::parse_body(text, kMaxProbeBytes));
+  const auto ok = document["OK"].flag();
+  const auto now = document["Now"].text();
   if (!ok || !now)
     return fail(Code::kInvalidArgument, "probe: the response lacks the OK or Now field");
   const auto time = parse_rfc3339(*now);

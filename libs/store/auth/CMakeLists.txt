@@ -16,4 +16,4 @@ truss_library(auth
     src/store.cc
     src/store_changes.cc
   PUBLIC common cluster schema
-  PRIVATE PkgConfig::nettle OpenSSL::Crypto)
+  PRIVATE json PkgConfig::nettle OpenSSL::Crypto)

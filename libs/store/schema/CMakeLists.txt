@@ -3,7 +3,6 @@ truss_library(schema
     src/auth.cc
     src/buckets.cc
     src/history.cc
-    src/json.cc
     src/key_value.cc
     src/membership.cc
     src/meta.cc
@@ -12,4 +11,4 @@ truss_library(schema
     src/revision.cc
     src/summary.cc
   PUBLIC common cluster
-  PRIVATE bolt)
+  PRIVATE json bolt)

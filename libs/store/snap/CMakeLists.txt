@@ -1,5 +1,3 @@
-find_path(TRUSS_RAPIDJSON_INCLUDE rapidjson/rapidjson.h REQUIRED)
-
 truss_library(snap
   SOURCES
     src/db_receiver.cc
@@ -9,5 +7,4 @@ truss_library(snap
     src/v2_store_read.cc
     src/v2_store_write.cc
   PUBLIC common raft cluster
-  PRIVATE OpenSSL::Crypto)
-target_include_directories(truss_snap SYSTEM PRIVATE ${TRUSS_RAPIDJSON_INCLUDE})
+  PRIVATE json OpenSSL::Crypto)

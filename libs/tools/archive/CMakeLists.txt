@@ -58,7 +58,7 @@ truss_library(archive
     src/write/standby.cc
     src/write/succession.cc
   PUBLIC common schema snaptool
-  PRIVATE bolt client cluster snap tool absl::btree absl::flat_hash_map absl::flat_hash_set absl::strings absl::time
+  PRIVATE json bolt client cluster snap tool absl::btree absl::flat_hash_map absl::flat_hash_set absl::strings absl::time
     PkgConfig::nettle PkgConfig::zstd PkgConfig::sodium PkgConfig::pugixml)
 # src/store/curl_http.cc loads libcurl at run time, so the build needs only its header.
 target_include_directories(truss_archive SYSTEM PRIVATE ${curl_INCLUDE_DIRS})

@@ -39,7 +39,7 @@ void audit_txn(ByteView request) {
   Method method;
   method.profile = profile_of("/etcdserverpb.KV/Txn");
   for (const ByteView response : {ByteView(), request}) {
-    JsonLine line;
+    AuditLine line;
     add_request_keys(
         line,
         {.method = method, .caller = {}, .user = {}, .request = request, .response = response});

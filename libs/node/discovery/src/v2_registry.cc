@@ -1,13 +1,12 @@
 #include "v2_registry.h"
 
-#include <rapidjson/document.h>
-
 #include <cctype>
 #include <future>
 #include <utility>
 
 #include "truss/common/file_system.h"
 #include "truss/common/spelling.h"
+#include "truss/json/json.h"
 
 namespace truss::discovery {
 namespace {
@@ -38,22 +37,9 @@ std::string escaped(const std::string& text) {
   return out;
 }
 
-std::string text_at(const rapidjson::Value& object, const char* name) {
-  const auto found = object.FindMember(name);
-  if (found == object.MemberEnd() || !found->value.IsString()) return {};
-  return {found->value.GetString(), found->value.GetStringLength()};
-}
-
 /// Returns the `node` object of a v2 API response.
-Result<rapidjson::Document> node_of(const std::string& body) {
-  rapidjson::Document response;
-  response.Parse<rapidjson::kParseIterativeFlag>(body.data(), body.size());
-  if (!response.HasParseError() && response.IsObject() && response.HasMember("node") &&
-      response["node"].IsObject()) {
-    rapidjson::Document node;
-    node.CopyFrom(response["node"], node.GetAllocator());
-    return node;
-  }
+Result<Json> node_of(const std::string& body) {
+  if (Json node = Json::parse(body)["node"]; node.is_object()) return node;
   return fail(
       Code::kInternal,
       "discovery: the response is not from a v2 discovery service; check the --discovery URL");
@@ -116,24 +102,19 @@ Result<std::optional<std::string>> V2Registry::size() {
   TRUSS_ASSIGN(const auto response, fetch({.url = url_ + "/_config/size"}));
   if (response.status == 404) return std::nullopt;
   TRUSS_ASSIGN(const auto node, node_of(response.body));
-  return text_at(node, "value");
+  return node["value"].text().value_or("");
 }
 
 Result<std::vector<Registry::Entry>> V2Registry::entries() {
   TRUSS_ASSIGN(const auto response, fetch({.url = url_}));
   TRUSS_ASSIGN(const auto node, node_of(response.body));
   std::vector<Entry> out;
-  const auto nodes = node.FindMember("nodes");
-  if (nodes == node.MemberEnd() || !nodes->value.IsArray()) return out;
-  for (const auto& one : nodes->value.GetArray()) {
-    if (!one.IsObject()) continue;
-    const std::string key = text_at(one, "key");
-    const auto created = one.FindMember("createdIndex");
-    const bool has_index = created != one.MemberEnd() && created->value.IsInt64();
-    std::string urls = text_at(one, "value");
+  for (const Json& one : node["nodes"].items()) {
+    const std::string key = one["key"].text().value_or("");
+    std::string urls = one["value"].text().value_or("");
     if (urls.find('=') == std::string::npos) continue;
-    out.push_back({key.substr(key.rfind('/') + 1), std::move(urls),
-                   has_index ? created->value.GetInt64() : 0});
+    out.push_back(
+        {key.substr(key.rfind('/') + 1), std::move(urls), one["createdIndex"].int64().value_or(0)});
   }
   return out;
 }

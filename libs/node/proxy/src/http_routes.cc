@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "messages.h"
+#include "truss/common/json_writer.h"
 #include "truss/common/text.h"
 #include "truss/proto/rpc.pb.h"
 
@@ -25,10 +26,9 @@ void http_error(net::HttpReply reply, int status, const std::string& text,
 }
 
 void answer_health(net::HttpReply reply, const std::string& failure) {
-  std::string text =
-      failure.empty() ? R"({"health":"true","reason":)" : R"({"health":"false","reason":)";
-  append_json_string(text, failure);
-  text += '}';
+  const std::string text = json_object([&](JsonWriter& json) {
+    json.field("health", failure.empty() ? "true" : "false").field("reason", failure);
+  });
   if (!failure.empty()) return http_error(std::move(reply), 503, text);
   reply.send(200, {{"Content-Type", "text/plain; charset=utf-8"}}, text);
 }

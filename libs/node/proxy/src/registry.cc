@@ -1,11 +1,11 @@
 #include "registry.h"
 
-#include <rapidjson/document.h>
-
 #include <utility>
 
 #include "messages.h"
+#include "truss/common/json_writer.h"
 #include "truss/common/text.h"
+#include "truss/json/json.h"
 #include "truss/proto/rpc.pb.h"
 
 namespace truss::proxy {
@@ -17,33 +17,16 @@ constexpr Duration kRetryDelay = std::chrono::seconds(1);
 
 /// Encodes an entry in the format of etcd's naming packages.
 std::string entry_text(const std::string& address, const std::string& name) {
-  std::string metadata = "{\"name\":";
-  append_json_string(metadata, name);
-  metadata += '}';
-  std::string out = "{\"Op\":0,\"Addr\":";
-  append_json_string(out, address);
-  out += ",\"Metadata\":";
-  append_json_string(out, metadata);
-  return out + '}';
-}
-
-std::string text_at(const rapidjson::Document& object, const char* name) {
-  if (!object.IsObject()) return {};
-  const auto found = object.FindMember(name);
-  if (found == object.MemberEnd() || !found->value.IsString()) return {};
-  return {found->value.GetString(), found->value.GetStringLength()};
-}
-
-rapidjson::Document read_json(const std::string& text) {
-  rapidjson::Document document;
-  document.Parse<rapidjson::kParseIterativeFlag>(text.data(), text.size());
-  if (document.HasParseError()) document.SetNull();
-  return document;
+  const std::string metadata = json_object([&](JsonWriter& json) { json.field("name", name); });
+  return json_object([&](JsonWriter& json) {
+    json.field("Op", 0).field("Addr", address).field("Metadata", metadata);
+  });
 }
 
 Registry::Entry read_entry(const std::string& text) {
-  const rapidjson::Document entry = read_json(text);
-  return {text_at(read_json(text_at(entry, "Metadata")), "name"), text_at(entry, "Addr")};
+  const Json entry = Json::parse(text);
+  const Json metadata = Json::parse(entry["Metadata"].text().value_or(""));
+  return {metadata["name"].text().value_or(""), entry["Addr"].text().value_or("")};
 }
 
 }  // namespace

@@ -1,17 +1,15 @@
 #include "jwt_claims.h"
 
-#include <rapidjson/document.h>
-
 #include <algorithm>
 #include <array>
 
 #include "truss/common/base64.h"
+#include "truss/common/json_writer.h"
 #include "truss/common/text.h"
+#include "truss/json/json.h"
 
 namespace truss::auth {
 namespace {
-
-using Json = rapidjson::Value;
 
 // 2^53; a double represents all smaller integers exactly.
 constexpr double kMaxNumber = 9007199254740992.0;
@@ -33,23 +31,7 @@ std::optional<std::string> from_base64_url(std::string_view text) {
   return *std::move(bytes);
 }
 
-/// Parses one part of a token as a JSON object. Sets `document` to null if that fails.
-void parse_part(std::string_view part, rapidjson::Document& document) {
-  const auto text = from_base64_url(part);
-  if (text) document.Parse<rapidjson::kParseIterativeFlag>(text->data(), text->size());
-  if (!text || document.HasParseError() || !document.IsObject()) document.SetNull();
-}
-
-const Json* find(const rapidjson::Document& document, const char* name) {
-  if (!document.IsObject()) return nullptr;
-  const auto it = document.FindMember(name);
-  return it == document.MemberEnd() ? nullptr : &it->value;
-}
-
-std::string_view text_of(const Json* value) {
-  if (value == nullptr || !value->IsString()) return {};
-  return {value->GetString(), value->GetStringLength()};
-}
+Json parse_part(std::string_view part) { return Json::parse(from_base64_url(part).value_or("")); }
 
 /// A time claim must be absent or a number, and 0 is treated as absent. Any other value makes the
 /// token invalid.
@@ -57,10 +39,9 @@ struct TimeClaim {
   bool good = true;
   std::optional<double> seconds;
 };
-TimeClaim time_of(const Json* value) {
-  if (value == nullptr) return {};
-  if (!value->IsNumber()) return {false, {}};
-  const double seconds = value->GetDouble();
+TimeClaim time_of(const Json& value) {
+  if (value.exists() && !value.number()) return {false, {}};
+  const double seconds = value.number().value_or(0);
   if (seconds == 0) return {};
   return {true, std::clamp(seconds, -kMaxNumber, kMaxNumber)};
 }
@@ -82,11 +63,11 @@ std::optional<std::array<std::string_view, 3>> split(std::string_view token) {
 }  // namespace
 
 Result<std::string> make_jwt(const JwtKey& key, const AuthInfo& who, std::int64_t expires) {
-  std::string claims = R"({"exp":)" + std::to_string(expires) + R"(,"revision":)" +
-                       std::to_string(who.revision) + R"(,"username":)";
-  append_json_string(claims, who.user);
-  claims += '}';
-  const std::string header = R"({"alg":")" + std::string(key.method().name) + R"(","typ":"JWT"})";
+  const std::string claims = json_object([&](JsonWriter& json) {
+    json.field("exp", expires).field("revision", who.revision).field("username", who.user);
+  });
+  const std::string header = json_object(
+      [&](JsonWriter& json) { json.field("alg", key.method().name).field("typ", "JWT"); });
   std::string token = base64_url(header) + '.' + base64_url(claims);
   TRUSS_ASSIGN(const std::string signature, key.sign(token));
   return token + '.' + base64_url(signature);
@@ -95,30 +76,23 @@ Result<std::string> make_jwt(const JwtKey& key, const AuthInfo& who, std::int64_
 std::optional<JwtClaims> read_jwt(const JwtKey& key, std::string_view token, WallTime now) {
   const auto parts = split(token);
   if (!parts) return std::nullopt;
-  rapidjson::Document header;
-  parse_part((*parts)[0], header);
-  if (text_of(find(header, "alg")) != key.method().name) return std::nullopt;
+  if (parse_part((*parts)[0])["alg"].text() != key.method().name) return std::nullopt;
   const auto signature = from_base64_url((*parts)[2]);
   const std::string_view signed_part = token.substr(0, token.rfind('.'));
   if (!signature || !key.verify(signed_part, *signature)) return std::nullopt;
 
-  rapidjson::Document claims;
-  parse_part((*parts)[1], claims);
-  const Json* user = find(claims, "username");
-  const Json* revision = find(claims, "revision");
-  const TimeClaim expires = time_of(find(claims, "exp"));
-  const TimeClaim not_before = time_of(find(claims, "nbf"));
-  if (user == nullptr || !user->IsString() || revision == nullptr || !revision->IsNumber() ||
-      !expires.good || !not_before.good) {
-    return std::nullopt;
-  }
+  const Json claims = parse_part((*parts)[1]);
+  const auto user = claims["username"].text();
+  const auto revision = claims["revision"].number();
+  const TimeClaim expires = time_of(claims["exp"]);
+  const TimeClaim not_before = time_of(claims["nbf"]);
+  if (!user || !revision || !expires.good || !not_before.good) return std::nullopt;
   if (expires.seconds && seconds_of(now) >= *expires.seconds) return std::nullopt;
   if (not_before.seconds && seconds_of(now) < *not_before.seconds) return std::nullopt;
   JwtClaims out;
   // Clamp the revision to at least 1, because 0 would mean the current revision. No member issues a
   // token with revision 0.
-  out.who = {std::string(text_of(user)),
-             static_cast<std::uint64_t>(std::clamp(revision->GetDouble(), 1.0, kMaxNumber))};
+  out.who = {*user, static_cast<std::uint64_t>(std::clamp(*revision, 1.0, kMaxNumber))};
   if (expires.seconds) out.expires = static_cast<std::int64_t>(*expires.seconds);
   return out;
 }

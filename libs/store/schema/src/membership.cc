@@ -3,10 +3,11 @@
 #include <charconv>
 
 #include "bucket_scan.h"
-#include "json.h"
 #include "truss/cluster/member_json.h"
 #include "truss/common/format.h"
+#include "truss/common/json_writer.h"
 #include "truss/common/text.h"
+#include "truss/json/json.h"
 #include "truss/schema/buckets.h"
 
 namespace truss::schema {
@@ -23,17 +24,18 @@ Result<std::uint64_t> parse_member_key(ByteView key) {
 }
 
 std::string encode_downgrade(const Downgrade& downgrade) {
-  std::string out = "{\"target-version\":";
-  append_json_string(out, downgrade.target_version);
-  out += downgrade.enabled ? ",\"enabled\":true}" : ",\"enabled\":false}";
-  return out;
+  return json_object([&](JsonWriter& json) {
+    json.field("target-version", downgrade.target_version).field("enabled", downgrade.enabled);
+  });
 }
 
 Result<Downgrade> decode_downgrade(ByteView json) {
-  TRUSS_ASSIGN(const auto object, JsonObject::parse(json, "downgrade"));
+  TRUSS_ASSIGN(const auto object, Json::parse_record(json, "downgrade"));
   Downgrade downgrade;
-  TRUSS_ASSIGN(downgrade.target_version, object.text("target-version"));
-  TRUSS_ASSIGN(downgrade.enabled, object.flag("enabled"));
+  if (!object["target-version"].read(downgrade.target_version))
+    return fail(Code::kCorruption, "downgrade: field target-version is not a string");
+  if (!object["enabled"].read(downgrade.enabled))
+    return fail(Code::kCorruption, "downgrade: field enabled is not a bool");
   return downgrade;
 }
 

@@ -1,7 +1,8 @@
 #include "truss/schema/records.h"
 
-#include "json.h"
+#include "truss/common/json_writer.h"
 #include "truss/common/message.h"
+#include "truss/json/json.h"
 
 namespace truss::schema {
 namespace {
@@ -48,23 +49,28 @@ Result<Alarm> decode_alarm(ByteView bytes) {
 }
 
 std::string encode_conf_state(const ConfState& state) {
-  std::string out = "{";
-  append_id_list(out, "voters", state.voters);
-  append_id_list(out, "learners", state.learners);
-  append_id_list(out, "voters_outgoing", state.voters_outgoing);
-  append_id_list(out, "learners_next", state.learners_next);
-  out += state.auto_leave ? "\"auto_leave\":true}" : "\"auto_leave\":false}";
-  return out;
+  return json_object([&](JsonWriter& json) {
+    json.field_if_set("voters", state.voters)
+        .field_if_set("learners", state.learners)
+        .field_if_set("voters_outgoing", state.voters_outgoing)
+        .field_if_set("learners_next", state.learners_next)
+        .field("auto_leave", state.auto_leave);
+  });
 }
 
 Result<ConfState> decode_conf_state(ByteView json) {
-  TRUSS_ASSIGN(const auto object, JsonObject::parse(json, "confState"));
+  TRUSS_ASSIGN(const auto object, Json::parse_record(json, "confState"));
   ConfState state;
-  TRUSS_ASSIGN(state.voters, object.ids("voters"));
-  TRUSS_ASSIGN(state.learners, object.ids("learners"));
-  TRUSS_ASSIGN(state.voters_outgoing, object.ids("voters_outgoing"));
-  TRUSS_ASSIGN(state.learners_next, object.ids("learners_next"));
-  TRUSS_ASSIGN(state.auto_leave, object.flag("auto_leave"));
+  for (const auto& [name, ids] : {std::pair("voters", &state.voters),
+                                  {"learners", &state.learners},
+                                  {"voters_outgoing", &state.voters_outgoing},
+                                  {"learners_next", &state.learners_next}}) {
+    if (object[name].read(*ids)) continue;
+    return fail(Code::kCorruption, std::string("confState: field ") + name + " is not a list" +
+                                       (object[name].is_array() ? " of ids" : ""));
+  }
+  if (!object["auto_leave"].read(state.auto_leave))
+    return fail(Code::kCorruption, "confState: field auto_leave is not a bool");
   return state;
 }
 

@@ -4,6 +4,7 @@
 
 #include "hex_name.h"
 #include "truss/cluster/member_json.h"
+#include "truss/common/json_writer.h"
 #include "truss/common/text.h"
 #include "truss/snap/v2_store.h"
 
@@ -15,46 +16,37 @@ constexpr int kHistoryCapacity = 1000;
 /// Writes nodes of the tree with running indexes, as if each had been created by one v2 event.
 class NodeWriter {
  public:
-  explicit NodeWriter(std::string& out) : out_(out) {}
+  explicit NodeWriter(JsonWriter& json) : json_(json) {}
 
   std::uint64_t last_index() const { return index_; }
 
   void file(const std::string& path, const std::string& value) {
     ++index_;
     head(path, index_, value);
-    out_ += "null}";
+    json_.null().end_object();
   }
 
   /// A directory; `children` writes each child by child() and a node.
   void directory(const std::string& path, const std::function<void()>& children) {
     head(path, index_, {});
-    out_ += '{';
-    const bool outer = std::exchange(first_child_, true);
+    json_.begin_object();
     children();
-    first_child_ = outer;
-    out_ += "}}";
+    json_.end_object().end_object();
   }
 
-  void child(const std::string& name) {
-    if (!std::exchange(first_child_, false)) out_ += ',';
-    append_json_string(out_, name);
-    out_ += ':';
-  }
+  void child(const std::string& name) { json_.key(name); }
 
  private:
   void head(const std::string& path, std::uint64_t index, const std::string& value) {
-    const std::string number = std::to_string(index);
-    out_ += R"({"Path":)";
-    append_json_string(out_, path);
-    out_ += R"(,"CreatedIndex":)" + number + R"(,"ModifiedIndex":)" + number +
-            R"(,"ExpireTime":"0001-01-01T00:00:00Z","Value":)";
-    append_json_string(out_, value);
-    out_ += R"(,"Children":)";
+    json_.begin_object()
+        .field("Path", path)
+        .field("CreatedIndex", index)
+        .field("ModifiedIndex", index);
+    json_.field("ExpireTime", "0001-01-01T00:00:00Z").field("Value", value).key("Children");
   }
 
-  std::string& out_;
+  JsonWriter& json_;
   std::uint64_t index_ = 0;
-  bool first_child_ = true;
 };
 
 void write_member(NodeWriter& w, const std::string& path, const cluster::Member& member) {
@@ -104,11 +96,13 @@ void write_cluster(NodeWriter& w, const V2Membership& membership) {
 
 /// An event history that holds nothing. 3.4 indexes `Events` by Capacity, so all must be there.
 std::string empty_watcher_hub(std::uint64_t last_index) {
-  std::string out = R"({"EventHistory":{"Queue":{"Events":[null)";
-  for (int i = 1; i < kHistoryCapacity; ++i) out += ",null";
-  return out + R"(],"Size":0,"Front":0,"Back":0,"Capacity":)" + std::to_string(kHistoryCapacity) +
-         R"(},"StartIndex":)" + std::to_string(last_index) + R"(,"LastIndex":)" +
-         std::to_string(last_index) + "}}";
+  return json_object([&](JsonWriter& json) {
+    json.key("EventHistory").begin_object().key("Queue").begin_object().key("Events").begin_array();
+    for (int i = 0; i < kHistoryCapacity; ++i) json.null();
+    json.end_array().field("Size", 0).field("Front", 0).field("Back", 0);
+    json.field("Capacity", kHistoryCapacity).end_object();
+    json.field("StartIndex", last_index).field("LastIndex", last_index).end_object();
+  });
 }
 
 constexpr const char* kNoStats =
@@ -120,16 +114,18 @@ constexpr const char* kNoStats =
 }  // namespace
 
 std::string write_v2_store(const V2Membership& membership) {
-  std::string out = R"({"Root":)";
-  NodeWriter w(out);
+  std::string out;
+  JsonWriter json(out, JsonStyle::kGo);
+  NodeWriter w(json.begin_object().key("Root"));
   w.directory("/", [&] {
     w.child("0");
     w.directory("/0", [&] { write_cluster(w, membership); });
     w.child("1");
     w.directory("/1", [] {});
   });
-  out += R"(,"WatcherHub":)" + empty_watcher_hub(w.last_index()) + R"(,"CurrentIndex":)" +
-         std::to_string(w.last_index()) + R"(,"Stats":)" + kNoStats + R"(,"CurrentVersion":2})";
+  json.key("WatcherHub").raw(empty_watcher_hub(w.last_index()));
+  json.field("CurrentIndex", w.last_index()).key("Stats").raw(kNoStats);
+  json.field("CurrentVersion", 2).end_object();
   return out;
 }
 

@@ -1,5 +1,5 @@
 #include "api_fixture.h"
-#include "audit/json_line.h"
+#include "audit/audit_line.h"
 
 using namespace truss;
 using namespace truss::api;
@@ -42,10 +42,13 @@ bool line_has(const std::string& line, std::string_view part) {
 }  // namespace
 
 TEST_CASE("audit: any bytes and any time are valid JSON text") {
-  JsonLine line;
-  line.open({}, '{').time("t", WallTime(1'709'251'199'000'042us)).text("none", "");
-  line.text("k", ByteView("a\"\n\x1b\xff\0\xc3\xa4", 8)).hex("id", 0xab, 4).number("n", -1);
-  CHECK(line.end() == R"({"t":"2024-02-29T23:59:59.000042Z","k":"a\\\"\\n\\x1b\\xff\\x00ä",)"
+  AuditLine line(WallTime(1'709'251'199'000'042us), "m", "e");
+  line.text("none", "");
+  line.text("k", ByteView("a\"\n\x1b\xff\0\xc3\xa4", 8))
+      .field("id", hex_text(0xab, 4))
+      .field("n", -1);
+  CHECK(line.end() == R"({"time":"2024-02-29T23:59:59.000042Z","member":"m","event":"e",)"
+                      R"("k":"a\\\"\\n\\x1b\\xff\\x00ä",)"
                       R"("id":"00ab","n":-1})"
                       "\n");
 }

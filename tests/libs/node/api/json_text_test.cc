@@ -93,6 +93,11 @@ TEST_CASE("json: nesting is bounded") {
 }
 
 TEST_CASE("json: strings go out escaped as the dialect has it") {
+  const auto json_string = [](ByteView text, bool html_safe = true) {
+    std::string out;
+    append_json_string(out, text, html_safe ? JsonStyle::kGo : JsonStyle::kProtobuf);
+    return out;
+  };
   CHECK(json_string("a\"b\\\n\t<&>\x01") == R"("a\"b\\\n\t\u003c\u0026\u003e\u0001")");
   CHECK(json_string("<\b>", false) == R"("<\b>")");
   CHECK(json_string("\xff") == R"("\ufffd")");

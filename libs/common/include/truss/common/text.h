@@ -41,8 +41,5 @@ enum class JsonStyle : std::uint8_t {
 };
 /// Appends `text` as a JSON string, quotes included.
 void append_json_string(std::string& out, ByteView text, JsonStyle style = JsonStyle::kGo);
-/// Appends `["a","b"]`.
-void append_json_strings(std::string& out, const std::vector<std::string>& texts,
-                         JsonStyle style = JsonStyle::kGo);
 
 }  // namespace truss

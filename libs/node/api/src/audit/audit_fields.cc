@@ -20,10 +20,12 @@ class UnlistedDeletions {
     is_unbounded_ |= range_end == kNoEnd;
   }
 
-  void write(JsonLine& line) const {
+  void write(AuditLine& line) const {
     if (!first_) return;
-    line.open("unlisted_deletions", '{').text("key", first_->substr(0, kMaxAuditedKeyBytes));
-    line.text("range_end", end()).close('}');
+    line.json().key("unlisted_deletions").begin_object();
+    line.text("key", first_->substr(0, kMaxAuditedKeyBytes));
+    line.text("range_end", end());
+    line.json().end_object();
   }
 
  private:
@@ -46,7 +48,7 @@ class UnlistedDeletions {
 /// Writes the list `keys` of a line from its construction to end().
 class AuditKeyList {
  public:
-  explicit AuditKeyList(JsonLine& line) : line_(line) { line_.open("keys", '['); }
+  explicit AuditKeyList(AuditLine& line) : line_(line) { line_.json().key("keys").begin_array(); }
 
   void add(std::string_view op, ByteView key, ByteView range_end = {}, std::int64_t lease = 0,
            std::optional<std::int64_t> deleted = std::nullopt) {
@@ -57,11 +59,12 @@ class AuditKeyList {
       if (op == "delete" && deleted != 0) unlisted_.add(key, range_end);
     }
     if (is_full) return;
-    line_.open({}, '{').word("op", op).text("key", key.substr(0, kMaxAuditedKeyBytes));
+    line_.json().begin_object();
+    line_.field("op", op).text("key", key.substr(0, kMaxAuditedKeyBytes));
     line_.text("range_end", range_end.substr(0, kMaxAuditedKeyBytes));
     add_lease_field(line_, lease);
-    if (deleted) line_.number("deleted", *deleted);
-    line_.close('}');
+    if (deleted) line_.field("deleted", *deleted);
+    line_.json().end_object();
   }
 
   /// `type` is the field number of the operation in a RequestOp. The depth of the recursion is
@@ -78,8 +81,8 @@ class AuditKeyList {
   bool empty() const { return empty_; }
 
   void end() {
-    line_.close(']');
-    if (truncated_) line_.flag("truncated", true);
+    line_.json().end_array();
+    if (truncated_) line_.field("truncated", true);
     unlisted_.write(line_);
   }
 
@@ -103,13 +106,13 @@ class AuditKeyList {
     return {};
   }
 
-  JsonLine& line_;
+  AuditLine& line_;
   UnlistedDeletions unlisted_;
   bool empty_ = true;
   bool truncated_ = false;
 };
 
-void add_listed_field(JsonLine& line, const AuditedField& field, ByteView request) {
+void add_listed_field(AuditLine& line, const AuditedField& field, ByteView request) {
   const bool is_nested = field.inner_number != 0;
   const ByteView message = is_nested ? peek_text(request, field.number) : request;
   const std::uint32_t number = is_nested ? field.inner_number : field.number;
@@ -119,29 +122,29 @@ void add_listed_field(JsonLine& line, const AuditedField& field, ByteView reques
       line.text(field.label, peek_text(message, number).substr(0, kMaxLoggedName));
       break;
     case AuditedField::Type::kNumber:
-      line.number(field.label, value);
+      line.field(field.label, value);
       break;
     case AuditedField::Type::kLeaseId:
       add_lease_field(line, value);
       break;
     case AuditedField::Type::kMemberId:
-      if (value != 0) line.hex(field.label, static_cast<std::uint64_t>(value), 0);
+      if (value != 0) line.field(field.label, hex_text(static_cast<std::uint64_t>(value), 0));
       break;
   }
 }
 
-void add_forwarded_for(JsonLine& line, const Caller& caller) {
+void add_forwarded_for(AuditLine& line, const Caller& caller) {
   if (caller.forwarded_for.empty()) return;
   const ForwardedFor client = ForwardedFor::decode(caller.forwarded_for);
-  line.open("forwarded_for", '{')
-      .text("certificate", client.certificate)
+  line.json().key("forwarded_for").begin_object();
+  line.text("certificate", client.certificate)
       .text("address", client.address)
-      .text("user_agent", client.user_agent)
-      .close('}');
+      .text("user_agent", client.user_agent);
+  line.json().end_object();
 }
 
 /// Adds the ID that the server has chosen for a new lease or member.
-void add_created_id(JsonLine& line, const FinishedCall& call) {
+void add_created_id(AuditLine& line, const FinishedCall& call) {
   if (call.method.profile.shape == RpcShape::kLeaseGrant) {
     add_lease_field(line, peek_number(call.response, 2));
   } else if (call.method.profile.shape == RpcShape::kMemberAdd) {
@@ -167,18 +170,18 @@ std::uint32_t operation_type(RpcShape shape) {
 
 }  // namespace
 
-void add_lease_field(JsonLine& line, std::int64_t lease) {
-  if (lease != 0) line.hex("lease", static_cast<std::uint64_t>(lease), 16);
+void add_lease_field(AuditLine& line, std::int64_t lease) {
+  if (lease != 0) line.field("lease", hex_text(static_cast<std::uint64_t>(lease), 16));
 }
 
-void add_request_fields(JsonLine& line, const FinishedCall& call) {
+void add_request_fields(AuditLine& line, const FinishedCall& call) {
   const Method& method = call.method;
   if (method.profile.shape == RpcShape::kHealth) {
-    line.word("operation", "Health" + method.name);
+    line.field("operation", "Health" + method.name);
   } else {
-    line.word("operation", method.name);
+    line.field("operation", method.name);
   }
-  if (call.on_behalf_of != nullptr) line.word("via", call.on_behalf_of->name);
+  if (call.on_behalf_of != nullptr) line.field("via", call.on_behalf_of->name);
   line.text("user", call.user.substr(0, kMaxLoggedName))
       .text("certificate", call.caller.certificate.substr(0, kMaxLoggedName))
       .text("address", call.caller.address)
@@ -190,7 +193,7 @@ void add_request_fields(JsonLine& line, const FinishedCall& call) {
   add_created_id(line, call);
 }
 
-void add_request_keys(JsonLine& line, const FinishedCall& call) {
+void add_request_keys(AuditLine& line, const FinishedCall& call) {
   const RpcProfile& profile = call.method.profile;
   const auto watch = profile.shape == RpcShape::kWatch ? peek_bytes(call.request, 1) : std::nullopt;
   const std::uint32_t type = operation_type(profile.shape);
@@ -205,12 +208,12 @@ void add_request_keys(JsonLine& line, const FinishedCall& call) {
   if (keys.empty()) keys.add("compare", summarize(profile, call.request).first_key);
   keys.end();
   if (type == txn_field::kTxn && !call.response.empty()) {
-    line.flag("succeeded", peek_number(call.response, 2) != 0);
+    line.field("succeeded", peek_number(call.response, 2) != 0);
   }
 }
 
-void add_change_fields(JsonLine& line, const server::Change& change) {
-  line.number("revision", change.revision);
+void add_change_fields(AuditLine& line, const server::Change& change) {
+  line.field("revision", change.revision);
   if (change.revoked_lease == 0) return;
   AuditKeyList keys(line);
   for (const std::string& key : change.lease_keys) keys.add("delete", key, {}, 0, 1);

@@ -12,18 +12,12 @@ namespace {
 /// list.
 constexpr std::size_t kLateWriteBytes = 1024;
 
-JsonLine begin_audit_line(WallTime now, std::string_view member, std::string_view event) {
-  JsonLine line;
-  line.open({}, '{').time("time", now).word("member", member).word("event", event);
-  return line;
-}
-
 std::string describe_dropped(const BatchLog::Lines& dropped, WallTime now,
                              std::string_view member) {
-  JsonLine line = begin_audit_line(now, member, "gap");
-  line.word("reason", "dropped").number("lines", static_cast<std::int64_t>(dropped.count));
+  AuditLine line(now, member, "gap");
+  line.field("reason", "dropped").field("lines", dropped.count);
   if (dropped.serials.last != 0) {
-    line.number("from_revision", dropped.serials.first).number("to_revision", dropped.serials.last);
+    line.field("from_revision", dropped.serials.first).field("to_revision", dropped.serials.last);
   }
   return std::string(line.end());
 }
@@ -56,68 +50,68 @@ AuditLog::AuditLog(server::Server& server, const Options& options, const Clock& 
 void AuditLog::begin_coverage() {
   covering_ = true;
   const std::int64_t revision = server_.store().current_revision();
-  JsonLine line = begin_line("gap");
-  line.word("reason", "start").number("to_revision", revision);
+  AuditLine line = begin_line("gap");
+  line.field("reason", "start").field("to_revision", revision);
   output_->write(line.end(), {1, revision});
 }
 
 void AuditLog::stop() {
   if (!covering_.exchange(false)) return;
-  JsonLine line = begin_line("gap");
-  line.word("reason", "stop").number("from_revision", server_.store().current_revision() + 1);
+  AuditLine line = begin_line("gap");
+  line.field("reason", "stop").field("from_revision", server_.store().current_revision() + 1);
   write(line, 0);
   output_->flush();
 }
 
 void AuditLog::missed(std::int64_t first, std::int64_t last) {
   if (!covering_) return;
-  JsonLine line = begin_line("gap");
-  line.word("reason", "unattributed").number("from_revision", first).number("to_revision", last);
+  AuditLine line = begin_line("gap");
+  line.field("reason", "unattributed").field("from_revision", first).field("to_revision", last);
   output_->write(line.end(), {first, last});
 }
 
 void AuditLog::log_call(const FinishedCall& call, const server::Change* change) {
-  JsonLine line = begin_line("request");
+  AuditLine line = begin_line("request");
   add_request_fields(line, call);
   add_request_keys(line, call);
   if (change != nullptr) {
     add_change_fields(line, *change);
   } else if (const std::int64_t seen = peek_number(peek_text(call.response, 1), 3)) {
-    line.number("current_revision", seen);
+    line.field("current_revision", seen);
   }
-  line.word("result", code_name(call.error != nullptr ? call.error->code : Code::kOk));
+  line.field("result", code_name(call.error != nullptr ? call.error->code : Code::kOk));
   if (call.error != nullptr) {
     line.text("error", ByteView(call.error->message).substr(0, kMaxLoggedName));
   }
-  line.number("duration_us", call.took / std::chrono::microseconds(1))
-      .number("bytes_in", static_cast<std::int64_t>(call.bytes_in))
-      .number("bytes_out", static_cast<std::int64_t>(call.bytes_out));
+  line.field("duration_us", call.took / std::chrono::microseconds(1))
+      .field("bytes_in", call.bytes_in)
+      .field("bytes_out", call.bytes_out);
   write(line, change != nullptr ? change->revision : 0);
 }
 
 void AuditLog::log_stream_message(const FinishedCall& message) {
-  JsonLine line = begin_line("stream_message");
+  AuditLine line = begin_line("stream_message");
   add_request_fields(line, message);
   add_request_keys(line, message);
-  write(line.number("bytes_in", static_cast<std::int64_t>(message.bytes_in)), 0);
+  write(line.field("bytes_in", message.bytes_in), 0);
 }
 
 void AuditLog::log_login(const ViewLogin& login) {
   if (login.result == Code::kOk && level_ != AuditLevel::kAll) return;
-  JsonLine line = begin_line("request");
-  line.word("operation", "Authenticate")
-      .word("via", login.path)
+  AuditLine line = begin_line("request");
+  line.field("operation", "Authenticate")
+      .field("via", login.path)
       .text("certificate", login.certificate.substr(0, kMaxLoggedName))
       .text("address", login.address)
       .text("user_agent", login.user_agent.substr(0, kMaxLoggedName))
       .text("target_user", login.user.substr(0, kMaxLoggedName))
-      .word("result", code_name(login.result))
+      .field("result", code_name(login.result))
       .text("error", login.error.substr(0, kMaxLoggedName));
   write(line, 0);
 }
 
 std::string AuditLog::late_write_fields(const FinishedCall& call) {
-  JsonLine fields;
+  AuditLine fields;
   add_request_fields(fields, call);
   const std::size_t without_keys = fields.view().size();
   add_request_keys(fields, call);
@@ -126,23 +120,24 @@ std::string AuditLog::late_write_fields(const FinishedCall& call) {
 }
 
 void AuditLog::log_late_write(std::string_view fields, const server::Change& change) {
-  JsonLine line = begin_line("late_write");
-  add_change_fields(line.fields(fields), change);
+  AuditLine line = begin_line("late_write");
+  line.json().raw(fields);
+  add_change_fields(line, change);
   write(line, change.revision);
 }
 
 void AuditLog::changed(server::Change change) {
-  JsonLine line = begin_line("lease_expiry");
+  AuditLine line = begin_line("lease_expiry");
   add_lease_field(line, change.revoked_lease);
   add_change_fields(line, change);
   write(line, change.revision);
 }
 
-JsonLine AuditLog::begin_line(std::string_view event) const {
-  return begin_audit_line(clock_.wall(), member_, event);
+AuditLine AuditLog::begin_line(std::string_view event) const {
+  return {clock_.wall(), member_, event};
 }
 
-void AuditLog::write(JsonLine& line, std::int64_t revision) {
+void AuditLog::write(AuditLine& line, std::int64_t revision) {
   output_->write(line.end(), {revision, revision});
 }
 

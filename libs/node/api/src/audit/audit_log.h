@@ -4,7 +4,7 @@
 #include <memory>
 #include <string>
 
-#include "audit/json_line.h"
+#include "audit/audit_line.h"
 #include "calls/finished_call.h"
 #include "truss/api/api.h"
 #include "truss/server/request_origin.h"
@@ -51,8 +51,8 @@ class AuditLog final : public server::ChangeLog {
 
  private:
   void begin_coverage();
-  JsonLine begin_line(std::string_view event) const;
-  void write(JsonLine& line, std::int64_t revision);
+  AuditLine begin_line(std::string_view event) const;
+  void write(AuditLine& line, std::int64_t revision);
 
   server::Server& server_;
   const Clock& clock_;

@@ -54,11 +54,4 @@ struct JsonStep {
 /// are kept. The request then fails with etcd's error, and the other items take no memory.
 JsonStep read_json(ByteView input, bool final, std::uint64_t max_txn_ops = UINT64_MAX);
 
-/// `text` as a complete JSON string. `html_safe`: as Go's encoding/json, else as its protojson.
-inline std::string json_string(ByteView text, bool html_safe = true) {
-  std::string out;
-  append_json_string(out, text, html_safe ? JsonStyle::kGo : JsonStyle::kProtobuf);
-  return out;
-}
-
 }  // namespace truss::api

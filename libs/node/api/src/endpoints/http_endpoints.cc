@@ -5,10 +5,10 @@
 #include "admission/request_cost.h"
 #include "calls/dismissal.h"
 #include "codec/http_text.h"
-#include "codec/json_text.h"
 #include "endpoints/browser_rules.h"
 #include "endpoints/probes.h"
 #include "endpoints/process_stats.h"
+#include "truss/common/json_writer.h"
 #include "truss/common/spelling.h"
 #include "truss/mvcc/store.h"
 #include "truss/net/gzip.h"
@@ -228,13 +228,12 @@ void HttpEndpoints::send_metrics(net::HttpReply& reply, bool gzip) {
 void HttpEndpoints::version(net::HttpReply& reply) {
   const server::Status s = context_.server.maintenance().status();
   const std::string cluster = s.cluster_version.empty() ? "not_decided" : s.cluster_version;
-  std::string body =
-      "{\"etcdserver\":" + json_string(s.version) + ",\"etcdcluster\":" + json_string(cluster);
-  if (context_.level() >= CompatLevel::k36) {
-    const std::string storage = s.storage_version.empty() ? "unknown" : s.storage_version;
-    body += ",\"storage\":" + json_string(storage);
-  }
-  reply.send(200, {{"Content-Type", "application/json"}}, body + "}");
+  const std::string body = json_object([&](JsonWriter& json) {
+    json.field("etcdserver", s.version).field("etcdcluster", cluster);
+    if (context_.level() >= CompatLevel::k36)
+      json.field("storage", s.storage_version.empty() ? "unknown" : s.storage_version);
+  });
+  reply.send(200, {{"Content-Type", "application/json"}}, body);
 }
 
 void HttpEndpoints::health(const net::HttpRequest& request, net::HttpReply reply) {
@@ -264,33 +263,32 @@ void HttpEndpoints::health(const net::HttpRequest& request, net::HttpReply reply
 
 void HttpEndpoints::answer_health(net::HttpReply& reply, const std::string& reason) {
   ++(reason.empty() ? health_.successes : health_.failures);
-  std::string body = std::string("{\"health\":") + (reason.empty() ? "\"true\"" : "\"false\"");
-  if (context_.level() > CompatLevel::k34) body += ",\"reason\":" + json_string(reason);
-  if (const server::Status s = context_.server.maintenance().status();
-      s.disk_space != server::DiskSpace::kAmple) {
+  const std::string body = json_object([&](JsonWriter& json) {
+    json.field("health", reason.empty() ? "true" : "false");
+    if (context_.level() > CompatLevel::k34) json.field("reason", reason);
+    const server::Status s = context_.server.maintenance().status();
+    if (s.disk_space == server::DiskSpace::kAmple) return;
     const std::string state = s.disk_space == server::DiskSpace::kFull ? "full" : "nearly full";
-    body += ",\"warning\":" + json_string("the disk is " + state + ": " +
-                                          std::to_string(s.disk_free_bytes) + " bytes free");
-  }
-  body += "}";
+    json.field("warning",
+               "the disk is " + state + ": " + std::to_string(s.disk_free_bytes) + " bytes free");
+  });
   if (!reason.empty()) return http_error(reply, 503, body);
   reply.send(200, {{"Content-Type", "text/plain; charset=utf-8"}}, body);
 }
 
 void HttpEndpoints::debug_vars(net::HttpReply& reply) {
   const server::Status s = context_.server.maintenance().status();
-  std::string words;
-  for (const auto& word : context_.options.command_line) {
-    words += (words.empty() ? "" : ",") + json_string(word);
-  }
-  std::string body = "{\n\"cmdline\": [" + words + "],\n";
-  body += "\"file_descriptor_limit\": " + std::to_string(read_process_stats().max_fds) + ",\n";
-  body += "\"raft.status\": {\"id\":\"" + server::id_text(context_.server.member_id()) +
-          "\",\"term\":" + std::to_string(s.term.value()) +
-          ",\"commit\":" + std::to_string(s.committed.value()) + ",\"lead\":\"" +
-          server::id_text(s.leader) + "\",\"raftState\":\"" +
-          (s.is_leader ? "StateLeader" : "StateFollower") +
-          "\",\"applied\":" + std::to_string(s.applied.value()) + "}\n}\n";
+  std::string body = "{\n\"cmdline\": ";  // Go's expvar prints one variable per line.
+  JsonWriter(body, JsonStyle::kGo).value(context_.options.command_line);
+  body += ",\n\"file_descriptor_limit\": " + std::to_string(read_process_stats().max_fds);
+  body += ",\n\"raft.status\": ";
+  body += json_object([&](JsonWriter& json) {
+    json.field("id", server::id_text(context_.server.member_id())).field("term", s.term.value());
+    json.field("commit", s.committed.value()).field("lead", server::id_text(s.leader));
+    json.field("raftState", s.is_leader ? "StateLeader" : "StateFollower");
+    json.field("applied", s.applied.value());
+  });
+  body += "\n}\n";
   reply.send(200, {{"Content-Type", "application/json; charset=utf-8"}}, body);
 }
 

@@ -3,6 +3,7 @@
 #include "calls/api_errors.h"
 #include "codec/proto_bytes.h"
 #include "gateway/gateway.h"
+#include "truss/common/json_writer.h"
 #include "truss/net/http_text.h"
 
 namespace truss::api {
@@ -17,29 +18,33 @@ void add_challenge(net::Metadata& headers, const Error& error) {
 }
 
 /// Another member may have an intact copy of a corrupt record, so the client should retry.
-std::string wire_code(const Error& error) {
+int wire_code(const Error& error) {
   const Code code = error.code == Code::kCorruption ? Code::kUnavailable : error.code;
-  return std::to_string(static_cast<int>(code));
+  return static_cast<int>(code);
 }
 
 }  // namespace
 
 std::string error_body(const Error& error, server::CompatLevel level) {
-  const std::string code = wire_code(error);
-  if (dialect_of(level) == JsonDialect::kV2) {
-    return "{\"code\":" + code + ",\"message\":" + json_string(error.message, false) + "}";
-  }
-  const std::string text = json_string(error.message);
-  return "{\"error\":" + text + ",\"code\":" + code + ",\"message\":" + text + "}";
+  const bool v1 = dialect_of(level) == JsonDialect::kV1;
+  const auto fill = [&](JsonWriter& json) {
+    if (v1) json.field("error", error.message);
+    json.field("code", wire_code(error)).field("message", error.message);
+  };
+  return json_object(fill, v1 ? JsonStyle::kGo : JsonStyle::kProtobuf);
 }
 
 std::string stream_error_line(const Error& error, server::CompatLevel level) {
   if (dialect_of(level) == JsonDialect::kV2)
     return "{\"error\":" + error_body(error, level) + "}\n";
   const int status = http_status(error.code, level);
-  return "{\"error\":{\"grpc_code\":" + wire_code(error) +
-         ",\"http_code\":" + std::to_string(status) + ",\"message\":" + json_string(error.message) +
-         ",\"http_status\":" + json_string(net::reason_of(status)) + "}}";
+  return json_object([&](JsonWriter& json) {
+    json.key("error")
+        .begin_object()
+        .field("grpc_code", wire_code(error))
+        .field("http_code", status);
+    json.field("message", error.message).field("http_status", net::reason_of(status)).end_object();
+  });
 }
 
 void reply_error(net::HttpReply& reply, const Error& error, server::CompatLevel level,

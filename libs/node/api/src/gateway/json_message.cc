@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "truss/common/base64.h"
+#include "truss/common/json_writer.h"
 
 namespace truss::api {
 namespace {
@@ -26,49 +27,38 @@ using Kind = JsonValue::Kind;
 class Printer {
  public:
   Printer(std::string& out, JsonDialect dialect)
-      : out_(out), style_(dialect == JsonDialect::kV1 ? JsonStyle::kGo : JsonStyle::kProtobuf) {}
+      : json_(out, dialect == JsonDialect::kV1 ? JsonStyle::kGo : JsonStyle::kProtobuf) {}
 
-  void message(const Message& m) {
+  JsonWriter& message(const Message& m) {
     const Descriptor& type = *m.GetDescriptor();
     const Reflection& r = *m.GetReflection();
-    out_ += '{';
-    bool first = true;
+    json_.begin_object();
     for (int i = 0; i < type.field_count(); ++i) {
       const FieldDescriptor& f = *type.field(i);
       if (f.is_repeated() ? r.FieldSize(m, &f) == 0 : !r.HasField(m, &f)) continue;
-      if (!first) out_ += ',';
-      first = false;
-      append_json_string(out_, f.name(), style_);
-      out_ += ':';
+      json_.key(f.name());
       f.is_repeated() ? list(m, r, f) : single(m, r, f);
     }
-    out_ += '}';
+    return json_.end_object();
   }
 
  private:
-  void list(const Message& m, const Reflection& r, const FieldDescriptor& f) {
-    out_ += '[';
-    for (int i = 0; i < r.FieldSize(m, &f); ++i) {
-      if (i > 0) out_ += ',';
-      element(m, r, f, i);
-    }
-    out_ += ']';
+  JsonWriter& list(const Message& m, const Reflection& r, const FieldDescriptor& f) {
+    json_.begin_array();
+    for (int i = 0; i < r.FieldSize(m, &f); ++i) element(m, r, f, i);
+    return json_.end_array();
   }
 
-  void text(const FieldDescriptor& f, const std::string& value) {
-    if (f.type() == FieldDescriptor::TYPE_BYTES) {
-      out_ += '"' + base64_encode(value) + '"';
-    } else {
-      append_json_string(out_, value, style_);
-    }
+  JsonWriter& text(const FieldDescriptor& f, const std::string& value) {
+    if (f.type() != FieldDescriptor::TYPE_BYTES) return json_.value(value);
+    return json_.raw('"' + base64_encode(value) + '"');
   }
-  void quoted_number(const std::string& digits) { out_ += '"' + digits + '"'; }
-  void enumerator(const FieldDescriptor& f, int number) {
+  JsonWriter& enumerator(const FieldDescriptor& f, int number) {
     const EnumValueDescriptor* value = f.enum_type()->FindValueByNumber(number);
-    out_ += value ? '"' + value->name() + '"' : std::to_string(number);
+    return value ? json_.value(value->name()) : json_.value(number);
   }
 
-  void single(const Message& m, const Reflection& r, const FieldDescriptor& f) {
+  JsonWriter& single(const Message& m, const Reflection& r, const FieldDescriptor& f) {
     std::string scratch;
     switch (f.cpp_type()) {
       case FieldDescriptor::CPPTYPE_MESSAGE:
@@ -76,26 +66,23 @@ class Printer {
       case FieldDescriptor::CPPTYPE_STRING:
         return text(f, r.GetStringReference(m, &f, &scratch));
       case FieldDescriptor::CPPTYPE_INT64:
-        return quoted_number(std::to_string(r.GetInt64(m, &f)));
+        return json_.value(std::to_string(r.GetInt64(m, &f)));
       case FieldDescriptor::CPPTYPE_UINT64:
-        return quoted_number(std::to_string(r.GetUInt64(m, &f)));
+        return json_.value(std::to_string(r.GetUInt64(m, &f)));
       case FieldDescriptor::CPPTYPE_UINT32:
-        out_ += std::to_string(r.GetUInt32(m, &f));
-        return;
+        return json_.value(r.GetUInt32(m, &f));
       case FieldDescriptor::CPPTYPE_INT32:
-        out_ += std::to_string(r.GetInt32(m, &f));
-        return;
+        return json_.value(r.GetInt32(m, &f));
       case FieldDescriptor::CPPTYPE_BOOL:
-        out_ += r.GetBool(m, &f) ? "true" : "false";
-        return;
+        return json_.value(r.GetBool(m, &f));
       case FieldDescriptor::CPPTYPE_ENUM:
         return enumerator(f, r.GetEnumValue(m, &f));
       default:
-        out_ += "null";  // no floating point in this API
+        return json_.null();  // no floating point in this API
     }
   }
 
-  void element(const Message& m, const Reflection& r, const FieldDescriptor& f, int i) {
+  JsonWriter& element(const Message& m, const Reflection& r, const FieldDescriptor& f, int i) {
     std::string scratch;
     switch (f.cpp_type()) {
       case FieldDescriptor::CPPTYPE_MESSAGE:
@@ -105,12 +92,11 @@ class Printer {
       case FieldDescriptor::CPPTYPE_ENUM:
         return enumerator(f, r.GetRepeatedEnumValue(m, &f, i));
       default:
-        out_ += "null";  // no other repeated scalars in this API
+        return json_.null();  // no other repeated scalars in this API
     }
   }
 
-  std::string& out_;
-  JsonStyle style_;
+  JsonWriter json_;
 };
 
 // ---- in ----

@@ -1,9 +1,9 @@
 #include <absl/strings/ascii.h>
-#include <rapidjson/document.h>
 
 #include <pugixml.hpp>
 
 #include "store/aws.h"
+#include "truss/json/json.h"
 
 namespace truss::archive {
 namespace {
@@ -19,12 +19,8 @@ std::optional<Time> expiration_in(const std::string& text) {
 }
 
 AwsCredentials credentials_in_json(const std::string& text) {
-  rapidjson::Document document;
-  document.Parse<rapidjson::kParseIterativeFlag>(text.c_str());
-  const auto field = [&](const char* name) -> std::string {
-    if (document.HasParseError() || !document.IsObject()) return "";
-    return document.HasMember(name) && document[name].IsString() ? document[name].GetString() : "";
-  };
+  const Json document = Json::parse(text);
+  const auto field = [&](const char* name) { return document[name].text().value_or(""); };
   return {field("AccessKeyId"), field("SecretAccessKey"), field("Token"),
           expiration_in(field("Expiration"))};
 }

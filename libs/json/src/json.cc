@@ -1,0 +1,125 @@
+#include "truss/json/json.h"
+
+#include <rapidjson/document.h>
+#include <rapidjson/error/en.h>
+
+#include "truss/common/go_text.h"
+
+namespace truss {
+namespace {
+
+const rapidjson::Value& unwrap(const std::shared_ptr<const void>& value) {
+  static const rapidjson::Value kNull;
+  return value ? *static_cast<const rapidjson::Value*>(value.get()) : kNull;
+}
+
+template <class T>
+std::optional<T> get_if(const rapidjson::Value& value) {
+  return value.Is<T>() ? std::optional(value.Get<T>()) : std::nullopt;
+}
+
+/// Stops RapidJSON's parser at a limit.
+class LimitCheck : public rapidjson::BaseReaderHandler<rapidjson::UTF8<>, LimitCheck> {
+ public:
+  explicit LimitCheck(Json::Limits limits) : limits_(limits) {}
+  bool Default() { return ++values_ <= limits_.values; }
+  static bool Key(const char*, rapidjson::SizeType, bool) { return true; }
+  bool StartObject() { return Default() && ++depth_ <= limits_.depth; }
+  bool StartArray() { return StartObject(); }
+  bool EndArray(rapidjson::SizeType items) { return EndObject(items); }
+  bool EndObject(rapidjson::SizeType items) {
+    --depth_;
+    return items <= limits_.items;
+  }
+
+ private:
+  Json::Limits limits_;
+  std::size_t depth_ = 0;
+  std::size_t values_ = 0;
+};
+
+}  // namespace
+
+Json Json::parse(ByteView text, SyntaxError* error) {
+  const auto document = std::make_shared<rapidjson::Document>();
+  document->Parse<rapidjson::kParseIterativeFlag>(text.data(), text.size());
+  if (error != nullptr)
+    *error = {document->GetErrorOffset(), rapidjson::GetParseError_En(document->GetParseError())};
+  Json out;
+  if (!document->HasParseError()) out.value_ = std::static_pointer_cast<rapidjson::Value>(document);
+  return out;
+}
+
+Json Json::parse_within(ByteView text, Limits limits) {
+  LimitCheck check(limits);
+  rapidjson::MemoryStream stream(text.data(), text.size());
+  return rapidjson::Reader().Parse(stream, check).IsError() ? Json() : parse(text);
+}
+
+Result<Json> Json::parse_body(ByteView text, std::size_t limit_bytes) {
+  if (text.size() > limit_bytes) {
+    return fail(Code::kInvalidArgument, "json: body is too large: " + std::to_string(text.size()) +
+                                            " bytes (limit " + std::to_string(limit_bytes) + ")");
+  }
+  SyntaxError error;
+  if (Json out = parse(text, &error); out.exists()) return out;
+  return fail(Code::kInvalidArgument, "json: malformed at byte " + std::to_string(error.offset));
+}
+
+Result<Json> Json::parse_record(ByteView text, const std::string& what) {
+  SyntaxError error;
+  if (Json out = parse(text, &error); out.is_object()) return out;
+  return fail(Code::kCorruption, what + ": not a JSON object; parsing failed at byte " +
+                                     std::to_string(error.offset) + " of " +
+                                     truss::quoted(text.substr(0, 80)));
+}
+
+Json Json::child(const void* value) const {
+  Json out;
+  out.value_ = {value_, value};
+  return out;
+}
+
+bool Json::is_null() const { return unwrap(value_).IsNull(); }
+bool Json::is_object() const { return unwrap(value_).IsObject(); }
+bool Json::is_array() const { return unwrap(value_).IsArray(); }
+std::optional<bool> Json::flag() const { return get_if<bool>(unwrap(value_)); }
+std::optional<std::int64_t> Json::int64() const { return get_if<std::int64_t>(unwrap(value_)); }
+std::optional<std::uint64_t> Json::uint64() const { return get_if<std::uint64_t>(unwrap(value_)); }
+
+std::optional<double> Json::number() const {
+  return unwrap(value_).IsNumber() ? std::optional(unwrap(value_).GetDouble()) : std::nullopt;
+}
+
+std::optional<std::string> Json::text() const {
+  if (!unwrap(value_).IsString()) return std::nullopt;
+  return std::string(unwrap(value_).GetString(), unwrap(value_).GetStringLength());
+}
+
+bool Json::read(std::string& out) const {
+  const auto raw = text();
+  return assign(raw ? go_text(*raw) : raw, out);
+}
+
+Json Json::operator[](const char* name) const {
+  if (!is_object()) return {};
+  const auto found = unwrap(value_).FindMember(name);
+  return found == unwrap(value_).MemberEnd() ? Json() : child(&found->value);
+}
+
+std::vector<std::pair<ByteView, Json>> Json::fields() const {
+  std::vector<std::pair<ByteView, Json>> out;
+  if (!is_object()) return out;
+  for (const auto& [name, value] : unwrap(value_).GetObject())
+    out.emplace_back(ByteView(name.GetString(), name.GetStringLength()), child(&value));
+  return out;
+}
+
+std::vector<Json> Json::items() const {
+  std::vector<Json> out;
+  if (!is_array()) return out;
+  for (const auto& item : unwrap(value_).GetArray()) out.push_back(child(&item));
+  return out;
+}
+
+}  // namespace truss

@@ -1,0 +1,1 @@
+truss_test(json SOURCES json_test.cc LINK json common)
