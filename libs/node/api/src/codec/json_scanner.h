@@ -9,8 +9,8 @@
 
 namespace truss::api {
 
-/// Scans one JSON value that arrives in chunks, reading each byte once. It reports when to call
-/// read_json(): at the end of the value, or at its first invalid byte.
+/// The gateway's JSON grammar. Scans one JSON value that arrives in chunks, reading each byte once.
+/// It reports when to call read_json(): at the end of the value, or at its first invalid byte.
 ///
 /// Thread: not thread-safe.
 class JsonScanner {
@@ -19,6 +19,12 @@ class JsonScanner {
   /// \param input  all bytes received since the start of the value, including those of earlier
   /// calls
   bool settled(ByteView input);
+  /// Returns whether the bytes so far hold a valid value. With `final`, a number may end there.
+  bool complete(bool final) const;
+  std::size_t value_bytes() const { return scanned_; }
+  bool blank() const { return next_ == Next::kValue && closers_.empty(); }
+  /// Returns Go's error text for the first invalid byte, or an empty string.
+  const std::string& error() const { return error_; }
 
  private:
   /// What the next byte should be.
@@ -41,15 +47,17 @@ class JsonScanner {
     kExponentSign,
     kFirstExponentDigit,
     kExponentDigit,
-    kNothing,
+    kEnd,
+    kInvalid,
   };
 
   Next after(char c);
   Next between_tokens(char c, Next expected);
   Next begin_value(char c);
-  Next end_value() const { return closers_.empty() ? Next::kNothing : Next::kCommaOrClose; }
+  Next end_value() const { return closers_.empty() ? Next::kEnd : Next::kCommaOrClose; }
   Next in_string(char c);
   Next in_number(char c);
+  Next invalid(char c, std::string_view where);
 
   std::size_t scanned_ = 0;
   Next next_ = Next::kValue;
@@ -57,6 +65,8 @@ class JsonScanner {
   std::string_view letters_;  ///< the rest of `true`, `false` or `null`
   int hex_digits_ = 0;        ///< digits left in a `\u` escape
   bool in_key_ = false;
+  const char* literal_ = "";
+  std::string error_;
 };
 
 }  // namespace truss::api
