@@ -6,6 +6,7 @@
 #include <thread>
 
 #include "truss/common/check.h"
+#include "truss/test_support/ports.h"
 
 namespace truss::cluster {
 namespace {
@@ -91,7 +92,7 @@ std::optional<Members::Leader> Members::agreed_leader(const std::vector<std::siz
 }
 
 bool Members::listens(std::size_t index) const {
-  return tool::is_listening(slots_[index].process->peer_port());
+  return truss::test_support::is_listening(slots_[index].process->peer_port());
 }
 
 bool Members::all_serve(Duration patience) {

@@ -115,13 +115,6 @@ Result<Meta> decode_tree_meta(ByteView page) {
   return m;
 }
 
-Result<Meta> decode_meta(ByteView page) {
-  TRUSS_ASSIGN(const Meta m, decode_tree_meta(page));
-  if (!freelist_out_of_range(m)) return m;
-  return bad("freelist page " + std::to_string(m.freelist) +
-             " is outside the valid page range [2, " + std::to_string(m.high_water) + ")");
-}
-
 void encode_meta(const Meta& meta, int slot, char* page) {
   store_le(page, static_cast<std::uint64_t>(slot));
   store_le(page + 8, kMetaFlag);

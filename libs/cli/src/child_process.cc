@@ -150,9 +150,4 @@ int free_port() {
   }
 }
 
-bool is_listening(int port) {
-  const Endpoint endpoint(port);
-  return ::connect(endpoint.fd, endpoint.where(), sizeof(sockaddr_in)) == 0;
-}
-
 }  // namespace truss::tool

@@ -1,5 +1,6 @@
 #include "support.h"
 #include "truss/bolt/check.h"
+#include "truss/bolt/meta_pages.h"
 #include "truss/common/testing/sweep.h"
 #include "truss/test_support/soak.h"
 
@@ -32,7 +33,7 @@ Verdict judge_roots(SimFileSystem& disk) {
   const std::string path = "/d/db";
   Verdict verdict;
   for (const std::uint64_t slot : {0, 1}) {
-    const auto meta = decode_meta(ByteView(map->data() + slot * kPageSize, kPageSize));
+    const auto meta = decode_tree_meta(ByteView(map->data() + slot * kPageSize, kPageSize));
     if (!meta) continue;  // this meta page is torn, so the other one is used
     View view{nullptr, map->data(), kPageSize, std::min(meta->high_water, size / kPageSize), &path};
     check_state(view, *meta, 1, [&](const std::string& fault) {

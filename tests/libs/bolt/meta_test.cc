@@ -1,6 +1,7 @@
 #include "truss/bolt/meta.h"
 
 #include "support.h"
+#include "truss/bolt/meta_pages.h"
 #include "truss/common/coding.h"
 
 using namespace truss;
@@ -28,7 +29,7 @@ TEST_CASE("bolt meta: the bytes of a real etcd file") {
   CHECK(to_hex(ByteView(page).substr(0, 80)) ==
         "00000000000000000400000000000000edda0ced0200000000100000000000000a000000000000000000000000"
         "000000ffffffffffffffff0b000000000000000400000000000000f6f09a7d29b636a6");
-  const auto decoded = decode_meta(page);
+  const auto decoded = decode_tree_meta(page);
   REQUIRE(decoded.has_value());
   CHECK(decoded->root == 10);
   CHECK(decoded->txid == 4);
@@ -40,14 +41,14 @@ TEST_CASE("bolt meta: any flipped bit of the record is found") {
     std::string head = two_metas(4096, 4, 3);
     head[kHeaderBytes + bit / 8] =
         static_cast<char>(head[kHeaderBytes + bit / 8] ^ (1 << (bit % 8)));
-    CHECK(!decode_meta(head).has_value());
+    CHECK(!decode_tree_meta(head).has_value());
   }
 }
 
 TEST_CASE("bolt meta: a checksum of zero is taken, as bbolt 1.3.6 does") {
   std::string head = two_metas(4096, 4, 3);
   store_le<std::uint64_t>(head.data() + kHeaderBytes + 56, 0);
-  CHECK(decode_meta(head).has_value());
+  CHECK(decode_tree_meta(head).has_value());
 }
 
 TEST_CASE("bolt meta: the higher txid wins, the other is the fallback") {
@@ -79,7 +80,8 @@ TEST_CASE("bolt meta: fields that can't be are refused though the checksum fits"
   const auto refused = [](Meta meta) {
     std::string page(4096, '\0');
     encode_meta(meta, 0, page.data());
-    return !decode_meta(page).has_value();
+    const auto decoded = decode_tree_meta(page);
+    return !decoded || freelist_out_of_range(*decoded);
   };
   const Meta good{.page_size = 4096, .root = 3, .freelist = 2, .high_water = 4, .txid = 1};
   CHECK(!refused(good));

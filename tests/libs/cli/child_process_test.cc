@@ -4,6 +4,7 @@
 #include <signal.h>
 
 #include "truss/common/file_system.h"
+#include "truss/test_support/ports.h"
 #include "truss/test_support/temp_dir.h"
 
 using namespace truss;
@@ -35,4 +36,6 @@ TEST_CASE("a program that isn't there is said, and nothing started") {
   }
 }
 
-TEST_CASE("a free port has nobody listening") { CHECK_FALSE(is_listening(free_port())); }
+TEST_CASE("a free port has nobody listening") {
+  CHECK_FALSE(truss::test_support::is_listening(free_port()));
+}

@@ -33,7 +33,9 @@ class Bytes final : public SnapshotSource {
   }
   static std::string all(std::size_t size) {
     std::atomic<int> alive{0};
-    return Bytes(size, false, &alive).piece_at(0, size).value();
+    std::string out(size, '\0');
+    out.resize(Bytes(size, false, &alive).read_at(0, out).value());
+    return out;
   }
 
  private:

@@ -182,7 +182,9 @@ Result<bool> Wire::move_piece(Transfer& t) {
     TRUSS_ASSIGN(t.target, to->transport->receive_database());
     t.target->watch(to->transport->local().watch_database());
   }
-  TRUSS_ASSIGN(const std::string piece, t.source->piece_at(t.offset, kPieceBytes));
+  std::string piece(kPieceBytes, '\0');
+  TRUSS_ASSIGN(const std::size_t got, t.source->read_at(t.offset, piece));
+  piece.resize(got);
   t.offset += piece.size();
   if (!piece.empty()) {
     TRUSS_TRY(t.target->write(piece));

@@ -315,7 +315,8 @@ TEST_CASE("an image read slowly is that of the moment it was opened") {
   for (std::uint64_t at = 0;;) {
     cluster.put_many(leader, 50);
     cluster.world.run_for(std::chrono::seconds(1));
-    const std::string piece = (*image)->piece_at(at, 1000).value();
+    std::string piece(1000, '\0');
+    piece.resize((*image)->read_at(at, piece).value());
     if (piece.empty()) break;
     REQUIRE(file->pwrite(piece, at));
     at += piece.size();

@@ -35,10 +35,6 @@ struct MetaChoice {
   Meta other{};              ///< if so
 };
 
-/// Reads a meta page. A checksum field of 0 counts as valid (bbolt 1.3.6 does so; newer releases
-/// and we never write it). Errors: kCorruption saying what is wrong, without a place.
-Result<Meta> decode_meta(ByteView page);
-
 /// Writes a whole meta page of `meta.page_size` zeroed bytes at `page`.
 void encode_meta(const Meta& meta, int slot, char* page);
 

@@ -20,8 +20,8 @@ constexpr bool readable_page_size(std::uint64_t n) {
   return n >= kMinPageSize && n <= kMaxReadPageSize && (n & (n - 1)) == 0;
 }
 
-/// Like decode_meta(), but does not validate the freelist page, which is not needed to read the
-/// tree.
+/// Reads a meta page. A checksum of 0 is valid, as in bbolt 1.3.6. The freelist page is not
+/// validated, because the tree can be read without it. Errors: kCorruption.
 Result<Meta> decode_tree_meta(ByteView page);
 
 /// Whether `meta` refers to a freelist page outside the file's data pages.

@@ -55,7 +55,4 @@ Result<std::string> find_program(const std::string& name);
 /// A port of 127.0.0.1 that was free a moment ago, below those that the kernel hands out.
 int free_port();
 
-/// Somebody listens on this port of 127.0.0.1.
-bool is_listening(int port);
-
 }  // namespace truss::tool

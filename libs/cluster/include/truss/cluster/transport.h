@@ -26,13 +26,6 @@ class SnapshotSource {
   /// Fills `into` with what lies at `offset`, whole except at the end; returns how many bytes came.
   /// Read once more, only pages that nothing in the database refers to may have changed.
   virtual Result<std::size_t> read_at(std::uint64_t offset, std::span<char> into) = 0;
-  /// The same as a string, at most `limit` bytes; empty at the end.
-  Result<std::string> piece_at(std::uint64_t offset, std::size_t limit) {
-    std::string piece(limit, '\0');
-    TRUSS_ASSIGN(const std::size_t got, read_at(offset, piece));
-    piece.resize(got);
-    return piece;
-  }
 };
 
 /// What the transport hands back to the server. Thread: any, with no lock held; each call is short
