@@ -2,6 +2,8 @@
 
 #include <doctest/doctest.h>
 
+#include "truss/common/json_writer.h"
+
 using namespace truss;
 
 namespace {
@@ -30,7 +32,7 @@ TEST_CASE("text: JSON as zap and protojson write it") {
   CHECK(json("<\b\f>\xe2\x80\xa8\xff", JsonStyle::kProtobuf) ==
         "\"<\\b\\f>\xe2\x80\xa8\xef\xbf\xbd\"");
   std::string list;
-  append_json_strings(list, {"a", "\""});
+  JsonWriter(list).value(std::vector<std::string>{"a", "\""});
   CHECK(list == R"(["a","\""])");
 }
 

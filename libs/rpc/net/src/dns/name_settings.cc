@@ -107,8 +107,7 @@ bool is_same_host_name(std::string_view a, std::string_view b) {
     a = unrooted(a);
     b = unrooted(b);
   }
-  return std::equal(a.begin(), a.end(), b.begin(), b.end(),
-                    [&](char x, char y) { return folded(x) == folded(y); });
+  return equals_ignoring_case(a, b);
 }
 
 std::string read_settings_file(const char* path) {
