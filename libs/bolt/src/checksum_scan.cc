@@ -1,26 +1,13 @@
 #include "checksum_scan.h"
 
-#include "page_source.h"
-#include "truss/bolt/walk.h"
+#include "truss/bolt/tree_walk.h"
 
 namespace truss::bolt {
 namespace {
 
-/// A page to scan, and the keys that depend on it.
-struct Subtree {
-  std::uint64_t id = 0;
-  PageChecksum checksum;
-  ByteView bucket{};  ///< the top-level bucket, or empty for the top level itself
-  ByteView first{};
-  std::optional<ByteView> end{};
-  bool nested = false;  ///< in a deeper bucket; the keys are then those of the leaf that holds it
-  int depth = 0;
-  std::uint64_t run = 1;  ///< see PageSource::load()
-};
-
 std::string quoted_key(ByteView key) { return truss::quoted(key.substr(0, 64)); }
 
-std::string affected_keys(const Subtree& at) {
+std::string affected_keys(const Corruption& at) {
   std::string text = at.bucket.empty() ? "; affected: all buckets"
                                        : "; affected: the keys of bucket " + quoted_key(at.bucket);
   if (!at.first.empty()) text += " from " + quoted_key(at.first);
@@ -36,126 +23,90 @@ std::uint64_t consecutive_children(const PageRef& branch, std::uint32_t i) {
   return run;
 }
 
-class ChecksumScan {
+class ChecksumScan : public TreeWalk<ChecksumScan> {
  public:
-  ChecksumScan(const View& view, const VerifyPosition& start, const ScanOptions& options)
-      : view_(view),
-        start_(start),
-        options_(options),
-        source_(view, options.disk),
-        seen_(view.page_limit) {}
+  ChecksumScan(const View& view, PageSet& seen, VerifyPosition& position,
+               const ScanOptions& options)
+      : TreeWalk(view, options.disk, &seen),
+        start_(position),
+        position_(position),
+        options_(options) {}
 
-  Verified run(const Meta& meta, VerifyPosition& position) {
-    visit({meta.root, meta.root_checksum}, false);
-    position = stopped_at_.value_or(VerifyPosition{.bucket = {}, .key = {}, .done = true});
+  Verified run(const Meta& meta) {
+    position_ = {.bucket = {}, .key = {}, .done = true};
+    visit_subtree(PageWalk::whole(meta));
     return std::move(result_);
   }
 
- private:
-  /// Returns whether the page is known to be a leaf. All children of a branch have the same type.
-  bool visit(const Subtree& at, bool is_leaf) {
-    const bool wanted = !options_.wants || options_.wants(at.id, at.checksum);
-    if (!wanted && is_leaf && !at.bucket.empty()) return true;
-    std::string storage;
-    const auto page = load(at, storage);
-    result_.bytes += page ? page->bytes : view_.page_size;
-    const Result<> scanned = !page        ? Unexpected(page.error())
-                             : page->leaf ? leaf(*page, at)
-                                          : branch(*page, at);
-    if (!scanned) report(at, scanned.error());
-    return page ? page->leaf : is_leaf;
+  void visit_subtree(const Subtree& at) {
+    const bool wanted = !options_.wants || options_.wants(at.root, at.checksum);
+    if (wanted || !among_leaves_ || at.nesting == 0) TreeWalk::visit_subtree(at);
   }
 
   Result<PageRef> load(const Subtree& at, std::string& storage) {
-    TRUSS_ASSIGN(const PageRef page, source_.load(at.id, at.checksum, at.run, storage));
-    if (at.depth <= kMaxWalkDepth && seen_.insert({at.id, std::uint64_t{page.overflow()} + 1}))
-      return page;
-    return Unexpected(
-        view_.corrupt_page(at.id, "the page is referenced twice, or the tree is too deep"));
+    auto page = TreeWalk::load(at, storage, std::exchange(run_, 1));
+    result_.bytes += page ? page->bytes : view_.page_size;
+    return page;
   }
 
-  Result<> branch(const PageRef& page, const Subtree& at) {
-    bool leaves = false;
-    for (std::uint32_t i = 0; i < page.count && !stopped_at_; ++i) {
-      TRUSS_ASSIGN(const Subtree below, child(page, i, at));
-      // Skipping a leaf costs nothing, so a selective step does not end between two leaves.
-      const bool may_stop = !leaves || !options_.wants;
-      if (!is_behind(below) && !(may_stop && stops_at(below))) leaves = visit(below, leaves);
+  void visit_page(const PageRef& page, const Subtree& at) {
+    among_leaves_ = false;
+    TreeWalk::visit_page(page, at);
+    among_leaves_ = page.leaf;
+  }
+
+  void visit_child(const PageRef& parent, std::uint32_t i, const Subtree& at) {
+    // Skipping a leaf costs nothing, so a selective step does not end between two leaves.
+    const bool may_stop = !among_leaves_ || !options_.wants;
+    if (at.nesting <= 1) {
+      if (at.bounds.has_high && place_of(at, at.bounds.high) <= start()) return;
+      if (may_stop && stops_at(place_of(at, at.bounds.low))) return;
     }
-    return {};
+    if (options_.disk != nullptr && !options_.wants) run_ = consecutive_children(parent, i);
+    visit_subtree(at);
   }
 
-  Result<Subtree> child(const PageRef& page, std::uint32_t i, const Subtree& parent) const {
-    Subtree out = parent;
-    out.id = page.child(i);
-    if (parent.checksum) out.checksum = page.checksum(i);
-    ++out.depth;
-    out.run = options_.disk != nullptr && !options_.wants ? consecutive_children(page, i) : 1;
-    if (parent.nested) return out;
-    if (i > 0 && !page.key(i, out.first)) return bad_element(parent, i);
-    if (i + 1 < page.count && !page.key(i + 1, out.end.emplace()))
-      return bad_element(parent, i + 1);
-    return out;
+  void visit_bucket(const KeyValue& element, const Subtree& at) {
+    if (is_inline(element)) return;  // The page of its parent covers it.
+    if (at.nesting == 0) bucket_ = element.key;
+    if (at.nesting == 0 && (bucket_ < ByteView(start_.bucket) || stops_at({bucket_, {}}))) return;
+    if (at.nesting == 1) around_nested_ = at.bounds;
+    among_leaves_ = false;
+    TreeWalk::visit_bucket(element, at);
   }
 
-  Result<> leaf(const PageRef& page, const Subtree& at) {
-    for (std::uint32_t i = 0; i < page.count && !stopped_at_; ++i) {
-      KeyValue pair;
-      if (!page.pair(i, pair)) return bad_element(at, i);
-      if (!pair.is_bucket) continue;
-      if (pair.value.size() < kBucketHeaderBytes) return bad_element(at, i);
-      bucket(pair, at);
-    }
-    return {};
+  void on_fault(const Subtree& at, const Error& error) {
+    const KeyBounds& keys = at.nesting > 1 ? around_nested_ : at.bounds;
+    Corruption found{*view_.path,           at.root,    std::string(at.nesting > 0 ? bucket_ : ""),
+                     std::string(keys.low), keys.end(), error.message};
+    found.message += affected_keys(found);
+    result_.corrupt.push_back(std::move(found));
   }
 
-  void bucket(const KeyValue& element, const Subtree& parent) {
-    Subtree root{load_le<std::uint64_t>(element.value.data()), std::nullopt, element.key};
-    if (root.id == 0) return;  // the page of its parent covers an inline bucket
-    if (parent.checksum) root.checksum = root_checksum_of(element.value);
-    root.depth = parent.depth + 1;
-    if (!parent.bucket.empty()) {
-      root = {root.id, root.checksum, parent.bucket, parent.first, parent.end, true, root.depth};
-    } else if (root.bucket < ByteView(start_.bucket) || stops_at(root)) {
-      return;
-    }
-    visit(root, false);
+ private:
+  using Place = std::pair<ByteView, ByteView>;  ///< a top-level bucket and a key in it
+
+  Place start() const { return {start_.bucket, start_.key}; }
+  Place place_of(const Subtree& at, ByteView key) const {
+    return at.nesting == 0 ? Place(key, {}) : Place(bucket_, key);
   }
 
-  /// Whether an earlier step has scanned all of the subtree.
-  bool is_behind(const Subtree& at) const {
-    if (at.nested || !at.end) return false;
-    if (at.bucket.empty()) return *at.end <= ByteView(start_.bucket);
-    return at.bucket == start_.bucket && *at.end <= ByteView(start_.key);
-  }
-
-  /// Ends this step before the subtree if the budget is spent and the position would advance.
-  bool stops_at(const Subtree& at) {
-    if (result_.bytes < options_.max_bytes || at.nested) return false;
-    using Place = std::pair<ByteView, ByteView>;
-    const Place place = at.bucket.empty() ? Place(at.first, {}) : Place(at.bucket, at.first);
-    if (place <= Place(start_.bucket, start_.key)) return false;
-    stopped_at_ = VerifyPosition{std::string(place.first), std::string(place.second)};
+  /// Ends this step before `place` if the budget is spent and the position would advance.
+  bool stops_at(const Place& place) {
+    if (result_.bytes < options_.max_bytes || place <= start()) return false;
+    position_ = {std::string(place.first), std::string(place.second)};
+    stop();
     return true;
   }
 
-  Unexpected bad_element(const Subtree& at, std::uint32_t i) const {
-    return Unexpected(view_.corrupt_page(at.id, "element " + std::to_string(i) + " is malformed"));
-  }
-
-  void report(const Subtree& at, const Error& error) {
-    result_.corrupt.push_back({*view_.path, at.id, std::string(at.bucket), std::string(at.first),
-                               std::optional<std::string>(at.end),
-                               error.message + affected_keys(at)});
-  }
-
-  const View& view_;
   const VerifyPosition start_;
+  VerifyPosition& position_;
   const ScanOptions& options_;
-  PageSource source_;
-  PageSet seen_;
   Verified result_;
-  std::optional<VerifyPosition> stopped_at_;
+  ByteView bucket_;            ///< the current top-level bucket
+  KeyBounds around_nested_;    ///< of its leaf that holds the current deeper bucket
+  bool among_leaves_ = false;  ///< An earlier sibling was a leaf, so the next page is one too.
+  std::uint64_t run_ = 1;
 };
 
 }  // namespace
@@ -163,7 +114,8 @@ class ChecksumScan {
 Verified scan(const View& view, const Meta& meta, VerifyPosition& position,
               const ScanOptions& options) {
   if (position.done) return {};
-  return ChecksumScan(view, position, options).run(meta, position);
+  PageSet seen(view.page_limit);
+  return ChecksumScan(view, seen, position, options).run(meta);
 }
 
 std::vector<Corruption> scan_all(const View& view, const Meta& meta, const ScanOptions& options) {

@@ -1,7 +1,7 @@
 #include "truss/bolt/intact_reader.h"
 
 #include "page_checksum.h"
-#include "page_source.h"
+#include "truss/bolt/tree_walk.h"
 #include "truss/common/crc32c.h"
 
 namespace truss::bolt {
@@ -27,68 +27,83 @@ bool differs_only_in_records(const PageRef& page, std::uint32_t expected) {
   return crc32c(ByteView(covered, page.data + page.bytes), crc) == expected;
 }
 
-/// Visits the pairs of one tree in order, and stops at the first corrupt page or record.
-class IntactWalk {
+/// Visits the pairs of one top-level bucket in order, and stops at the first corrupt page or
+/// record.
+class IntactWalk : public TreeWalk<IntactWalk> {
  public:
-  /// The flag tells whether the page that holds the pair has a checksum.
-  using Visitor = std::function<bool(const KeyValue& pair, bool checksums)>;
-
   /// \param only_last  visit only the last pair
-  IntactWalk(const View& view, File& file, ByteView from, bool only_last, Visitor visit)
-      : view_(view),
-        source_(view, &file),
+  IntactWalk(const View& view, File& file, ByteView bucket, ByteView from, bool only_last,
+             const IntactReader::Visitor& visit)
+      : TreeWalk(view, &file, nullptr),
+        bucket_(bucket),
         from_(from),
         only_last_(only_last),
-        visit_(std::move(visit)) {}
+        visit_(visit) {}
 
-  std::optional<Corruption> tree(std::uint64_t root, PageChecksum checksum) {
-    page({root, checksum});
+  std::optional<Corruption> run(const Meta& meta) {
+    visit_subtree(PageWalk::whole(meta));
     return std::move(corruption_);
   }
 
-  /// `value` is that of the bucket's element in its parent.
-  std::optional<Corruption> bucket(ByteView value, bool checksums) {
-    const auto root = value.size() < kBucketHeaderBytes ? 0 : load_le<std::uint64_t>(value.data());
-    if (root != 0) return tree(root, checksums ? root_checksum_of(value) : PageChecksum());
-    PageRef inlined;
-    View::load_inline(value, inlined) ? leaf(inlined, {}) : malformed({});
-    return std::move(corruption_);
+  Result<PageRef> load(const Subtree& at, std::string& storage) {
+    auto loaded = TreeWalk::load(at, storage);
+    if (loaded || !at.checksum) return loaded;
+    // `storage` holds whatever could be read of the page. A flipped bit in the overflow count adds
+    // pages that are not part of this one.
+    const std::string as_read = storage;
+    std::string first = storage.substr(0, view_.page_size);
+    PageRef page;
+    for (std::string* bytes : {&storage, &first}) {
+      if (!restore_redundant_bytes(*bytes, *at.checksum)) continue;
+      storage.swap(*bytes);
+      if (!page.read_header(storage.data(), storage.size())) return loaded;
+      return page.leaf || children_confirm(page, as_read) ? page : loaded;
+    }
+    if (!page.read_header(storage.data(), storage.size()) ||
+        !differs_only_in_records(page, *at.checksum))
+      return loaded;
+    record_error_ = loaded.error();
+    return page;
+  }
+
+  void visit_branch(const PageRef& page, const Subtree& at) {
+    TreeWalk::visit_branch(page, at, first_element(page));
+    if (only_last_ && in_bucket_ && !stopped())
+      on_fault(at, view_.corrupt_page(at.root, "the last leaf is empty"));
+  }
+  void visit_child(const PageRef&, std::uint32_t, const Subtree& at) {
+    if (!at.bounds.has_high || at.bounds.high > wanted()) visit_subtree(at);
+  }
+  void visit_leaf(const PageRef& page, const Subtree& at) {
+    const auto error = std::exchange(record_error_, std::nullopt);
+    error ? intact_records(page, at, *error) : TreeWalk::visit_leaf(page, at, first_element(page));
+  }
+
+  void visit_pair(const PageRef&, std::uint32_t, const KeyValue& pair, const Subtree& at) {
+    if (pair.key < wanted()) return;
+    if (in_bucket_) {
+      if ((pair.is_bucket || visit_(pair.key, pair.value)) && !only_last_) return;
+    } else if (pair.key == bucket_ && pair.is_bucket) {
+      in_bucket_ = true;
+      visit_bucket(pair, {at.root, {}, at.depth, 0, at.checksum});
+    }
+    stop();
+  }
+
+  void on_fault(const Subtree& at, const Error& error) {
+    corruption_ = Corruption{*view_.path,
+                             at.root,
+                             std::string(in_bucket_ ? bucket_ : ""),
+                             std::string(at.bounds.low),
+                             at.bounds.end(),
+                             error.message};
+    stop();
   }
 
  private:
-  struct Place {
-    std::uint64_t id = 0;
-    PageChecksum checksum{};
-    ByteView first{};
-    std::optional<ByteView> end{};
-    int depth = 0;
-  };
-
-  // Each of these functions returns false if the walk ends.
-
-  bool page(const Place& at) {
-    if (at.depth > kMaxWalkDepth || ++pages_ > view_.page_limit) return malformed(at);
-    std::string storage;
-    const auto loaded = source_.load(at.id, at.checksum, 1, storage);
-    if (loaded) return loaded->leaf ? leaf(*loaded, at) : branch(*loaded, at);
-    // `storage` holds whatever could be read of the page.
-    if (!at.checksum) return report(at, loaded.error());
-    // A flipped bit in the overflow count adds pages that are not part of this one.
-    std::string first = storage.substr(0, view_.page_size);
-    PageRef damaged;
-    const std::string as_read = storage;
-    for (std::string* bytes : {&storage, &first}) {
-      if (restore_redundant_bytes(*bytes, *at.checksum) &&
-          damaged.read_header(bytes->data(), bytes->size())) {
-        if (!damaged.leaf && !children_confirm(damaged, as_read)) return report(at, loaded.error());
-        return damaged.leaf ? leaf(damaged, at) : branch(damaged, at);
-      }
-    }
-    if (damaged.read_header(storage.data(), storage.size()) &&
-        differs_only_in_records(damaged, *at.checksum)) {
-      return intact_records(damaged, at, loaded.error());
-    }
-    return report(at, loaded.error());
+  ByteView wanted() const { return in_bucket_ ? from_ : bucket_; }
+  std::uint32_t first_element(const PageRef& page) const {
+    return only_last_ && in_bucket_ && page.count > 0 ? page.count - 1 : 0;
   }
 
   /// Whether each child whose checksum was corrected has that checksum. An outdated page can differ
@@ -100,7 +115,7 @@ class IntactWalk {
       const auto before = load_le<std::uint32_t>(as_read.data() + table + i * kChecksumBytes);
       std::string storage;
       if (before != parent.checksum(i) &&
-          !source_.load(parent.child(i), parent.checksum(i), 1, storage)) {
+          !TreeWalk::load({parent.child(i), {}, 0, 0, parent.checksum(i)}, storage)) {
         return false;
       }
     }
@@ -108,67 +123,30 @@ class IntactWalk {
   }
 
   /// Reports only the keys between the intact neighbors of corrupt records as affected.
-  bool intact_records(const PageRef& pairs, const Place& at, const Error& error) {
-    std::string first(at.first);
+  void intact_records(const PageRef& pairs, const Subtree& at, const Error& error) {
+    std::string first(at.bounds.low);
     bool in_hole = false;
-    const auto hole_until = [&](std::optional<ByteView> end) {
-      return report({at.id, at.checksum, first, end, at.depth}, error);
-    };
-    for (std::uint32_t i = only_last_ && pairs.count > 0 ? pairs.count - 1 : 0; i < pairs.count;
-         ++i) {
+    for (std::uint32_t i = first_element(pairs); i < pairs.count && !stopped(); ++i) {
       KeyValue pair;
       if (!pairs.pair(i, pair) || !pairs.record_matches(i, pair)) {
         in_hole = true;
         continue;
       }
-      if (in_hole && pair.key > from_) return hole_until(pair.key);
+      if (in_hole && pair.key > wanted())
+        return on_fault({at.root, {first, pair.key, true, true}}, error);
       in_hole = false;
-      if (pair.key >= from_ && !visit_(pair, true)) return false;
+      visit_pair(pairs, i, pair, at);
       first = std::string(pair.key) + '\0';
     }
-    return !in_hole || hole_until(at.end);
+    if (in_hole) on_fault({at.root, {first, at.bounds.high, true, at.bounds.has_high}}, error);
   }
 
-  bool branch(const PageRef& parent, const Place& at) {
-    for (std::uint32_t i = only_last_ ? parent.count - 1 : 0; i < parent.count; ++i) {
-      Place child{parent.child(i), std::nullopt, at.first, at.end, at.depth + 1};
-      if (at.checksum) child.checksum = parent.checksum(i);
-      if (i > 0 && !parent.key(i, child.first)) return malformed(at);
-      if (i + 1 < parent.count && !parent.key(i + 1, child.end.emplace())) return malformed(at);
-      if (child.end && *child.end <= from_) continue;
-      if (!page(child)) return false;
-    }
-    return true;
-  }
-
-  bool leaf(const PageRef& pairs, const Place& at) {
-    if (only_last_ && pairs.count == 0 && at.depth > 0) return malformed(at);
-    const std::uint32_t first = only_last_ && pairs.count > 0 ? pairs.count - 1 : 0;
-    for (std::uint32_t i = first; i < pairs.count; ++i) {
-      KeyValue pair;
-      if (!pairs.pair(i, pair)) return malformed(at);
-      if (pair.key >= from_ && !visit_(pair, at.checksum.has_value())) return false;
-    }
-    return true;
-  }
-
-  bool malformed(const Place& at) {
-    return report(at, view_.corrupt_page(at.id, "the page is malformed"));
-  }
-
-  bool report(const Place& at, const Error& error) {
-    corruption_ = Corruption{
-        *view_.path,  at.id, {}, std::string(at.first), std::optional<std::string>(at.end),
-        error.message};
-    return false;
-  }
-
-  const View& view_;
-  PageSource source_;
+  const ByteView bucket_;
   const ByteView from_;
   const bool only_last_;
-  const Visitor visit_;
-  std::uint64_t pages_ = 0;  ///< bounds the walk of a tree that refers to pages repeatedly
+  const IntactReader::Visitor& visit_;
+  bool in_bucket_ = false;
+  std::optional<Error> record_error_;  ///< The leaf that was just loaded has corrupt records.
   std::optional<Corruption> corruption_;
 };
 
@@ -179,18 +157,7 @@ std::optional<Corruption> walk_bucket(File& file, const std::string& path, const
   view.page_size = meta.page_size;
   view.page_limit = meta.high_water;
   view.path = &path;
-  const auto pair = [&](const KeyValue& kv, bool) {
-    return kv.is_bucket || visit(kv.key, kv.value);
-  };
-  std::optional<Corruption> inside;
-  const auto enter = [&](const KeyValue& kv, bool checksums) {
-    if (kv.key != name || !kv.is_bucket) return false;
-    inside = IntactWalk(view, file, from, only_last, pair).bucket(kv.value, checksums);
-    if (inside) inside->bucket = name;
-    return false;
-  };
-  auto above = IntactWalk(view, file, name, false, enter).tree(meta.root, meta.root_checksum);
-  return above ? above : inside;
+  return IntactWalk(view, file, name, from, only_last, visit).run(meta);
 }
 
 }  // namespace

@@ -2,69 +2,38 @@
 #include <utility>
 #include <vector>
 
-#include "bucket_impl.h"
+#include "bucket_walk.h"
 #include "truss/common/executor.h"
-#include "tx_impl.h"
 
 /// All leaves of a bucket in order, for a reader that knows some of them.
 namespace truss::bolt {
 namespace {
 
-/// A page and what its parent says about it.
-struct PageLink {
-  std::uint64_t id = 0;
-  PageChecksum checksum;
-
-  PageLink child(const PageRef& page, std::uint32_t i) const {
-    return {page.child(i), checksum ? PageChecksum(page.checksum(i)) : std::nullopt};
-  }
-};
-
-/// A sound walk meets no page twice, so more than there are pages means a loop.
-class LeafWalk {
+class LeafWalk : public BucketWalk<LeafWalk> {
  public:
-  LeafWalk(const Bucket::Impl& bucket, LeafReader& reader)
-      : bucket_(bucket), view_(bucket.tx.view), reader_(reader) {}
+  LeafWalk(const Bucket::Impl& bucket, LeafReader& reader) : BucketWalk(bucket), reader_(reader) {}
 
-  Result<> child(const PageLink& link, int depth) {
-    const std::uint64_t id = link.id;
-    if (++pages_ > view_.page_limit) return Unexpected(bucket_.too_many_leaves());
-    if (depth == kMaxDepth) return Unexpected(bucket_.too_deep());
-    if (!whole_ && id >= kFirstDataPage && id < view_.page_limit) {
-      TRUSS_ASSIGN(const bool known, reader_.known(id));
-      if (known) return {};
-    }
-    PageRef page;
-    if (!view_.load(id, link.checksum, page)) return Unexpected(bucket_.tx.corrupt_page(id));
-    if (page.leaf) return leaf(page);
-    for (std::uint32_t i = 0; i < page.count; ++i) {
-      if (whole_) look_ahead(page, i);
-      TRUSS_TRY(child(link.child(page, i), depth + 1));
-    }
-    return {};
-  }
-
-  Result<> inline_leaf() {
-    TreeRef top;
-    if (!bucket_.top(top)) return Unexpected(bucket_.top_error());
-    return leaf(top.page);
-  }
-
-  Result<> leaf(const PageRef& page) {
-    for (std::uint32_t i = 0; i < page.count; ++i) {
-      KeyValue pair;
-      if (!page.pair(i, pair)) return Unexpected(view_.explain_element(page, i));
-      TRUSS_TRY(reader_.pair(pair));
-    }
-    return {};
-  }
-
-  /// All of these pages, which lie at the same depth, known or not.
-  Result<> all(std::span<const PageLink> pages, int depth) {
+  /// All of these pages, known or not.
+  Result<> all(std::span<const Subtree> parts) {
     whole_ = true;
-    for (const PageLink& link : pages) TRUSS_TRY(child(link, depth));
-    reader_.finish();
-    return {};
+    for (const Subtree& part : parts) visit_subtree(part);
+    return status().map([this] { reader_.finish(); });
+  }
+
+  void visit_subtree(const Subtree& at) {
+    if (!whole_ && at.root >= kFirstDataPage && at.root < view_.page_limit) {
+      const Result<bool> known = reader_.known(at.root);
+      if (!known) return on_fault(at, known.error());
+      if (*known) return;
+    }
+    BucketWalk::visit_subtree(at);
+  }
+  void visit_child(const PageRef& parent, std::uint32_t i, const Subtree& at) {
+    if (whole_) look_ahead(parent, i);
+    visit_subtree(at);
+  }
+  void visit_pair(const PageRef&, std::uint32_t, const KeyValue& pair, const Subtree&) {
+    require(reader_.pair(pair));
   }
 
  private:
@@ -77,39 +46,24 @@ class LeafWalk {
       __builtin_prefetch(next + at);
   }
 
-  const Bucket::Impl& bucket_;
-  const View& view_;
   LeafReader& reader_;
-  std::uint64_t pages_ = 0;
   bool whole_ = false;
 };
 
-/// The pages of one level of a tree, in order.
-struct LeafParts {
-  std::vector<PageLink> pages;
-  int depth = 0;
-};
-
 /// The first level of at least `wanted` pages, or the last that has no leaf in it.
-Result<LeafParts> cut_leaves(const Bucket::Impl& bucket, std::size_t wanted) {
-  const View& view = bucket.tx.view;
-  LeafParts level{{PageLink{bucket.root, bucket.root_checksum}}, 0};
-  while (level.pages.size() < wanted) {
-    std::vector<PageLink> below;
-    for (const PageLink& link : level.pages) {
-      PageRef page;
-      if (!view.load(link.id, link.checksum, page))
-        return Unexpected(bucket.tx.corrupt_page(link.id));
-      if (page.leaf) return level;
-      if (below.size() + page.count > view.page_limit) {
-        return Unexpected(bucket.too_many_leaves());
-      }
-      for (std::uint32_t i = 0; i < page.count; ++i) below.push_back(link.child(page, i));
-    }
-    if (++level.depth == kMaxDepth) return Unexpected(bucket.too_deep());
-    level.pages = std::move(below);
+Result<std::vector<Subtree>> cut_leaves(const Bucket::Impl& bucket, std::size_t wanted) {
+  struct Children : BucketWalk<Children> {
+    using BucketWalk::BucketWalk;
+    void visit_child(const PageRef&, std::uint32_t, const Subtree& at) { below.push_back(at); }
+    void visit_leaf(const PageRef&, const Subtree&) { stop(); }
+    std::vector<Subtree> below;
+  } walk(bucket);
+  std::vector level{walk.root()};
+  while (level.size() < wanted && !walk.stopped()) {
+    for (const Subtree& part : level) walk.visit_subtree(part);
+    if (!walk.stopped()) level = std::exchange(walk.below, {});
   }
-  return level;
+  return walk.status().map([&] { return std::move(level); });
 }
 
 Error not_reading(const Bucket::Impl& bucket) {
@@ -121,27 +75,24 @@ Error not_reading(const Bucket::Impl& bucket) {
 
 Result<> Bucket::read_leaves(LeafReader& reader) const {
   if (impl_->tx.writable() || impl_->tx.done) return Unexpected(not_reading(*impl_));
-  LeafWalk walk(*impl_, reader);
-  if (impl_->root == 0) return walk.inline_leaf();
-  return walk.child({impl_->root, impl_->root_checksum}, 0);
+  return LeafWalk(*impl_, reader).run();
 }
 
 Result<> Bucket::read_leaves(std::span<LeafReader* const> readers) const {
   constexpr std::size_t kPagesEach = 64;
   if (impl_->tx.writable() || impl_->tx.done) return Unexpected(not_reading(*impl_));
   if (impl_->root == 0) {
-    TRUSS_TRY(LeafWalk(*impl_, *readers[0]).inline_leaf());
+    TRUSS_TRY(LeafWalk(*impl_, *readers[0]).run());
     readers[0]->finish();
     return {};
   }
-  TRUSS_ASSIGN(const LeafParts level, cut_leaves(*impl_, readers.size() * kPagesEach));
-  const std::size_t pages = level.pages.size();
+  TRUSS_ASSIGN(const auto level, cut_leaves(*impl_, readers.size() * kPagesEach));
+  const std::size_t pages = level.size();
   const std::size_t parts = pages < readers.size() * kPagesEach ? 1 : readers.size();
   std::vector<Result<>> outcomes(parts);
   const auto read = [&](std::size_t i) {
     const std::size_t first = pages * i / parts, last = pages * (i + 1) / parts;
-    outcomes[i] = LeafWalk(*impl_, *readers[i])
-                      .all(std::span(level.pages).subspan(first, last - first), level.depth);
+    outcomes[i] = LeafWalk(*impl_, *readers[i]).all(std::span(level).subspan(first, last - first));
   };
   std::vector<Thread> helpers;
   for (std::size_t i = 1; i < parts; ++i)

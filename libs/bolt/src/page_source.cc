@@ -1,4 +1,4 @@
-#include "page_source.h"
+#include "truss/bolt/page_source.h"
 
 #include <algorithm>
 
@@ -8,17 +8,8 @@ namespace truss::bolt {
 
 Result<PageRef> PageSource::load(std::uint64_t id, PageChecksum checksum, std::uint64_t run,
                                  std::string& storage) {
-  constexpr std::uint64_t kPagesBetweenDrops = 512;
-  if (id < kFirstDataPage || id >= view_.page_limit) return Unexpected(view_.explain(id));
-  if (disk_ != nullptr) return read(id, checksum, run, storage);
-  if (view_.low_memory && ++since_drop_ % kPagesBetweenDrops == 0) view_.map->drop_resident();
-  if (PageRef page; view_.load(id, checksum, page)) return page;
-  return Unexpected(view_.explain(id));
-}
-
-Result<PageRef> PageSource::read(std::uint64_t id, PageChecksum checksum, std::uint64_t run,
-                                 std::string& storage) {
   constexpr std::uint64_t kLargePageBytes = 8 << 20;
+  if (id < kFirstDataPage || id >= view_.page_limit) return Unexpected(view_.explain(id));
   TRUSS_ASSIGN(storage, fetch(id, run));
   const std::uint64_t pages = std::uint64_t{load_le<std::uint32_t>(storage.data() + 12)} + 1;
   if (load_le<std::uint64_t>(storage.data()) != id || pages > view_.page_limit - id) {
@@ -61,7 +52,7 @@ Result<> PageSource::fill_window(Run pages) {
   buffer_.resize(std::max<std::uint64_t>(buffer_.size(), bytes + kDirectAlign));
   window_ = buffer_.data() +
             (kDirectAlign - reinterpret_cast<std::uintptr_t>(buffer_.data()) % kDirectAlign);
-  const auto got = disk_->pread({window_, bytes}, pages.first * view_.page_size);
+  const auto got = disk_.pread({window_, bytes}, pages.first * view_.page_size);
   if (!got) return Unexpected(view_.corrupt_page(pages.first, got.error().message));
   if (*got < bytes) return Unexpected(view_.corrupt_page(pages.first, "the file is truncated"));
   in_window_ = pages;

@@ -1,46 +1,38 @@
 #pragma once
 
-#include "truss/bolt/page.h"
-#include "truss/bolt/walk.h"
+#include "truss/bolt/tree_walk.h"
 #include "truss/common/mapping_faults.h"
 
 namespace truss::bolt {
-
-/// Like View::load(), but returns false where touching the page would end the process. `file` is
-/// the file that `view` maps.
-inline bool load_readable(const View& view, File& file, std::uint64_t id, PageRef& out) {
-  const std::uint64_t offset = id * view.page_size;
-  return id < view.page_limit && is_readable(file, *view.map, view.page_size, offset) &&
-         view.load(id, out) && is_readable(file, *view.map, out.bytes, offset);
-}
 
 /// Walks the pages of the tree under `id` that are not in `skipped`, the page set of another tree.
 /// Calls `visit` for each such page, and `shared` for the root of each subtree that both trees
 /// share. Returns false if `visit` stopped the walk by returning false, or if a page is corrupt
 /// or unreadable.
-template <class Visit, class Shared>
-bool walk_difference(const View& view, File& file, std::uint64_t id, const PageSet& skipped,
-                     const Visit& visit, const Shared& shared, int depth = 0) {
-  if (skipped.contains(id)) {
-    shared(id);
-    return true;
-  }
-  PageRef page;
-  if (depth > kMaxWalkDepth || !load_readable(view, file, id, page) || !visit(page)) return false;
-  for (std::uint32_t i = 0; i < page.count; ++i) {
-    std::uint64_t child = 0;
-    if (KeyValue pair; !page.leaf) {
-      child = page.child(i);
-    } else if (!page.pair(i, pair)) {
-      return false;
-    } else if (pair.is_bucket && pair.value.size() >= kBucketHeaderBytes) {
-      child = load_le<std::uint64_t>(pair.value.data());
+inline bool walk_difference(const View& view, File& file, std::uint64_t id, const PageSet& skipped,
+                            const std::function<bool(const PageRef&)>& visit,
+                            const std::function<void(std::uint64_t)>& shared) {
+  struct Difference : TreeWalk<Difference> {
+    File& mapped;
+    const PageSet& other;
+    const std::function<bool(const PageRef&)>& on_page;
+    const std::function<void(std::uint64_t)>& on_shared;
+
+    /// Touching an unreadable part of the mapping would end the process.
+    bool can_read(const Subtree& at, std::uint64_t bytes) const {
+      return at.root < view_.page_limit &&
+             is_readable(mapped, *view_.map, bytes, at.root * view_.page_size);
     }
-    // A child ID of 0 means that the element is a plain value or an inline bucket.
-    if (child != 0 && !walk_difference(view, file, child, skipped, visit, shared, depth + 1))
-      return false;
-  }
-  return true;
+    void visit_subtree(const Subtree& at) {
+      if (other.contains(at.root)) return on_shared(at.root);
+      can_read(at, view_.page_size) ? TreeWalk::visit_subtree(at) : stop();
+    }
+    void visit_page(const PageRef& page, const Subtree& at) {
+      can_read(at, page.bytes) && on_page(page) ? TreeWalk::visit_page(page, at) : stop();
+    }
+  } walk{{view, nullptr, nullptr}, file, skipped, visit, shared};
+  walk.visit_subtree({id, {}});
+  return !walk.stopped();
 }
 
 }  // namespace truss::bolt

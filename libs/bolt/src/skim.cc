@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <vector>
 
-#include "bucket_impl.h"
+#include "bucket_walk.h"
 #include "truss/common/crc32c.h"
 #include "truss/common/crc32c_combine.h"
 #include "tx_impl.h"
@@ -38,63 +38,44 @@ bool skim_leaf(const PageRef& page, PageChecksum expected, SkimmedRecords& out) 
   return crc32c(ByteView(covered, page.data + page.bytes), crc) == *expected;
 }
 
-class SkimWalk {
+class SkimWalk : public BucketWalk<SkimWalk> {
  public:
   SkimWalk(const Bucket::Impl& bucket, ByteView from, Skimmer& skimmer)
-      : bucket_(bucket), view_(bucket.tx.view), from_(from), skimmer_(skimmer) {}
+      : BucketWalk(bucket), from_(from), skimmer_(skimmer) {}
 
-  /// Returns false if the skimmer has stopped.
-  Result<bool> run() {
-    if (bucket_.root != 0) return visit(bucket_.root, bucket_.root_checksum, 0);
-    TreeRef top;
-    if (!bucket_.top(top)) return Unexpected(bucket_.top_error());
-    return verified_leaf(top.page);
+  Result<PageRef> load(const Subtree& at, std::string& storage) {
+    PageRef page;
+    if (view_.load(at.root, page) && skim_leaf(page, at.checksum, records_) && all_recognized())
+      return page;
+    records_.clear();
+    return BucketWalk::load(at, storage);
+  }
+  void visit_branch(const PageRef& page, const Subtree& at) {
+    std::uint32_t i = 0;
+    page.child_index(from_, i) ? BucketWalk::visit_branch(page, at, i) : bad_element(page, i, at);
+  }
+  void visit_leaf(const PageRef& page, const Subtree& at) {
+    if (records_.empty()) BucketWalk::visit_leaf(page, at);
+    if (stopped()) return;
+    const auto is_wanted = [this](const SkimmedRecord& record) { return record.pair.key >= from_; };
+    const auto more = skimmer_.leaf({std::ranges::find_if(records_, is_wanted), records_.end()});
+    if (!more) return on_fault(at, more.error());
+    if (!*more) stop();
+  }
+  void visit_pair(const PageRef&, std::uint32_t, const KeyValue& pair, const Subtree&) {
+    records_.push_back({pair});
   }
 
  private:
-  Result<bool> visit(std::uint64_t id, PageChecksum checksum, int depth) {
-    if (++pages_ > view_.page_limit) return Unexpected(bucket_.too_many_leaves());
-    if (depth == kMaxDepth) return Unexpected(bucket_.too_deep());
-    PageRef page;
-    if (!view_.load(id, page)) return Unexpected(bucket_.tx.corrupt_page(id));
-    if (skim_leaf(page, checksum, records_) && all_recognized()) return deliver();
-    if (!page.matches(checksum)) return Unexpected(bucket_.tx.corrupt_page(id));
-    if (page.leaf) return verified_leaf(page);
-    std::uint32_t i = 0;
-    if (!page.child_index(from_, i)) return Unexpected(view_.explain_element(page, i));
-    for (; i < page.count; ++i) {
-      const PageChecksum below = checksum ? PageChecksum(page.checksum(i)) : std::nullopt;
-      TRUSS_ASSIGN(const bool more, visit(page.child(i), below, depth + 1));
-      if (!more) return false;
-    }
-    return true;
-  }
-
   bool all_recognized() {
     return std::ranges::all_of(records_, [this](const SkimmedRecord& record) {
       return !record.stored_checksum || skimmer_.recognizes(record.pair);
     });
   }
 
-  Result<bool> verified_leaf(const PageRef& page) {
-    records_.assign(page.count, {});
-    for (std::uint32_t i = 0; i < page.count; ++i) {
-      if (!page.pair(i, records_[i].pair)) return Unexpected(view_.explain_element(page, i));
-    }
-    return deliver();
-  }
-
-  Result<bool> deliver() {
-    const auto is_wanted = [this](const SkimmedRecord& record) { return record.pair.key >= from_; };
-    return skimmer_.leaf({std::ranges::find_if(records_, is_wanted), records_.end()});
-  }
-
-  const Bucket::Impl& bucket_;
-  const View& view_;
   const ByteView from_;
   Skimmer& skimmer_;
   SkimmedRecords records_;
-  std::uint64_t pages_ = 0;
 };
 
 /// If the page of `link` is a large leaf that holds exactly the first of `keys`, replaces it with
@@ -158,7 +139,7 @@ Result<> Bucket::skim(ByteView from, Skimmer& skimmer) const {
         Code::kFailedPrecondition,
         "bolt " + *impl_->tx.view.path + ": a bucket can be skimmed only in a read transaction");
   }
-  return SkimWalk(*impl_, from, skimmer).run().map([](bool) {});
+  return SkimWalk(*impl_, from, skimmer).run();
 }
 
 Result<> Bucket::remove_all(std::span<const ByteView> keys) {

@@ -193,8 +193,8 @@ Result<SoundRoot> survey_file(FileSystem& fs, const std::string& path, ByteView 
   TRUSS_ASSIGN(const Roots roots, open_roots(fs, path, {}, false, false));
   const View view = roots.view(roots.newest, path);
   if (view.page_limit < roots.newest.high_water) return truncated_error(roots.newest, view);
-  TreeSurvey survey(view, *roots.file, bucket, visitor, TreeSurvey::Extent::kAllBuckets);
-  TRUSS_ASSIGN(PageSet pages, survey.run(roots.newest));
+  TRUSS_ASSIGN(PageSet pages, survey_tree(view, roots.newest, *roots.file, bucket, visitor,
+                                          SurveyExtent::kAllBuckets));
   TRUSS_TRY(check_last_commit(roots, view, pages));
   return SoundRoot{
       roots.newest, roots.slot, false, {}, std::make_shared<const PageSet>(std::move(pages))};

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <span>
 
+#include "truss/bolt/tree_walk.h"
 #include "truss/common/crc32c.h"
 
 namespace truss::bolt {
@@ -31,99 +32,89 @@ void announce_reads(File& file, std::span<const LeafName> links, std::uint64_t p
   }
 }
 
+class TreeSurvey : public TreeWalk<TreeSurvey> {
+ public:
+  TreeSurvey(const View& view, File& file, PageSet& pages, ByteView bucket, LeafVisitor& visitor,
+             SurveyExtent extent)
+      : TreeWalk(view, &file, &pages),
+        file_(file),
+        bucket_(bucket),
+        visitor_(visitor),
+        extent_(extent) {}
+
+  void visit_page(const PageRef& page, const Subtree& at) {
+    // Siblings usually have the same size as the first one.
+    announce_reads(file_, std::exchange(unannounced_, {}), view_.page_size,
+                   std::min(page.bytes, PageSource::kMaxRun * view_.page_size));
+    if (page.leaf && surveyed_) return static_cast<void>(require(visitor_.read(name_, page)));
+    TreeWalk::visit_page(page, at);
+    visit_unknown(at.depth + 1, at.nesting);
+  }
+
+  void visit_child(const PageRef& parent, std::uint32_t i, const Subtree& at) {
+    ByteView key;
+    if (!parent.key(i, key) || at.root >= view_.page_limit)
+      return bad_element(parent, i, {parent.id(), {}});
+    note({at.root, *at.checksum, crc32c(key)});
+  }
+
+  void visit_contents(const KeyValue& element, const PageRef* inlined, const Subtree& at) {
+    const bool surveyed = at.nesting == 1 && element.key == bucket_;
+    if (!surveyed && extent_ == SurveyExtent::kOneBucket) return;
+    if (inlined != nullptr) return visit_leaf(*inlined, at);
+    surveyed_ = surveyed;
+    note({at.root, *at.checksum});
+    visit_unknown(at.depth, at.nesting);
+    surveyed_ = false;
+  }
+
+ private:
+  void note(const LeafName& link) {
+    const std::uint64_t pages = surveyed_ ? visitor_.recognize(link) : 0;
+    if (pages == 0) return unknown_.push_back(link);
+    const bool in_range = link.page >= kFirstDataPage && link.page < view_.page_limit &&
+                          pages <= view_.page_limit - link.page;
+    if (in_range && seen_->insert({link.page, pages})) return;
+    on_fault({}, view_.corrupt_page(link.page, "the page is referenced twice or out of range"));
+  }
+
+  /// Visits sibling pages. Their reads are announced together, so that the disk overlaps them.
+  void visit_unknown(int depth, std::uint32_t nesting) {
+    const std::vector<LeafName> links = std::exchange(unknown_, {});
+    if (!links.empty()) unannounced_ = std::span(links).subspan(1);
+    for (const LeafName& link : links) {
+      name_ = link;
+      visit_subtree({link.page, {}, depth, nesting, link.checksum});
+    }
+  }
+
+  File& file_;
+  const ByteView bucket_;
+  LeafVisitor& visitor_;
+  const SurveyExtent extent_;
+  bool surveyed_ = false;  ///< The walk is inside `bucket_`.
+  LeafName name_;          ///< of the current page
+  std::vector<LeafName> unknown_;
+  std::span<const LeafName> unannounced_;
+};
+
 }  // namespace
 
-Result<PageSet> TreeSurvey::run(const Meta& meta) {
+Result<PageSet> survey_tree(const View& view, const Meta& meta, File& file, ByteView bucket,
+                            LeafVisitor& visitor, SurveyExtent extent) {
   if (!meta.root_checksum) {
     return fail(Code::kFailedPrecondition,
-                "bolt " + *view_.path + ": another program has written the file last");
+                "bolt " + *view.path + ": another program has written the file last");
   }
-  TRUSS_TRY(visit({{meta.root, *meta.root_checksum}}, Tree::kTopLevel, 0));
-  return std::move(pages_);
-}
-
-/// Visits sibling pages. Their reads are announced together, so that the disk overlaps them.
-Result<> TreeSurvey::visit(std::vector<LeafName> links, Tree tree, int depth) {
-  if (depth > kMaxWalkDepth) return malformed();
-  if (tree == Tree::kSurveyed) TRUSS_TRY(skip_known(links));
-  std::string storage;
-  for (std::size_t i = 0; i < links.size(); ++i) {
-    const LeafName& link = links[i];
-    TRUSS_ASSIGN(const PageRef page, source_.load(link.page, link.checksum, 1, storage));
-    last_read_ = {link.page, std::uint64_t{page.overflow()} + 1};
-    TRUSS_TRY(add(last_read_));
-    // Siblings usually have the same size as the first one.
-    if (i == 0) {
-      announce_reads(file_, std::span(links).subspan(1), view_.page_size,
-                     std::min(last_read_.count, PageSource::kMaxRun) * view_.page_size);
-    }
-    if (!page.leaf) {
-      TRUSS_TRY(branch(page, tree, depth));
-    } else {
-      TRUSS_TRY(tree == Tree::kSurveyed ? visitor_.read(link, page)
-                                        : buckets_in(page, tree, depth));
-    }
-  }
-  return {};
-}
-
-Result<> TreeSurvey::skip_known(std::vector<LeafName>& links) {
-  std::vector<LeafName> unknown;
-  for (const LeafName& link : links) {
-    if (const std::uint64_t pages = visitor_.recognize(link); pages > 0) {
-      TRUSS_TRY(add({link.page, pages}));
-    } else {
-      unknown.push_back(link);
-    }
-  }
-  links = std::move(unknown);
-  return {};
-}
-
-Result<> TreeSurvey::branch(const PageRef& page, Tree tree, int depth) {
-  std::vector<LeafName> children;
-  children.reserve(page.count);
-  for (std::uint32_t i = 0; i < page.count; ++i) {
-    ByteView key;
-    if (!page.key(i, key) || page.child(i) >= view_.page_limit) return malformed();
-    children.push_back({page.child(i), page.checksum(i), crc32c(key)});
-  }
-  return visit(std::move(children), tree, depth + 1);
-}
-
-Result<> TreeSurvey::buckets_in(const PageRef& leaf, Tree tree, int depth) {
-  for (std::uint32_t i = 0; i < leaf.count; ++i) {
-    KeyValue pair;
-    if (!leaf.pair(i, pair)) return malformed();
-    const bool surveyed = tree == Tree::kTopLevel && pair.key == bucket_;
-    if (!pair.is_bucket || (!surveyed && extent_ == Extent::kOneBucket)) continue;
-    if (pair.value.size() < kBucketHeaderBytes || depth > kMaxWalkDepth) return malformed();
-    if (const auto root = load_le<std::uint64_t>(pair.value.data()); root != 0) {
-      TRUSS_TRY(visit({{root, root_checksum_of(pair.value)}},
-                      surveyed ? Tree::kSurveyed : Tree::kOther, depth + 1));
-      continue;
-    }
-    PageRef inlined;
-    if (!View::load_inline(pair.value, inlined)) return malformed();
-    TRUSS_TRY(buckets_in(inlined, Tree::kOther, depth + 1));
-  }
-  return {};
-}
-
-Result<> TreeSurvey::add(Run run) {
-  const bool in_range = run.first >= kFirstDataPage && run.first < view_.page_limit &&
-                        run.count <= view_.page_limit - run.first;
-  if (in_range && pages_.insert(run)) return {};
-  return Unexpected(view_.corrupt_page(run.first, "the page is referenced twice or out of range"));
-}
-
-Unexpected TreeSurvey::malformed() const {
-  return Unexpected(view_.corrupt_page(last_read_.first, "the tree is malformed near this page"));
+  PageSet pages(view.page_limit);
+  TreeSurvey survey(view, file, pages, bucket, visitor, extent);
+  survey.visit_subtree(PageWalk::whole(meta));
+  return survey.status().map([&] { return std::move(pages); });
 }
 
 Result<> survey_bucket(const Tx& tx, File& file, ByteView bucket, LeafVisitor& visitor) {
-  TreeSurvey survey(tx.view(), file, bucket, visitor, TreeSurvey::Extent::kOneBucket);
-  return survey.run(tx.meta()).map([](const PageSet&) {});
+  return survey_tree(tx.view(), tx.meta(), file, bucket, visitor, SurveyExtent::kOneBucket)
+      .map([](const PageSet&) {});
 }
 
 }  // namespace truss::bolt

@@ -2,7 +2,7 @@
 
 #include "truss/bolt/builder.h"
 #include "truss/bolt/check.h"
-#include "truss/bolt/walk.h"
+#include "truss/bolt/tree_walk.h"
 #include "truss/common/crc32c.h"
 
 // The old file's pairs go to a Builder page by page, in order. A checksum over them, taken from the
@@ -35,110 +35,50 @@ class Digest {
   std::uint32_t crc_ = 0;
 };
 
-/// Walks a state in order and hands every pair and bucket on.
-template <class Sink>
-class Copy {
+/// Computes the digest of a state, and passes its pairs and buckets to a builder, if there is one.
+class Copy : public bolt::TreeWalk<Copy> {
  public:
-  Copy(const bolt::View& view, Sink& sink) : view_(view), sink_(sink), seen_(view.page_limit) {}
+  static Result<std::uint32_t> run(const bolt::View& view, const bolt::Meta& meta,
+                                   bolt::Builder* builder, const CompactOptions& options) {
+    bolt::PageSet seen(view.page_limit);
+    Copy copy(view, seen, builder, options);
+    copy.visit_subtree(bolt::PageWalk::whole(meta));
+    return copy.status().map([&] { return copy.digest_.value(); });
+  }
 
-  Result<> state(const bolt::Meta& meta) {
-    checksums_ = meta.root_checksum.has_value();
-    return tree(meta.root, meta.root_checksum.value_or(0), 0, 0);
+  void visit_page(const bolt::PageRef& page, const bolt::Subtree& at) {
+    if (options_.progress) options_.progress(bytes_ += page.bytes);
+    TreeWalk::visit_page(page, at);
+  }
+  void visit_child(const bolt::PageRef& parent, std::uint32_t i, const bolt::Subtree& at) {
+    if (i + 1 < parent.count) view_.prefetch(parent.child(i + 1));
+    visit_subtree(at);
+  }
+  void visit_pair(const bolt::PageRef&, std::uint32_t, const bolt::KeyValue& kv,
+                  const bolt::Subtree& at) {
+    if (kv.is_bucket) return visit_bucket(kv, at);
+    digest_.pair(kv);
+    if (builder_) require(builder_->put(kv.key, kv.value));
+  }
+  void visit_contents(const bolt::KeyValue& kv, const bolt::PageRef* inlined,
+                      const bolt::Subtree& at) {
+    const auto sequence = load_le<std::uint64_t>(kv.value.data() + 8);
+    digest_.bucket(kv.key, sequence);
+    if (builder_) require(builder_->begin_bucket(kv.key, sequence));
+    TreeWalk::visit_contents(kv, inlined, at);
+    digest_.end();
+    if (builder_ && !stopped()) require(builder_->end_bucket());
   }
 
  private:
-  Result<> tree(std::uint64_t id, std::uint32_t checksum, int depth, std::uint32_t nesting) {
-    bolt::PageRef page;
-    if (!view_.load(id, checksums_ ? bolt::PageChecksum(checksum) : std::nullopt, page))
-      return Unexpected(view_.explain(id));
-    const std::uint64_t pages = std::uint64_t{page.overflow()} + 1;
-    if (depth > bolt::kMaxWalkDepth || !seen_.insert({id, pages})) {
-      return Unexpected(
-          view_.corrupt(page.data, "the page or one of its overflow pages is referenced twice"));
-    }
-    sink_.passed(pages * view_.page_size);
-    if (page.leaf) return leaf(page, depth, nesting);
-    for (std::uint32_t i = 0; i < page.count; ++i) {
-      if (i + 1 < page.count) view_.prefetch(page.child(i + 1));
-      TRUSS_TRY(tree(page.child(i), page.checksum(i), depth + 1, nesting));
-    }
-    return {};
-  }
+  Copy(const bolt::View& view, bolt::PageSet& seen, bolt::Builder* builder,
+       const CompactOptions& options)
+      : TreeWalk(view, nullptr, &seen), builder_(builder), options_(options) {}
 
-  Result<> leaf(const bolt::PageRef& page, int depth, std::uint32_t nesting) {
-    for (std::uint32_t i = 0; i < page.count; ++i) {
-      bolt::KeyValue kv;
-      if (!page.pair(i, kv)) return Unexpected(view_.explain_element(page, i));
-      if (kv.is_bucket) {
-        TRUSS_TRY(bucket(kv, depth, nesting + 1));
-      } else {
-        TRUSS_TRY(sink_.pair(kv));
-      }
-    }
-    return {};
-  }
-
-  Result<> bucket(const bolt::KeyValue& kv, int depth, std::uint32_t nesting) {
-    bolt::PageRef inlined;
-    const bool whole = kv.value.size() >= bolt::kBucketHeaderBytes;
-    const auto root = whole ? load_le<std::uint64_t>(kv.value.data()) : 0;
-    if (!whole || nesting > bolt::kMaxNesting ||
-        (root == 0 && !bolt::View::load_inline(kv.value, inlined))) {
-      return Unexpected(
-          view_.corrupt(kv.value.data(), "bucket " + truss::quoted(kv.key) + " is corrupt"));
-    }
-    TRUSS_TRY(sink_.begin(kv.key, load_le<std::uint64_t>(kv.value.data() + 8)));
-    TRUSS_TRY(root == 0 ? leaf(inlined, depth + 1, nesting)
-                        : tree(root, bolt::root_checksum_of(kv.value), depth + 1, nesting));
-    return sink_.end();
-  }
-
-  const bolt::View& view_;
-  Sink& sink_;
-  bolt::PageSet seen_;
-  bool checksums_ = false;
-};
-
-struct ToBuilder {
-  bolt::Builder& builder;
-  const CompactOptions& options;
-  Digest digest{};
-  std::uint64_t bytes = 0;
-
-  void passed(std::uint64_t more) {
-    bytes += more;
-    if (options.progress) options.progress(bytes);
-  }
-  Result<> pair(const bolt::KeyValue& kv) {
-    digest.pair(kv);
-    return builder.put(kv.key, kv.value);
-  }
-  Result<> begin(ByteView name, std::uint64_t sequence) {
-    digest.bucket(name, sequence);
-    return builder.begin_bucket(name, sequence);
-  }
-  Result<> end() {
-    digest.end();
-    return builder.end_bucket();
-  }
-};
-
-struct ToDigest {
-  Digest digest{};
-
-  void passed(std::uint64_t) {}
-  Result<> pair(const bolt::KeyValue& kv) {
-    digest.pair(kv);
-    return {};
-  }
-  Result<> begin(ByteView name, std::uint64_t sequence) {
-    digest.bucket(name, sequence);
-    return {};
-  }
-  Result<> end() {
-    digest.end();
-    return {};
-  }
+  bolt::Builder* builder_;
+  const CompactOptions& options_;
+  Digest digest_;
+  std::uint64_t bytes_ = 0;
 };
 
 Result<> verify(File& file, const std::string& path, const bolt::Meta& meta,
@@ -156,10 +96,8 @@ Result<> verify(File& file, const std::string& path, const bolt::Meta& meta,
   });
   if (faults > 0)
     return fail(Code::kCorruption, "verification failed: the new file is corrupt: " + first);
-  ToDigest sink;
-  Copy<ToDigest> read_back(view, sink);
-  TRUSS_TRY(read_back.state(meta));
-  if (sink.digest.value() == report.checksum) return {};
+  TRUSS_ASSIGN(const std::uint32_t digest, Copy::run(view, meta, nullptr, {}));
+  if (digest == report.checksum) return {};
   return fail(
       Code::kCorruption,
       "bolt " + path + ": verification failed: the new file's contents differ from the original's");
@@ -176,15 +114,12 @@ Result<CompactReport> compact(const Image& image, File& file, const std::string&
                          .fill = options.fill,
                          .store_freelist = options.store_freelist.value_or(stored),
                          .sequence = image.meta().sequence});
-  ToBuilder sink{builder, options};
-  Copy<ToBuilder> copy(image.view(), sink);
-  TRUSS_TRY(copy.state(image.meta()));
-  TRUSS_ASSIGN(const bolt::Meta meta, builder.finish());
   CompactReport report;
+  TRUSS_ASSIGN(report.checksum, Copy::run(image.view(), image.meta(), &builder, options));
+  TRUSS_ASSIGN(const bolt::Meta meta, builder.finish());
   report.old_bytes = image.file_bytes();
   report.new_bytes = builder.bytes_written();
   report.pairs = builder.pairs();
-  report.checksum = sink.digest.value();
   if (options.verify) TRUSS_TRY(verify(file, path, meta, report, options.threads));
   return report;
 }

@@ -50,6 +50,10 @@ class PageSet {
 struct KeyBounds {
   ByteView low, high;
   bool has_low = false, has_high = false;
+
+  std::optional<std::string> end() const {
+    return has_high ? std::optional<std::string>(high) : std::nullopt;
+  }
 };
 
 /// Which pages a walk verifies against their checksums.
@@ -57,6 +61,16 @@ enum class Verify {
   kNothing,
   kLinks,  ///< only pages that refer to other pages, for a caller who reads the leaves later
   kAll,
+};
+
+/// A page and all pages below it, as its parent describes them.
+struct Subtree {
+  std::uint64_t root = 0;
+  KeyBounds bounds;
+  int depth = 0;
+  std::uint32_t nesting = 0;  ///< 0 for the top level, and 1 for the pages of its buckets
+  PageChecksum checksum{};
+  Verify verify = Verify::kNothing;
 };
 
 /// Visits every page reachable from a root once, nested buckets included. A page met twice, or one
@@ -81,15 +95,7 @@ class PageWalk {
     }
   };
 
-  /// A subtree not yet walked.
-  struct Part {
-    std::uint64_t root = 0;
-    KeyBounds bounds;
-    int depth = 0;
-    std::uint32_t nesting = 0;
-    PageChecksum checksum{};
-    Verify verify = Verify::kNothing;
-  };
+  using Part = Subtree;
   /// The whole tree of `meta`.
   static Part whole(const Meta& meta, Verify verify = Verify::kAll) {
     return {meta.root, {}, 0, 0, meta.root_checksum, verify};
@@ -98,12 +104,8 @@ class PageWalk {
   /// `strict` also looks at key order, bounds, and that the data of a page
   /// lie one after the other behind its elements, as every writer puts them. `stop_early`: end at
   /// the first fault. `seen` is shared by the walks of one tree's parts.
-  PageWalk(const View& view, PageSet& seen, bool strict, bool stop_early, Fault fault)
-      : view_(view),
-        strict_(strict),
-        stop_early_(stop_early),
-        fault_(std::move(fault)),
-        seen_(seen) {}
+  PageWalk(const View& view, PageSet& seen, bool strict, bool stop_early, Fault fault);
+  ~PageWalk();
 
   void observe(Observer* observer) { observer_ = observer; }
   /// Leaves that need not be looked at.
@@ -116,43 +118,15 @@ class PageWalk {
   std::vector<Part> split(const Part& root, std::size_t wanted);
   /// Walks the one page that `from` begins with, and gives the subtrees below it, in order.
   std::vector<Part> below(const Part& from);
-  bool stopped() const { return stopped_; }
+  bool stopped() const;
 
  private:
-  void page(const Part& part);
-  bool known(const Part& part);
-  bool load(const Part& part, PageRef& out) const;
-  void branch(const PageRef& page, const Part& part);
-  void leaf(const PageRef& page, const Part& part);
-  void bucket(const KeyValue& kv, const Part& part);
-  void paged_bucket(const KeyValue& kv, std::uint64_t root, const Part& part);
-  void inline_bucket(const KeyValue& kv, const Part& part);
-  void descend(const Part& part);
-  /// The element before: its key, and where its data ends.
-  struct Before {
-    ByteView key;
-    const char* data_end = nullptr;
-  };
-  void element(const PageRef& page, std::uint32_t i, ByteView key, const Before& before,
-               const KeyBounds& bounds);
-  void leaf_element(const PageRef& page, std::uint32_t i, const KeyValue& kv,
-                    std::uint32_t nesting);
-  void lost_page(Error error, const Part& part);
-  void report(Error error);
-  void spare_memory();
+  class Visitor;
 
-  const View& view_;
-  const bool strict_;
-  const bool stop_early_;
-  Fault fault_;
-  PageSet& seen_;
   Observer* observer_ = nullptr;
   const KnownLeaves* known_ = nullptr;
   std::vector<Part>* later_ = nullptr;  ///< of split(): collects instead of descending
-  std::vector<std::uint64_t> way_;      ///< pages from the root to the present one
-  std::vector<ByteView> buckets_;       ///< around the present page
-  std::uint64_t since_drop_ = 0;        ///< pages visited since the mapping's were given back
-  bool stopped_ = false;
+  const std::unique_ptr<Visitor> visitor_;
 };
 
 /// Told how much of a walk is done, 0 to 1, on the thread that asked for it.

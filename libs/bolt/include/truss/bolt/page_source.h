@@ -7,12 +7,11 @@
 
 namespace truss::bolt {
 
-/// Loads verified pages, either from a view's memory mapping or with reads from a file.
-/// Thread: one.
+/// Loads verified pages with reads from a file, so that a read error is not a signal. Thread: one.
 class PageSource {
  public:
-  /// If `disk` is not null, `view` needs no mapping. Both are borrowed.
-  PageSource(const View& view, File* disk) : view_(view), disk_(disk) {}
+  /// `view` needs no mapping. Both arguments are borrowed.
+  PageSource(const View& view, File& disk) : view_(view), disk_(disk) {}
 
   /// Returns page `id`, which may point into `storage`. `run` is the number of consecutive pages
   /// from `id` on that the caller will load. Errors: kCorruption, also if the page cannot be read.
@@ -22,19 +21,16 @@ class PageSource {
   static constexpr std::uint64_t kMaxRun = 32;
 
  private:
-  Result<PageRef> read(std::uint64_t id, PageChecksum checksum, std::uint64_t run,
-                       std::string& storage);
   Result<> verify_in_pieces(Run pages, std::uint32_t checksum);
   /// The bytes of one page, valid until the next call.
   Result<ByteView> fetch(std::uint64_t id, std::uint64_t run);
   Result<> fill_window(Run pages);
 
   const View& view_;
-  File* disk_;
+  File& disk_;
   std::vector<char> buffer_;
   char* window_ = nullptr;  ///< an aligned address in `buffer_`
   Run in_window_;
-  std::uint64_t since_drop_ = 0;
 };
 
 }  // namespace truss::bolt
