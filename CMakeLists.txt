@@ -22,7 +22,7 @@ set(TRUSS_LIBS
   rpc/proto rpc/net rpc/client
   store/snap store/schema store/auth store/mvcc store/apply
   peer
-  node/server node/api node/status/top node/status/ui node/proxy node/discovery node/disk node/rejoin
+  node/recovery node/server node/api node/status/top node/status/ui node/proxy node/discovery node/disk node/rejoin
   tools/waltool tools/snaptool tools/archive tools/bolttool tools/measure tools/peertool)
 set(TRUSS_COMMANDS member walctl snapctl boltctl peerbench)
 

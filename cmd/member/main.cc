@@ -24,7 +24,7 @@
 #include "truss/common/crash_log.h"
 #include "truss/common/go_bool.h"
 #include "truss/mvcc/checkpoint.h"
-#include "truss/server/lost_data.h"
+#include "truss/recovery/lost_data.h"
 
 namespace {
 

@@ -12,7 +12,7 @@
 #include "secrets.h"
 #include "signals.h"
 #include "truss/api/open_ended.h"
-#include "truss/server/lost_data.h"
+#include "truss/recovery/lost_data.h"
 
 namespace truss::member {
 namespace {

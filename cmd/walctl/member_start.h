@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "session.h"
-#include "truss/server/recovery.h"
+#include "truss/recovery/forecast.h"
 #include "truss/waltool/survey.h"
 
 /// Runs the member's own recovery code on a directory, so that walctl and the member agree.

@@ -5,12 +5,9 @@ truss_library(server
     src/serving.cc
     src/start/bootstrap.cc
     src/members/cluster_inquiry.cc
-    src/start/data_dir.cc
     src/start/force_new_cluster.cc
     src/start/initial_check.cc
     src/start/joining.cc
-    src/start/wal_location.cc
-    src/start/wal_repair.cc
     src/serve/downgrade_requests.cc
     src/serve/lease_requests.cc
     src/serve/maintenance_requests.cc
@@ -37,24 +34,8 @@ truss_library(server
     src/upkeep/version_monitor.cc
     src/apply/apply_loop.cc
     src/apply/apply_snapshot.cc
-    src/repair/corrupt_pages.cc
     src/repair/database_donor.cc
-    src/repair/database_protocol.cc
-    src/repair/database_rebuild.cc
-    src/repair/database_view.cc
-    src/repair/entry_search.cc
-    src/repair/known_peers.cc
-    src/repair/log_fit.cc
     src/repair/online_repair.cc
-    src/repair/peer_download.cc
-    src/repair/quarantine.cc
-    src/repair/repair_desk.cc
-    src/repair/record_sources.cc
-    src/repair/startup_repair.cc
-    src/repair/unreadable_pages.cc
-    src/repair/wal_puts.cc
-    src/repair/wal_survey.cc
-    src/snapshots/received_snapshot.cc
     src/snapshots/received_database.cc
     src/upkeep/wal_verifier.cc
     src/snapshots/snapshot_reader.cc
@@ -66,7 +47,6 @@ truss_library(server
     src/consensus/link_watch.cc
     src/consensus/lost_data_machine.cc
     src/consensus/lost_data_guard.cc
-    src/consensus/log_gap.cc
     src/consensus/outdated_acks.cc
     src/consensus/proposal_queue.cc
     src/consensus/raft_failover.cc
@@ -81,7 +61,6 @@ truss_library(server
     src/members/divergence.cc
     src/members/health.cc
     src/members/health_policy.cc
-    src/members/lost_data.cc
     src/members/newcomer_check.cc
     src/members/pending_revocations.cc
     src/members/reconfiguration.cc
@@ -89,16 +68,10 @@ truss_library(server
     src/members/version_form.cc
     src/members/version_poll.cc
     src/requests/waiters.cc
-    src/repair/record_matching.cc
-    src/repair/fetched_records.cc
-    src/start/inspection.cc
-    src/start/recovery.cc
-    src/start/recovery_table.cc
     src/admission/admission_queue.cc
     src/admission/write_admission.cc
     src/serve/renewal_forwarder.cc
     src/apply/deferred_response.cc
-    src/snapshots/snap_files.cc
     src/members/removal.cc
-  PUBLIC common raft cluster mvcc lease auth apply datadir
+  PUBLIC recovery common raft cluster mvcc lease auth apply datadir
   PRIVATE wal snap bolt schema absl::flat_hash_map)

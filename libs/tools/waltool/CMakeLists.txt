@@ -32,5 +32,5 @@ truss_library(waltool
     src/bumped_db.cc
     src/output_path.cc
     src/refill_survey.cc
-  PUBLIC common raft cluster schema snap tool wal apply datadir
-  PRIVATE auth bolt mvcc lease proto server)
+  PUBLIC common raft cluster schema snap tool wal apply datadir recovery
+  PRIVATE auth bolt mvcc lease proto)

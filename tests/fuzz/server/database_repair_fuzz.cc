@@ -2,7 +2,7 @@
 #include <cstdint>
 #include <string>
 
-#include "repair/database_protocol.h"
+#include "truss/recovery/database_protocol.h"
 #include "truss/common/check.h"
 #include "truss/common/coding.h"
 #include "truss/common/crc32c.h"

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "truss/server/errors.h"
-#include "truss/server/lost_data.h"
+#include "truss/recovery/lost_data.h"
 
 namespace truss::simulator {
 

@@ -5,7 +5,7 @@
 
 #include "administrator.h"
 #include "truss/apply/db_summary.h"
-#include "truss/server/lost_data.h"
+#include "truss/recovery/lost_data.h"
 
 namespace truss::simulator {
 namespace {

@@ -9,7 +9,7 @@
 #include "truss/common/await.h"
 #include "truss/common/own_files.h"
 #include "truss/server/errors.h"
-#include "truss/server/lost_data.h"
+#include "truss/recovery/lost_data.h"
 
 namespace truss::rejoin {
 namespace {

@@ -4,9 +4,9 @@
 #include <functional>
 
 #include "consensus/restored_data.h"
-#include "repair/quarantine.h"
+#include "truss/recovery/quarantine.h"
 #include "start/initial_check.h"
-#include "start/recovery.h"
+#include "truss/recovery/recovery.h"
 #include "truss/common/own_files.h"
 #include "truss/raft/codec.h"
 #include "upkeep/wal_verifier.h"

@@ -1,7 +1,7 @@
 #include <algorithm>
 
 #include "truss/common/own_files.h"
-#include "truss/server/snap_files.h"
+#include "truss/recovery/snap_files.h"
 #include "truss/snap/snap_file.h"
 #include "truss/snap/snapshotter.h"
 #include "truss/snap/v2_store.h"

@@ -1,6 +1,6 @@
 #include <algorithm>
 
-#include "truss/server/snap_files.h"
+#include "truss/recovery/snap_files.h"
 #include "truss/snap/snap_file.h"
 #include "truss/snap/v2_store.h"
 #include "truss/waltool/evidence.h"

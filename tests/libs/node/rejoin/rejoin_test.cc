@@ -5,7 +5,7 @@
 #include <algorithm>
 
 #include "peer_cluster.h"
-#include "truss/server/lost_data.h"
+#include "truss/recovery/lost_data.h"
 
 using namespace truss;
 using namespace truss::rejoin;

@@ -1,7 +1,7 @@
 #include <doctest/doctest.h>
 
 #include "peer_cluster.h"
-#include "start/data_dir.h"
+#include "truss/recovery/opening.h"
 
 /// When the database and raft's commit index reach the disk.
 namespace truss::server::testing {

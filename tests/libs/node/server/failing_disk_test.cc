@@ -1,8 +1,8 @@
 #include <doctest/doctest.h>
 
 #include "database_repair_lab.h"
-#include "repair/quarantine.h"
-#include "repair/unreadable_pages.h"
+#include "truss/recovery/quarantine.h"
+#include "truss/recovery/unreadable_pages.h"
 #include "truss/bolt/walk.h"
 #include "truss/server/disk_reserve.h"
 

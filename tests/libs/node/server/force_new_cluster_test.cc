@@ -1,7 +1,7 @@
 #include <doctest/doctest.h>
 
 #include "peer_cluster.h"
-#include "start/data_dir.h"
+#include "truss/recovery/opening.h"
 #include "truss/common/testing/sweep.h"
 #include "truss/wal/maintenance.h"
 

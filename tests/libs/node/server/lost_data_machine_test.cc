@@ -7,7 +7,7 @@
 #include <set>
 #include <string>
 
-#include "consensus/log_gap.h"
+#include "truss/recovery/log_gap.h"
 #include "truss/raft/codec.h"
 #include "truss/wal/sync_record.h"
 

@@ -7,7 +7,7 @@
 #include <string>
 
 #include "peer_cluster.h"
-#include "truss/server/lost_data.h"
+#include "truss/recovery/lost_data.h"
 
 /// Helpers for the tests of members that have lost their data.
 namespace truss::server::testing {

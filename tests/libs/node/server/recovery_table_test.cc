@@ -1,4 +1,4 @@
-#include "start/recovery_table.h"
+#include "truss/recovery/table.h"
 
 #include <cstdlib>
 #include <fstream>
@@ -6,7 +6,7 @@
 
 #include "disk_tools.h"
 #include "truss/bolt/meta_pages.h"
-#include "truss/server/recovery.h"
+#include "truss/recovery/forecast.h"
 #include "truss/snap/snap_file.h"
 #include "truss/test_support/source_dir.h"
 #include "truss/wal/copy.h"

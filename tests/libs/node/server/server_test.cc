@@ -1,7 +1,7 @@
 #include <doctest/doctest.h>
 
 #include "sim_member.h"
-#include "start/data_dir.h"
+#include "truss/recovery/opening.h"
 #include "truss/mvcc/errors.h"
 #include "truss/server/errors.h"
 #include "truss/snap/snap_file.h"

@@ -4,7 +4,7 @@
 
 #include "consensus/append_throttle.h"
 #include "peer_cluster.h"
-#include "snapshots/received_snapshot.h"
+#include "truss/recovery/received_snapshot.h"
 
 /// A member that cannot store entries costs the others nothing. All times are simulated.
 namespace truss::server::testing {

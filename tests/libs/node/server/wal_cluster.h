@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "peer_cluster.h"
-#include "truss/server/lost_data.h"
+#include "truss/recovery/lost_data.h"
 #include "truss/wal/segment.h"
 
 /// A cluster for the tests of the WAL repair, and ways to corrupt its files.

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "apply/deferred_response.h"
-#include "repair/known_peers.h"
+#include "truss/recovery/known_peers.h"
 #include "requests/request_id.h"
 #include "truss/apply/v2_keys.h"
 #include "truss/common/log_text.h"

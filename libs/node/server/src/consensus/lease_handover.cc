@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "members/peer_poll.h"
+#include "truss/recovery/peer_poll.h"
 #include "truss/common/coding.h"
 
 namespace truss::server {

@@ -5,7 +5,7 @@
 
 #include "consensus/raft_loop.h"
 #include "consensus/restored_data.h"
-#include "members/peer_poll.h"
+#include "truss/recovery/peer_poll.h"
 #include "truss/apply/log_request.h"
 #include "truss/cluster/revision_bump.h"
 #include "truss/common/coding.h"

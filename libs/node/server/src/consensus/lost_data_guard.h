@@ -6,7 +6,7 @@
 #include <set>
 #include <vector>
 
-#include "consensus/log_gap.h"
+#include "truss/recovery/log_gap.h"
 #include "consensus/lost_data_machine.h"
 #include "members/this_member.h"
 

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "consensus/raft_position.h"
-#include "truss/server/lost_data.h"
+#include "truss/recovery/lost_data.h"
 
 /// Decides what a member may do if it may have lost state that it had acknowledged. Raft's safety
 /// assumes that this never happens: a member that forgets a vote can elect two leaders in one term,

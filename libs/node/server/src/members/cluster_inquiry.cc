@@ -6,7 +6,7 @@
 #include <array>
 #include <future>
 
-#include "members/peer_poll.h"
+#include "truss/recovery/peer_poll.h"
 #include "members/version_poll.h"
 #include "truss/common/await.h"
 #include "truss/common/spelling.h"

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "members/peer_poll.h"
+#include "truss/recovery/peer_poll.h"
 #include "truss/mvcc/store.h"
 #include "truss/server/vocabulary.h"
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cerrno>
 
-#include "members/peer_poll.h"
+#include "truss/recovery/peer_poll.h"
 
 namespace truss::server {
 namespace {

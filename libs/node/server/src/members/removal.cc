@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "members/peer_poll.h"
+#include "truss/recovery/peer_poll.h"
 
 namespace truss::server {
 namespace {

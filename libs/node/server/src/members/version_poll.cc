@@ -1,6 +1,6 @@
 #include "members/version_poll.h"
 
-#include "members/peer_poll.h"
+#include "truss/recovery/peer_poll.h"
 
 namespace truss::server {
 

@@ -4,8 +4,8 @@
 #include <memory>
 #include <string>
 
-#include "repair/database_view.h"
-#include "repair/repair_desk.h"
+#include "truss/recovery/database_view.h"
+#include "truss/recovery/repair_desk.h"
 
 namespace truss::server {
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "repair/unreadable_pages.h"
+#include "truss/recovery/unreadable_pages.h"
 #include "truss/bolt/verify.h"
 
 namespace truss::server {

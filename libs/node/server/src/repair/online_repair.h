@@ -4,8 +4,8 @@
 #include <optional>
 
 #include "members/this_member.h"
-#include "repair/corrupt_pages.h"
-#include "repair/database_rebuild.h"
+#include "truss/recovery/corrupt_pages.h"
+#include "truss/recovery/database_rebuild.h"
 
 namespace truss::server {
 

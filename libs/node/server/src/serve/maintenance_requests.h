@@ -2,7 +2,7 @@
 
 #include <memory>
 
-#include "repair/repair_desk.h"
+#include "truss/recovery/repair_desk.h"
 #include "serve/proposer.h"
 #include "truss/mvcc/store.h"
 

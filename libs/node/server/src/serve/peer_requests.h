@@ -1,6 +1,6 @@
 #pragma once
 
-#include "repair/repair_desk.h"
+#include "truss/recovery/repair_desk.h"
 #include "serve/downgrade_requests.h"
 #include "serve/lease_requests.h"
 #include "serve/slot_requests.h"

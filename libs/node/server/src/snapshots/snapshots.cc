@@ -1,7 +1,7 @@
 #include "snapshots/snapshots.h"
 
 #include "requests/once_callback.h"
-#include "snapshots/received_snapshot.h"
+#include "truss/recovery/received_snapshot.h"
 #include "snapshots/snapshot_reader.h"
 #include "truss/snap/snap_file.h"
 

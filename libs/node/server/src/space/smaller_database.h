@@ -5,7 +5,7 @@
 #include <string>
 
 #include "consensus/raft_loop.h"
-#include "repair/repair_desk.h"
+#include "truss/recovery/repair_desk.h"
 #include "space/space_plan.h"
 #include "space/space_reclaimer.h"
 #include "truss/mvcc/backend.h"

@@ -4,16 +4,16 @@
 #include <cerrno>
 #include <set>
 
-#include "repair/quarantine.h"
+#include "truss/recovery/quarantine.h"
 #include "start/force_new_cluster.h"
 #include "start/joining.h"
-#include "start/recovery.h"
-#include "start/wal_location.h"
+#include "truss/recovery/recovery.h"
+#include "truss/recovery/wal_location.h"
 #include "truss/apply/database_membership.h"
 #include "truss/cluster/member_json.h"
 #include "truss/cluster/membership.h"
 #include "truss/raft/codec.h"
-#include "truss/server/lost_data.h"
+#include "truss/recovery/lost_data.h"
 #include "truss/snap/snap_file.h"
 #include "truss/snap/snapshotter.h"
 #include "truss/wal/copy.h"

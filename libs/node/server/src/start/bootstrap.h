@@ -5,8 +5,8 @@
 #include <vector>
 
 #include "members/cluster_inquiry.h"
-#include "start/data_dir.h"
-#include "truss/server/lost_data.h"
+#include "truss/recovery/opening.h"
+#include "truss/recovery/lost_data.h"
 #include "truss/snap/v2_store.h"
 #include "truss/wal/wal.h"
 

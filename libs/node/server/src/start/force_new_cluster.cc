@@ -7,8 +7,8 @@
 #include "truss/cluster/membership.h"
 #include "truss/cluster/revision_bump.h"
 #include "truss/raft/codec.h"
-#include "truss/server/lost_data.h"
-#include "truss/server/snap_files.h"
+#include "truss/recovery/lost_data.h"
+#include "truss/recovery/snap_files.h"
 #include "truss/snap/snapshotter.h"
 #include "truss/wal/salvage.h"
 

@@ -4,7 +4,7 @@
 #include <set>
 
 #include "members/version_poll.h"
-#include "truss/server/lost_data.h"
+#include "truss/recovery/lost_data.h"
 
 namespace truss::server {
 namespace {

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "members/divergence.h"
-#include "members/peer_poll.h"
+#include "truss/recovery/peer_poll.h"
 #include "serve/slot_requests.h"
 
 namespace truss::server {

@@ -4,7 +4,7 @@
 #include <set>
 
 #include "members/cluster_inquiry.h"
-#include "members/peer_poll.h"
+#include "truss/recovery/peer_poll.h"
 #include "truss/common/join.h"
 #include "truss/common/url.h"
 

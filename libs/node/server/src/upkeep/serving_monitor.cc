@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "members/peer_poll.h"
+#include "truss/recovery/peer_poll.h"
 #include "members/version_poll.h"
 #include "truss/common/log_text.h"
 

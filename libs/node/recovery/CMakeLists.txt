@@ -1,0 +1,31 @@
+truss_library(recovery
+  SOURCES
+    src/corrupt_pages.cc
+    src/database_protocol.cc
+    src/database_rebuild.cc
+    src/database_view.cc
+    src/entry_search.cc
+    src/fetched_records.cc
+    src/inspection.cc
+    src/known_peers.cc
+    src/log_fit.cc
+    src/log_gap.cc
+    src/lost_data.cc
+    src/opening.cc
+    src/peer_download.cc
+    src/quarantine.cc
+    src/received_snapshot.cc
+    src/record_matching.cc
+    src/record_sources.cc
+    src/recovery.cc
+    src/repair_desk.cc
+    src/settings.cc
+    src/snap_files.cc
+    src/startup_repair.cc
+    src/table.cc
+    src/unreadable_pages.cc
+    src/wal_location.cc
+    src/wal_puts.cc
+    src/wal_repair.cc
+    src/wal_survey.cc
+  PUBLIC common raft cluster wal bolt schema snap mvcc apply datadir)

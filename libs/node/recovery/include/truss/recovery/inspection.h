@@ -1,0 +1,58 @@
+#pragma once
+
+#include <optional>
+
+#include "truss/recovery/startup_repair.h"
+#include "truss/recovery/opening.h"
+#include "truss/recovery/wal_repair.h"
+
+namespace truss::server {
+
+/// What is known besides the files, mostly from the earlier steps of the same start.
+struct RecoveryProgress {
+  /// A member verifies most leaves of its database only while it loads them, so that it reads them
+  /// once. A tool does not load them, and sets this flag instead.
+  bool verify_all = false;
+  std::optional<Error> start_error{};  ///< why the directory, which seemed usable, failed to load
+  bool undecodable = false;          ///< the records cannot be loaded, whatever their checksums say
+  bool cluster_rolled_back = false;  ///< no peer has the entries that a restored backup lacks
+  // These two bound the number of repairs on a disk that corrupts every new file.
+  bool wal_rewritten = false;  ///< since the last repair of the database
+  int database_repairs = 0;
+};
+
+/// Everything that the recovery table needs to know about an existing data directory.
+struct DirectoryFacts {
+  /// Whether the member can use the files without a repair.
+  bool is_usable() const { return opening && (!wal_repair || wal_repair->is_copy()); }
+
+  Result<Verdict> opening;  ///< how to open the files as they are, or why that is impossible
+  bool marked_wiped = false;
+  bool marked_behind = false;  ///< the lost-data marker is present, and is of another kind
+
+  // The remaining facts are gathered only if the directory cannot be opened or its WAL is in doubt.
+  bool in_use = false;
+  bool rewrite_interrupted = false;
+  /// Another program has written the directory since the sync record was written. All other facts
+  /// disregard that record.
+  bool stale_record = false;
+  bool record_is_ahead = false;  ///< the stale record describes entries that the WAL lacks
+  /// The files can be an unused backup from before the takeover from etcd, on a member with peers.
+  /// The sync record then counts.
+  bool restored_backup = false;
+  Result<> belongs{};   ///< an error if the database has not resulted from this WAL
+  Result<> admitted{};  ///< an error if the member has used up its repairs
+  std::optional<WalRepair> wal_repair{};          ///< set if the WAL or a `.snap` file is corrupt
+  std::optional<DatabaseFault> database_fault{};  ///< set if the database is unusable
+};
+
+/// Reads a data directory and changes nothing. `helper` takes part in reading a large WAL.
+/// Thread: one that may block.
+DirectoryFacts inspect_directory(const Config& config, const Environment& env, Executor& helper,
+                                 const RecoveryProgress& progress);
+
+/// Returns the facts that would hold once the database had been repaired to `state`.
+DirectoryFacts facts_after_repair(const DirectoryFacts& facts, const DatabaseState& state,
+                                  const Config& config, const Environment& env);
+
+}  // namespace truss::server

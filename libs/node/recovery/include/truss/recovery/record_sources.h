@@ -1,0 +1,52 @@
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "truss/recovery/database_view.h"
+#include "truss/recovery/repair_desk.h"
+#include "truss/recovery/wal_survey.h"
+
+namespace truss::server {
+
+/// A state of a database from which a repair can take records: a local one, or that of a peer.
+struct RecordSource {
+  using Done = absl::AnyInvocable<void(Result<RecordChunk>)>;
+
+  std::string name;  ///< for the log
+  DatabaseState state;
+  /// Thread: it is called, and calls `done` later, on the executor of the RepairDesk.
+  std::function<void(const RecordQuery& query, Done done)> read;
+};
+
+RecordSource local_source(RepairDesk& desk, std::string name, std::shared_ptr<DatabaseView> view);
+
+/// Lets `source` also supply the buckets that no entry changes between its state and the target.
+/// `wal` is called only if such a bucket is requested.
+RecordSource bridged_by_wal(RecordSource source, std::function<const WalSurvey&()> wal);
+
+/// The peers that a member asks for records.
+struct RepairPeers {
+  RepairDesk& desk;
+  ClusterId cluster;
+  raft::NodeId self;
+  std::vector<Member> members;
+  Duration pin_timeout;
+  Duration read_timeout;
+};
+
+/// What the peers have offered.
+struct PeerOffers {
+  std::vector<RecordSource> sources;  ///< the most advanced first
+  std::size_t unreachable = 0;
+  std::size_t unsupported = 0;  ///< etcd, or Truss before 0.4.0
+};
+
+/// Asks all peers to pin their databases. `done` runs on the executor of the RepairDesk.
+void pin_peers(const RepairPeers& peers, absl::AnyInvocable<void(PeerOffers)> done);
+/// Does not wait for the responses.
+void release_peers(const RepairPeers& peers);
+
+}  // namespace truss::server

@@ -1,0 +1,42 @@
+#pragma once
+
+#include "truss/recovery/inspection.h"
+
+namespace truss::server {
+
+/// Makes an existing data directory usable. It inspects the directory, looks up the recovery table,
+/// carries out one action, and begins again. Each action is atomic and all decisions come from the
+/// files, so a start after a crash continues where the crash has stopped.
+/// Thread: the one that starts the server.
+class Recovery {
+ public:
+  /// All references are borrowed. `helper` takes part in reading a large WAL.
+  Recovery(const Config& config, const Environment& env, Executor& helper, RepairDesk& desk,
+           RecoveryProgress progress = {})
+      : config_(config), env_(env), helper_(helper), desk_(desk), progress_(std::move(progress)) {}
+
+  /// Returns how to open the directory. It may wait for peers.
+  /// Errors: one line that says why the member refuses to start, and what to do; I/O.
+  Result<Verdict> run();
+
+  /// Reports that a start has failed. Returns whether the failure is a new fact about a directory
+  /// that run() has called usable, in which case the caller should close it and call run() again.
+  /// \param undecodable  the store could not load the database's records
+  bool learn_from(const Error& error, bool undecodable);
+
+ private:
+  Result<Verdict> start(DirectoryFacts facts);
+  Result<> rewrite_wal(const WalRepair& repair);
+  Result<> rebuild_database(const DirectoryFacts& facts);
+  Result<> remove_stale_record(const DirectoryFacts& facts);
+  void warn_of_copy(const WalRepair& repair);
+
+  const Config& config_;
+  const Environment& env_;
+  Executor& helper_;
+  RepairDesk& desk_;
+  RecoveryProgress progress_;
+  bool found_usable_ = false;
+};
+
+}  // namespace truss::server

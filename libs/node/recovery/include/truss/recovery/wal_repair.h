@@ -1,0 +1,109 @@
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "truss/recovery/repair_desk.h"
+#include "truss/apply/db_summary.h"
+#include "truss/cluster/membership.h"
+#include "truss/wal/salvage.h"
+
+namespace truss::server {
+
+/// The WAL that would replace a corrupt one. It consists of a snapshot that the database covers,
+/// and of the entries that are left after that snapshot.
+class WalRepair {
+ public:
+  /// What the inspection has read.
+  struct Remains {
+    wal::Salvage log;
+    DbSummary db;
+    raft::Snapshot snapshot;  ///< the newest readable one that the database covers, or empty
+    /// The sync record came from another file, and the WAL ends as a copy of a running member can.
+    bool looks_copied = false;
+    std::optional<wal::Identity> recorded_identity{};  ///< from `member/wal-location`
+    /// If `db` is to replace a corrupt database, the last entry that the corrupt one may contain.
+    raft::Index salvageable{};
+  };
+
+  /// What prevents the repair.
+  enum class Obstacle : std::uint8_t {
+    kNone,
+    kNoIdentity,
+    kDatabaseTooOld,  ///< the database of a peer would remove this obstacle
+    kNoMemberList,
+    kDatabaseCorrupt,
+    kNoCopy,  ///< entries are lost, and no other member has them
+  };
+
+  /// Returns nullopt if a new WAL would repair nothing. Does no I/O. `config` is borrowed.
+  static std::optional<WalRepair> plan(Remains remains, const Config& config);
+
+  Obstacle obstacle() const { return obstacle_; }
+  /// Records an obstacle, unless there is one already. `why` ends with advice.
+  void obstruct(Obstacle obstacle, std::string why);
+  /// Returns the member's error message for the obstacle, or for another reason.
+  Error refusal() const { return refusal(why_); }
+  Error refusal(const std::string& why) const;
+
+  /// Whether this is a copy of the only member's directory. Such a copy lacks the last writes, and
+  /// so does a backup. Without peers, it is the best state that exists.
+  bool is_copy() const { return is_copy_; }
+  /// Whether the member may start without its lost entries.
+  bool gives_up() const { return is_copy_ || config_->force_new_cluster; }
+  /// Whether the corrupt database has writes that giving up the lost entries would discard.
+  bool salvage_keeps_more() const { return kept_end().index < salvageable_; }
+  /// Whether the new WAL lacks anything that the member may have acknowledged.
+  bool has_lost() const { return !log_.end_known || wal::is_behind(kept_end(), log_.last); }
+  std::string lost_text() const;
+  raft::SnapshotMark kept_end() const;
+
+  /// Waits for the peers if entries are lost; see find_entries_without_copy(). Records the obstacle
+  /// kNoCopy if none of them can help. Changes no file. Errors: the peer port cannot be opened.
+  /// \param restored_backup  see DirectoryFacts; unreachable voters then get `repair_patience`
+  Result<> ask_peers(const Environment& env, RepairDesk& desk, bool restored_backup);
+  /// Replaces the WAL. If entries are lost, the lost-data marker is saved first, so that the member
+  /// catches up after it has started. Errors: I/O. Durability: as for wal::rewrite().
+  Result<> write(const Environment& env) const;
+
+ private:
+  WalRepair(Remains remains, const Config& config);
+
+  raft::SnapshotMark base() const { return {snapshot_.metadata.index, snapshot_.metadata.term}; }
+  bool diagnose();
+  void note_database_ahead();
+  void keep_bootstrap_recognizable();
+  void choose_base();
+  void split_entries();
+  bool refers_to_snapshots() const;
+  bool lacks_database() const;
+  raft::Index consecutive_end(raft::Index from) const;
+  bool snapshot_leads_to_database() const;
+  bool record_leads_to_database() const;
+  bool database_knows_members() const;
+  bool is_alone() const;
+  bool is_only_member() const;
+  cluster::MemberIds members_after_replay() const;
+  std::size_t count_member_changes() const;
+  raft::HardState hard_state() const;
+
+  const Config* config_;
+  DbSummary db_;
+  raft::Index applied_;
+  raft::Index salvageable_;
+  wal::Salvage log_;
+  raft::Snapshot snapshot_;  ///< the new WAL begins after it; empty for the first entry
+  bool snapshot_is_new_ = false;
+  bool is_copy_ = false;
+  bool only_bootstrap_ = false;        ///< the new WAL holds exactly the bootstrap entries
+  std::vector<raft::Entry> kept_;      ///< consecutive entries after the snapshot
+  std::vector<raft::Entry> stranded_;  ///< entries after the first gap
+  Obstacle obstacle_ = Obstacle::kNone;
+  std::string why_;
+};
+
+/// Says how to recover a member whose files cannot be repaired.
+std::string replace_advice(const Config& config);
+
+}  // namespace truss::server

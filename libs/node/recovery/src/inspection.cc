@@ -1,0 +1,311 @@
+#include "truss/recovery/inspection.h"
+
+#include <algorithm>
+#include <cerrno>
+
+#include "truss/recovery/database_view.h"
+#include "truss/recovery/known_peers.h"
+#include "truss/recovery/log_fit.h"
+#include "truss/recovery/wal_location.h"
+#include "truss/bolt/verify.h"
+#include "truss/recovery/lost_data.h"
+#include "truss/recovery/snap_files.h"
+#include "truss/snap/snapshotter.h"
+#include "truss/wal/copy.h"
+
+namespace truss::server {
+namespace {
+
+/// If the WAL is corrupt too, only a second repair can fit the database to the repaired WAL.
+constexpr int kMaxDatabaseRepairs = 2;
+
+/// The state of the database that a start would use. Most of its leaves are not verified yet.
+struct StartingDb {
+  DbSummary summary{};
+  std::optional<std::uint64_t> txid{};  ///< nullopt if there is nothing to verify
+  bool older = false;                   ///< the newest transaction is corrupt
+
+  bool is_foreign() const { return summary.foreign && !older; }
+};
+
+Result<StartingDb> read_starting_db(const DataDir& dir, const Config& config, FileSystem& files) {
+  if (!exists(files, dir.db)) return StartingDb();
+  TRUSS_ASSIGN(const auto root,
+               bolt::find_sound_root(files, dir.db, config.processors, config.map_populate));
+  TRUSS_ASSIGN(DbSummary summary, read_db_summary(files, dir.db, root.meta.txid));
+  return StartingDb{std::move(summary), root.meta.txid, root.older};
+}
+
+/// Whether another process has the database or the WAL open.
+bool is_directory_in_use(const DataDir& dir, FileSystem& files) {
+  const auto locked = [&](const std::string& path, LockKind kind) {
+    const auto file = files.open(path, {.write = true});
+    const Result<> lock = file ? (*file)->try_lock(kind, true) : Result<>();
+    return !lock && lock.error().code == Code::kUnavailable;
+  };
+  const auto segments = wal::list_segments(files, dir.wal);
+  return locked(dir.db, LockKind::kFlock) ||
+         (segments && locked(join_path(dir.wal, segments->back().file_name()), LockKind::kOfd));
+}
+
+/// Whether the WAL is readable up to a place at which a copy of a running member can end.
+bool ends_like_a_copy(FileSystem& files, const std::string& dir) {
+  const auto names = wal::inspect::segments_of(files, dir);
+  if (!names) return false;
+  std::optional<bool> first_fits;
+  const auto on_fault = [&](const wal::inspect::Fault& fault) {
+    if (!first_fits) first_fits = wal::may_result_from_copying(fault, names->size());
+  };
+  const wal::inspect::ScanSink sink{[](const wal::inspect::ScannedRecord&) {}, on_fault, {}};
+  return wal::inspect::scan(files, dir, *names, sink) && first_fits.value_or(true);
+}
+
+/// Whether `log` can be a backup of the history that `record` describes, on which no program has
+/// run since. Such a backup ends at or before the takeover, and agrees with the record's terms.
+/// etcd begins a new term when it runs again, which breaks one of these conditions unless the
+/// backup is several terms older than the record.
+bool is_unused_backup(const wal::Salvage& log, const wal::SyncRecord& record,
+                      std::optional<raft::SnapshotMark> takeover) {
+  if (!takeover || wal::is_behind(*takeover, log.last) || log.identity != record.identity)
+    return false;
+  if (log.last.term <= raft::Term(1)) return false;  // A restore has begun another history.
+  const raft::Index committed = std::min({log.state.commit, log.last.index, record.state.commit});
+  const auto own = log.term_at(committed);
+  if (!own || record.log.starts.empty()) return true;
+  const auto recorded = record.log.term_at(committed);
+  return recorded ? *own == *recorded : *own <= record.log.starts.front().term;
+}
+
+/// Returns the newest readable snapshot at or below `applied`, or an empty one.
+raft::Snapshot covered_snapshot(const DataDir& dir, FileSystem& files, raft::Index applied) {
+  NullLogger quiet;
+  const auto marks = snap::Snapshotter(files, quiet, dir.snap).list();
+  for (const raft::SnapshotMark& mark : marks.value_or(std::vector<raft::SnapshotMark>())) {
+    if (mark.index > applied) continue;
+    auto snapshot = read_snap_file(files, dir.snap, mark);
+    if (snapshot) return *std::move(snapshot);
+  }
+  return {};
+}
+
+/// Gathers the facts that examine() does not supply.
+class Inspector {
+ public:
+  Inspector(const Config& config, const Environment& env, const RecoveryProgress& progress,
+            DirectoryFacts& facts)
+      : config_(config),
+        env_(env),
+        progress_(progress),
+        facts_(facts),
+        dir_(config.dir()),
+        record_(wal::read_sync_record(env.files, dir_.wal)) {}
+
+  void run() {
+    const bool suspect = !facts_.opening || facts_.opening->wal_in_doubt;
+    if (!suspect && !progress_.verify_all) return;
+    facts_.in_use = is_directory_in_use(dir_, env_.files);
+    const auto segments = wal::list_segments(env_.files, dir_.wal);
+    facts_.rewrite_interrupted = suspect && segments && wal::count_superseded(*segments) > 0;
+    if (facts_.in_use || facts_.rewrite_interrupted) return;
+    const Result<StartingDb> db = read_starting_db(dir_, config_, env_.files);
+    if (db && suspect && !progress_.start_error && !progress_.wal_rewritten) inspect_wal(*db);
+    if (db && facts_.is_usable()) verify_for_tool(*db);
+    if (facts_.is_usable()) return;
+    WalSurvey survey =
+        survey_wal(env_.files, dir_.wal, facts_.stale_record ? std::nullopt : record_);
+    // An intact WAL must not be rewritten to fit a database that came from somewhere else.
+    if (db && !facts_.opening) {
+      facts_.belongs = check_database_belongs(db->summary, survey, dir_, env_.files);
+    }
+    // The old WAL may have the only good copy of a record, so the database is repaired first.
+    if (const Result<> verified = facts_.wal_repair ? verify(*db) : Result<>(); !verified) {
+      facts_.wal_repair->obstruct(WalRepair::Obstacle::kDatabaseCorrupt,
+                                  "the database is unusable too: " + verified.error().message +
+                                      "; " + replace_advice(config_));
+    }
+    if (progress_.database_repairs < kMaxDatabaseRepairs) inspect_database(std::move(survey));
+    facts_.admitted = Quarantine(env_.files, env_.runtime.clock(), config_).admit();
+  }
+
+  void inspect_wal(const StartingDb& db, raft::Index salvageable = {}) {
+    const raft::Index applied(db.summary.meta.consistent_index);
+    WalRepair::Remains remains{{}, db.summary, covered_snapshot(dir_, env_.files, applied)};
+    remains.salvageable = salvageable;
+    // Another program may have moved the WAL, or given it a new identity, without recording that.
+    const auto recorded = db.is_foreign() ? std::nullopt : recorded_identity(dir_, env_);
+    const std::vector<Member>& members = db.summary.membership.members;
+    if (recorded &&
+        (members.empty() || std::ranges::count(members, recorded->node_id, &Member::id) > 0)) {
+      remains.recorded_identity = recorded;
+    }
+    if (!record_ && remains.recorded_identity && identity_of_deleted_wal(dir_, env_)) {
+      remains.log.identity = recorded;
+      remains.log.end_known = false;
+      remains.log.corruption = dir_.wal + ": the WAL is missing";
+    } else if (auto log = salvage(remains.snapshot.metadata.index, db)) {
+      remains.log = *std::move(log);
+    } else {
+      if (facts_.opening) facts_.opening = Unexpected(log.error());
+      return;
+    }
+    remains.looks_copied =
+        (remains.log.record || facts_.stale_record) &&
+        (db.is_foreign() || wal::is_copy(env_.files, dir_.wal, env_.identify_file)) &&
+        ends_like_a_copy(env_.files, dir_.wal);
+    facts_.wal_repair = WalRepair::plan(std::move(remains), config_);
+  }
+
+ private:
+  /// A member adds checksums to a foreign database before it acknowledges anything. The sync record
+  /// is therefore older than such a database, and may describe a history that the cluster has
+  /// abandoned. It is then used only if the WAL alone does not show its owner or its end, or if
+  /// this may be the only member that was put back to a backup.
+  Result<wal::Salvage> salvage(raft::Index from, const StartingDb& db) {
+    if (record_ && (db.is_foreign() || facts_.stale_record)) {
+      auto log = wal::salvage(env_.files, dir_.wal, from, std::nullopt);
+      if (log && log->identity && log->end_known) {
+        const bool ahead = wal::is_behind(log->last, record_->log.last());
+        facts_.restored_backup =
+            ahead && !facts_.stale_record && !progress_.cluster_rolled_back &&
+            !config_.force_new_cluster && db.summary.membership.members.size() > 1 &&
+            is_unused_backup(*log, *record_, wal::read_takeover(env_.files, dir_.wal));
+        facts_.stale_record = !facts_.restored_backup;
+        facts_.record_is_ahead = facts_.stale_record && ahead;
+        if (facts_.stale_record) return log;
+      } else {
+        facts_.stale_record = false;
+      }
+    }
+    return wal::salvage(env_.files, dir_.wal, from, record_);
+  }
+
+  /// Verifies every page of the state.
+  Result<> verify(const StartingDb& state) const {
+    if (!state.txid) return {};
+    bolt::Options options;
+    options.read_only = true;
+    options.txid = *state.txid;
+    TRUSS_ASSIGN(const auto file, env_.files.open(dir_.db, {}));
+    TRUSS_ASSIGN(const auto db, bolt::DB::open(env_.files, dir_.db, options));
+    TRUSS_ASSIGN(const bolt::Tx tx, db->begin_read());
+    std::vector<bolt::Corruption> corrupt = bolt::verify(tx, file.get());
+    if (!corrupt.empty()) return fail(Code::kCorruption, damage_of(std::move(corrupt)).summary);
+    if (progress_.undecodable && !state.older) return fail(Code::kCorruption, undecodable_text());
+    return {};
+  }
+
+  void verify_for_tool(const StartingDb& db) {
+    if (!progress_.verify_all || !facts_.opening->received_db.empty()) return;
+    if (const Result<> loaded = verify(db); !loaded) facts_.opening = Unexpected(loaded.error());
+  }
+
+  void inspect_database(WalSurvey survey) {
+    if (!survey.identity && wal::has_wal(env_.files, dir_.wal)) {
+      survey.identity = recorded_identity(dir_, env_);
+    }
+    if (!survey.identity) return;
+    DatabaseFault fault;
+    fault.needs_peer_state =
+        facts_.wal_repair && facts_.wal_repair->obstacle() == WalRepair::Obstacle::kDatabaseTooOld;
+    if (fault.needs_peer_state) survey.intact = false;
+    fault.peers = known_peers(dir_, config_, env_.files, survey);
+    std::optional<DatabaseDamage> damage = find_damage(survey);
+    if (!damage && fault.needs_peer_state && !fault.peers.empty()) {
+      damage = DatabaseDamage{dir_.db + ": the database is too old to repair the corrupt WAL"};
+    }
+    if (!damage && !progress_.undecodable) return;
+    if (const auto newest = read_db_summary(env_.files, dir_.db); newest && facts_.belongs) {
+      facts_.belongs = check_database_belongs(*newest, survey, dir_, env_.files);
+    }
+    fault.trusts_own_file = damage.has_value();
+    fault.damage = damage.value_or(DatabaseDamage{undecodable_text()});
+    fault.wal = std::move(survey);
+    facts_.database_fault = std::move(fault);
+  }
+
+  std::optional<DatabaseDamage> find_damage(const WalSurvey& wal) const {
+    auto found = bolt::verify_file(env_.files, dir_.db);
+    if (!found) {
+      const Error& error = found.error();
+      if (error.code == Code::kNotFound) {
+        // An ordinary start replays such a WAL, so something else has failed.
+        if (wal.has_first_segment && wal.snapshots.empty()) return std::nullopt;
+        return DatabaseDamage{dir_.db + ": the database is missing"};
+      }
+      if (error.code != Code::kCorruption && error.sys_errno != EIO) return std::nullopt;
+      return DatabaseDamage{error.message};
+    }
+    if (!found->empty()) return damage_of(*std::move(found));
+    const auto views = DatabaseView::of_file(env_.files, dir_.db);
+    if (views.empty()) return DatabaseDamage{dir_.db + ": the bucket meta cannot be decoded"};
+    if (env_.files.stat(dir_.db).value_or(FileInfo()).size < views.front()->state().size_bytes) {
+      return DatabaseDamage{dir_.db + ": the file is truncated"};
+    }
+    if (const auto root = bolt::find_sound_root(env_.files, dir_.db);
+        !root && root.error().code == Code::kCorruption) {
+      return DatabaseDamage{root.error().message};
+    }
+    const std::uint64_t index = views.front()->state().index;
+    if (!wal.intact || wal.snapshots.empty() || LogFit(wal, dir_, env_.files).replays_from(index)) {
+      return std::nullopt;
+    }
+    return DatabaseDamage{dir_.db + ": the database's consistent index " + std::to_string(index) +
+                          " is older than every snapshot from which the WAL can be replayed"};
+  }
+
+  std::string undecodable_text() const { return dir_.db + ": the records cannot be decoded"; }
+
+  const Config& config_;
+  const Environment& env_;
+  const RecoveryProgress progress_;
+  DirectoryFacts& facts_;
+  const DataDir dir_;
+  const std::optional<wal::SyncRecord> record_;
+};
+
+}  // namespace
+
+DirectoryFacts inspect_directory(const Config& config, const Environment& env, Executor& helper,
+                                 const RecoveryProgress& progress) {
+  // Without syncs, the sync record is not maintained, so its resume point could not be withdrawn.
+  const bool reads_all = progress.verify_all || progress.wal_rewritten ||
+                         progress.database_repairs > 0 || config.force_new_cluster ||
+                         config.unsafe_no_fsync;
+  const WalExtent extent = reads_all ? WalExtent::kAll : WalExtent::kNeeded;
+  DirectoryFacts facts{progress.start_error
+                           ? Unexpected(*progress.start_error)
+                           : examine(config.dir(), config, env.files, helper, extent)};
+  if (const auto loss = load_lost_data(env.files, config).value_or(std::nullopt)) {
+    (loss->kind == LostData::Kind::kWiped ? facts.marked_wiped : facts.marked_behind) = true;
+  }
+  Inspector(config, env, progress, facts).run();
+  return facts;
+}
+
+DirectoryFacts facts_after_repair(const DirectoryFacts& facts, const DatabaseState& state,
+                                  const Config& config, const Environment& env) {
+  const DatabaseFault& fault = *facts.database_fault;
+  const std::string path = config.dir().db;
+  const auto corrupt = read_db_summary(env.files, path);
+  StartingDb db{corrupt.value_or(DbSummary())};
+  const bool unreadable = !corrupt && env.files.stat(path).value_or(FileInfo()).size > 0;
+  const raft::Index salvageable(unreadable ? UINT64_MAX : db.summary.meta.consistent_index);
+  if (db.summary.meta.consistent_index != state.index) {
+    db.summary.meta.consistent_index = state.index;
+    db.summary.meta.term = state.term;
+    db.summary.foreign = false;
+  }
+  if (db.summary.membership.members.empty()) {
+    // Only the repaired file would show its member list, so the one in the WAL stands in for it.
+    db.summary.membership.members = fault.peers;
+    db.summary.membership.members.push_back({.id = fault.wal.identity->node_id});
+  }
+  DirectoryFacts after{Verdict(), facts.marked_wiped, facts.marked_behind};
+  after.opening->identity = *fault.wal.identity;
+  after.opening->db_exists = true;
+  after.stale_record = facts.stale_record;
+  Inspector(config, env, {}, after).inspect_wal(db, salvageable);
+  return after;
+}
+
+}  // namespace truss::server

@@ -1,0 +1,107 @@
+#include "truss/recovery/known_peers.h"
+
+#include <algorithm>
+#include <map>
+#include <set>
+
+#include "members/cluster_inquiry.h"
+#include "truss/apply/db_summary.h"
+#include "truss/cluster/member_json.h"
+#include "truss/raft/codec.h"
+#include "truss/recovery/snap_files.h"
+#include "truss/snap/snapshotter.h"
+#include "truss/snap/v2_store.h"
+
+namespace truss::server {
+namespace {
+
+struct Roster {
+  std::map<raft::NodeId, Member> members;
+  std::set<raft::NodeId> removed;
+  raft::Index index;  ///< of the snapshot
+};
+
+Result<Roster> roster_in(const DataDir& dir, FileSystem& files, raft::SnapshotMark mark) {
+  TRUSS_ASSIGN(const auto snapshot, read_snap_file(files, dir.snap, mark));
+  TRUSS_ASSIGN(const auto document, snap::parse_v2_store(snapshot.data.view()));
+  Roster roster{{}, {document.removed.begin(), document.removed.end()}, snapshot.metadata.index};
+  for (const Member& member : document.members) roster.members[member.id] = member;
+  return roster;
+}
+
+Roster newest_roster(const DataDir& dir, FileSystem& files) {
+  NullLogger quiet;
+  const auto marks = snap::Snapshotter(files, quiet, dir.snap).list();
+  for (const raft::SnapshotMark& mark : marks.value_or(std::vector<raft::SnapshotMark>())) {
+    auto roster = roster_in(dir, files, mark);
+    if (roster) return *std::move(roster);
+  }
+  return {};
+}
+
+void apply_to_roster(const raft::Entry& entry, bool committed, Roster& roster) {
+  const auto change = raft::decode_conf_change(entry.data.view());
+  if (!change) return;
+  if (change->type == raft::ConfChangeType::kRemoveNode) {
+    if (committed) roster.removed.insert(change->node_id);
+    return;
+  }
+  const auto context = cluster::parse_member_json(change->context.view());
+  if (!context || context->is_promote) return;
+  // An update may have been rejected, so the earlier URLs stay.
+  Member& member = roster.members.try_emplace(change->node_id, context->member).first->second;
+  for (const std::string& url : context->member.peer_urls) {
+    if (std::ranges::count(member.peer_urls, url) > 0) continue;
+    member.peer_urls.insert(member.peer_urls.begin(), url);
+  }
+}
+
+void add_initial_peers(const Config& config, std::vector<Member>& peers) {
+  for (const auto& [name, urls] : config.initial_cluster) {
+    const auto same = [wanted = canonical_urls(urls)](const Member& peer) {
+      return canonical_urls(peer.peer_urls) == wanted;
+    };
+    if (name == config.name || std::ranges::any_of(peers, same)) continue;
+    Member& peer = peers.emplace_back();
+    peer.name = name;
+    peer.peer_urls = urls;
+  }
+}
+
+}  // namespace
+
+std::vector<Member> known_peers(const DataDir& dir, const Config& config, FileSystem& files,
+                                const WalSurvey& wal) {
+  Roster roster = newest_roster(dir, files);
+  for (const raft::Entry& entry : wal.conf_changes) {
+    if (entry.index <= roster.index) continue;
+    apply_to_roster(entry, entry.index <= wal.hard_state.commit, roster);
+  }
+  const bool complete = wal.intact && wal.identity && wal.first <= roster.index + 1 &&
+                        roster.members.contains(wal.identity->node_id);
+  if (!complete) {
+    const DbSummary db = read_db_summary(files, dir.db).value_or(DbSummary());
+    for (const Member& member : db.membership.members) roster.members[member.id] = member;
+  }
+  const auto own_urls = canonical_urls(config.advertise_peer_urls);
+  std::vector<Member> peers;
+  for (const auto& [id, member] : roster.members) {
+    const bool self =
+        wal.identity ? id == wal.identity->node_id : canonical_urls(member.peer_urls) == own_urls;
+    if (!self && !roster.removed.contains(id)) peers.push_back(member);
+  }
+  if (!complete) add_initial_peers(config, peers);
+  return peers;
+}
+
+std::vector<Member> known_peers(const DataDir& dir, const Config& config, FileSystem& files) {
+  return known_peers(dir, config, files, survey_wal(files, dir.wal));
+}
+
+bool in_initial_cluster(const Config& config, const Member& peer) {
+  return std::ranges::any_of(config.initial_cluster, [&](const auto& listed) {
+    return canonical_urls(listed.second) == canonical_urls(peer.peer_urls);
+  });
+}
+
+}  // namespace truss::server

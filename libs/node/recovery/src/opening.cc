@@ -1,0 +1,370 @@
+#include "truss/recovery/opening.h"
+
+#include <algorithm>
+#include <cerrno>
+
+#include "truss/recovery/log_fit.h"
+#include "truss/recovery/received_snapshot.h"
+#include "truss/apply/database_membership.h"
+#include "truss/apply/log_request.h"
+#include "truss/apply/v2_keys.h"
+#include "truss/bolt/bolt.h"
+#include "truss/common/mapping_faults.h"
+#include "truss/snap/snap_file.h"
+#include "truss/snap/v2_store.h"
+#include "truss/wal/maintenance.h"
+#include "truss/wal/resume.h"
+#include "truss/wal/salvage.h"
+#include "truss/wal/segment.h"
+
+namespace truss::server {
+namespace {
+
+constexpr std::uint64_t kMaxSnapBytes = std::uint64_t{512} << 20;
+/// The advice for an unusable data directory, which may still be the last copy of the data.
+constexpr const char* kReplaceOrRecover =
+    "if the rest of the cluster is healthy, replace this member (see docs/guides/membership.md); "
+    "otherwise keep the data directory, which may be the last copy, and see "
+    "docs/guides/disaster-recovery.md";
+
+Unexpected refuse(const std::string& path, const std::string& why) {
+  return fail(Code::kFailedPrecondition, path + ": " + why);
+}
+
+/// The database that came with `snapshot` takes the place of the present one at this start.
+Result<> take_received(const std::string& path, const raft::Snapshot& snapshot, FileSystem& files,
+                       Verdict& verdict) {
+  TRUSS_ASSIGN(verdict.db, read_db_summary(files, path));
+  if (verdict.db.meta.consistent_index < snapshot.metadata.index.value()) {
+    return refuse(path, "the database's consistent index " +
+                            std::to_string(verdict.db.meta.consistent_index) +
+                            " is older than its snapshot at index " +
+                            std::to_string(snapshot.metadata.index.value()) + "; " +
+                            kReplaceOrRecover);
+  }
+  verdict.received_db = path;
+  verdict.db_exists = true;
+  return {};
+}
+
+/// Returns the snapshot of `record` from its `.snap` file. If that file is missing, is corrupt,
+/// belongs to another user or has no v2 data, the result has no data, provided that `db` can supply
+/// the membership.
+Result<std::optional<raft::Snapshot>> recorded_snapshot(const DataDir& dir, FileSystem& files,
+                                                        const wal::SnapshotRecord& record,
+                                                        const DbSummary& db) {
+  const std::string path = join_path(dir.snap, snap::snap_file_name(record.mark));
+  if (exists(files, path)) {
+    const auto bytes = read_file(files, path, kMaxSnapBytes);
+    if (!bytes && bytes.error().sys_errno != EACCES) return Unexpected(bytes.error());
+    auto snapshot = snap::decode_snap_file(bytes ? ByteView(*bytes) : ByteView());
+    if (snapshot && !snapshot->data.empty()) return std::optional(*std::move(snapshot));
+  }
+  if (!replaces_snap_file(db, record)) return std::optional<raft::Snapshot>();
+  return std::optional(
+      raft::Snapshot{.metadata = {*record.conf_state, record.mark.index, record.mark.term}});
+}
+
+/// Returns the snapshot that choose_snapshot() will probably choose, without reading the WAL.
+raft::SnapshotMark likely_snapshot(const DataDir& dir, FileSystem& files, const DbSummary& db) {
+  raft::SnapshotMark newest;
+  for (const std::string& name : files.list(dir.snap).value_or(std::vector<std::string>())) {
+    const auto mark = snap::parse_snap_file_name(name);
+    if (mark && mark->index.value() <= db.meta.consistent_index) newest = std::max(newest, *mark);
+  }
+  return newest;
+}
+
+/// Chooses the newest usable snapshot that the WAL records and that the database, or one received
+/// with the snapshot, covers.
+Result<> choose_snapshot(const DataDir& dir, FileSystem& files,
+                         std::vector<wal::SnapshotRecord> records, Verdict& verdict) {
+  if (!exists(files, dir.snap)) return {};
+  std::ranges::sort(records, [](const auto& a, const auto& b) { return a.mark > b.mark; });
+  for (const wal::SnapshotRecord& record : records) {
+    const raft::SnapshotMark& mark = record.mark;
+    if (mark.index == raft::Index{}) continue;
+    const std::string received = received_db_path(dir.snap, mark.index);
+    const bool covered = mark.index.value() <= verdict.db.meta.consistent_index;
+    if (covered || exists(files, received)) {
+      const DbSummary db =
+          covered ? verdict.db : read_db_summary(files, received).value_or(DbSummary());
+      TRUSS_ASSIGN(verdict.snapshot, recorded_snapshot(dir, files, record, db));
+    }
+    if (verdict.snapshot) {
+      return covered ? Result<>() : take_received(received, *verdict.snapshot, files, verdict);
+    }
+    if (!covered) verdict.unreached = std::max(verdict.unreached, mark);
+  }
+  return {};
+}
+
+/// A log that no longer begins at entry 1 needs a snapshot that the db covers.
+Result<> check_reach(const DataDir& dir, FileSystem& files, const Verdict& verdict) {
+  if (verdict.snapshot) return {};
+  TRUSS_ASSIGN(const auto segments, wal::list_segments(files, dir.wal));
+  if (segments.front().first_index == raft::Index{}) return {};
+  return refuse(
+      dir.db,
+      "the database's consistent index " + std::to_string(verdict.db.meta.consistent_index) +
+          " is older than every snapshot from which the WAL can be replayed (first segment " +
+          segments.front().file_name() +
+          "); put back the database that belongs to this directory, or restore from a snapshot");
+}
+
+Result<> check_entry(const DataDir& dir, const raft::Entry& entry) {
+  const auto where = [&] {
+    return "log entry " + std::to_string(entry.index.value()) + " of term " +
+           std::to_string(entry.term.value());
+  };
+  if (entry.type == raft::EntryType::kConfChangeV2) {
+    return refuse(dir.wal, where() +
+                               " is a joint membership change, which no etcd release writes; check "
+                               "the directory with `walctl fsck`");
+  }
+  if (entry.type != raft::EntryType::kNormal || entry.data.empty()) return {};
+  const auto request = decode_log_request(entry.data.view());
+  if (!request) return refuse(dir.wal, where() + ": " + request.error().message);
+  return {};
+}
+
+/// Entries that the db has applied and the log has lost would be numbered a second time, and
+/// skipped.
+Result<> check_end(const DataDir& dir, const wal::ReadResult& log, raft::SnapshotMark from,
+                   const Verdict& verdict) {
+  const raft::Index last = log.entries.empty() ? from.index : log.entries.back().index;
+  if (verdict.db.meta.consistent_index <= last.value()) return {};
+  return refuse(dir.wal, "the log ends at entry " + std::to_string(last.value()) + ", but " +
+                             dir.db + " has applied entry " +
+                             std::to_string(verdict.db.meta.consistent_index) +
+                             "; put the missing log files back, or restore from a snapshot");
+}
+
+/// A snapshot of our own lies inside the log; one received does not, and without its database the
+/// entries before it are nowhere.
+Result<> check_unreached(const DataDir& dir, const wal::ReadResult& log, const Verdict& verdict) {
+  const raft::SnapshotMark& mark = verdict.unreached;
+  const auto covers = [&](const raft::Entry& entry) {
+    return entry.index == mark.index && entry.term == mark.term;
+  };
+  if (mark.index == raft::Index{} || std::any_of(log.entries.begin(), log.entries.end(), covers)) {
+    return {};
+  }
+  return refuse(
+      dir.db,
+      "the database's consistent index " + std::to_string(verdict.db.meta.consistent_index) +
+          " is older than the snapshot received at index " + std::to_string(mark.index.value()) +
+          ", and " + snap::snap_file_name(mark) + " or " + snap::snap_db_file_name(mark.index) +
+          " is missing or corrupt; put the files back if you have them; " + kReplaceOrRecover);
+}
+
+/// Damage in the middle of the last segment looks like its end. Cutting there would drop entries
+/// that were synced, and perhaps answered.
+Result<> check_holes(const DataDir& dir, const Config& config, FileSystem& files,
+                     const wal::ReadLimits& limits) {
+  if (config.unsafe_no_fsync) return {};
+  TRUSS_ASSIGN(const auto hole, wal::find_hole(files, dir.wal, limits));
+  if (!hole || !hole->synced) return {};
+  return fail(Code::kCorruption, hole->message());
+}
+
+/// Reads the WAL a second time only if the database could have come from somewhere else.
+Result<> check_origin(const DataDir& dir, FileSystem& files, const wal::ReadResult& log,
+                      const Verdict& verdict) {
+  const std::vector<Member>& members = verdict.db.membership.members;
+  const std::uint64_t applied = verdict.db.meta.consistent_index;
+  const bool unlisted =
+      !members.empty() && std::ranges::count(members, verdict.identity.node_id, &Member::id) == 0;
+  const bool at_bootstrap =
+      verdict.snapshot ? verdict.start() == raft::SnapshotMark{raft::Index(applied), raft::Term{1}}
+                       : applied > 0 && applied <= log.entries.size() &&
+                             log.entries[applied - 1].term == raft::Term{1};
+  const bool lacks_index = verdict.db_exists && applied == 0;
+  if (!verdict.received_db.empty() || (!unlisted && !at_bootstrap && !lacks_index)) return {};
+  return check_database_belongs(verdict.db, survey_wal(files, dir.wal), dir, files);
+}
+
+Result<> check_log(const DataDir& dir, const Config& config, FileSystem& files,
+                   wal::ReadResult& log, Verdict& verdict) {
+  if (log.metadata.empty()) {
+    return refuse(dir.wal,
+                  "the log has no metadata record because its first file is empty or truncated; "
+                  "put the original files back, or restore from a snapshot");
+  }
+  TRUSS_ASSIGN(verdict.identity, wal::decode_identity(log.metadata));
+  drop_overtaken(log.entries, verdict.snapshot);
+  const auto record = wal::read_sync_record(files, dir.wal);
+  verdict.wal_in_doubt = !log.report.findings.empty() || (record && wal::may_lack(log, *record));
+  TRUSS_TRY(check_unreached(dir, log, verdict));
+  TRUSS_TRY(check_end(dir, log, verdict.start(), verdict));
+  TRUSS_TRY(check_origin(dir, files, log, verdict));
+  for (const raft::Entry& entry : log.entries) {
+    if (entry.index.value() > verdict.db.meta.consistent_index) {
+      TRUSS_TRY(check_entry(dir, entry));
+    }
+  }
+  TRUSS_TRY(raise_level(config.compat, log.entries, dir.wal, verdict));
+  if (verdict.level < CompatLevel::k36) return {};
+  return refuse_v2_keys(log.entries, dir.wal);
+}
+
+Result<> check_pieces(const DataDir& dir, FileSystem& files, Verdict& verdict) {
+  if (!wal::has_wal(files, dir.wal)) {
+    return refuse(dir.wal,
+                  "there is no log, but " + dir.db +
+                      " exists; set --wal-dir to the directory that holds the write-ahead log, and "
+                      "check that its volume is mounted. If the log is lost and the rest of the "
+                      "cluster is healthy, run `mv " +
+                      dir.member + " " + dir.member +
+                      ".old` and start this member with --rejoin; otherwise "
+                      "restore from a snapshot. If this member has never started successfully, you "
+                      "can move the data directory aside and start the member again");
+  }
+  verdict.db_exists = exists(files, dir.db);
+  return {};
+}
+
+/// A missing database is rebuilt by replaying the whole WAL, as in etcd. That is not possible if
+/// the WAL refers to a snapshot: a restored or received database held keys that no entry has.
+/// `walctl repair` writes a WAL without such references if it can prove that the WAL is complete.
+Result<> check_rebuildable(const DataDir& dir, const std::vector<wal::SnapshotRecord>& snapshots,
+                           const Verdict& verdict) {
+  if (verdict.db_exists) return {};
+  const auto is_real = [](const auto& record) { return record.mark.index > raft::Index{}; };
+  if (std::none_of(snapshots.begin(), snapshots.end(), is_real)) return {};
+  return refuse(dir.db, "the database is missing, but the log in " + dir.wal +
+                            " refers to snapshots; put the file back, or restore from a snapshot");
+}
+
+}  // namespace
+
+wal::ReadLimits read_limits(const Config& config, CompatLevel level, Executor& helper) {
+  return {level == CompatLevel::k34 ? wal::k34RecordLimitBytes : 0,
+          config.processors > 1 ? &helper : nullptr};
+}
+
+void drop_overtaken(std::vector<raft::Entry>& entries, const std::optional<raft::Snapshot>& from) {
+  if (!from) return;
+  const auto overtaken = [&](const raft::Entry& e) { return e.term < from->metadata.term; };
+  entries.erase(std::find_if(entries.begin(), entries.end(), overtaken), entries.end());
+}
+
+namespace {
+
+/// etcd 3.5 takes the cluster version from the `.snap` file, in which a restore leaves none, and it
+/// ignores the storage version. It therefore opens a freshly restored snapshot of 3.6 or 3.7.
+/// ApplyLoop::store_versions() removes both versions from the database with the first new entry.
+void forget_restored_versions(Verdict& verdict) {
+  DbSummary& db = verdict.db;
+  if (db.meta.consistent_index > verdict.snapshot->metadata.index.value()) return;
+  if (!decide_level({}, db, "", "")) return;  // The data is from an unknown release.
+  db.meta.storage_version.reset();
+  db.membership.cluster_version.clear();
+}
+
+/// Looks at all but the db, whose facts `verdict` has.
+Result<> examine_rest(const DataDir& dir, const Config& config, FileSystem& files, Executor& helper,
+                      Verdict& verdict) {
+  const raft::SnapshotMark likely = likely_snapshot(dir, files, verdict.db);
+  Executor* const reader = config.processors > 1 ? &helper : nullptr;
+  TRUSS_ASSIGN(wal::WholeLog whole,
+               verdict.wal_skipped_to
+                   ? wal::read_log_after(files, dir.wal, *verdict.wal_skipped_to, likely,
+                                         config.wal_min_skipped_bytes, reader)
+                   : wal::read_whole_log(files, dir.wal, likely, reader));
+  TRUSS_TRY(choose_snapshot(dir, files, whole.snapshots, verdict));
+  TRUSS_TRY(check_rebuildable(dir, whole.snapshots, verdict));
+  TRUSS_TRY(check_reach(dir, files, verdict));
+  std::string version;
+  if (verdict.snapshot && !verdict.snapshot->data.empty()) {
+    TRUSS_ASSIGN(const auto document, snap::parse_v2_store(verdict.snapshot->data.view()));
+    version = document.version;
+    if (version.empty() && config.compat == CompatLevel::k35) forget_restored_versions(verdict);
+  }
+  TRUSS_ASSIGN(verdict.level, decide_level(config.compat, verdict.db, version,
+                                           verdict.db_exists ? dir.db : dir.wal));
+  verdict.level_known = config.compat || verdict.db.meta.storage_version || !version.empty() ||
+                        !verdict.db.membership.cluster_version.empty();
+  if (whole.contents && verdict.start() == likely) {
+    TRUSS_TRY(check_log(dir, config, files, *whole.contents, verdict));
+    if (!verdict.wal_in_doubt) verdict.log = std::move(whole.contents);
+    return {};
+  }
+  if (verdict.wal_skipped_to) return {};
+  whole.contents.reset();
+  const wal::ReadLimits limits = read_limits(config, verdict.level, helper);
+  TRUSS_TRY(check_holes(dir, config, files, limits));
+  TRUSS_ASSIGN(wal::ReadResult log, wal::read_log(files, dir.wal, verdict.start(), limits));
+  return check_log(dir, config, files, log, verdict);
+}
+
+/// Reads a small database into the page cache. One sequential pass takes fewer operations than the
+/// scattered reads of the start and of the first requests. Those reads report any error.
+void preload_small_database(const std::string& path, FileSystem& files) {
+  constexpr std::uint64_t kMaxPreloadedBytes = 256 << 20;
+  const auto file = files.open(path, {});
+  const std::uint64_t bytes = file ? (*file)->size().value_or(0) : 0;
+  if (bytes == 0 || bytes > kMaxPreloadedBytes) return;
+  if (const auto mapping = (*file)->map(bytes, {})) (void)is_readable(**file, **mapping, bytes);
+}
+
+Result<StartingRoot> find_starting_root(const DataDir& dir, const Config& config,
+                                        FileSystem& files) {
+  if (config.map_populate) preload_small_database(dir.db, files);
+  // A member that is recovered by force has no peer to repair it later, so it verifies everything.
+  const auto checkpoint = uses_checkpoint(config) && !config.force_new_cluster
+                              ? mvcc::load_checkpoint(files, dir.checkpoint(), dir.db)
+                              : fail(Code::kNotFound, "");
+  if (checkpoint) return StartingRoot{checkpoint->root, checkpoint};
+  TRUSS_ASSIGN(bolt::SoundRoot root, bolt::find_sound_root(files, dir.db, config.processors));
+  return StartingRoot{std::move(root), checkpoint};
+}
+
+Result<Verdict> examine_from(std::uint64_t txid, Verdict verdict, const DataDir& dir,
+                             const Config& config, FileSystem& files, Executor& helper) {
+  TRUSS_ASSIGN(verdict.db, read_db_summary(files, dir.db, txid));
+  TRUSS_TRY(examine_rest(dir, config, files, helper, verdict));
+  return verdict;
+}
+
+/// Reads the WAL from its resume point. Returns nullopt unless the directory needs no recovery, so
+/// that every refusal and repair rests on the whole WAL.
+std::optional<Verdict> examine_needed(Verdict verdict, const DataDir& dir, const Config& config,
+                                      FileSystem& files, Executor& helper) {
+  const bolt::Meta meta = verdict.root->meta;
+  verdict.wal_skipped_to = wal::read_resume_point(files, dir.wal);
+  if (!verdict.wal_skipped_to || !verdict.root->damage.empty() || !meta.root_checksum) {
+    return std::nullopt;
+  }
+  auto found = examine_from(meta.txid, std::move(verdict), dir, config, files, helper);
+  if (!found || !found->log) return std::nullopt;
+  return *std::move(found);
+}
+
+}  // namespace
+
+Result<Verdict> examine(const DataDir& dir, const Config& config, FileSystem& files,
+                        Executor& helper, WalExtent extent) {
+  Verdict verdict;
+  TRUSS_TRY(check_pieces(dir, files, verdict));
+  if (!verdict.db_exists) {
+    TRUSS_TRY(examine_rest(dir, config, files, helper, verdict));
+    return verdict;
+  }
+  auto root = find_starting_root(dir, config, files);
+  if (!root) return Unexpected(explain_lock(dir.db, std::move(root).error()));
+  Verdict plain = verdict;
+  verdict.root = *std::move(root);
+  if (extent == WalExtent::kNeeded) {
+    if (auto usual = examine_needed(verdict, dir, config, files, helper)) return *std::move(usual);
+  }
+  const std::uint64_t txid = verdict.root->meta.txid;
+  const bool older = verdict.root->older;
+  auto found = examine_from(txid, std::move(verdict), dir, config, files, helper);
+  if (found || !older) return found;
+  // The log doesn't go back so far, or lacks something else.
+  auto newest = examine_from(0, std::move(plain), dir, config, files, helper);
+  return newest ? std::move(newest) : std::move(found);
+}
+
+}  // namespace truss::server

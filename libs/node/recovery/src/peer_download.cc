@@ -1,0 +1,56 @@
+#include "peer_download.h"
+
+#include "members/cluster_inquiry.h"
+#include "truss/recovery/received_snapshot.h"
+#include "truss/snap/image.h"
+
+namespace truss::server {
+namespace {
+
+Result<RecordSource> download_from(const Member& peer, const std::string& url,
+                                   const RepairPeers& peers, const Environment& env,
+                                   const std::string& path) {
+  TRUSS_TRY(env.download_database(url, peers.cluster, path));
+  peers.desk.counts().fetched_bytes += env.files.stat(path).value_or(FileInfo()).size;
+  return open_downloaded_database(peers.desk, env.files, path, "member " + id_text(peer.id));
+}
+
+/// The peers' own list has the client URLs, which the damaged data directory may lack.
+std::vector<Member> listed_peers(const RepairPeers& peers, const Environment& env) {
+  ClusterInquiry inquiry(env.queries, peers.desk.executor(), env.runtime.clock(), env.logger);
+  for (auto& list : inquiry.member_lists(peers.members, peers.pin_timeout)) {
+    if (!list || list->cluster != peers.cluster) continue;
+    std::erase_if(list->members, [&](const Member& member) { return member.id == peers.self; });
+    return std::move(list->members);
+  }
+  return {};
+}
+
+}  // namespace
+
+Result<RecordSource> open_downloaded_database(RepairDesk& desk, FileSystem& files,
+                                              const std::string& path, const std::string& name) {
+  TRUSS_ASSIGN(const snap::ImageInfo image, snap::verify_image(files, path));
+  if (!image.hashed) return fail(Code::kCorruption, "the database from " + name + " is incomplete");
+  TRUSS_TRY(verify_received(files, path));
+  const auto views = DatabaseView::of_file(files, path);
+  if (views.empty()) return fail(Code::kCorruption, "the database from " + name + " is unusable");
+  return local_source(desk, name, views.front());
+}
+
+Result<RecordSource> download_peer_database(const RepairPeers& peers,
+                                            const Environment& environment,
+                                            const std::string& path) {
+  Error error{Code::kUnavailable, "no other member has a known client URL"};
+  if (!environment.download_database) return Unexpected(error);
+  for (const Member& peer : listed_peers(peers, environment)) {
+    for (const std::string& url : peer.client_urls) {
+      auto source = download_from(peer, url, peers, environment, path);
+      if (source) return source;
+      error = std::move(source).error();
+    }
+  }
+  return Unexpected(error);
+}
+
+}  // namespace truss::server

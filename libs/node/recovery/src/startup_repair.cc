@@ -1,0 +1,330 @@
+#include "truss/recovery/startup_repair.h"
+
+#include <algorithm>
+#include <future>
+
+#include "truss/recovery/database_rebuild.h"
+#include "truss/recovery/fetched_records.h"
+#include "truss/recovery/log_fit.h"
+#include "peer_download.h"
+#include "truss/recovery/record_matching.h"
+#include "truss/recovery/unreadable_pages.h"
+#include "truss/recovery/received_snapshot.h"
+#include "truss/common/await.h"
+#include "truss/common/space_claims.h"
+
+namespace truss::server {
+namespace {
+
+/// How long a member goes on after all peers have responded without a good copy. They may be
+/// repairing themselves, and may need this member's records for that.
+constexpr Duration kRepairGrace = std::chrono::seconds(10);
+
+class StartupRepair {
+ public:
+  StartupRepair(const DatabaseFault& fault, const Config& config, const Environment& environment,
+                RepairDesk& desk)
+      : config_(config),
+        env_(environment),
+        desk_(desk),
+        dir_(config.dir()),
+        fault_(fault),
+        wal_(fault.wal),
+        damage_(fault.damage),
+        fit_(wal_, dir_, env_.files),
+        quarantine_(env_.files, env_.runtime.clock(), config),
+        fetched_(env_.files, dir_.snap,
+                 env_.free_bytes ? env_.free_bytes(dir_.snap) : std::nullopt) {}
+
+  Result<DatabaseState> rehearse() {
+    rehearsed_.emplace();
+    if (!try_all_targets({})) return Unexpected(*failure_);
+    return *rehearsed_;
+  }
+
+  Result<> repair() {
+    env_.logger.warn("the database is unusable; repairing it", {{"error", damage_.summary}});
+    TRUSS_TRY(make_dirs(env_.files, dir_.snap));
+    const ClusterId cluster(wal_.identity->cluster_id);
+    TRUSS_TRY(desk_.open_early(cluster));
+    const RepairPeers peers{desk_,
+                            cluster,
+                            wal_.identity->node_id,
+                            fault_.peers,
+                            std::chrono::seconds(1) + config_.election_timeout,
+                            config_.request_timeout()};
+    const MonoTime start = env_.runtime.clock().now();
+    for (int round = 0;; ++round) {
+      PeerOffers offers =
+          wait_for<PeerOffers>([&](auto done) { pin_peers(peers, std::move(done)); });
+      cache_reads(offers.sources);
+      const bool hopeless = round > 0 && offers.sources.empty();
+      bool repaired = !hopeless && try_all_targets(offers.sources);
+      if (!repaired && offers.unsupported > 0) repaired = try_download(peers, offers.sources);
+      release_peers(peers);
+      if (repaired) {
+        fetched_.discard();
+        return {};
+      }
+      if (env_.runtime.clock().now() - start >= patience(peers, offers)) {
+        if (offers.unreachable == 0) fetched_.discard();  // Another start would get no further.
+        return fail(Code::kDataLoss, failure_->message + advice(peers, offers));
+      }
+      if (round == 0) {
+        env_.logger.warn("cannot repair the database yet; waiting for the other members",
+                         {{"error", failure_->message}});
+      }
+      desk_.sleep(config_.heartbeat_interval * (2 << std::min(round, 4)));
+    }
+  }
+
+ private:
+  void cache_reads(std::vector<RecordSource>& offered) {
+    std::uint64_t largest = 0;
+    for (RecordSource& source : offered) {
+      largest = std::max(largest, source.state.size_bytes);
+      source = fetched_.cached(std::move(source));
+    }
+    if (!offered.empty()) fetched_.set_database_size(largest);
+  }
+
+  Duration patience(const RepairPeers& peers, const PeerOffers& offers) const {
+    if (offers.unsupported == peers.members.size()) return {};
+    if (offers.unreachable > 0 || failure_->code != Code::kDataLoss) return config_.repair_patience;
+    return std::min(kRepairGrace, config_.repair_patience);
+  }
+
+  std::string advice(const RepairPeers& peers, const PeerOffers& offers) const {
+    std::string text = "; the data directory was not changed";
+    if (failure_->code == Code::kResourceExhausted) return text + "; free some disk space";
+    if (offers.unreachable > 0) return text + "; start the other members, and then this one";
+    if (peers.members.empty() && env_.files.stat(dir_.db).value_or(FileInfo()).size > 0)
+      return text + "; " + salvage_advice(config_);
+    if (offers.unsupported == 0 || peers.members.empty()) {
+      return text + "; restore from a snapshot (see docs/guides/disaster-recovery.md)";
+    }
+    text +=
+        "; members of etcd and of earlier releases do not serve repairs. If the rest of the "
+        "cluster is healthy, run `mv " +
+        dir_.member + " " + dir_.member + ".corrupt";
+    if (!config_.wal_dir.empty()) text += " && mv " + dir_.wal + " " + dir_.wal + ".corrupt";
+    return text + "`, and start this member with the same flags and --rejoin";
+  }
+
+  /// Adds the files that an interrupted installation has left.
+  void add_received_files() {
+    for (const std::string& name :
+         env_.files.list(dir_.snap).value_or(std::vector<std::string>())) {
+      if (!name.ends_with(".snap.db")) continue;
+      for (auto& view : DatabaseView::of_file(env_.files, join_path(dir_.snap, name))) {
+        if (view->has_checksums()) sources_.push_back(local_source(desk_, name, std::move(view)));
+      }
+    }
+  }
+
+  /// Fills `sources_`, and returns how many of them are states of the member's own database.
+  std::size_t gather_sources(const std::vector<RecordSource>& offered) {
+    sources_.clear();
+    for (auto& view : DatabaseView::of_file(env_.files, dir_.db)) {
+      if (fault_.trusts_own_file)
+        sources_.push_back(local_source(desk_, "this member", std::move(view)));
+    }
+    const std::size_t own = sources_.size();
+    add_received_files();
+    std::ranges::copy_if(offered, std::back_inserter(sources_),
+                         [this](const auto& source) { return !fit_.contradicts(source.state); });
+    for (RecordSource& source : sources_) {
+      source = bridged_by_wal(std::move(source), [this]() -> const WalSurvey& { return wal_; });
+    }
+    return own;
+  }
+
+  /// Returns whether the database was replaced. Otherwise `failure_` says why not.
+  bool try_all_targets(const std::vector<RecordSource>& offered) {
+    failure_.reset();
+    const std::size_t own = gather_sources(offered);
+    if (fault_.needs_peer_state) return adopt_newer_state(own);
+    for (std::size_t i = 0; i < own; ++i) {
+      const DatabaseState& state = sources_[i].state;
+      if ((!wal_.intact || fit_.replays_from(state.index)) && attempt(state, {})) return true;
+    }
+    // A member deletes its database if a smaller one does not fit beside it. A replay of the WAL
+    // would fill the disk again.
+    const bool replay_first = exists(env_.files, dir_.db);
+    if (replay_first && replay_wal()) return true;
+    for (std::size_t i = own; i < sources_.size(); ++i) {
+      if (adopt(sources_[i].state)) return true;
+    }
+    if (!replay_first && replay_wal()) return true;
+    return note(no_usable_copy());
+  }
+
+  /// The repair of the WAL needs a state whose term is known. The first `own` sources are local.
+  bool adopt_newer_state(std::size_t own) {
+    const std::uint64_t least = own == 0 ? 0 : sources_.front().state.index;
+    for (std::size_t i = own; i < sources_.size(); ++i) {
+      const DatabaseState& state = sources_[i].state;
+      if (state.term != 0 && state.index >= least && adopt(state)) return true;
+    }
+    return note(no_usable_copy());
+  }
+
+  static Unexpected no_usable_copy() {
+    return fail(Code::kDataLoss,
+                "the WAL is not complete, and no member has offered a usable copy");
+  }
+
+  /// Members of etcd serve only their whole database, through the client API. It is downloaded
+  /// once, unless an interrupted repair has left a complete download that is still usable.
+  bool try_download(const RepairPeers& peers, const std::vector<RecordSource>& offered) {
+    if (std::exchange(has_downloaded_, true)) return false;
+    const std::string path = join_path(dir_.snap, "db.tmp.peer");
+    const auto try_with = [&](RecordSource downloaded) {
+      std::vector<RecordSource> sources = offered;
+      sources.push_back(std::move(downloaded));
+      return try_all_targets(sources);
+    };
+    auto source = open_downloaded_database(desk_, env_.files, path, "an earlier download");
+    bool repaired = source && try_with(*std::move(source));
+    if (!repaired) {
+      sources_.clear();  // They keep the earlier download open.
+      source = download_peer_database(peers, env_, path);
+      if (!source) {
+        env_.logger.warn("failed to download the database of another member",
+                         {{"error", source.error().message}});
+      }
+      repaired = source && try_with(*std::move(source));
+    }
+    (void)env_.files.remove(path);
+    return repaired;
+  }
+
+  bool adopt(const DatabaseState& state) {
+    if (!wal_.intact && state.term != 0) {
+      return attempt(state, raft::SnapshotMark{raft::Index(state.index), raft::Term(state.term)});
+    }
+    if (!wal_.intact || fit_.fits(state)) return attempt(state, std::nullopt);
+    const auto snapshot = fit_.snapshot_for(state);
+    return snapshot && attempt(state, snapshot);
+  }
+
+  bool attempt(DatabaseState target, std::optional<raft::SnapshotMark> snapshot) {
+    for (const RecordSource& source : sources_) {
+      if (source.state.index != target.index) continue;
+      target.revision = std::max(target.revision, source.state.revision);
+    }
+    const std::string path = rehearsed_ ? "" : rebuilt_db_path(dir_.snap);
+    std::vector<RecordSource> sources = sources_;
+    // A complete WAL is replayed instead.
+    auto matching = matching_source(desk_, env_.files, dir_.db, target, sources_,
+                                    wal_.is_complete() ? "" : dir_.wal);
+    if (matching && fault_.trusts_own_file) sources.push_back(*std::move(matching));
+    const auto outcome = wait_for<DatabaseRebuild::Outcome>([&](auto done) {
+      DatabaseRebuild::begin(env_, path, target, std::move(sources), std::move(done));
+    });
+    if (!note(outcome.status)) return false;
+    if (rehearsed_) rehearsed_ = target;
+    return rehearsed_ || note(put_in_place(path, snapshot, outcome.suppliers));
+  }
+
+  bool replay_wal() { return wal_.is_complete() && (rehearsed_ || note(start_empty())); }
+
+  Result<> start_empty() {
+    const std::string path = rebuilt_db_path(dir_.snap);
+    (void)env_.files.remove(path);
+    TRUSS_TRY(bolt::DB::open(env_.files, path, {}));
+    return put_in_place(path, std::nullopt, "all from the WAL");
+  }
+
+  /// Returns null if the database cannot be opened.
+  std::unique_ptr<File> open_corrupt(OpenOptions options) const {
+    return env_.files.open(dir_.db, options).value_or(nullptr);
+  }
+
+  Result<> put_in_place(std::string path, std::optional<raft::SnapshotMark> snapshot,
+                        const std::string& suppliers) {
+    TRUSS_TRY(vacate_pages(env_.files, env_.process, path,
+                           unreadable_pages(open_corrupt({.direct = true}).get(), damage_)));
+    if (snapshot) {
+      // Once the WAL has the snapshot, this file must survive a crash.
+      const std::string received = received_db_path(dir_.snap, snapshot->index);
+      const bool is_new = !exists(env_.files, received);
+      TRUSS_TRY(env_.files.rename(std::exchange(path, received), received));
+      TRUSS_TRY(env_.files.sync_dir(dir_.snap));
+      const Result<> recorded = record_snapshot(*snapshot, path, wal_, config_, env_);
+      // After an error, the WAL lacks the snapshot. Each round would otherwise leave a database.
+      if (!recorded && is_new) (void)env_.files.remove(received);
+      TRUSS_TRY(recorded);
+    }
+    // The record counts toward the limit of repairs, so an interrupted attempt must not leave one.
+    const auto corrupt = open_corrupt({});
+    TRUSS_TRY(env_.files.rename(path, dir_.db));
+    TRUSS_TRY(env_.files.sync_dir(dir_.snap));
+    const std::string kept = keep_corrupt_pages(quarantine_, corrupt.get(), damage_).value_or("");
+    ++desk_.counts().database_repairs;
+    env_.logger.warn("repaired the database",
+                     {{"error", damage_.summary}, {"records", suppliers}, {"set-aside", kept}});
+    return {};
+  }
+
+  /// Keeps the first failure of a round, unless a later one may pass by itself.
+  bool note(const Result<>& status) {
+    if (status) return true;
+    if (is_out_of_space(status.error())) fetched_.discard();
+    const bool passing = status.error().code != Code::kDataLoss;
+    if (!failure_ || (passing && failure_->code == Code::kDataLoss)) failure_ = status.error();
+    return false;
+  }
+
+  /// Runs `begin` on the executor of the desk, and waits until it has called its argument.
+  template <class T, class Begin>
+  T wait_for(Begin begin) {
+    std::promise<T> promise;
+    auto future = promise.get_future();
+    desk_.executor().post([&begin, promise = std::move(promise)]() mutable {
+      begin([result = std::move(promise)](T value) mutable { result.set_value(std::move(value)); });
+    });
+    return await(desk_.executor(), std::move(future));
+  }
+
+  const Config& config_;
+  const Environment& env_;
+  RepairDesk& desk_;
+  const DataDir dir_;
+  const DatabaseFault& fault_;
+  const WalSurvey& wal_;
+  const DatabaseDamage& damage_;
+  const LogFit fit_;
+  Quarantine quarantine_;
+  FetchedRecords fetched_;
+  std::optional<DatabaseState> rehearsed_;  ///< set if nothing may be written
+  bool has_downloaded_ = false;
+  std::vector<RecordSource> sources_;  ///< of the present round, the local ones first
+  std::optional<Error> failure_;
+};
+
+}  // namespace
+
+Result<> repair_database(const DatabaseFault& fault, const Config& config, const Environment& env,
+                         RepairDesk& desk) {
+  const Result<> repaired = StartupRepair(fault, config, env, desk).repair();
+  if (repaired) return {};
+  return fail(Code::kCorruption, fault.damage.summary + "; " + repaired.error().message);
+}
+
+Result<DatabaseState> rehearse_database_repair(const DatabaseFault& fault, const Config& config,
+                                               const Environment& env, RepairDesk& desk) {
+  return StartupRepair(fault, config, env, desk).rehearse();
+}
+
+std::string fsck_command(const Config& config) {
+  return "walctl fsck " + (config.wal_dir.empty() ? "" : "--wal-dir " + config.wal_dir + " ") +
+         config.data_dir;
+}
+
+std::string salvage_advice(const Config& config) {
+  return "restore a backup, or keep the intact records with `boltctl salvage " + config.data_dir +
+         " --to salvaged.db`; `" + fsck_command(config) + "` lists the steps";
+}
+
+}  // namespace truss::server

@@ -1,0 +1,315 @@
+#include "truss/recovery/wal_repair.h"
+
+#include <algorithm>
+
+#include "consensus/raft_position.h"
+#include "entry_search.h"
+#include "truss/recovery/quarantine.h"
+#include "truss/recovery/startup_repair.h"
+#include "start/bootstrap.h"
+#include "truss/apply/database_membership.h"
+#include "truss/raft/codec.h"
+#include "truss/recovery/lost_data.h"
+#include "truss/recovery/snap_files.h"
+#include "truss/snap/snapshotter.h"
+
+namespace truss::server {
+
+WalRepair::WalRepair(Remains remains, const Config& config)
+    : config_(&config),
+      db_(std::move(remains.db)),
+      applied_(db_.meta.consistent_index),
+      salvageable_(remains.salvageable),
+      log_(std::move(remains.log)),
+      snapshot_(std::move(remains.snapshot)) {
+  if (!diagnose()) {
+    log_.corruption.clear();
+    return;
+  }
+  is_copy_ = remains.looks_copied && !config.force_new_cluster && log_.identity && is_only_member();
+  if (!log_.identity) log_.identity = remains.recorded_identity;
+  if (!log_.identity) {
+    obstruct(Obstacle::kNoIdentity, "the member's ID is lost; " + replace_advice(config));
+  } else if (lacks_database()) {
+    obstruct(Obstacle::kDatabaseTooOld,
+             "the database is missing or empty; " + replace_advice(config));
+  } else {
+    keep_bootstrap_recognizable();
+    choose_base();
+    split_entries();
+    if (!has_lost() || !is_alone() || gives_up()) return;
+    obstruct(Obstacle::kNoCopy,
+             lost_text() + ", and no other member has a copy; " +
+                 (salvage_keeps_more() ? salvage_advice(config) : give_up_advice(config)));
+  }
+}
+
+std::optional<WalRepair> WalRepair::plan(Remains remains, const Config& config) {
+  WalRepair repair(std::move(remains), config);
+  if (repair.log_.corruption.empty()) return std::nullopt;
+  return repair;
+}
+
+/// Returns whether there is anything that a new WAL could repair.
+bool WalRepair::diagnose() {
+  if (lacks_database()) return !gives_up() && !log_.corruption.empty();
+  if (applied_ > log_.last.index) note_database_ahead();
+  if (log_.corruption.empty() && applied_ <= log_.last.index && !snapshot_leads_to_database() &&
+      !record_leads_to_database() && consecutive_end(applied_) == log_.last.index) {
+    log_.corruption = config_->dir().snap + ": no intact .snap file matches the start of the WAL";
+  }
+  return !log_.corruption.empty();
+}
+
+/// An applied entry had been synced, so the end of the WAL is lost. A database that does not list
+/// this member was probably copied from elsewhere.
+void WalRepair::note_database_ahead() {
+  log_.end_known = false;
+  const auto is_self = [&](const Member& m) { return m.id == log_.identity->node_id; };
+  if (!log_.corruption.empty() || !log_.identity) return;
+  if (std::ranges::none_of(db_.membership.members, is_self)) return;
+  const DataDir dir = config_->dir();
+  log_.corruption = dir.wal + ": the log ends at entry " + std::to_string(log_.last.index.value()) +
+                    ", but " + dir.db + " has applied entry " + std::to_string(applied_.value());
+}
+
+raft::SnapshotMark WalRepair::kept_end() const {
+  return kept_.empty() ? base() : raft::SnapshotMark{kept_.back().index, kept_.back().term};
+}
+
+bool WalRepair::refers_to_snapshots() const {
+  return std::ranges::any_of(log_.snapshots,
+                             [](const auto& mark) { return mark.index > raft::Index(); });
+}
+
+/// A restored or received database held keys that no entry has.
+bool WalRepair::lacks_database() const {
+  return applied_ == raft::Index() && refers_to_snapshots();
+}
+
+/// A log with only the bootstrap entries may belong to a wiped member, and LostDataGuard
+/// recognizes it by those entries. They are therefore written again. If that is impossible, the
+/// member must assume that it has lost data.
+void WalRepair::keep_bootstrap_recognizable() {
+  if (log_.last.term != kBootstrapTerm || log_.last.index == raft::Index(1)) return;
+  if (!snapshot_.empty() || refers_to_snapshots()) return;
+  auto entries = bootstrap_entries(*config_, ClusterId(log_.identity->cluster_id));
+  // The log of a restored member begins after these entries.
+  only_bootstrap_ = log_.end_known && log_.record && log_.record->log.term_at(raft::Index(1)) &&
+                    entries.size() == log_.last.index.value();
+  if (only_bootstrap_) {
+    log_.entries = std::move(entries);
+  } else if (!is_alone()) {
+    log_.end_known = false;
+  }
+}
+
+/// Returns the last index up to which all entries after `from` are readable.
+raft::Index WalRepair::consecutive_end(raft::Index from) const {
+  auto entry = std::ranges::upper_bound(log_.entries, from, {}, &raft::Entry::index);
+  for (; entry != log_.entries.end() && entry->index == from + 1; ++entry) ++from;
+  return from;
+}
+
+bool WalRepair::snapshot_leads_to_database() const {
+  const bool recorded = base().index == raft::Index() ||
+                        std::ranges::find(log_.snapshots, base()) != log_.snapshots.end();
+  return recorded && consecutive_end(base().index) >= applied_;
+}
+
+/// From 3.6 on, the database has the membership, so a snapshot record needs no `.snap` file.
+bool WalRepair::record_leads_to_database() const {
+  const auto leads = [this](raft::SnapshotMark mark) {
+    return mark.index <= std::min(applied_, log_.state.commit) &&
+           consecutive_end(mark.index) >= applied_;
+  };
+  return db_.meta.storage_version && std::ranges::any_of(log_.snapshots, leads);
+}
+
+/// Keeps the existing snapshot if possible, because older entries can rebuild a corrupt database.
+void WalRepair::choose_base() {
+  std::optional<raft::Term> term = log_.term_at(applied_);
+  const bool term_in_snapshot = db_.meta.term == 0 && base().index == applied_;
+  const raft::Term db_term = term_in_snapshot ? base().term : raft::Term(db_.meta.term);
+  if (db_term != raft::Term() && (!term || (!log_.end_known && *term != db_term))) {
+    if (term) log_.entries.clear();  // The lost records have replaced them.
+    term = db_term;
+  }
+  // No other log exists that could disagree about the term.
+  if (!term && gives_up() && is_alone() && !log_.state.empty()) term = log_.state.term;
+  const bool can_snapshot = term && database_knows_members();
+  // Releases before 0.4.0 refuse a WAL that has neither segment 0 nor a snapshot.
+  const bool needs_first =
+      snapshot_.empty() && applied_ > raft::Index() && can_snapshot && !only_bootstrap_;
+  if (snapshot_leads_to_database() && !needs_first) return;
+  if (!can_snapshot) {
+    const std::string why =
+        "the term or the member list at entry " + std::to_string(applied_.value()) + " is lost";
+    return obstruct(term ? Obstacle::kNoMemberList : Obstacle::kDatabaseTooOld,
+                    why + "; " + replace_advice(*config_));
+  }
+  snapshot_ = make_snapshot({applied_, *term}, stored_membership(db_));
+  snapshot_is_new_ = true;
+}
+
+/// A restore by etcd 3.4 leaves a wrong member list in the database. Truss and later releases of
+/// etcd correct it.
+bool WalRepair::database_knows_members() const {
+  const std::vector<Member>& members = db_.membership.members;
+  if (members.empty()) return false;
+  if (db_.meta.conf_state || log_.record) return true;
+  if (snapshot_.empty()) return log_.snapshots.size() <= 1;
+  const raft::ConfState& conf = snapshot_.metadata.conf_state;
+  const auto listed = [&](const Member& m) {
+    return std::ranges::count(m.is_learner ? conf.learners : conf.voters, m.id) > 0;
+  };
+  return members.size() == conf.voters.size() + conf.learners.size() &&
+         std::ranges::all_of(members, listed);
+}
+
+void WalRepair::split_entries() {
+  const raft::Index end = consecutive_end(base().index);
+  for (const raft::Entry& entry : log_.entries) {
+    if (entry.index <= base().index) continue;
+    (entry.index <= end ? kept_ : stranded_).push_back(entry);
+  }
+}
+
+/// A learner can return entries that are known to be lost, but it cannot prove that none are.
+bool WalRepair::is_alone() const {
+  const bool bootstraps_alone = config_->new_cluster && config_->initial_cluster.size() <= 1;
+  if (db_.membership.members.empty() && !bootstraps_alone) return false;
+  return std::ranges::none_of(members_after_replay(), [&](const auto& member) {
+    const auto& [id, is_learner] = member;
+    return id != log_.identity->node_id.value() && (log_.end_known || !is_learner);
+  });
+}
+
+/// Returns the IDs and roles that the member will know once it has applied the intact part of its
+/// WAL.
+cluster::MemberIds WalRepair::members_after_replay() const {
+  cluster::MemberIds members = cluster::member_ids(db_.membership.members);
+  const raft::Index end = std::min(consecutive_end(applied_), log_.state.commit);
+  for (const raft::Entry& entry : log_.entries) {
+    if (entry.index <= applied_ || entry.index > end) continue;
+    if (entry.type != raft::EntryType::kConfChange) continue;
+    const auto change = raft::decode_conf_change(entry.data.view());
+    if (change) cluster::replay_change(*change, members);
+  }
+  return members;
+}
+
+/// Counts the membership changes that the database has not applied.
+std::size_t WalRepair::count_member_changes() const {
+  return static_cast<std::size_t>(
+      std::ranges::count_if(log_.entries, [this](const raft::Entry& entry) {
+        return entry.index > applied_ && entry.type != raft::EntryType::kNormal;
+      }));
+}
+
+/// Whether the database lists no other member, and no entry in the WAL is about to add one.
+bool WalRepair::is_only_member() const {
+  return db_.membership.members.size() + count_member_changes() == 1 && is_alone() &&
+         std::ranges::all_of(db_.membership.members,
+                             [this](const Member& m) { return m.id == log_.identity->node_id; });
+}
+
+raft::HardState WalRepair::hard_state() const {
+  raft::HardState state = log_.state;
+  if (base().term > state.term) state = {base().term, raft::kNoNode, state.commit};
+  state.commit = std::min(std::max(state.commit, applied_), kept_end().index);
+  // The only voter has committed whatever it has synced.
+  if (has_lost() && is_alone()) state.commit = kept_end().index;
+  // The first of several bootstrap entries would make this member the only voter.
+  if (has_lost() && !is_alone() && applied_ == raft::Index() && kept_.size() == 1) {
+    state.commit = raft::Index();
+  }
+  return state;
+}
+
+/// A member that cannot tell what it has lost, or who its peers are, finds out after its start.
+Result<> WalRepair::ask_peers(const Environment& env, RepairDesk& desk, bool restored_backup) {
+  const std::vector<Member>& members = db_.membership.members;
+  if (!has_lost() || gives_up() || !log_.end_known || members.empty() ||
+      count_member_changes() > 0 || exists(env.files, config_->dir().lost_data())) {
+    return {};
+  }
+  env.logger.warn("the WAL has lost entries; asking the other members for a copy",
+                  {{"corruption", log_.corruption}, {"lost", lost_text()}});
+  // Only the responses of all voters can show that the whole cluster was rolled back. A member
+  // that recorded a loss before then would wait for entries that no longer exist.
+  const Duration patience = restored_backup ? config_->repair_patience : Duration();
+  TRUSS_ASSIGN(const auto lost, find_entries_without_copy(log_, kept_end(), members, patience,
+                                                          *config_, env.runtime.clock(), desk));
+  if (!lost) return {};
+  obstruct(Obstacle::kNoCopy,
+           *lost + ", and no other member has a copy; stop all members; " +
+               give_up_advice(*config_) +
+               "; then add the other members again (see docs/guides/disaster-recovery.md)");
+  return {};
+}
+
+Result<> WalRepair::write(const Environment& env) const {
+  const DataDir dir = config_->dir();
+  // The new WAL drops entries that the database covers. The process that wrote the database may
+  // have ended before it synced the last transaction or the file's name.
+  if (exists(env.files, dir.db)) {
+    TRUSS_ASSIGN(const auto db, env.files.open(dir.db, {}));
+    TRUSS_TRY(db->sync_data());
+    TRUSS_TRY(env.files.sync_dir(dir.snap));
+  }
+  if (!exists(env.files, dir.wal)) {
+    TRUSS_TRY(env.files.make_dir(dir.wal));
+    TRUSS_TRY(env.files.sync_dir(join_path(dir.wal, "..")));
+  }
+  if (has_lost() && !is_alone()) {
+    const raft::SnapshotMark floor = log_.end_known ? log_.last : raft::SnapshotMark();
+    TRUSS_TRY(record_lost_entries(env.files, *config_, floor, stranded_));
+  }
+  if (snapshot_is_new_) {
+    TRUSS_TRY(snap::Snapshotter(env.files, env.logger, dir.snap).save(snapshot_));
+  }
+  wal::Rewrite contents{*log_.identity, {base(), std::nullopt}, kept_, hard_state()};
+  if (db_.meta.conf_state && !snapshot_.empty()) {
+    contents.snapshot.conf_state = snapshot_.metadata.conf_state;
+  }
+  std::vector<wal::SegmentName> keep = log_.corrupt_segments;
+  if (has_lost()) keep = wal::list_segments(env.files, dir.wal).value_or(keep);
+  if (has_lost() && !log_.corrupt_segments.empty()) {
+    const std::uint64_t first = log_.corrupt_segments.front().sequence;
+    std::erase_if(keep, [&](const wal::SegmentName& name) { return name.sequence < first; });
+  }
+  TRUSS_TRY(wal::rewrite(env.files, dir.wal, contents, keep));
+  // The corrupt segments stay in the WAL directory, so this file only counts the repair.
+  (void)Quarantine(env.files, env.runtime.clock(), *config_).keep("wal", log_.corruption + "\n");
+  env.logger.warn("repaired a corrupt WAL; the corrupt segments are kept as *.corrupt",
+                  {{"corruption", log_.corruption},
+                   {"snapshot-index", base().index.value()},
+                   {"last-index", kept_end().index.value()},
+                   {"lost", has_lost() ? lost_text() : "nothing"}});
+  return {};
+}
+
+std::string WalRepair::lost_text() const {
+  const std::string end = std::to_string(kept_end().index.value());
+  if (!log_.end_known) return "any entries after " + end + " are lost";
+  return lost_entries_text(kept_end().index, stranded_, log_.last.index);
+}
+
+void WalRepair::obstruct(Obstacle obstacle, std::string why) {
+  if (obstacle_ != Obstacle::kNone) return;
+  obstacle_ = obstacle;
+  why_ = std::move(why);
+}
+
+Error WalRepair::refusal(const std::string& why) const {
+  return {Code::kCorruption, log_.corruption + "; the WAL was not changed: " + why};
+}
+
+std::string replace_advice(const Config& config) {
+  return "if the rest of the cluster is healthy, move " + config.data_dir +
+         (config.wal_dir.empty() ? "" : " and " + config.wal_dir) +
+         " aside and start the member with --rejoin; otherwise run `" + fsck_command(config) + "`";
+}
+
+}  // namespace truss::server
