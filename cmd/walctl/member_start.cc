@@ -18,7 +18,7 @@
 namespace truss::walctl {
 namespace {
 
-using Outcome = server::StartForecast::Outcome;
+using Outcome = recovery::StartForecast::Outcome;
 
 struct OutcomeWords {
   const char* name;
@@ -37,9 +37,9 @@ const OutcomeWords& words_for(Outcome outcome) {
 }
 
 /// Returns nullopt unless the snapshot directory is the `member/snap` of some data directory.
-std::optional<server::Config> config_of(const datadir::DataDir& where) {
+std::optional<recovery::Settings> config_of(const datadir::DataDir& where) {
   const std::string& member = where.member;
-  server::Config config;
+  recovery::Settings config;
   config.wal_dir = where.wal;
   config.map_populate = false;
   config.data_dir = parent_path(member);
@@ -55,20 +55,18 @@ std::optional<server::Config> config_of(const datadir::DataDir& where) {
 template <class Body>
 auto with_offline_member(FileSystem& files, Process& process, const Body& body) {
   ThreadRuntime runtime;
-  SeededRandom random(0);
   NullLogger logger;
-  cluster::NullTransport transport;
-  server::Environment env{runtime, files, random, logger, process, transport};
+  recovery::Services env{runtime, files, logger, process};
   env.identify_file = identify_file;
   return body(env);
 }
 
-server::StartForecast forecast_of(Session& session, const server::Config& config,
-                                  bool undecodable) {
+recovery::StartForecast forecast_of(Session& session, const recovery::Settings& config,
+                                    bool undecodable) {
   tool::UnlockedFiles files(session.files);
   return with_offline_member(files, session.environment.process,
-                             [&](const server::Environment& env) {
-                               return server::forecast_start(config, env, undecodable);
+                             [&](const recovery::Services& env) {
+                               return recovery::forecast_start(config, env, undecodable);
                              });
 }
 
@@ -125,7 +123,7 @@ MemberStart forecast_member(Session& session, const datadir::DataDir& where,
       !tool::held_by(evidence.segments.back().path).empty()) {
     return std::nullopt;
   }
-  server::StartForecast forecast =
+  recovery::StartForecast forecast =
       forecast_of(session, *config, evidence.db_lost() && !evidence.db_loads);
   // The forecast has no --initial-cluster, from which a real member takes its peers' addresses.
   if (forecast.outcome == Outcome::kRefuses && !evidence.db &&
@@ -172,7 +170,7 @@ MemberStart require_writable(MemberStart member, const datadir::DataDir& where,
   for (const std::string& path : {where.wal, where.snap, where.db, evidence.segments.back().path}) {
     const int error = ::access(path.c_str(), W_OK) == 0 ? 0 : errno;
     if (error != EROFS && (error != EACCES || !is_owner)) continue;
-    return server::StartForecast{
+    return recovery::StartForecast{
         Outcome::kRefuses,
         {"unusable"},
         path +
@@ -185,7 +183,7 @@ MemberStart require_writable(MemberStart member, const datadir::DataDir& where,
 
 Result<> repair_as_member(Session& session, const datadir::DataDir& where,
                           const waltool::Evidence& evidence, bool discard_lost) {
-  server::Config config = config_of(where).value();
+  recovery::Settings config = config_of(where).value();
   config.force_new_cluster = discard_lost;
   const datadir::DataDir paths = config.dir();
   if (where.snap.empty()) {
@@ -193,8 +191,8 @@ Result<> repair_as_member(Session& session, const datadir::DataDir& where,
     TRUSS_TRY(session.files.sync_dir(paths.member));
   }
   const Result<> repaired = with_offline_member(
-      session.files, session.environment.process, [&](const server::Environment& env) {
-        return server::repair_data_dir(config, env, evidence.db_lost() && !evidence.db_loads);
+      session.files, session.environment.process, [&](const recovery::Services& env) {
+        return recovery::repair_data_dir(config, env, evidence.db_lost() && !evidence.db_loads);
       });
   for (const std::string& dir : {where.wal, paths.snap, paths.quarantine()}) {
     if (exists(session.files, dir)) TRUSS_TRY(session.environment.names.keep_owner(where.wal, dir));
@@ -290,7 +288,7 @@ std::vector<std::string> remember_command(const Session& session,
   return cluster::with_revision_bump(std::move(remember));
 }
 
-std::string member_start_text(const server::StartForecast& member) {
+std::string member_start_text(const recovery::StartForecast& member) {
   std::string cases;
   for (const std::string& name : member.cases) cases += (cases.empty() ? "" : ", ") + name;
   return std::string("A Truss member ") + words_for(member.outcome).sentence + " (" + cases + ")" +

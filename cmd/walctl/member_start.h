@@ -13,7 +13,7 @@ namespace truss::walctl {
 
 /// What a Truss member with default flags would do. It is nullopt if a member is running, or if the
 /// files are not laid out as a data directory.
-using MemberStart = std::optional<server::StartForecast>;
+using MemberStart = std::optional<recovery::StartForecast>;
 
 /// Also records the forecast in `evidence`. Takes no lock and writes nothing.
 MemberStart forecast_member(Session& session, const datadir::DataDir& where,
@@ -30,7 +30,7 @@ MemberStart require_writable(MemberStart member, const datadir::DataDir& where,
 /// Carries out the repairs that the member would make, and gives new files the owner of the WAL.
 /// Invariant: forecast_member() has set `evidence.member_recovers`, or `discard_lost` is set and
 /// may_discard_lost() holds.
-/// Errors: those of server::repair_data_dir().
+/// Errors: those of recovery::repair_data_dir().
 Result<> repair_as_member(Session& session, const datadir::DataDir& where,
                           const waltool::Evidence& evidence, bool discard_lost);
 
@@ -50,7 +50,7 @@ std::vector<std::string> advise(Session& session, const datadir::DataDir& where,
 std::vector<std::string> remember_command(const Session& session,
                                           const waltool::Survivor& survivor);
 
-std::string member_start_text(const server::StartForecast& member);
+std::string member_start_text(const recovery::StartForecast& member);
 /// Writes the JSON field `member`, unless there is no forecast.
 void write_member_start(tool::JsonWriter& json, const MemberStart& member);
 

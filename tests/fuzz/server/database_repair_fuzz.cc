@@ -2,14 +2,14 @@
 #include <cstdint>
 #include <string>
 
-#include "truss/recovery/database_protocol.h"
 #include "truss/common/check.h"
 #include "truss/common/coding.h"
 #include "truss/common/crc32c.h"
+#include "truss/recovery/database_protocol.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace truss;
-  using namespace truss::server;
+  using namespace truss::recovery;
   std::string bytes(reinterpret_cast<const char*>(data), size);
   const std::uint32_t crc = crc32c(bytes);
   bytes.resize(size + sizeof crc);

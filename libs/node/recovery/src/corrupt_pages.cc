@@ -5,7 +5,7 @@
 #include "truss/bolt/meta_pages.h"
 #include "truss/schema/readable.h"
 
-namespace truss::server {
+namespace truss::recovery {
 namespace {
 
 constexpr std::size_t kMaxNamedPages = 8;
@@ -47,4 +47,4 @@ Result<std::string> keep_corrupt_pages(Quarantine& quarantine, File* file,
                          damage.summary + (file != nullptr ? page_dump(*file, damage) : "\n"));
 }
 
-}  // namespace truss::server
+}  // namespace truss::recovery

@@ -4,7 +4,7 @@
 #include "truss/common/message.h"
 #include "truss/schema/revision.h"
 
-namespace truss::server {
+namespace truss::recovery {
 namespace {
 
 constexpr std::size_t kMessageCrcBytes = 4;
@@ -161,4 +161,4 @@ Result<DatabaseResponse> decode_database_response(ByteView bytes) {
   return response;
 }
 
-}  // namespace truss::server
+}  // namespace truss::recovery

@@ -5,7 +5,7 @@
 #include "truss/common/text.h"
 #include "truss/schema/revision.h"
 
-namespace truss::server {
+namespace truss::recovery {
 namespace {
 
 constexpr int kMaxSourceFailures = 3;
@@ -40,7 +40,7 @@ std::string rebuilt_db_path(const std::string& snap_dir) {
   return join_path(snap_dir, "db.tmp.repair");
 }
 
-void DatabaseRebuild::begin(const Environment& environment, std::string path,
+void DatabaseRebuild::begin(const Services& environment, std::string path,
                             const DatabaseState& target, std::vector<RecordSource> sources,
                             Done done) {
   const auto rebuild = std::make_shared<DatabaseRebuild>(environment.files, std::move(path), target,
@@ -50,7 +50,7 @@ void DatabaseRebuild::begin(const Environment& environment, std::string path,
   created ? rebuild->advance() : rebuild->finish(created);
 }
 
-Result<> DatabaseRebuild::create(const Environment& environment) {
+Result<> DatabaseRebuild::create(const Services& environment) {
   if (target_.revision == 0) {
     return fail(Code::kDataLoss, "no member has an intact copy of the newest revisions");
   }
@@ -172,4 +172,4 @@ void DatabaseRebuild::finish(Result<> status) {
   done_(std::move(outcome));
 }
 
-}  // namespace truss::server
+}  // namespace truss::recovery

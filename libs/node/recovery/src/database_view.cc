@@ -6,7 +6,7 @@
 #include "truss/schema/key_value.h"
 #include "truss/schema/records.h"
 
-namespace truss::server {
+namespace truss::recovery {
 namespace {
 
 constexpr std::size_t kRecordChunkBytes = 1 << 20;
@@ -198,4 +198,4 @@ Result<RecordChunk> DatabaseView::read(const RecordQuery& query) {
   return read_range(query, end);
 }
 
-}  // namespace truss::server
+}  // namespace truss::recovery

@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <memory>
 
-#include "truss/recovery/log_gap.h"
 #include "truss/cluster/membership.h"
+#include "truss/recovery/log_gap.h"
 #include "truss/wal/sync_record.h"
 
-namespace truss::server {
+namespace truss::recovery {
 namespace {
 
 constexpr int kEntrySearchTimeouts = 10;
@@ -42,7 +42,7 @@ bool can_catch_up_from(const Member& peer, const wal::Salvage& log, LogGap& gap,
 
 Result<std::optional<std::string>> find_entries_without_copy(
     const wal::Salvage& log, raft::SnapshotMark end, const std::vector<Member>& members,
-    Duration patience, const Config& config, Clock& clock, RepairDesk& desk) {
+    Duration patience, const Settings& config, Clock& clock, RepairDesk& desk) {
   // The handler outlives this call, so it has its own copy of the log.
   desk.handle(kLostEntriesExtension, [own = std::make_shared<const wal::Salvage>(log)](
                                          const std::string& body, RepairDesk::Reply reply) {
@@ -68,4 +68,4 @@ Result<std::optional<std::string>> find_entries_without_copy(
   }
 }
 
-}  // namespace truss::server
+}  // namespace truss::recovery

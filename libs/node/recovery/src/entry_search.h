@@ -4,11 +4,11 @@
 #include <string>
 #include <vector>
 
-#include "truss/recovery/repair_desk.h"
 #include "truss/raft/snapshot_mark.h"
+#include "truss/recovery/repair_desk.h"
 #include "truss/wal/salvage.h"
 
-namespace truss::server {
+namespace truss::recovery {
 
 /// Finds out whether a member could catch up, before it replaces its WAL. Meanwhile, the member
 /// serves its own entries to peers that do the same. The rules are those of LogGap.
@@ -24,6 +24,6 @@ namespace truss::server {
 /// Errors: the peer port cannot be opened. Thread: the one that starts the server.
 Result<std::optional<std::string>> find_entries_without_copy(
     const wal::Salvage& log, raft::SnapshotMark end, const std::vector<Member>& members,
-    Duration patience, const Config& config, Clock& clock, RepairDesk& desk);
+    Duration patience, const Settings& config, Clock& clock, RepairDesk& desk);
 
-}  // namespace truss::server
+}  // namespace truss::recovery

@@ -3,13 +3,13 @@
 #include <algorithm>
 #include <array>
 
-#include "truss/recovery/database_rebuild.h"
 #include "truss/common/coding.h"
 #include "truss/common/crc32c.h"
 #include "truss/common/own_files.h"
+#include "truss/recovery/database_rebuild.h"
 #include "truss/schema/revision.h"
 
-namespace truss::server {
+namespace truss::recovery {
 namespace {
 
 /// A frame is four little-endian words and an encoded DatabaseResponse, which has its own CRC. The
@@ -165,4 +165,4 @@ void FetchedRecords::append(const BucketPosition& from, const RecordChunk& chunk
   end_ = frame.offset + frame.length;
 }
 
-}  // namespace truss::server
+}  // namespace truss::recovery

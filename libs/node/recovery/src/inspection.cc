@@ -3,17 +3,17 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "truss/bolt/verify.h"
 #include "truss/recovery/database_view.h"
 #include "truss/recovery/known_peers.h"
 #include "truss/recovery/log_fit.h"
-#include "truss/recovery/wal_location.h"
-#include "truss/bolt/verify.h"
 #include "truss/recovery/lost_data.h"
 #include "truss/recovery/snap_files.h"
+#include "truss/recovery/wal_location.h"
 #include "truss/snap/snapshotter.h"
 #include "truss/wal/copy.h"
 
-namespace truss::server {
+namespace truss::recovery {
 namespace {
 
 /// If the WAL is corrupt too, only a second repair can fit the database to the repaired WAL.
@@ -28,7 +28,7 @@ struct StartingDb {
   bool is_foreign() const { return summary.foreign && !older; }
 };
 
-Result<StartingDb> read_starting_db(const DataDir& dir, const Config& config, FileSystem& files) {
+Result<StartingDb> read_starting_db(const DataDir& dir, const Settings& config, FileSystem& files) {
   if (!exists(files, dir.db)) return StartingDb();
   TRUSS_ASSIGN(const auto root,
                bolt::find_sound_root(files, dir.db, config.processors, config.map_populate));
@@ -91,7 +91,7 @@ raft::Snapshot covered_snapshot(const DataDir& dir, FileSystem& files, raft::Ind
 /// Gathers the facts that examine() does not supply.
 class Inspector {
  public:
-  Inspector(const Config& config, const Environment& env, const RecoveryProgress& progress,
+  Inspector(const Settings& config, const Services& env, const RecoveryProgress& progress,
             DirectoryFacts& facts)
       : config_(config),
         env_(env),
@@ -255,8 +255,8 @@ class Inspector {
 
   std::string undecodable_text() const { return dir_.db + ": the records cannot be decoded"; }
 
-  const Config& config_;
-  const Environment& env_;
+  const Settings& config_;
+  const Services& env_;
   const RecoveryProgress progress_;
   DirectoryFacts& facts_;
   const DataDir dir_;
@@ -265,7 +265,7 @@ class Inspector {
 
 }  // namespace
 
-DirectoryFacts inspect_directory(const Config& config, const Environment& env, Executor& helper,
+DirectoryFacts inspect_directory(const Settings& config, const Services& env, Executor& helper,
                                  const RecoveryProgress& progress) {
   // Without syncs, the sync record is not maintained, so its resume point could not be withdrawn.
   const bool reads_all = progress.verify_all || progress.wal_rewritten ||
@@ -283,7 +283,7 @@ DirectoryFacts inspect_directory(const Config& config, const Environment& env, E
 }
 
 DirectoryFacts facts_after_repair(const DirectoryFacts& facts, const DatabaseState& state,
-                                  const Config& config, const Environment& env) {
+                                  const Settings& config, const Services& env) {
   const DatabaseFault& fault = *facts.database_fault;
   const std::string path = config.dir().db;
   const auto corrupt = read_db_summary(env.files, path);
@@ -308,4 +308,4 @@ DirectoryFacts facts_after_repair(const DirectoryFacts& facts, const DatabaseSta
   return after;
 }
 
-}  // namespace truss::server
+}  // namespace truss::recovery

@@ -4,7 +4,6 @@
 #include <map>
 #include <set>
 
-#include "members/cluster_inquiry.h"
 #include "truss/apply/db_summary.h"
 #include "truss/cluster/member_json.h"
 #include "truss/raft/codec.h"
@@ -12,7 +11,7 @@
 #include "truss/snap/snapshotter.h"
 #include "truss/snap/v2_store.h"
 
-namespace truss::server {
+namespace truss::recovery {
 namespace {
 
 struct Roster {
@@ -56,7 +55,7 @@ void apply_to_roster(const raft::Entry& entry, bool committed, Roster& roster) {
   }
 }
 
-void add_initial_peers(const Config& config, std::vector<Member>& peers) {
+void add_initial_peers(const Settings& config, std::vector<Member>& peers) {
   for (const auto& [name, urls] : config.initial_cluster) {
     const auto same = [wanted = canonical_urls(urls)](const Member& peer) {
       return canonical_urls(peer.peer_urls) == wanted;
@@ -70,7 +69,7 @@ void add_initial_peers(const Config& config, std::vector<Member>& peers) {
 
 }  // namespace
 
-std::vector<Member> known_peers(const DataDir& dir, const Config& config, FileSystem& files,
+std::vector<Member> known_peers(const DataDir& dir, const Settings& config, FileSystem& files,
                                 const WalSurvey& wal) {
   Roster roster = newest_roster(dir, files);
   for (const raft::Entry& entry : wal.conf_changes) {
@@ -94,14 +93,14 @@ std::vector<Member> known_peers(const DataDir& dir, const Config& config, FileSy
   return peers;
 }
 
-std::vector<Member> known_peers(const DataDir& dir, const Config& config, FileSystem& files) {
+std::vector<Member> known_peers(const DataDir& dir, const Settings& config, FileSystem& files) {
   return known_peers(dir, config, files, survey_wal(files, dir.wal));
 }
 
-bool in_initial_cluster(const Config& config, const Member& peer) {
+bool in_initial_cluster(const Settings& config, const Member& peer) {
   return std::ranges::any_of(config.initial_cluster, [&](const auto& listed) {
     return canonical_urls(listed.second) == canonical_urls(peer.peer_urls);
   });
 }
 
-}  // namespace truss::server
+}  // namespace truss::recovery

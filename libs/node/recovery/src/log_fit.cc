@@ -3,17 +3,17 @@
 #include <algorithm>
 #include <set>
 
-#include "truss/recovery/database_view.h"
 #include "truss/apply/database_membership.h"
 #include "truss/apply/level.h"
 #include "truss/cluster/membership.h"
 #include "truss/raft/codec.h"
+#include "truss/recovery/database_view.h"
 #include "truss/recovery/lost_data.h"
 #include "truss/recovery/snap_files.h"
 #include "truss/snap/snapshotter.h"
 #include "truss/wal/wal.h"
 
-namespace truss::server {
+namespace truss::recovery {
 namespace {
 
 Result<raft::Snapshot> snapshot_of(raft::SnapshotMark mark, const DbSummary& db,
@@ -198,7 +198,7 @@ Result<> check_database_belongs(const DbSummary& db, const WalSurvey& wal, const
 }
 
 Result<> record_snapshot(raft::SnapshotMark mark, const std::string& db_path, const WalSurvey& wal,
-                         const Config& config, const Environment& environment) {
+                         const Settings& config, const Services& environment) {
   const DataDir dir = config.dir();
   TRUSS_ASSIGN(const DbSummary db, read_db_summary(environment.files, db_path));
   if (!wal.intact && db.meta.term != 0) return {};
@@ -226,4 +226,4 @@ Result<> record_snapshot(raft::SnapshotMark mark, const std::string& db_path, co
   return {};
 }
 
-}  // namespace truss::server
+}  // namespace truss::recovery

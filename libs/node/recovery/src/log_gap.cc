@@ -6,7 +6,7 @@
 #include "truss/recovery/lost_data.h"
 #include "truss/wal/sync_record.h"
 
-namespace truss::server {
+namespace truss::recovery {
 namespace {
 
 constexpr std::uint64_t kMaxRestoredBytes = 4 << 20;
@@ -140,4 +140,4 @@ bool LogGap::has_no_copy(const raft::ConfState& conf) const {
          2 * std::ranges::count_if(conf.voters, intact) <= std::ssize(conf.voters);
 }
 
-}  // namespace truss::server
+}  // namespace truss::recovery

@@ -10,18 +10,17 @@
 #include "truss/common/join.h"
 #include "truss/common/own_files.h"
 #include "truss/raft/codec.h"
-#include "truss/server/config.h"
-#include "truss/server/vocabulary.h"
+#include "truss/recovery/settings.h"
 #include "truss/wal/sync_record.h"
 
-namespace truss::server {
+namespace truss::recovery {
 
 namespace {
 
 constexpr std::uint64_t kMaxMarkerBytes = 4096;
 
 /// The file holds a CRC-32C, and a raft message with the floor and the entries.
-Result<> save_stranded_entries(FileSystem& files, const Config& config, raft::SnapshotMark floor,
+Result<> save_stranded_entries(FileSystem& files, const Settings& config, raft::SnapshotMark floor,
                                std::vector<raft::Entry> entries) {
   raft::Message message;
   message.index = floor.index;
@@ -35,7 +34,7 @@ Result<> save_stranded_entries(FileSystem& files, const Config& config, raft::Sn
 
 }  // namespace
 
-std::string lost_data_advice(const Config& config, raft::NodeId id) {
+std::string lost_data_advice(const Settings& config, raft::NodeId id) {
   return "member " + id_text(id) + " has already been bootstrapped, but " + config.data_dir +
          " lacks its data, so the member must not vote. Check --data-dir. If the data is lost, "
          "replace the member (see docs/guides/membership.md): run `etcdctl member remove " +
@@ -48,7 +47,7 @@ std::string lost_data_advice(const Config& config, raft::NodeId id) {
          "restart the member on an empty directory with --rejoin";
 }
 
-std::string last_copy_advice(const Config& config) {
+std::string last_copy_advice(const Settings& config) {
   std::vector<std::string> members;
   for (const std::string& url : config.advertise_peer_urls)
     members.push_back(config.name + "=" + url);
@@ -68,7 +67,7 @@ std::string lost_entries_text(raft::Index end, std::span<const raft::Entry> stra
   return "entries " + std::to_string(first) + " to " + std::to_string(through) + " are lost";
 }
 
-std::string give_up_advice(const Config& config) {
+std::string give_up_advice(const Settings& config) {
   return "restore a backup, or give up the lost entries and all later ones: copy " +
          config.data_dir +
          ", and start this member once with its usual flags and --force-new-cluster " +
@@ -77,7 +76,7 @@ std::string give_up_advice(const Config& config) {
 
 /// The file holds `KIND LEADER INDEX FLOOR-INDEX FLOOR-TERM` in hexadecimal, or is empty for a
 /// wiped directory. Earlier releases omit the floor.
-Result<std::optional<LostData>> load_lost_data(FileSystem& files, const Config& config) {
+Result<std::optional<LostData>> load_lost_data(FileSystem& files, const Settings& config) {
   const auto text = read_file(files, config.dir().lost_data(), kMaxMarkerBytes);
   if (!text && text.error().code == Code::kNotFound) return std::nullopt;
   // A file of this size is corrupt, so it is treated like any other unreadable marker.
@@ -101,7 +100,7 @@ Result<std::optional<LostData>> load_lost_data(FileSystem& files, const Config& 
   return loss;
 }
 
-Result<> save_lost_data(FileSystem& files, const Config& config, const LostData& loss) {
+Result<> save_lost_data(FileSystem& files, const Settings& config, const LostData& loss) {
   const std::string stranded = config.dir().stranded_entries();
   std::string text;
   if (loss.kind != LostData::Kind::kWiped) {
@@ -117,7 +116,7 @@ Result<> save_lost_data(FileSystem& files, const Config& config, const LostData&
   return replace_file(files, config.dir().lost_data(), text);
 }
 
-Result<> record_lost_entries(FileSystem& files, const Config& config, raft::SnapshotMark floor,
+Result<> record_lost_entries(FileSystem& files, const Settings& config, raft::SnapshotMark floor,
                              std::vector<raft::Entry> stranded) {
   TRUSS_ASSIGN(const auto earlier, load_lost_data(files, config));
   if (earlier && earlier->kind == LostData::Kind::kWiped) return {};
@@ -138,7 +137,7 @@ Result<> record_lost_entries(FileSystem& files, const Config& config, raft::Snap
   return save_lost_data(files, config, loss);
 }
 
-std::vector<raft::Entry> load_stranded_entries(FileSystem& files, const Config& config,
+std::vector<raft::Entry> load_stranded_entries(FileSystem& files, const Settings& config,
                                                raft::SnapshotMark floor) {
   const auto bytes = read_file(files, config.dir().stranded_entries());
   if (!bytes || bytes->size() < sizeof(std::uint32_t)) return {};
@@ -149,7 +148,7 @@ std::vector<raft::Entry> load_stranded_entries(FileSystem& files, const Config& 
   return std::move(message->entries);
 }
 
-Result<> clear_lost_data(FileSystem& files, const Config& config) {
+Result<> clear_lost_data(FileSystem& files, const Settings& config) {
   const std::string path = config.dir().lost_data();
   if (!exists(files, path)) return {};
   (void)files.remove(config.dir().stranded_entries());
@@ -157,4 +156,4 @@ Result<> clear_lost_data(FileSystem& files, const Config& config) {
   return files.sync_dir(parent_path(path));
 }
 
-}  // namespace truss::server
+}  // namespace truss::recovery

@@ -3,13 +3,13 @@
 #include <algorithm>
 #include <cerrno>
 
-#include "truss/recovery/log_fit.h"
-#include "truss/recovery/received_snapshot.h"
 #include "truss/apply/database_membership.h"
 #include "truss/apply/log_request.h"
 #include "truss/apply/v2_keys.h"
 #include "truss/bolt/bolt.h"
 #include "truss/common/mapping_faults.h"
+#include "truss/recovery/log_fit.h"
+#include "truss/recovery/received_snapshot.h"
 #include "truss/snap/snap_file.h"
 #include "truss/snap/v2_store.h"
 #include "truss/wal/maintenance.h"
@@ -17,7 +17,7 @@
 #include "truss/wal/salvage.h"
 #include "truss/wal/segment.h"
 
-namespace truss::server {
+namespace truss::recovery {
 namespace {
 
 constexpr std::uint64_t kMaxSnapBytes = std::uint64_t{512} << 20;
@@ -160,7 +160,7 @@ Result<> check_unreached(const DataDir& dir, const wal::ReadResult& log, const V
 
 /// Damage in the middle of the last segment looks like its end. Cutting there would drop entries
 /// that were synced, and perhaps answered.
-Result<> check_holes(const DataDir& dir, const Config& config, FileSystem& files,
+Result<> check_holes(const DataDir& dir, const Settings& config, FileSystem& files,
                      const wal::ReadLimits& limits) {
   if (config.unsafe_no_fsync) return {};
   TRUSS_ASSIGN(const auto hole, wal::find_hole(files, dir.wal, limits));
@@ -184,7 +184,7 @@ Result<> check_origin(const DataDir& dir, FileSystem& files, const wal::ReadResu
   return check_database_belongs(verdict.db, survey_wal(files, dir.wal), dir, files);
 }
 
-Result<> check_log(const DataDir& dir, const Config& config, FileSystem& files,
+Result<> check_log(const DataDir& dir, const Settings& config, FileSystem& files,
                    wal::ReadResult& log, Verdict& verdict) {
   if (log.metadata.empty()) {
     return refuse(dir.wal,
@@ -238,7 +238,7 @@ Result<> check_rebuildable(const DataDir& dir, const std::vector<wal::SnapshotRe
 
 }  // namespace
 
-wal::ReadLimits read_limits(const Config& config, CompatLevel level, Executor& helper) {
+wal::ReadLimits read_limits(const Settings& config, CompatLevel level, Executor& helper) {
   return {level == CompatLevel::k34 ? wal::k34RecordLimitBytes : 0,
           config.processors > 1 ? &helper : nullptr};
 }
@@ -263,8 +263,8 @@ void forget_restored_versions(Verdict& verdict) {
 }
 
 /// Looks at all but the db, whose facts `verdict` has.
-Result<> examine_rest(const DataDir& dir, const Config& config, FileSystem& files, Executor& helper,
-                      Verdict& verdict) {
+Result<> examine_rest(const DataDir& dir, const Settings& config, FileSystem& files,
+                      Executor& helper, Verdict& verdict) {
   const raft::SnapshotMark likely = likely_snapshot(dir, files, verdict.db);
   Executor* const reader = config.processors > 1 ? &helper : nullptr;
   TRUSS_ASSIGN(wal::WholeLog whole,
@@ -308,7 +308,7 @@ void preload_small_database(const std::string& path, FileSystem& files) {
   if (const auto mapping = (*file)->map(bytes, {})) (void)is_readable(**file, **mapping, bytes);
 }
 
-Result<StartingRoot> find_starting_root(const DataDir& dir, const Config& config,
+Result<StartingRoot> find_starting_root(const DataDir& dir, const Settings& config,
                                         FileSystem& files) {
   if (config.map_populate) preload_small_database(dir.db, files);
   // A member that is recovered by force has no peer to repair it later, so it verifies everything.
@@ -321,7 +321,7 @@ Result<StartingRoot> find_starting_root(const DataDir& dir, const Config& config
 }
 
 Result<Verdict> examine_from(std::uint64_t txid, Verdict verdict, const DataDir& dir,
-                             const Config& config, FileSystem& files, Executor& helper) {
+                             const Settings& config, FileSystem& files, Executor& helper) {
   TRUSS_ASSIGN(verdict.db, read_db_summary(files, dir.db, txid));
   TRUSS_TRY(examine_rest(dir, config, files, helper, verdict));
   return verdict;
@@ -329,7 +329,7 @@ Result<Verdict> examine_from(std::uint64_t txid, Verdict verdict, const DataDir&
 
 /// Reads the WAL from its resume point. Returns nullopt unless the directory needs no recovery, so
 /// that every refusal and repair rests on the whole WAL.
-std::optional<Verdict> examine_needed(Verdict verdict, const DataDir& dir, const Config& config,
+std::optional<Verdict> examine_needed(Verdict verdict, const DataDir& dir, const Settings& config,
                                       FileSystem& files, Executor& helper) {
   const bolt::Meta meta = verdict.root->meta;
   verdict.wal_skipped_to = wal::read_resume_point(files, dir.wal);
@@ -343,7 +343,7 @@ std::optional<Verdict> examine_needed(Verdict verdict, const DataDir& dir, const
 
 }  // namespace
 
-Result<Verdict> examine(const DataDir& dir, const Config& config, FileSystem& files,
+Result<Verdict> examine(const DataDir& dir, const Settings& config, FileSystem& files,
                         Executor& helper, WalExtent extent) {
   Verdict verdict;
   TRUSS_TRY(check_pieces(dir, files, verdict));
@@ -367,4 +367,4 @@ Result<Verdict> examine(const DataDir& dir, const Config& config, FileSystem& fi
   return newest ? std::move(newest) : std::move(found);
 }
 
-}  // namespace truss::server
+}  // namespace truss::recovery

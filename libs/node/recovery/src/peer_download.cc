@@ -1,14 +1,17 @@
 #include "peer_download.h"
 
-#include "members/cluster_inquiry.h"
+#include <future>
+
+#include "truss/common/await.h"
+#include "truss/recovery/peer_poll.h"
 #include "truss/recovery/received_snapshot.h"
 #include "truss/snap/image.h"
 
-namespace truss::server {
+namespace truss::recovery {
 namespace {
 
 Result<RecordSource> download_from(const Member& peer, const std::string& url,
-                                   const RepairPeers& peers, const Environment& env,
+                                   const RepairPeers& peers, const Services& env,
                                    const std::string& path) {
   TRUSS_TRY(env.download_database(url, peers.cluster, path));
   peers.desk.counts().fetched_bytes += env.files.stat(path).value_or(FileInfo()).size;
@@ -16,9 +19,18 @@ Result<RecordSource> download_from(const Member& peer, const std::string& url,
 }
 
 /// The peers' own list has the client URLs, which the damaged data directory may lack.
-std::vector<Member> listed_peers(const RepairPeers& peers, const Environment& env) {
-  ClusterInquiry inquiry(env.queries, peers.desk.executor(), env.runtime.clock(), env.logger);
-  for (auto& list : inquiry.member_lists(peers.members, peers.pin_timeout)) {
+std::vector<Member> listed_peers(const RepairPeers& peers, const Services& env) {
+  using Poll = PeerPoll<cluster::PeerMembers>;
+  std::promise<std::vector<Result<cluster::PeerMembers>>> promise;
+  auto lists = promise.get_future();
+  Poll::begin(
+      peers.members,
+      [&queries = env.queries, timeout = peers.pin_timeout](const std::string& url,
+                                                            Poll::Answer answer) {
+        queries.members(url, timeout, std::move(answer));
+      },
+      [done = std::move(promise)](auto all) mutable { done.set_value(std::move(all)); });
+  for (auto& list : await(peers.desk.executor(), std::move(lists))) {
     if (!list || list->cluster != peers.cluster) continue;
     std::erase_if(list->members, [&](const Member& member) { return member.id == peers.self; });
     return std::move(list->members);
@@ -38,8 +50,7 @@ Result<RecordSource> open_downloaded_database(RepairDesk& desk, FileSystem& file
   return local_source(desk, name, views.front());
 }
 
-Result<RecordSource> download_peer_database(const RepairPeers& peers,
-                                            const Environment& environment,
+Result<RecordSource> download_peer_database(const RepairPeers& peers, const Services& environment,
                                             const std::string& path) {
   Error error{Code::kUnavailable, "no other member has a known client URL"};
   if (!environment.download_database) return Unexpected(error);
@@ -53,4 +64,4 @@ Result<RecordSource> download_peer_database(const RepairPeers& peers,
   return Unexpected(error);
 }
 
-}  // namespace truss::server
+}  // namespace truss::recovery

@@ -5,16 +5,16 @@
 #include <cstdlib>
 
 #include "truss/common/own_files.h"
-#include "truss/server/config.h"
+#include "truss/recovery/settings.h"
 
-namespace truss::server {
+namespace truss::recovery {
 namespace {
 
 constexpr std::string_view kRollbackPrefix = "rollback-";
 
 }  // namespace
 
-Quarantine::Quarantine(FileSystem& files, Clock& clock, const Config& config)
+Quarantine::Quarantine(FileSystem& files, Clock& clock, const Settings& config)
     : files_(files),
       clock_(clock),
       dir_(config.dir().quarantine()),
@@ -104,4 +104,4 @@ Result<std::string> Quarantine::keep(const std::string& label, ByteView bytes) {
   return path;
 }
 
-}  // namespace truss::server
+}  // namespace truss::recovery

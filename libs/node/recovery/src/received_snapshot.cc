@@ -11,7 +11,7 @@
 #include "truss/snap/snap_file.h"
 #include "truss/snap/v2_store.h"
 
-namespace truss::server {
+namespace truss::recovery {
 namespace {
 
 template <class Decode>
@@ -85,7 +85,7 @@ Result<> check_received(FileSystem& files, const std::string& path, const raft::
                   std::to_string(snapshot.metadata.index.value()));
   }
   const auto version = parse_version(document.version);
-  if (version && *version > version_of(level)) {
+  if (version && *version > cluster::version_of(level)) {
     return refuse("the cluster version is " + document.version +
                   ", but this member runs at compatibility level " +
                   std::string(level_name(level)) +
@@ -94,4 +94,4 @@ Result<> check_received(FileSystem& files, const std::string& path, const raft::
   return {};
 }
 
-}  // namespace truss::server
+}  // namespace truss::recovery

@@ -3,14 +3,14 @@
 #include <algorithm>
 #include <map>
 
-#include "wal_puts.h"
 #include "truss/bolt/meta_pages.h"
 #include "truss/bolt/page.h"
 #include "truss/schema/key_value.h"
 #include "truss/schema/records.h"
 #include "truss/schema/revision.h"
+#include "wal_puts.h"
 
-namespace truss::server {
+namespace truss::recovery {
 namespace {
 
 constexpr std::size_t kMatchedChunkBytes = 1 << 20;
@@ -236,4 +236,4 @@ std::optional<RecordSource> matching_source(RepairDesk& desk, FileSystem& files,
                       }};
 }
 
-}  // namespace truss::server
+}  // namespace truss::recovery

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-namespace truss::server {
+namespace truss::recovery {
 namespace {
 
 using DatabaseReply = absl::AnyInvocable<void(Result<DatabaseResponse>)>;
@@ -97,4 +97,4 @@ void release_peers(const RepairPeers& peers) {
   }
 }
 
-}  // namespace truss::server
+}  // namespace truss::recovery

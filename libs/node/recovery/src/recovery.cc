@@ -3,16 +3,16 @@
 #include <algorithm>
 
 #include "renamed_files.h"
-#include "truss/recovery/table.h"
 #include "truss/recovery/forecast.h"
+#include "truss/recovery/table.h"
 
-namespace truss::server {
+namespace truss::recovery {
 namespace {
 
 /// A repair can take the database back to an earlier state, which discards the only copy of later
 /// writes if the WAL has lost them. Returns the refusal that would follow the repair in any case.
-Result<> check_start_after_repair(const DirectoryFacts& facts, const Config& config,
-                                  const Environment& env, RepairDesk& desk) {
+Result<> check_start_after_repair(const DirectoryFacts& facts, const Settings& config,
+                                  const Services& env, RepairDesk& desk) {
   const DatabaseFault& fault = *facts.database_fault;
   if (fault.wal.intact) return {};
   const auto state = rehearse_database_repair(fault, config, env, desk);
@@ -26,7 +26,7 @@ Result<> check_start_after_repair(const DirectoryFacts& facts, const Config& con
 }
 
 /// Returns the forecast for the directory as wal::finish_rewrite() would leave it.
-StartForecast forecast_after_rewrite(const Config& config, const Environment& env,
+StartForecast forecast_after_rewrite(const Settings& config, const Services& env,
                                      bool undecodable) {
   const std::string dir = config.dir().wal;
   auto old = wal::list_segments(env.files, dir).value_or(std::vector<wal::SegmentName>());
@@ -34,8 +34,7 @@ StartForecast forecast_after_rewrite(const Config& config, const Environment& en
   RenamedFiles files(env.files, dir);
   for (const auto& name : old)
     files.show_as(name.file_name(), name.file_name() + wal::kCorruptSuffix);
-  Environment after{env.runtime, files,         env.random, env.logger,
-                    env.process, env.transport, env.queries};
+  Services after{env.runtime, files, env.logger, env.process};
   after.identify_file = env.identify_file;
   return forecast_start(config, after, undecodable);
 }
@@ -120,14 +119,14 @@ void Recovery::warn_of_copy(const WalRepair& repair) {
        {"lost", repair.has_lost() ? repair.lost_text() : "no entries"}});
 }
 
-Result<> repair_data_dir(const Config& config, const Environment& env, bool undecodable) {
+Result<> repair_data_dir(const Settings& config, const Services& env, bool undecodable) {
   RepairDesk desk(env);
   Recovery recovery(config, env, desk.executor(), desk,
                     {.verify_all = true, .undecodable = undecodable});
   return recovery.run().map([](const Verdict&) {});
 }
 
-StartForecast forecast_start(const Config& config, const Environment& env, bool undecodable) {
+StartForecast forecast_start(const Settings& config, const Services& env, bool undecodable) {
   using enum RecoveryCase::Action;
   using enum StartForecast::Outcome;
   RepairDesk desk(env);
@@ -171,4 +170,4 @@ StartForecast forecast_start(const Config& config, const Environment& env, bool 
   return forecast;
 }
 
-}  // namespace truss::server
+}  // namespace truss::recovery

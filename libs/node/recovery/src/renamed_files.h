@@ -6,7 +6,7 @@
 
 #include "truss/common/file_system.h"
 
-namespace truss::server {
+namespace truss::recovery {
 
 /// Shows some files of one directory under other names, without renaming them. The view is for
 /// reading, and refuses to change a directory. Thread: any, after the last call of show_as().
@@ -48,4 +48,4 @@ class RenamedFiles final : public FileSystem {
   std::map<std::string, std::string> shown_;
 };
 
-}  // namespace truss::server
+}  // namespace truss::recovery

@@ -3,12 +3,12 @@
 #include <future>
 #include <utility>
 
-#include "truss/recovery/peer_poll.h"
 #include "truss/common/await.h"
+#include "truss/recovery/peer_poll.h"
 
-namespace truss::server {
+namespace truss::recovery {
 
-RepairDesk::RepairDesk(const Environment& environment)
+RepairDesk::RepairDesk(const Services& environment)
     : env_(environment), executor_(environment.runtime.make_executor("repair")) {}
 
 void RepairDesk::handle(const std::string& name, Handler handler) {
@@ -93,4 +93,4 @@ void RepairDesk::sleep(Duration time) {
   await(*executor_, std::move(future));
 }
 
-}  // namespace truss::server
+}  // namespace truss::recovery

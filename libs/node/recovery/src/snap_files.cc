@@ -4,7 +4,7 @@
 #include "truss/snap/snap_file.h"
 #include "truss/snap/v2_store.h"
 
-namespace truss::server {
+namespace truss::recovery {
 
 Result<raft::Snapshot> read_snap_file(FileSystem& files, const std::string& dir,
                                       raft::SnapshotMark mark) {
@@ -21,4 +21,4 @@ raft::Snapshot make_snapshot(raft::SnapshotMark mark, const snap::V2Membership& 
   return snapshot;
 }
 
-}  // namespace truss::server
+}  // namespace truss::recovery

@@ -3,17 +3,17 @@
 #include <algorithm>
 #include <future>
 
+#include "peer_download.h"
+#include "truss/common/await.h"
+#include "truss/common/space_claims.h"
 #include "truss/recovery/database_rebuild.h"
 #include "truss/recovery/fetched_records.h"
 #include "truss/recovery/log_fit.h"
-#include "peer_download.h"
+#include "truss/recovery/received_snapshot.h"
 #include "truss/recovery/record_matching.h"
 #include "truss/recovery/unreadable_pages.h"
-#include "truss/recovery/received_snapshot.h"
-#include "truss/common/await.h"
-#include "truss/common/space_claims.h"
 
-namespace truss::server {
+namespace truss::recovery {
 namespace {
 
 /// How long a member goes on after all peers have responded without a good copy. They may be
@@ -22,7 +22,7 @@ constexpr Duration kRepairGrace = std::chrono::seconds(10);
 
 class StartupRepair {
  public:
-  StartupRepair(const DatabaseFault& fault, const Config& config, const Environment& environment,
+  StartupRepair(const DatabaseFault& fault, const Settings& config, const Services& environment,
                 RepairDesk& desk)
       : config_(config),
         env_(environment),
@@ -287,8 +287,8 @@ class StartupRepair {
     return await(desk_.executor(), std::move(future));
   }
 
-  const Config& config_;
-  const Environment& env_;
+  const Settings& config_;
+  const Services& env_;
   RepairDesk& desk_;
   const DataDir dir_;
   const DatabaseFault& fault_;
@@ -305,26 +305,26 @@ class StartupRepair {
 
 }  // namespace
 
-Result<> repair_database(const DatabaseFault& fault, const Config& config, const Environment& env,
+Result<> repair_database(const DatabaseFault& fault, const Settings& config, const Services& env,
                          RepairDesk& desk) {
   const Result<> repaired = StartupRepair(fault, config, env, desk).repair();
   if (repaired) return {};
   return fail(Code::kCorruption, fault.damage.summary + "; " + repaired.error().message);
 }
 
-Result<DatabaseState> rehearse_database_repair(const DatabaseFault& fault, const Config& config,
-                                               const Environment& env, RepairDesk& desk) {
+Result<DatabaseState> rehearse_database_repair(const DatabaseFault& fault, const Settings& config,
+                                               const Services& env, RepairDesk& desk) {
   return StartupRepair(fault, config, env, desk).rehearse();
 }
 
-std::string fsck_command(const Config& config) {
+std::string fsck_command(const Settings& config) {
   return "walctl fsck " + (config.wal_dir.empty() ? "" : "--wal-dir " + config.wal_dir + " ") +
          config.data_dir;
 }
 
-std::string salvage_advice(const Config& config) {
+std::string salvage_advice(const Settings& config) {
   return "restore a backup, or keep the intact records with `boltctl salvage " + config.data_dir +
          " --to salvaged.db`; `" + fsck_command(config) + "` lists the steps";
 }
 
-}  // namespace truss::server
+}  // namespace truss::recovery

@@ -4,17 +4,17 @@
 #include <array>
 
 #include "truss/cluster/revision_bump.h"
-#include "truss/recovery/lost_data.h"
 #include "truss/recovery/forecast.h"
+#include "truss/recovery/lost_data.h"
 
-namespace truss::server {
+namespace truss::recovery {
 namespace recovery_rows {
 namespace {
 
 using enum RecoveryCase::Action;
 using Obstacle = WalRepair::Obstacle;
 using Facts = const DirectoryFacts&;
-using Flags = const Config&;
+using Flags = const Settings&;
 
 bool may_rewrite(Facts f, Flags flags) {
   return f.wal_repair && (flags.auto_repair || f.wal_repair->gives_up());
@@ -162,7 +162,7 @@ constexpr auto kTable = std::to_array<RecoveryCase>({
 
 std::span<const RecoveryCase> recovery_table() { return recovery_rows::kTable; }
 
-const RecoveryCase& decide_recovery(const DirectoryFacts& facts, const Config& config) {
+const RecoveryCase& decide_recovery(const DirectoryFacts& facts, const Settings& config) {
   return *std::ranges::find_if(recovery_rows::kTable,
                                [&](const RecoveryCase& row) { return row.applies(facts, config); });
 }
@@ -175,4 +175,4 @@ std::string recovery_table_markdown() {
   return text;
 }
 
-}  // namespace truss::server
+}  // namespace truss::recovery

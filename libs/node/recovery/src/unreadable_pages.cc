@@ -7,7 +7,7 @@
 
 #include "truss/bolt/walk.h"
 
-namespace truss::server {
+namespace truss::recovery {
 namespace {
 
 struct alignas(kDirectAlign) AlignedPage {
@@ -76,4 +76,4 @@ Result<> vacate_pages(FileSystem& files, Process& process, const std::string& pa
   return tx.commit();
 }
 
-}  // namespace truss::server
+}  // namespace truss::recovery

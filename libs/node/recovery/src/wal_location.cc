@@ -5,7 +5,7 @@
 #include "truss/common/own_files.h"
 #include "truss/wal/segment.h"
 
-namespace truss::server {
+namespace truss::recovery {
 namespace {
 
 constexpr std::uint64_t kMaxWalLocationBytes = 512;
@@ -40,7 +40,7 @@ std::string encode_wal_location(std::string wal, const wal::Identity& identity,
 }  // namespace
 
 Result<> record_wal_location(const DataDir& dir, const wal::Identity& identity,
-                             const Environment& env) {
+                             const Services& env) {
   if (!env.identify_file) return {};
   const std::string path = dir.wal_location();
   const std::string bytes = encode_wal_location(dir.wal, identity, env.identify_file);
@@ -59,7 +59,7 @@ bool has_wal_location(const DataDir& dir, FileSystem& files) {
   return exists(files, dir.wal_location());
 }
 
-std::optional<wal::Identity> recorded_identity(const DataDir& dir, const Environment& env) {
+std::optional<wal::Identity> recorded_identity(const DataDir& dir, const Services& env) {
   if (!env.identify_file) return std::nullopt;
   const auto bytes = read_file(env.files, dir.wal_location(), kMaxWalLocationBytes);
   if (!bytes || bytes->size() < 2 * sizeof(std::uint64_t)) return std::nullopt;
@@ -69,10 +69,10 @@ std::optional<wal::Identity> recorded_identity(const DataDir& dir, const Environ
   return identity;
 }
 
-std::optional<wal::Identity> identity_of_deleted_wal(const DataDir& dir, const Environment& env) {
+std::optional<wal::Identity> identity_of_deleted_wal(const DataDir& dir, const Services& env) {
   const auto segments = wal::list_segments(env.files, dir.wal);
   if (segments || segments.error().code != Code::kNotFound) return std::nullopt;
   return recorded_identity(dir, env);
 }
 
-}  // namespace truss::server
+}  // namespace truss::recovery

@@ -3,11 +3,11 @@
 #include "renamed_files.h"
 #include "truss/apply/log_request.h"
 #include "truss/raft/codec.h"
-#include "truss/server/vocabulary.h"
+#include "truss/recovery/settings.h"
 #include "truss/wal/salvage.h"
 #include "truss/wal/scan.h"
 
-namespace truss::server {
+namespace truss::recovery {
 namespace {
 
 using PutVisitor = std::function<void(const mvcc::PutRequest&)>;
@@ -50,4 +50,4 @@ void for_each_wal_put(FileSystem& files, const std::string& wal_dir, const PutVi
   }
 }
 
-}  // namespace truss::server
+}  // namespace truss::recovery

@@ -6,7 +6,7 @@
 #include "truss/common/file_system.h"
 #include "truss/mvcc/requests.h"
 
-namespace truss::server {
+namespace truss::recovery {
 
 /// Visits each put in the intact entries of a WAL that may be corrupt, whether or not it took
 /// effect. That includes the segments that a repair has set aside.
@@ -15,4 +15,4 @@ namespace truss::server {
 void for_each_wal_put(FileSystem& files, const std::string& wal_dir,
                       const std::function<void(const mvcc::PutRequest&)>& visit);
 
-}  // namespace truss::server
+}  // namespace truss::recovery

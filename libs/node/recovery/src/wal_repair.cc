@@ -2,20 +2,18 @@
 
 #include <algorithm>
 
-#include "consensus/raft_position.h"
 #include "entry_search.h"
-#include "truss/recovery/quarantine.h"
-#include "truss/recovery/startup_repair.h"
-#include "start/bootstrap.h"
 #include "truss/apply/database_membership.h"
 #include "truss/raft/codec.h"
 #include "truss/recovery/lost_data.h"
+#include "truss/recovery/quarantine.h"
 #include "truss/recovery/snap_files.h"
+#include "truss/recovery/startup_repair.h"
 #include "truss/snap/snapshotter.h"
 
-namespace truss::server {
+namespace truss::recovery {
 
-WalRepair::WalRepair(Remains remains, const Config& config)
+WalRepair::WalRepair(Remains remains, const Settings& config)
     : config_(&config),
       db_(std::move(remains.db)),
       applied_(db_.meta.consistent_index),
@@ -44,7 +42,7 @@ WalRepair::WalRepair(Remains remains, const Config& config)
   }
 }
 
-std::optional<WalRepair> WalRepair::plan(Remains remains, const Config& config) {
+std::optional<WalRepair> WalRepair::plan(Remains remains, const Settings& config) {
   WalRepair repair(std::move(remains), config);
   if (repair.log_.corruption.empty()) return std::nullopt;
   return repair;
@@ -228,7 +226,7 @@ raft::HardState WalRepair::hard_state() const {
 }
 
 /// A member that cannot tell what it has lost, or who its peers are, finds out after its start.
-Result<> WalRepair::ask_peers(const Environment& env, RepairDesk& desk, bool restored_backup) {
+Result<> WalRepair::ask_peers(const Services& env, RepairDesk& desk, bool restored_backup) {
   const std::vector<Member>& members = db_.membership.members;
   if (!has_lost() || gives_up() || !log_.end_known || members.empty() ||
       count_member_changes() > 0 || exists(env.files, config_->dir().lost_data())) {
@@ -249,7 +247,7 @@ Result<> WalRepair::ask_peers(const Environment& env, RepairDesk& desk, bool res
   return {};
 }
 
-Result<> WalRepair::write(const Environment& env) const {
+Result<> WalRepair::write(const Services& env) const {
   const DataDir dir = config_->dir();
   // The new WAL drops entries that the database covers. The process that wrote the database may
   // have ended before it synced the last transaction or the file's name.
@@ -306,10 +304,10 @@ Error WalRepair::refusal(const std::string& why) const {
   return {Code::kCorruption, log_.corruption + "; the WAL was not changed: " + why};
 }
 
-std::string replace_advice(const Config& config) {
+std::string replace_advice(const Settings& config) {
   return "if the rest of the cluster is healthy, move " + config.data_dir +
          (config.wal_dir.empty() ? "" : " and " + config.wal_dir) +
          " aside and start the member with --rejoin; otherwise run `" + fsck_command(config) + "`";
 }
 
-}  // namespace truss::server
+}  // namespace truss::recovery

@@ -6,13 +6,13 @@
 #include "truss/cluster/membership.h"
 #include "truss/common/zeros.h"
 #include "truss/raft/codec.h"
-#include "truss/server/vocabulary.h"
+#include "truss/recovery/settings.h"
 #include "truss/wal/log_reader.h"
 #include "truss/wal/maintenance.h"
 #include "truss/wal/segment.h"
 #include "truss/wal/sense.h"
 
-namespace truss::server {
+namespace truss::recovery {
 namespace {
 
 using Subject = WalSurvey::Subject;
@@ -186,4 +186,4 @@ WalSurvey survey_wal(FileSystem& files, const std::string& wal_dir,
   return survey;
 }
 
-}  // namespace truss::server
+}  // namespace truss::recovery

@@ -4,11 +4,11 @@
 #include <functional>
 
 #include "consensus/restored_data.h"
-#include "truss/recovery/quarantine.h"
 #include "start/initial_check.h"
-#include "truss/recovery/recovery.h"
 #include "truss/common/own_files.h"
 #include "truss/raft/codec.h"
+#include "truss/recovery/quarantine.h"
+#include "truss/recovery/recovery.h"
 #include "upkeep/wal_verifier.h"
 
 namespace truss::server {
@@ -203,7 +203,7 @@ Result<> Node::open() {
 /// Only loading the database verifies all of it, so a failure to load is one more fact for the
 /// recovery table.
 Result<Opened> Node::open_or_repair(ClusterInquiry& inquiry) {
-  Recovery recovery(configured_, env_, *wal_allocator_, repair_desk_);
+  Recovery recovery(configured_, env_.for_recovery(), *wal_allocator_, repair_desk_);
   for (;; close_storage()) {
     Result<Opened> opened = open_storage(inquiry, recovery);
     if (opened) return opened;

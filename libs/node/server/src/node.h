@@ -97,7 +97,7 @@ class Node final : public Server {
   std::unique_ptr<Executor> checkpoint_executor_;
   std::unique_ptr<Executor> space_executor_;  ///< null without `space_`
 
-  RepairDesk repair_desk_{env_};
+  RepairDesk repair_desk_{env_.for_recovery()};
   Waiters waiters_;
   Notification published_;
   std::unique_ptr<ThisMember> member_;

@@ -183,7 +183,7 @@ apply::EntrySource entry_source(FileSystem& fs, const DataDir& dir, const Eviden
 Result<raft::ConfState> save_snapshot(FileSystem& fs, tool::Names& names, const DataDir& dir,
                                       raft::SnapshotMark mark,
                                       const snap::V2Membership& membership) {
-  const raft::Snapshot snapshot = server::make_snapshot(mark, membership);
+  const raft::Snapshot snapshot = recovery::make_snapshot(mark, membership);
   NullLogger log;
   TRUSS_TRY(snap::Snapshotter(fs, log, dir.snap).save(snapshot));
   TRUSS_TRY(names.keep_owner(dir.db, join_path(dir.snap, snap::snap_file_name(mark))));

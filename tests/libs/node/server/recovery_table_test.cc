@@ -1,5 +1,3 @@
-#include "truss/recovery/table.h"
-
 #include <cstdlib>
 #include <fstream>
 #include <map>
@@ -7,6 +5,7 @@
 #include "disk_tools.h"
 #include "truss/bolt/meta_pages.h"
 #include "truss/recovery/forecast.h"
+#include "truss/recovery/table.h"
 #include "truss/snap/snap_file.h"
 #include "truss/test_support/source_dir.h"
 #include "truss/wal/copy.h"
@@ -110,11 +109,9 @@ struct Directory : WalCluster {
 
   StartForecast forecast() {
     ThreadRuntime runtime;
-    SeededRandom random(0);
     NullLogger logger;
     SystemProcess process;
-    NullTransport transport;
-    Environment env{runtime, disk(), random, logger, process, transport};
+    Services env{runtime, disk(), logger, process};
     env.identify_file = identify();
     return forecast_start(config(), env, false);
   }

@@ -17,4 +17,9 @@ std::optional<InitialCluster> parse_initial_cluster(std::string_view text);
 /// Returns the text that parse_initial_cluster() reads.
 std::string initial_cluster_text(const InitialCluster& cluster);
 
+/// Normalizes a URL for comparison only. Member IDs are computed from the URL as it was written.
+std::string canonical_url(const std::string& written);
+/// Normalizes each URL and sorts the list.
+std::vector<std::string> canonical_urls(std::vector<std::string> urls);
+
 }  // namespace truss::cluster

@@ -2,11 +2,9 @@
 
 #include "truss/raft/snapshot_mark.h"
 #include "truss/raft/storage.h"
+#include "truss/server/vocabulary.h"
 
 namespace truss::server {
-
-/// The term of the entries that a bootstrap or a restore writes. No leader ever has this term.
-inline constexpr raft::Term kBootstrapTerm{1};
 
 /// The raft loop's progress, as the lost-data guard sees it.
 struct RaftPosition {

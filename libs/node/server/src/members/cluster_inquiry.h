@@ -11,11 +11,6 @@
 
 namespace truss::server {
 
-/// Normalizes a URL for comparison only. Member IDs are computed from the URL as it was written.
-std::string canonical_url(const std::string& written);
-/// Normalizes each URL and sorts the list.
-std::vector<std::string> canonical_urls(std::vector<std::string> urls);
-
 /// Questions to the members of a cluster before this one runs: each call waits for its answers.
 ///
 /// Thread: the one that starts the server; `executor` is only what it waits by.

@@ -6,6 +6,7 @@
 
 #include "truss/recovery/database_view.h"
 #include "truss/recovery/repair_desk.h"
+#include "truss/server/server.h"
 
 namespace truss::server {
 

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "truss/recovery/unreadable_pages.h"
 #include "truss/bolt/verify.h"
+#include "truss/recovery/unreadable_pages.h"
 
 namespace truss::server {
 namespace {
@@ -100,8 +100,8 @@ void OnlineRepair::rebuild(Result<std::shared_ptr<DatabaseView>> view, PeerOffer
   };
   for (RecordSource& source : offers.sources) source = bridged_by_wal(std::move(source), wal);
   offers.sources.insert(offers.sources.begin(), local_source(p_.desk, "this member", *view));
-  DatabaseRebuild::begin(member_.env, rebuilt_db_path(member_.dir.snap), (*view)->state(),
-                         std::move(offers.sources),
+  DatabaseRebuild::begin(member_.env.for_recovery(), rebuilt_db_path(member_.dir.snap),
+                         (*view)->state(), std::move(offers.sources),
                          [this, unreachable = offers.unreachable](auto outcome) {
                            rebuilt(std::move(outcome), unreachable);
                          });

@@ -2,18 +2,17 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <set>
 
-#include "truss/recovery/quarantine.h"
 #include "start/force_new_cluster.h"
 #include "start/joining.h"
-#include "truss/recovery/recovery.h"
-#include "truss/recovery/wal_location.h"
 #include "truss/apply/database_membership.h"
 #include "truss/cluster/member_json.h"
 #include "truss/cluster/membership.h"
 #include "truss/raft/codec.h"
 #include "truss/recovery/lost_data.h"
+#include "truss/recovery/quarantine.h"
+#include "truss/recovery/recovery.h"
+#include "truss/recovery/wal_location.h"
 #include "truss/snap/snap_file.h"
 #include "truss/snap/snapshotter.h"
 #include "truss/wal/copy.h"
@@ -163,12 +162,6 @@ Result<> check_advertised(const Config& config, const std::vector<std::string>& 
                                           missing(advertised, initial, "") +
                                           " but missing from --initial-cluster=" +
                                           cluster::initial_cluster_text({{config.name, initial}}));
-}
-
-ClusterId cluster_id(const std::vector<Member>& founders) {
-  std::vector<raft::NodeId> ids;
-  for (const Member& member : founders) ids.push_back(member.id);
-  return compute_cluster_id(std::move(ids));
 }
 
 /// Makes directory and log of a member whose ids and level are set in `opened`.
@@ -331,7 +324,8 @@ void record_wal_origin(const Opened& opened, const Environment& env) {
   for (const Result<>& recorded :
        {wal::mark_as_original(env.files, opened.dir.wal, env.identify_file),
         wal::mark_takeover(env.files, opened.dir.wal, opened.taken_over),
-        record_wal_location(opened.dir, {opened.self, opened.cluster.value()}, env)}) {
+        record_wal_location(opened.dir, {opened.self, opened.cluster.value()},
+                            env.for_recovery())}) {
     if (recorded) continue;
     env.logger.warn("failed to record the location of the WAL",
                     {{"error", recorded.error().message}});
@@ -395,30 +389,6 @@ Result<Opened> reopen(const DataDir& dir, const Config& config, ClusterInquiry& 
   return opened;
 }
 
-/// Returns the members of --initial-cluster, sorted by ID.
-Result<std::vector<Member>> configured_members(const Config& config) {
-  InitialCluster cluster = config.initial_cluster;
-  if (cluster.empty()) cluster[config.name] = config.advertise_peer_urls;
-  std::vector<Member> members;
-  std::set<std::string> seen;
-  for (const auto& [name, urls] : cluster) {
-    Member member{.id = compute_member_id(urls, config.initial_cluster_token)};
-    member.name = name;
-    member.peer_urls = urls;
-    std::sort(member.peer_urls.begin(), member.peer_urls.end());
-    for (const std::string& url : urls) {
-      if (seen.insert(url).second) continue;
-      return fail(
-          Code::kInvalidArgument,
-          "initial cluster " + cluster::initial_cluster_text(cluster) + " has duplicate url");
-    }
-    members.push_back(std::move(member));
-  }
-  std::sort(members.begin(), members.end(),
-            [](const Member& a, const Member& b) { return a.id < b.id; });
-  return members;
-}
-
 }  // namespace
 
 Result<std::vector<Member>> initial_members(const Config& config, ClusterInquiry& inquiry) {
@@ -426,12 +396,6 @@ Result<std::vector<Member>> initial_members(const Config& config, ClusterInquiry
   TRUSS_ASSIGN(const Member* self, find_self(config, members));
   TRUSS_TRY(check_advertised(config, self->peer_urls, inquiry));
   return members;
-}
-
-std::vector<raft::Entry> bootstrap_entries(const Config& config, ClusterId cluster) {
-  const auto members = configured_members(config);
-  if (!members || cluster_id(*members) != cluster) return {};
-  return cluster::founding_entries(*members);
 }
 
 Result<Opened> open_data_dir(const Config& config, ClusterInquiry& inquiry, const Environment& env,

@@ -5,14 +5,13 @@
 #include <vector>
 
 #include "members/cluster_inquiry.h"
-#include "truss/recovery/opening.h"
 #include "truss/recovery/lost_data.h"
+#include "truss/recovery/recovery.h"
+#include "truss/server/server.h"
 #include "truss/snap/v2_store.h"
 #include "truss/wal/wal.h"
 
 namespace truss::server {
-
-class Recovery;
 
 /// A data directory opened for good: its log locked and read, nothing else started yet.
 struct Opened {
@@ -48,9 +47,5 @@ Result<Opened> open_data_dir(const Config& config, ClusterInquiry& inquiry, cons
 Result<std::vector<Member>> initial_members(const Config& config, ClusterInquiry& inquiry);
 /// The entries that found it.
 std::vector<raft::Entry> founding_entries(const std::vector<Member>& members);
-
-/// Returns the entries with which `config` bootstraps `cluster`, or none if it describes another
-/// cluster.
-std::vector<raft::Entry> bootstrap_entries(const Config& config, ClusterId cluster);
 
 }  // namespace truss::server

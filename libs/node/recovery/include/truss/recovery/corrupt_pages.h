@@ -3,10 +3,10 @@
 #include <string>
 #include <vector>
 
-#include "truss/recovery/quarantine.h"
 #include "truss/bolt/corruption.h"
+#include "truss/recovery/quarantine.h"
 
-namespace truss::server {
+namespace truss::recovery {
 
 /// What is wrong with a database file.
 struct DatabaseDamage {
@@ -22,4 +22,4 @@ DatabaseDamage damage_of(std::vector<bolt::Corruption> pages);
 Result<std::string> keep_corrupt_pages(Quarantine& quarantine, File* file,
                                        const DatabaseDamage& damage);
 
-}  // namespace truss::server
+}  // namespace truss::recovery

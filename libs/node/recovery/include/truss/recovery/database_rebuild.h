@@ -5,10 +5,10 @@
 #include <string>
 #include <vector>
 
-#include "truss/recovery/record_sources.h"
 #include "truss/bolt/builder.h"
+#include "truss/recovery/record_sources.h"
 
-namespace truss::server {
+namespace truss::recovery {
 
 /// The path at which a repair writes the new database. A start removes a file left there.
 std::string rebuilt_db_path(const std::string& snap_dir);
@@ -30,7 +30,7 @@ class DatabaseRebuild : public std::enable_shared_from_this<DatabaseRebuild> {
 
   /// If `path` is empty, the rebuild only checks that the sources have every record.
   /// Durability: if the rebuild succeeds, the file's contents are on disk when `done` runs.
-  static void begin(const Environment& environment, std::string path, const DatabaseState& target,
+  static void begin(const Services& environment, std::string path, const DatabaseState& target,
                     std::vector<RecordSource> sources, Done done);
 
   DatabaseRebuild(FileSystem& files, std::string path, const DatabaseState& target, Done done)
@@ -44,7 +44,7 @@ class DatabaseRebuild : public std::enable_shared_from_this<DatabaseRebuild> {
     std::uint64_t records = 0;
   };
 
-  Result<> create(const Environment& environment);
+  Result<> create(const Services& environment);
   Result<> begin_bucket();
   Result<> end_bucket();
   Result<> next_bucket();
@@ -70,4 +70,4 @@ class DatabaseRebuild : public std::enable_shared_from_this<DatabaseRebuild> {
   std::string failure_;                      ///< of a source that was given up
 };
 
-}  // namespace truss::server
+}  // namespace truss::recovery

@@ -7,11 +7,11 @@
 #include <string>
 #include <vector>
 
-#include "truss/recovery/database_protocol.h"
 #include "truss/bolt/intact_reader.h"
 #include "truss/mvcc/store.h"
+#include "truss/recovery/database_protocol.h"
 
-namespace truss::server {
+namespace truss::recovery {
 
 /// One committed state of a database file that may be corrupt in places. It supplies only records
 /// whose checksums are valid, and only where they equal those of the state that is asked for:
@@ -70,4 +70,4 @@ class DatabaseView {
   const mvcc::Store* store_ = nullptr;
 };
 
-}  // namespace truss::server
+}  // namespace truss::recovery

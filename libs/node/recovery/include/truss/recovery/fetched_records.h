@@ -7,7 +7,7 @@
 
 #include "truss/recovery/record_sources.h"
 
-namespace truss::server {
+namespace truss::recovery {
 
 /// Keeps the records of the bucket `key` that a repair has fetched in the file `db.tmp.fetched`, so
 /// that a repair which is interrupted does not fetch them again.
@@ -61,4 +61,4 @@ class FetchedRecords {
   bool discarded_ = false;
 };
 
-}  // namespace truss::server
+}  // namespace truss::recovery

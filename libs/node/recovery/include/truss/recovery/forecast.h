@@ -4,12 +4,12 @@
 #include <string>
 #include <vector>
 
-#include "truss/server/server.h"
+#include "truss/recovery/settings.h"
 
 /// The member's recovery procedure, for tools that work on the directory of a stopped member. Of
-/// the Environment, these functions use no transport and contact no peer.
+/// the Services, these functions use no transport and contact no peer.
 /// Thread: one that may block.
-namespace truss::server {
+namespace truss::recovery {
 
 /// What a member would do if it were started on a data directory.
 struct StartForecast {
@@ -32,14 +32,14 @@ struct StartForecast {
 /// Predicts the start on an existing directory, and changes nothing. It verifies the whole database
 /// and holds the entries since the last snapshot in memory, as a starting member does.
 /// \param undecodable  the caller has found that the newest database transaction cannot be loaded
-StartForecast forecast_start(const Config& config, const Environment& env, bool undecodable);
+StartForecast forecast_start(const Settings& config, const Services& env, bool undecodable);
 
 /// Carries out the repairs of a forecast with the outcome kRepairs.
 /// Errors: the member's reason to refuse the directory; I/O.
 /// Durability: each repair is atomic, and is on disk when the function returns.
-Result<> repair_data_dir(const Config& config, const Environment& env, bool undecodable);
+Result<> repair_data_dir(const Settings& config, const Services& env, bool undecodable);
 
 /// Returns the recovery table in Markdown.
 std::string recovery_table_markdown();
 
-}  // namespace truss::server
+}  // namespace truss::recovery

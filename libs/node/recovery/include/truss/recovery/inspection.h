@@ -2,11 +2,11 @@
 
 #include <optional>
 
-#include "truss/recovery/startup_repair.h"
 #include "truss/recovery/opening.h"
+#include "truss/recovery/startup_repair.h"
 #include "truss/recovery/wal_repair.h"
 
-namespace truss::server {
+namespace truss::recovery {
 
 /// What is known besides the files, mostly from the earlier steps of the same start.
 struct RecoveryProgress {
@@ -48,11 +48,11 @@ struct DirectoryFacts {
 
 /// Reads a data directory and changes nothing. `helper` takes part in reading a large WAL.
 /// Thread: one that may block.
-DirectoryFacts inspect_directory(const Config& config, const Environment& env, Executor& helper,
+DirectoryFacts inspect_directory(const Settings& config, const Services& env, Executor& helper,
                                  const RecoveryProgress& progress);
 
 /// Returns the facts that would hold once the database had been repaired to `state`.
 DirectoryFacts facts_after_repair(const DirectoryFacts& facts, const DatabaseState& state,
-                                  const Config& config, const Environment& env);
+                                  const Settings& config, const Services& env);
 
-}  // namespace truss::server
+}  // namespace truss::recovery

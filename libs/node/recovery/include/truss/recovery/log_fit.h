@@ -2,13 +2,12 @@
 
 #include <optional>
 
-#include "truss/recovery/database_protocol.h"
-#include "truss/recovery/wal_survey.h"
 #include "truss/apply/db_summary.h"
-#include "truss/server/config.h"
-#include "truss/server/server.h"
+#include "truss/recovery/database_protocol.h"
+#include "truss/recovery/settings.h"
+#include "truss/recovery/wal_survey.h"
 
-namespace truss::server {
+namespace truss::recovery {
 
 /// Decides which states of the database a member can start from, given its WAL and `.snap` files.
 class LogFit {
@@ -46,6 +45,6 @@ Result<> check_database_belongs(const DbSummary& db, const WalSurvey& wal, const
 /// Errors: kFailedPrecondition if the database does not know this member; I/O.
 /// Durability: everything is on disk when the function returns.
 Result<> record_snapshot(raft::SnapshotMark mark, const std::string& db_path, const WalSurvey& wal,
-                         const Config& config, const Environment& environment);
+                         const Settings& config, const Services& environment);
 
-}  // namespace truss::server
+}  // namespace truss::recovery

@@ -9,7 +9,7 @@
 #include "truss/raft/snapshot_mark.h"
 #include "truss/raft/storage.h"
 
-namespace truss::server {
+namespace truss::recovery {
 
 /// The extension that fetches lost entries. Both messages are encoded as raft messages.
 inline constexpr const char* kLostEntriesExtension = "wal";
@@ -84,4 +84,4 @@ class LogGap {
   std::map<raft::NodeId, bool> exhausted_;
 };
 
-}  // namespace truss::server
+}  // namespace truss::recovery

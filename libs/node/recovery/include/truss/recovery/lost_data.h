@@ -8,26 +8,26 @@
 
 #include "truss/common/file_system.h"
 #include "truss/raft/snapshot_mark.h"
-#include "truss/server/config.h"
+#include "truss/recovery/settings.h"
 
-namespace truss::server {
+namespace truss::recovery {
 
 /// Whether this member has ever published itself to the cluster, and therefore once had a WAL.
 /// Initial members have names from the start, but have client URLs only after they have run.
 inline bool has_run(const Member& member) { return !member.client_urls.empty(); }
 
 /// Returns a one-line message for a member that lost its data, with the commands that replace it.
-std::string lost_data_advice(const Config& config, raft::NodeId id);
+std::string lost_data_advice(const Settings& config, raft::NodeId id);
 
 /// Returns one line that says how to start a new cluster from the data directory of a member that
 /// was removed, for when that directory is the last copy of the data.
-std::string last_copy_advice(const Config& config);
+std::string last_copy_advice(const Settings& config);
 
 /// Names the lost entries between `end` and the next of the `stranded` entries, or up to `last`.
 std::string lost_entries_text(raft::Index end, std::span<const raft::Entry> stranded,
                               raft::Index last);
 /// Says how to make a member serve again if no copy of its lost entries exists.
-std::string give_up_advice(const Config& config);
+std::string give_up_advice(const Settings& config);
 
 /// What a member knows about a loss of its data. The marker file stores it, so that a restart does
 /// not forget it.
@@ -58,18 +58,18 @@ struct LostData {
 };
 
 /// Returns nullopt if there is no marker file. Errors: I/O errors.
-Result<std::optional<LostData>> load_lost_data(FileSystem& files, const Config& config);
+Result<std::optional<LostData>> load_lost_data(FileSystem& files, const Settings& config);
 /// Replaces the marker file atomically. The file is durable on return.
-Result<> save_lost_data(FileSystem& files, const Config& config, const LostData& loss);
+Result<> save_lost_data(FileSystem& files, const Settings& config, const LostData& loss);
 /// Adds a loss in the WAL to the marker file. `floor` is the last entry that the WAL had, or empty
 /// if that is unknown. `stranded` are the intact entries after the first lost one, which are saved
 /// next to the marker. Both files are durable on return.
-Result<> record_lost_entries(FileSystem& files, const Config& config, raft::SnapshotMark floor,
+Result<> record_lost_entries(FileSystem& files, const Settings& config, raft::SnapshotMark floor,
                              std::vector<raft::Entry> stranded);
 /// Returns the stranded entries that were saved for `floor`, or none if they are unreadable.
-std::vector<raft::Entry> load_stranded_entries(FileSystem& files, const Config& config,
+std::vector<raft::Entry> load_stranded_entries(FileSystem& files, const Settings& config,
                                                raft::SnapshotMark floor);
 /// Removes the marker file and the stranded entries. The removal is durable on return.
-Result<> clear_lost_data(FileSystem& files, const Config& config);
+Result<> clear_lost_data(FileSystem& files, const Settings& config);
 
-}  // namespace truss::server
+}  // namespace truss::recovery

@@ -9,11 +9,10 @@
 #include "truss/bolt/sound_root.h"
 #include "truss/mvcc/checkpoint.h"
 #include "truss/raft/types.h"
-#include "truss/server/config.h"
-#include "truss/server/server.h"
+#include "truss/recovery/settings.h"
 #include "truss/wal/wal.h"
 
-namespace truss::server {
+namespace truss::recovery {
 
 /// A usable state of the database.
 struct StartingRoot : bolt::SoundRoot {
@@ -59,11 +58,11 @@ enum class WalExtent : std::uint8_t { kNeeded, kAll };
 /// older one if the newest is damaged and the log goes back so far. And the snapshot to start from:
 /// the newest readable one that the log knows and the db, or one received with it, covers. Errors:
 /// one line with file, place and what to do.
-Result<Verdict> examine(const DataDir& dir, const Config& config, FileSystem& files,
+Result<Verdict> examine(const DataDir& dir, const Settings& config, FileSystem& files,
                         Executor& helper, WalExtent extent);
 
 /// Whether the member keeps a checkpoint. The initial corruption check reads all values anyway.
-inline bool uses_checkpoint(const Config& config) { return !config.initial_corrupt_check; }
+inline bool uses_checkpoint(const Settings& config) { return !config.initial_corrupt_check; }
 
 /// Entries that a received snapshot has overtaken: they lie behind it in the log, from a leader
 /// before its own, and were never committed. Cuts them off.
@@ -71,6 +70,6 @@ void drop_overtaken(std::vector<raft::Entry>& entries, const std::optional<raft:
 
 /// How the log of a member of that level is read; `helper` takes part if there are processors for
 /// it.
-wal::ReadLimits read_limits(const Config& config, CompatLevel level, Executor& helper);
+wal::ReadLimits read_limits(const Settings& config, CompatLevel level, Executor& helper);
 
-}  // namespace truss::server
+}  // namespace truss::recovery

@@ -11,9 +11,9 @@
 #include "truss/common/error.h"
 #include "truss/common/executor.h"
 #include "truss/common/spelling.h"
-#include "truss/server/vocabulary.h"
+#include "truss/recovery/settings.h"
 
-namespace truss::server {
+namespace truss::recovery {
 
 /// Asks every member the same question, all at the same time, each at its URLs one after the other
 /// until one gives an answer. `done` gets the answers in the order of the members, the last URL's
@@ -102,4 +102,4 @@ auto continue_on(Executor& executor, Step step) {
   };
 }
 
-}  // namespace truss::server
+}  // namespace truss::recovery

@@ -5,9 +5,9 @@
 
 #include "truss/common/clock.h"
 #include "truss/common/file_system.h"
-#include "truss/server/config.h"
+#include "truss/recovery/settings.h"
 
-namespace truss::server {
+namespace truss::recovery {
 
 /// The directory `member/quarantine`, which keeps the corrupt bytes that repairs have replaced.
 /// Each repair adds one file, named `<sequence>-<Unix time>-<label>`. The names also count the
@@ -18,16 +18,17 @@ class Quarantine {
   static constexpr Duration kPeriod = std::chrono::hours(24);
   static constexpr std::uint64_t kMaxBytes = std::uint64_t{256} << 20;
 
-  Quarantine(FileSystem& files, Clock& clock, const Config& config);
+  Quarantine(FileSystem& files, Clock& clock, const Settings& config);
 
-  /// Errors: kResourceExhausted, with advice, if Config::max_repairs repairs were made in kPeriod.
+  /// Errors: kResourceExhausted, with advice, if Settings::max_repairs repairs were made in
+  /// kPeriod.
   Result<> admit() const;
   /// Records one repair, and returns the path of the file that holds `bytes`. Older files are
   /// emptied or removed so that at most kMaxBytes are kept.
   /// `label` is `wal` or `db-pages`. Errors: I/O. Durability: the file and its name are on disk.
   Result<std::string> keep(const std::string& label, ByteView bytes);
   /// Records the time at which a corrupt database transaction was rolled back, in the name of an
-  /// empty file. A rollback does not count toward Config::max_repairs. Errors are ignored.
+  /// empty file. A rollback does not count toward Settings::max_repairs. Errors are ignored.
   void note_rollback();
   /// Returns the Unix time of the last recorded repair or rollback, or 0 if there is none.
   std::int64_t last_repair_seconds() const;
@@ -49,4 +50,4 @@ class Quarantine {
   const std::uint32_t max_repairs_;
 };
 
-}  // namespace truss::server
+}  // namespace truss::recovery

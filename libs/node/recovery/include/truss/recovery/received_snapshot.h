@@ -4,9 +4,9 @@
 
 #include "truss/common/file_system.h"
 #include "truss/raft/types.h"
-#include "truss/server/vocabulary.h"
+#include "truss/recovery/settings.h"
 
-namespace truss::server {
+namespace truss::recovery {
 
 /// Where the database of the received snapshot at `index` lies.
 std::string received_db_path(const std::string& snap_dir, raft::Index index);
@@ -28,4 +28,4 @@ Result<> add_missing_v2_data(FileSystem& files, const std::string& path, raft::S
 Result<> check_received(FileSystem& files, const std::string& path, const raft::Snapshot& snapshot,
                         CompatLevel level);
 
-}  // namespace truss::server
+}  // namespace truss::recovery

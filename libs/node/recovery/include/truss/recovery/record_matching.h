@@ -6,7 +6,7 @@
 
 #include "truss/recovery/record_sources.h"
 
-namespace truss::server {
+namespace truss::recovery {
 
 /// Returns a source of last resort for `target`, or nullopt unless that is one of the two states of
 /// the file at `path`, to which nobody may write.
@@ -20,4 +20,4 @@ std::optional<RecordSource> matching_source(RepairDesk& desk, FileSystem& files,
                                             const std::vector<RecordSource>& donors,
                                             const std::string& wal_dir);
 
-}  // namespace truss::server
+}  // namespace truss::recovery

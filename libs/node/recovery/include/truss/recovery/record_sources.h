@@ -9,7 +9,7 @@
 #include "truss/recovery/repair_desk.h"
 #include "truss/recovery/wal_survey.h"
 
-namespace truss::server {
+namespace truss::recovery {
 
 /// A state of a database from which a repair can take records: a local one, or that of a peer.
 struct RecordSource {
@@ -49,4 +49,4 @@ void pin_peers(const RepairPeers& peers, absl::AnyInvocable<void(PeerOffers)> do
 /// Does not wait for the responses.
 void release_peers(const RepairPeers& peers);
 
-}  // namespace truss::server
+}  // namespace truss::recovery

@@ -2,7 +2,7 @@
 
 #include "truss/recovery/inspection.h"
 
-namespace truss::server {
+namespace truss::recovery {
 
 /// Makes an existing data directory usable. It inspects the directory, looks up the recovery table,
 /// carries out one action, and begins again. Each action is atomic and all decisions come from the
@@ -11,7 +11,7 @@ namespace truss::server {
 class Recovery {
  public:
   /// All references are borrowed. `helper` takes part in reading a large WAL.
-  Recovery(const Config& config, const Environment& env, Executor& helper, RepairDesk& desk,
+  Recovery(const Settings& config, const Services& env, Executor& helper, RepairDesk& desk,
            RecoveryProgress progress = {})
       : config_(config), env_(env), helper_(helper), desk_(desk), progress_(std::move(progress)) {}
 
@@ -31,12 +31,12 @@ class Recovery {
   Result<> remove_stale_record(const DirectoryFacts& facts);
   void warn_of_copy(const WalRepair& repair);
 
-  const Config& config_;
-  const Environment& env_;
+  const Settings& config_;
+  const Services env_;
   Executor& helper_;
   RepairDesk& desk_;
   RecoveryProgress progress_;
   bool found_usable_ = false;
 };
 
-}  // namespace truss::server
+}  // namespace truss::recovery

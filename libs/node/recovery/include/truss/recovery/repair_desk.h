@@ -9,9 +9,9 @@
 #include <string>
 
 #include "truss/cluster/extension.h"
-#include "truss/server/server.h"
+#include "truss/recovery/settings.h"
 
-namespace truss::server {
+namespace truss::recovery {
 
 using cluster::ExtensionRequest;
 
@@ -33,7 +33,7 @@ class RepairDesk {
   /// Runs on executor(), and may block on the disk.
   using Handler = std::function<void(std::string body, Reply reply)>;
 
-  explicit RepairDesk(const Environment& environment);
+  explicit RepairDesk(const Services& environment);
   ~RepairDesk() { stop(); }
 
   Executor& executor() const { return *executor_; }
@@ -65,7 +65,7 @@ class RepairDesk {
   Result<Handler> handler_for(const ExtensionRequest& request);
   Result<> close_port();
 
-  const Environment env_;
+  const Services env_;
   const std::unique_ptr<Executor> executor_;
   RepairCounts counts_;
   bool port_open_ = false;
@@ -75,4 +75,4 @@ class RepairDesk {
   std::map<std::string, Handler> handlers_;
 };
 
-}  // namespace truss::server
+}  // namespace truss::recovery

@@ -12,7 +12,7 @@ struct V2Membership;
 
 /// How the member's recovery and the tools read `.snap` files and build their contents.
 /// Thread: any.
-namespace truss::server {
+namespace truss::recovery {
 
 /// Reads the `.snap` file of `mark` in `dir`. A corrupt file stays in place.
 /// Errors: kCorruption; I/O.
@@ -22,4 +22,4 @@ Result<raft::Snapshot> read_snap_file(FileSystem& files, const std::string& dir,
 /// Returns the snapshot at `mark` of a cluster with this membership.
 raft::Snapshot make_snapshot(raft::SnapshotMark mark, const snap::V2Membership& membership);
 
-}  // namespace truss::server
+}  // namespace truss::recovery

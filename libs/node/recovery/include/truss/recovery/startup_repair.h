@@ -7,7 +7,7 @@
 #include "truss/recovery/repair_desk.h"
 #include "truss/recovery/wal_survey.h"
 
-namespace truss::server {
+namespace truss::recovery {
 
 /// A database that is corrupt, unreadable, missing or too old for the WAL, and the means of repair.
 struct DatabaseFault {
@@ -28,18 +28,18 @@ struct DatabaseFault {
 ///
 /// Errors: one line that names the lost records and says what to do. Nothing was changed then.
 /// Thread: the one that starts the server. Durability: the new database is on disk under its name.
-Result<> repair_database(const DatabaseFault& fault, const Config& config, const Environment& env,
+Result<> repair_database(const DatabaseFault& fault, const Settings& config, const Services& env,
                          RepairDesk& desk);
 
 /// Returns the state that repair_database() would reach without any peer, and writes nothing. The
 /// state has the index 0 if the WAL would be replayed. Errors: one line that names the lost
 /// records.
-Result<DatabaseState> rehearse_database_repair(const DatabaseFault& fault, const Config& config,
-                                               const Environment& env, RepairDesk& desk);
+Result<DatabaseState> rehearse_database_repair(const DatabaseFault& fault, const Settings& config,
+                                               const Services& env, RepairDesk& desk);
 
 /// Returns the `walctl fsck` command for the member's directory.
-std::string fsck_command(const Config& config);
+std::string fsck_command(const Settings& config);
 /// Says how to recover the only member if its corrupt database cannot be repaired.
-std::string salvage_advice(const Config& config);
+std::string salvage_advice(const Settings& config);
 
-}  // namespace truss::server
+}  // namespace truss::recovery

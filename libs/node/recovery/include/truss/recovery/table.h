@@ -5,7 +5,7 @@
 
 #include "truss/recovery/inspection.h"
 
-namespace truss::server {
+namespace truss::recovery {
 
 /// One row of the recovery table, from which docs/reference/recovery-table.md is generated.
 struct RecoveryCase {
@@ -23,14 +23,14 @@ struct RecoveryCase {
   const char* condition;
   const char* response;
   Action action;
-  bool (*applies)(const DirectoryFacts& facts, const Config& config);
+  bool (*applies)(const DirectoryFacts& facts, const Settings& config);
   /// The member's error message. Only rows with the action kRefuse have one.
-  Error (*refusal)(const DirectoryFacts& facts, const Config& config) = nullptr;
+  Error (*refusal)(const DirectoryFacts& facts, const Settings& config) = nullptr;
 };
 
 std::span<const RecoveryCase> recovery_table();
 
 /// Returns the first row that applies. This function and the rows do no I/O.
-const RecoveryCase& decide_recovery(const DirectoryFacts& facts, const Config& config);
+const RecoveryCase& decide_recovery(const DirectoryFacts& facts, const Settings& config);
 
-}  // namespace truss::server
+}  // namespace truss::recovery

@@ -4,12 +4,12 @@
 #include <set>
 #include <string>
 
-#include "truss/recovery/corrupt_pages.h"
 #include "truss/common/process.h"
+#include "truss/recovery/corrupt_pages.h"
 
 /// A read error can belong to a place in the file and not to its data, for example if the storage
 /// maps the new file to the same blocks. A repair therefore leaves no records in such places.
-namespace truss::server {
+namespace truss::recovery {
 
 /// Returns the pages of `damage` that the disk fails to read from `file`, which was opened for
 /// direct I/O. A null `file` has none.
@@ -20,4 +20,4 @@ std::set<std::uint64_t> unreadable_pages(File* file, const DatabaseDamage& damag
 Result<> vacate_pages(FileSystem& files, Process& process, const std::string& path,
                       const std::set<std::uint64_t>& pages);
 
-}  // namespace truss::server
+}  // namespace truss::recovery

@@ -4,12 +4,12 @@
 #include <string>
 #include <vector>
 
-#include "truss/recovery/repair_desk.h"
 #include "truss/apply/db_summary.h"
 #include "truss/cluster/membership.h"
+#include "truss/recovery/repair_desk.h"
 #include "truss/wal/salvage.h"
 
-namespace truss::server {
+namespace truss::recovery {
 
 /// The WAL that would replace a corrupt one. It consists of a snapshot that the database covers,
 /// and of the entries that are left after that snapshot.
@@ -38,7 +38,7 @@ class WalRepair {
   };
 
   /// Returns nullopt if a new WAL would repair nothing. Does no I/O. `config` is borrowed.
-  static std::optional<WalRepair> plan(Remains remains, const Config& config);
+  static std::optional<WalRepair> plan(Remains remains, const Settings& config);
 
   Obstacle obstacle() const { return obstacle_; }
   /// Records an obstacle, unless there is one already. `why` ends with advice.
@@ -62,13 +62,13 @@ class WalRepair {
   /// Waits for the peers if entries are lost; see find_entries_without_copy(). Records the obstacle
   /// kNoCopy if none of them can help. Changes no file. Errors: the peer port cannot be opened.
   /// \param restored_backup  see DirectoryFacts; unreachable voters then get `repair_patience`
-  Result<> ask_peers(const Environment& env, RepairDesk& desk, bool restored_backup);
+  Result<> ask_peers(const Services& env, RepairDesk& desk, bool restored_backup);
   /// Replaces the WAL. If entries are lost, the lost-data marker is saved first, so that the member
   /// catches up after it has started. Errors: I/O. Durability: as for wal::rewrite().
-  Result<> write(const Environment& env) const;
+  Result<> write(const Services& env) const;
 
  private:
-  WalRepair(Remains remains, const Config& config);
+  WalRepair(Remains remains, const Settings& config);
 
   raft::SnapshotMark base() const { return {snapshot_.metadata.index, snapshot_.metadata.term}; }
   bool diagnose();
@@ -88,7 +88,7 @@ class WalRepair {
   std::size_t count_member_changes() const;
   raft::HardState hard_state() const;
 
-  const Config* config_;
+  const Settings* config_;
   DbSummary db_;
   raft::Index applied_;
   raft::Index salvageable_;
@@ -104,6 +104,6 @@ class WalRepair {
 };
 
 /// Says how to recover a member whose files cannot be repaired.
-std::string replace_advice(const Config& config);
+std::string replace_advice(const Settings& config);
 
-}  // namespace truss::server
+}  // namespace truss::recovery

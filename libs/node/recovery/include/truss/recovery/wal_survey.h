@@ -11,7 +11,7 @@
 #include "truss/schema/buckets.h"
 #include "truss/wal/sync_record.h"
 
-namespace truss::server {
+namespace truss::recovery {
 
 /// What a WAL says, as far as it can be read from its oldest segment on. The payloads of ordinary
 /// entries are not kept, so a large WAL needs little memory.
@@ -48,4 +48,4 @@ WalSurvey survey_wal(FileSystem& files, const std::string& wal_dir);
 WalSurvey survey_wal(FileSystem& files, const std::string& wal_dir,
                      const std::optional<wal::SyncRecord>& synced);
 
-}  // namespace truss::server
+}  // namespace truss::recovery

@@ -14,29 +14,16 @@ namespace truss::server {
 enum class AutoCompaction : std::uint8_t { kOff, kPeriodic, kRevision };
 
 /// What one member needs to know. Defaults are etcd's.
-struct Config {
-  std::string name = "default";
-  std::string data_dir = "default.etcd";
-  std::string wal_dir;  ///< empty: `<data_dir>/member/wal`
-  std::vector<std::string> advertise_peer_urls = {"http://localhost:2380"};
+struct Config : recovery::Settings {
   /// Whether the operator chose `advertise_peer_urls`. Only then are they compared with the peer
   /// URLs that the cluster has stored for this member.
   bool advertise_peer_urls_given = false;
   /// Where the owner of the server listens for peers. Used only for warnings; empty if unknown.
   std::vector<std::string> listen_peer_urls;
   std::vector<std::string> advertise_client_urls = {"http://localhost:2379"};
-  InitialCluster initial_cluster;  ///< empty: this member alone, at its advertised peer URLs
-  std::string initial_cluster_token = "etcd-cluster";
-  bool new_cluster = true;         ///< `--initial-cluster-state`: new, otherwise existing
-  bool force_new_cluster = false;  ///< make this member the only one, keeping its data
   /// With `force_new_cluster`: raise the revision by this much, and compact all earlier revisions.
   std::uint64_t bump_revision = 0;
 
-  /// Release to present; nullopt keeps the directory's level (3.6 for a new directory).
-  std::optional<CompatLevel> compat;
-
-  Duration heartbeat_interval = std::chrono::milliseconds(100);  ///< one raft tick
-  Duration election_timeout = std::chrono::milliseconds(1000);
   std::optional<bool> pre_vote;  ///< nullopt: on
   bool initial_election_tick_advance = true;
   bool turn_clients_away = true;  ///< while this member cannot serve them, but a majority can
@@ -52,8 +39,6 @@ struct Config {
   std::uint64_t max_unsynced_bytes = 64 << 20;
   std::uint32_t max_snapshots = 5;  ///< 0: keep all
   std::uint32_t max_wals = 5;       ///< 0: keep all
-  std::uint64_t wal_segment_bytes = 64'000'000;
-  std::uint64_t wal_min_skipped_bytes = 2 << 20;  ///< A start that would skip less reads it all.
   Duration purge_interval = std::chrono::seconds(30);
   Duration purge_pause = std::chrono::milliseconds(250);  ///< between two segments: 256 MB/s of log
 
@@ -65,12 +50,10 @@ struct Config {
   std::uint32_t backend_batch_limit = 0;  ///< operations; 0: 10000
   bool backend_freelist_map = true;       ///< `--backend-bbolt-freelist-type`: map, otherwise array
   std::uint64_t scrub_bytes_per_second = 2 << 20;  ///< 0: no background verification
-  bool map_populate = true;                        ///< warm the page cache after a start
   std::uint64_t checkpoint_min_bytes = 64 << 20;   ///< a smaller database gets no checkpoint
   std::uint64_t backend_initial_mmap_bytes = 0;    ///< 0: 10 GiB, or quota and a tenth if larger
   /// Makes the db smaller by itself when so many bytes, and a fifth of it, are free; 0: never.
   std::uint64_t auto_defrag_bytes = 16 << 20;
-  bool unsafe_no_fsync = false;  ///< Caution: an acknowledged write may be lost
 
   AutoCompaction auto_compaction = AutoCompaction::kOff;
   std::int64_t auto_compaction_retention = 0;  ///< nanoseconds (periodic) or revisions
@@ -82,9 +65,8 @@ struct Config {
   bool lease_checkpoint = false;
   bool lease_checkpoint_persist = false;
   bool strict_reconfig_check = true;
-  std::uint32_t max_learners = 1;      ///< below level 3.6 at most one
-  bool initial_corrupt_check = false;  ///< compare data with the other members before serving
-  Duration corrupt_check_time{0};      ///< the leader compares this often; 0: never
+  std::uint32_t max_learners = 1;  ///< below level 3.6 at most one
+  Duration corrupt_check_time{0};  ///< the leader compares this often; 0: never
   /// ... and this often what each member found at the last compactions.
   Duration compact_hash_check_time{0};
   /// Changes that take longer to apply are logged and counted.
@@ -92,23 +74,15 @@ struct Config {
   /// The leader looks this often whether all members have gone back, which ends a downgrade; 0:
   /// never, so that it has to be cancelled.
   Duration downgrade_check_time = std::chrono::seconds(5);
-  unsigned processors = 1;         ///< of the machine; so many threads share a start's reading
-  bool auto_repair = true;         ///< replace corrupt data with good copies
-  std::uint32_t max_repairs = 10;  ///< in 24 hours; after that, the disk is considered failing
-  /// How long a start waits for unreachable peers that may have a good copy of its corrupt data.
-  Duration repair_patience = std::chrono::minutes(5);
 
   /// Disk space to set aside in Environment::reserve; negative: by sizes of db and disk; 0: none.
   std::int64_t disk_reserve_bytes = -1;
   bool auto_disarm = false;  ///< end this member's NOSPACE once its db is well below the quota
 
-  DataDir dir() const { return DataDir::at(data_dir, wal_dir); }
   /// Ticks without a leader before a follower stands for election.
   std::uint32_t election_ticks() const {
     return static_cast<std::uint32_t>(election_timeout / heartbeat_interval);
   }
-  /// How long a proposal or a linearizable read may take: 5 s and two election time-outs.
-  Duration request_timeout() const { return std::chrono::seconds(5) + 2 * election_timeout; }
   /// A follower whose apply loop is behind takes no more entries once it holds this many bytes.
   std::uint64_t max_backlog_bytes() const {
     return std::min(4 * snapshot_catchup_bytes, max_unapplied_bytes());

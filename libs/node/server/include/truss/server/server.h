@@ -48,6 +48,11 @@ struct Environment {
   /// Identifies a path in `files`. If it is null, no directory is recognized as a copy, and a
   /// missing WAL is never replaced.
   IdentifyFile identify_file = nullptr;
+
+  recovery::Services for_recovery() const {
+    return {runtime,           files,        logger, process, queries, free_bytes, extension_port,
+            download_database, identify_file};
+  }
 };
 
 /// One node of the cluster: proposes, agrees, makes durable, applies, answers. What it can be asked

@@ -6,18 +6,17 @@
 #include "truss/cluster/peer_queries.h"
 #include "truss/cluster/release.h"
 #include "truss/cluster/transport.h"
-#include "truss/datadir/data_dir.h"
+#include "truss/recovery/settings.h"
 
 /// Names from lower libraries that are used throughout the server.
 namespace truss::server {
 
 using namespace apply;
-using datadir::DataDir;
+using namespace recovery;
 
-using cluster::ClusterId;
+using cluster::canonical_url;
 using cluster::compute_cluster_id;
 using cluster::compute_member_id;
-using cluster::InitialCluster;
 using cluster::parse_initial_cluster;
 
 using cluster::cluster_version_of;
