@@ -1,6 +1,7 @@
 #include "truss/bolt/check.h"
 
 #include "session.h"
+#include "truss/bolt/live_check.h"
 #include "truss/bolt/sound_root.h"
 #include "truss/bolt/walk.h"
 #include "truss/common/coding.h"
@@ -22,6 +23,7 @@ struct Faults {
   std::uint64_t count = 0;
   std::vector<std::string> shown;
   bool only_freelist = false;  ///< nothing is wrong but the number of its page
+  bool in_parts = false;       ///< the parts of the tree were checked in different commits
 };
 
 /// The meta pages: their checksums, their headers, which the checksum doesn't cover, and that the
@@ -68,28 +70,57 @@ Result<> check_image(Session& session, tool::Console& console, const CheckWanted
   return {};
 }
 
-/// A writer that goes on committing may reuse pages of the state that is read: faults count only if
-/// it stood still.
-Result<Faults> check_still(Session& session, tool::Console& console, const CheckWanted& wanted) {
+bolt::FaultReport collect_into(Faults& faults, const CheckWanted& wanted) {
+  return [&](const std::string& fault) {
+    if (++faults.count <= wanted.show) faults.shown.push_back(schema::with_revisions(fault));
+  };
+}
+
+/// Returns nothing if a commit during the check may have reused the pages that were read.
+Result<std::optional<Faults>> check_one_state(Session& session, tool::Console& console,
+                                              const CheckWanted& wanted, const Image& image) {
+  if (image.moved_on()) return std::nullopt;
+  Faults faults;
+  TRUSS_TRY(check_image(session, console, wanted, image, collect_into(faults, wanted)));
+  faults.only_freelist =
+      faults.count == 1 && !wanted.from_page && bolt::freelist_out_of_range(image.meta());
+  return image.moved_on() ? std::nullopt : std::optional(faults);
+}
+
+Result<Faults> check_in_parts(Session& session, tool::Console& console, const CheckWanted& wanted,
+                              const Image& image) {
+  Faults faults;
+  faults.in_parts = true;
+  tool::Progress progress(console, session.clock, !session.output.no_progress, "checking", 0);
+  TRUSS_TRY(bolt::check_live(session.files, image.path(), collect_into(faults, wanted),
+                             [&](double done) { return progress.update_share(done), Result<>(); }));
+  return faults;
+}
+
+/// Checks a single committed state if the writer leaves time for that, because only this check
+/// covers the freelist.
+Result<Faults> check_file(Session& session, tool::Console& console, const CheckWanted& wanted) {
   constexpr int kTries = 5;
-  for (int attempt = 1;; ++attempt) {
+  const bool whole_tree = !wanted.from_page && wanted.slot < 0;
+  for (int attempt = 1; attempt <= kTries; ++attempt) {
     TRUSS_ASSIGN(const Image image,
                  Image::open(session.files, wanted.file, {.slot = static_cast<int>(wanted.slot)}));
     if (image.live() && attempt == 1) {
       console.err << "boltctl: " << image.path() << ": the file is being written" << image.holders()
                   << "; checking the latest transaction without a lock\n";
     }
-    Faults faults;
-    const bolt::FaultReport report = [&](const std::string& fault) {
-      if (++faults.count <= wanted.show) faults.shown.push_back(schema::with_revisions(fault));
-    };
-    TRUSS_TRY(check_image(session, console, wanted, image, report));
-    faults.only_freelist =
-        faults.count == 1 && !wanted.from_page && bolt::freelist_out_of_range(image.meta());
-    if (!image.moved_on()) return faults;
-    if (attempt < kTries) continue;
-    return Unexpected(moved_on(image.path()));
+    std::optional<Faults> parts;
+    if (whole_tree && (image.live() || attempt > 1)) {
+      TRUSS_ASSIGN(parts, check_in_parts(session, console, wanted, image));
+    }
+    TRUSS_ASSIGN(const auto state, check_one_state(session, console, wanted, image));
+    if (state) return *state;
+    if (!parts) continue;
+    console.err << "boltctl: each part of the tree was checked in the commit that was current at "
+                   "the time; the freelist and pages shared between parts were not checked\n";
+    return *parts;
   }
+  return Unexpected(moved_on(db_path(session.files, wanted.file)));
 }
 
 void show(const Faults& faults, const std::vector<std::string>& next, tool::Format format,
@@ -98,6 +129,7 @@ void show(const Faults& faults, const std::vector<std::string>& next, tool::Form
     std::string text;
     tool::JsonWriter json(text);
     json.begin_object().field("ok", faults.count == 0).field("faults", faults.count);
+    if (faults.in_parts) json.field("checkedInParts", true);
     json.key("shown").begin_array();
     for (const std::string& fault : faults.shown) json.value(fault);
     json.end_array().field("next", tool::command_line(next)).end_object();
@@ -133,6 +165,9 @@ void add_check(tool::Command& root, Session& session) {
           "free or used exactly once. For each error, the command prints the page, the offset, the "
           "path from the root and the keys that are unreachable. Exits with 0 if the file is "
           "intact and with 1 if it has errors. Uses two bits of memory per page.")
+      .describe(
+          "The database of a running member is checked in place, without a lock or a copy. After "
+          "each of the member's commits, the check continues at the key that it had reached.")
       .argument("FILE", "bolt file or data directory", &wanted->file, tool::Hint::kFile)
       .option("--from-page", "PAGE",
               "check only this page and the pages below it in the B+tree (default: the whole file)",
@@ -140,13 +175,13 @@ void add_check(tool::Command& root, Session& session) {
       .option("--threads", "N",
               "number of threads that check the file; the default, 0, uses one thread per CPU",
               &wanted->threads)
-      .option("--show", "N", "maximum number of errors to list", &wanted->show)
+      .option("--limit,--show", "N", "maximum number of errors to list", &wanted->show)
       .example("Check the database of a stopped member:", "boltctl check /var/lib/etcd/default")
       .example("Check the database in a snapshot (this does not verify the snapshot's hash):",
                "boltctl check backup.db")
       .example("Check one subtree:", "boltctl check db --from-page 17")
       .run([&session, wanted](tool::Console& console) -> int {
-        auto faults = check_still(session, console, *wanted);
+        auto faults = check_file(session, console, *wanted);
         if (!faults) {
           const int code = failed(session, console, faults.error(), wanted->file);
           return code == tool::kCorruptInput ? tool::kFoundWrong : code;

@@ -39,5 +39,6 @@ truss_library(bolt
     src/tree_survey.cc
     src/sequential_verifier.cc
     src/skim.cc
+    src/live_check.cc
   PUBLIC common
   PRIVATE absl::btree absl::flat_hash_map absl::inlined_vector)
