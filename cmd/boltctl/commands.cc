@@ -16,10 +16,11 @@ Commands::Commands(const Environment& environment) : impl_(std::make_unique<Impl
   Session& session = impl_->session;
   root.describe(
       "FILE is a bolt file (bbolt's format, with pages of 1 KiB to 16 MiB) or the data directory "
-      "of an etcd or Truss member. Read-only commands never modify the file. They take a shared "
-      "lock on the file. If another process is writing the file, they report that process and read "
-      "without a lock. If the file changes during the read, the command retries or prints a "
-      "warning.");
+      "of an etcd or Truss member. Read-only commands never modify the file. They take no lock, so "
+      "they never keep a member from starting. If another process is writing the file, they report "
+      "that process. If the file changes during the read, the command retries or prints a warning. "
+      "If FILE is -, the command reads standard input into a temporary file in $TMPDIR or "
+      "/var/tmp.");
   root.describe(
       "Commands that write either create a new file (--to) or replace the original atomically "
       "(--in-place). After a crash, you have either the complete old file or the complete new "

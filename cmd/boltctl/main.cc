@@ -11,12 +11,15 @@
 #include "commands.h"
 #include "truss/common/resource_limits.h"
 #include "truss/tool/bus_error.h"
+#include "truss/tool/lockless_readers.h"
+#include "truss/tool/piped_input.h"
 
 namespace {
 
 using namespace truss;
 
 Result<> keep_owner(const std::string& from, const std::string& to) {
+  if (tool::names_piped_input(from)) return {};
   struct stat info {};
   if (::stat(from.c_str(), &info) != 0) return fail_errno("stat " + from, errno);
   if (::chmod(to.c_str(), info.st_mode & 07777) != 0) return fail_errno("chmod " + to, errno);
@@ -50,7 +53,9 @@ std::string resident() {
 
 int main(int argc, char** argv) {
   tool::end_on_bus_error("boltctl");
-  PosixFileSystem files;
+  PosixFileSystem disk;
+  tool::LocklessReaders readers(disk);
+  tool::PipedInput files(readers);
   SystemClock clock;
   const unsigned threads = usable_cpus();
   const auto sleep = [](Duration duration) { std::this_thread::sleep_for(duration); };

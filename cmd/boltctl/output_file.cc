@@ -44,6 +44,9 @@ Result<std::string> result_name(Session& session, const std::string& source,
     }
     return source;
   }
+  if (out.to == "-")
+    return fail(Code::kInvalidArgument,
+                "--to needs a file name, because the result is not written sequentially");
   const auto existing = session.files.stat(out.to);
   if (existing && existing->directory) {
     return fail(Code::kFailedPrecondition,
@@ -64,8 +67,7 @@ Result<std::string> result_name(Session& session, const std::string& source,
   return out.to;
 }
 
-/// Opens and locks the source file, which blocks writers until the returned file is closed. Unless
-/// the file is to be replaced, it is returned unlocked if the lock is unavailable.
+/// Opens the source file. If the file is to be replaced, it stays locked until it is closed.
 Result<std::unique_ptr<File>> lock_source(Session& session, tool::Console& console,
                                           const std::string& path, bool to_replace) {
   TRUSS_ASSIGN(auto file, session.files.open(path, {.write = to_replace}));

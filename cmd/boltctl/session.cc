@@ -6,6 +6,7 @@
 #include "truss/bolttool/summary.h"
 #include "truss/datadir/data_dir.h"
 #include "truss/schema/readable.h"
+#include "truss/tool/checked_output.h"
 #include "truss/tool/file_kind.h"
 #include "truss/tool/next.h"
 #include "truss/waltool/newer_entries.h"
@@ -98,11 +99,15 @@ int with_image(Session& session, tool::Console& console, const std::string& path
   } else {
     warn_of_newer_entries(session.files, console, *image);
   }
+  // The user was told above if the file is being written, and then gets all of the output.
+  std::optional<tool::CheckedOutput> output;
+  if (!image->live()) output.emplace(console, [&] { return !image->moved_on(); });
   auto code = body(*image);
+  output.reset();
   if (!image->moved_on()) return code ? *code : failed(session, console, code.error(), path);
   console.err << "boltctl: " << image->path()
-              << ": the file changed while it was being read, so the output may mix old and new "
-                 "data\nnext: "
+              << ": the file changed while it was being read, so the output "
+              << (image->live() ? "may mix old and new data" : "is incomplete") << "\nnext: "
               << tool::command_line({"snapctl", "cut", "--in-use", image->path(),
                                      tool::beside(image->path(), ".copy")})
               << "\n";

@@ -3,11 +3,13 @@
 
 #include "commands.h"
 #include "truss/tool/bus_error.h"
+#include "truss/tool/lockless_readers.h"
 
 int main(int argc, char** argv) {
   using namespace truss;
   tool::end_on_bus_error("walctl");
-  PosixFileSystem files;
+  PosixFileSystem disk;
+  tool::LocklessReaders files(disk);
   tool::PosixNames names;
   SystemClock clock;
   SystemProcess process;

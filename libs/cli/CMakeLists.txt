@@ -24,6 +24,9 @@ truss_library(tool
     src/ignored_options.cc
     src/shared_names.cc
     src/table_layout.cc
+    src/checked_output.cc
+    src/lockless_readers.cc
+    src/piped_input.cc
   PUBLIC common datadir
   PRIVATE CLI11::CLI11 absl::strings)
 target_compile_definitions(truss_tool PRIVATE TRUSS_VERSION="${PROJECT_VERSION}")

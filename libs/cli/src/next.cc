@@ -11,6 +11,7 @@
 
 #include "truss/common/file_system.h"
 #include "truss/tool/exit_code.h"
+#include "truss/tool/piped_input.h"
 #include "typed.h"
 
 namespace truss::tool {
@@ -129,6 +130,7 @@ std::string next_or_help(const Error& error) {
 }
 
 std::string beside(std::string path, const std::string& ending) {
+  if (names_piped_input(path)) path = "input";
   while (path.size() > 1 && path.ends_with('/')) path.pop_back();
   const bool inside = ending.starts_with('.') && is_top_of_volume(path);
   const std::string out = inside ? join_path(path, ending.substr(1)) : path + ending;

@@ -77,6 +77,11 @@ Result<> Image::choose(const Options& options) {
   return {};
 }
 
+bool Image::has_writer() const {
+  const auto locked = file_->try_lock(LockKind::kFlock, false);
+  return !locked && locked.error().code == Code::kUnavailable;
+}
+
 Result<Image> Image::open(FileSystem& fs, const std::string& path, const Options& options) {
   const auto info = fs.stat(path);
   TRUSS_ASSIGN(std::string db,

@@ -46,7 +46,7 @@ class Image {
   std::string holders() const { return tool::held_by(*path_); }
   /// True if a writer has committed since open(): pages of this state may have been reused.
   /// Also where no lock shows it. The older state of a file in use is never safe from that.
-  bool moved_on() const { return overtaken() || (live_ && older_); }
+  bool moved_on() const { return overtaken() || (older_ && (live_ || has_writer())); }
   /// True if a meta page or the size of the file has changed since open().
   bool overtaken() const { return watch_->moved_on(); }
 
@@ -55,6 +55,7 @@ class Image {
   const char* page_bytes(std::uint64_t id) const { return view_.base + id * view_.page_size; }
 
  private:
+  bool has_writer() const;
   Result<> read_metas(const Options& options);
   Result<> choose(const Options& options);
 
