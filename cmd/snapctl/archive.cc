@@ -183,7 +183,7 @@ void add_archive(tool::Command& root, Session& session,
               "ID or ARN of the KMS key for S3 server-side encryption (default: "
               "$SNAPCTL_S3_SSE_KMS_KEY_ID)",
               &args->sse_kms_key);
-  args->place.add_scratch_to(command);
+  command.add(args->place.scratch_option());
   session.member.add_endpoints_to(
       command, "--endpoints",
       "comma-separated member endpoints; the backup reads from one endpoint at a time, and "

@@ -8,11 +8,16 @@
 
 namespace truss::snapctl {
 
-void ArchiveOptions::add_scratch_to(tool::Command& command) {
-  command.option("--scratch", "DIR",
-                 "directory for temporary files when using a backup archive; these files include "
-                 "an unencrypted copy of the database (default: $TMPDIR or /var/tmp)",
-                 &scratch, tool::Hint::kFolder);
+tool::Option ArchiveOptions::scratch_option() {
+  return {.names = "--scratch",
+          .value_name = "DIR",
+          .help =
+              "directory for temporary files when using a backup archive or piped input; these "
+              "files include an unencrypted copy of the database (default: $TMPDIR or /var/tmp)",
+          .to = tool::Target(&scratch),
+          .choices = {},
+          .hint = tool::Hint::kFolder,
+          .default_text = ""};
 }
 
 void ArchiveOptions::add_keys_to(tool::Command& command) {
@@ -32,7 +37,7 @@ void ArchiveOptions::add_to(tool::Command& command) {
              "keep retrying an S3 request for this long if the server is throttling or unavailable",
              &retry_for, "10m");
   add_keys_to(command);
-  add_scratch_to(command);
+  command.add(scratch_option());
 }
 
 archive::Host ArchiveOptions::host(const Session& session) const {

@@ -19,7 +19,7 @@ struct ArchiveOptions {
   /// How long a request to an overloaded or interrupted S3 server is retried.
   Duration retry_for = std::chrono::minutes(10);
 
-  void add_scratch_to(tool::Command& command);
+  tool::Option scratch_option();
   void add_keys_to(tool::Command& command);
   /// Adds --timeline, --decrypt-with, --scratch and --retry-for.
   void add_to(tool::Command& command);

@@ -13,11 +13,16 @@ struct Commands::Impl {
                 environment.processors,
                 std::move(environment.wait)} {
     session.names = environment.names;
+    session.piped = environment.piped;
     session.variables = environment.variables;
     root.describe(
         "snapctl works on snapshots of Truss and of etcd 3.4 to 3.7, on copies of a database file, "
         "on members' data directories, and on continuous backups. It never modifies its input. If "
         "another process is writing to a file, snapctl rejects the file and names the process.");
+    root.describe(
+        "In place of a snapshot file, - means standard output for the result of save and cut, and "
+        "standard input everywhere else. Piped input is copied to a temporary file (see "
+        "--scratch).");
     root.describe(
         "Connections to members use the flags of etcdctl 3.4, with its ETCDCTL_* variables as "
         "defaults "

@@ -8,6 +8,7 @@
 #include "truss/snaptool/member_options.h"
 #include "truss/tool/command.h"
 #include "truss/tool/names.h"
+#include "truss/tool/piped_input.h"
 
 namespace truss::snapctl {
 
@@ -20,6 +21,7 @@ struct Environment {
   snaptool::Variables variables{};  ///< Reads environment variables. Null means that none are set.
   tool::Names* names =
       nullptr;  ///< Sets the owner of restored files. If null, the caller owns them.
+  tool::PipedInput* piped = nullptr;  ///< The layer of `files` that reads pipes, if there is one.
 };
 
 /// The definition of snapctl's command line, for tool::run_tool().

@@ -4,7 +4,9 @@
 
 #include "archive_options.h"
 #include "session.h"
+#include "sources.h"
 #include "truss/snaptool/diff.h"
+#include "truss/tool/checked_output.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/report.h"
 
@@ -146,31 +148,6 @@ class DiffPrinter {
   bool first_ = true;
 };
 
-/// Opens a file whose SHA-256, if it has one, is right; or an archive at that time or revision.
-Result<snaptool::DbFile> open_file(Session& session, const CompareArguments& args,
-                                   const std::string& name, const std::string& at,
-                                   std::int64_t revision, tool::Console& console) {
-  TRUSS_ASSIGN(const bool archived, is_archive(session, name, at));
-  if (archived) return args.place.open_db(session, name, at, revision, console);
-  auto opened = snaptool::DbFile::open(session.files, name);
-  if (!opened)
-    return Unexpected(
-        about_file(opened.error(), snaptool::db_path_of(session.files, name).value_or(name)));
-  snaptool::DbFile file = *std::move(opened);
-  warn_of_newer_entries(session, console, name);
-  if (args.skip_hash_check) return file;
-  TRUSS_TRY(snaptool::carries_hash(file.path(), file.file_bytes(), file.db().page_size()));
-  Bar bar(session, console, "checking " + name);
-  TRUSS_TRY(snaptool::check_trailer(session.files, file.path(), false, bar.sink()));
-  return file;
-}
-
-/// Ends a command whose file has moved on: what it has printed may mix two states.
-Result<> stood_still(const snaptool::DbFile& file) {
-  return file.unchanged().map_error(
-      [&](const Error& error) { return about_file(error, file.path()); });
-}
-
 /// One side of a diff: a file or a member.
 struct Side {
   std::optional<snaptool::DbFile> file;
@@ -181,11 +158,11 @@ struct Side {
 Result<Side> open_side(Session& session, const CompareArguments& args, const std::string& name,
                        const std::string& at, std::int64_t revision, tool::Console& console) {
   Side out;
-  if (at.empty() && snaptool::names_endpoint(name) && !exists(session.files, name)) {
-    TRUSS_ASSIGN(const snaptool::Endpoint endpoint, session.member.endpoint(name));
-    TRUSS_ASSIGN(out.member, snaptool::connect(session.files, session.clock, endpoint));
+  const Source source{name, at, revision, args.skip_hash_check};
+  if (names_member(session, source)) {
+    TRUSS_ASSIGN(out.member, connect_to(session, name));
   } else {
-    TRUSS_ASSIGN(out.file, open_file(session, args, name, at, revision, console));
+    TRUSS_ASSIGN(out.file, open_source(session, args.place, source, console));
   }
   return out;
 }
@@ -202,15 +179,13 @@ Result<> open_keys(Side& side, const snaptool::KeyRange& range, std::int64_t rev
 Result<snaptool::DiffCounts> compare(const CompareArguments& args, const snaptool::KeyRange& range,
                                      Side& a, Side& b, const snaptool::DiffSink& show,
                                      const snaptool::Progress& progress) {
-  if (a.file && b.file) {
-    snaptool::DiffOptions options;
-    options.range = range;
-    options.touched = args.touched;
-    options.revision_a = args.revision_a;
-    options.revision_b = args.revision_b;
-    options.progress = progress;
-    return snaptool::diff_files(*a.file, *b.file, options, show);
-  }
+  const snaptool::DiffOptions options{.range = range,
+                                      .touched = args.touched,
+                                      .revision_a = args.revision_a,
+                                      .revision_b = args.revision_b,
+                                      .progress = progress};
+  if (a.file && b.file) return snaptool::diff_files(*a.file, *b.file, options, show);
+  if (a.member && b.member) return snaptool::diff_members(*a.member, *b.member, options, show);
   TRUSS_TRY(open_keys(a, range, args.revision_a));
   TRUSS_TRY(open_keys(b, range, args.revision_b));
   return snaptool::diff_sources(*a.keys, *b.keys, args.touched, show, progress);
@@ -221,6 +196,12 @@ Result<snaptool::DiffCounts> run_diff(Session& session, const CompareArguments& 
   TRUSS_ASSIGN(const snaptool::KeyRange range, args.range.range());
   TRUSS_ASSIGN(Side a, open_side(session, args, args.a, args.at_a, args.revision_a, console));
   TRUSS_ASSIGN(Side b, open_side(session, args, args.b, args.at_b, args.revision_b, console));
+  if (a.file && b.file)
+    tool::warn_of_ignored(console, snaptool::kConnectionOptions, "without an endpoint");
+  if (a.member && b.member) tool::warn_of_ignored(console, "--skip-hash-check", "on endpoints");
+  const tool::CheckedOutput output(console, [&] {
+    return (!a.file || a.file->unchanged()) && (!b.file || b.file->unchanged());
+  });
   Bar bar(session, console, "comparing");
   const auto progress = [&, sink = bar.sink()](std::uint64_t done, std::uint64_t total) {
     if (done == 0) bar.reset();  // the next walk
@@ -231,17 +212,20 @@ Result<snaptool::DiffCounts> run_diff(Session& session, const CompareArguments& 
     return printer.show(d);
   };
   auto counts = compare(args, range, a, b, show, progress);
-  if (a.file) TRUSS_TRY(stood_still(*a.file));
-  if (b.file) TRUSS_TRY(stood_still(*b.file));
+  if (a.file) TRUSS_TRY(check_unchanged(*a.file));
+  if (b.file) TRUSS_TRY(check_unchanged(*b.file));
   return counts;
 }
 
-int diff(Session& session, const CompareArguments& args, tool::Console& console) {
+int diff(Session& session, CompareArguments args, tool::Console& console) {
+  prepare_sources(session, args.place, {args.a, args.b}, console);
+  if (!tool::was_given("--rev-a")) args.revision_a = args.revision;
+  if (!tool::was_given("--rev-b")) args.revision_b = args.revision;
   DiffPrinter printer(session, args.values, console.out);
   const auto counts = run_diff(session, args, printer, console);
   if (!counts) return report(console, counts.error());
   printer.finish(*counts);
-  return counts->equal() ? tool::kFine : tool::kFoundWrong;
+  return exit_after_search(session, counts->equal());
 }
 
 void print_key(const Session& session, const CompareArguments& args, const schema::KeyValueView& kv,
@@ -290,16 +274,19 @@ Result<std::uint64_t> run_extract(Session& session, const CompareArguments& args
     return fail(Code::kInvalidArgument, "--value-only requires --only KEY");
   }
   TRUSS_ASSIGN(snaptool::DbFile file,
-               open_file(session, args, args.file, args.at, args.revision, console));
+               open_source(session, args.place,
+                           {args.file, args.at, args.revision, args.skip_hash_check}, console));
+  const tool::CheckedOutput output(console, [&] { return file.unchanged().has_value(); });
   auto count = print_keys(session, args, file, range, console.out);
-  TRUSS_TRY(stood_still(file));
+  TRUSS_TRY(check_unchanged(file));
   return count;
 }
 
 int extract(Session& session, const CompareArguments& args, tool::Console& console) {
+  prepare_sources(session, args.place, {args.file}, console);
   const auto count = run_extract(session, args, console);
   if (!count) return report(console, count.error());
-  return *count > 0 ? tool::kFine : tool::kFoundWrong;
+  return exit_after_search(session, *count > 0);
 }
 
 void add_diff(tool::Command& root, Session& session,
@@ -313,7 +300,8 @@ void add_diff(tool::Command& root, Session& session,
           "the key is only in B, - if it is only in A, and ~ if the values differ. Each side is a "
           "snapshot, "
           "a database file, a data directory, a backup archive or a member's endpoint (host:port "
-          "or URL), and is read at a single revision.")
+          "or URL), and is read at a single revision. Two members of one cluster are read at the "
+          "same revision.")
       .argument("A",
                 "old side: a snapshot, database file, data directory, backup archive or endpoint",
                 &args->a, tool::Hint::kFile)
@@ -321,7 +309,9 @@ void add_diff(tool::Command& root, Session& session,
                 "new side: a snapshot, database file, data directory, backup archive or endpoint",
                 &args->b, tool::Hint::kFile);
   args->range.add_to(command);
-  command
+  command.option("--rev", "REVISION", "read both sources at this revision", &args->revision)
+      .ignores("--rev", "with both --rev-a and --rev-b",
+               [] { return tool::was_given("--rev-a") && tool::was_given("--rev-b"); })
       .option("--rev-a", "REVISION",
               "read the first source (A) at this revision; 0 means the newest revision",
               &args->revision_a)
@@ -371,6 +361,8 @@ Holder add_compare_commands(tool::Command& root, Session& session) {
       .flag("--value-only", "print the raw value of a single key; select the key with --only KEY",
             &args->value_only)
       .flag("--skip-hash-check", kSkipHelp, &args->skip_hash_check)
+      .ignores("--keys-only,--value-only", "with -o json", [&session] { return session.json(); })
+      .ignores_with("--keys-only", "--value-only")
       .example("Print one JSON object per key:",
                "snapctl extract backup.db --prefix /registry/pods/ -o json")
       .example("Print one value as it was at an earlier revision:",

@@ -156,7 +156,7 @@ Holder add_drill_command(tool::Command& root, Session& session) {
              "update is dated in the future",
              &args->max_age, "");
   args->place.add_keys_to(command);
-  args->place.add_scratch_to(command);
+  command.add(args->place.scratch_option());
   command
       .example("Run a nightly drill and export its result:",
                "snapctl drill /mnt/backup/etcd --max-age 10m --metrics "

@@ -4,6 +4,9 @@
 #include <ostream>
 
 #include "archive_options.h"
+#include "sources.h"
+#include "truss/snaptool/records.h"
+#include "truss/tool/checked_output.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/report.h"
 #include "truss/tool/values.h"
@@ -88,28 +91,34 @@ class ChangePrinter {
                       {"VALUE", "value"}}};
 };
 
-Result<> history_of_file(const Session& session, const std::string& path,
-                         const snaptool::KeyRange& range, const archive::KeyChangeSink& sink) {
-  TRUSS_ASSIGN(snaptool::DbFile file, snaptool::DbFile::open(session.files, path));
-  TRUSS_TRY(snaptool::carries_hash(file.path(), file.file_bytes(), file.db().page_size()));
-  TRUSS_TRY(snaptool::check_trailer(session.files, file.path(), false));
-  return file.if_unchanged(archive::history(file, range, sink));
+/// Returns a remark about the changes that the file no longer holds.
+Result<std::string> history_of_file(snaptool::DbFile& file, const snaptool::KeyRange& range,
+                                    const archive::KeyChangeSink& sink, tool::Console& console) {
+  const tool::CheckedOutput output(console, [&] { return file.unchanged().has_value(); });
+  TRUSS_TRY(archive::history(file, range, sink));
+  TRUSS_ASSIGN(const snaptool::Revisions revisions, snaptool::read_revisions(file.tx()));
+  if (revisions.compact <= 0) return std::string();
+  return "; the history up to revision " + std::to_string(revisions.compact) + " was compacted";
 }
 
-Result<> run_history(Session& session, const HistoryArguments& args,
-                     const archive::KeyChangeSink& sink, tool::Console& console) {
+/// Returns a remark about the part of the history that could not be searched.
+Result<std::string> run_history(Session& session, const HistoryArguments& args,
+                                const archive::KeyChangeSink& sink, tool::Console& console) {
+  prepare_sources(session, args.place, {args.source}, console);
   TRUSS_ASSIGN(const snaptool::KeyRange range, args.range.range());
   TRUSS_ASSIGN(const bool archived, is_archive(session, args.source, args.since));
   if (!archived) {
-    const std::string db = snaptool::db_path_of(session.files, args.source).value_or(args.source);
-    warn_of_newer_entries(session, console, args.source);
-    return history_of_file(session, args.source, range, sink).map_error([&](const Error& error) {
-      return about_file(error, db);
-    });
+    TRUSS_ASSIGN(snaptool::DbFile file, open_source(session, args.place, {args.source}, console));
+    return file.if_unchanged(history_of_file(file, range, sink, console))
+        .map_error([&](const Error& error) { return about_file(error, file.path()); });
   }
   TRUSS_ASSIGN(const archive::Point since, args.place.point(session, args.since, 0));
   TRUSS_ASSIGN(const archive::Archive from, args.place.open(session, args.source, console));
-  return archive::history(from, {range, since.time, since.timeline}, sink);
+  TRUSS_TRY(archive::history(from, {range, since.time, since.timeline}, sink));
+  for (const archive::Problem& problem : from.catalog.problems) {
+    if (since.timeline == 0 || problem.id.timeline == since.timeline) session.damage = problem.what;
+  }
+  return std::string(session.damage.empty() ? "" : " in its readable objects");
 }
 
 int history(Session& session, const HistoryArguments& args, tool::Console& console) {
@@ -118,9 +127,10 @@ int history(Session& session, const HistoryArguments& args, tool::Console& conso
       session, args, [&](const archive::KeyChange& change) { return printer.show(change); },
       console);
   if (!shown) return report(console, shown.error());
-  if (printer.finish()) return tool::kFine;
-  console.err << "snapctl: " << args.source << " holds no matching change\n";
-  return tool::kFoundWrong;
+  const bool found = printer.finish();
+  if (!found)
+    console.err << "snapctl: " << args.source << " holds no matching change" << *shown << "\n";
+  return exit_after_search(session, found);
 }
 
 }  // namespace

@@ -4,6 +4,7 @@
 
 #include "archive_options.h"
 #include "session.h"
+#include "sources.h"
 #include "truss/common/log_text.h"
 #include "truss/schema/readable.h"
 #include "truss/snaptool/hash_kv.h"
@@ -11,6 +12,7 @@
 #include "truss/snaptool/verify.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/file_kind.h"
+#include "truss/tool/lock_holder.h"
 #include "truss/tool/next.h"
 #include "truss/tool/report.h"
 
@@ -23,6 +25,7 @@ struct InspectArguments {
   bool check_hash = false;
   std::int64_t revision = 0;
   Duration max_age{};
+  ArchiveOptions place;
 };
 
 std::string hex(std::uint32_t hash) {
@@ -35,7 +38,7 @@ std::string db_of(Session& session, const std::string& path) {
   return snaptool::db_path_of(session.files, path).value_or(path);
 }
 
-std::string status_text(const snaptool::Status& s) {
+std::string status_text(const Session& session, const snaptool::Status& s) {
   tool::Record record;
   record.add("hash", "hash", hex(s.hash))
       .add("revision", "revision", s.revision)
@@ -44,10 +47,11 @@ std::string status_text(const snaptool::Status& s) {
       .add("total size", "totalSize", size_text(s.total_bytes))
       .add("storage version", "version", s.version.empty() ? "before 3.6" : s.version)
       .add("sha256", "sha256", s.hashed ? "verified" : "not checked");
+  add_damage(session, record);
   return record.text();
 }
 
-std::string status_json(const snaptool::Status& s) {
+std::string status_json(const Session& session, const snaptool::Status& s) {
   return json_line([&](tool::JsonWriter& json) {
     json.field("hash", s.hash)
         .field("revision", s.revision)
@@ -57,6 +61,7 @@ std::string status_json(const snaptool::Status& s) {
         .field("version", s.version)
         .field("hashChecked", s.hashed)
         .field("imageBytes", s.total_bytes);
+    if (!session.damage.empty()) json.field("damage", session.damage);
   });
 }
 
@@ -78,6 +83,7 @@ std::string status_table(const snaptool::Status& s) {
 }
 
 int status(Session& session, const InspectArguments& args, tool::Console& console) {
+  prepare_sources(session, args.place, {args.file}, console);
   if (archive::names_archive(session.files, args.file))
     return archive_status(session, args.file, args.max_age, console);
   if (args.max_age != Duration())
@@ -95,44 +101,48 @@ int status(Session& session, const InspectArguments& args, tool::Console& consol
                                 tool::next_line({"boltctl", "buckets", db});
     return report(console, fail(Code::kFailedPrecondition, problem).value(), db);
   }
-  warn_of_newer_entries(session, console, args.file);
+  if (!got->hashed)
+    tool::warn_of_ignored(
+        console, "--check-hash",
+        args.skip_hash_check ? "with --skip-hash-check" : "on a file without a SHA-256 checksum");
+  warn_of_missing_writes(session, console, args.file);
   switch (session.format()) {
     case tool::Format::kText:
-      console.out << status_text(*got);
+      console.out << status_text(session, *got);
       break;
     case tool::Format::kJson:
-      console.out << status_json(*got);
+      console.out << status_json(session, *got);
       break;
     case tool::Format::kTable:
       console.out << status_table(*got);
       break;
   }
-  return tool::kFine;
+  return exit_after_work(session);
 }
 
-Result<snaptool::HashKv> read_hash(Session& session, const InspectArguments& args, Bar& bar) {
-  TRUSS_ASSIGN(auto file, snaptool::DbFile::open(session.files, args.file));
-  TRUSS_ASSIGN(const bool hashed,
-               snaptool::carries_hash(file.path(), file.file_bytes(), file.db().page_size()));
-  if (hashed && !args.skip_hash_check) {
-    TRUSS_TRY(snaptool::check_trailer(session.files, file.path(), true, bar.sink()));
-  }
-  return file.if_unchanged(snaptool::hash_kv(file.tx(), args.revision));
+Result<snaptool::HashKv> read_hash(Session& session, const InspectArguments& args,
+                                   tool::Console& console) {
+  // An archive is rejected here, because it does not keep the history that the hash covers.
+  TRUSS_TRY(snaptool::db_path_of(session.files, args.file));
+  const Source source{.name = args.file, .skip_hash_check = args.skip_hash_check};
+  TRUSS_ASSIGN(auto file, open_source(session, args.place, source, console));
+  return file.if_unchanged(snaptool::hash_kv(file.tx(), args.revision))
+      .map_error([&](const Error& error) { return about_file(error, file.path()); });
 }
 
 int hash_kv(Session& session, const InspectArguments& args, tool::Console& console) {
-  Bar bar(session, console, "checking");
-  const auto got = read_hash(session, args, bar);
-  if (!got) return report(console, got.error(), db_of(session, args.file));
-  warn_of_newer_entries(session, console, args.file);
+  prepare_sources(session, args.place, {args.file}, console);
+  const auto got = read_hash(session, args, console);
+  if (!got) return report(console, got.error());
   tool::Record record;
   record.add("hash", "hash", std::uint64_t{got->hash})
       .add("hash revision", "hashRevision", got->hash_revision)
       .add("compact revision", "compactRevision", got->compact_revision)
       .add("current revision", "currentRevision", got->current_revision)
       .also("revision", got->current_revision);
+  add_damage(session, record);
   console.out << record.render(session.format());
-  return tool::kFine;
+  return exit_after_work(session);
 }
 
 struct Fault {
@@ -195,6 +205,7 @@ std::optional<tool::OtherFile> other_than_etcds(Session& session, const std::str
 }
 
 int verify(Session& session, const InspectArguments& args, tool::Console& console) {
+  prepare_sources(session, args.place, {args.file}, console);
   warn_of_newer_entries(session, console, args.file);
   if (archive::names_archive(session.files, args.file))
     return archive_verify(session, args.file, console);
@@ -208,6 +219,12 @@ int verify(Session& session, const InspectArguments& args, tool::Console& consol
           faults.push_back({std::string(place), schema::with_revisions(what)});
       },
       bar.sink());
+  if (!found && found.error().code == Code::kUnavailable) {
+    found.error().message += tool::held_by(db_of(session, args.file)) +
+                             "; `boltctl check` checks a running member's database in place" +
+                             tool::next_line({"boltctl", "check", args.file});
+    return report(console, found.error());
+  }
   if (!found) return report(console, found.error(), db_of(session, args.file));
   const std::string db = db_of(session, args.file);
   std::string next;
@@ -264,6 +281,7 @@ Holder add_inspect_commands(tool::Command& root, Session& session) {
               })
       .exit_code(tool::kFoundWrong,
                  "status: the backup archive has a problem or is older than --max-age")
+      .add(args->place.scratch_option())
       .example("Print the status as a table:", "snapctl status backup.db -o table")
       .example("Get the revision in a script:", "snapctl status backup.db -o json | jq .revision")
       .run([&session, args](tool::Console& c) { return status(session, *args, c); });
@@ -272,6 +290,7 @@ Holder add_inspect_commands(tool::Command& root, Session& session) {
       .option("--rev", "REVISION", "hash the keys up to this revision; 0 means the newest",
               &args->revision)
       .flag("--skip-hash-check", kSkipImageHelp, &args->skip_hash_check)
+      .add(args->place.scratch_option())
       .example("Compare with `etcdctl endpoint hashkv`:", "snapctl hashkv backup.db --rev 4711")
       .run([&session, args](tool::Console& c) { return hash_kv(session, *args, c); });
   root.command("verify", "check that a snapshot or backup archive is intact and can be restored")
@@ -289,7 +308,9 @@ Holder add_inspect_commands(tool::Command& root, Session& session) {
           "It does not need the encryption key.")
       .argument("FILE", kFileOrArchiveHelp, &args->file, tool::Hint::kFile)
       .flag("--skip-hash-check", kSkipImageHelp, &args->skip_hash_check)
+      .add(args->place.scratch_option())
       .example("Check each backup after saving it:", "snapctl verify backup.db || alert")
+      .example("Check a compressed snapshot:", "gzip -dc backup.db.gz | snapctl verify -")
       .example("Check a stopped member's database:", "snapctl verify /var/lib/etcd/default")
       .exit_code(tool::kFoundWrong, "verify found corruption")
       .run([&session, args](tool::Console& c) { return verify(session, *args, c); });

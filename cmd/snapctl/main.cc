@@ -6,6 +6,8 @@
 #include "commands.h"
 #include "truss/common/resource_limits.h"
 #include "truss/tool/bus_error.h"
+#include "truss/tool/lockless_readers.h"
+#include "truss/tool/piped_input.h"
 
 namespace {
 
@@ -22,11 +24,13 @@ int main(int argc, char** argv) {
   using namespace truss;
   tool::end_on_bus_error("snapctl");
   tool::Console console = tool::system_console();
-  PosixFileSystem files;
+  PosixFileSystem disk;
+  tool::LocklessReaders readers(disk);
+  tool::PipedInput files(readers);
   tool::PosixNames names;
   SystemClock clock;
   const unsigned processors = std::min(usable_cpus(), kMaxThreads);
   const auto wait = [](Duration time) { std::this_thread::sleep_for(time); };
-  const snapctl::Commands commands({files, clock, processors, wait, variable, &names});
+  const snapctl::Commands commands({files, clock, processors, wait, variable, &names, &files});
   return tool::run_tool(commands.root(), {argv + 1, argv + argc}, console);
 }

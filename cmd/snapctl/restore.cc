@@ -8,6 +8,7 @@
 
 #include "archive_options.h"
 #include "session.h"
+#include "sources.h"
 #include "truss/cluster/member.h"
 #include "truss/cluster/revision_bump.h"
 #include "truss/common/log.h"
@@ -100,12 +101,13 @@ int restore_file(Session& session, const RestoreArguments& args, tool::Console& 
     const std::string& from = args.options.snapshot;
     return report(console, made.error(), snaptool::db_path_of(session.files, from).value_or(from));
   }
-  warn_of_lost_meta(session, console, args.options.snapshot);
-  warn_of_newer_entries(session, console, args.options.snapshot);
+  warn_of_missing_writes(session, console, args.options.snapshot);
   warn_of_revision_reuse(args, console);
-  console.out << record_of(*made, false).render(session.format());
+  tool::Record record = record_of(*made, false);
+  add_damage(session, record);
+  console.out << record.render(session.format());
   warn_of_owner(*made, console);
-  return tool::kFine;
+  return exit_after_work(session);
 }
 
 /// Returns the options for each member of --initial-cluster, with directories below --data-dir.
@@ -189,6 +191,7 @@ int restore(Session& session, RestoreArguments args, tool::Console& console) {
     return report(console,
                   {Code::kInvalidArgument, "specify exactly one source: FILE or --from ARCHIVE"});
   if (source.empty()) source = args.from;
+  prepare_sources(session, args.place, {source}, console);
   const bool absent = !args.from.empty() && !exists(session.files, source);
   if (absent || archive::names_archive(session.files, source))
     return restore_archive(session, args, console);
@@ -298,6 +301,9 @@ Holder add_restore_command(tool::Command& root, Session& session) {
             "check the flags and directories and show what would be restored, without creating any "
             "file",
             &args->dry_run)
+      .ignores("--initial-memory-map-size", "in Truss")
+      .ignores_with("--timeout,--skip-hash-check", "--dry-run")
+      .ignores_with("--name,--initial-advertise-peer-urls", "--all-members")
       .example("Restore a single-member cluster:",
                "snapctl restore backup.db --data-dir /var/lib/etcd/default --bump-revision "
                "1000000000 --mark-compacted")

@@ -4,13 +4,9 @@
 #include <cmath>
 #include <cstdio>
 
-#include "truss/bolt/meta_pages.h"
-#include "truss/datadir/data_dir.h"
-#include "truss/schema/meta.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/lock_holder.h"
 #include "truss/tool/next.h"
-#include "truss/waltool/newer_entries.h"
 
 namespace truss::snapctl {
 
@@ -26,30 +22,6 @@ Error about_file(Error error, const std::string& path) {
     error.message +=
         tool::next_line({"boltctl", "salvage", path, "--to", tool::beside(path, ".salvaged")});
   return error;
-}
-
-void warn_of_lost_meta(Session& session, tool::Console& console, const std::string& path) {
-  const std::string db = snaptool::db_path_of(session.files, path).value_or(path);
-  const auto file = session.files.open(db, {});
-  if (!file) return;
-  const auto choice = bolt::choose_meta(bolt::read_head(**file).value_or(""), db);
-  if (!choice || choice->other_valid) return;
-  console.err << "snapctl: " << db << ": meta page " << 1 - choice->slot
-              << " is corrupt, so snapctl read transaction " << choice->meta.txid
-              << ", which may not be the latest\n";
-}
-
-void warn_of_newer_entries(Session& session, tool::Console& console, const std::string& path) {
-  if (datadir::find(session.files, path).db.empty()) return;
-  auto file = snaptool::DbFile::open(session.files, path, snaptool::DbFile::Lock::kNone);
-  if (!file) return;
-  const auto meta = schema::read_meta(file->tx());
-  if (!meta) return;
-  const std::string warning =
-      waltool::warning_of_newer_entries(session.files, file->path(), meta->consistent_index);
-  if (warning.empty()) return;
-  console.err << "snapctl: " << path << ": " << warning
-              << "; see \"Create a snapshot from a stopped member\" in docs/guides/snapctl.md\n";
 }
 
 int report(tool::Console& console, Error error, const std::string& path) {

@@ -11,6 +11,7 @@
 #include "truss/tool/command.h"
 #include "truss/tool/json_writer.h"
 #include "truss/tool/names.h"
+#include "truss/tool/piped_input.h"
 #include "truss/tool/progress.h"
 #include "truss/tool/session.h"
 
@@ -23,16 +24,13 @@ struct Session : tool::Session {
   snaptool::MemberOptions member{};
   snaptool::Variables variables{};  ///< null: there are none
   tool::Names* names = nullptr;
+  tool::PipedInput* piped = nullptr;
+  std::string damage{};  ///< known damage of a source that the command has read nevertheless
 };
 
 /// The error with what to do about `path`, the db or snapshot that was read; of a file in use, with
 /// the process that holds it.
 Error about_file(Error error, const std::string& path);
-
-/// Says on stderr if a meta page of the db is damaged: its last transaction may be missing then.
-void warn_of_lost_meta(Session& session, tool::Console& console, const std::string& path);
-/// Warns if `path` is a member's database that lacks entries of that member's WAL.
-void warn_of_newer_entries(Session& session, tool::Console& console, const std::string& path);
 
 /// Prints about_file(). Returns the exit code.
 int report(tool::Console& console, Error error, const std::string& path = "");

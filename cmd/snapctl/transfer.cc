@@ -2,12 +2,14 @@
 #include <ostream>
 
 #include "session.h"
+#include "sources.h"
 #include "truss/snaptool/cut.h"
 #include "truss/snaptool/save.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/lock_holder.h"
 #include "truss/tool/next.h"
 #include "truss/tool/report.h"
+#include "truss/tool/unfinished.h"
 #include "truss/waltool/output_path.h"
 
 namespace truss::snapctl {
@@ -19,11 +21,31 @@ struct TransferArguments {
   std::uint64_t retries = 3;
   bool in_use = false;
   bool keep_free_pages = false;
+  ArchiveOptions place;
+
+  bool to_stdout() const { return path == "-" || path == "/dev/stdout"; }
 };
 
 constexpr auto kBeforeRetry = std::chrono::seconds(1);
 
 std::string hex(const snap::ImageHash& hash) { return to_hex({hash.data(), hash.size()}); }
+
+Result<> check_destination(const Session& session, const TransferArguments& args,
+                           const std::vector<std::string>& inputs, const tool::Console& console) {
+  if (!args.to_stdout())
+    return waltool::check_output_path(session.files, args.path, inputs, ".part");
+  if (!console.out_is_tty) return {};
+  return fail(Code::kInvalidArgument,
+              "standard output is a terminal; redirect it, or name a file for the snapshot");
+}
+
+snaptool::ByteSink stdout_sink(tool::Console& console) {
+  tool::outlive_closed_pipes();
+  return [&console](ByteView bytes) -> Result<> {
+    if (console.out << bytes << std::flush) return {};
+    return fail(Code::kUnknown, "standard output was closed before the end of the snapshot");
+  };
+}
 
 Result<snaptool::Saved> run_save(Session& session, const TransferArguments& args,
                                  tool::Console& console) {
@@ -31,8 +53,7 @@ Result<snaptool::Saved> run_save(Session& session, const TransferArguments& args
   snaptool::SaveOptions options{{}, args.path, args.retries, session.processors};
   TRUSS_ASSIGN(options.from, session.member.endpoint(session.member.endpoints()));
   const auto& tls = options.from.tls;
-  TRUSS_TRY(waltool::check_output_path(session.files, args.path,
-                                       {tls.ca_file, tls.cert_file, tls.key_file}, ".part"));
+  TRUSS_TRY(check_destination(session, args, {tls.ca_file, tls.cert_file, tls.key_file}, console));
   options.drop_free_pages = !args.keep_free_pages;
   options.before_retry = [&](const Error& why, std::uint64_t left) {
     bar.reset();
@@ -40,6 +61,9 @@ Result<snaptool::Saved> run_save(Session& session, const TransferArguments& args
                 << "); starting over, attempts left: " << left << "\n";
     session.wait(kBeforeRetry);
   };
+  if (args.to_stdout())
+    return snaptool::save_to_stream(session.files, session.clock, options, stdout_sink(console),
+                                    bar.sink());
   return snaptool::save(session.files, session.clock, options, bar.sink());
 }
 
@@ -58,15 +82,18 @@ int save(Session& session, const TransferArguments& args, tool::Console& console
       .add("storage version", "version", saved->version)
       .add("broken transfers", "brokenTransfers", saved->broken)
       .add("free bytes left out", "droppedBytes", saved->dropped_bytes);
-  console.out << record.render(session.format());
+  (args.to_stdout() ? console.err : console.out) << record.render(session.format());
   return tool::kFine;
 }
 
 int cut(Session& session, const TransferArguments& args, tool::Console& console) {
-  const auto allowed = waltool::check_output_path(session.files, args.path, {args.source}, ".part");
+  prepare_sources(session, args.place, {args.source}, console);
+  const auto allowed = check_destination(session, args, {args.source}, console);
   if (!allowed) return report(console, allowed.error());
   Bar bar(session, console, "copying");
-  const auto made = snaptool::cut(session.files, {args.source, args.path, args.in_use}, bar.sink());
+  const snaptool::CutOptions options{args.source, args.path, args.in_use,
+                                     args.to_stdout() ? stdout_sink(console) : nullptr};
+  const auto made = snaptool::cut(session.files, options, bar.sink());
   if (!made) {
     Error error = made.error();
     const std::string db = snaptool::db_path_of(session.files, args.source).value_or(args.source);
@@ -78,8 +105,7 @@ int cut(Session& session, const TransferArguments& args, tool::Console& console)
           tool::next_line(tool::typed_with({"--in-use"}));
     return report(console, error, error.code == Code::kUnavailable ? "" : db);
   }
-  warn_of_lost_meta(session, console, args.source);
-  warn_of_newer_entries(session, console, args.source);
+  warn_of_missing_writes(session, console, args.source);
   tool::Record record;
   record.add("made", "path", args.path)
       .add("from", "source", args.source)
@@ -88,8 +114,9 @@ int cut(Session& session, const TransferArguments& args, tool::Console& console)
       .add("revision", "revision", made->revision)
       .add("consistent index", "consistentIndex", made->consistent_index)
       .add("tries", "tries", made->tries);
-  console.out << record.render(session.format());
-  return tool::kFine;
+  add_damage(session, record);
+  (args.to_stdout() ? console.err : console.out) << record.render(session.format());
+  return exit_after_work(session);
 }
 
 }  // namespace
@@ -105,14 +132,18 @@ Holder add_transfer_commands(tool::Command& root, Session& session) {
           "transfer, so an "
           "interrupted transfer starts over (see --retries). If every attempt fails, no file is "
           "left behind.")
-      .argument("FILE", "snapshot file to write; an existing file is replaced", &args->path,
-                tool::Hint::kFile)
+      .argument("FILE",
+                "snapshot file to write, or - for standard output; an existing file is replaced",
+                &args->path, tool::Hint::kFile)
       .option("--retries", "N", "restart an interrupted transfer up to N times", &args->retries)
       .flag("--keep-free-pages",
             "store the snapshot exactly as received; by default, free pages are removed if they "
             "make up more than a quarter of the file",
             &args->keep_free_pages)
       .example("Back up the member on this machine:", "snapctl save backup.db")
+      .ignores("--keep-free-pages", "on standard output, which receives the snapshot unchanged",
+               [args] { return args->to_stdout(); })
+      .example("Compress the snapshot while it arrives:", "snapctl save - | gzip >backup.db.gz")
       .example("Back up a remote member, with TLS and a password:",
                "snapctl save backup.db --endpoints https://10.0.0.1:2379 --cacert ca.pem --user "
                "backup:secret")
@@ -129,12 +160,15 @@ Holder add_transfer_commands(tool::Command& root, Session& session) {
           "the copy is kept only if no commit happened while it was being made, so the copy is "
           "always consistent.")
       .argument("SOURCE", "data directory or database file", &args->source, tool::Hint::kFile)
-      .argument("FILE", "snapshot file to write; an existing file is replaced", &args->path,
-                tool::Hint::kFile)
+      .argument("FILE",
+                "snapshot file to write, or - for standard output; an existing file is replaced",
+                &args->path, tool::Hint::kFile)
       .flag("--in-use",
             "copy the database even if a running process has locked it; the copy is retried if the "
             "database changes, and the command fails if no attempt succeeds",
             &args->in_use)
+      .add(args->place.scratch_option())
+      .exit_code(tool::kFoundWrong, "cut wrote the snapshot, but its source may have lost a commit")
       .example("Create a snapshot after the cluster has lost its quorum:",
                "snapctl cut /var/lib/etcd/default backup.db")
       .run([&session, args](tool::Console& c) { return cut(session, *args, c); });

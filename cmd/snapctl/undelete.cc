@@ -5,6 +5,8 @@
 
 #include "archive_options.h"
 #include "session.h"
+#include "sources.h"
+#include "truss/snaptool/deletions.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/next.h"
 #include "truss/tool/report.h"
@@ -35,6 +37,8 @@ const char* kind_name(UndeleteStep::Kind kind) {
       return "changed";
     case UndeleteStep::Kind::kRaced:
       return "raced";
+    case UndeleteStep::Kind::kTooLarge:
+      return "too-large";
   }
   return "";
 }
@@ -86,7 +90,8 @@ class Printer {
             .field("raced", c.raced)
             .field("withoutLease", c.had_lease)
             .field("transactions", c.transactions)
-            .field("revision", c.revision);
+            .field("revision", c.revision)
+            .field("tooLarge", c.too_large);
       });
       return;
     }
@@ -99,6 +104,9 @@ class Printer {
     out_ << (dry_run ? "to restore: " : "restored: ") << c.restored
          << ", overwritten: " << c.overwritten << ", left as changed: " << c.changed
          << ", written concurrently by other clients: " << c.raced << "\n";
+    if (c.too_large > 0)
+      out_ << c.too_large
+           << " keys were not restored, because they exceed the member's --max-request-bytes\n";
     if (c.had_lease > 0)
       out_ << c.had_lease
            << " of these keys had a lease; leases are not restored, so the keys do not expire\n";
@@ -115,46 +123,72 @@ class Printer {
                       {"MEMBER'S REVISION", "presentModRevision"}}};
 };
 
-Result<snaptool::DbFile> open_source(Session& session, const UndeleteArguments& args,
-                                     tool::Console& console) {
-  TRUSS_ASSIGN(const bool archived, is_archive(session, args.from, args.at));
-  if (archived && args.at.empty() && args.revision == 0) {
-    console.err << "snapctl: reading the newest state in the archive, where the keys may already "
-                   "be deleted; "
-                   "use --at or --rev to choose a point before the deletion\n";
-  }
-  if (archived) return args.place.open_db(session, args.from, args.at, args.revision, console);
-  TRUSS_ASSIGN(snaptool::DbFile file, snaptool::DbFile::open(session.files, args.from));
-  warn_of_newer_entries(session, console, args.from);
-  Bar bar(session, console, "checking");
-  TRUSS_TRY(snaptool::check_trailer(session.files, file.path(), false, bar.sink()));
-  return file;
-}
+/// Restores keys from the source that the command line selects.
+struct Undeletion {
+  using Outcome = Result<snaptool::UndeleteCounts>;
 
-Result<snaptool::UndeleteCounts> run_undelete(Session& session, const UndeleteArguments& args,
-                                              Printer& printer, tool::Console& console) {
-  TRUSS_ASSIGN(const snaptool::KeyRange range, args.range.range());
-  if (args.range.prefix.empty() && args.range.key.empty()) {
-    return fail(Code::kInvalidArgument, "either --prefix or --only is required to select the keys");
+  Outcome run() {
+    prepare_sources(session, args.place, {args.from}, console);
+    TRUSS_ASSIGN(range, args.range.range());
+    if (args.range.prefix.empty() && args.range.key.empty())
+      return fail(Code::kInvalidArgument,
+                  "either --prefix or --only is required to select the keys");
+    // An unset shell variable must not select another source.
+    if (args.from.empty() && tool::was_given("--from"))
+      return fail(Code::kInvalidArgument, "--from is empty; omit it to use the cluster's history");
+    if (args.from.empty() && !args.at.empty())
+      return fail(Code::kInvalidArgument,
+                  "--at requires --from ARCHIVE, because a cluster's history has no times");
+    const Source source{args.from, args.at, args.revision};
+    if (!args.from.empty() && !names_member(session, source)) return from_file(source);
+    TRUSS_ASSIGN(to, connect_to(session, session.member.endpoints()));
+    if (args.from.empty()) return from_history(*to);
+    TRUSS_ASSIGN(const auto other, connect_to(session, args.from));
+    return from_history(*other);
   }
-  TRUSS_ASSIGN(snaptool::DbFile file, open_source(session, args, console));
-  TRUSS_ASSIGN(const snaptool::Endpoint to, session.member.endpoint(session.member.endpoints()));
-  TRUSS_ASSIGN(const auto member, snaptool::connect(session.files, session.clock, to));
-  const snaptool::UndeleteOptions options{range, args.revision, policy(args.if_changed),
-                                          args.dry_run};
-  return snaptool::undelete(file, *member, options,
-                            [&](const UndeleteStep& step) { printer.step(step); });
-}
+
+  Outcome from_file(const Source& source) {
+    const bool archived = archive::names_archive(session.files, args.from);
+    if (archived && args.at.empty() && args.revision == 0) {
+      console.err << "snapctl: reading the newest state in the archive, where the keys may already "
+                     "be deleted; use --at or --rev to choose a point before the deletion\n";
+    }
+    TRUSS_ASSIGN(snaptool::DbFile file, open_source(session, args.place, source, console));
+    TRUSS_ASSIGN(to, connect_to(session, session.member.endpoints()));
+    auto outcome = restore({[&] { return snaptool::file_keys(file, range, args.revision); },
+                            [&] { return check_unchanged(file); }});
+    if (outcome || archived || outcome.error().code != Code::kCorruption) return outcome;
+    return Unexpected(about_file(outcome.error(), file.path()));
+  }
+
+  Outcome from_history(client::Client& member) {
+    if (args.revision != 0)
+      return restore({[&] { return snaptool::live_keys(member, range, args.revision); }});
+    TRUSS_ASSIGN(const snaptool::Deletions deletions, snaptool::find_deletions(member, range));
+    if (deletions.compacted > 0)
+      console.err << "snapctl: searched the history after the compaction at revision "
+                  << deletions.compacted << "; for earlier deletions, use --from with a backup\n";
+    return restore({[&] { return snaptool::keys_before(member, deletions); }});
+  }
+
+  Outcome restore(const snaptool::UndeleteSource& source) {
+    return snaptool::undelete(source, *to, {range, policy(args.if_changed), args.dry_run},
+                              [&](const UndeleteStep& step) { printer.step(step); });
+  }
+
+  Session& session;
+  const UndeleteArguments& args;
+  Printer& printer;
+  tool::Console& console;
+  snaptool::KeyRange range{};
+  std::unique_ptr<client::Client> to{};
+};
 
 int undelete(Session& session, const UndeleteArguments& args, tool::Console& console) {
   tool::outlive_closed_pipes();  // or half of the keys would come back
   Printer printer(session, console.out);
-  const auto counts = run_undelete(session, args, printer, console);
-  if (!counts) {
-    if (archive::names_archive(session.files, args.from)) return report(console, counts.error());
-    return report(console, counts.error(),
-                  snaptool::db_path_of(session.files, args.from).value_or(args.from));
-  }
+  const auto counts = Undeletion{session, args, printer, console}.run();
+  if (!counts) return report(console, counts.error());
   printer.finish(*counts, args.dry_run);
   const bool wrong = counts->refused || counts->raced > 0;
   if (wrong && !session.json()) {
@@ -163,7 +197,14 @@ int undelete(Session& session, const UndeleteArguments& args, tool::Console& con
     console.out << "next: " << tool::command_line(tool::typed_with(skip)) << "\n";
   }
   if (counts->refused) return tool::kRefused;
-  return wrong ? tool::kFoundWrong : tool::kFine;
+  if (!counts->source_has_keys) {
+    const bool searched = args.from.empty() || names_member(session, {args.from});
+    console.err << "snapctl: " << (searched ? "the cluster's history" : args.from)
+                << " holds no matching " << (searched && args.revision == 0 ? "deletion" : "key")
+                << "\n";
+    if (searched) return tool::kFoundWrong;
+  }
+  return wrong || counts->too_large > 0 ? tool::kFoundWrong : exit_after_work(session);
 }
 
 }  // namespace
@@ -171,7 +212,7 @@ int undelete(Session& session, const UndeleteArguments& args, tool::Console& con
 Holder add_undelete_command(tool::Command& root, Session& session) {
   auto args = std::make_shared<UndeleteArguments>();
   tool::Command& command =
-      root.command("undelete", "restore deleted keys from a snapshot into a running cluster");
+      root.command("undelete", "restore deleted keys from a cluster's history or from a backup");
   command.describe(
       "Writes the selected keys that are missing from the cluster, in transactions that succeed "
       "only if the "
@@ -180,16 +221,21 @@ Holder add_undelete_command(tool::Command& root, Session& session) {
       "unless --if-changed is skip or overwrite. An overwrite succeeds only if the key has not "
       "changed "
       "since it was compared. Leases are not restored.");
+  command.describe(
+      "Without --from, the source is the cluster's own history since its last compaction. Every "
+      "selected key that was deleted in that time gets the value that it had before its latest "
+      "deletion. With --rev, the keys of that revision are restored instead.");
   args->range.add_to(command);
   command.option("--from", "FILE",
-                 "snapshot, database file, data directory or backup archive to read the keys from",
+                 "snapshot, database file, data directory, backup archive or endpoint to read the "
+                 "keys from (default: the history of the cluster that receives them)",
                  &args->from, tool::Hint::kFile);
-  session.member.add_endpoints_to(command, "--to,--endpoints",
+  session.member.add_endpoints_to(command, "--endpoints,--to",
                                   "comma-separated endpoints of the cluster to write the keys to");
   command
       .option("--rev", "REVISION",
               "restore the values that the keys had at this revision; 0 means the newest revision "
-              "in the backup",
+              "in a backup, or the one before each deletion in a cluster's history",
               &args->revision)
       .option("--at", "TIME", kAtHelp, &args->at)
       .choice("--if-changed", "WHAT",
@@ -200,15 +246,17 @@ Holder add_undelete_command(tool::Command& root, Session& session) {
             &args->dry_run);
   args->place.add_to(command);
   session.member.add_to(command);
-  command
-      .example("Preview the keys to restore:",
+  command.example("Restore a key that was just deleted:", "snapctl undelete --only config")
+      .example("Preview the keys to restore from a snapshot:",
                "snapctl undelete --prefix /registry/configmaps/ --from backup.db --dry-run")
       .example("Restore the keys:",
                "snapctl undelete --prefix /registry/configmaps/ --from backup.db --to "
                "10.0.0.1:2379")
       .example("Restore one key from a backup archive:",
                "snapctl undelete --only config --from /mnt/backup/etcd --at '10m ago'")
-      .exit_code(tool::kFoundWrong, "undelete skipped keys that other clients wrote concurrently")
+      .exit_code(tool::kFoundWrong,
+                 "undelete skipped keys that are too large or that other clients wrote "
+                 "concurrently, or found nothing in the history")
       .run([&session, args](tool::Console& c) { return undelete(session, *args, c); });
   return args;
 }

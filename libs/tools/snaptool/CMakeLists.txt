@@ -20,5 +20,7 @@ truss_library(snaptool
     src/diff.cc
     src/undelete.cc
     src/member_options.cc
+    src/diff_members.cc
+    src/deletions.cc
   PUBLIC common raft cluster bolt schema snap client tool
-  PRIVATE wal absl::btree absl::flat_hash_map absl::flat_hash_set)
+  PRIVATE wal proto absl::strings absl::btree absl::flat_hash_map absl::flat_hash_set)

@@ -1,5 +1,6 @@
 #include "truss/snaptool/cut.h"
 
+#include "truss/bolt/live_check.h"
 #include "truss/common/own_files.h"
 #include "truss/schema/meta.h"
 #include "truss/snap/snap_file.h"
@@ -30,53 +31,103 @@ Result<> check_no_newer_database(FileSystem& fs, const std::string& source, std:
   return {};
 }
 
-Result<Cut> copy(FileSystem& fs, DbFile& file, const CutOptions& options,
-                 const Progress& progress) {
+Result<Cut> check_source(FileSystem& fs, DbFile& file, const std::string& source,
+                         DbFile::Lock lock) {
+  // This walk ends at the writer's next commit, so a hopeless attempt is short and writes nothing.
+  if (lock == DbFile::Lock::kNone) {
+    TRUSS_TRY(bolt::check_live(
+        fs, file.path(), [](const std::string&) {}, [&](double) { return file.unchanged(); }));
+  }
+  TRUSS_TRY(check_size_and_trailer(fs, file));
   TRUSS_TRY(check_pages(file));
-  Cut out;
   TRUSS_ASSIGN(const schema::Meta meta, schema::read_meta(file.tx()));
-  TRUSS_TRY(check_no_newer_database(fs, options.source, meta.consistent_index));
+  TRUSS_TRY(check_no_newer_database(fs, source, meta.consistent_index));
   TRUSS_ASSIGN(const Revisions revisions, read_revisions(file.tx()));
-  out.consistent_index = meta.consistent_index;
-  out.revision = revisions.newest;
-  TRUSS_ASSIGN(snap::ImageWriter writer, snap::ImageWriter::create(fs, options.path));
+  return Cut{.consistent_index = meta.consistent_index, .revision = revisions.newest};
+}
+
+/// Passes the image to `sink`, which never receives a page that a writer has reused.
+Result<> send_image(DbFile& file, const ByteSink& sink, const Progress& progress) {
+  constexpr std::size_t kChunkBytes = 256 << 10;
   MemorySparer memory(file.tx());
   std::uint64_t done = 0;
-  const auto write = [&](ByteView piece) -> Result<> {
-    done += piece.size();
-    TRUSS_TRY(writer.append(piece));
-    memory.touched(piece.size() / 8);  // neighbours: nothing is mapped around them in vain
+  std::string chunk;
+  const auto flush = [&]() -> Result<> {
+    TRUSS_TRY(file.unchanged());
+    TRUSS_TRY(sink(chunk));
+    done += chunk.size();
+    memory.touched(chunk.size() / 8);  // neighbours: nothing is mapped around them in vain
+    chunk.clear();
     if (progress) progress(done, file.tx().size_bytes());
     return {};
   };
-  TRUSS_TRY(file.tx().write_to(write));
-  TRUSS_TRY(file.unchanged());
-  TRUSS_ASSIGN(const snap::ImageInfo info, writer.finish());
-  out.image_bytes = info.image_bytes;
-  out.hash = info.hash;
-  return out;
+  TRUSS_TRY(file.tx().write_to([&](ByteView piece) {
+    chunk += piece;
+    return chunk.size() < kChunkBytes ? Result<>() : flush();
+  }));
+  return file.if_unchanged(flush());
+}
+
+Result<snap::ImageInfo> cut_to_stream(DbFile& file, const ByteSink& stream,
+                                      const Progress& progress) {
+  snap::ImageInfo info;
+  snap::ImageHasher hasher;
+  const auto write = [&](ByteView piece) {
+    hasher.update(piece);
+    info.image_bytes += piece.size();
+    return stream(piece);
+  };
+  TRUSS_TRY(send_image(file, write, progress));
+  info.hash = hasher.finish();
+  TRUSS_TRY(stream({info.hash.data(), info.hash.size()}));
+  return info;
+}
+
+Result<snap::ImageInfo> cut_to_file(FileSystem& fs, DbFile& file, const std::string& path,
+                                    const Progress& progress) {
+  TRUSS_ASSIGN(const auto part, tool::Unfinished::claimed(claim_file, fs, path + ".part"));
+  const auto write = [&]() -> Result<snap::ImageInfo> {
+    TRUSS_ASSIGN(snap::ImageWriter writer, snap::ImageWriter::create(fs, path));
+    TRUSS_TRY(send_image(
+        file, [&](ByteView piece) { return writer.append(piece); }, progress));
+    return writer.finish();
+  };
+  auto info = write();
+  if (!info) (void)fs.remove(path + ".part");
+  return info;
 }
 
 Result<Cut> cut_once(FileSystem& fs, const CutOptions& options, DbFile::Lock lock,
                      const Progress& progress) {
   TRUSS_ASSIGN(DbFile file, DbFile::open(fs, options.source, lock));
-  TRUSS_ASSIGN(const auto part, tool::Unfinished::claimed(claim_file, fs, options.path + ".part"));
-  auto out = copy(fs, file, options, progress);
-  if (out) return out;
-  (void)fs.remove(options.path + ".part");
-  return file.if_unchanged(std::move(out));  // a commit that overtook the copy looks like damage
+  TRUSS_ASSIGN(Cut out, file.if_unchanged(check_source(fs, file, options.source, lock)));
+  const auto info = options.stream ? cut_to_stream(file, options.stream, progress)
+                                   : cut_to_file(fs, file, options.path, progress);
+  // A commit that overtook the copy looks like damage.
+  if (!info) return Unexpected(file.if_unchanged(info).error());
+  out.image_bytes = info->image_bytes;
+  out.hash = info->hash;
+  return out;
 }
 
 }  // namespace
 
 Result<Cut> cut(FileSystem& fs, const CutOptions& options, const Progress& progress) {
-  TRUSS_TRY(check_replaceable(fs, options.path));
-  auto out = cut_once(fs, options, DbFile::Lock::kShared, progress);
-  if (out || out.error().code != Code::kUnavailable || !options.in_use) return out;
+  if (!options.stream) TRUSS_TRY(check_replaceable(fs, options.path));
+  bool streamed = false;
+  const Progress track = [&](std::uint64_t done, std::uint64_t total) {
+    streamed = options.stream != nullptr;
+    if (progress) progress(done, total);
+  };
+  const auto is_final = [&](const Result<Cut>& result) {
+    return result || result.error().code != Code::kUnavailable || !options.in_use || streamed;
+  };
+  auto out = cut_once(fs, options, DbFile::Lock::kShared, track);
+  if (is_final(out)) return out;
   for (std::uint64_t i = 1; i <= kTries; ++i) {
-    out = cut_once(fs, options, DbFile::Lock::kNone, progress);
+    out = cut_once(fs, options, DbFile::Lock::kNone, track);
     if (out) out->tries = i;
-    if (out || out.error().code != Code::kUnavailable) return out;
+    if (is_final(out)) return out;
   }
   return fail(Code::kUnavailable,
               options.source + ": the database changed during each of " + std::to_string(kTries) +

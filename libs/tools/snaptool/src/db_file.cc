@@ -2,6 +2,7 @@
 
 #include <optional>
 
+#include "revision_of.h"
 #include "truss/bolt/meta_pages.h"
 #include "truss/schema/buckets.h"
 #include "truss/snap/image.h"
@@ -100,6 +101,28 @@ Result<> check_trailer(FileSystem& fs, const std::string& path, bool required,
       path +
           ": cannot verify the snapshot because it has no SHA-256 trailer: it is either truncated "
           "or a plain database file; for a plain database file, pass --skip-hash-check");
+}
+
+Result<> check_size_and_trailer(FileSystem& fs, DbFile& file, const Progress& progress) {
+  TRUSS_ASSIGN(const bool hashed,
+               carries_hash(file.path(), file.file_bytes(), file.db().page_size()));
+  return hashed ? check_trailer(fs, file.path(), true, progress) : Result<>();
+}
+
+Result<> check_has_keys(DbFile& file) {
+  TRUSS_TRY(key_bucket(file));
+  return {};
+}
+
+std::string lost_meta_page(FileSystem& fs, const std::string& path) {
+  const std::string db = db_path_of(fs, path).value_or(path);
+  const auto file = fs.open(db, {});
+  if (!file) return {};
+  const auto choice = bolt::choose_meta(bolt::read_head(**file).value_or(""), db);
+  if (!choice || choice->other_valid) return {};
+  return db + ": meta page " + std::to_string(1 - choice->slot) +
+         " is corrupt, so snapctl read transaction " + std::to_string(choice->meta.txid) +
+         ", which may not be the latest";
 }
 
 Result<> check_pages(DbFile& file) {

@@ -227,6 +227,7 @@ Result<DiffCounts> diff_sources(KeySource& a, KeySource& b, bool touched, const 
   Mileage mileage(progress, 0);
   TRUSS_ASSIGN(auto left, a.next());
   TRUSS_ASSIGN(auto right, b.next());
+  judge.counts.a_has_keys = left.has_value();
   while (left || right) {
     const bool take_left = left && (!right || left->key <= right->key);
     const bool take_right = right && (!left || right->key <= left->key);

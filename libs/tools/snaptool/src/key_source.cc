@@ -67,7 +67,15 @@ class LiveKeys final : public KeySource {
     // etcd: an end of one zero byte is beyond the last key; a first key is never empty.
     const std::string first = range_.first.empty() ? std::string(1, '\0') : range_.first;
     const std::string end = range_.end.empty() ? std::string(1, '\0') : range_.end;
-    TRUSS_ASSIGN(page_, member_.range(first, end, limit_, revision_));
+    auto page = member_.range(first, end, limit_, revision_);
+    // Large values that follow small ones can make a page too large or too slow.
+    while (!page && limit_ > 1 &&
+           (page.error().code == Code::kResourceExhausted ||
+            page.error().code == Code::kDeadlineExceeded)) {
+      limit_ = std::max<std::int64_t>(1, limit_ / 64);
+      page = member_.range(first, end, limit_, revision_);
+    }
+    TRUSS_ASSIGN(page_, std::move(page));
     at_ = 0;
     fit_limit();
     if (revision_ == 0) revision_ = page_.header.revision;
@@ -151,6 +159,12 @@ Result<std::unique_ptr<KeySource>> live_keys(client::Client& member, KeyRange ra
   auto out = std::make_unique<LiveKeys>(member, std::move(range), revision);
   TRUSS_TRY(out->fetch());
   return out;
+}
+
+Result<client::Header> current_header(client::Client& member, const KeyRange& range) {
+  TRUSS_ASSIGN(const auto read,
+               member.range(range.first.empty() ? std::string(1, '\0') : range.first, {}));
+  return read.header;
 }
 
 }  // namespace truss::snaptool

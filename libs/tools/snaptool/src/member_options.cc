@@ -1,7 +1,9 @@
 #include "truss/snaptool/member_options.h"
 
+#include <absl/strings/str_split.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <utility>
 
@@ -45,12 +47,20 @@ void MemberOptions::add_to(tool::Command& command) {
               &password_)
       .option("--dial-timeout", "TIME", "timeout for connecting to an endpoint", &dial_timeout_)
       .option("--command-timeout", "TIME",
-              "timeout for each request to a member, except snapshot transfers", &command_timeout_);
+              "timeout for each request to a member, except snapshot transfers", &command_timeout_)
+      .ignores("--password", "without --user", [this] { return user_.empty(); });
 }
 
 void MemberOptions::add_endpoints_to(tool::Command& command, const std::string& names,
                                      const std::string& help) {
   command.option(names, "ADDRESSES", help, &endpoints_);
+  const auto all_plain = [this] {
+    const std::vector<std::string> all = absl::StrSplit(endpoints_, ',');
+    return std::ranges::all_of(all,
+                               [](const std::string& url) { return url.starts_with("http://"); });
+  };
+  command.ignores("--cacert,--cert,--key,--insecure-skip-tls-verify,--insecure-transport",
+                  "on http:// endpoints, which are not encrypted", all_plain);
 }
 
 void MemberOptions::take(const Variables& variables) {

@@ -12,14 +12,15 @@ namespace truss::snaptool {
 namespace {
 
 /// *Errors:* kCorruption unless the last bytes are the SHA-256 of all before.
-Result<snap::ImageHash> compare(ImageSink& sink, const std::string& from) {
-  const std::string& said = sink.hasher().trailer();
-  if (said.size() < snap::kImageHashBytes || !snap::has_image_hash(sink.bytes())) {
+Result<snap::ImageHash> compare(TrailingHasher& hasher, std::uint64_t bytes,
+                                const std::string& from) {
+  const std::string& said = hasher.trailer();
+  if (said.size() < snap::kImageHashBytes || !snap::has_image_hash(bytes)) {
     return fail(Code::kCorruption,
-                "snapshot from " + from + " is incomplete: the " + std::to_string(sink.bytes()) +
+                "snapshot from " + from + " is incomplete: the " + std::to_string(bytes) +
                     " bytes received do not end with a SHA-256 trailer; save it again");
   }
-  const snap::ImageHash own = sink.hasher().finish();
+  const snap::ImageHash own = hasher.finish();
   if (ByteView(own.data(), own.size()) == said) return own;
   return fail(Code::kCorruption, "snapshot from " + from +
                                      " was corrupted in transit: the member sent sha256 " +
@@ -68,13 +69,37 @@ Result<Saved> save_once(FileSystem& fs, client::Client& member, const SaveOption
   });
   if (!streamed) return Unexpected(streamed.error());
   TRUSS_TRY(sink->finish());
-  TRUSS_ASSIGN(out.hash, compare(*sink, member.endpoint()));
+  TRUSS_ASSIGN(out.hash, compare(sink->hasher(), sink->bytes(), member.endpoint()));
   out.image_bytes = sink->bytes() - snap::kImageHashBytes;
   if (options.drop_free_pages && has_many_free_pages(member, out.image_bytes)) {
     drop_free_pages(fs, part, out);
   }
   TRUSS_TRY(fs.rename(part, options.path));
   TRUSS_TRY(fs.sync_dir(parent_path(options.path)));
+  return out;
+}
+
+Result<Saved> stream_once(client::Client& member, const ByteSink& sink, const Progress& progress) {
+  Saved out;
+  out.from = member.endpoint();
+  TrailingHasher hasher(snap::kImageHashBytes);
+  std::string held;
+  const auto forward = [&](const client::Client::SnapshotPiece& piece) -> Result<> {
+    if (out.version.empty()) out.version = piece.version;
+    hasher.update(piece.bytes);
+    held += piece.bytes;
+    // One more byte is held back, so that an unverified image does not pass as a database file.
+    const std::size_t ready = held.size() - std::min(held.size(), snap::kImageHashBytes + 1);
+    TRUSS_TRY(sink(ByteView(held).substr(0, ready)));
+    held.erase(0, ready);
+    out.image_bytes += piece.bytes.size();
+    if (progress) progress(out.image_bytes, out.image_bytes + piece.remaining_bytes);
+    return {};
+  };
+  TRUSS_TRY(member.snapshot(forward));
+  TRUSS_ASSIGN(out.hash, compare(hasher, out.image_bytes, out.from));
+  TRUSS_TRY(sink(held));
+  out.image_bytes -= snap::kImageHashBytes;
   return out;
 }
 
@@ -104,6 +129,23 @@ Result<Saved> save(FileSystem& fs, Clock& clock, const SaveOptions& options,
     if (broken == options.retries || !passing(saved.error())) return saved;
     if (options.before_retry) options.before_retry(saved.error(), options.retries - broken - 1);
     member = connect(fs, clock, options.from);
+  }
+}
+
+Result<Saved> save_to_stream(FileSystem& fs, Clock& clock, const SaveOptions& options,
+                             const ByteSink& sink, const Progress& progress) {
+  bool started = false;
+  const ByteSink tracked = [&](ByteView bytes) {
+    started = true;
+    return sink(bytes);
+  };
+  for (std::uint64_t broken = 0;; ++broken) {
+    TRUSS_ASSIGN(const auto member, connect(fs, clock, options.from));
+    auto saved = stream_once(*member, tracked, progress);
+    if (saved) saved->broken = broken;
+    if (!saved && started) return fail("the snapshot is incomplete", saved.error());
+    if (saved || broken == options.retries || !passing(saved.error())) return saved;
+    if (options.before_retry) options.before_retry(saved.error(), options.retries - broken - 1);
   }
 }
 

@@ -32,6 +32,7 @@ class Verifier {
     out_.page_bytes = file->db().page_size();
     out_.image_bytes = file->tx().size_bytes();
     check_size(*file);
+    if (const std::string lost = lost_meta_page(fs_, db); !lost.empty()) say("pages", lost);
     TRUSS_TRY(pages(*file));
     TRUSS_TRY(file->if_unchanged(contents(file->tx())));
     return out_;

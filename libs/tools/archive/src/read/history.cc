@@ -1,5 +1,7 @@
 #include "truss/archive/history.h"
 
+#include <algorithm>
+
 #include "read/replay.h"
 #include "read/segment_cache.h"
 #include "truss/schema/buckets.h"
@@ -55,6 +57,11 @@ std::vector<Span> spans_to_read(const Catalog& catalog, const HistoryOptions& op
 }  // namespace
 
 Result<> history(const Archive& archive, const HistoryOptions& options, const KeyChangeSink& sink) {
+  if (options.timeline != 0 &&
+      std::ranges::count(archive.catalog.timelines, options.timeline, &Timeline::number) == 0)
+    return fail(Code::kOutOfRange, "the archive has no timeline " +
+                                       std::to_string(options.timeline) +
+                                       "; `snapctl status` lists the timelines");
   for (const Problem& problem : archive.catalog.problems) archive.warn(problem.what);
   for (const Head& end : archive.catalog.withdrawals()) archive.warn(withdrawal_text(end));
   for (const Span& span : spans_to_read(archive.catalog, options)) {

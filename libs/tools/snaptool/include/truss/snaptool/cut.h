@@ -12,6 +12,8 @@ struct CutOptions {
   std::string source;   ///< db or snapshot file, or a data directory
   std::string path;     ///< of the snapshot file to be made; an older one there is replaced
   bool in_use = false;  ///< also from a db that a running process has locked, if that succeeds
+  /// If set, receives the snapshot instead of `path`. After an error, it has received no trailer.
+  ByteSink stream{};
 };
 
 struct Cut {
@@ -22,13 +24,13 @@ struct Cut {
   std::uint64_t tries = 1;
 };
 
-/// Makes a snapshot file, with its SHA-256, of a db that no member serves. The pages are checked
-/// first: a damaged db gets no seal. With `in_use` a db under a foreign lock is copied too, and the
-/// copy kept only if its proof holds: pages are never changed in place, and those of one commit are
-/// written over two commits later at the earliest, so a copy made while the newest commit stayed
-/// the same is that commit.
-/// *Errors:* kUnavailable if a process has the db locked (with in_use: if it committed during each
-/// try); kCorruption; I/O. *Durability:* file and name are on disk when it returns.
+/// Makes a snapshot file, with its SHA-256, of a db that no member serves. The pages and any
+/// existing SHA-256 are checked first: a damaged db gets no seal. With `in_use` a db under a
+/// foreign lock is copied too, and the copy kept only if its proof holds: pages are never changed
+/// in place, and those of one commit are written over two commits later at the earliest, so a copy
+/// made while the newest commit stayed the same is that commit. *Errors:* kUnavailable if a process
+/// has the db locked (with in_use: if it committed during each try); kCorruption; I/O.
+/// *Durability:* file and name are on disk when it returns.
 Result<Cut> cut(FileSystem& fs, const CutOptions& options, const Progress& progress = {});
 
 }  // namespace truss::snaptool

@@ -15,6 +15,9 @@ namespace truss::snaptool {
 /// Told now and then how far a long piece of work has come: bytes done of bytes in all.
 using Progress = std::function<void(std::uint64_t done, std::uint64_t total)>;
 
+/// Receives the bytes of a snapshot in order.
+using ByteSink = std::function<Result<>(ByteView)>;
+
 /// The file that PATH means: a snapshot or db file itself, or the db of a data directory.
 /// *Errors:* kNotFound.
 Result<std::string> db_path_of(FileSystem& fs, const std::string& path);
@@ -72,6 +75,17 @@ bool is_another_programs(DbFile& file);
 /// *Errors:* kCorruption if they differ, or if there is none and `required`.
 Result<> check_trailer(FileSystem& fs, const std::string& path, bool required,
                        const Progress& progress = {});
+
+/// Checks that the file has the size of a database or snapshot, and verifies its SHA-256 trailer if
+/// it has one. *Errors:* kCorruption; I/O.
+Result<> check_size_and_trailer(FileSystem& fs, DbFile& file, const Progress& progress = {});
+
+/// *Errors:* kFailedPrecondition if the file has no bucket `key`; kCorruption.
+Result<> check_has_keys(DbFile& file);
+
+/// Describes the damage if one of the two meta pages is corrupt, because the last commit may then
+/// be lost. Returns an empty string otherwise.
+std::string lost_meta_page(FileSystem& fs, const std::string& path);
 
 /// Counts the faults of the page structure. *Errors:* kCorruption naming the first of them.
 Result<> check_pages(DbFile& file);

@@ -37,6 +37,7 @@ struct DiffCounts {
   std::uint64_t touched = 0;
   std::int64_t revision_a = 0;
   std::int64_t revision_b = 0;
+  bool a_has_keys = false;  ///< set only by diff_sources()
 
   bool equal() const { return added + removed + changed + touched == 0; }
 };
@@ -54,5 +55,12 @@ Result<DiffCounts> diff_files(DbFile& a, DbFile& b, const DiffOptions& options,
 /// compared, of 0: nobody knows how many there are.
 Result<DiffCounts> diff_sources(KeySource& a, KeySource& b, bool touched, const DiffSink& sink,
                                 const Progress& progress = {});
+
+/// Compares two members. Without revisions in `options`, two members of one cluster are read at
+/// the same revision, so that concurrent writes do not appear as differences. Members that disagree
+/// about the current revision are each read at their own. *Errors:* kUnavailable if the cluster
+/// compacts the revision meanwhile; those of the members and of `sink`.
+Result<DiffCounts> diff_members(client::Client& a, client::Client& b, const DiffOptions& options,
+                                const DiffSink& sink);
 
 }  // namespace truss::snaptool

@@ -43,4 +43,7 @@ Result<std::unique_ptr<KeySource>> file_keys(DbFile& file, KeyRange range, std::
 Result<std::unique_ptr<KeySource>> live_keys(client::Client& member, KeyRange range,
                                              std::int64_t revision);
 
+/// Returns the member's cluster ID and current revision, from a linearizable read inside `range`.
+Result<client::Header> current_header(client::Client& member, const KeyRange& range);
+
 }  // namespace truss::snaptool

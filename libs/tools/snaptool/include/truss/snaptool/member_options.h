@@ -15,6 +15,11 @@ using Variables = std::function<std::string(const std::string& name)>;
 /// it is none, or not above 0.
 Result<Duration> flag_time(const std::string& flag, const std::string& text);
 
+/// The options that MemberOptions::add_to() adds.
+inline constexpr const char* kConnectionOptions =
+    "--cacert,--cert,--key,--insecure-skip-tls-verify,--insecure-transport,--user,--password,"
+    "--dial-timeout,--command-timeout";
+
 /// How to reach members: etcdctl's flags, and its variables for what is not given.
 class MemberOptions {
  public:

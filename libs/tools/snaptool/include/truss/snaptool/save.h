@@ -41,4 +41,10 @@ struct Saved {
 Result<Saved> save(FileSystem& fs, Clock& clock, const SaveOptions& options,
                    const Progress& progress = {});
 
+/// Passes a member's snapshot to `sink` as it arrives, and writes no file. The trailer is passed on
+/// only after it has been verified. A transfer is retried only if `sink` has received nothing yet.
+/// `sink` runs on the connection's thread. *Errors:* as for save(), and those of `sink`.
+Result<Saved> save_to_stream(FileSystem& fs, Clock& clock, const SaveOptions& options,
+                             const ByteSink& sink, const Progress& progress = {});
+
 }  // namespace truss::snaptool

@@ -21,6 +21,7 @@ struct UndeleteStep {
     kOverwrite,  ///< the member has another value, which goes
     kChanged,    ///< the member has another value, which stays
     kRaced,      ///< somebody wrote it in the meantime; left alone
+    kTooLarge,   ///< the member rejects a request of this size
   };
   Kind kind = Kind::kRestore;
   std::string key;
@@ -30,7 +31,6 @@ struct UndeleteStep {
 
 struct UndeleteOptions {
   KeyRange range;
-  std::int64_t revision = 0;  ///< of the file; 0: the newest
   IfChanged if_changed = IfChanged::kRefuse;
   bool dry_run = false;
 };
@@ -40,18 +40,30 @@ struct UndeleteCounts {
   std::uint64_t overwritten = 0;  ///< likewise
   std::uint64_t changed = 0;
   std::uint64_t raced = 0;
+  std::uint64_t too_large = 0;
   std::uint64_t had_lease = 0;  ///< of those written: they come back without their lease
   std::uint64_t transactions = 0;
+  bool source_has_keys = false;
   bool refused = false;       ///< keys changed since, so nothing was written
   std::int64_t revision = 0;  ///< of the member after the last write
 };
 
 using UndeleteSink = std::function<void(const UndeleteStep&)>;
 
-/// Puts keys of a file back into a running cluster. Each write is guarded by the mod revision that
-/// the member showed when it was compared: what somebody wrote since stays, and is told as kRaced.
-/// *Errors:* kCorruption; those of the member.
-Result<UndeleteCounts> undelete(DbFile& from, client::Client& to, const UndeleteOptions& options,
-                                const UndeleteSink& sink);
+/// The keys to restore.
+struct UndeleteSource {
+  /// Starts reading the keys. It is called up to three times.
+  std::function<Result<std::unique_ptr<KeySource>>()> open;
+  /// Fails if the keys that have been read so far may be wrong.
+  std::function<Result<>()> unchanged = [] { return Result<>(); };
+};
+
+/// Puts keys back into a running cluster. Each write is guarded by the mod revision that the member
+/// showed when it was compared, so a concurrent write stays, and is reported as kRaced. A value so
+/// close to the request size limit that the guard does not fit is put without one. A concurrent
+/// write that this put replaces is written back.
+/// *Errors:* those of the source and of the member, with the number of keys written before.
+Result<UndeleteCounts> undelete(const UndeleteSource& from, client::Client& to,
+                                const UndeleteOptions& options, const UndeleteSink& sink);
 
 }  // namespace truss::snaptool

@@ -1,0 +1,105 @@
+#include "sources.h"
+
+#include <algorithm>
+#include <ostream>
+
+#include "truss/datadir/data_dir.h"
+#include "truss/schema/meta.h"
+#include "truss/tool/exit_code.h"
+#include "truss/waltool/newer_entries.h"
+
+namespace truss::snapctl {
+namespace {
+
+Result<snaptool::DbFile> open_checked(Session& session, const Source& source,
+                                      tool::Console& console) {
+  TRUSS_ASSIGN(snaptool::DbFile file, snaptool::DbFile::open(session.files, source.name));
+  Bar bar(session, console, "checking " + source.name);
+  if (!source.skip_hash_check)
+    TRUSS_TRY(file.if_unchanged(snaptool::check_size_and_trailer(session.files, file, bar.sink())));
+  TRUSS_TRY(file.if_unchanged(snaptool::check_has_keys(file)));
+  warn_of_missing_writes(session, console, source.name);
+  return file;
+}
+
+}  // namespace
+
+void prepare_sources(Session& session, const ArchiveOptions& place,
+                     const std::vector<std::string>& names, tool::Console& console) {
+  session.damage.clear();
+  if (session.piped != nullptr) session.piped->use_scratch(place.scratch);
+  const auto archived = [&](const std::string& name) {
+    return archive::names_archive(session.files, name);
+  };
+  if (std::ranges::none_of(names, [](const std::string& name) { return name.starts_with("s3:"); }))
+    tool::warn_of_ignored(console, "--retry-for", "without a backup archive in S3");
+  if (std::ranges::all_of(names, archived))
+    tool::warn_of_ignored(console, "--skip-hash-check,--check-hash,--timeout",
+                          "on a backup archive");
+  if (std::ranges::any_of(names, archived)) return;
+  tool::warn_of_ignored(console, "--timeline,--decrypt-with,--keep-revisions",
+                        "without a backup archive");
+  if (std::ranges::none_of(names, tool::names_piped_input))
+    tool::warn_of_ignored(console, "--scratch", "without a backup archive or piped input");
+}
+
+bool names_member(const Session& session, const Source& source) {
+  return source.at.empty() && snaptool::names_endpoint(source.name) &&
+         !exists(session.files, source.name);
+}
+
+Result<std::unique_ptr<client::Client>> connect_to(Session& session, const std::string& address) {
+  TRUSS_ASSIGN(const snaptool::Endpoint endpoint, session.member.endpoint(address));
+  return snaptool::connect(session.files, session.clock, endpoint);
+}
+
+Result<snaptool::DbFile> open_source(Session& session, const ArchiveOptions& place,
+                                     const Source& source, tool::Console& console) {
+  TRUSS_ASSIGN(const bool archived, is_archive(session, source.name, source.at));
+  if (archived) return place.open_db(session, source.name, source.at, source.revision, console);
+  auto file = open_checked(session, source, console);
+  if (file) return file;
+  return Unexpected(about_file(
+      file.error(), snaptool::db_path_of(session.files, source.name).value_or(source.name)));
+}
+
+Result<> check_unchanged(const snaptool::DbFile& file) {
+  return file.unchanged().map_error(
+      [&](const Error& error) { return about_file(error, file.path()); });
+}
+
+void warn_of_newer_entries(Session& session, tool::Console& console, const std::string& path) {
+  if (datadir::find(session.files, path).db.empty()) return;
+  auto file = snaptool::DbFile::open(session.files, path, snaptool::DbFile::Lock::kNone);
+  if (!file) return;
+  const auto meta = schema::read_meta(file->tx());
+  if (!meta) return;
+  const std::string warning =
+      waltool::warning_of_newer_entries(session.files, file->path(), meta->consistent_index);
+  if (warning.empty()) return;
+  console.err << "snapctl: " << path << ": " << warning
+              << "; see \"Create a snapshot from a stopped member\" in docs/guides/snapctl.md\n";
+}
+
+void warn_of_missing_writes(Session& session, tool::Console& console, const std::string& path) {
+  if (const std::string lost = snaptool::lost_meta_page(session.files, path); !lost.empty()) {
+    console.err << "snapctl: " << lost << "\n";
+    session.damage = lost;
+  }
+  warn_of_newer_entries(session, console, path);
+}
+
+void add_damage(const Session& session, tool::Record& record) {
+  if (!session.damage.empty()) record.add("damage", "damage", session.damage);
+}
+
+int exit_after_work(const Session& session) {
+  return session.damage.empty() ? tool::kFine : tool::kFoundWrong;
+}
+
+int exit_after_search(const Session& session, bool success) {
+  if (!session.damage.empty()) return tool::kCorruptInput;
+  return success ? tool::kFine : tool::kFoundWrong;
+}
+
+}  // namespace truss::snapctl

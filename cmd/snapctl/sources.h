@@ -1,0 +1,45 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "archive_options.h"
+
+/// Opens the snapshots, data directories, archives and members that commands read.
+namespace truss::snapctl {
+
+/// Applies --scratch, and warns about options that apply to none of the sources. A command calls
+/// this before it accesses a source.
+void prepare_sources(Session& session, const ArchiveOptions& place,
+                     const std::vector<std::string>& names, tool::Console& console);
+
+struct Source {
+  std::string name;
+  std::string at{};  ///< a time, for an archive
+  std::int64_t revision = 0;
+  bool skip_hash_check = false;
+};
+
+bool names_member(const Session& session, const Source& source);
+Result<std::unique_ptr<client::Client>> connect_to(Session& session, const std::string& address);
+
+/// Opens an etcd database whose SHA-256, if it has one, is right, or builds one from an archive.
+Result<snaptool::DbFile> open_source(Session& session, const ArchiveOptions& place,
+                                     const Source& source, tool::Console& console);
+
+/// Fails, with advice, if a writer has changed the file since it was opened.
+Result<> check_unchanged(const snaptool::DbFile& file);
+
+/// Warns if `path` is a member's database that lacks entries of that member's WAL.
+void warn_of_newer_entries(Session& session, tool::Console& console, const std::string& path);
+/// Warns about every reason why the file may lack the latest writes, and sets Session::damage.
+void warn_of_missing_writes(Session& session, tool::Console& console, const std::string& path);
+
+/// Adds Session::damage to the report of a command that has finished its work.
+void add_damage(const Session& session, tool::Record& record);
+/// Returns the exit code of a command that has finished its work.
+int exit_after_work(const Session& session);
+/// Returns the exit code of a search or comparison. In a damaged source, neither answer is certain.
+int exit_after_search(const Session& session, bool success);
+
+}  // namespace truss::snapctl

@@ -1,0 +1,28 @@
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+
+#include "truss/snaptool/key_source.h"
+
+namespace truss::snaptool {
+
+/// The deletions in a running cluster's history.
+struct Deletions {
+  std::map<std::string, std::int64_t> keys;  ///< the revision of each key's latest deletion
+  std::int64_t compacted = 0;  ///< deletions up to this revision cannot be found any more
+  std::int64_t revision = 0;   ///< the last revision that was searched
+};
+
+/// Finds the keys in `range` that were deleted since the last compaction. Before etcd 3.4.31 and
+/// 3.5.13, the search needs permission to read all keys.
+/// *Errors:* kFailedPrecondition if the member rejects the watch, or the keys exceed 256 MiB;
+/// kDeadlineExceeded if the member sends nothing for a minute; those of the member.
+Result<Deletions> find_deletions(client::Client& member, const KeyRange& range);
+
+/// Returns each deleted key as it was just before its deletion. Both arguments outlive the source.
+std::unique_ptr<KeySource> keys_before(client::Client& member, const Deletions& deletions);
+
+}  // namespace truss::snaptool

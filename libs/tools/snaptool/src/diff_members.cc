@@ -1,0 +1,48 @@
+#include "truss/snaptool/diff.h"
+
+namespace truss::snaptool {
+namespace {
+
+/// Returns a current revision of both members, or 0. In a healthy cluster, successive linearizable
+/// reads never go backwards. Taking the lower revision instead would hide writes that a member
+/// lost.
+Result<std::int64_t> common_revision(client::Client& a, client::Client& b, const KeyRange& range) {
+  TRUSS_ASSIGN(const client::Header before, current_header(a, range));
+  TRUSS_ASSIGN(const client::Header other, current_header(b, range));
+  TRUSS_ASSIGN(const client::Header after, current_header(a, range));
+  const bool ordered = before.revision <= other.revision && other.revision <= after.revision;
+  return before.cluster_id == other.cluster_id && ordered ? other.revision : 0;
+}
+
+Result<DiffCounts> diff_at_revisions(client::Client& a, client::Client& b,
+                                     const DiffOptions& options, const DiffSink& sink) {
+  TRUSS_ASSIGN(const auto keys_a, live_keys(a, options.range, options.revision_a));
+  TRUSS_ASSIGN(const auto keys_b, live_keys(b, options.range, options.revision_b));
+  return diff_sources(*keys_a, *keys_b, options.touched, sink, options.progress);
+}
+
+}  // namespace
+
+Result<DiffCounts> diff_members(client::Client& a, client::Client& b, const DiffOptions& options,
+                                const DiffSink& sink) {
+  if (options.revision_a != 0 || options.revision_b != 0)
+    return diff_at_revisions(a, b, options, sink);
+  constexpr int kAttempts = 5;
+  bool shown = false;
+  const DiffSink tracked = [&](const Difference& difference) {
+    shown = true;
+    return sink(difference);
+  };
+  for (int attempt = 0; attempt < kAttempts && !shown; ++attempt) {
+    DiffOptions pinned = options;
+    TRUSS_ASSIGN(pinned.revision_a, common_revision(a, b, options.range));
+    pinned.revision_b = pinned.revision_a;
+    auto counts = diff_at_revisions(a, b, pinned, tracked);
+    if (counts || counts.error().code != Code::kOutOfRange) return counts;
+  }
+  return fail(Code::kUnavailable,
+              "the comparison is incomplete, because the cluster compacted the revision that was "
+              "being read; compare fewer keys with --prefix");
+}
+
+}  // namespace truss::snaptool
