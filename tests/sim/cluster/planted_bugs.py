@@ -94,7 +94,7 @@ BUGS = [
     Bug("lease-is-renewed-after-unapplied-revocation", SERVER + "serve/lease_requests.cc",
         "return member_.status.revocations.contains(", "return !BUG && member_.status.revocations.contains("),
     Bug("lease-of-etcd-leader-is-cut-short", SERVER + "consensus/raft_failover.cc", "if (marked_term_ ==", "if (BUG || marked_term_ =="),
-    unless_bug("lease-loses-keys-at-restart", SERVER + "node.cc", "store_->set_lease_links(lessor_.get());", liveness=True),
+    unless_bug("lease-loses-keys-at-restart", "libs/store/apply/src/applied_state.cc", "store->set_lease_links(lessor.get());", liveness=True),
     unless_bug("recovery-ignores-received-snapshot", SERVER + "start/bootstrap.cc",
                "TRUSS_TRY(put_in_place(verdict.received_db, dir, files, logger));"),
     Bug("recovery-drops-uncommitted-entries", SERVER + "node.cc", "log->append(opened.entries);",
