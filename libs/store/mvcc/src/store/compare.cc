@@ -1,4 +1,4 @@
-#include "store/compare.h"
+#include "truss/mvcc/compare.h"
 
 namespace truss::mvcc {
 namespace {

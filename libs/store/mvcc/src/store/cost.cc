@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "store/compare.h"
 #include "store/range_plan.h"
 #include "store/store_impl.h"
+#include "truss/mvcc/compare.h"
 
 namespace truss::mvcc {
 namespace {

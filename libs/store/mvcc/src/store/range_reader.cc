@@ -4,9 +4,9 @@
 #include <string>
 #include <utility>
 
-#include "store/compare.h"
 #include "truss/common/coding.h"
 #include "truss/common/go_sort.h"
+#include "truss/mvcc/compare.h"
 
 namespace truss::mvcc {
 namespace {

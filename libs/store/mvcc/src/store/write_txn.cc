@@ -1,8 +1,8 @@
 #include <algorithm>
 
-#include "store/compare.h"
 #include "store/store_impl.h"
 #include "truss/common/check.h"
+#include "truss/mvcc/compare.h"
 
 namespace truss::mvcc {
 namespace {
