@@ -1,11 +1,9 @@
-#include "truss/bolttool/salvage.h"
-
 #include "output_file.h"
 #include "session.h"
 #include "snapshots.h"
 #include "truss/bolt/bolt.h"
+#include "truss/bolttool/salvage_history.h"
 #include "truss/cluster/revision_bump.h"
-#include "truss/schema/buckets.h"
 #include "truss/schema/history.h"
 #include "truss/tool/member_files.h"
 #include "truss/tool/next.h"
@@ -25,26 +23,6 @@ struct SalvageArguments {
   std::uint64_t page_size = 0;
 };
 
-struct Salvaged {
-  SalvageReport report;
-  Refilled refilled;
-  std::optional<schema::MissingHistory> missing;  ///< set for every etcd database
-  std::string made;                               ///< path of the result; empty after a dry run
-
-  /// Returns true if the last revision of the original database cannot be determined.
-  bool end_unknown() const {
-    return !refilled.why_not.empty() || is_replay_in_doubt() ||
-           (report.end_unknown && !refilled.has_log);
-  }
-  /// Whether entries were applied to data that may lack records on which their results depend.
-  bool is_replay_in_doubt() const {
-    return refilled.unverified_after && (!report.whole() || !refilled.why_not.empty());
-  }
-  std::int64_t last_known() const {
-    return is_replay_in_doubt() ? *refilled.unverified_after : missing->last;
-  }
-};
-
 std::string revisions_text(const std::vector<schema::RevisionRange>& ranges) {
   constexpr std::size_t kNamed = 10;
   std::string out;
@@ -57,19 +35,34 @@ std::string revisions_text(const std::vector<schema::RevisionRange>& ranges) {
   return out.empty() ? "none" : out;
 }
 
-std::string keys_text(const schema::MissingHistory& missing) {
-  constexpr std::size_t kNamed = 5;
-  if (missing.key_count == 0) return "none";
-  std::string out = std::to_string(missing.key_count) + ":";
-  for (std::size_t i = 0; i < std::min(kNamed, missing.keys.size()); ++i)
-    out += " " + tool::printable(missing.keys[i]);
-  return missing.key_count > kNamed ? out + " ..." : out;
+std::string keys_text(const AffectedKeys& keys) {
+  constexpr std::size_t kNamed = 100;
+  std::string out;
+  std::size_t shown = 0;
+  for (auto key = keys.named.begin(); key != keys.named.end() && shown++ < kNamed; ++key)
+    out += " " + truss::quoted(*key);
+  if (keys.named.size() > kNamed) out += " ... (-o json lists all)";
+  if (!keys.unknown.empty())
+    return "unknown, because " + keys.unknown + (out.empty() ? "" : "; they include" + out);
+  return out.empty() ? "none" : std::to_string(keys.named.size()) + ":" + out;
+}
+
+void write_findings(tool::JsonWriter& json, const Salvaged& salvaged) {
+  constexpr const char* kHashNames[] = {"none", "valid", "wrong"};
+  json.field("hash", kHashNames[static_cast<int>(salvaged.hash)]).key("damage").begin_array();
+  for (const std::string& line : salvaged.damage) json.value(line);
+  const AffectedKeys keys = salvaged.affected_keys();
+  json.end_array().key("affectedKeys").begin_array();
+  for (const std::string& key : keys.named) json.begin_object().bytes("key", key).end_object();
+  json.end_array()
+      .field("affectedKeysUnknown", !keys.unknown.empty())
+      .field("affectedKeysReason", keys.unknown);
 }
 
 /// Adds the replayed WAL entries, and the revisions that are still missing, to the report.
 void add_history(tool::Record& record, const Salvaged& salvaged) {
   if (!salvaged.missing) return;
-  const Refilled& refilled = salvaged.refilled;
+  const waltool::Refill& refilled = salvaged.refilled;
   if (refilled.first.value() > 0)
     record.add(
         "entries replayed from the WAL", "refilled",
@@ -91,8 +84,7 @@ void add_history(tool::Record& record, const Salvaged& salvaged) {
       missing += " (the database reached at least revision " +
                  std::to_string(salvaged.report.named_revision) + ")";
   }
-  record.add("revisions missing", "missing", missing)
-      .add("keys with a missing version", "lacking", keys_text(*salvaged.missing));
+  record.add("revisions missing", "missing", missing);
 }
 
 void write_history(tool::JsonWriter& json, const Salvaged& salvaged) {
@@ -111,20 +103,8 @@ void write_history(tool::JsonWriter& json, const Salvaged& salvaged) {
   json.end_array().field("keyCount", salvaged.missing->key_count);
 }
 
-/// Returns the history that is missing from the database at `path`, or nullopt if the file is not a
-/// readable etcd database.
-std::optional<schema::MissingHistory> missing_of(FileSystem& fs, const std::string& path) {
-  const auto db = bolt::DB::open(fs, path, {.read_only = true, .low_memory = true});
-  if (!db) return std::nullopt;
-  auto tx = (*db)->begin_read();
-  if (!tx) return std::nullopt;
-  const auto keys = tx->bucket(schema::bucket_name(schema::BucketId::kKey));
-  if (!keys || !*keys) return std::nullopt;
-  auto missing = schema::missing_history(*tx);
-  return missing ? std::optional(*std::move(missing)) : std::nullopt;
-}
-
-tool::Record summary(const SalvageReport& r) {
+tool::Record summary(const Salvaged& salvaged) {
+  const SalvageReport& r = salvaged.report;
   tool::Record record;
   record.add("pairs written", "pairs", r.pairs)
       .add("buckets written", "buckets", r.buckets)
@@ -136,7 +116,7 @@ tool::Record summary(const SalvageReport& r) {
       .add("pairs from orphan pages (may be stale)", "orphanPairs", r.orphan_pairs)
       .add("orphan keys with conflicting values", "conflicts", r.conflicts)
       .add("orphan pages not used", "unusedOrphans", r.unused_orphans)
-      .add("intact", "whole", r.whole());
+      .add("intact", "whole", salvaged.intact());
   return record;
 }
 
@@ -186,9 +166,11 @@ void show(const Salvaged& salvaged, const std::vector<std::string>& next, tool::
           tool::Console& console) {
   const SalvageReport& r = salvaged.report;
   if (format != tool::Format::kJson) {
-    tool::Record record = summary(r);
+    tool::Record record = summary(salvaged);
     add_history(record, salvaged);
+    record.add("keys that may be affected", "affected", keys_text(salvaged.affected_keys()));
     console.out << record.render(format);
+    for (const std::string& line : salvaged.damage) console.out << line << "\n";
     for (const auto& note : r.notes) {
       console.out << "page " << note.page;
       if (!note.bucket.empty()) console.out << ", bucket " << note.bucket;
@@ -202,8 +184,9 @@ void show(const Salvaged& salvaged, const std::vector<std::string>& next, tool::
   std::string text;
   tool::JsonWriter json(text);
   json.begin_object();
-  summary(r).write_fields(json);
+  summary(salvaged).write_fields(json);
   write_history(json, salvaged);
+  write_findings(json, salvaged);
   write_guesses(json, salvaged);
   json.key("notes").begin_array();
   for (const auto& note : r.notes) {
@@ -219,75 +202,6 @@ void show(const Salvaged& salvaged, const std::vector<std::string>& next, tool::
       .field("next", tool::command_line(next))
       .end_object();
   console.out << text << "\n";
-}
-
-/// Marks the missing revisions as compacted, so that no client mistakes a partial history for a
-/// complete one.
-Result<> mark_missing(FileSystem& fs, const std::string& path,
-                      const schema::MissingHistory& missing) {
-  if (missing.revisions.empty()) return {};
-  TRUSS_ASSIGN(const auto db, bolt::DB::open(fs, path, {.low_memory = true}));
-  TRUSS_ASSIGN(bolt::Tx tx, db->begin_write());
-  TRUSS_TRY(schema::mark_missing_compacted(tx, missing));
-  return tx.commit();
-}
-
-/// Returns the revisions from 2 to `newest` that are in `ranges`, as ascending, separate ranges.
-std::vector<schema::RevisionRange> merged(std::vector<schema::RevisionRange> ranges,
-                                          std::int64_t newest) {
-  std::ranges::sort(ranges, {}, &schema::RevisionRange::first);
-  std::vector<schema::RevisionRange> out;
-  for (const schema::RevisionRange& range : ranges) {
-    const std::int64_t first =
-        std::max<std::int64_t>(range.first, 2);  // Revision 1 has no records.
-    const std::int64_t last = std::min(range.last, newest);
-    if (first > last) continue;
-    if (out.empty() || first - 1 > out.back().last) out.push_back({first, last});
-    out.back().last = std::max(out.back().last, last);
-  }
-  return out;
-}
-
-waltool::SalvageLosses losses_of(const SalvageReport& report, const schema::Meta& meta) {
-  const auto is_beyond_keys = [](const SalvageReport::Note& note) {
-    return note.bucket != schema::bucket_name(schema::BucketId::kKey);
-  };
-  std::vector<schema::RevisionRange> ranges;
-  ranges.reserve(report.lost_revisions.size() + report.orphan_revisions.size());
-  for (const auto& [first, last] : report.lost_revisions) ranges.push_back({first, last});
-  // After the last compaction, the records themselves show whether an orphan page was incomplete.
-  for (const auto& [first, last] : report.orphan_revisions)
-    ranges.push_back({first, std::min(last, meta.scheduled_compact.value_or(0))});
-  return {
-      .any = !report.whole(),
-      .beyond_keys = report.notes_left_out > 0 || std::ranges::any_of(report.notes, is_beyond_keys),
-      .guessed_root = report.homeless,
-      .revisions = merged(std::move(ranges), INT64_MAX)};
-}
-
-/// Replays the WAL into a salvaged etcd database and records which revisions are still missing.
-/// For a new file, it also appends the hash that makes the file a snapshot.
-Result<> complete(Session& session, const std::string& source, const SalvageArguments& arguments,
-                  Replacement& result, Salvaged& salvaged) {
-  TRUSS_TRY(result.lend([&](const std::string& made) -> Result<> {
-    if (!missing_of(session.temporaries, made)) return {};
-    const auto facts = waltool::read_db(session.temporaries, made);
-    waltool::SalvageLosses losses =
-        losses_of(salvaged.report, facts ? facts->meta : schema::Meta());
-    auto refilled = refill(session.temporaries, source, arguments.wal_dir, made,
-                           arguments.out.in_place, losses);
-    salvaged.refilled =
-        refilled ? *std::move(refilled) : Refilled{{.why_not = refilled.error().message}};
-    salvaged.missing = missing_of(session.temporaries, made);
-    if (!salvaged.missing) return {};
-    Result<> marked = mark_missing(session.temporaries, made, *salvaged.missing);
-    // The remaining records reveal no loss among compacted revisions or inside a revision.
-    std::vector<schema::RevisionRange>& revisions = salvaged.missing->revisions;
-    revisions.insert(revisions.end(), losses.revisions.begin(), losses.revisions.end());
-    revisions = merged(revisions, salvaged.missing->last);
-    return marked;
-  }));
-  return !arguments.out.in_place && salvaged.missing ? seal(result.file()) : Result<>();
 }
 
 /// Returns the command to suggest after a salvage, or an empty list if there is none.
@@ -318,7 +232,7 @@ void warn_of_entries_left_out(Session& session, const SalvageArguments& argument
       waltool::warning_of_newer_entries(session.files, db, result->meta.consistent_index);
   if (warning.empty()) return;
   console.err << "boltctl: " << salvaged.made << ": " << warning
-              << (salvaged.refilled.has_log ? "; `walctl log` lists them\n" : "; pass --wal-dir\n");
+              << (salvaged.has_log ? "; `walctl log` lists them\n" : "; pass --wal-dir\n");
 }
 
 Result<int> run_salvage(Session& session, const SalvageArguments& arguments,
@@ -342,7 +256,13 @@ Result<int> run_salvage(Session& session, const SalvageArguments& arguments,
       TRUSS_ASSIGN(salvaged.report, salvage(image, result.file(), result.path(), options));
       if (image.moved_on()) return Unexpected(moved_on(path));
     }
-    return complete(session, path, arguments, result, salvaged);
+    TRUSS_TRY(result.lend([&](const std::string& made) {
+      return salvage_history(
+          session.temporaries,
+          {db_path(session.files, path), arguments.wal_dir, made, arguments.out.in_place},
+          salvaged);
+    }));
+    return !arguments.out.in_place && salvaged.missing ? seal(result.file()) : Result<>();
   };
   if (arguments.out.dry_run) {
     TRUSS_TRY(write_scratch(session, console, arguments.file, arguments.out, write));
@@ -372,7 +292,7 @@ Result<int> run_salvage(Session& session, const SalvageArguments& arguments,
            "for example by an unreadable entry, that key may exist again\n";
   }
   show(salvaged, next_of(session, arguments, salvaged), session.output.format(), console);
-  return salvaged.report.whole() ? tool::kFine : tool::kFoundWrong;
+  return salvaged.intact() ? tool::kFine : tool::kFoundWrong;
 }
 
 }  // namespace
@@ -388,7 +308,9 @@ void add_salvage(tool::Command& root, Session& session) {
           "B+tree no longer references. Orphan pages may hold outdated data. If the bucket of a "
           "page cannot be determined, its keys go into the buckets lost+found and "
           "lost+found-trees; see `boltctl surgery rename-bucket`. Exits with 0 if the file was "
-          "intact and with 1 if the report lists corruption or losses.")
+          "intact and with 1 if the report lists corruption, losses, a wrong snapshot hash or WAL "
+          "entries that could not be replayed. The report names the keys that may be lost, "
+          "outdated or resurrected, or says that they are unknown.")
       .describe(
           "If FILE is an etcd database in its member's data directory, salvage also replays the "
           "entries that are still in the WAL, and reports the revisions that remain missing. With "

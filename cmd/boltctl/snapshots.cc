@@ -4,25 +4,8 @@
 
 #include "truss/bolt/meta_pages.h"
 #include "truss/snap/image.h"
-#include "truss/tool/member_files.h"
 
 namespace truss::boltctl {
-
-Result<Refilled> refill(FileSystem& fs, const std::string& source, const std::string& wal_dir,
-                        const std::string& db, bool in_place, waltool::SalvageLosses& losses) {
-  Refilled out;
-  const auto own = tool::db_of(fs, source);
-  const auto where = waltool::locate(fs, source, wal_dir);
-  if (!own || !where || where->db != *own) {  // a nearby WAL does not belong to a copy
-    if (!wal_dir.empty())
-      out.why_not = "--wal-dir requires a database that is in its data directory";
-    return out;
-  }
-  using enum waltool::RefillTarget;
-  TRUSS_ASSIGN(waltool::Refill given,
-               waltool::refill(fs, *where, db, in_place ? kSameMember : kNewCluster, losses));
-  return Refilled{std::move(given), true};
-}
 
 Result<> seal(File& image) {
   constexpr std::size_t kChunkBytes = 1 << 20;

@@ -1,5 +1,6 @@
 #include <algorithm>
 #include <chrono>
+#include <cstdlib>
 #include <map>
 #include <memory>
 #include <ostream>
@@ -8,6 +9,7 @@
 
 #include "entry_output.h"
 #include "session.h"
+#include "truss/common/random.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/progress.h"
 #include "truss/tool/report.h"
@@ -71,7 +73,11 @@ Result<raft::Index> first_of(Session& session, const LogOptions& options,
   const raft::Index index(options.from_index);
   if (!options.from_revision) return index;
   const auto revision = static_cast<std::int64_t>(*options.from_revision);
-  TRUSS_ASSIGN(const raft::Index made, waltool::index_of_revision(session.files, where, revision));
+  const char* parent = std::getenv("TMPDIR");
+  const std::string scratch = join_path(parent != nullptr && *parent != 0 ? parent : "/var/tmp",
+                                        "walctl-" + std::to_string(entropy64()));
+  TRUSS_ASSIGN(const raft::Index made,
+               waltool::index_of_revision(session.files, where, revision, scratch));
   return std::max(index, made);
 }
 
@@ -259,7 +265,8 @@ void add_history(tool::Command& root, Session& session) {
               "print only entries that affect keys starting with PREFIX (default all keys)",
               &options->key)
       .option("--from", "REV",
-              "start at the entry that created revision REV; requires the member's database",
+              "start at the entry that created revision REV; requires the member's database, and "
+              "may replay the WAL into a temporary database in $TMPDIR or /var/tmp",
               &options->from_revision)
       .option("--from-index", "N", "start at the entry with index N", &options->from_index)
       .flag("--reads", "also print read (range) requests, if the WAL contains any", &options->reads)

@@ -23,5 +23,6 @@ truss_library(bolttool
     src/svg.cc
     src/growth.cc
     src/bench.cc
-  PUBLIC bolt tool common
+    src/salvage_history.cc
+  PUBLIC bolt tool common waltool
   PRIVATE schema absl::flat_hash_map absl::flat_hash_set)

@@ -32,5 +32,10 @@ truss_library(waltool
     src/bumped_db.cc
     src/output_path.cc
     src/refill_survey.cc
+    src/history/history.cc
+    src/history/matching.cc
+    src/history/read_history.cc
+    src/affected_keys.cc
+    src/value_check.cc
   PUBLIC common raft cluster schema snap tool wal apply datadir recovery
-  PRIVATE auth bolt mvcc lease proto)
+  PRIVATE auth bolt mvcc lease proto absl::flat_hash_map absl::flat_hash_set absl::node_hash_map spdlog::spdlog)

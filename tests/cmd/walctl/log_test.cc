@@ -98,8 +98,9 @@ TEST_CASE("log --from: what was written from a revision on, with --key what was 
   CHECK(run({"log", "--key", "multi", "--from", "267", dir}).out.empty());
   CHECK(std::ranges::count(run({"log", "--from", "265", dir}).out, '\n') == 7);
   const Run compacted = run({"log", "--from", "60", dir});
-  CHECK(compacted.code == tool::kRefused);
-  CHECK(compacted.err.find("--from-index") != std::string::npos);
+  CHECK(compacted.code == tool::kFine);
+  CHECK(compacted.out.substr(compacted.out.find('\n') + 1) ==
+        run({"log", "--from", "61", dir}).out);
   CHECK(run({"log", "--from", "272", dir}).code == tool::kUsage);
   CHECK(run({"log", "--from", "265", dir + "/member/wal"}).code == tool::kFine);
 }

@@ -13,6 +13,7 @@
 #include "truss/test_support/temp_dir.h"
 #include "truss/waltool/entries.h"
 #include "truss/waltool/operation.h"
+#include "truss/waltool/repair.h"
 
 using namespace truss;
 
@@ -90,4 +91,25 @@ TEST_CASE("revisions: each of the db is led back to the entry that made it") {
                       operation.text);
     }
   }
+}
+
+TEST_CASE("revisions: the effect of each entry is the one that the applier produces") {
+  test_support::TempDir copy;
+  const auto dir = without_zeros(copy, test_support::unpacked("cluster3.tar.xz") + "/c1.etcd");
+  const auto effects = waltool::entry_effects(machine, dir).value();
+  REQUIRE_FALSE(effects.empty());
+  const auto evidence = waltool::gather(machine, dir).value();
+  REQUIRE(bolt::DB::open(machine, copy / "db", {}));
+  std::int64_t before = 1;
+  const auto compare = [&](raft::Index index, std::int64_t now) {
+    if (effects.contains(index)) CHECK(effects.at(index).revision == (now > before ? now : 0));
+    before = now;
+  };
+  ThreadRuntime runtime;
+  SystemProcess process;
+  NullLogger logger;
+  const auto entries =
+      waltool::entry_source(machine, dir, evidence, {raft::Index(1), effects.rbegin()->first});
+  CHECK(
+      apply::apply_offline({runtime, machine, process, logger, copy / "db"}, entries, {}, compare));
 }

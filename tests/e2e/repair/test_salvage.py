@@ -108,11 +108,11 @@ def test_the_wal_of_another_cluster_is_not_replayed_silently(lab):
     other.call("kv/compaction", revision=other.revision())
     for stopped in member, other:
         stopped.stop()
-    report = boltctl("salvage", member.data, "--wal-dir", other.data / "member/wal", "--to", lab.dir / "salvaged", "-o", "json").json
+    report = boltctl("salvage", member.data, "--wal-dir", other.data / "member/wal", "--to", lab.dir / "salvaged", "-o", "json", code=1).json
     assert "does not belong" in report["notRefilled"] and report["refilledFrom"] == 0
     shutil.rmtree(member.data / "member/wal")
     shutil.copytree(other.data / "member/wal", member.data / "member/wal")
-    assert "does not belong" in boltctl("salvage", member.data, "--to", lab.dir / "mixed").err
+    assert "does not belong" in boltctl("salvage", member.data, "--to", lab.dir / "mixed", code=1).err
 
 
 def test_an_empty_wal_directory_is_not_answered_with_the_flag_that_named_it(lab):
@@ -153,8 +153,9 @@ def test_a_silently_corrupt_value_of_etcd_does_not_prevent_the_replay(lab):
     put_keys(member.restart(ONLY_IN_THE_WAL), "new", 1, 5)
     member.kill()
     flip_every_copy(member.db, b"needle-value")
-    follow(lab, boltctl("salvage", member.data, "--to", lab.dir / "salvaged"))
-    assert lab.member(TRUSS, data=f"{member.data}.restored").get("new5") == "value 5"
+    follow(lab, boltctl("salvage", member.data, "--to", lab.dir / "salvaged", code=1))
+    restored = lab.member(TRUSS, data=f"{member.data}.restored")
+    assert (restored.get("old"), restored.get("new5")) == ("needle-value", "value 5")
 
 
 def test_a_used_copy_of_the_restored_wal_is_accepted_without_the_original(lab):
@@ -179,7 +180,7 @@ def test_a_restored_database_with_authentication_does_not_get_the_old_entries(la
     old, member.data = member.data, lab.dir / "restored"
     snapctl("restore", old, *member.identity_flags)
     shutil.copy(member.db, old / "member/snap/db")
-    assert boltctl("salvage", old, "--to", lab.dir / "salvaged", "-o", "json").json["refilledFrom"] == 0
+    assert boltctl("salvage", old, "--to", lab.dir / "salvaged", "-o", "json", code=1).json["refilledFrom"] == 0
 
 
 def set_alarm(member, action):
@@ -235,7 +236,7 @@ def test_a_salvage_in_place_does_not_fit_a_restored_database_to_its_old_wal(lab)
     snapctl("restore", old, *member.identity_flags)
     restored, member.data = member.db, old
     shutil.copy(restored, member.db)
-    assert boltctl("salvage", old, "--in-place", "-o", "json").json["refilledFrom"] == 0
+    assert boltctl("salvage", old, "--in-place", "-o", "json", code=1).json["refilledFrom"] == 0
     assert not member.launch().try_serving()
 
 
@@ -259,5 +260,5 @@ def test_a_salvage_replays_no_entry_that_a_snapshot_has_overtaken(lab):
     received = next(at for at, words in enumerate(records) if at > 0 and words[2] == "snapshot")
     overwrite(leader.wal_files[-1], next(int(words[1]) for words in records[received:] if words[2] == "entry"), bytes(1 << 20))
     leader.db.write_bytes(outdated)
-    report = boltctl("salvage", leader.data, "--to", lab.dir / "salvaged", "-o", "json").json
+    report = boltctl("salvage", leader.data, "--to", lab.dir / "salvaged", "-o", "json", code=1).json
     assert "received a snapshot" in report["notRefilled"] and b"needle-value" not in (lab.dir / "salvaged").read_bytes()

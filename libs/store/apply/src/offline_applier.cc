@@ -62,6 +62,8 @@ class OfflineApplier {
     return {};
   }
 
+  std::int64_t revision() const { return state_.store->current_revision(); }
+
   /// Waits for all compactions, so that the result does not depend on how far they have come.
   Result<snap::V2Membership> finish() {
     const auto done = std::make_shared<std::promise<Result<>>>();
@@ -126,7 +128,7 @@ Result<snap::V2Membership> replay_offline(const OfflineDatabase& db, const Repla
 }
 
 Result<> apply_offline(const OfflineDatabase& db, const EntrySource& entries,
-                       const Rollback& rollback) {
+                       const Rollback& rollback, const RevisionObserver& observe) {
   DirectoryLevel found;
   TRUSS_ASSIGN(found.db, read_db_summary(db.files, db.path));
   TRUSS_ASSIGN(found.level, decide_level({}, found.db, "", db.path));
@@ -137,7 +139,11 @@ Result<> apply_offline(const OfflineDatabase& db, const EntrySource& entries,
       .level = found.level, .membership = membership_of(found.db), .rollback = rollback};
   OfflineApplier applier(db, start);
   TRUSS_TRY(applier.open());
-  TRUSS_TRY(entries([&](const raft::Entry& entry) { return applier.apply(entry); }));
+  TRUSS_TRY(entries([&](const raft::Entry& entry) -> Result<> {
+    TRUSS_TRY(applier.apply(entry));
+    if (observe) observe(entry.index, applier.revision());
+    return {};
+  }));
   TRUSS_TRY(applier.finish());
   return {};
 }

@@ -21,6 +21,7 @@ Salvager::Salvager(const Image& image, bolt::Builder& builder, const SalvageOpti
       written_(image.file_pages()),
       corrupt_(image.file_pages()) {
   if (!image.meta().root_checksum) return;
+  report_.has_checksums = true;
   for (const bolt::Corruption& found : bolt::verify(image.view(), image.meta()))
     corrupt_.insert({found.page, 1});
 }
@@ -96,6 +97,10 @@ Result<> Salvager::tree(std::uint64_t id, const Place& place) {
   ++report_.sound_pages;
   if (options_.progress) options_.progress(report_.sound_pages);
   if (page.leaf) return leaf(page);
+  if (corrupt_.contains(id)) {
+    report_.doubtful_pages = true;
+    note(id, "checksum mismatch: the pages below this branch page may be outdated");
+  }
   for (std::uint32_t i = 0; i < page.count; ++i) {
     Place child{bounds_below(page, i, place.bounds), pages_.around(page, i, place.bounds),
                 place.depth + 1, place.kind};
@@ -107,6 +112,7 @@ Result<> Salvager::tree(std::uint64_t id, const Place& place) {
 
 Result<> Salvager::leaf(const bolt::PageRef& page) {
   const bool suspect = corrupt_.contains(page.id()) || !page.matches(std::nullopt);
+  const std::uint64_t lost_before = report_.lost_elements;
   if (suspect) {
     ++report_.mended_pages;
     note(page.id(), "checksum mismatch: salvage kept only the records with a correct checksum");
@@ -124,6 +130,8 @@ Result<> Salvager::leaf(const bolt::PageRef& page) {
     }
     TRUSS_TRY(element(kv, page.id()));
   }
+  // No record explains the mismatch, so the whole page may be an older one.
+  report_.doubtful_pages |= suspect && report_.lost_elements == lost_before;
   return {};
 }
 
@@ -233,6 +241,7 @@ Result<> Salvager::damaged(std::uint64_t id, const Place& place) {
     return gap(id, place);
   }
   ++report_.mended_pages;
+  report_.doubtful_pages = true;
   report_.lost_elements += loose->lost_elements;
   note(id, "corrupt leaf page:" + (loose->repair.empty() ? " invalid elements;" : loose->repair) +
                " " + std::to_string(loose->pairs.size()) + " pairs read, " +
@@ -258,6 +267,7 @@ Result<> Salvager::damaged_branch(std::uint64_t id, const bolt::PageRef& branch,
     return gap(id, place);
   }
   ++report_.mended_pages;
+  report_.doubtful_pages = true;
   note(id,
        "corrupt branch page: salvage used the keys in its child pages to determine where those "
        "pages belong");

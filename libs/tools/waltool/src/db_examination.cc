@@ -10,6 +10,7 @@
 #include "truss/schema/readable.h"
 #include "truss/tool/unlocked_files.h"
 #include "truss/waltool/evidence.h"
+#include "truss/waltool/value_check.h"
 
 namespace truss::waltool {
 namespace {
@@ -83,6 +84,28 @@ Result<> examine_newest(FileSystem& files, const DataDir& dir, Evidence& evidenc
   return {};
 }
 
+/// A result counts only if no member has committed in the meantime.
+Result<> examine_values(FileSystem& files, const DataDir& dir, Evidence& evidence) {
+  TRUSS_ASSIGN(const auto file, files.open(dir.db, {}));
+  TRUSS_ASSIGN(const auto watch, bolt::CommitWatch::begin(*file));
+  TRUSS_ASSIGN(const std::string head, bolt::read_head(*file));
+  const auto choice = bolt::choose_meta(head, dir.db);
+  const auto values = compare_values(files, dir, evidence);
+  const bool compared = values && !watch.moved_on();
+  if (choice && !choice->meta.root_checksum && (!compared || values->unchecked > 0)) {
+    evidence.db_unchecked =
+        "the database has no checksums, and " +
+        (compared ? std::to_string(values->unchecked) + " of its" : std::string("its")) +
+        " values could not be compared with the WAL";
+  }
+  if (!compared || values->wrong.empty()) return {};
+  if (!values->isolated && (!evidence.db_mismatch.empty() || evidence.db_loads)) return {};
+  evidence.db_mismatch.clear();
+  evidence.db_error = values->message();
+  evidence.db_loads = evidence.db_wrong_values = true;
+  return {};
+}
+
 }  // namespace
 
 Result<> examine_db(FileSystem& fs, const DataDir& dir, Evidence& evidence,
@@ -91,7 +114,8 @@ Result<> examine_db(FileSystem& fs, const DataDir& dir, Evidence& evidence,
   tool::UnlockedFiles files(fs);
   if (evidence.db) TRUSS_TRY(examine_newest(files, dir, evidence, progress));
   if (!evidence.db_unsettled) check_previous_transaction(files, dir.db, evidence);
-  return {};
+  if (!evidence.db || evidence.db_before || (evidence.db_lost() && !evidence.db_loads)) return {};
+  return examine_values(files, dir, evidence);
 }
 
 }  // namespace truss::waltool

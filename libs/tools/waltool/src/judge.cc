@@ -217,7 +217,11 @@ class Judge {
       out_.why.emplace_back(
           "this WAL uses etcd's format but belongs to another program, so only its records were "
           "checked");
-    if (e_.db_loads && e_.db_lost())
+    if (!e_.db_unchecked.empty()) out_.why.push_back(e_.db_unchecked);
+    if (e_.db_wrong_values)
+      out_.why.push_back("the database is corrupt: " + e_.db_error +
+                         "; etcd and Truss do not notice that");
+    else if (e_.db_loads && e_.db_lost())
       out_.why.push_back(e_.db_error +
                          "; etcd and Truss do not notice that. Unless you deleted these records on "
                          "purpose, for example with bbolt, the disk has lost a write");

@@ -5,6 +5,7 @@
 #include <optional>
 #include <set>
 
+#include "affected_keys.h"
 #include "number.h"
 #include "refill_survey.h"
 #include "request.h"
@@ -19,6 +20,7 @@
 #include "truss/waltool/evidence.h"
 #include "truss/waltool/operation.h"
 #include "truss/waltool/repair.h"
+#include "truss/waltool/value_check.h"
 
 namespace truss::waltool {
 namespace {
@@ -80,10 +82,11 @@ Result<> copy_other_buckets(FileSystem& fs, const std::string& source, const std
 }
 
 /// Returns the first revision after `revision` at which a record of the database `old` is missing
-/// or different in the database `path`. Ignores records that compaction may have removed.
+/// or different in the database `path`. Ignores records that compaction may have removed,
+/// and the revisions `corrupt`.
 Result<std::optional<std::int64_t>> first_difference(FileSystem& fs, const std::string& old,
-                                                     const std::string& path,
-                                                     std::int64_t revision) {
+                                                     const std::string& path, std::int64_t revision,
+                                                     const std::set<std::int64_t>& corrupt = {}) {
   TRUSS_ASSIGN(const auto old_db, bolt::DB::open(fs, old, {.read_only = true}));
   TRUSS_ASSIGN(bolt::Tx before, old_db->begin_read());
   TRUSS_ASSIGN(const auto new_db, bolt::DB::open(fs, path, {.read_only = true}));
@@ -93,7 +96,7 @@ Result<std::optional<std::int64_t>> first_difference(FileSystem& fs, const std::
   const std::int64_t from = std::max(revision, meta.scheduled_compact.value_or(0)) + 1;
   std::optional<std::int64_t> out;
   TRUSS_TRY(each_record(before, from, [&](const auto& at, const bolt::KeyValue& pair) -> Result<> {
-    if (out) return {};
+    if (out || corrupt.contains(at.revision.main)) return {};
     TRUSS_ASSIGN(const auto value, keys->get(pair.key));
     if (!value || *value != pair.value) out = at.revision.main;
     return {};
@@ -105,7 +108,7 @@ Result<std::optional<std::int64_t>> first_difference(FileSystem& fs, const std::
 /// `base`. The database may have lost them, or have applied their revocation. After the entry
 /// `until`, a lease that the database lacks does not exist.
 Result<std::vector<std::int64_t>> leases_at(FileSystem& fs, const DataDir& dir, Index base,
-                                            Index until) {
+                                            Index until, bool lacks_leases) {
   std::vector<std::int64_t> existing;
   if (base == Index(0) || until <= base) return existing;
   std::set<std::int64_t> decided;  // These leases did not exist at `base`, or are listed.
@@ -124,7 +127,8 @@ Result<std::vector<std::int64_t>> leases_at(FileSystem& fs, const DataDir& dir, 
       if (grant) decided.insert(grant->id);
       if (revoke) need(revoke->id);
       for (const Touch& touch : decode_operation(entry.type, entry.data).touches)
-        if (touch.kind == OperationKind::kPut && touch.lease != 0) need(touch.lease);
+        if (lacks_leases && touch.kind == OperationKind::kPut && touch.lease != 0)
+          need(touch.lease);
     }
     return entry.index < until;
   }));
@@ -145,7 +149,7 @@ Result<> apply_log(FileSystem& fs, const DataDir& dir, const std::string& db, co
   apply::Rollback rollback{.from = applied == Index(0) ? log.last : applied,
                            .clears_alarms = applied == Index(0) || base.index != applied};
   const Index until = lacks_leases ? log.last : std::min(log.last, applied);
-  TRUSS_ASSIGN(rollback.leases, leases_at(fs, dir, base.index, until));
+  TRUSS_ASSIGN(rollback.leases, leases_at(fs, dir, base.index, until, lacks_leases));
   const auto entries = [&](const apply::EntryVisit& visit) -> Result<> {
     Result<> status;
     TRUSS_TRY(each_entry(fs, dir, [&](const LogEntry& entry) {
@@ -220,10 +224,11 @@ class Refiller {
 
   /// Replaces the corrupt buckets with the result of the entries 1 to `last`, if that result has
   /// every record of the database. Returns whether it has done so.
-  Result<bool> rebuild(const Evidence& evidence, const DbSurvey& found, Index last) {
+  Result<bool> rebuild(const Evidence& evidence, const DbSurvey& found, Index last,
+                       const std::set<std::int64_t>& corrupt) {
     const Index applied = std::min(last_applied(found), last);
     if (!apply_from_start(evidence, applied)) return false;
-    TRUSS_ASSIGN(const auto difference, first_difference(fs_, db_, copy_, 1));
+    TRUSS_ASSIGN(const auto difference, first_difference(fs_, db_, copy_, 1, corrupt));
     TRUSS_ASSIGN(const DbSurvey rebuilt, survey_db(fs_, copy_, {}, {}));
     // A raised revision leaves no entry, and a compaction can have removed its record.
     if (difference || std::max(rebuilt.newest, rebuilt.compacted) < found.compacted) return false;
@@ -266,7 +271,8 @@ class Refiller {
   Result<> fill_gaps(LogSurvey log) {
     TRUSS_ASSIGN(const DbSurvey found, survey_db(fs_, db_, log, losses_));
     const auto base = choose_base(log, found);
-    if (!base || needs_authentication(log, found) || found.anchors.empty() || !found.first_missing)
+    if (!base || !knows_permissions(log, found, *base, !losses_.beyond_keys) ||
+        found.anchors.empty() || !found.first_missing)
       return {};
     const Anchor end = found.anchors.front();
     if (end.revision <= *found.first_missing) return {};
@@ -281,7 +287,7 @@ class Refiller {
 
   /// Replaces everything from the oldest gap up to the entry `limit`, if the last run reaches back
   /// that far.
-  Result<Refill> replay_last_run(LogSurvey log, const DbSurvey& found, Index limit) {
+  Result<Refill> replay_last_run(LogSurvey log, const DbSurvey& found, Index limit, bool foreign) {
     const auto base = choose_base(log, found);
     if (!base) return Refill{.why_not = why_no_base(log, found)};
     if (base->index >= log.last) return Refill();
@@ -291,7 +297,7 @@ class Refiller {
     }
     log.last = std::min(log.last, limit);
     if (base->index >= log.last) return Refill();
-    if (needs_authentication(log, found)) {
+    if (!knows_permissions(log, found, *base, !losses_.beyond_keys && !foreign)) {
       return Refill{.why_not =
                         "authentication is in use, and boltctl cannot determine which of the "
                         "older requests in the WAL were permitted"};
@@ -363,23 +369,11 @@ class Refiller {
   SalvageLosses& losses_;
 };
 
-}  // namespace
-
-Result<Refill> refill(FileSystem& fs, const DataDir& dir, const std::string& db,
-                      RefillTarget target, SalvageLosses& losses) {
-  TRUSS_ASSIGN(Evidence evidence, gather(fs, dir));
-  // A corrupt database of etcd, which has no checksums, can look like one of another history. The
-  // WAL in the same data directory is therefore still tried, but a path that was typed is not.
-  const std::string own_wal = dir.default_wal();
-  const bool separate = dir.wal != own_wal;
-  if (!examine_db(fs, dir, evidence) || evidence.db_lost()) evidence.db_mismatch.clear();
-  evidence.db = read_db(fs, db).value_or(schema::Summary());
-  const std::vector<Mismatch> mismatches = mismatches_of(evidence);
-  const bool foreign = !mismatches.empty() && mismatches.front().snap.empty();
-  if (foreign && separate) {
-    return Refill{.why_not = mismatches.front().why + "; to replay this WAL anyway, copy it to " +
-                             own_wal + " and omit --wal-dir"};
-  }
+/// \param foreign  the WAL seems to have another history
+/// \param corrupt  revisions with records that are known to be wrong
+Result<Refill> replay_runs(FileSystem& fs, const DataDir& dir, const std::string& db,
+                           const Evidence& evidence, RefillTarget target, bool foreign,
+                           const std::set<std::int64_t>& corrupt, SalvageLosses& losses) {
   const Index applied(evidence.db->meta.consistent_index);
   const Index end = target == RefillTarget::kSameMember ? std::max(evidence.state.commit, applied)
                                                         : Index(UINT64_MAX);
@@ -398,19 +392,17 @@ Result<Refill> refill(FileSystem& fs, const DataDir& dir, const std::string& db,
   // The entries that a received snapshot has overtaken may never have been committed.
   const Index superseded = superseded_through(evidence);
   const bool overtaken = superseded > last_applied(found) && runs.back().first <= superseded;
-  // A member applies the newer entries itself, including the membership changes, alarms and users
-  // that a replay skips. It also checks first that they belong to its database.
+  // A member applies the newer entries itself, and checks first that they belong to its database.
   const bool only_gaps = overtaken || target == RefillTarget::kSameMember;
   const Index last_entry = runs.back().last;
   const Index limit = only_gaps ? std::min(last_applied(found), last_entry) : last_entry;
   if (losses.any && runs.back().starts_history() && last_entry >= applied && !foreign &&
       superseded == Index(0)) {
-    TRUSS_ASSIGN(const bool rebuilt, refiller.rebuild(evidence, found, limit));
-    if (rebuilt) return Refill{Index(1), limit};
+    TRUSS_ASSIGN(const bool rebuilt, refiller.rebuild(evidence, found, limit, corrupt));
+    if (rebuilt) return Refill{.first = Index(1), .last = limit, .rebuilt = true};
   }
-  TRUSS_ASSIGN(Refill out, refiller.replay_last_run(std::move(runs.back()), found, limit));
+  TRUSS_ASSIGN(Refill out, refiller.replay_last_run(std::move(runs.back()), found, limit, foreign));
   out.keys_in_doubt = keys_in_doubt;
-  if (foreign) out.mismatch = mismatches.front().why;
   if (overtaken && out.why_not.empty()) {
     out.why_not = "the database ends at entry " + number(applied) +
                   ", and the member has received a snapshot at entry " + number(superseded) +
@@ -427,6 +419,105 @@ Result<Refill> refill(FileSystem& fs, const DataDir& dir, const std::string& db,
   const bool complete = !found.first_missing && newer.last == last_entry;
   return Refill{newer.first,  newer.last, complete ? "" : out.why_not,
                 found.newest, {},         keys_in_doubt};
+}
+
+/// Returns the revisions of the database `path` that lack records, in no particular order.
+Result<std::vector<schema::RevisionRange>> incomplete_revisions(FileSystem& fs,
+                                                                const std::string& path,
+                                                                const SalvageLosses& losses) {
+  TRUSS_ASSIGN(const auto db, bolt::DB::open(fs, path, {.read_only = true, .low_memory = true}));
+  TRUSS_ASSIGN(bolt::Tx tx, db->begin_read());
+  TRUSS_ASSIGN(schema::MissingHistory missing, schema::missing_history(tx));
+  missing.revisions.insert(missing.revisions.end(), losses.revisions.begin(),
+                           losses.revisions.end());
+  return std::move(missing.revisions);
+}
+
+/// Reports the entries after `reached` that the member has, or once had, and that the result lacks.
+void note_lost_entries(const Evidence& evidence, Index reached, Refill& out) {
+  const Index known =
+      std::max({evidence.entries.last(), evidence.state.commit, evidence.synced_through});
+  const auto ends_log = [&](const Fault& fault) {
+    return !fault.resumed && !fault.no_entries && !fault.corrected &&
+           fault.segment + 1 == evidence.segments.size();
+  };
+  if (known > reached || evidence.ends_before_sync || evidence.lost_data) {
+    out.unknown_keys = "the result may lack acknowledged writes after entry " + number(reached);
+    out.damage.push_back("the entries after " + number(reached) + " are lost or were not replayed");
+  } else if (std::ranges::any_of(evidence.faults, ends_log)) {
+    out.unknown_keys = "the WAL ends with a torn or corrupt record";
+  }
+}
+
+/// Corrects values, replays the WAL, and determines which keys remain in doubt. `dir.db` is the
+/// salvaged database.
+Result<Refill> restore_keys(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
+                            RefillTarget target, bool foreign, SalvageLosses& losses) {
+  ValueCheck values{.unchecked = 1};
+  if (!foreign) values = compare_values(fs, dir, evidence).value_or(values);
+  const std::string finding = !values.wrong.empty() ? values.message()
+                              : losses.any          ? ""
+                                                    : evidence.db_error;
+  const bool lacks_end = evidence.db_loads && !evidence.db_wrong_values;
+  TRUSS_ASSIGN(auto lost, incomplete_revisions(fs, dir.db, losses));
+  // The puts can be told apart only on complete records.
+  if (!values.wrong.empty() && !losses.any && lost.empty())
+    TRUSS_TRY(correct_values(fs, dir, values.wrong));
+  losses.any |= !values.wrong.empty() || lacks_end;
+  std::set<std::int64_t> corrupt;
+  for (const WrongRecord& record : values.wrong) {
+    corrupt.insert(record.revision);
+    lost.push_back({record.revision, record.revision});
+  }
+  if (lacks_end) lost.push_back({evidence.db->revision, INT64_MAX});
+  std::optional<std::set<std::string>> named;
+  if (!lost.empty()) named = keys_affected_by(fs, dir, evidence, lost).value_or(std::nullopt);
+
+  TRUSS_ASSIGN(Refill out,
+               replay_runs(fs, dir, dir.db, evidence, target, foreign, corrupt, losses));
+  if (!finding.empty()) out.damage.push_back(finding);
+  out.all_values_checked = values.unchecked == 0;
+  TRUSS_ASSIGN(lost, incomplete_revisions(fs, dir.db, losses));
+  if (out.rebuilt || (lost.empty() && corrupt.empty() && !lacks_end && out.why_not.empty()))
+    return out;
+  if (named)
+    out.affected_keys = *std::move(named);
+  else
+    out.unknown_keys = "the WAL does not show which keys the missing revisions changed";
+  for (const WrongRecord& record : values.wrong)
+    out.affected_keys.insert({record.key, record.logged_key});
+  return out;
+}
+
+}  // namespace
+
+Result<Refill> refill(FileSystem& fs, const DataDir& dir, const std::string& db,
+                      RefillTarget target, SalvageLosses& losses) {
+  TRUSS_ASSIGN(Evidence evidence, gather(fs, dir));
+  // A corrupt database of etcd, which has no checksums, can look like one of another history. The
+  // WAL in the same data directory is therefore still tried, but a path that was typed is not.
+  const std::string own_wal = dir.default_wal();
+  const bool separate = dir.wal != own_wal;
+  if (!examine_db(fs, dir, evidence) || evidence.db_lost()) evidence.db_mismatch.clear();
+  evidence.db = read_db(fs, db).value_or(schema::Summary());
+  const std::vector<Mismatch> mismatches = mismatches_of(evidence);
+  const bool foreign = !mismatches.empty() && mismatches.front().snap.empty();
+  if (foreign && separate) {
+    return Refill{.why_not = mismatches.front().why + "; to replay this WAL anyway, copy it to " +
+                             own_wal + " and omit --wal-dir",
+                  .unknown_keys = "the WAL belongs to another history"};
+  }
+  DataDir salvaged = dir;
+  salvaged.db = db;
+  TRUSS_ASSIGN(Refill out, restore_keys(fs, salvaged, evidence, target, foreign, losses));
+  if (target == RefillTarget::kNewCluster)
+    note_lost_entries(evidence, std::max(out.last, Index(evidence.db->meta.consistent_index)), out);
+  if (foreign) {
+    out.mismatch = mismatches.front().why;
+    out.unknown_keys = "the WAL may belong to another history";
+    out.damage.push_back(out.mismatch);
+  }
+  return out;
 }
 
 }  // namespace truss::waltool

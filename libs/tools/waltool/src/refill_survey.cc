@@ -47,7 +47,7 @@ void LogSurvey::add(const LogEntry& entry) {
   const LoggedRequest request = decode_request(entry.data);
   if (std::holds_alternative<mvcc::PutRequest>(request)) sure.push_back(last);
   if (const auto* change = std::get_if<auth::Request>(&request)) {
-    last_auth = last;
+    if (!std::holds_alternative<auth::AuthenticateRequest>(*change)) auth_changes.push_back(last);
     auth_used |= std::holds_alternative<auth::EnableRequest>(*change) ||
                  std::holds_alternative<auth::DisableRequest>(*change) ||
                  std::holds_alternative<auth::AuthenticateRequest>(*change);
@@ -151,8 +151,13 @@ Index last_applied(const DbSurvey& db) {
   return std::max(Index(db.consistent_index), verified ? db.anchors.front().index : Index(0));
 }
 
-bool needs_authentication(const LogSurvey& log, const DbSurvey& db) {
-  return db.auth || log.auth_used || log.last_auth > Index(db.consistent_index);
+bool knows_permissions(const LogSurvey& log, const DbSurvey& db, const Anchor& base,
+                       bool trusts_users) {
+  const Index applied(db.consistent_index);
+  const auto change = std::ranges::upper_bound(log.auth_changes, base.index);
+  if (!db.auth && !log.auth_used) return applied > Index(0) || log.auth_changes.empty();
+  return trusts_users && applied > Index(0) && base.index <= applied &&
+         (change == log.auth_changes.end() || *change > applied) && log.last >= applied;
 }
 
 }  // namespace truss::waltool

@@ -24,8 +24,8 @@ struct LogSurvey {
   raft::Index last{};
   bool founded =
       false;  ///< the cluster was restored from a snapshot, whose keys are not in the WAL
-  bool auth_used = false;   ///< an entry switches authentication on or off, or logs a user in
-  raft::Index last_auth{};  ///< the last entry that concerns users or roles
+  bool auth_used = false;  ///< an entry switches authentication on or off, or logs a user in
+  std::vector<raft::Index> auth_changes{};  ///< the entries that may change users or roles
   /// Maps the checksum of each put to its entry's index, or to 0 if two puts are identical.
   std::unordered_map<std::uint64_t, raft::Index> puts{};
   std::vector<raft::Index> sure{};  ///< the entries that are plain puts; each created a revision
@@ -75,7 +75,9 @@ std::string why_no_base(const LogSurvey& log, const DbSurvey& db);
 /// That index can come from an outdated page, so a later record counts too if a replay verifies it.
 raft::Index last_applied(const DbSurvey& db);
 
-/// Whether a replay, which checks no permissions and skips users and roles, could be wrong.
-bool needs_authentication(const LogSurvey& log, const DbSurvey& db);
+/// Whether the users and roles in the database decide each request after `base` as they once did.
+/// `trusts_users` says that their buckets are intact and belong to this WAL.
+bool knows_permissions(const LogSurvey& log, const DbSurvey& db, const Anchor& base,
+                       bool trusts_users);
 
 }  // namespace truss::waltool

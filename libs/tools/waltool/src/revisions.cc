@@ -1,107 +1,140 @@
 #include "truss/waltool/revisions.h"
 
-#include <algorithm>
-#include <deque>
-#include <string>
-#include <vector>
+#include <fmt/format.h>
 
+#include <algorithm>
+
+#include "history/matching.h"
+#include "truss/apply/offline_apply.h"
 #include "truss/bolt/bolt.h"
-#include "truss/common/coding.h"
-#include "truss/schema/buckets.h"
-#include "truss/schema/key_value.h"
 #include "truss/tool/next.h"
-#include "truss/tool/unlocked_files.h"
-#include "truss/waltool/entries.h"
+#include "truss/tool/unfinished.h"
 #include "truss/waltool/evidence.h"
-#include "truss/waltool/operation.h"
+#include "truss/waltool/repair.h"
 
 namespace truss::waltool {
 namespace {
 
-/// What an entry may have changed.
-struct Change {
-  raft::Index index;
-  bool surely = false;  ///< a put always makes a revision
-  std::vector<std::pair<std::string, std::string>> ranges;
-};
-
-bool holds(const Change& change, ByteView key) {
-  return std::ranges::any_of(change.ranges, [&](const auto& range) {
-    const auto& [first, end] = range;
-    if (end.empty()) return key == first;
-    return key >= first && (end == std::string(1, '\0') || key < end);
+/// Describes a request that left the database at `revision`.
+EntryEffect effect_without_revision(const history::History& past, const history::Request& request,
+                                    std::int64_t revision) {
+  const std::optional<bool> success = past.succeeds(request, revision);
+  const bool rejected = std::ranges::any_of(request.steps, [&](const history::Step& step) {
+    return step.kind == history::Step::Kind::kPut && !step.nested && success == step.on_success;
   });
+  const bool ran = request.conditional() && !rejected && !request.under_alarm;
+  return {0, ran ? success : std::nullopt, rejected};
 }
 
-std::optional<Change> change_of(const LogEntry& entry) {
-  const Operation operation = decode_operation(entry.type, entry.data);
-  Change out{.index = entry.index, .surely = operation.kind == OperationKind::kPut, .ranges = {}};
-  for (const Touch& touch : operation.touches) {
-    if (touch.kind != OperationKind::kRange)
-      out.ranges.emplace_back(std::string(touch.key), std::string(touch.range_end));
+/// Applies the committed entries to the new database `path`, and returns the entry that creates
+/// `revision`. Fails unless the replay agrees with the member's database.
+Result<raft::Index> replay_to_revision(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
+                                       const history::History& past, std::int64_t revision,
+                                       const std::string& path) {
+  raft::Index last = past.applied;
+  if (revision > past.revision)
+    last = std::max(last, std::min(evidence.state.commit, evidence.entries.good_through(last)));
+  TRUSS_TRY(bolt::DB::open(fs, path, {}));
+  raft::Index found{};
+  bool agrees = past.applied == raft::Index(0);
+  const auto observe = [&](raft::Index index, std::int64_t now) {
+    if (now == revision && found == raft::Index(0)) found = index;
+    if (index == past.applied) agrees = now == past.revision;
+  };
+  ThreadRuntime runtime;
+  SystemProcess process;
+  NullLogger logger;
+  TRUSS_TRY(apply::apply_offline({runtime, fs, process, logger, path},
+                                 entry_source(fs, dir, evidence, {raft::Index(1), last}), {},
+                                 observe));
+  if (agrees && found > raft::Index(0)) return found;
+  return fail(Code::kNotFound, "the replay does not create the revision");
+}
+
+std::string next_from_index(const DataDir& dir, raft::Index index) {
+  return tool::next_line({"walctl", "log", "--from-index", std::to_string(index.value()), dir.wal});
+}
+
+Result<raft::Index> match_revision(const DataDir& dir, const history::History& past,
+                                   std::int64_t revision) {
+  if (revision > past.revision) {
+    return fail(
+        Code::kOutOfRange,
+        fmt::format("revision {} is newer than the database's latest revision, {}{}", revision,
+                    past.revision,
+                    past.newer.empty() ? "" : next_from_index(dir, past.newer.front().index)));
   }
-  if (out.ranges.empty()) return std::nullopt;
-  return out;
-}
-
-/// A key that `revision` changed; nullopt if compaction took it.
-Result<std::optional<std::string>> key_of(const bolt::Bucket& keys, std::int64_t revision) {
-  char prefix[8];
-  store_be64(prefix, static_cast<std::uint64_t>(revision));
-  TRUSS_ASSIGN(const auto found, keys.cursor().seek(ByteView(prefix, sizeof prefix)));
-  if (!found || !found->key.starts_with(ByteView(prefix, sizeof prefix))) return std::nullopt;
-  TRUSS_ASSIGN(const auto kv, schema::decode_key_value(found->value));
-  return std::optional(std::string(kv.key));
+  const history::Matching matching(past);
+  const history::Origin origin = matching.origin_of(std::max<std::int64_t>(revision, 1));
+  if (revision < 2 || origin.last < 0 || (origin.first < 0 && revision > past.floor)) {
+    const auto& known = matching.origins();
+    return fail(
+        Code::kOutOfRange,
+        fmt::format("the WAL does not go back to revision {}: it covers only revisions after {}",
+                    revision, known.empty() ? past.revision : known.front().revision - 1));
+  }
+  const auto index_at = [&](std::ptrdiff_t position) {
+    return past
+        .requests[static_cast<std::size_t>(std::clamp<std::ptrdiff_t>(position, 0, origin.last))]
+        .index;
+  };
+  if (origin.certain()) return index_at(origin.first);
+  return fail(
+      Code::kFailedPrecondition,
+      fmt::format("revision {} {}, so walctl cannot determine which of the entries {} to {} "
+                  "created it{}: use --from-index{}",
+                  revision, revision <= past.floor ? "is compacted" : "matches no single entry",
+                  index_at(origin.first).value(), index_at(origin.last).value(),
+                  origin.first < 0 ? ", if any" : "",
+                  next_from_index(dir, index_at(origin.first))));
 }
 
 }  // namespace
 
-Result<raft::Index> index_of_revision(FileSystem& fs, const DataDir& dir, std::int64_t revision) {
+Result<EntryEffects> entry_effects(FileSystem& fs, const DataDir& dir) {
+  if (dir.db.empty()) return fail(Code::kNotFound, "the member's database was not found");
+  TRUSS_ASSIGN(const Evidence evidence, gather(fs, dir));
+  TRUSS_ASSIGN(const history::History past, history::read_history(fs, dir, evidence));
+  const history::Matching matching(past);
+  EntryEffects out;
+  history::Origin previous{.revision = past.complete ? 1 : -1, .first = -1, .last = -1};
+  const auto add_idle = [&](std::int64_t revision, std::ptrdiff_t end) {
+    for (std::ptrdiff_t n = previous.last + 1; previous.revision == revision && n < end; ++n) {
+      const history::Request& request = past.requests[static_cast<std::size_t>(n)];
+      out[request.index] = effect_without_revision(past, request, revision);
+    }
+  };
+  for (const history::Origin& origin : matching.origins()) {
+    add_idle(origin.revision - 1, origin.first);
+    previous = origin;
+    if (!origin.certain()) continue;
+    const history::Request& request = past.requests[static_cast<std::size_t>(origin.first)];
+    EntryEffect& effect = out[request.index];
+    effect.revision = origin.revision;
+    const bool success = matching.fits(request, true, origin);
+    if (request.conditional() && success != matching.fits(request, false, origin))
+      effect.succeeded = success;
+  }
+  add_idle(past.revision, std::ssize(past.requests));
+  return out;
+}
+
+Result<raft::Index> index_of_revision(FileSystem& fs, const DataDir& dir, std::int64_t revision,
+                                      const std::string& scratch) {
   if (dir.db.empty())
     return fail(Code::kNotFound,
                 "--from requires the member's database, but none was found: use --from-index");
-  TRUSS_ASSIGN(const schema::Summary facts, read_db(fs, dir.db));
-  if (revision > facts.revision) {
-    return fail(Code::kOutOfRange, "revision " + std::to_string(revision) +
-                                       " is newer than the database's latest revision, " +
-                                       std::to_string(facts.revision));
-  }
-  std::deque<Change> changes;
-  TRUSS_TRY(each_entry(fs, dir, [&](const LogEntry& entry) {
-    if (entry.index.value() > facts.meta.consistent_index) return false;
-    if (auto change = change_of(entry)) changes.push_back(*std::move(change));
-    return true;
-  }));
-  tool::UnlockedFiles files(fs);
-  TRUSS_ASSIGN(const auto db, bolt::DB::open(files, dir.db, {.read_only = true}));
-  TRUSS_ASSIGN(auto tx, db->begin_read());
-  TRUSS_ASSIGN(const auto keys, tx.bucket(schema::bucket_name(schema::BucketId::kKey)));
-  std::int64_t now = facts.revision;
-  for (auto it = changes.rbegin(); it != changes.rend() && keys; ++it) {
-    TRUSS_ASSIGN(auto key, key_of(*keys, now));
-    // A revision that a lease's end made lies between two puts.
-    while (it->surely && key && !holds(*it, *key) && now > revision) {
-      --now;
-      TRUSS_ASSIGN(key, key_of(*keys, now));
-    }
-    if (!it->surely && !key) {
-      return fail(Code::kFailedPrecondition,
-                  "revision " + std::to_string(now) +
-                      " is compacted, so walctl cannot determine whether entry " +
-                      std::to_string(it->index.value()) +
-                      " created that revision: use --from-index" +
-                      tool::next_line({"walctl", "log", "--from-index",
-                                       std::to_string(it->index.value()), dir.wal}));
-    }
-    const bool made = !key || holds(*it, *key);
-    if (!made && it->surely) return it->index + 1;  // the one asked for, by a lease
-    if (!made) continue;
-    if (now == revision) return it->index;
-    --now;
-  }
-  return fail(Code::kOutOfRange, "the WAL does not go back to revision " +
-                                     std::to_string(revision) +
-                                     ": it covers only revisions after " + std::to_string(now));
+  TRUSS_ASSIGN(const Evidence evidence, gather(fs, dir));
+  TRUSS_ASSIGN(const history::History past, history::read_history(fs, dir, evidence));
+  Result<raft::Index> matched = match_revision(dir, past, revision);
+  const bool reachable = revision > 0 && revision - std::ssize(past.newer) <= past.revision;
+  if (matched || !past.complete || !reachable || scratch.empty() || !fs.make_dir(scratch))
+    return matched;
+  const tool::Unfinished unfinished(scratch);
+  Result<raft::Index> replayed =
+      replay_to_revision(fs, dir, evidence, past, revision, join_path(scratch, "db"));
+  TRUSS_TRY(remove_all(fs, scratch));
+  return replayed ? replayed : matched;
 }
 
 }  // namespace truss::waltool

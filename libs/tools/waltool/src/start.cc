@@ -78,6 +78,7 @@ std::string version_refusal(const Evidence& e, const std::string& release) {
 std::string outcome(const Evidence& e, const std::string& release, const MemberDrift& drift) {
   const Start start = start_of(e, release >= "3.7" ? Bootstrap::kRecords : Bootstrap::kSnapFiles);
   if (!e.faults.empty()) return "may not start: the WAL is corrupt";
+  if (e.db_wrong_values) return "may start, but the database has wrong values";
   if (e.db_loads) return "may start, but the database lacks revisions";
   const std::string refusal = start.refusal.empty() ? version_refusal(e, release) : start.refusal;
   if (!refusal.empty()) return "doesn't start: " + refusal;

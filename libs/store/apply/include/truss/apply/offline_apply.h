@@ -32,6 +32,9 @@ using EntryVisit = std::function<Result<>(const raft::Entry&)>;
 /// Passes consecutive entries to the visitor, and stops at its first error. It may be called twice.
 using EntrySource = std::function<Result<>(const EntryVisit&)>;
 
+/// Receives the index of each applied entry, and the revision after it.
+using RevisionObserver = std::function<void(raft::Index, std::int64_t)>;
+
 /// Describes a database whose keys and consistent index were rolled back to an earlier entry, while
 /// its other buckets are still those of the entry `from`. Entries up to `from` then change only
 /// keys, leases and alarms, so none of them may have changed what a user is permitted to do.
@@ -47,7 +50,7 @@ struct Rollback {
 /// Errors: kCorruption; kFailedPrecondition for data of an unknown release; I/O.
 /// Durability: the result is on disk. After a crash, the database holds a prefix of the entries.
 Result<> apply_offline(const OfflineDatabase& db, const EntrySource& entries,
-                       const Rollback& rollback = {});
+                       const Rollback& rollback = {}, const RevisionObserver& observe = {});
 
 /// The state from which replay_offline() starts.
 struct ReplayStart {

@@ -55,7 +55,12 @@ struct SalvageReport {
   /// The same for the places that were filled from orphan pages, which may predate a compaction.
   std::vector<std::pair<std::int64_t, std::int64_t>> orphan_revisions{};
 
-  bool whole() const { return notes.empty() && notes_left_out == 0; }
+  bool has_checksums = false;  ///< the original has Truss's checksums
+  /// Records may be wrong, outdated or lost outside `lost_revisions` too.
+  bool doubtful_pages = false;
+  std::uint64_t invalid_records = 0;  ///< in valid pages; set by salvage_history()
+
+  bool whole() const { return notes.empty() && notes_left_out == 0 && invalid_records == 0; }
 };
 
 /// Writes all that can be gathered from a damaged file as a fresh one into `file` (empty): walks

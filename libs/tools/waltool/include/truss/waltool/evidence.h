@@ -103,6 +103,10 @@ struct Evidence {
   bool lost_data = false;
   /// `db_error` reports only missing revisions, which neither etcd nor Truss notices at startup.
   bool db_loads = false;
+  /// Set with `db_loads` if `db_error` reports values that differ from their puts in the WAL.
+  bool db_wrong_values = false;
+  /// Says which values neither a checksum nor the WAL has verified; empty if there are none.
+  std::string db_unchecked{};
 
   std::uint64_t bytes() const;
   /// There is a db, and a start can't use it.

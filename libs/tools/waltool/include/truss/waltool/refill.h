@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -32,6 +33,11 @@ struct Refill {
   /// The number of keys that were restored to compacted revisions, although a later entry may
   /// have deleted them.
   std::uint64_t keys_in_doubt = 0;
+  bool rebuilt = false;                   ///< all keys come from a WAL that holds the whole history
+  bool all_values_checked = false;        ///< every salvaged value was compared with the WAL
+  std::vector<std::string> damage{};      ///< one line for each finding that only the WAL reveals
+  std::set<std::string> affected_keys{};  ///< these may be lost, outdated or resurrected
+  std::string unknown_keys{};             ///< if the WAL leaves other keys in doubt too, the reason
 };
 
 enum class RefillTarget {
@@ -45,7 +51,7 @@ enum class RefillTarget {
 /// database is first rolled back to before the gap. Replay must then reproduce every record that
 /// the database had after the gap; otherwise the gap stays, and a new cluster gets only the
 /// entries after the database's consistent index. A separate WAL of another history is not
-/// replayed.
+/// replayed. Values that differ from their puts in the WAL are corrected or reported.
 /// \param db  a database file that no other process uses; the WAL is only read
 /// \param losses  on return, it no longer lists the revisions that were restored completely
 /// *Errors:* kCorruption if the database is corrupt; I/O.

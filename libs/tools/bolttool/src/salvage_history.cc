@@ -1,0 +1,200 @@
+#include "truss/bolttool/salvage_history.h"
+
+#include <algorithm>
+
+#include "truss/bolt/bolt.h"
+#include "truss/schema/buckets.h"
+#include "truss/schema/key_value.h"
+#include "truss/schema/revision.h"
+#include "truss/snap/image.h"
+#include "truss/waltool/evidence.h"
+#include "truss/waltool/newer_entries.h"
+
+namespace truss::bolttool {
+namespace {
+
+/// Returns the history that is missing from the database at `path`, or nullopt if the file is not a
+/// readable etcd database.
+std::optional<schema::MissingHistory> missing_of(FileSystem& fs, const std::string& path) {
+  const auto db = bolt::DB::open(fs, path, {.read_only = true, .low_memory = true});
+  if (!db) return std::nullopt;
+  auto tx = (*db)->begin_read();
+  if (!tx) return std::nullopt;
+  const auto keys = tx->bucket(schema::bucket_name(schema::BucketId::kKey));
+  if (!keys || !*keys) return std::nullopt;
+  auto missing = schema::missing_history(*tx);
+  return missing ? std::optional(*std::move(missing)) : std::nullopt;
+}
+
+/// Marks the missing revisions as compacted, so that no client mistakes a partial history for a
+/// complete one.
+Result<> mark_missing(FileSystem& fs, const std::string& path,
+                      const schema::MissingHistory& missing) {
+  if (missing.revisions.empty()) return {};
+  TRUSS_ASSIGN(const auto db, bolt::DB::open(fs, path, {.low_memory = true}));
+  TRUSS_ASSIGN(bolt::Tx tx, db->begin_write());
+  TRUSS_TRY(schema::mark_missing_compacted(tx, missing));
+  return tx.commit();
+}
+
+/// Returns the revisions from 2 to `newest` that are in `ranges`, as ascending, separate ranges.
+std::vector<schema::RevisionRange> merged(std::vector<schema::RevisionRange> ranges,
+                                          std::int64_t newest) {
+  std::ranges::sort(ranges, {}, &schema::RevisionRange::first);
+  std::vector<schema::RevisionRange> out;
+  for (const schema::RevisionRange& range : ranges) {
+    const std::int64_t first =
+        std::max<std::int64_t>(range.first, 2);  // Revision 1 has no records.
+    const std::int64_t last = std::min(range.last, newest);
+    if (first > last) continue;
+    if (out.empty() || first - 1 > out.back().last) out.push_back({first, last});
+    out.back().last = std::max(out.back().last, last);
+  }
+  return out;
+}
+
+waltool::SalvageLosses losses_of(const SalvageReport& report, const schema::Meta& meta) {
+  const auto is_beyond_keys = [](const SalvageReport::Note& note) {
+    return note.bucket != schema::bucket_name(schema::BucketId::kKey);
+  };
+  std::vector<schema::RevisionRange> ranges;
+  ranges.reserve(report.lost_revisions.size() + report.orphan_revisions.size());
+  for (const auto& [first, last] : report.lost_revisions) ranges.push_back({first, last});
+  // After the last compaction, the records themselves show whether an orphan page was incomplete.
+  for (const auto& [first, last] : report.orphan_revisions)
+    ranges.push_back({first, std::min(last, meta.scheduled_compact.value_or(0))});
+  return {
+      .any = !report.whole(),
+      .beyond_keys = report.notes_left_out > 0 || std::ranges::any_of(report.notes, is_beyond_keys),
+      .guessed_root = report.homeless,
+      .revisions = merged(std::move(ranges), INT64_MAX)};
+}
+
+Result<> check_snapshot_hash(FileSystem& fs, const std::string& path, Salvaged& salvaged) {
+  const auto image = snap::verify_image(fs, path);
+  if (!image && image.error().code != Code::kCorruption) return Unexpected(image.error());
+  if (!image) {
+    salvaged.hash = SnapshotHash::kWrong;
+    salvaged.damage.emplace_back(
+        "the snapshot does not match its SHA-256 hash; the new hash of the result does not show "
+        "that its data is correct");
+  } else if (image->hashed) {
+    salvaged.hash = SnapshotHash::kValid;
+  } else if (salvaged.report.whole() && image->image_bytes % 512 != 0) {
+    salvaged.damage.emplace_back(
+        "the file ends neither with a complete page nor with a complete SHA-256 hash");
+  }
+  return {};
+}
+
+/// Removes the records that no member can have written, from an etcd database without checksums.
+Result<> drop_invalid_records(FileSystem& fs, const std::string& path, SalvageReport& report) {
+  const ByteView name = schema::bucket_name(schema::BucketId::kKey);
+  TRUSS_ASSIGN(const auto db, bolt::DB::open(fs, path, {.low_memory = true}));
+  TRUSS_ASSIGN(bolt::Tx tx, db->begin_write());
+  TRUSS_ASSIGN(auto keys, tx.bucket(name));
+  if (!keys) return {};
+  std::vector<std::string> invalid;
+  bolt::Cursor cursor = keys->cursor();
+  TRUSS_ASSIGN(auto pair, cursor.first());
+  while (pair) {
+    const auto at = schema::decode_revision(pair->key);
+    if (!pair->is_bucket && (!at || !schema::decode_key_value(pair->value))) {
+      invalid.emplace_back(pair->key);
+      if (at) report.lost_revisions.emplace_back(at->revision.main, at->revision.main);
+    }
+    TRUSS_ASSIGN(pair, cursor.next());
+  }
+  if (invalid.empty()) return {};
+  for (const std::string& key : invalid) TRUSS_TRY(keys->remove(key));
+  report.pairs -= invalid.size();
+  report.lost_elements += invalid.size();
+  report.invalid_records = invalid.size();
+  report.doubtful_pages = true;
+  return tx.commit();
+}
+
+/// Other programs may have a bucket `key` too.
+bool has_etcd_buckets(FileSystem& fs, const std::string& path) {
+  const auto db = bolt::DB::open(fs, path, {.read_only = true, .low_memory = true});
+  if (!db) return false;
+  auto tx = (*db)->begin_read();
+  return tx &&
+         tx->bucket(schema::bucket_name(schema::BucketId::kMembersRemoved)).value_or(std::nullopt);
+}
+
+void replay_wal(FileSystem& fs, const SalvageFiles& files, waltool::SalvageLosses& losses,
+                Salvaged& salvaged) {
+  const auto where = waltool::locate(fs, files.source, files.wal_dir);
+  if (!where || where->db != files.source) {  // A nearby WAL does not belong to a copy.
+    if (!files.wal_dir.empty())
+      salvaged.refilled.why_not = "--wal-dir requires a database that is in its data directory";
+    if (!files.in_place)
+      salvaged.newer_entries = waltool::warning_of_newer_entries(fs, files.source, 0);
+    return;
+  }
+  using enum waltool::RefillTarget;
+  auto refilled =
+      waltool::refill(fs, *where, files.result, files.in_place ? kSameMember : kNewCluster, losses);
+  salvaged.has_log = refilled.has_value();
+  salvaged.refilled =
+      refilled ? *std::move(refilled) : waltool::Refill{.why_not = refilled.error().message};
+  salvaged.damage.insert(salvaged.damage.end(), salvaged.refilled.damage.begin(),
+                         salvaged.refilled.damage.end());
+}
+
+/// Returns why keys that the WAL has not named may be affected, or an empty string if none can be.
+std::string why_keys_are_unknown(const Salvaged& s) {
+  const waltool::Refill& log = s.refilled;
+  if (s.hash == SnapshotHash::kWrong)
+    return "the wrong hash does not show which bytes have changed";
+  if (!s.missing && !s.intact()) return "the names of the keys were lost with their pages";
+  if (!log.unknown_keys.empty()) return log.unknown_keys;
+  if (log.rebuilt) return "";
+  if (!s.has_log && s.missing && (!s.missing->revisions.empty() || s.end_unknown()))
+    return "only the member's WAL can show which keys the missing revisions changed";
+  if (!s.newer_entries.empty()) return s.newer_entries;
+  if (s.report.doubtful_pages || s.report.orphan_pairs > 0)
+    return "some records come from pages that may be corrupt or outdated";
+  if (losses_of(s.report, {}).beyond_keys)
+    return "the corruption may extend to the leases, the users or the position in the log";
+  if (!s.has_log && !s.report.lost_revisions.empty()) return "the newest revisions may be lost";
+  if (s.report.has_checksums || s.hash == SnapshotHash::kValid || log.all_values_checked) return "";
+  return "the file has no checksums, and not every value could be compared with a WAL";
+}
+
+}  // namespace
+
+AffectedKeys Salvaged::affected_keys() const {
+  return {refilled.affected_keys, why_keys_are_unknown(*this)};
+}
+
+Result<> salvage_history(FileSystem& fs, const SalvageFiles& files, Salvaged& salvaged) {
+  TRUSS_TRY(check_snapshot_hash(fs, files.source, salvaged));
+  if (!missing_of(fs, files.result)) {
+    if (!has_etcd_buckets(fs, files.result)) return {};
+    TRUSS_TRY(drop_invalid_records(fs, files.result, salvaged.report));
+    if (const std::uint64_t count = salvaged.report.invalid_records; count > 0)
+      salvaged.damage.push_back(
+          "records of the bucket key that cannot be decoded and were skipped: " +
+          std::to_string(count));
+    if (!missing_of(fs, files.result)) {
+      salvaged.damage.emplace_back(
+          "etcd's bucket key or meta is unusable, so the WAL was not replayed");
+      return {};
+    }
+  }
+  const auto facts = waltool::read_db(fs, files.result);
+  waltool::SalvageLosses losses = losses_of(salvaged.report, facts ? facts->meta : schema::Meta());
+  replay_wal(fs, files, losses, salvaged);
+  salvaged.missing = missing_of(fs, files.result);
+  if (!salvaged.missing) return {};
+  TRUSS_TRY(mark_missing(fs, files.result, *salvaged.missing));
+  // The remaining records reveal no loss among compacted revisions or inside a revision.
+  std::vector<schema::RevisionRange>& revisions = salvaged.missing->revisions;
+  revisions.insert(revisions.end(), losses.revisions.begin(), losses.revisions.end());
+  revisions = merged(revisions, salvaged.missing->last);
+  return {};
+}
+
+}  // namespace truss::bolttool

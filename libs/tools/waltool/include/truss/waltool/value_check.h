@@ -1,0 +1,42 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "truss/raft/types.h"
+#include "truss/waltool/data_dir.h"
+#include "truss/waltool/evidence.h"
+
+namespace truss::waltool {
+
+/// A record that differs from the put that created it.
+struct WrongRecord {
+  std::string key;
+  std::int64_t revision = 0;
+  std::string logged_key{};  ///< differs from `key` if the key is the corrupt part
+  raft::Index entry{};       ///< the entry with the correct value, or 0 if that is uncertain
+};
+
+struct ValueCheck {
+  std::uint64_t equal = 0;      ///< stored values that the WAL has too
+  std::uint64_t unchecked = 0;  ///< stored values whose puts may not be in the WAL
+  std::vector<WrongRecord> wrong{};
+  /// The rest of the database fits the WAL, so `wrong` shows corruption and not another history.
+  bool isolated = false;
+
+  /// Describes `wrong`, which is not empty, in one line without values.
+  std::string message() const;
+};
+
+/// Compares the values in `dir.db` with the puts in `dir.wal`. etcd's database has no checksums, so
+/// nothing else on a member reveals a changed value. A value counts as wrong only if the WAL covers
+/// its revision and no put accounts for it, whether or not that put took effect. Takes no lock, and
+/// holds the keys of the WAL's writes in memory. *Errors:* kCorruption; I/O.
+Result<ValueCheck> compare_values(FileSystem& fs, const DataDir& dir, const Evidence& evidence);
+
+/// Gives each record with a known `entry` the logged value, in the file `dir.db`, and removes it
+/// from `wrong`. *Errors:* kCorruption; I/O. *Durability:* the changes are on disk.
+Result<> correct_values(FileSystem& fs, const DataDir& dir, std::vector<WrongRecord>& wrong);
+
+}  // namespace truss::waltool

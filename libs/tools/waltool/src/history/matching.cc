@@ -1,0 +1,158 @@
+#include "history/matching.h"
+
+#include <algorithm>
+
+namespace truss::waltool::history {
+namespace {
+
+/// Clients repeat a creation at every start, but an update only when they retry it.
+bool is_rarely_repeated(const Request& request) {
+  const Step& step = request.steps.front();
+  const bool updates = step.kind == Step::Kind::kCompare &&
+                       step.target == mvcc::CompareTarget::kMod &&
+                       step.result == mvcc::CompareResult::kEqual && step.number > 0;
+  return updates || (!request.under_alarm && step.kind == Step::Kind::kPut && step.number == 0);
+}
+
+}  // namespace
+
+Matching::Matching(const History& past) : past_(past) {
+  for (const auto* requests : {&past.requests, &past.newer}) {
+    for (const Request& request : *requests) {
+      for (const Step& step : request.steps) {
+        if (step.keeps_value)
+          keeping_.insert(step.key);
+        else if (step.kind == Step::Kind::kPut)
+          ++puts_[{step.key, step.digest}];
+      }
+    }
+  }
+  match_backward();
+  find_logged_from();
+  // A foreign value that may be older than the WAL was matched with a failed write.
+  const auto older = std::find_if(origins_.rbegin(), origins_.rend(), [&](const Origin& origin) {
+    return origin.revision < logged_from_ && has_foreign(origin);
+  });
+  origins_.erase(origins_.begin(), older.base());
+  match_forward();
+}
+
+bool Matching::is_foreign(const Record& record) const {
+  return !record.tombstone && !puts_.contains({record.key, record.digest}) &&
+         !may_keep_value(record.key);
+}
+
+bool Matching::has_foreign(const Origin& origin) const {
+  return std::ranges::any_of(origin.records,
+                             [&](const Record& record) { return is_foreign(record); });
+}
+
+bool Matching::creates(const Step& step, const Record& record) const {
+  const bool exact = record.revision > past_.floor;
+  const auto previous = [&] { return past_.live(*record.key, record.revision - 1); };
+  if (record.tombstone) {
+    if (step.kind == Step::Kind::kDelete) return step.covers(record.key->first);
+    return step.kind == Step::Kind::kRevoke &&
+           (!exact || (previous() && previous()->lease == step.number));
+  }
+  if (step.kind != Step::Kind::kPut || step.key != record.key) return false;
+  if (!step.keeps_lease && step.number != record.lease) return false;
+  if (step.keeps_value) return !exact || (previous() && previous()->digest == record.digest);
+  return step.digest == record.digest || is_foreign(record);
+}
+
+bool Matching::fits(const Request& request, bool success, const Origin& origin) const {
+  const auto is_created = [&](const Record& record) {
+    return std::ranges::any_of(request.steps, [&](const Step& step) {
+      return step.on_success == success && creates(step, record);
+    });
+  };
+  const auto is_missing = [&](const Step& step) {
+    return step.kind == Step::Kind::kPut && step.on_success == success && !step.nested &&
+           std::ranges::find(origin.records, step.key, &Record::key) == origin.records.end();
+  };
+  return std::ranges::all_of(origin.records, is_created) &&
+         past_.succeeds(request, origin.revision - 1).value_or(success) == success &&
+         (origin.revision <= past_.floor || std::ranges::none_of(request.steps, is_missing));
+}
+
+bool Matching::fits(std::ptrdiff_t position, const Origin& origin) const {
+  return fits(at(position), true, origin) || fits(at(position), false, origin);
+}
+
+/// Sets `last`, and also `first` where the request cannot have been without effect.
+void Matching::match_backward() {
+  std::int64_t at_revision = past_.revision;  // This revision's request is at `position` or before.
+  std::ptrdiff_t position = std::ssize(past_.requests) - 1;
+  bool anchored = true;
+  for (std::span<const Record> rest(past_.records); !rest.empty();) {
+    const std::int64_t revision = rest.back().revision;
+    const auto begin = std::ranges::lower_bound(rest, revision, {}, &Record::revision);
+    Origin origin{revision, {begin, rest.end()}};
+    rest = {rest.begin(), begin};
+    position -= at_revision - revision;
+    while (position >= 0 && !fits(position, origin)) --position;
+    if (position < 0) break;
+    anchored = anchored && at_revision == revision && at(position).always_writes();
+    origin.first = anchored ? position : 0;
+    origin.last = position--;
+    at_revision = revision - 1;
+    origins_.push_back(origin);
+  }
+  std::ranges::reverse(origins_);
+}
+
+void Matching::find_logged_from() {
+  constexpr int kConvincingMatches = 3;
+  if (past_.complete) logged_from_ = 2;
+  if (past_.complete || origins_.empty()) return;
+  int matches = 0;
+  for (const Origin& origin : origins_) {
+    if (has_foreign(origin) || !is_rarely_repeated(at(origin.last)) ||
+        ++matches < kConvincingMatches)
+      continue;
+    logged_from_ = origin.revision;
+    break;
+  }
+  // A put that cannot fail has created a revision, and the newest record of its key is not older.
+  std::int64_t revision = origins_.back().revision;
+  for (std::ptrdiff_t position = origins_.back().last; position >= 0; --position) {
+    if (!at(position).always_writes()) continue;
+    const Step& step = at(position).steps.front();
+    const Record* newest =
+        step.kind == Step::Kind::kPut ? past_.live(*step.key, past_.revision) : nullptr;
+    if (newest != nullptr && newest->digest == step.digest)
+      revision = std::min(revision, newest->revision);
+    logged_from_ = std::min(logged_from_, revision--);
+  }
+}
+
+/// Sets `first`, and also `last` where the request must have written as soon as it was applied.
+void Matching::match_forward() {
+  Origin previous{.revision = 1, .first = -1, .last = -1};
+  bool started = past_.complete;
+  for (Origin& origin : origins_) {
+    const std::int64_t distance = origin.revision - previous.revision;
+    if (started && distance <= origin.last - previous.first)
+      origin.first = std::max<std::ptrdiff_t>(origin.first, previous.first + distance);
+    while (!fits(origin.first, origin)) ++origin.first;
+    const Request& request = at(origin.first);
+    if (started && previous.certain() && distance == 1 && origin.revision > past_.floor &&
+        !request.may_fail && past_.succeeds(request, previous.revision).has_value())
+      origin.last = origin.first;
+    previous = origin;
+    started = true;
+  }
+}
+
+Origin Matching::origin_of(std::int64_t revision) const {
+  const auto next = std::ranges::lower_bound(origins_, revision, {}, &Origin::revision);
+  if (next != origins_.end() && next->revision == revision) return *next;
+  Origin out{.revision = revision, .first = revision >= logged_from_ ? 0 : -1};
+  if (next != origins_.begin()) out.first = (next - 1)->first + (revision - (next - 1)->revision);
+  out.last = next != origins_.end() ? next->last - (next->revision - revision)
+                                    : revision - past_.horizon() - 1;
+  return out;
+}
+
+}  // namespace truss::waltool::history

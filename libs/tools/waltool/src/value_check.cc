@@ -1,0 +1,150 @@
+#include "truss/waltool/value_check.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <map>
+
+#include "history/matching.h"
+#include "truss/bolt/bolt.h"
+#include "truss/schema/buckets.h"
+#include "truss/schema/key_value.h"
+#include "truss/schema/revision.h"
+#include "truss/waltool/operation.h"
+
+namespace truss::waltool {
+namespace {
+
+/// The puts of the WAL that no record accounts for.
+class UnusedPuts {
+ public:
+  explicit UnusedPuts(const history::Matching::PutCounts& counts) {
+    for (const auto& [put, count] : counts) {
+      if (count <= 0) continue;
+      keys_.insert(put.first);
+      const history::Key*& key = by_value_[{put.first->first.size(), put.second}];
+      if (key == nullptr || put.first->first < key->first) key = put.first;
+    }
+  }
+  /// Returns the key of a put from which `record` differs only in its key or only in its value.
+  const history::Key* resembling(const history::Record& record) const {
+    if (keys_.contains(record.key)) return record.key;
+    const auto found = by_value_.find({record.key->first.size(), record.digest});
+    return found == by_value_.end() ? nullptr : found->second;
+  }
+
+ private:
+  absl::flat_hash_set<const history::Key*> keys_;
+  std::map<std::pair<std::size_t, std::uint64_t>, const history::Key*> by_value_;
+};
+
+/// Returns the entry that created `record`, if it is certain and puts only one other value there.
+raft::Index correcting_entry(const history::History& past, const history::Matching& matching,
+                             const history::Record& record) {
+  const history::Origin origin = matching.origin_of(record.revision);
+  if (origin.records.empty() || !origin.certain()) return {};
+  const history::Request& request = past.requests[static_cast<std::size_t>(origin.first)];
+  int puts = 0;
+  for (const history::Step& step : request.steps) {
+    if (step.kind != history::Step::Kind::kPut || step.key != record.key) continue;
+    if (step.keeps_value || step.digest == record.digest) return {};
+    ++puts;
+  }
+  return puts == 1 ? request.index : raft::Index(0);
+}
+
+/// Returns whether the record exists.
+Result<bool> replace_value(bolt::Bucket& keys, const WrongRecord& record, ByteView value) {
+  bolt::Cursor cursor = keys.cursor();
+  const schema::RevisionKey last({record.revision, INT64_MAX});
+  TRUSS_ASSIGN(auto pair, cursor.seek(schema::RevisionKey({record.revision, 0}).view()));
+  while (pair && pair->key <= last.view()) {
+    TRUSS_ASSIGN(schema::KeyValueView kv, schema::decode_key_value(pair->value));
+    if (kv.key == record.key && pair->key.size() == schema::kRevisionKeyBytes) {
+      kv.value = value;
+      TRUSS_TRY(keys.put(std::string(pair->key), schema::encode_key_value(kv).view()));
+      return true;
+    }
+    TRUSS_ASSIGN(pair, cursor.next());
+  }
+  return false;
+}
+
+}  // namespace
+
+std::string ValueCheck::message() const {
+  const WrongRecord& first = wrong.front();
+  return fmt::format(
+      "the {} of key {} at revision {} differs from its put in the WAL{}",
+      first.key == first.logged_key ? "value" : "name", truss::quoted(first.key), first.revision,
+      wrong.size() > 1 ? fmt::format(" ({} records differ in all)", wrong.size()) : "");
+}
+
+Result<ValueCheck> compare_values(FileSystem& fs, const DataDir& dir, const Evidence& evidence) {
+  TRUSS_ASSIGN(const history::History past, history::read_history(fs, dir, evidence));
+  const history::Matching matching(past);
+  history::Matching::PutCounts left = matching.puts();
+  std::vector<const history::Record*> unmatched;
+  ValueCheck out;
+  std::int64_t last_equal = 0;
+  for (const history::Record& record : past.records) {
+    if (record.tombstone) continue;
+    const bool logged = record.revision >= matching.logged_from();
+    const bool kept = matching.may_keep_value(record.key);
+    const auto put = left.find({record.key, record.digest});
+    if (put != left.end() && (!logged || put->second-- > 0 || kept)) {
+      ++out.equal;
+      last_equal = record.revision;
+    } else if (logged && (!kept || past.complete)) {
+      unmatched.push_back(&record);
+    }
+  }
+  out.unchecked = past.values - out.equal;
+  if (unmatched.empty()) return out;
+  const UnusedPuts unused(left);
+  for (const history::Record* record : unmatched) {
+    const bool kept = matching.may_keep_value(record->key);
+    const history::Key* key = kept ? record->key : unused.resembling(*record);
+    if (key == nullptr) continue;
+    out.wrong.push_back({record->key->first, record->revision, key->first,
+                         correcting_entry(past, matching, *record)});
+    --out.unchecked;
+  }
+  const bool single =
+      out.wrong.size() == 1 && out.wrong.front().entry > raft::Index(0) && out.equal > 0;
+  out.isolated =
+      out.wrong.size() == unmatched.size() &&
+      (single || (last_equal > out.wrong.back().revision && out.equal > out.wrong.size()));
+  return out;
+}
+
+Result<> correct_values(FileSystem& fs, const DataDir& dir, std::vector<WrongRecord>& wrong) {
+  std::multimap<raft::Index, WrongRecord*> by_entry;
+  for (WrongRecord& record : wrong) by_entry.emplace(record.entry, &record);
+  std::map<const WrongRecord*, std::string> values;
+  TRUSS_TRY(each_entry(fs, dir, [&](const LogEntry& entry) {
+    for (auto [it, end] = by_entry.equal_range(entry.index); it != end; ++it) {
+      for (const Touch& touch : decode_operation(entry.type, entry.data).touches)
+        if (touch.kind == OperationKind::kPut && touch.key == it->second->key)
+          values[it->second] = touch.value;
+    }
+    return true;
+  }));
+  TRUSS_ASSIGN(const auto db, bolt::DB::open(fs, dir.db, {.low_memory = true}));
+  TRUSS_ASSIGN(bolt::Tx tx, db->begin_write());
+  TRUSS_ASSIGN(bolt::Bucket keys,
+               tx.create_bucket_if_absent(schema::bucket_name(schema::BucketId::kKey)));
+  std::vector<WrongRecord> remaining;
+  for (const WrongRecord& record : wrong) {
+    const auto value = values.find(&record);
+    TRUSS_ASSIGN(const bool replaced, value == values.end()
+                                          ? Result<bool>(false)
+                                          : replace_value(keys, record, value->second));
+    if (!replaced) remaining.push_back(record);
+  }
+  TRUSS_TRY(tx.commit());
+  wrong = std::move(remaining);
+  return {};
+}
+
+}  // namespace truss::waltool
