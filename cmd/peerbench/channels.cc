@@ -1,4 +1,5 @@
 #include "session.h"
+#include "truss/common/join.h"
 #include "truss/tool/next.h"
 #include "typed_options.h"
 
@@ -22,11 +23,25 @@ Result<> check_channels(const Session& session) {
   return check_rig(session);
 }
 
+Result<> parse_sizes(const std::string& text, std::vector<std::uint64_t>& out) {
+  constexpr std::size_t kMaxSizes = 32;
+  out.clear();
+  for (const auto& size : split(text, ',')) {
+    TRUSS_ASSIGN(out.emplace_back(), parse_bytes(std::string(size), {0, 1u << 20}));
+  }
+  if (out.size() > kMaxSizes) return usage("expected at most 32 sizes");
+  return {};
+}
+
 int run_channels(Session& session, tool::Console& console) {
   if (const auto status = check_channels(session); !status) {
     return failed(console, status.error());
   }
   RunMonitor monitor(console, session, "channels");
+  if (!session.remote.url.empty()) {
+    if (!tool::was_given("--snapshots")) session.channels.snapshots = 1;
+    return run_remote(session, console, monitor, session.channels);
+  }
   if (session.measure_limits) {
     auto report =
         peertool::measure_limits(session.environment.runtime, session.limits, monitor.tick());
@@ -70,17 +85,17 @@ void add_channels(tool::Command& root, Session& session) {
           "small messages. The pipeline sends short POST requests and is used only while no stream "
           "is connected. Each database snapshot is sent in a separate POST request.")
       .describe(
+          "With --remote, peerbench measures each channel by direction and message size, between "
+          "this host and a `peerbench serve`. The report ends with the timeouts to set, the write "
+          "rate that the link carries, and the time to transfer a database.")
+      .describe(
           "With --target, peerbench sends only requests that cannot disturb a running member: it "
           "reads the probing, version, members and metrics endpoints and times connection setup. "
           "The report lists the channels that were not tested.");
   add_rig(command, session);
-  command.parsed("--target", "URL",
-                 "measure the running member at this peer or client URL, using read-only requests",
-                 [&session](const std::string& text) -> Result<> {
-                   TRUSS_ASSIGN(session.target.url, parse_url(text));
-                   return {};
-                 });
-  add_tls(command, session);
+  add_url(command, "--target",
+          "measure the running member at this peer or client URL, using read-only requests",
+          &session.target.url, false);
   add_rate(command, "--rate",
            "number of messages to send per second on each long-lived peer stream. The pipeline, "
            "which sends one HTTP request per message, uses a tenth of this rate. With --target, "
@@ -104,14 +119,34 @@ void add_channels(tool::Command& root, Session& session) {
         return {};
       },
       std::to_string(session.channels.append_bytes));
-  add_bytes(command, "--snapshot-size", "size of each test snapshot, such as 64MiB",
-            &session.channels.snapshot_bytes);
-  add_count(command, "--snapshots", "NUMBER", "number of test snapshots to send",
+  command.parsed(
+      "--sizes", "SIZES",
+      "with --remote, the comma-separated message sizes to measure in addition to --append-bytes, "
+      "up to 1MiB each",
+      [&session](const std::string& text) { return parse_sizes(text, session.remote.sizes); },
+      "4KiB,128KiB");
+  add_bytes(
+      command, "--snapshot-size",
+      "size of each test snapshot, such as 64MiB; with --remote, the default adapts to the link",
+      &session.channels.snapshot_bytes);
+  add_count(command, "--snapshots", "NUMBER",
+            "number of test snapshots to send; with --remote, the default is 1",
             &session.channels.snapshots, {1, 100'000});
   command.flag("--limits",
                "instead of testing the peer connections, measure how fast this machine can encode "
                "and decode messages and transfer a snapshot over loopback",
                &session.measure_limits);
+  const std::string load =
+      "--warm-up,--saturation,--append-bytes,--snapshot-size,--snapshots,--snapshot-rate";
+  command.ignores_with(load, "--target");
+  command.ignores_with(load + ",--rate,--duration,--plot", "--limits");
+  command.ignores("--rate", "above 50 with --target", [&session] {
+    return !session.target.url.empty() && session.channels.per_second > kMaxTargetRate;
+  });
+  command.ignores_without("--sizes", "--remote");
+  command.exit_code(1, "requests or messages failed, or a direction could not be tested");
+  command.example("Measure the link to a host that runs `peerbench serve`:",
+                  "peerbench channels --remote http://10.0.0.2:2390");
   command.example("Measure Truss's peer transport on this machine:", "peerbench channels");
   command.example("Measure etcd, and save the report for a later comparison:",
                   "peerbench channels --against etcd -o json >etcd.json");

@@ -32,6 +32,7 @@ Commands::Commands(Environment environment)
   add_channels(root, session);
   add_heartbeat(root, session);
   add_mix(root, session);
+  add_serve(root, session);
   add_doctor(root, session);
   add_compare(root, session);
   add_top(root, session);

@@ -31,13 +31,15 @@ void add_compare(tool::Command& root, Session& session) {
       "For each latency distribution in both reports, prints the ratio of the quantiles with a 95% "
       "confidence interval, computed by resampling each run's batches. A difference is significant "
       "if the interval excludes 1 and the change exceeds 5%. If either run was not steady, the "
-      "verdict for such a difference is `can't tell`.");
+      "verdict for such a difference is `can't tell`, unless the ratio is at least 10 or its whole "
+      "interval is beyond 3. Reports from --remote are also compared by throughput.");
   command.argument("EARLIER", "baseline report, saved with -o json", &session.earlier,
                    tool::Hint::kFile);
   command.argument("LATER", "report of the same kind to compare with the baseline", &session.later,
                    tool::Hint::kFile);
   command.example("Check whether a new version is slower:", "peerbench compare old.json new.json");
-  command.exit_code(1, "at least one latency is significantly higher in the later report");
+  command.exit_code(
+      1, "a latency is significantly higher, or a throughput lower, in the later report");
   command.run([&session](tool::Console& console) { return run_compare(session, console); });
 }
 

@@ -41,6 +41,9 @@ void add_doctor(tool::Command& root, Session& session) {
           "the tests. The metrics show WAL sync and backend commit latency, entries committed but "
           "not applied, dropped messages and late heartbeats.")
       .describe(
+          "Short bursts of padded GET requests test each peer's link for low bandwidth, packet "
+          "loss and dropped large packets, in both directions. They do not reach raft or the disk.")
+      .describe(
           "Each check passes, warns or fails according to the limit printed next to it. The "
           "bottleneck is the worst of the disk, network and CPU checks. CPU starvation takes "
           "precedence, because it makes everything else look slow. Slow applies or slow peer "
@@ -62,7 +65,7 @@ void add_doctor(tool::Command& root, Session& session) {
   command.example("Test a machine before you set up a member, or while the member runs:",
                   "peerbench doctor --data-dir /var/lib/etcd --peers "
                   "http://10.0.0.2:2380,http://10.0.0.3:2380");
-  command.exit_code(1, "a check failed");
+  command.exit_code(1, "a check or a request to a peer failed");
   command.run([&session](tool::Console& console) { return run_doctor(session, console); });
 }
 

@@ -1,36 +1,9 @@
-#include <sys/stat.h>
-#include <unistd.h>
-
-#include <fstream>
-
 #include "session.h"
 #include "truss/tool/next.h"
 #include "typed_options.h"
 
 namespace truss::peerbench {
 namespace {
-
-/// Checks that `path` can be written, so that a bad path is rejected before the measurement starts.
-Result<> check_writable(const std::string& path) {
-  const std::string parent = parent_path(path);
-  const bool present = ::access(path.c_str(), F_OK) == 0;
-  struct stat info {};
-  const bool directory = present && ::stat(path.c_str(), &info) == 0 && S_ISDIR(info.st_mode);
-  if (directory || ::access(present ? path.c_str() : parent.c_str(), W_OK) != 0) {
-    return fail(Code::kPermissionDenied, path +
-                                             ": cannot write the --plot file: choose a file name "
-                                             "in an existing, writable directory");
-  }
-  return {};
-}
-
-Result<> save(const std::string& path, const std::string& text) {
-  std::ofstream out(path, std::ios::binary);
-  out << text;
-  out.flush();
-  if (!out) return fail(Code::kInternal, path + ": failed to write the --plot file");
-  return {};
-}
 
 /// Returns the `peerbench doctor` command to suggest when heartbeats are late.
 std::string doctor_line(const Session& session) {
@@ -40,26 +13,18 @@ std::string doctor_line(const Session& session) {
 }
 
 int run_heartbeat(Session& session, tool::Console& console) {
-  auto status = check_rig(session);
-  if (status && !session.plot.empty()) status = check_writable(session.plot);
-  if (!status) return failed(console, status.error());
+  if (const auto status = check_rig(session); !status) return failed(console, status.error());
   RunMonitor monitor(console, session, "heartbeat");
+  if (!session.remote.url.empty()) return run_remote(session, console, monitor, session.heartbeat);
   session.heartbeat.one_connection = !session.no_contrast;
   auto rig = make_rig(session, monitor, session.heartbeat.snapshot_bytes);
   if (!rig) return failed(console, rig.error());
   auto report = peertool::measure_heartbeats(**rig, session.environment.runtime, session.heartbeat,
                                              monitor.tick());
   rig->reset();
-  if (report && !session.plot.empty()) {
-    if (const auto saved = save(session.plot, peertool::svg(*report)); !saved) {
-      return failed(console, saved.error());
-    }
-  }
   if (report && (report->heartbeat.verdict == "at risk" || report->heartbeat.verdict == "delayed"))
     report->next = doctor_line(session);
-  const bool risky = report && report->heartbeat.verdict == "at risk";
-  const int code = finish(session, console, std::move(report), monitor.interrupted());
-  return code == tool::kFine && risky ? tool::kFoundWrong : code;
+  return finish(session, console, std::move(report), monitor.interrupted());
 }
 
 }  // namespace
@@ -79,7 +44,8 @@ void add_heartbeat(tool::Command& root, Session& session) {
           "exit code 1) or `unknown` (the run was interrupted before enough gaps were measured).");
   add_rig(command, session);
   add_bytes(command, "--during-snapshot",
-            "size of the snapshot to send while heartbeats are measured",
+            "size of the snapshot to send while heartbeats are measured; with --remote, the "
+            "default adapts to the link",
             &session.heartbeat.snapshot_bytes);
   add_duration(command, "--interval", "time between heartbeats", &session.heartbeat.interval);
   add_count(command, "--gaps", "NUMBER",
@@ -93,12 +59,10 @@ void add_heartbeat(tool::Command& root, Session& session) {
   command.flag("--no-contrast",
                "skip the comparison run in which heartbeats and snapshots share one connection",
                &session.no_contrast);
-  command.option("--plot", "FILE",
-                 "write an SVG chart of the times between heartbeats to this file", &session.plot,
-                 tool::Hint::kFile);
+  command.ignores_with("--no-contrast", "--remote");
   command.example("Test etcd while it receives a 1 GiB snapshot, and chart the result:",
                   "peerbench heartbeat --against etcd --during-snapshot 1GiB --plot gaps.svg");
-  command.exit_code(1, "the verdict is `at risk`");
+  command.exit_code(1, "the verdict is `at risk`, or a direction could not be tested");
   command.run([&session](tool::Console& console) { return run_heartbeat(session, console); });
 }
 

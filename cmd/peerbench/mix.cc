@@ -28,6 +28,7 @@ int run_mix(Session& session, tool::Console& console) {
   if (!profile) return failed(console, profile.error());
   session.mix.profile = std::move(*profile);
   RunMonitor monitor(console, session, "mix");
+  if (!session.remote.url.empty()) return run_remote(session, console, monitor, session.mix);
   auto rig = make_rig(session, monitor, 0);
   if (!rig) return failed(console, rig.error());
   auto report = peertool::measure_mix(**rig, session.mix, monitor.tick());
@@ -71,6 +72,8 @@ void add_mix(tool::Command& root, Session& session) {
                &session.mix.warm_up);
   command.option("--seed", "NUMBER", "random seed for message arrival times and sizes",
                  &session.mix.seed);
+  command.ignores_without("--snapshot-rate", "--remote");
+  command.exit_code(1, "messages were lost, or a direction could not be tested");
   command.example("Load etcd with the entry sizes from a member's WAL:",
                   "peerbench mix --profile recorded --data-dir /var/lib/etcd/default --rate 2000 "
                   "--against etcd");

@@ -1,10 +1,39 @@
 #include "session.h"
 
+#include <sys/stat.h>
+#include <unistd.h>
+
 #include <algorithm>
+#include <fstream>
 
 #include "typed_options.h"
 
 namespace truss::peerbench {
+namespace {
+
+/// Checks that `path` can be written, so that a bad path is rejected before the measurement starts.
+Result<> check_writable(const std::string& path) {
+  const std::string parent = parent_path(path);
+  const bool present = ::access(path.c_str(), F_OK) == 0;
+  struct stat info {};
+  const bool directory = present && ::stat(path.c_str(), &info) == 0 && S_ISDIR(info.st_mode);
+  if (directory || ::access(present ? path.c_str() : parent.c_str(), W_OK) != 0) {
+    return fail(Code::kPermissionDenied, path +
+                                             ": cannot write the --plot file: choose a file name "
+                                             "in an existing, writable directory");
+  }
+  return {};
+}
+
+Result<> save(const std::string& path, const std::string& text) {
+  std::ofstream out(path, std::ios::binary);
+  out << text;
+  out.flush();
+  if (!out) return fail(Code::kInternal, path + ": failed to write the --plot file");
+  return {};
+}
+
+}  // namespace
 
 Unexpected usage(const std::string& what) { return fail(Code::kInvalidArgument, what); }
 
@@ -13,6 +42,8 @@ int failed(tool::Console& console, const Error& error) {
 }
 
 Result<> check_rig(const Session& session) {
+  TRUSS_TRY(check_remote(session));
+  if (!session.plot.empty()) TRUSS_TRY(check_writable(session.plot));
   if (session.rig.program.empty()) {
     if (session.rig.keep) return usage("--keep requires --against PROGRAM");
     if (!session.rig.temp_dir.empty()) return usage("--temp-dir requires --against PROGRAM");
@@ -39,9 +70,17 @@ int finish(const Session& session, tool::Console& console, Result<peertool::Repo
       report->series, [](const peertool::Series& s) { return s.latency.count > 0 && !s.steady; });
   const bool undecided =
       report->kind == "heartbeat" ? report->heartbeat.verdict == "unknown" : unsteady;
-  if (report->next.empty() && (interrupted || undecided)) report->next = report->command;
+  if (report->next.empty() && (interrupted || (undecided && !report->is_remote())))
+    report->next = report->command;
+  if (!interrupted) peertool::note_lost_messages(*report);
   console.out << peertool::render(*report, session.output.format());
-  return interrupted ? tool::kInterrupted : tool::kFine;
+  if (!session.plot.empty() && !session.measure_limits) {
+    if (const auto saved = save(session.plot, peertool::svg(*report)); !saved)
+      return failed(console, saved.error());
+  }
+  if (interrupted) return tool::kInterrupted;
+  return report->problems.empty() && report->heartbeat.verdict != "at risk" ? tool::kFine
+                                                                            : tool::kFoundWrong;
 }
 
 Result<std::shared_ptr<const net::TlsContext>> tls_of(const Session& session) {
@@ -73,6 +112,9 @@ void add_rig(tool::Command& command, Session& session) {
       command, "--snapshot-rate",
       "maximum snapshot transfer rate, in bytes per second, such as 50MiB (default: unlimited)",
       &session.rig.snapshot_bytes_per_second);
+  add_remote(command, session);
+  command.option("--plot", "FILE", "write an SVG chart of the measured times to this file",
+                 &session.plot, tool::Hint::kFile);
 }
 
 void add_tls(tool::Command& command, Session& session) {
@@ -88,6 +130,12 @@ void add_tls(tool::Command& command, Session& session) {
                "do not verify the certificates of https URLs; insecure, because any server can "
                "then impersonate a member",
                &session.tls.skip_verify);
+  command.ignores(
+      "--cacert,--cert,--key,--insecure-skip-tls-verify", "without an https:// URL", [&session] {
+        // `doctor` also connects to the client URLs that the peers report.
+        return session.doctor.peers.empty() && !session.target.url.starts_with("https://") &&
+               !session.remote.url.starts_with("https://");
+      });
 }
 
 }  // namespace truss::peerbench

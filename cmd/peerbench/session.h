@@ -9,6 +9,7 @@
 #include "truss/peertool/heartbeat.h"
 #include "truss/peertool/limits.h"
 #include "truss/peertool/profile.h"
+#include "truss/peertool/remote.h"
 #include "truss/peertool/rig.h"
 #include "truss/peertool/target.h"
 #include "truss/tool/console.h"
@@ -41,6 +42,8 @@ struct Session : tool::Session {
   peertool::DoctorOptions doctor;
   peertool::LimitsOptions limits;
   peertool::MixOptions mix;
+  peertool::RemoteOptions remote;
+  peertool::ListenerOptions listener;
   TopOptions top;
   net::TlsOptions tls;
   bool measure_limits = false;
@@ -56,6 +59,7 @@ struct Session : tool::Session {
 void add_channels(tool::Command& root, Session& session);
 void add_heartbeat(tool::Command& root, Session& session);
 void add_mix(tool::Command& root, Session& session);
+void add_serve(tool::Command& root, Session& session);
 void add_doctor(tool::Command& root, Session& session);
 void add_compare(tool::Command& root, Session& session);
 void add_top(tool::Command& root, Session& session);
@@ -78,7 +82,7 @@ class RunMonitor {
   tool::Progress progress_;
 };
 
-/// Adds the options that select the receiver: the built-in one or a temporary member.
+/// Adds the options that select the receiver: the built-in one, a temporary member or a listener.
 void add_rig(tool::Command& command, Session& session);
 /// Adds the TLS client options for https URLs. They have the same names as in etcdctl.
 void add_tls(tool::Command& command, Session& session);
@@ -89,7 +93,14 @@ Result<std::unique_ptr<peertool::Rig>> make_rig(Session& session, const RunMonit
                                                 std::uint64_t snapshot_bytes);
 Result<std::shared_ptr<const net::TlsContext>> tls_of(const Session& session);
 
-/// Prints the report or the error, and returns the exit code.
+/// Adds --remote and the options that belong to it.
+void add_remote(tool::Command& command, Session& session);
+Result<> check_remote(const Session& session);
+/// Runs a workload against the listener, prints the report, and returns the exit code.
+int run_remote(Session& session, tool::Console& console, RunMonitor& monitor,
+               const peertool::Workload& workload);
+
+/// Prints the report or the error, writes the --plot file, and returns the exit code.
 int finish(const Session& session, tool::Console& console, Result<peertool::Report> report,
            bool interrupted);
 int failed(tool::Console& console, const Error& error);

@@ -36,6 +36,14 @@ void add_bytes(tool::Command& command, const std::string& names, const std::stri
       *to == 0 ? "" : size_text(*to));
 }
 
+void add_url(tool::Command& command, const std::string& names, const std::string& help,
+             std::string* to, bool allow_port_0) {
+  command.parsed(names, "URL", help, [to, allow_port_0](const std::string& text) -> Result<> {
+    TRUSS_ASSIGN(*to, parse_url(text, allow_port_0));
+    return {};
+  });
+}
+
 void add_rate(tool::Command& command, const std::string& names, const std::string& help, double* to,
               const std::string& default_text) {
   command.parsed(

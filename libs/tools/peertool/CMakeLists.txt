@@ -26,8 +26,21 @@ truss_library(peertool
     src/target.cc
     src/transfer_limits.cc
     src/wait_meter.cc
+    src/path_probe.cc
+    src/path_verdict.cc
+    src/remote/control.cc
+    src/remote/direction_run.cc
+    src/remote/link_end.cc
+    src/remote/link_load.cc
+    src/remote/link_text.cc
+    src/remote/listener.cc
+    src/remote/remote.cc
+    src/remote/remote_rig.cc
+    src/tcp_meter.cc
   PUBLIC common measure net peer tool
-  PRIVATE raft snap wal absl::flat_hash_map)
+  PRIVATE json raft snap wal absl::flat_hash_map)
 # Cereal's RapidJSON throws where the plain one, which other libraries read texts with, ends the process. Two names keep the
 # linker from taking one for the other.
 target_compile_definitions(truss_peertool PRIVATE RAPIDJSON_NAMESPACE=truss_cereal_json)
+# The kernel's tcp_info is newer than the C library's, and their headers conflict.
+set_source_files_properties(src/tcp_meter.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

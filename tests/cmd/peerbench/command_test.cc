@@ -105,6 +105,11 @@ TEST_CASE("what no option takes is said in one line, with exit code 2, before an
       {"doctor", "--peers", "http://a:2380,b"},
       {"doctor", "--peers", ""},
       {"doctor", "--duration", "two"},
+      {"serve"},
+      {"serve", "--listen", "https://127.0.0.1:0"},
+      {"serve", "--listen", "http://127.0.0.1:0", "--cacert", "ca.pem"},
+      {"channels", "--sizes", "1KiB,2MiB"},
+      {"channels", "--remote", "http://127.0.0.1:0"},
       {"compare", "one.json"},
       {"nothing"}};
   for (const auto& words : bad) {

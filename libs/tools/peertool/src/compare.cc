@@ -6,9 +6,11 @@
 #include <cereal/types/string.hpp>
 #include <cereal/types/vector.hpp>
 #include <cmath>
+#include <map>
 #include <sstream>
 
 #include "one_line.h"
+#include "truss/common/json_writer.h"
 #include "truss/measure/resampling.h"
 #include "truss/tool/report.h"
 
@@ -27,6 +29,12 @@ namespace {
 
 constexpr double kWorthTelling = 0.05;
 constexpr std::size_t kFewestBatches = 4;
+/// On a busy machine, unsteady runs of the same program differ by up to about 2.5 times.
+constexpr double kBeyondDrift = 3;
+constexpr double kBeyondDoubt = 10;
+/// A throughput is a single figure without a confidence interval.
+constexpr double kSameThroughput = 1.15;
+constexpr double kOtherThroughput = 1.5;
 
 struct Quantile {
   const char* name;
@@ -43,30 +51,72 @@ std::string verdict_of(const Difference& d) {
   return d.ratio > 1 ? "slower" : "faster";
 }
 
+bool differs_by(double ratio, double factor) {
+  return ratio >= factor || (ratio > 0 && ratio <= 1 / factor);
+}
+
+const char* direction_of(const Difference& d) { return d.ratio > 1 ? "slower" : "faster"; }
+
 Difference difference(const Series& earlier, const Series& later, const Quantile& quantile) {
   Difference out{.name = earlier.name, .quantile = quantile.name};
   out.earlier_us = earlier.latency.*quantile.field;
   out.later_us = later.latency.*quantile.field;
   out.ratio = out.earlier_us > 0 ? out.later_us / out.earlier_us : 0;
   if (earlier.batches.size() < kFewestBatches || later.batches.size() < kFewestBatches) {
-    out.verdict = "too few";
+    out.verdict = differs_by(out.ratio, kBeyondDoubt) ? direction_of(out) : "too few";
     return out;
   }
   const auto interval =
       measure::ratio_interval(histograms(earlier), histograms(later), quantile.share);
   out.ratio_95 = {interval.low, interval.high};
   out.verdict = verdict_of(out);
-  if (out.verdict != "same" && !(earlier.steady && later.steady)) out.verdict = "can't tell";
+  const bool obvious = differs_by(out.ratio, kBeyondDoubt) || interval.low >= kBeyondDrift ||
+                       interval.high <= 1 / kBeyondDrift;
+  // One stall can move a high quantile by any factor, but not the median.
+  if (obvious && quantile.share == 0.5) out.verdict = direction_of(out);
+  if (out.verdict != "same" && !obvious && !(earlier.steady && later.steady))
+    out.verdict = "can't tell";
   return out;
 }
 
-/// The worst that is certain; without any, whether something is uncertain.
-std::string overall(const std::vector<Difference>& differences) {
-  for (const char* word : {"slower", "can't tell", "faster"}) {
-    if (std::ranges::any_of(differences, [&](const auto& d) { return d.verdict == word; }))
-      return word;
+/// A link has dozens of short series, and the slowest few samples of some always differ.
+bool has_tail(const Series& series, const Quantile& quantile) {
+  return quantile.share == 0.5 ||
+         static_cast<double>(series.latency.count) * (1 - quantile.share) >= 10;
+}
+
+/// Returns the throughputs of a link in MB/s, by name.
+std::map<std::string, double> throughputs(const Report& report) {
+  std::map<std::string, double> out;
+  for (const DirectionReport& way : report.link.directions)
+    out[way.direction + " snapshot"] = way.bulk_mb_per_second;
+  for (const ChannelReport& row : report.channels) {
+    if (report.is_remote() && row.channel != "snapshot")
+      out[row_name(row)] = row.most_mb_per_second;
   }
-  return "same";
+  return out;
+}
+
+void compare_throughputs(const Report& earlier, const Report& later, Comparison& out) {
+  auto after = throughputs(later);
+  for (const auto& [name, before] : throughputs(earlier)) {
+    if (!(before > 0 && after[name] > 0)) continue;
+    Difference d{name + " time", "per MB", 1e6 / before, 1e6 / after[name], before / after[name]};
+    d.verdict = differs_by(d.ratio, kSameThroughput) ? "can't tell" : "same";
+    if (differs_by(d.ratio, kOtherThroughput)) d.verdict = direction_of(d);
+    out.differences.push_back(std::move(d));
+  }
+}
+
+/// An uncertain difference hides an improvement only if it could be a regression.
+std::string overall(const std::vector<Difference>& differences) {
+  const auto any = [&](const char* word, double least_ratio = 0) {
+    return std::ranges::any_of(
+        differences, [&](const auto& d) { return d.verdict == word && d.ratio >= least_ratio; });
+  };
+  if (any("slower")) return "slower";
+  if (any("faster") && !any("can't tell", 1)) return "faster";
+  return any("can't tell") || !any("same") ? "can't tell" : "same";
 }
 
 std::string json(Comparison comparison) {
@@ -102,13 +152,25 @@ Result<Comparison> compare(const Report& earlier, const Report& later) {
     const auto after = std::find_if(later.series.begin(), later.series.end(),
                                     [&](const Series& s) { return s.name == before.name; });
     if (after == later.series.end() || before.latency.count == 0) continue;
+    if (after->latency.count == 0) {
+      out.notes.push_back(before.name + ": the later run has no samples");
+      continue;
+    }
     if (!before.steady || !after->steady) {
       out.notes.push_back(before.name +
                           ": latency was not stable in at least one of the two runs; measure for "
                           "longer, or on a less busy machine");
     }
-    for (const Quantile& q : kQuantiles) out.differences.push_back(difference(before, *after, q));
+    for (const Quantile& q : kQuantiles) {
+      if (!later.is_remote() || (has_tail(before, q) && has_tail(*after, q)))
+        out.differences.push_back(difference(before, *after, q));
+    }
   }
+  compare_throughputs(earlier, later, out);
+  for (const std::string& problem : earlier.problems)
+    out.notes.push_back("the earlier run had a problem: " + printable(problem));
+  for (const std::string& problem : later.problems)
+    out.notes.push_back("the later run had a problem: " + printable(problem));
   if (out.differences.empty()) {
     return fail(Code::kFailedPrecondition,
                 "cannot compare the reports: they have no latency measurement in common");

@@ -8,6 +8,9 @@
 #include <sstream>
 
 #include "one_line.h"
+#include "path_verdict.h"
+#include "timeouts.h"
+#include "truss/common/join.h"
 #include "truss/common/log_text.h"
 #include "truss/common/url.h"
 #include "truss/tool/next.h"
@@ -28,7 +31,7 @@ void serialize(Archive& archive, Check& c) {
   archive(cereal::make_nvp("name", c.name), cereal::make_nvp("verdict", c.verdict),
           cereal::make_nvp("value", c.value), cereal::make_nvp("limit", c.limit),
           cereal::make_nvp("advice", c.advice), cereal::make_nvp("severity", c.severity),
-          cereal::make_nvp("measures", c.measures));
+          cereal::make_nvp("measures", c.measures), cereal::make_nvp("faults", c.faults));
 }
 
 namespace {
@@ -46,6 +49,8 @@ constexpr Limit kCommit{25 * kMs, 250 * kMs};
 constexpr Limit kRoundTrip{50 * kMs, 500 * kMs};
 constexpr Limit kJitter{20 * kMs, 200 * kMs};
 constexpr Limit kLossPercent{0.5, 5};
+// TCP hides lost packets, so even one failed request is serious.
+constexpr Limit kFailedPercent{0.5, 0};
 // etcd logs "high clock drift" above 1 s; leases and certificates rest on clocks.
 constexpr Limit kClock{100 * kMs, 1000 * kMs};
 constexpr Limit kStolenPercent{15, 40};
@@ -58,7 +63,6 @@ constexpr Limit kDroppedPerSecond{1, 20};
 constexpr Limit kLateHeartbeatsPerSecond{0.1, 2};
 constexpr Limit kLeaderChanges{0.5, 2.5};
 
-constexpr double kMostElectionMs = 50'000;
 /// A starved processor makes everything else look slow: others must be worse by this to be named.
 constexpr double kStarvedFactor = 5;
 
@@ -72,6 +76,8 @@ Measure measure_of(std::string name, double value, std::string unit, Limit limit
 
 std::string amount(double value, const std::string& unit) {
   if (unit == "us") return time_text(value);
+  if (unit == "s/MB") return text(value < 0.08 ? "%.0f Mbit/s" : "%.3g Mbit/s", 8 / value);
+  if (unit == "blocked") return value > 0 ? "are dropped" : "arrive";
   if (unit.empty()) return text("%.0f", value);
   return text("%.3g", value) + (unit == "%" ? " %" : unit);
 }
@@ -88,18 +94,28 @@ std::string label(const Measure& measure) {
   return measure.name;
 }
 
+std::string limit_text(const Measure& m) {
+  if (m.unit == "blocked") return m.name + ": fail if dropped";
+  if (m.fail == 0) return m.name + ": fail if any request fails";
+  const std::string beyond = m.unit == "s/MB" ? " below " : " above ";
+  return (m.unit == "s/MB" ? "bandwidth" : label(m)) + ": warn" + beyond + bound(m.warn, m.unit) +
+         ", fail" + beyond + bound(m.fail, m.unit);
+}
+
 /// The check's limit is that of the measure that is worst.
 Check judge(std::string name, std::vector<Measure> measures, const std::string& advice) {
-  const auto severity = [](const Measure& m) { return m.value / m.warn; };
+  const auto severity = [](const Measure& m) {
+    return std::max(m.value / m.warn, m.value > m.fail ? 2.0 : 0.0);
+  };
+  const auto rank = [&](const Measure& m) { return std::pair(m.value > m.fail, severity(m)); };
   Check out{.name = std::move(name)};
   const Measure* worst = &measures.front();
   for (const Measure& m : measures) {
-    if (severity(m) > severity(*worst)) worst = &m;
+    if (rank(m) > rank(*worst)) worst = &m;
+    out.severity = std::max(out.severity, severity(m));
     out.value += (out.value.empty() ? "" : ", ") + label(m) + " " + amount(m.value, m.unit);
   }
-  out.limit = label(*worst) + ": warn above " + bound(worst->warn, worst->unit) + ", fail above " +
-              bound(worst->fail, worst->unit);
-  out.severity = severity(*worst);
+  out.limit = limit_text(*worst);
   const Verdict verdict = worst->value > worst->fail   ? Verdict::kFail
                           : worst->value > worst->warn ? Verdict::kWarn
                                                        : Verdict::kPass;
@@ -125,7 +141,7 @@ Check judge_disk(const DiskFindings& disk) {
 /// The peer was reached, and no handshake went through.
 bool fails_at_tls(const PeerFindings& peer) {
   const auto says = [&](const char* part) { return peer.error.find(part) != std::string::npos; };
-  if (!peer.round_trips.empty()) return false;
+  if (!peer.round_trips.empty() || peer.handshake_stalls) return false;
   // A port that speaks TLS hangs up on plain HTTP.
   return peer.url.starts_with("http://") ? says("unexpected EOF")
                                          : says("certificate") || says("tls: ");
@@ -158,15 +174,28 @@ Check judge_network(const PeerFindings& peer) {
   const double lost = peer.sent == 0
                           ? 100
                           : 100 * static_cast<double>(peer.failed) / static_cast<double>(peer.sent);
-  std::vector<Measure> measures = {measure_of("lost", lost, "%", kLossPercent)};
+  std::vector<Measure> measures = {measure_of("lost", lost, "%", kFailedPercent)};
   if (!peer.round_trips.empty()) {
     measures.push_back(measure_of("round trip p99", p99, "us", kRoundTrip));
     measures.push_back(measure_of("jitter p99-p50", p99 - p50, "us", kJitter));
   }
+  PathVerdict path = judge_path(peer);
+  measures.insert(measures.end(), path.measures.begin(), path.measures.end());
   Check out = judge("network " + peer.url, std::move(measures),
                     "heartbeats and appends use this link: check it for packet loss, saturation or "
                     "long distance");
   if (!peer.error.empty()) out.advice += (out.advice.empty() ? "" : "; ") + peer.error;
+  if (!path.advice.empty()) out.advice = join_words(path.advice, "; ");
+  out.faults = std::move(path.faults);
+  if (!peer.round_trips.empty() && !path.unmeasured.empty()) {
+    out.value += "; not measured: " + join_words(path.unmeasured, ", ");
+    if (out.verdict == "pass") {
+      out.verdict = verdict_name(Verdict::kWarn);
+      out.advice =
+          "short bursts could not measure everything: run `peerbench serve` on that host, and "
+          "`peerbench channels --remote` on this one";
+    }
+  }
   return out;
 }
 
@@ -198,10 +227,12 @@ void judge_member(const MemberFindings& member, Diagnosis& out) {
         member.sync);
   }
   // One of five that was slow is no share.
-  const double slow = member.applied < 100 ? 0 : 100 * member.slow_applies / member.applied;
   std::vector<Measure> apply = {
-      measure_of("committed, not applied", member.not_applied, "", kNotApplied),
-      measure_of("slow", std::min(slow, 100.0), "%", kSlowAppliesPercent)};
+      measure_of("committed, not applied", member.not_applied, "", kNotApplied)};
+  if (member.applied >= 100) {
+    const double slow = std::min(100 * member.slow_applies / member.applied, 100.0);
+    apply.push_back(measure_of("slow", slow, "%", kSlowAppliesPercent));
+  }
   if (member.commit.count > 0) {
     apply.push_back(measure_of("backend commit p99", member.commit.p99_ms * kMs, "us", kCommit));
   }
@@ -239,26 +270,21 @@ std::string bottleneck_of(const std::vector<Check>& checks) {
   }
   if (cause == nullptr) return sufferer == nullptr ? "none" : sufferer->name;
   const bool starved = processor != nullptr && processor->verdict != "pass";
-  if (starved && cause->severity < processor->severity * kStarvedFactor) return processor->name;
+  if (starved && cause->faults.empty() && cause->severity < processor->severity * kStarvedFactor)
+    return processor->name;
   return cause->name;
 }
 
-double rounded_up(double value, double step) { return std::ceil(value / step - 1e-9) * step; }
-
-/// Heartbeats at least 1.5 round trips apart; an election time-out of ten heartbeats that also
-/// leaves room for ten round trips with a slow sync each.
 void set_intervals(const Findings& findings, Diagnosis& out) {
   double round_trip = 0;
   for (const PeerFindings& peer : findings.peers) {
     round_trip = std::max(round_trip, in_ms(peer.round_trips.quantile(0.99)));
   }
   const double sync = findings.disk ? in_ms(findings.disk->syncs.quantile(0.999)) : 0;
-  const double heartbeat = std::max(100.0, rounded_up(1.5 * round_trip, 10));
-  const double election = std::max(10 * heartbeat, rounded_up(10 * (round_trip + sync), 100));
-  out.election_timeout_ms = static_cast<std::uint64_t>(std::min(election, kMostElectionMs));
-  out.heartbeat_interval_ms = static_cast<std::uint64_t>(std::min(heartbeat, kMostElectionMs / 10));
-  out.flags = "--heartbeat-interval=" + std::to_string(out.heartbeat_interval_ms) +
-              " --election-timeout=" + std::to_string(out.election_timeout_ms);
+  const Timeouts timeouts = recommend_timeouts(round_trip, sync, 0);
+  out.election_timeout_ms = timeouts.election_ms;
+  out.heartbeat_interval_ms = timeouts.heartbeat_ms;
+  out.flags = timeouts.flags();
   const auto shown = [](bool known, double value) {
     return known ? time_text(value * kMs) : std::string("not measured");
   };
@@ -353,6 +379,9 @@ std::string host_of(const std::string& url) { return std::string(split_url(url).
 
 std::vector<std::string> look_at_link(const std::string& url, const Findings& findings) {
   for (const PeerFindings& peer : findings.peers) {
+    if (peer.url == url &&
+        (peer.handshake_stalls || peer.outbound.blocked_bytes + peer.inbound.blocked_bytes > 0))
+      return {"tracepath", host_of(url)};
     if (peer.url == url && peer.round_trips.empty()) return {"ping", "-c", "4", host_of(url)};
   }
   return {"peerbench", "channels", "--target", url};

@@ -17,6 +17,7 @@
 #include <thread>
 
 #include "member_watch.h"
+#include "path_probe.h"
 #include "truss/measure/open_loop.h"
 #include "truss/net/http_client.h"
 #include "truss/peer/probe.h"
@@ -340,7 +341,8 @@ Result<Findings> examine(Runtime& runtime, const DoctorOptions& options, const T
   Findings out;
   const bool disk = !options.data_dir.empty();
   const bool peers = !options.peers.empty();
-  Parts parts(tick, 1 + (disk ? 1 : 0) + (peers ? 1 : 0));
+  Parts parts(tick,
+              1 + (disk ? 1 : 0) + (peers ? 1 : 0) + static_cast<double>(options.peers.size()));
   MemberWatch members(runtime, options);
   members.begin();
   if (disk) {
@@ -349,6 +351,12 @@ Result<Findings> examine(Runtime& runtime, const DoctorOptions& options, const T
   }
   if (peers && !parts.stopped()) {
     out.peers = probe_peers(runtime, options, parts.next());
+  }
+  // The peers take turns, because they may share this host's link.
+  for (PeerFindings& peer : out.peers) {
+    const Tick part = parts.next();
+    if (peer.clock_ahead && !parts.stopped()) probe_member_path(runtime, options, part, peer);
+    if (!peer.clock_ahead && !parts.stopped()) probe_stalled_handshake(runtime, options, peer);
   }
   if (!parts.stopped()) {
     out.processor = probe_processor(runtime.clock(), options.duration, parts.next());

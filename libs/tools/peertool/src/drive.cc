@@ -26,6 +26,16 @@ bool wait_ticking(Rig& rig, std::future<T>& future, Duration expected, const Tic
 
 }  // namespace
 
+void on_executor(Executor& executor, const std::function<void()>& body) {
+  std::promise<void> done;
+  auto future = done.get_future();
+  executor.post([&body, promise = std::move(done)]() mutable {
+    body();
+    promise.set_value();
+  });
+  await(executor, std::move(future));
+}
+
 void pause(Executor& executor, Clock& clock, Duration length) {
   std::promise<bool> over;
   auto future = over.get_future();

@@ -23,6 +23,11 @@ auto on_rig(Rig& rig, Body body) {
   return await(rig.executor(), std::move(future));
 }
 
+/// Runs `body` on the executor, and waits for it.
+void on_executor(Executor& executor, const std::function<void()>& body);
+
+inline double in_seconds(Duration time) { return std::chrono::duration<double>(time).count(); }
+
 /// Waits, by a timer of the executor.
 void pause(Executor& executor, Clock& clock, Duration length);
 

@@ -37,14 +37,19 @@ class Getter {
     return out;
   }
 
-  /// Blocks. Errors: as HttpClient; kUnavailable for any status but 200.
-  Result<net::HttpResponse> get(const std::string& url) {
+  /// Blocks. Errors: those of HttpClient.
+  Result<net::HttpResponse> fetch(net::HttpCall request) {
     const auto promise = std::make_shared<std::promise<Result<net::HttpResponse>>>();
     auto future = promise->get_future();
-    client_->fetch(call(url), [promise](Result<net::HttpResponse> got) {
+    client_->fetch(std::move(request), [promise](Result<net::HttpResponse> got) {
       promise->set_value(std::move(got));
     });
-    auto got = future.get();
+    return future.get();
+  }
+
+  /// Blocks. Errors: as HttpClient; kUnavailable for any status but 200.
+  Result<net::HttpResponse> get(const std::string& url) {
+    auto got = fetch(call(url));
     if (got && got->status != 200) {
       return fail(Code::kUnavailable,
                   url + ": the server responded with HTTP status " + std::to_string(got->status));

@@ -75,6 +75,10 @@ void MemberWatch::read(Subject& subject) {
   }
   const MonoTime now = clock_.now();
   MetricsText after(std::move(answer->body));
+  if (!after.sum("etcd_server_proposals_applied_total")) {
+    subject.findings.error = subject.findings.url + "/metrics does not have a member's metrics";
+    return;
+  }
   if (subject.read_at != MonoTime{}) {
     subject.findings.seconds = std::chrono::duration<double>(now - subject.read_at).count();
     compare_readings(subject.before, after, subject.findings);

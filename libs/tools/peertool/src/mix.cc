@@ -103,6 +103,8 @@ Result<Report> measure_mix(Rig& rig, const MixOptions& options, const Tick& tick
   Report report = new_report("mix", rig.subject(), rig.clock());
   report.notes = {"profile: " + (profile.name.empty() ? std::string("unnamed") : profile.name),
                   "messages dropped by full queues: " + std::to_string(rig.dropped() - dropped)};
+  const bool any_answered =
+      std::ranges::any_of(results, [](const auto& result) { return result.answered > 0; });
   for (std::size_t i = 0; i < parts.size(); ++i) {
     const bool append = parts[i].channel == Channel::kMsgApp;
     report.channels.push_back(
@@ -110,7 +112,7 @@ Result<Report> measure_mix(Rig& rig, const MixOptions& options, const Tick& tick
     report.series.push_back(series(report.channels.back().channel + " latency",
                                    rig.measured() + ", from the scheduled send time",
                                    results[i].batches, &results[i].closed_loop));
-    if (results[i].answered == 0) {
+    if (results[i].answered == 0 && results[i].started > 0 && !any_answered) {
       return fail(Code::kUnavailable, rig.subject() + ": no response on the " +
                                           report.channels.back().channel + " channel");
     }

@@ -59,6 +59,21 @@ Curve curve_of(const Series& series) {
   return out;
 }
 
+/// A measurement between two hosts has many curves, so only related ones share a panel.
+std::vector<std::vector<Curve>> panels_of(const Report& report) {
+  std::vector<std::vector<Curve>> out;
+  const Series* previous = nullptr;
+  for (const Series& s : report.series) {
+    if (s.latency.count == 0) continue;
+    if (previous == nullptr || out.back().size() == kColours.size() ||
+        (report.is_remote() && s.what != previous->what))
+      out.emplace_back();
+    out.back().push_back(curve_of(s));
+    previous = &s;
+  }
+  return out;
+}
+
 class Drawing {
  public:
   explicit Drawing(const std::vector<Curve>& curves) {
@@ -130,22 +145,26 @@ class Drawing {
 }  // namespace
 
 std::string svg(const Report& report) {
-  std::vector<Curve> curves;
-  for (const Series& s : report.series) {
-    if (s.latency.count > 0) curves.push_back(curve_of(s));
-  }
-  const Drawing drawing(curves);
+  constexpr std::size_t kPanelHeight = 330;
+  const auto panels = panels_of(report);
+  const std::string size =
+      "width=\"820\" height=\"" + std::to_string(70 + kPanelHeight * panels.size()) + "\"";
   std::string out =
-      "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"820\" height=\"400\" "
-      "font-family=\"sans-serif\" font-size=\"12\">\n<rect width=\"820\" height=\"400\" "
-      "fill=\"white\"/>\n" +
+      "<svg xmlns=\"http://www.w3.org/2000/svg\" " + size +
+      " font-family=\"sans-serif\" font-size=\"12\">\n<rect " + size + " fill=\"white\"/>\n" +
       Drawing::text(kLeft, 24, "start",
                     report.kind + ", " + report.subject + ", " + report.date +
                         (report.heartbeat.verdict.empty() ? "" : ": " + report.heartbeat.verdict)) +
       Drawing::text(kLeft, 42, "start",
                     report.machine + " (count by duration; both axes are logarithmic)");
-  if (!curves.empty()) out += drawing.axes();
-  for (std::size_t i = 0; i < curves.size(); ++i) out += drawing.draw(curves[i], i);
+  for (std::size_t panel = 0; panel < panels.size(); ++panel) {
+    const std::vector<Curve>& curves = panels[panel];
+    const Drawing drawing(curves);
+    out += "<g transform=\"translate(0," + std::to_string(kPanelHeight * panel) + ")\">\n" +
+           drawing.axes();
+    for (std::size_t i = 0; i < curves.size(); ++i) out += drawing.draw(curves[i], i);
+    out += "</g>\n";
+  }
   return out + "</svg>\n";
 }
 

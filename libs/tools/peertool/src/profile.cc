@@ -8,7 +8,7 @@
 #include <memory>
 #include <sstream>
 
-#include "one_line.h"
+#include "field_loader.h"
 #include "truss/common/saved_text.h"
 #include "truss/datadir/data_dir.h"
 #include "truss/raft/codec.h"
@@ -40,22 +40,25 @@ constexpr double kMostWeight = 1e12;
 
 Result<> check(const Profile& p, const std::string& path) {
   bool any = false;
-  for (const double rate : {p.heartbeats_per_second, p.appends_per_second, p.posts_per_second}) {
+  for (const auto& [key, rate] : {std::pair("heartbeats_per_second", p.heartbeats_per_second),
+                                  std::pair("appends_per_second", p.appends_per_second),
+                                  std::pair("posts_per_second", p.posts_per_second)}) {
     if (rate != 0 && !(rate >= kLeastRate && rate <= kMostRate)) {
       return fail(Code::kInvalidArgument,
-                  path + ": each rate must be 0, or between 0.1 and 1000000 per second");
+                  path + ": key `" + key + "` must be 0, or between 0.1 and 1000000 per second");
     }
     any = any || rate > 0;
   }
   if (!any)
     return fail(Code::kInvalidArgument, path + ": at least one rate must be greater than 0");
   double weights = 0;
-  for (const PayloadSize& s : p.append_sizes) {
-    if (!(s.weight >= 0 && s.weight <= kMostWeight) || s.bytes > kMostPayloadBytes) {
-      return fail(Code::kInvalidArgument, path +
-                                              ": each entry of append_sizes needs a weight from 0 "
-                                              "to 1e12 and at most 1048576 bytes");
-    }
+  for (std::size_t i = 0; i < p.append_sizes.size(); ++i) {
+    const PayloadSize& s = p.append_sizes[i];
+    const std::string entry = path + ": key `append_sizes[" + std::to_string(i) + "].";
+    if (s.bytes > kMostPayloadBytes)
+      return fail(Code::kInvalidArgument, entry + "bytes` must be at most 1048576");
+    if (!(s.weight >= 0 && s.weight <= kMostWeight))
+      return fail(Code::kInvalidArgument, entry + "weight` must be between 0 and 1e12");
     weights += s.weight;
   }
   if (!(weights > 0) || p.append_sizes.size() > kMostSizes) {
@@ -97,18 +100,10 @@ Result<OpenLog> open_log(FileSystem& files, const std::string& folder) {
 }  // namespace
 
 Result<Profile> parse_profile(const std::string& saved, const std::string& path) {
-  const std::string json = decode_saved_text(saved);
-  if (nesting(json) > kMostNesting)
-    return fail(Code::kCorruption, path + ": the JSON is nested too deeply");
-  Profile out;
-  try {
-    std::istringstream in(json);
-    cereal::JSONInputArchive archive(in);
-    serialize(archive, out);
-    out.name = path;
-  } catch (const std::exception& e) {
-    return fail(Code::kCorruption, path + ": invalid profile: " + why(e));
-  }
+  Profile out{.name = path};
+  const std::string error = FieldLoader::run(decode_saved_text(saved),
+                                             [&](FieldLoader& loader) { serialize(loader, out); });
+  if (!error.empty()) return fail(Code::kCorruption, path + ": invalid profile: " + error);
   TRUSS_TRY(check(out, path));
   return out;
 }

@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <cmath>
 
+#include "remote/link_text.h"
 #include "truss/common/log_text.h"
 #include "truss/peertool/report.h"
 #include "truss/tool/report.h"
@@ -114,9 +115,10 @@ std::string limits_text(const LimitsReport& l) {
 std::string heartbeat_text(const Report& report) {
   const HeartbeatReport& h = report.heartbeat;
   std::string out = "verdict: " + h.verdict + ": " + h.explanation + "\n\n";
-  out += text("snapshots: %llu of %s each, %.0f MB/s; heartbeats every %.3g ms\n",
-              static_cast<unsigned long long>(h.transfers),
-              binary_size_text(h.snapshot_bytes).c_str(), h.snapshot_mb_per_second, h.interval_ms);
+  out +=
+      text("snapshots: %llu of %s each, %s MB/s; heartbeats every %.3g ms\n",
+           static_cast<unsigned long long>(h.transfers), binary_size_text(h.snapshot_bytes).c_str(),
+           count_text(h.snapshot_mb_per_second).c_str(), h.interval_ms);
   out += text(
       "gaps during snapshots: %llu, p50 %.3g ms, p99 %.3g ms, p99.9 %.3g ms, longest %.3g ms\n",
       static_cast<unsigned long long>(h.gaps), h.gap_p50_ms, h.gap_p99_ms, h.gap_p999_ms,
@@ -198,6 +200,11 @@ namespace {
 std::string body_of(const Report& report, tool::Format format) {
   std::string out = report.kind + ": " + report.subject + "\n" + report.machine + "\n\n";
   const bool table = format == tool::Format::kTable;
+  if (report.is_remote()) {
+    if (report.heartbeat.gaps > 0)
+      out += (table ? heartbeat_table(report, format) : heartbeat_text(report)) + "\n";
+    return out + link_text(report, format);
+  }
   if (table && report.kind == "limits") return out + limits_table(report.limits, format);
   if (table && report.kind == "heartbeat") return out + heartbeat_table(report, format);
   if (report.kind == "limits") return out + limits_text(report.limits);
@@ -215,7 +222,8 @@ std::string body_of(const Report& report, tool::Format format) {
 
 std::string render(const Report& report, tool::Format format) {
   if (format == tool::Format::kJson) return to_json(report);
-  const std::string out = body_of(report, format);
+  std::string out = body_of(report, format);
+  for (const std::string& problem : report.problems) out += "problem: " + problem + "\n";
   return report.next.empty() ? out : out + "next: " + report.next + "\n";
 }
 

@@ -6,7 +6,9 @@
 #include <cereal/types/vector.hpp>
 #include <sstream>
 
+#include "field_loader.h"
 #include "one_line.h"
+#include "truss/common/log_text.h"
 #include "truss/common/saved_text.h"
 #include "truss/measure/resampling.h"
 #include "truss/measure/steadiness.h"
@@ -55,6 +57,35 @@ void serialize(Archive& archive, ChannelReport& c) {
           cereal::make_nvp("queue_wait", c.queue_wait),
           cereal::make_nvp("head_of_line", c.head_of_line),
           cereal::make_nvp("generator_lag", c.generator_lag));
+  if (Archive::is_saving::value && c.direction.empty()) return;
+  added_fields(archive, cereal::make_nvp("direction", c.direction),
+               cereal::make_nvp("payload_bytes", c.payload_bytes),
+               cereal::make_nvp("latency", c.latency), cereal::make_nvp("packets", c.packets),
+               cereal::make_nvp("retransmitted", c.retransmitted),
+               cereal::make_nvp("limit", c.limit));
+}
+
+template <class Archive>
+void serialize(Archive& archive, DirectionReport& d) {
+  archive(cereal::make_nvp("direction", d.direction), cereal::make_nvp("idle", d.idle),
+          cereal::make_nvp("during_snapshot", d.during_snapshot),
+          cereal::make_nvp("gap_max_ms", d.gap_max_ms),
+          cereal::make_nvp("bulk_mb_per_second", d.bulk_mb_per_second),
+          cereal::make_nvp("bulk_limit", d.bulk_limit),
+          cereal::make_nvp("transfer_seconds", d.transfer_seconds),
+          cereal::make_nvp("write_bytes", d.write_bytes),
+          cereal::make_nvp("writes_per_second", d.writes_per_second));
+}
+
+template <class Archive>
+void serialize(Archive& archive, LinkReport& l) {
+  archive(cereal::make_nvp("directions", l.directions),
+          cereal::make_nvp("heartbeat_interval_ms", l.heartbeat_interval_ms),
+          cereal::make_nvp("election_timeout_ms", l.election_timeout_ms),
+          cereal::make_nvp("flags", l.flags), cereal::make_nvp("write_bytes", l.write_bytes),
+          cereal::make_nvp("writes_per_second", l.writes_per_second),
+          cereal::make_nvp("database_bytes", l.database_bytes),
+          cereal::make_nvp("transfer_seconds", l.transfer_seconds));
 }
 
 namespace {
@@ -97,6 +128,9 @@ void serialize_report(Archive& archive, Report& r) {
   archive(cereal::make_nvp("channels", r.channels), cereal::make_nvp("series", r.series));
   // Earlier releases didn't write it.
   if constexpr (Archive::is_saving::value) archive(cereal::make_nvp("next", r.next));
+  added_fields(archive, cereal::make_nvp("problems", r.problems));
+  if (!Archive::is_saving::value || r.is_remote())
+    added_fields(archive, cereal::make_nvp("link", r.link));
 }
 
 Range in_microseconds(const measure::Interval& interval) {
@@ -152,6 +186,23 @@ std::vector<measure::Histogram> histograms(const Series& series) {
   return out;
 }
 
+std::string row_name(const ChannelReport& row) {
+  if (row.direction.empty()) return row.channel;
+  const std::uint64_t bytes = row.payload_bytes;
+  return row.direction + " " + row.channel + " " +
+         (bytes % 1024 == 0 ? binary_size_text(bytes) : std::to_string(bytes) + " B");
+}
+
+void note_lost_messages(Report& report) {
+  for (const ChannelReport& row : report.channels) {
+    // A message that a full queue has dropped can also count as unanswered.
+    const std::uint64_t lost = std::max({row.dropped, row.unfinished, row.sent - row.answered});
+    if (lost == 0) continue;
+    report.problems.push_back(row_name(row) + ": " + std::to_string(lost) +
+                              " messages failed, were dropped or did not arrive in time");
+  }
+}
+
 Report new_report(std::string kind, std::string subject, Clock& clock) {
   Report out;
   out.kind = std::move(kind);
@@ -175,10 +226,13 @@ namespace {
 
 // Far above what any run of peerbench writes; a file that claims more is none of its.
 constexpr std::size_t kMostSeries = 1000;
+constexpr std::size_t kMostChannels = 1000;
 constexpr std::size_t kMostBatches = 10'000;
 constexpr std::uint64_t kMostCount = std::uint64_t{1} << 40;
 
 Result<> check(const Report& report) {
+  if (report.channels.size() > kMostChannels || report.link.directions.size() > 2)
+    return fail(Code::kCorruption, "the report has too many `channels` or `link.directions`");
   if (report.series.size() > kMostSeries)
     return fail(
         Code::kCorruption,
@@ -203,42 +257,22 @@ Result<> check(const Report& report) {
   return {};
 }
 
-/// Of any kind that peerbench writes.
-struct Heading {
-  std::string schema;
-  std::string kind;
-};
-Heading heading_of(const std::string& text) {
-  Heading out;
-  std::istringstream in(text);
-  cereal::JSONInputArchive archive(in);
-  archive(cereal::make_nvp("schema", out.schema), cereal::make_nvp("kind", out.kind));
-  return out;
-}
-
 }  // namespace
 
 Result<Report> from_json(const std::string& saved, const std::string& path) {
-  const std::string text = decode_saved_text(saved);
-  if (nesting(text) > kMostNesting)
-    return fail(Code::kCorruption, path + ": the JSON is nested too deeply");
   Report out;
-  try {
-    const Heading heading = heading_of(text);
-    if (heading.schema != kSchema) {
-      return fail(Code::kCorruption, path + ": unsupported report schema `" + heading.schema +
-                                         "`, expected " + kSchema);
-    }
-    if (heading.kind == "doctor" || heading.kind == "comparison") {
-      return fail(Code::kFailedPrecondition, path + ": a report of kind `" + heading.kind +
-                                                 "` has no latency distributions to compare");
-    }
-    std::istringstream in(text);
-    cereal::JSONInputArchive archive(in);
-    serialize_report(archive, out);
-  } catch (const std::exception& e) {
-    return fail(Code::kCorruption, path + ": not a valid peerbench report: " + why(e));
+  const std::string error = FieldLoader::run(
+      decode_saved_text(saved), [&](FieldLoader& loader) { serialize_report(loader, out); });
+  if (out.schema != kSchema) {
+    return fail(Code::kCorruption, path + ": unsupported report schema " +
+                                       truss::quoted(out.schema) + ", expected " + kSchema);
   }
+  if (out.kind == "doctor" || out.kind == "comparison") {
+    return fail(Code::kFailedPrecondition, path + ": a report of kind `" + out.kind +
+                                               "` has no latency distributions to compare");
+  }
+  if (!error.empty())
+    return fail(Code::kCorruption, path + ": not a valid peerbench report: " + error);
   if (const auto good = check(out); !good) {
     return fail(Code::kCorruption, path + ": " + good.error().message);
   }

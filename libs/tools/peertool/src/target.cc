@@ -9,6 +9,7 @@
 #include "truss/peer/bodies.h"
 #include "truss/peer/probe.h"
 #include "truss/peer/text.h"
+#include "truss/tool/next.h"
 
 namespace truss::peertool {
 namespace {
@@ -56,11 +57,22 @@ class Target {
       report.series.push_back(requests("request on a fresh connection", path, fresh_, 0.5));
     }
     if (failed_ > 0) report.notes.push_back("requests that failed: " + std::to_string(failed_));
+    if (failed_ > 0) {
+      report.problems.push_back(std::to_string(failed_) + " requests failed or timed out");
+      if (peer_port)
+        report.next = tool::command_line({"peerbench", "doctor", "--peers", options_.url});
+    }
+    report.notes.emplace_back(
+        "to test the channels, run `peerbench serve` on that host, and use --remote");
     return report;
   }
 
  private:
-  Result<net::HttpResponse> get(const std::string& path) { return kept_.get(options_.url + path); }
+  Result<net::HttpResponse> get(const std::string& path) {
+    auto response = kept_.get(options_.url + path);
+    if (!response && response.error().code == Code::kDeadlineExceeded) ++failed_;
+    return response;
+  }
 
   Result<> look(Report& report) {
     TRUSS_ASSIGN(const net::HttpResponse version, get("/version"));
@@ -103,6 +115,7 @@ class Target {
   /// What the member itself says of its channels and its disk.
   void look_at_metrics(Report& report) {
     const auto answer = get("/metrics");
+    if (!answer && answer.error().code == Code::kDeadlineExceeded) return;
     if (!answer) {
       report.notes.push_back(
           "this URL does not serve /metrics; use the client URL to include metrics");

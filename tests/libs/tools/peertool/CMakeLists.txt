@@ -5,6 +5,8 @@ truss_test(peertool
     metrics_text_test.cc
     profile_test.cc
     report_test.cc
+    link_test.cc
+    path_probe_test.cc
   LINK peertool net peer tool wal truss_test_support)
 target_include_directories(tests-peertool PRIVATE ${PROJECT_SOURCE_DIR}/libs/tools/peertool/src)
 

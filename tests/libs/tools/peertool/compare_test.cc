@@ -56,7 +56,7 @@ TEST_CASE("what is less than 5 % is no difference, however clear") {
   CHECK(near->differences[0].verdict == "same");
 }
 
-TEST_CASE("a run that wasn't steady tells nothing, however slow it looks") {
+TEST_CASE("a run that wasn't steady cannot show a small difference") {
   Report unsteady = report(1'300'000, 3);
   unsteady.series[0].steady = false;
   const auto c = compare(report(1'000'000, 1), unsteady);
@@ -80,4 +80,22 @@ TEST_CASE("the comparison as JSON and text") {
   const auto c = compare(report(1'000'000, 1), report(1'300'000, 2));
   CHECK(render(*c, tool::Format::kJson).find("\"ratio_low_95\"") != std::string::npos);
   CHECK(render(*c, tool::Format::kText).find("slower") != std::string::npos);
+}
+
+TEST_CASE("compare: a large difference counts even in an unsteady or short run") {
+  for (const std::size_t batches : {std::size_t{2}, std::size_t{4}}) {
+    Report slow = report(71'000'000, 3, batches);
+    slow.series[0].steady = false;
+    CHECK(compare(report(1'000'000, 1, batches), slow)->verdict == "slower");
+    CHECK(compare(slow, report(1'000'000, 1, batches))->verdict == "faster");
+  }
+}
+
+TEST_CASE("compare: a link with the same latency and less throughput is slower") {
+  Report wide = report(1'000'000, 1, 4);
+  wide.link.directions = {{.direction = "inbound", .bulk_mb_per_second = 12}};
+  Report narrow = wide;
+  narrow.link.directions[0].bulk_mb_per_second = 6;
+  CHECK(compare(wide, from_json(to_json(narrow), "r").value())->verdict == "slower");
+  CHECK(compare(wide, wide)->verdict == "same");
 }

@@ -23,6 +23,8 @@ Findings good() {
                        .sent = 200,
                        .clock_ahead = 200us,
                        .clock_error = 200us});
+  out.peers[0].outbound =
+      out.peers[0].inbound = {.passed_bytes = 1u << 17, .bytes_per_second = 1e8, .packets = 1000};
   out.processor = {.stolen = 0.01, .wake_up = all(100us)};
   return out;
 }
@@ -204,4 +206,26 @@ TEST_CASE("doctor: CPU measures have descriptive labels in text and keep their n
   const std::string json = render(diagnosis, tool::Format::kJson);
   CHECK(json.find("\"name\": \"wanted and not got\"") != std::string::npos);
   CHECK(json.find("\"name\": \"taken by the host\"") != std::string::npos);
+}
+
+TEST_CASE("doctor: one failed request fails the network check") {
+  Findings findings = good();
+  findings.peers[0].sent = 1000;
+  findings.peers[0].failed = 1;
+  CHECK(worst(diagnose(findings)) == Verdict::kFail);
+}
+
+TEST_CASE("doctor: a warning does not hide a failure of the same check") {
+  Findings findings = good();
+  findings.processor = {.stolen = 0.45, .wake_up = all(40ms)};
+  CHECK(worst(diagnose(findings)) == Verdict::kFail);
+}
+
+TEST_CASE("doctor: a link that was not fully measured does not pass") {
+  Findings findings = good();
+  findings.peers[0].inbound = {};
+  const Diagnosis found = diagnose(findings);
+  CHECK(found.checks[1].verdict == "warn");
+  CHECK(found.checks[1].value.find("not measured: inbound") != std::string::npos);
+  CHECK(found.bottleneck == "none");
 }

@@ -82,3 +82,23 @@ TEST_CASE("no log is said") {
   PosixFileSystem files;
   CHECK(record_profile(files, dir.path()).error().code == Code::kNotFound);
 }
+
+TEST_CASE("profile: errors name the field, and whole numbers may have a fraction of zero") {
+  const auto with = [](const std::string& entry) {
+    return parse_profile(R"({"heartbeats_per_second": 1, "appends_per_second": 1,
+        "posts_per_second": 0, "append_sizes": [{"bytes": 1, "weight": 1}, )" +
+                             entry + "]}",
+                         "p");
+  };
+  CHECK(with(R"({"bytes": 5.0, "weight": 1})").value().append_sizes[1].bytes == 5);
+  CHECK(with(R"({"weight": 1, "bytes": 1e3})").value().append_sizes[1].bytes == 1000);
+  for (const std::string bytes : {"5.5", "-1", "\"5\"", "null", "[]", "1e30", "2000000"}) {
+    CAPTURE(bytes);
+    CHECK(with(R"({"weight": 1, "bytes": )" + bytes + "}")
+              .error()
+              .message.find("`append_sizes[1].bytes` must be") != std::string::npos);
+  }
+  CHECK(with(R"({"bytes": 5})").error().message.ends_with("`append_sizes[1].weight` is missing"));
+  CHECK(with("5").error().message.ends_with("`append_sizes[1]` must be an object"));
+  CHECK(with("{bytes}").error().message.find("line 2") != std::string::npos);
+}

@@ -69,8 +69,9 @@ TEST_CASE("a report is read as shells and editors save it") {
     REQUIRE(report.has_value());
     CHECK(report->kind == "channels");
   }
-  CHECK(from_json("{", "r.json").error().message ==
-        "r.json: not a valid peerbench report: the file is not a JSON object, or is corrupt");
+  CHECK(from_json("{", "r.json")
+            .error()
+            .message.starts_with("r.json: not a valid peerbench report: line 1 is not valid JSON"));
 }
 
 TEST_CASE("what is no report is said to be none") {

@@ -10,7 +10,7 @@ namespace truss::peertool {
 /// One quantile of one distribution that both runs have.
 struct Difference {
   std::string name{};
-  std::string quantile{};  ///< `p50`, `p99`, `p99.9`
+  std::string quantile{};  ///< `p50`, `p99`, `p99.9`, or `per MB` for the time at full load
   double earlier_us = 0;
   double later_us = 0;
   double ratio = 0;  ///< later / earlier
@@ -32,7 +32,8 @@ struct Comparison {
 };
 
 /// Distributions of the same name, by resampling their batches. A difference counts if its 95 %
-/// interval leaves out 1 and it is more than 5 %. Errors: kFailedPrecondition if the reports are
+/// interval leaves out 1 and it is more than 5 %. Unsteady and short runs need a much larger
+/// difference. Errors: kFailedPrecondition if the reports are
 /// of different kinds or share no distribution.
 Result<Comparison> compare(const Report& earlier, const Report& later);
 /// True if anything got slower.

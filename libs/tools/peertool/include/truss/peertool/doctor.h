@@ -27,6 +27,17 @@ struct DiskFindings {
   measure::Histogram syncs{};  ///< fdatasync of an append, without what we waited for a processor
   std::uint64_t free_bytes = 0;
 };
+/// Fewer packets say nothing about loss.
+inline constexpr std::uint64_t kMinPacketsForLoss = 100;
+/// One direction of the path to a peer.
+struct PathFindings {
+  std::uint64_t passed_bytes = 0;   ///< the largest burst that arrived
+  std::uint64_t blocked_bytes = 0;  ///< a size that never arrived although small ones did, or 0
+  double bytes_per_second = 0;
+  bool saturated = false;  ///< if false, `bytes_per_second` is only a lower bound
+  std::uint64_t packets = 0;
+  std::uint64_t lost_packets = 0;
+};
 struct PeerFindings {
   std::string url{};
   measure::Histogram round_trips{};  ///< from when a probe was due
@@ -35,6 +46,9 @@ struct PeerFindings {
   std::optional<Duration> clock_ahead{};  ///< its clock minus ours, from the quickest probe
   Duration clock_error{};                 ///< half that probe's round trip
   std::string error{};                    ///< of the last failure
+  PathFindings outbound{};
+  PathFindings inbound{};
+  bool handshake_stalls = false;  ///< the port responds to small packets, but TLS never completes
 };
 struct ProcessorFindings {
   double stolen = 0;             ///< share of busy time that we wanted and others had
@@ -76,7 +90,7 @@ std::string verdict_name(Verdict verdict);
 struct Measure {
   std::string name{};  ///< `fdatasync p99`
   double value = 0;
-  std::string unit{};  ///< `us`, `%`, `/s`; empty for a count
+  std::string unit{};  ///< `us`, `%`, `/s`, `s/MB`, `blocked`; empty for a count
   double warn = 0;
   double fail = 0;
 };
@@ -91,6 +105,8 @@ struct Check {
   std::string advice{};   ///< empty if it passes
   double severity = 0;    ///< value over the limit for a warning: above 1 is not good
   std::vector<Measure> measures{};
+  /// For a network check, any of `large packets dropped`, `packet loss` and `low bandwidth`.
+  std::vector<std::string> faults{};
 };
 
 struct Diagnosis {

@@ -78,6 +78,42 @@ struct ChannelReport {
   Figures queue_wait{};
   Figures head_of_line{};
   Figures generator_lag{};
+  // Only a measurement between two hosts sets the remaining fields.
+  std::string direction{};  ///< `outbound` or `inbound`
+  std::uint64_t payload_bytes = 0;
+  Figures latency{};
+  std::uint64_t packets = 0;  ///< the TCP packets that were sent at the highest rate
+  std::uint64_t retransmitted = 0;
+  std::string limit{};  ///< what kept the rate from being higher, such as `link` or `4 in flight`
+};
+
+/// Returns a name such as `outbound msgapp 256 B`, or only the channel if there is no direction.
+std::string row_name(const ChannelReport& row);
+
+/// One direction of the link between two hosts. A figure that was not measured is 0.
+struct DirectionReport {
+  std::string direction{};
+  Figures idle{};  ///< round trips of heartbeats
+  Figures during_snapshot{};
+  double gap_max_ms = 0;
+  double bulk_mb_per_second = 0;
+  std::string bulk_limit{};
+  double transfer_seconds = 0;
+  std::uint64_t write_bytes = 0;
+  double writes_per_second = 0;
+};
+
+/// What a measurement between two hosts means. The conclusions hold for the worse direction, and
+/// are empty if the run ended early.
+struct LinkReport {
+  std::vector<DirectionReport> directions{};
+  std::uint64_t heartbeat_interval_ms = 0;
+  std::uint64_t election_timeout_ms = 0;
+  std::string flags{};
+  std::uint64_t write_bytes = 0;
+  double writes_per_second = 0;
+  std::uint64_t database_bytes = 0;
+  double transfer_seconds = 0;
 };
 
 /// `heartbeat --during-snapshot`.
@@ -123,7 +159,14 @@ struct Report {
   HeartbeatReport heartbeat{};  ///< of that kind only; its keys lie at the top level
   LimitsReport limits{};        ///< likewise
   std::string next{};           ///< the command to type now; empty if all is well
+  LinkReport link{};
+  std::vector<std::string> problems{};  ///< what failed; any entry causes exit code 1
+
+  bool is_remote() const { return !link.directions.empty(); }
 };
+
+/// Adds a problem for each channel that lost messages.
+void note_lost_messages(Report& report);
 
 /// With kind, machine and date filled in.
 Report new_report(std::string kind, std::string subject, Clock& clock);

@@ -1,0 +1,43 @@
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "tcp_meter.h"
+#include "truss/peertool/doctor.h"
+
+namespace truss::peertool {
+
+/// The network path to a running member. Tests simulate it.
+class ProbedPath {
+ public:
+  struct Exchange {
+    Duration took{};
+    std::uint64_t received_bytes = 0;
+  };
+
+  virtual ~ProbedPath() = default;
+  /// Sends a request with about `out_bytes` of padding, for a response of about `in_bytes`.
+  /// Errors: kDeadlineExceeded after a timeout; kCanceled to stop the test; others.
+  virtual Result<Exchange> exchange(std::uint64_t out_bytes, std::uint64_t in_bytes) = 0;
+  virtual void rest(Duration time) = 0;
+  virtual TcpCounts packets() = 0;
+};
+
+/// A response is at most this many times as large as its request.
+inline constexpr std::uint64_t kResponseFactor = 6;
+
+/// Measures bandwidth, loss and large packets in both directions, with one request at a time.
+/// Requests stop growing once they occupy the link for 50 ms plus a round trip. Blocks for about
+/// `duration` and a few dozen round trips.
+void probe_path(ProbedPath& path, Duration duration, PeerFindings& out);
+
+/// Calls probe_path() for the peer port at `out.url`. It sends only GET requests.
+void probe_member_path(Runtime& runtime, const DoctorOptions& options, const Tick& tick,
+                       PeerFindings& out);
+
+/// For an https peer whose every request timed out: marks large packets as dropped if the port
+/// promptly rejects a small plain request. A TLS handshake needs packets of full size.
+void probe_stalled_handshake(Runtime& runtime, const DoctorOptions& options, PeerFindings& out);
+
+}  // namespace truss::peertool

@@ -1,0 +1,88 @@
+#include "path_verdict.h"
+
+#include <algorithm>
+
+#include "truss/common/log_text.h"
+#include "words.h"
+
+namespace truss::peertool {
+namespace {
+
+// A database of 2 GiB takes a quarter of an hour at 20 Mbit/s, and an hour at 5 Mbit/s.
+constexpr double kWarnSecondsPerMb = 8.0 / 20;
+constexpr double kFailSecondsPerMb = 8.0 / 5;
+constexpr std::uint64_t kEthernetMtu = 1500;
+/// Fewer lost packets can be chance.
+constexpr std::uint64_t kMinLostPackets = 3;
+
+void add_path_measure(const Measure& measure, const char* fault, const std::string& advice,
+                      PathVerdict& out) {
+  const auto other = std::ranges::find(out.measures, measure.unit, &Measure::unit);
+  if (other == out.measures.end()) {
+    out.measures.push_back(measure);
+  } else if (measure.value / measure.warn > other->value / other->warn) {
+    *other = measure;
+  }
+  if (measure.value <= measure.warn) return;
+  if (std::ranges::count(out.faults, fault) == 0) out.faults.emplace_back(fault);
+  out.advice.push_back(fault + advice);
+}
+
+void add_packet_size(bool blocked, const std::string& evidence, PathVerdict& out) {
+  constexpr double kAny = 0.001;  // This gives the fault a higher severity than its symptoms.
+  add_path_measure(
+      {"large packets", blocked ? 1.0 : 0.0, "blocked", kAny, kAny}, "large packets dropped",
+      evidence + ", so check the MTU of both hosts and of any tunnel, and allow ICMP", out);
+}
+
+void judge_packet_size(const PathFindings& path, const std::string& direction, PathVerdict& out) {
+  if (path.blocked_bytes == 0 && path.passed_bytes < kEthernetMtu)
+    return out.unmeasured.push_back(direction + " large packets");
+  add_packet_size(path.blocked_bytes > 0,
+                  " (" + direction + "): small requests arrive, but " +
+                      binary_size_text(path.blocked_bytes) + " never does",
+                  out);
+}
+
+void judge_loss(const PathFindings& path, const std::string& direction, PathVerdict& out) {
+  if (path.packets < kMinPacketsForLoss)
+    return out.unmeasured.push_back(direction + " packet loss");
+  const double percent_each = 100 / static_cast<double>(path.packets);
+  const double warn = std::max(0.5, static_cast<double>(kMinLostPackets - 1) * percent_each);
+  add_path_measure(
+      {"packet loss", static_cast<double>(path.lost_packets) * percent_each, "%", warn, 2},
+      "packet loss",
+      " (" + direction + "): " + std::to_string(path.lost_packets) + " of " +
+          std::to_string(path.packets) +
+          " packets, which also lowers the bandwidth, so look for congestion and interface errors",
+      out);
+}
+
+/// Bursts that did not fill the link give a lower bound, which can pass a link but not fail it.
+void judge_bandwidth(const PathFindings& path, const std::string& direction, PathVerdict& out) {
+  if (path.blocked_bytes > 0 ||
+      (!path.saturated && path.bytes_per_second < 1e6 / kWarnSecondsPerMb))
+    return out.unmeasured.push_back(direction + " bandwidth");
+  add_path_measure({path.saturated ? "bandwidth" : "bandwidth at least",
+                    1e6 / path.bytes_per_second, "s/MB", kWarnSecondsPerMb, kFailSecondsPerMb},
+                   "low bandwidth",
+                   " (" + direction + text("): %.3g Mbit/s", path.bytes_per_second * 8e-6) +
+                       " slows writes and snapshots, so look for a rate limit or other traffic",
+                   out);
+}
+
+}  // namespace
+
+PathVerdict judge_path(const PeerFindings& peer) {
+  PathVerdict out;
+  if (peer.handshake_stalls)
+    add_packet_size(true, ": the port responds to small packets, but the TLS handshake stalls",
+                    out);
+  for (const auto rule : {judge_packet_size, judge_loss, judge_bandwidth}) {
+    rule(peer.outbound, "outbound", out);
+    rule(peer.inbound, "inbound", out);
+  }
+  return out;
+}
+
+}  // namespace truss::peertool

@@ -1,0 +1,21 @@
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "truss/peertool/doctor.h"
+
+namespace truss::peertool {
+
+/// The part of a network check that concerns bandwidth, loss and large packets.
+struct PathVerdict {
+  std::vector<Measure> measures{};
+  std::vector<std::string> faults{};      ///< see Check::faults
+  std::vector<std::string> advice{};      ///< one sentence for each fault and direction
+  std::vector<std::string> unmeasured{};  ///< such as `inbound bandwidth`
+};
+
+/// Evaluates the results of probe_path(). Each measure is that of the worse direction.
+PathVerdict judge_path(const PeerFindings& peer);
+
+}  // namespace truss::peertool

@@ -1,0 +1,41 @@
+#pragma once
+
+#include <string>
+
+#include "words.h"
+
+namespace truss::peertool {
+
+/// What was observed while a channel ran at its highest rate. Shares are of the elapsed time.
+struct FullLoad {
+  std::string channel{};
+  double bytes_per_second = 0;
+  double in_flight = 0;  ///< the rate of messages times the idle round trip
+  std::size_t max_in_flight = 0;
+  double snapshot_rate = 0;  ///< the sender's limit in bytes per second, or 0
+  double window_limited = 0;
+  double buffer_limited = 0;
+  double sender_cpu = 0;
+  double receiver_cpu = 0;
+};
+
+/// Names what held a channel back. Returns `link` if nothing on the two hosts did.
+inline std::string name_limit(const FullLoad& load) {
+  constexpr double kNearly = 0.8;
+  constexpr double kOften = 0.25;
+  if (load.channel == "snapshot" && load.snapshot_rate > 0 &&
+      load.bytes_per_second > kNearly * load.snapshot_rate)
+    return "--snapshot-rate";
+  if (load.sender_cpu > kNearly) return "sender CPU";
+  if (load.receiver_cpu > kNearly) return "receiver CPU";
+  // A POST waits for its response, so its worker is idle for a round trip each time.
+  const double full =
+      (load.channel == "pipeline" ? 0.5 : kNearly) * static_cast<double>(load.max_in_flight);
+  if (load.max_in_flight > 0 && load.in_flight > full)
+    return text("%zu in flight", load.max_in_flight);
+  if (load.window_limited > kOften) return "tcp_rmem";
+  if (load.buffer_limited > kOften) return "tcp_wmem";
+  return "link";
+}
+
+}  // namespace truss::peertool

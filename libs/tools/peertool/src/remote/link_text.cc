@@ -1,0 +1,95 @@
+#include "remote/link_text.h"
+
+#include "truss/common/log_text.h"
+#include "truss/tool/report.h"
+#include "words.h"
+
+namespace truss::peertool {
+namespace {
+
+std::string rate_cell(double value) { return text(value >= 100 ? "%.0f" : "%.3g", value); }
+
+std::string time_cell(const Figures& all, double value) {
+  return all.count > 0 ? time_text(value) : "-";
+}
+
+std::string retransmitted_cell(const ChannelReport& row) {
+  if (row.packets == 0) return "-";
+  return text("%.2f%%",
+              100 * static_cast<double>(row.retransmitted) / static_cast<double>(row.packets));
+}
+
+std::string long_time_text(double seconds) {
+  if (seconds < 120) return rate_cell(seconds) + " s";
+  return seconds < 7200 ? rate_cell(seconds / 60) + " min" : rate_cell(seconds / 3600) + " h";
+}
+
+std::string direction_table(const Report& report, const std::string& direction,
+                            tool::Format format) {
+  tool::Table table({{direction, "channel"},
+                     {"size", "size"},
+                     {"msgs/s", "messages"},
+                     {"Mbit/s", "megabits"},
+                     {"p50", "p50"},
+                     {"p99", "p99"},
+                     {"retrans", "retransmitted"},
+                     {"limited by", "limit"}});
+  std::string untested;
+  for (const ChannelReport& row : report.channels) {
+    if (row.direction != direction) continue;
+    if (!row.driven) {
+      untested += direction + " " + row.channel + " (not tested): " + row.note + "\n";
+      continue;
+    }
+    const bool saturated = row.most_messages_per_second > 0;
+    table.add({row.channel, binary_size_text(row.payload_bytes),
+               rate_cell(saturated ? row.most_messages_per_second : row.messages_per_second),
+               rate_cell(8 * (saturated ? row.most_mb_per_second : row.mb_per_second)),
+               time_cell(row.latency, row.latency.p50_us),
+               row.latency.count > 1 ? time_text(row.latency.p99_us) : "-", retransmitted_cell(row),
+               saturated ? row.limit : "-"});
+  }
+  return (table.rows() > 0 ? table.render(format) : "") + untested + "\n";
+}
+
+std::string heartbeat_delay_table(const LinkReport& link, tool::Format format) {
+  tool::Table table(
+      {{"heartbeat round trip", "name"}, {"p50", "p50"}, {"p99", "p99"}, {"max", "max"}});
+  const auto add = [&](const std::string& name, const Figures& f) {
+    table.add({name, time_cell(f, f.p50_us), time_cell(f, f.p99_us), time_cell(f, f.max_us)});
+  };
+  for (const DirectionReport& way : link.directions) {
+    add(way.direction + ", idle", way.idle);
+    add(way.direction + ", during a snapshot", way.during_snapshot);
+  }
+  return table.render(format) + "\n";
+}
+
+std::string conclusions_text(const LinkReport& link) {
+  std::string out = "\n";
+  for (const DirectionReport& way : link.directions) {
+    if (!(way.bulk_mb_per_second > 0)) continue;
+    out += way.direction + " bulk throughput: " + rate_cell(8 * way.bulk_mb_per_second) +
+           " Mbit/s (limited by: " + way.bulk_limit + ")\n";
+  }
+  out += "set: " + link.flags + "\n";
+  if (link.writes_per_second > 0) {
+    out += "write rate: the link carries " + rate_cell(link.writes_per_second) + " writes of " +
+           binary_size_text(link.write_bytes) + " per second to one follower\n";
+  }
+  return out + "transfer: a database of " + binary_size_text(link.database_bytes) + " takes " +
+         long_time_text(link.transfer_seconds) + "\n";
+}
+
+}  // namespace
+
+std::string link_text(const Report& report, tool::Format format) {
+  std::string out;
+  for (const DirectionReport& way : report.link.directions)
+    out += direction_table(report, way.direction, format);
+  out += heartbeat_delay_table(report.link, format);
+  for (const std::string& note : report.notes) out += note + "\n";
+  return report.link.flags.empty() ? out : out + conclusions_text(report.link);
+}
+
+}  // namespace truss::peertool

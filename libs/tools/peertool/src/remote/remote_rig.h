@@ -1,0 +1,98 @@
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "lines.h"
+#include "remote/control_client.h"
+#include "remote/link_end.h"
+#include "truss/peertool/remote.h"
+#include "wait_meter.h"
+
+namespace truss::peertool {
+
+enum class Direction : std::uint8_t { kOutbound, kInbound };
+
+/// A session with a listener, as a rig that sends in one direction at a time.
+///
+/// Thread: as for Rig. The methods that Rig lacks block, and must not run on executor().
+class RemoteRig final : public Rig {
+ public:
+  struct Usage {
+    control::Counters sender{};
+    control::Counters receiver{};
+    MonoTime time{};
+  };
+
+  /// `go_on` is called on the owner's thread while it waits, and returns false to cancel.
+  RemoteRig(Runtime& runtime, const RemoteOptions& options, std::function<bool()> go_on);
+  ~RemoteRig() override;
+
+  /// Errors: as for measure_remote().
+  Result<> connect();
+  /// Sets the direction of all later messages.
+  void turn(Direction direction);
+  /// Whether the channel has a connection in the current direction. The receiver opens a stream,
+  /// and the sender opens the other connections. Heartbeats can always be sent: without their
+  /// stream, they use the control connection.
+  bool carries(Channel channel) const;
+  /// Returns why the listener cannot connect to this host, or an empty string if it can.
+  std::string call_back_problem() const;
+  /// Errors: kCanceled if `go_on` says so; kUnavailable if the session is lost.
+  Result<> status();
+  /// Evaluates `done` on executor() until it returns true. Returns false after `limit`.
+  /// Errors: those of status().
+  Result<bool> wait_until(const std::function<bool()>& done, Duration limit);
+  /// Reads the counters of both ends.
+  Result<Usage> usage();
+  /// Reconnects the streams, which discards the messages that they have queued.
+  Result<> discard_backlog();
+
+  std::string subject() const override { return options_.url; }
+  std::string measured() const override { return "round trip"; }
+  Executor& executor() override { return end_.thread(); }
+  Clock& clock() override { return runtime_.clock(); }
+  std::uint64_t open_line(Arrived arrived) override { return lines_.open(std::move(arrived)); }
+  void close_line(std::uint64_t line) override { lines_.close(line); }
+  void send(Channel channel, std::uint64_t line, std::uint64_t index,
+            std::size_t payload_bytes) override;
+  void send_snapshot(std::uint64_t bytes, std::function<void(bool)> done) override;
+  std::size_t wire_bytes(Channel channel, std::size_t payload_bytes) const override {
+    return LinkEnd::wire_bytes(channel, payload_bytes);
+  }
+  ChannelWaits waits(Channel channel) const override { return meter_.waits(channel); }
+  void reset_waits() override { meter_.reset(); }
+  /// Returns the sender's count at the last call of usage().
+  std::uint64_t dropped() const override { return dropped_; }
+
+ private:
+  Result<std::string> greet();
+  Result<> listen();
+  Result<> open_session();
+  Result<> connect_streams();
+  void receive(const control::Record& record);
+  void snapshot_sent(bool delivered);
+  void keep_alive();
+
+  Runtime& runtime_;
+  const RemoteOptions options_;
+  const std::function<bool()> go_on_;
+  const std::uint64_t id_;
+  std::string seen_host_;   ///< this host's address, as the listener sees it
+  std::string port_ = "0";  ///< stays 0 if that address is not local
+  std::uint64_t dropped_ = 0;
+  Lines lines_;
+  WaitMeter meter_;
+  LinkEnd end_;
+  std::unique_ptr<net::HttpClient> http_;
+
+  // Only executor() changes these.
+  std::shared_ptr<ControlClient> control_;
+  Direction direction_ = Direction::kOutbound;
+  std::optional<bool> called_back_;
+  control::Counters far_counters_{};
+  std::function<void(bool)> snapshot_done_;
+};
+
+}  // namespace truss::peertool

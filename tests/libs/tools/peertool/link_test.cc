@@ -1,0 +1,40 @@
+#include <doctest/doctest.h>
+
+#include "remote/control.h"
+#include "remote/link_limit.h"
+#include "timeouts.h"
+
+using namespace truss::peertool;
+
+TEST_CASE("link: a control record with a size out of range is rejected") {
+  const auto accepted = [](control::Kind kind, Channel channel, std::uint64_t size) {
+    std::string bytes;
+    control::append({kind, channel, size, 7}, bytes);
+    return control::Reader().read(bytes).has_value();
+  };
+  CHECK(accepted(control::Kind::kSend, Channel::kMsgApp, control::kMaxPayloadBytes));
+  CHECK_FALSE(accepted(control::Kind::kSend, Channel::kMsgApp, control::kMaxPayloadBytes + 1));
+  CHECK(accepted(control::Kind::kSend, Channel::kSnapshot, control::kMaxSnapshotBytes));
+  CHECK_FALSE(accepted(control::Kind::kSend, Channel::kSnapshot, 0));
+  CHECK_FALSE(accepted(control::Kind::kCounter, Channel::kSnapshot, control::kCounterCount));
+}
+
+TEST_CASE("link: the limit of a channel is named") {
+  CHECK(name_limit({.channel = "msgapp", .in_flight = 300, .max_in_flight = 2048}) == "link");
+  CHECK(name_limit({.channel = "msgapp", .in_flight = 2000, .max_in_flight = 2048}) ==
+        "2048 in flight");
+  CHECK(name_limit({.channel = "pipeline", .in_flight = 3, .max_in_flight = 4}) == "4 in flight");
+  CHECK(name_limit({.channel = "snapshot", .bytes_per_second = 99, .snapshot_rate = 100}) ==
+        "--snapshot-rate");
+  CHECK(name_limit({.channel = "snapshot", .bytes_per_second = 10, .snapshot_rate = 100}) ==
+        "link");
+  CHECK(name_limit({.window_limited = 0.9}) == "tcp_rmem");
+  CHECK(name_limit({.window_limited = 0.9, .receiver_cpu = 1}) == "receiver CPU");
+}
+
+TEST_CASE("link: the election timeout covers the delay during a snapshot") {
+  CHECK(recommend_timeouts(2, 0, 100).flags() ==
+        "--heartbeat-interval=100 --election-timeout=1000");
+  CHECK(recommend_timeouts(2, 0, 900).flags() ==
+        "--heartbeat-interval=100 --election-timeout=2700");
+}
