@@ -5,6 +5,8 @@
 #include "output_file.h"
 #include "session.h"
 #include "truss/bolttool/census.h"
+#include "truss/bolttool/edited_copy.h"
+#include "truss/snap/image.h"
 #include "truss/tool/next.h"
 #include "truss/tool/size_option.h"
 
@@ -59,6 +61,7 @@ Result<int> run_compact(Session& session, const CompactWanted& wanted, tool::Con
   TRUSS_TRY(check_numbers(wanted));
   if (wanted.out.dry_run) {
     return with_image(session, console, wanted.file, [&](const Image& image) -> Result<int> {
+      TRUSS_TRY(check_snapshot_hash(session.files, image));
       show_plan(session, image, wanted, console);
       return tool::kFine;
     });
@@ -68,6 +71,7 @@ Result<int> run_compact(Session& session, const CompactWanted& wanted, tool::Con
   const auto copy = [&](const std::string& path, Replacement& result) -> Result<> {
     TRUSS_ASSIGN(const Image image, Image::open(session.files, path, {}));
     if (!wanted.out.in_place) warn_of_newer_entries(session.files, console, image);
+    TRUSS_TRY(check_snapshot_hash(session.files, image));
     doubt = doubt_about_state(image);
     if (!doubt.empty() && wanted.out.in_place && wanted.out.discard) {
       return fail(Code::kFailedPrecondition,
@@ -80,7 +84,9 @@ Result<int> run_compact(Session& session, const CompactWanted& wanted, tool::Con
                             image.view().page_limit * image.page_size());
     options.progress = [&](std::uint64_t bytes) { progress.update(bytes); };
     TRUSS_ASSIGN(report, compact(image, result.file(), result.path(), options));
-
+    if (!snap::has_image_hash(image.file_bytes())) return {};
+    TRUSS_TRY(snap::write_image_hash(result.file(), report.new_bytes));
+    report.new_bytes += snap::kImageHashBytes;
     return {};
   };
   TRUSS_ASSIGN(const Written written,

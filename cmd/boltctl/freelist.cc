@@ -5,6 +5,7 @@
 #include "session.h"
 #include "truss/bolt/bolt.h"
 #include "truss/bolttool/census.h"
+#include "truss/bolttool/edited_copy.h"
 #include "truss/bolttool/surgery.h"
 
 namespace truss::boltctl {
@@ -91,15 +92,18 @@ Result<int> convert(Session& session, const FreelistWanted& wanted, tool::Consol
   std::string doubt;
   const auto write = [&](const std::string& path, Replacement& result) -> Result<> {
     TRUSS_ASSIGN(const Image image, Image::open(session.files, path, {}));
+    TRUSS_TRY(check_snapshot_hash(session.files, image));
     doubt = doubt_about_state(image);
     TRUSS_TRY(copy_file(session.files, path, result.file()));
     if (bolt::freelist_out_of_range(image.meta()))
       TRUSS_TRY(abandon_freelist(image, result.file()));
-    return result.lend([&](const std::string& copy) -> Result<> {
+    const auto rewrite = [&](const std::string& copy) -> Result<> {
       TRUSS_ASSIGN(auto db,
                    bolt::DB::open(session.temporaries, copy, {.no_freelist_sync = !synced}));
       return db->rewrite_freelist();
-    });
+    };
+    TRUSS_TRY(result.lend(rewrite));
+    return finish_edited_copy(session.files, image, Edit::kContents, result.file(), result.path());
   };
   TRUSS_ASSIGN(const Written written,
                write_output(session, console, wanted.file, wanted.out, write));

@@ -6,6 +6,7 @@
 #include "session.h"
 #include "truss/bolt/bolt.h"
 #include "truss/bolt/check.h"
+#include "truss/bolttool/edited_copy.h"
 #include "truss/bolttool/etcd.h"
 #include "truss/bolttool/move_bucket.h"
 #include "truss/bolttool/typed_names.h"
@@ -28,10 +29,11 @@ using Operation =
     std::function<Result<>(Session&, const Image&, const SurgeryArguments&, Replacement&)>;
 
 /// Checks the file at `path` and adds the remaining errors to the report, because one surgery
-/// operation rarely repairs everything.
-void add_state(tool::Record& record, Session& session, const std::string& path) {
+/// operation rarely repairs everything. Returns the exit code.
+int add_state(tool::Record& record, Session& session, const std::string& path) {
   std::string first;
   std::uint64_t faults = 1;
+  Result<> hash;
   if (auto image = Image::open(session.files, path, {})) {
     faults = bolt::check_state(image->view(), image->meta(), session.environment.threads,
                                [&](const std::string& fault) {
@@ -39,11 +41,18 @@ void add_state(tool::Record& record, Session& session, const std::string& path) 
                                });
     if (const std::string doubt = doubt_about_state(*image); !doubt.empty() && ++faults == 1)
       first = doubt;
+    hash = check_snapshot_hash(session.files, *image);
+    if (!hash && ++faults == 1) first = hash.error().message;
   } else {
     first = image.error().message;
   }
   record.add("errors remaining", "faults", faults);
   if (!first.empty()) record.add("first error", "firstFault", first);
+  if (hash) return tool::kFine;
+  record.add("caution", "caution",
+             std::string("the input snapshot's SHA-256 hash is wrong, so any value may be corrupt; "
+                         "the copy keeps that hash"));
+  return tool::kFoundWrong;
 }
 
 Result<int> operate(Session& session, const SurgeryArguments& arguments, const Operation& operation,
@@ -51,9 +60,12 @@ Result<int> operate(Session& session, const SurgeryArguments& arguments, const O
   const auto write = [&](const std::string& path, Replacement& result) -> Result<> {
     TRUSS_ASSIGN(const Image image, Image::open(session.files, path, {}));
     TRUSS_TRY(copy_file(session.files, path, result.file()));
-    return operation(session, image, arguments, result);
+    TRUSS_TRY(operation(session, image, arguments, result));
+    const Edit edit = arguments.bucket.empty() ? Edit::kPages : Edit::kContents;
+    return finish_edited_copy(session.files, image, edit, result.file(), result.path());
   };
   tool::Record record;
+  int code = tool::kFine;
   if (arguments.out.dry_run) {
     // A dry run performs the operation on a temporary copy and then deletes the copy.
     const std::string path = db_path(session.files, arguments.file);
@@ -61,18 +73,18 @@ Result<int> operate(Session& session, const SurgeryArguments& arguments, const O
     TRUSS_ASSIGN(Replacement scratch,
                  write_scratch(session, console, arguments.file, arguments.out, write));
     record.add("would write", "file", target);
-    add_state(record, session, scratch.path());
+    code = add_state(record, session, scratch.path());
   } else {
     TRUSS_ASSIGN(const Written written,
                  write_output(session, console, arguments.file, arguments.out, write));
     record.add("written", "file", written.path);
     if (!written.original.empty()) record.add("original", "original", written.original);
-    add_state(record, session, written.path);
+    code = add_state(record, session, written.path);
   }
   if (arguments.stayed > 0)
     record.add("pairs not moved because of key conflicts", "stayed", arguments.stayed);
   console.out << record.render(session.output.format());
-  return tool::kFine;
+  return code;
 }
 
 tool::Command& add(tool::Command& surgery, Session& session, const char* name, const char* summary,

@@ -49,6 +49,12 @@ class Database final : public DB {
   /// Dies of a fault in the state just committed. The writer's turn is the caller's.
   void check_committed();
 
+  // -- unused_space.cc
+  /// The caller must have the writer's turn.
+  const Freelist& freelist() const { return writer_->freelist; }
+  /// Zeroes some free pages from `next` on, and advances `next`. Returns whether more remain.
+  Result<bool> erase_free_pages(std::uint64_t& next);
+
   // -- commit.cc
   Result<> sync() override;
   /// Errors: kResourceExhausted if the file would pass max_size_bytes.

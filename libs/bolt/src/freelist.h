@@ -58,6 +58,11 @@ class Freelist {
   std::uint64_t pending_count() const { return pending_count_; }
   /// Free and pending pages as runs, ascending.
   std::vector<Run> all_runs() const;
+  /// Visits the free runs in ascending order, without the pending ones.
+  template <class Visit>
+  void for_each_free(const Visit& visit) const {
+    spans_.for_each(visit);
+  }
   bool is_free(std::uint64_t page) const { return page < high_water_ && test(page); }
 
  private:

@@ -2,6 +2,7 @@
 
 #include "database.h"
 #include "truss/bolt/image_verifier.h"
+#include "truss/bolt/unused_space.h"
 
 // The image of a read transaction: what `etcdctl snapshot save` puts before its hash.
 namespace truss::bolt {
@@ -36,9 +37,13 @@ Result<> Tx::write_to(const std::function<Result<>(ByteView piece)>& sink) {
   TRUSS_TRY(sink(head));
   const View& view = impl_->view;
   ImageVerifier verifier(*this);
+  TRUSS_TRY(verifier.check(0, head));
+  TRUSS_ASSIGN(const UnusedPages unused, UnusedPages::of_tree(view, impl_->meta));
+  std::string piece;
   const std::uint64_t end = size_bytes();
   for (std::uint64_t at = 2 * view.page_size; at < end; at += kPiece) {
-    const ByteView piece(view.base + at, std::min(kPiece, end - at));
+    piece.assign(view.base + at, std::min(kPiece, end - at));
+    unused.blank(at, piece);
     TRUSS_TRY(verifier.check(at, piece));
     TRUSS_TRY(sink(piece));
   }

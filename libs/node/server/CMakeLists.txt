@@ -73,5 +73,6 @@ truss_library(server
     src/serve/renewal_forwarder.cc
     src/apply/deferred_response.cc
     src/members/removal.cc
+    src/serve/defragmenter.cc
   PUBLIC recovery common raft cluster mvcc lease auth apply datadir
   PRIVATE wal snap bolt schema absl::flat_hash_map)

@@ -24,5 +24,6 @@ truss_library(bolttool
     src/growth.cc
     src/bench.cc
     src/salvage_history.cc
+    src/edited_copy.cc
   PUBLIC bolt tool common waltool
-  PRIVATE schema absl::flat_hash_map absl::flat_hash_set)
+  PRIVATE snap schema absl::flat_hash_map absl::flat_hash_set)

@@ -314,7 +314,8 @@ void Node::make_requests() {
   maintenance_.reset(new MaintenanceRequests(
       {*member_, *maintenance_executor_, *backend_executor_, waiters_, state_.alarms, *state_.quota,
        *state_.users, *state_.backend, *state_.store, *raft_, repair_desk_.counts(),
-       [this] { return upkeep_->diverging_keys(); }}));
+       [this] { return upkeep_->diverging_keys(); },
+       [this](Defragmenter::Done done) { checkpoint_writer_->discard(std::move(done)); }}));
   slots_ = std::make_unique<SlotRequests>(*member_, *maintenance_executor_, *state_.store);
   peers_.reset(new PeerRequests({*member_, *leases_, *members_, *downgrades_, *maintenance_,
                                  *slots_, *snapshots_, repair_desk_}));

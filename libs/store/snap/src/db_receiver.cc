@@ -92,6 +92,12 @@ std::unique_ptr<DbReceiver> DbReceiver::resume(FileSystem& fs, const std::string
   return receiver;
 }
 
+std::optional<raft::Index> DbReceiver::resumable_index(FileSystem& fs, const std::string& dir) {
+  const auto checksums = fs.open(join_path(dir, kChecksumsName), {});
+  const auto header = checksums ? TransferHeader::read(**checksums) : std::nullopt;
+  return header ? std::optional(raft::Index(header->tag.back())) : std::nullopt;
+}
+
 /// The last block is always received again: a sender takes the full size for a finished transfer.
 void DbReceiver::skip_intact_blocks() {
   std::string stored(TransferHeader::kCrcBytes, '\0');

@@ -66,6 +66,21 @@ Result<ImageInfo> verify_image(FileSystem& fs, const std::string& path,
                                      "; the snapshot is corrupt, so use another copy");
 }
 
+Result<ImageHash> write_image_hash(File& file, std::uint64_t image_bytes) {
+  ImageHasher hasher;
+  std::string chunk;
+  for (std::uint64_t offset = 0; offset < image_bytes; offset += chunk.size()) {
+    chunk.resize(std::min<std::uint64_t>(kChunkBytes, image_bytes - offset));
+    TRUSS_ASSIGN(const std::size_t got, file.pread(chunk, offset));
+    if (got < chunk.size())
+      return fail(Code::kCorruption, "the new snapshot shrank while its hash was being computed");
+    hasher.update(chunk);
+  }
+  const ImageHash hash = hasher.finish();
+  TRUSS_TRY(file.pwrite({hash.data(), hash.size()}, image_bytes));
+  return hash;
+}
+
 ImageWriter::ImageWriter(FileSystem& fs, std::string path, std::unique_ptr<File> file)
     : fs_(&fs), path_(std::move(path)), file_(std::move(file)) {}
 

@@ -1,6 +1,8 @@
 #include "free_pages.h"
 
 #include "truss/bolt/builder.h"
+#include "truss/bolt/meta_pages.h"
+#include "truss/bolt/unused_space.h"
 #include "truss/common/own_files.h"
 #include "truss/snaptool/records.h"
 
@@ -27,22 +29,6 @@ Result<> copy_bucket(const bolt::Bucket& from, bolt::Builder& to, MemorySparer& 
   return {};
 }
 
-/// Appends the SHA-256 trailer. The image has to be read back to compute the hash, because the meta
-/// pages are at the start of the file but are written last.
-Result<snap::ImageInfo> append_trailer(File& file) {
-  snap::ImageInfo info{.hashed = true};
-  snap::ImageHasher hasher;
-  std::string chunk(1 << 20, '\0');
-  for (std::size_t got = chunk.size(); got == chunk.size(); info.image_bytes += got) {
-    TRUSS_ASSIGN(got, file.pread(chunk, info.image_bytes));
-    hasher.update({chunk.data(), got});
-  }
-  info.hash = hasher.finish();
-  TRUSS_TRY(file.pwrite({info.hash.data(), info.hash.size()}, info.image_bytes));
-  TRUSS_TRY(file.sync());
-  return info;
-}
-
 }  // namespace
 
 Result<snap::ImageInfo> copy_without_free_pages(FileSystem& fs, const std::string& from,
@@ -56,7 +42,24 @@ Result<snap::ImageInfo> copy_without_free_pages(FileSystem& fs, const std::strin
   MemorySparer memory(source.tx());
   TRUSS_TRY(copy_bucket(source.tx().top(), builder, memory));
   TRUSS_TRY(builder.finish());
-  return append_trailer(*file);
+  TRUSS_ASSIGN(const std::uint64_t size, file->size());
+  TRUSS_ASSIGN(const snap::ImageHash hash, snap::write_image_hash(*file, size));
+  TRUSS_TRY(file->sync());
+  return snap::ImageInfo{size, true, hash};
+}
+
+Result<> erase_free_pages(FileSystem& fs, const std::string& path, snap::ImageHash& hash) {
+  TRUSS_ASSIGN(const auto file, fs.open(path, {.write = true}));
+  TRUSS_ASSIGN(const std::string head, bolt::read_head(*file));
+  // Only Truss writes checksums, and it sends zeros in place of free pages.
+  const auto choice = bolt::choose_meta(head, path);
+  if (!choice || choice->meta.root_checksum) return {};
+  const Result<bool> changed = bolt::erase_unused_space(*file, path);
+  if (!changed && changed.error().code != Code::kCorruption) return Unexpected(changed.error());
+  if (!changed.value_or(false)) return {};
+  TRUSS_ASSIGN(const std::uint64_t size, file->size());
+  TRUSS_ASSIGN(hash, snap::write_image_hash(*file, size - snap::kImageHashBytes));
+  return file->sync();
 }
 
 }  // namespace truss::snaptool

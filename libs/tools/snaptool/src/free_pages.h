@@ -13,4 +13,8 @@ namespace truss::snaptool {
 Result<snap::ImageInfo> copy_without_free_pages(FileSystem& fs, const std::string& from,
                                                 const std::string& to);
 
+/// Zeroes the free pages of a verified snapshot from etcd, and updates its trailer and `hash`. A
+/// corrupt database stays as it is. Errors: I/O. Durability: the contents are synced on return.
+Result<> erase_free_pages(FileSystem& fs, const std::string& path, snap::ImageHash& hash);
+
 }  // namespace truss::snaptool

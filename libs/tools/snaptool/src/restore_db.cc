@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "image_sink.h"
+#include "truss/bolt/unused_space.h"
 #include "truss/cluster/member_json.h"
 #include "truss/schema/buckets.h"
 #include "truss/schema/history.h"
@@ -54,6 +55,14 @@ Result<> walk_pages(DbFile& file, bolt::PageSet& reached) {
   if (!whole || meta.freelist != bolt::kNoFreelist) return check_pages(file);
   if (bolt::walk_tree(file.tx().view(), meta, true, 1, reached).empty()) return {};
   return check_pages(file);  // names the first fault, and how many there are
+}
+
+/// A snapshot from etcd or from an earlier release has deleted data in its free pages.
+Result<> erase_unused(const bolt::Tx& tx, const bolt::PageSet& reached, File& source, File& copy) {
+  const bool walked = tx.meta().freelist == bolt::kNoFreelist;
+  TRUSS_ASSIGN(const auto unused, walked ? bolt::UnusedPages(reached, tx.view().page_size)
+                                         : bolt::UnusedPages::of_tree(tx.view(), tx.meta()));
+  return unused.erase(source, copy).map([](bool) {});
 }
 
 /// Empties a bucket, or makes it.
@@ -125,6 +134,8 @@ Result<bolt::PageSet> copy_image(FileSystem& fs, const RestoreOptions& options,
   TRUSS_TRY(locked.if_unchanged(copied));
   if (check) TRUSS_TRY(compare_trailer(*source, image, sink->hasher().finish(), path));
   TRUSS_TRY(pages);
+  TRUSS_ASSIGN(const auto restored, fs.open(target, {.write = true}));
+  TRUSS_TRY(locked.if_unchanged(erase_unused(locked.tx(), reached, *source, *restored)));
   return reached;
 }
 

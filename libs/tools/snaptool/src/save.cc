@@ -74,6 +74,7 @@ Result<Saved> save_once(FileSystem& fs, client::Client& member, const SaveOption
   if (options.drop_free_pages && has_many_free_pages(member, out.image_bytes)) {
     drop_free_pages(fs, part, out);
   }
+  if (options.drop_free_pages) TRUSS_TRY(erase_free_pages(fs, part, out.hash));
   TRUSS_TRY(fs.rename(part, options.path));
   TRUSS_TRY(fs.sync_dir(parent_path(options.path)));
   return out;

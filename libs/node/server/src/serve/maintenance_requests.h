@@ -2,9 +2,10 @@
 
 #include <memory>
 
-#include "truss/recovery/repair_desk.h"
+#include "serve/defragmenter.h"
 #include "serve/proposer.h"
 #include "truss/mvcc/store.h"
+#include "truss/recovery/repair_desk.h"
 
 namespace truss::server {
 
@@ -24,6 +25,7 @@ class MaintenanceRequests final : public Maintenance {
     RaftLoop& raft;
     const RepairCounts& repairs;
     std::function<std::vector<DivergingKeys>()> diverging_keys;
+    std::function<void(Defragmenter::Done)> discard_checkpoint;
   };
   explicit MaintenanceRequests(Parts parts) : p_(parts), member_(parts.member) {}
 
@@ -37,13 +39,12 @@ class MaintenanceRequests final : public Maintenance {
   Result<std::unique_ptr<SnapshotReader>> open_snapshot() override;
 
  private:
-  /// Waits for a running compaction until `latest`. Thread: the backend executor.
-  void begin_defragmentation(MonoTime latest, std::function<void(Result<>)> done);
-
   std::string storage_version() const;
 
   const Parts p_;
   ThisMember& member_;
+  Defragmenter defragmenter_{
+      {member_, p_.backend_executor, p_.backend, p_.store, p_.discard_checkpoint}};
 };
 
 }  // namespace truss::server

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "truss/bolt/image_verifier.h"
+#include "truss/bolt/unused_space.h"
 #include "truss/mvcc/backend.h"
 #include "truss/server/server.h"
 
@@ -11,7 +12,7 @@ namespace truss::server {
 
 /// Reads the image of a pinned view piece by piece: its first piece (with both meta pages) as bolt
 /// makes it, the rest straight from the file, whose pinned pages no commit overwrites. Pages that
-/// are free in the view may change meanwhile; nothing in it refers to them. Reading fails with
+/// are free in the view are read as zeros, because they hold deleted data. Reading fails with
 /// kCorruption before the last byte of a corrupt page is returned.
 class FileSnapshotReader final : public SnapshotReader {
  public:
@@ -24,11 +25,12 @@ class FileSnapshotReader final : public SnapshotReader {
   Result<std::size_t> read_at(std::uint64_t offset, std::span<char> into) override;
 
  private:
-  FileSnapshotReader(mvcc::Backend::Snapshot view, std::string head);
+  FileSnapshotReader(mvcc::Backend::Snapshot view, std::string head, bolt::UnusedPages unused);
 
   mvcc::Backend::Snapshot view_;
   bolt::ImageVerifier verifier_;
   const std::string head_;
+  const bolt::UnusedPages unused_;
   const std::uint64_t size_;
 };
 

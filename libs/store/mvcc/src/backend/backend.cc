@@ -236,7 +236,8 @@ void Backend::update(std::function<Result<>(bolt::Tx&)> change,
 }
 
 void Backend::defragment(std::function<void(Result<>)> done) {
-  impl_->post([impl = impl_, done = std::move(done)] { impl->defragment(done, false); });
+  impl_->post(
+      [impl = impl_, done = std::move(done)] { impl->defragment(done, Impl::Method::kShrink); });
 }
 
 Result<> Backend::defragment() {

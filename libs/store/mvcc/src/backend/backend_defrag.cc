@@ -13,15 +13,25 @@ constexpr int kMaxPasses = 5;
 /// Pages that readers still use cannot be truncated. Defragmentation waits briefly for them.
 constexpr Duration kReaderPause = std::chrono::milliseconds(20);
 constexpr int kMaxPauses = 100;
+constexpr Duration kMaxErasureWait = std::chrono::seconds(30);
 constexpr Duration kShrinkRetryPause = std::chrono::seconds(30);
 
 }  // namespace
 
-void Backend::Impl::defragment(std::function<void(Result<>)> done, bool by_copy) {
-  if (defragmentation) return defragmentation->done.push_back(std::move(done));
+void Backend::Impl::defragment(std::function<void(Result<>)> done, Method method) {
+  if (defragmentation && defragmentation->erasure) {
+    // The running erasure does not cover what has been deleted since it began.
+    return defragmentation->done.push_back(
+        [this, done, method](const Result<>&) { defragment(done, method); });
+  }
+  if (defragmentation) {
+    defragmentation->erases |= method != Method::kShrink;
+    return defragmentation->done.push_back(std::move(done));
+  }
   const bolt::Stats now = db->stats();
   defragmentation = Defragmentation{};
   defragmentation->start = clock.now();
+  defragmentation->erases = method != Method::kShrink;
   defragmentation->before = now;
   defragmentation->last_size = now.size_bytes;
   defragmentation->done.push_back(std::move(done));
@@ -33,7 +43,7 @@ void Backend::Impl::defragment(std::function<void(Result<>)> done, bool by_copy)
                                 {"current-db-size", size},
                                 {"current-db-size-in-use-bytes", now.in_use_bytes},
                                 {"current-db-size-in-use", in_use}});
-  by_copy ? begin_copy() : defragment_step(true);
+  method == Method::kCopy ? begin_copy() : defragment_step(true);
 }
 
 void Backend::Impl::defragment_step(bool from_start) {
@@ -55,7 +65,23 @@ void Backend::Impl::defragment_step(bool from_start) {
   const std::uint64_t last = std::exchange(defragmentation->last_size, size);
   if (++defragmentation->passes <= kMaxPasses && size < last - last / 16)
     return schedule_step(true);
-  end_defragmentation({});
+  if (!defragmentation->erases) return end_defragmentation({});
+  defragmentation->erasure.emplace();
+  erase_step(clock.now() + kMaxErasureWait);
+}
+
+void Backend::Impl::erase_step(MonoTime deadline) {
+  using enum bolt::OnlineErasure::Status;
+  drop_file_view();
+  const auto status = defragmentation->erasure->step(*db);
+  if (!status || *status == kDone) return end_defragmentation(status.map([](auto) {}));
+  if (*status == kBlocked && clock.now() >= deadline) {
+    return end_defragmentation(fail(Code::kUnavailable,
+                                    "cannot erase deleted data that a snapshot transfer or a long "
+                                    "read still uses; defragment again when it has finished"));
+  }
+  executor.post_at(clock.now() + (*status == kBlocked ? kReaderPause : Duration()),
+                   [impl = shared_from_this(), deadline] { impl->erase_step(deadline); });
 }
 
 void Backend::Impl::end_defragmentation(const Result<>& outcome) {

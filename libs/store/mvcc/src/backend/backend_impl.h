@@ -15,6 +15,7 @@
 #include "backend/database_copy.h"
 #include "backend/scrubber.h"
 #include "shared_mutex.h"
+#include "truss/bolt/unused_space.h"
 #include "truss/mvcc/backend.h"
 
 namespace truss::mvcc {
@@ -96,7 +97,8 @@ struct Backend::Impl : std::enable_shared_from_this<Backend::Impl> {
   void run_update(const std::function<Result<>(bolt::Tx&)>& change,
                   const std::function<void(Result<>)>& done);
   // Thread of the following functions: backend.
-  void defragment(std::function<void(Result<>)> done, bool by_copy);
+  enum class Method : std::uint8_t { kShrink, kShrinkAndErase, kCopy };
+  void defragment(std::function<void(Result<>)> done, Method method);
   void begin_copy();
   void copy_step();
   Result<> switch_to_copy();
@@ -104,6 +106,7 @@ struct Backend::Impl : std::enable_shared_from_this<Backend::Impl> {
   void abandon_copy();
   void end_copy();
   void defragment_step(bool from_start);
+  void erase_step(MonoTime deadline);
   void end_defragmentation(const Result<>& outcome);
   /// Has the file go on growing smaller though nobody writes.
   void defragment_when_idle();
@@ -165,6 +168,8 @@ struct Backend::Impl : std::enable_shared_from_this<Backend::Impl> {
     std::uint64_t last_size = 0;  ///< when the present pass began
     int passes = 1;
     int pauses = 0;
+    bool erases = false;
+    std::optional<bolt::OnlineErasure> erasure;  ///< set once the file has shrunk
     std::vector<std::function<void(Result<>)>> done;
   };
   std::optional<Defragmentation> defragmentation;

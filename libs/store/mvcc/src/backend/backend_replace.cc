@@ -16,6 +16,7 @@ void Backend::replace(std::string received, std::shared_ptr<const bolt::KnownLea
 void Backend::Impl::run_replace(const std::string& received, const bolt::KnownLeaves* leaves,
                                 const Prepare& prepare) {
   if (copy) abandon_copy();
+  if (defragmentation && defragmentation->erasure) defragmentation->erasure.emplace();
   const auto attempt = [&]() -> Result<> {
     TRUSS_TRY(fs.rename(received, options.path));
     TRUSS_TRY(fs.sync_dir(parent_path(options.path)));

@@ -25,7 +25,14 @@ Result<DatabaseReaders> open_copy(FileSystem& fs, const BackendOptions& options)
 }  // namespace
 
 void Backend::rewrite(std::function<void(Result<>)> done) {
-  impl_->post([impl = impl_, done = std::move(done)] { impl->defragment(done, true); });
+  impl_->post(
+      [impl = impl_, done = std::move(done)] { impl->defragment(done, Impl::Method::kCopy); });
+}
+
+void Backend::rewrite_in_place(std::function<void(Result<>)> done) {
+  impl_->post([impl = impl_, done = std::move(done)] {
+    impl->defragment(done, Impl::Method::kShrinkAndErase);
+  });
 }
 
 void Backend::Impl::begin_copy() {

@@ -60,6 +60,14 @@ class CheckpointWriter::Impl {
     schedule({});
   }
 
+  void discard(std::function<void(Result<>)> done) {
+    p_.executor.post([this, done = std::move(done)] {
+      file_.reset();  // The next poll then starts over.
+      const Result<> cleared = clear();
+      done(cleared && exists(p_.fs, p_.dir) ? p_.fs.sync_dir(p_.dir) : cleared);
+    });
+  }
+
   void finish() {
     const MonoTime deadline = p_.clock.now() + kMaxFinishTime;
     count_writes();
@@ -221,6 +229,10 @@ class CheckpointWriter::Impl {
 CheckpointWriter::CheckpointWriter(Parts parts, LoadedIndex* loaded)
     : impl_(std::make_unique<Impl>(std::move(parts), loaded)) {}
 CheckpointWriter::~CheckpointWriter() = default;
+
+void CheckpointWriter::discard(std::function<void(Result<>)> done) {
+  impl_->discard(std::move(done));
+}
 
 void CheckpointWriter::finish() { impl_->finish(); }
 

@@ -68,6 +68,11 @@ void Store::Impl::refuse_compaction(bool past, const Result<>& why, CompactionCa
   past ? enqueue_compaction({-1, -1}, {why, std::move(done)}) : done(why);
 }
 
+void Store::finish_compactions(std::function<void()> done) {
+  impl_->enqueue_compaction({.revision = -1, .urgent = true},
+                            {{}, [done = std::move(done)](const Result<>&) { done(); }});
+}
+
 Result<> Store::Impl::check_compaction(std::int64_t revision) const {
   if (revision <= compacted) return Unexpected(errors::compacted());
   if (revision > current) return Unexpected(errors::future_revision());
@@ -106,7 +111,7 @@ std::int64_t Store::Impl::previous_compaction() {
 bool Store::Impl::compaction_overdue() {
   std::lock_guard lock(jobs_mutex);
   return std::any_of(jobs.begin() + 1, jobs.end(),
-                     [](const CompactionJob& job) { return job.revision >= 0; });
+                     [](const CompactionJob& job) { return job.revision >= 0 || job.urgent; });
 }
 
 void Store::Impl::forget_compactions() {

@@ -35,6 +35,7 @@ struct CompactionJob {
     Store::CompactionCallback done;
   };
   std::vector<Waiter> waiters{};
+  bool urgent = false;  ///< The jobs before this one run at full speed.
 };
 
 /// How far a compaction has read the records, and what it has found.

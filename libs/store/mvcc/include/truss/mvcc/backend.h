@@ -223,6 +223,7 @@ class Backend {
     Result<> write_to(const std::function<Result<>(ByteView piece)>& queue) {
       return tx_.write_to(queue);
     }
+    bolt::DB& db() { return *db_; }
     bolt::Tx& tx() { return tx_; }
     /// The file that holds the pages of tx().
     const DatabaseReaders& readers() const { return readers_; }
@@ -250,9 +251,12 @@ class Backend {
   Result<> defragment();
   /// Defragments by writing a new file sequentially, which takes far fewer disk operations but
   /// needs space for a second copy. Reads and batch commits continue, and update() waits. If the
-  /// copy fails, the file is defragmented in place. `done` runs on the backend executor.
+  /// copy fails, it continues like rewrite_in_place(). `done` runs on the backend executor.
   /// Durability: the new file is on disk under the name of the old one.
   void rewrite(std::function<void(Result<>)> done);
+  /// Works like defragment(), and then overwrites all unused pages with zeros.
+  /// Errors: kUnavailable if an older reader stays open for 30 seconds; those of a commit.
+  void rewrite_in_place(std::function<void(Result<>)> done);
 
   /// Makes the index of a database that is to take the place of this one; must call `adopt` once,
   /// under whatever lock makes index and database change together.

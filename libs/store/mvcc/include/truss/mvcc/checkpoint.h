@@ -53,6 +53,9 @@ class CheckpointWriter {
   CheckpointWriter(Parts parts, LoadedIndex* loaded);
   ~CheckpointWriter();
 
+  /// Removes all segments, which may name deleted keys, and begins a new checkpoint. `done` runs on
+  /// the executor, when the removal is durable. Errors: I/O. Thread: any.
+  void discard(std::function<void(Result<>)> done);
   /// Describes the remaining leaves, for a few seconds at most. The executor must be stopped.
   void finish();
 

@@ -237,6 +237,8 @@ class Store {
   std::shared_ptr<const cluster::SlotHashes> slot_hashes(std::int64_t revision) const;
   /// Some compaction hasn't ended yet.
   bool compacting() const;
+  /// Runs the compactions that have been accepted at full speed, and then `done`. Thread: any.
+  void finish_compactions(std::function<void()> done);
   /// Reads on for one slice, of a thousand records or a MiB. True: done, slot_hashes() has them.
   /// Errors: compacted (which found them as well), future_revision, kCorruption.
   Result<bool> scan_slots(SlotScan& scan);

@@ -44,7 +44,7 @@ class DbWatcher {
 class DbReceiver {
  public:
   static constexpr std::size_t kBlock = 1u << 20;
-  /// Numbers with which the caller identifies a transfer.
+  /// Numbers with which the caller identifies a transfer. The last one is the snapshot's index.
   using Tag = std::array<std::uint64_t, 4>;
 
   /// Makes the file. `dir` must exist.
@@ -59,6 +59,8 @@ class DbReceiver {
   /// block is read and verified, and the transfer continues at the first one that is not intact.
   /// Returns null, and removes the files, if nothing can be resumed.
   static std::unique_ptr<DbReceiver> resume(FileSystem& fs, const std::string& dir);
+  /// Returns the index of the snapshot whose resumable transfer is in `dir`, if there is one.
+  static std::optional<raft::Index> resumable_index(FileSystem& fs, const std::string& dir);
   ~DbReceiver();
   DbReceiver(const DbReceiver&) = delete;
   DbReceiver& operator=(const DbReceiver&) = delete;

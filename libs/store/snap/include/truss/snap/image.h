@@ -50,6 +50,10 @@ Result<ImageInfo> verify_image(
     FileSystem& fs, const std::string& path,
     const std::function<void(std::uint64_t done, std::uint64_t total)>& progress = {});
 
+/// Hashes the first `image_bytes` of `file`, and writes the trailer after them.
+/// Errors: I/O. Durability: none.
+Result<ImageHash> write_image_hash(File& file, std::uint64_t image_bytes);
+
 /// Writes a snapshot file: `PATH.part`, then on finish() trailer, fsync, rename, directory sync.
 /// Dropped before finish(), it leaves the `.part` file.
 class ImageWriter {

@@ -1,0 +1,38 @@
+#pragma once
+
+#include <functional>
+#include <memory>
+
+#include "members/this_member.h"
+#include "truss/mvcc/store.h"
+
+namespace truss::server {
+
+/// Serves an operator's request to defragment. When it succeeds, the data that earlier requests
+/// have removed is neither in the database nor in a file that was derived from it.
+/// Lives on: the backend executor; run() may be called from any thread.
+class Defragmenter {
+ public:
+  using Done = std::function<void(Result<>)>;
+  struct Parts {
+    ThisMember& member;
+    Executor& executor;
+    mvcc::Backend& backend;
+    mvcc::Store& store;
+    std::function<void(Done)> discard_checkpoint;  ///< see CheckpointWriter::discard()
+  };
+  explicit Defragmenter(Parts parts) : p_(std::move(parts)) {}
+
+  void run(Done done);
+
+ private:
+  using Flag = std::shared_ptr<std::atomic<bool>>;
+
+  void await_removals(const Flag& removed, MonoTime start, Done done);
+  bool has_space_for_copy() const;
+  Result<> remove_received_databases() const;
+
+  const Parts p_;
+};
+
+}  // namespace truss::server
