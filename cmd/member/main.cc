@@ -167,6 +167,10 @@ int main(int argc, char** argv) {
   if (auto* exit = std::get_if<member::Exit>(&made)) return refuse(*exit, *log, **logger);
   auto& options = std::get<member::Options>(made);
   options.api.command_line = {argv, argv + argc};
+  if (!options.server.force_new_cluster) {
+    options.restart_command = words;
+    options.restart_command.insert(options.restart_command.begin(), argv[0]);
+  }
   member::add_otel_variables(environment(), options);
   member::fit_to_resources(system_resource_sources(), memory_limit_given, options, **logger);
   if (const auto opened = open_audit_log(options); !opened) {

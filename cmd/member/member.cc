@@ -9,6 +9,7 @@
 
 #include "descriptors.h"
 #include "options/urls.h"
+#include "restart.h"
 #include "secrets.h"
 #include "signals.h"
 #include "truss/api/open_ended.h"
@@ -196,6 +197,9 @@ Result<> Member::start_server() {
     return rejoin::connect_to_member(files, runtime.clock(), options.rejoin_credentials, url, id)
         .and_then([&](const auto& peer) { return rejoin::download_snapshot(*peer, files, path); });
   };
+  const auto restart = [this](std::string_view why) {
+    if (!options.restart_command.empty()) restart_process(options.restart_command, why, logger);
+  };
   const auto discard_database = [this] {
     discards_database = true;
     raise_stop_signal();
@@ -206,7 +210,7 @@ Result<> Member::start_server() {
                server::Server::start(
                    options.server, {runtime, data_files, random, logger, process, peers, queries,
                                     *tokens, &data_files, free_bytes_in, &early_peer_port, download,
-                                    discard_database, identify_file}));
+                                    discard_database, identify_file, restart}));
   for (const std::string& dir : {paths.member, paths.snap, paths.wal}) pinned_directories.pin(dir);
   warn_if_open(files, options.server.data_dir, logger);
   warn_if_open(files, options.server.wal_dir, logger);

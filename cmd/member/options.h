@@ -46,6 +46,8 @@ struct Options {
 
   /// Of gRPC, plain HTTP and metrics.
   std::vector<std::string> all_client_urls() const;
+  /// The command line, including its passwords. It is empty if it must not run a second time.
+  std::vector<std::string> restart_command;
 };
 
 /// Turns settings into options, with etcd's validation. Exit: code 1 and one line.

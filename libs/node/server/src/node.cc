@@ -43,6 +43,7 @@ mvcc::BackendOptions backend_options(const ThisMember& member) {
   options.bolt.on_corruption = [&files = member.env.files,
                                 marker = mvcc::checkpoint_marker(member.dir.checkpoint())](
                                    const bolt::Corruption&) { (void)files.remove(marker); };
+  options.on_corrupt_commit = [&member](std::string_view why) { member.restart_if_alone(why); };
   options.bolt.walk_threads = config.processors;
   options.bolt.initial_mmap_size = config.backend_initial_mmap_bytes;
   if (options.bolt.initial_mmap_size == 0) {

@@ -6,11 +6,11 @@
 #include <utility>
 
 #include "apply/deferred_response.h"
-#include "truss/recovery/known_peers.h"
 #include "requests/request_id.h"
 #include "truss/apply/v2_keys.h"
 #include "truss/common/log_text.h"
 #include "truss/raft/codec.h"
+#include "truss/recovery/known_peers.h"
 #include "truss/server/errors.h"
 #include "truss/snap/v2_store.h"
 
@@ -325,6 +325,7 @@ bool ApplyLoop::apply_to_data(const LogRequest& request) {
   Applier::Answer answer = applier_.apply(request, applied_ + 1, &reads);
   const bool succeeded = answer.has_value();
   if (!succeeded && answer.error().code == Code::kCorruption) {
+    member_.restart_if_alone(answer.error().message);
     member_.env.process.fatal("the database is corrupt: " + answer.error().message +
                               "; see docs/guides/repair.md");
   }

@@ -51,4 +51,8 @@ bool ThisMember::awake() const {
          now - since >= 2 * config.election_timeout;
 }
 
+void ThisMember::restart_if_alone(std::string_view why) const {
+  if (env.restart && config.auto_repair && !stopping && other_members().empty()) env.restart(why);
+}
+
 }  // namespace truss::server

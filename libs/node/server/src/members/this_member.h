@@ -32,6 +32,9 @@ struct ThisMember {
   bool awake() const;
   /// Whether the other voters with disk space form a majority, or may yet turn out to.
   bool others_may_have_space() const;
+  /// Leaves a corrupt database to the repairs of a start. A single member restarts in its process,
+  /// because its cluster is down until then. If this function returns, the caller ends the process.
+  void restart_if_alone(std::string_view why) const;
 
   const Config config;
   const DataDir dir;

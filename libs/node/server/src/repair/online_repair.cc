@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "truss/bolt/verify.h"
+#include "truss/recovery/record_matching.h"
 #include "truss/recovery/unreadable_pages.h"
 
 namespace truss::server {
@@ -40,7 +41,11 @@ bool OnlineRepair::persists(const bolt::Corruption& corruption) const {
 
 void OnlineRepair::note(const bolt::Corruption& corruption) {
   const bool known = std::ranges::count(corrupt_, corruption.page, &bolt::Corruption::page) > 0;
-  if (known || corrupt_.size() >= kMaxNotedPages || !persists(corruption)) return;
+  if (known || corrupt_.size() >= kMaxNotedPages) return;
+  if (!persists(corruption)) {
+    if (corrupt_.empty()) p_.backend.verify_again();
+    return;
+  }
   corrupt_.push_back(corruption);
   if (corrupt_.size() > 1) return;
   const std::string summary = damage_of(corrupt_).summary;
@@ -70,6 +75,7 @@ void OnlineRepair::attempt() {
   if (member_.stopping) return;
   // A snapshot from the leader, a write or a compaction may have replaced the corrupt pages.
   if (std::ranges::none_of(corrupt_, [this](const auto& page) { return persists(page); })) {
+    p_.backend.verify_again();
     return finish();
   }
   if (!member_.config.auto_repair) return retry("");
@@ -92,6 +98,7 @@ void OnlineRepair::pause_and_pin(PeerOffers offers) {
 }
 
 void OnlineRepair::rebuild(Result<std::shared_ptr<DatabaseView>> view, PeerOffers offers) {
+  if (!view) member_.restart_if_alone(view.error().message);
   if (!view) return give_up("the state of the database is unknown: " + view.error().message);
   const auto wal = [this,
                     survey = std::make_shared<std::optional<WalSurvey>>()]() -> const WalSurvey& {
@@ -100,6 +107,9 @@ void OnlineRepair::rebuild(Result<std::shared_ptr<DatabaseView>> view, PeerOffer
   };
   for (RecordSource& source : offers.sources) source = bridged_by_wal(std::move(source), wal);
   offers.sources.insert(offers.sources.begin(), local_source(p_.desk, "this member", *view));
+  if (auto from_wal = matching_source(p_.desk, member_.env.files, member_.dir.db, (*view)->state(),
+                                      {}, member_.dir.wal))
+    offers.sources.push_back(*std::move(from_wal));
   DatabaseRebuild::begin(member_.env.for_recovery(), rebuilt_db_path(member_.dir.snap),
                          (*view)->state(), std::move(offers.sources),
                          [this, unreachable = offers.unreachable](auto outcome) {
@@ -119,8 +129,10 @@ void OnlineRepair::rebuilt(DatabaseRebuild::Outcome outcome, std::size_t unreach
   });
   if (kept) return install(outcome.suppliers, *kept);
   (void)member_.env.files.remove(rebuilt_db_path(member_.dir.snap));
-  p_.resume(false);
   const Error& error = kept.error();
+  // Further commits would take away the older root, from which a start can replay the WAL.
+  if (error.code == Code::kDataLoss) member_.restart_if_alone(damage_of(corrupt_).summary);
+  p_.resume(false);
   const bool may_return = unreachable > 0 && outcome.bucket == schema::BucketId::kKey;
   const bool futile = (error.code == Code::kDataLoss && !may_return) || error.sys_errno == EIO;
   if (futile && ++futile_attempts_ >= kMaxAttempts) return give_up(error.message);

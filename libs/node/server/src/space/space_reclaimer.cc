@@ -27,16 +27,19 @@ SpaceReclaimer::SpaceReclaimer(Parts parts)
     : p_(parts),
       member_(parts.member),
       purger_({p_.purge_executor, member_.clock(), member_.env.files, member_.logger(),
-               member_.dir.wal, member_.dir.snap, 1, 0, Duration{}}) {}
+               member_.dir.wal, member_.dir.snap, 1, 0, Duration{},
+               [this] { return must_keep_wal(); }}) {}
+
+/// The WAL may hold the only good copy of a record in an unverified or corrupt page.
+bool SpaceReclaimer::must_keep_wal() const {
+  return p_.backend.verification() != mvcc::Verification::kIntact && !member_.status.disk_full;
+}
 
 void SpaceReclaimer::purge_wal() {
   if (member_.config.max_wals == 0) return;
   const auto segments = wal::list_segments(member_.env.files, member_.dir.wal);
   if (!segments || segments->size() <= 1) return;
-  // The WAL may hold the only good copy of a record in an unverified or corrupt page.
-  if (p_.backend.verification() != mvcc::Verification::kIntact && !member_.status.disk_full) {
-    return p_.backend.expedite_verification();
-  }
+  if (must_keep_wal()) return p_.backend.expedite_verification();
   request_snapshot(segments->back().first_index);
   rewrite_older_root();
   purger_.purge(older_root_);

@@ -27,6 +27,7 @@ class SpaceReclaimer {
   void shrink_database();
 
  private:
+  bool must_keep_wal() const;
   void request_snapshot(raft::Index tail_start);
   void rewrite_older_root();
 

@@ -21,7 +21,7 @@ void Purger::begin(raft::Index older_root) {
 
 void Purger::purge_segments() {
   under_way_ = false;
-  if (parts_.max_wals == 0) return;
+  if (parts_.max_wals == 0 || parts_.is_needed()) return;
   const auto gone =
       wal::purge(parts_.files, parts_.wal_dir,
                  {.max_wals = parts_.max_wals, .older_root = replay_floor(), .most = 1});

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <string>
 
 #include "truss/common/clock.h"
@@ -28,6 +29,8 @@ class Purger {
     std::uint32_t max_wals = 5;   ///< 0: all stay
     std::uint32_t max_snaps = 5;  ///< 0: all stay
     Duration pause;               ///< between two segments
+    /// Whether the database may need every segment for a repair. It is asked before each one.
+    std::function<bool()> is_needed = [] { return false; };
   };
   explicit Purger(Parts parts);
 

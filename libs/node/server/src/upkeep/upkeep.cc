@@ -16,7 +16,7 @@ constexpr Duration kLongestInterval = std::chrono::hours(1);
 constexpr Duration kAdvanceCheck = std::chrono::milliseconds(50);
 /// Heavy writes must not pile up WAL segments for a whole interval.
 constexpr std::uint64_t kWalBytesPerPurge = 32 << 20;
-/// The WAL may grow by this many segments while it is kept for a repair of the database.
+/// When the WAL has grown by this many segments, the database is verified at full speed.
 constexpr std::uint64_t kExtraSegments = 4;
 constexpr Duration kJobRetry = 2 * kVersionCheck;
 constexpr int kAdvanceTries = 100;
@@ -36,7 +36,8 @@ Upkeep::Upkeep(Parts parts)
       peer_urls_(member_),
       purger_({p_.purge_executor, member_.clock(), member_.env.files, member_.logger(),
                member_.dir.wal, member_.dir.snap, member_.config.max_wals,
-               member_.config.max_snapshots, member_.config.purge_pause}) {}
+               member_.config.max_snapshots, member_.config.purge_pause,
+               [this] { return p_.backend.verification() != mvcc::Verification::kIntact; }}) {}
 
 void Upkeep::start() {
   started_ = member_.clock().now();
@@ -85,11 +86,6 @@ void Upkeep::purge() {
 bool Upkeep::database_may_need_wal() {
   const Config& config = member_.config;
   const mvcc::Verification state = p_.backend.verification();
-  if (state == mvcc::Verification::kCorrupt) {
-    return member_.status.wal_bytes - wal_bytes_before_corruption_ <
-           kExtraSegments * config.wal_segment_bytes;
-  }
-  wal_bytes_before_corruption_ = member_.status.wal_bytes;
   if (state == mvcc::Verification::kIntact || config.max_wals == 0) return false;
   p_.purge_executor.post([this, limit = config.max_wals + kExtraSegments] {
     const auto segments = wal::list_segments(member_.env.files, member_.dir.wal);

@@ -85,8 +85,6 @@ class Upkeep final : public ApplyLoop::Listener {
   PeerUrlCheck peer_urls_;
   Purger purger_;
   std::uint64_t next_purge_at_wal_bytes_ = 0;  ///< The first purge is due at the start.
-  /// The bytes written to the WAL when the database was last not known to be corrupt.
-  std::uint64_t wal_bytes_before_corruption_ = 0;
   bool published_ = false;
   int checks_without_leader_ = 0;
   std::function<void()> leader_lost_;

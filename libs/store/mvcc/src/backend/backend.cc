@@ -126,6 +126,9 @@ void Backend::set_corruption_listener(bolt::CorruptionListener listener) {
 
 Verification Backend::verification() const { return impl_->scrubber->verification(); }
 void Backend::expedite_verification() { impl_->scrubber->expedite(); }
+void Backend::verify_again() {
+  impl_->post([scrubber = impl_->scrubber] { scrubber->start_over(); });
+}
 IoBudget& Backend::io_budget() const { return *impl_->options.io_budget; }
 
 Backend::Hold::Hold(Backend& backend) : backend_(backend) {

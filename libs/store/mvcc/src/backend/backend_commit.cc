@@ -88,6 +88,8 @@ void Backend::Impl::commit_front() {
   in_use_before_commit = UINT64_MAX;
   if (!written) {
     if (is_out_of_space(written.error())) return wait_for_space();
+    if (written.error().code == Code::kCorruption && options.on_corrupt_commit)
+      options.on_corrupt_commit(written.error().message);
     process.fatal("backend commit: " + written.error().message);
   }
   metrics.commits.add(clock.now() - start);

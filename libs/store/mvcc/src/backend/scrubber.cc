@@ -53,6 +53,12 @@ void Scrubber::expedite() {
   if (verification_ == Verification::kPending && !expedited_.exchange(true)) schedule(clock_.now());
 }
 
+void Scrubber::start_over() {
+  if (verification_ != Verification::kCorrupt) return;
+  expedited_ = false;
+  watch(db_.lock(), readers_, true);
+}
+
 void Scrubber::schedule(MonoTime when) {
   executor_.post_at(when, [weak = weak_from_this(), number = ++scheduled_] {
     if (const auto self = weak.lock(); self && self->scheduled_ == number) self->step();

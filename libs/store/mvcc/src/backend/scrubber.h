@@ -31,6 +31,8 @@ class Scrubber : public std::enable_shared_from_this<Scrubber> {
   /// See Backend::verification() and Backend::expedite_verification(). Thread: any.
   Verification verification() const { return verification_; }
   void expedite();
+  /// See Backend::verify_again().
+  void start_over();
   /// Ends the background work. Thread: any.
   void stop() { stopped_ = true; }
 

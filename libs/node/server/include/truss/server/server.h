@@ -48,6 +48,8 @@ struct Environment {
   /// Identifies a path in `files`. If it is null, no directory is recognized as a copy, and a
   /// missing WAL is never replaced.
   IdentifyFile identify_file = nullptr;
+  /// Starts the member again in this process, as after a crash. Returns only if it cannot.
+  std::function<void(std::string_view why)> restart = nullptr;
 
   recovery::Services for_recovery() const {
     return {runtime,           files,        logger, process, queries, free_bytes, extension_port,

@@ -43,6 +43,8 @@ struct BackendOptions {
   /// The memory of one batch, which a single apply can exceed. There are at most three batches, and
   /// a commit makes two copies of one. It also limits what one commit of a compaction rewrites.
   std::uint64_t max_batch_bytes = 32 << 20;
+  /// Called before a corrupt page in a commit ends the process. May be null.
+  std::function<void(std::string_view why)> on_corrupt_commit{};
 };
 
 /// What is known about the pages that the database had when it was opened.
@@ -144,6 +146,8 @@ class Backend {
   Verification verification() const;
   /// Completes a pending verification without pauses, even if the scrub is disabled. Thread: any.
   void expedite_verification();
+  /// Makes the verification pending again, because the corrupt pages are gone. Thread: any.
+  void verify_again();
   IoBudget& io_budget() const;
 
   // --- Writing. Thread: apply.
