@@ -174,6 +174,7 @@ void Database::sync_commit(const char* what) {
 }
 
 void Database::sync_data(const char* what) {
+  TRUSS_CHECK(!dead_, "a failed write or sync would be retried");
   if (auto synced = file_->sync_data(); !synced) die(what, synced.error());
   syncs_.fetch_add(1, std::memory_order_relaxed);
 }
@@ -214,6 +215,10 @@ void Database::cut(const Meta& next) {
   const bool worthwhile =
       excess > 0 && (cutting_ || excess >= std::min(kGrowStep, file_bytes_ / 4));
   const std::uint64_t step = std::min(excess, kCutStep);
+  for (const std::uint64_t kept : {next.high_water, state_.meta.high_water, highest_read()}) {
+    TRUSS_CHECK(step == 0 || kept * page_size_ <= file_bytes_ - step,
+                "a page of the last two commits or of a reader would be truncated");
+  }
   const bool cut = worthwhile && file_->truncate(file_bytes_ - step).has_value();
   if (cut) file_bytes_ -= step;
   cutting_ = cut && step < excess;

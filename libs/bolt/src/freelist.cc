@@ -142,7 +142,10 @@ void Freelist::release(std::span<const std::uint64_t> readers, std::uint64_t new
     again.insert(again.end(), it->second.begin(), it->second.end());
     it = blocked_.erase(it);
   }
-  for (const Freed& freed : again) place(freed, readers);
+  for (const Freed& freed : again) {
+    TRUSS_CHECK(freed.freed_by != newest, "a page of the previous commit would be reused");
+    place(freed, readers);
+  }
   forget_allocations(readers);
 }
 

@@ -30,6 +30,7 @@ std::uint64_t next_multiple(std::uint64_t value, std::uint64_t unit) {
 
 void Wal::Impl::must(const Result<>& result, const char* step) {
   if (result) return;
+  failed = true;
   process.fatal("wal " + dir + ": " + step + " failed: " + result.error().message +
                 "; data written since the last successful sync may be lost");
 }
@@ -99,6 +100,7 @@ void Wal::Impl::flush() {
 }
 
 void Wal::Impl::mark_durable() {
+  TRUSS_CHECK(!failed, "data would count as synced after a failed write or sync");
   durable_index = last_index;
   durable_commit = state.commit;
   recorder.synced({tail().name.sequence, offset}, state);

@@ -22,6 +22,7 @@ struct Wal::Impl {
 
   raft::SnapshotMark from;  ///< of open()
   bool readable = false;    ///< opened, read_all() is still to come
+  bool failed = false;
   bool closed = false;
 
   std::string metadata;

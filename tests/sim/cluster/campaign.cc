@@ -13,6 +13,8 @@
 #include <cstring>
 #include <memory>
 
+#include "truss/common/last_words.h"
+
 namespace truss::simulator {
 namespace {
 
@@ -52,6 +54,8 @@ TraceSink printer(Batch& batch) {
 [[noreturn]] void run_child(const CampaignOptions& options, Batch& batch) {
   const rlimit no_core{0, 0};
   ::setrlimit(RLIMIT_CORE, &no_core);
+  static Batch& own = batch;
+  std::signal(SIGABRT, [](int) { last_words().copy(own.failure, sizeof own.failure - 1); });
   for (; batch.seed != batch.end; ++batch.seed, ++batch.passed) {
     const itimerval cpu_limit{{}, {kCpuSecondsPerSeed, 0}};
     ::setitimer(ITIMER_PROF, &cpu_limit, nullptr);
@@ -78,6 +82,8 @@ Result<> start_child(const CampaignOptions& options, std::uint64_t first, std::u
 }
 
 std::string failure_of(int status, const Batch& batch) {
+  if (WIFSIGNALED(status) && batch.failure[0] != '\0')
+    return std::string("crash: ") + batch.failure;
   if (WIFSIGNALED(status)) return std::string("crash: ") + ::strsignal(WTERMSIG(status));
   if (WEXITSTATUS(status) != 0) return "crash: exit code " + std::to_string(WEXITSTATUS(status));
   return batch.failure;

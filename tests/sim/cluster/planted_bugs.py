@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Shows that the cluster simulator can fail: it must find each of the bugs below with faults that Truss survives.
 A bug in code that the simulator does not run names the model-based test that must find it instead.
+A failed assertion also finds a bug, because it fails the seed or the test.
 
 The bugs are planted in a copy of the sources under build/planted, never in the repository. The copy is compiled once
 with all of them, and the variable TRUSS_PLANTED_BUG selects the one that is active. In a replacement, BUG is true

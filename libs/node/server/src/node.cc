@@ -55,6 +55,7 @@ mvcc::BackendOptions backend_options(const ThisMember& member) {
   options.bolt.defragment_pages = config.auto_defrag_bytes > 0 ? kPagesMovedByCommit : 0;
   options.bolt.defragment_free_bytes = config.auto_defrag_bytes;
   options.bolt.defragment_in_commits = false;
+  options.synced_commit = &member.status.synced_commit;
   options.io_budget = member.io_budget;
   options.scrub_bytes_per_second = config.scrub_bytes_per_second;
   options.write_term = member.level >= CompatLevel::k35;

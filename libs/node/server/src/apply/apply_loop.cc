@@ -8,6 +8,7 @@
 #include "apply/deferred_response.h"
 #include "requests/request_id.h"
 #include "truss/apply/v2_keys.h"
+#include "truss/common/check.h"
 #include "truss/common/log_text.h"
 #include "truss/raft/codec.h"
 #include "truss/recovery/known_peers.h"
@@ -40,6 +41,12 @@ bool needs_listing(const Config& config, const std::vector<Member>& members, raf
   const auto peer = std::ranges::find(members, id, &Member::id);
   if (peer == members.end() || in_initial_cluster(config, *peer)) return false;
   return !peer->is_learner || last_snapshot == raft::Index();
+}
+
+/// Returns whether `change` adds a voter or removes another member.
+bool changes_quorum(const raft::ConfChange& change, raft::NodeId self) {
+  return change.type == raft::ConfChangeType::kAddNode ||
+         (change.type == raft::ConfChangeType::kRemoveNode && change.node_id != self);
 }
 
 /// Returns false for a plain put, whose response needs no read.
@@ -87,6 +94,7 @@ void ApplyLoop::schedule() {
 
 /// Applies one job per task, so that its responses are sent before the next job begins.
 void ApplyLoop::turn() {
+  TRUSS_CHECK(p_.executor.is_current());
   if (paused_) return;
   if (!p_.backend.has_room()) {
     return p_.backend.when_room([this] { schedule(); });
@@ -119,11 +127,8 @@ raft::Index ApplyLoop::unsynced_change(const ApplyJob& job) const {
   for (auto entry = job.entries.rbegin(); entry != job.entries.rend(); ++entry) {
     if (entry->type != raft::EntryType::kConfChange || entry->index <= synced_change_) continue;
     const auto change = raft::decode_conf_change(entry->data.view());
-    if (!change) continue;
-    const bool adds_voter = change->type == raft::ConfChangeType::kAddNode;
-    const bool removes =
-        change->type == raft::ConfChangeType::kRemoveNode && change->node_id != member_.id;
-    if ((adds_voter || removes) && entry->index.value() > p_.backend.consistent_index())
+    if (change && changes_quorum(*change, member_.id) &&
+        entry->index.value() > p_.backend.consistent_index())
       return entry->index;
   }
   return {};
@@ -400,6 +405,9 @@ void ApplyLoop::apply_conf_change(const raft::Entry& entry, bool fresh) {
   Result<MemberChange> decoded = decode_member_change(entry);
   if (!decoded) diverged(entry, decoded.error().message);
   auto& [change, context] = *decoded;
+  TRUSS_CHECK(
+      !fresh || !changes_quorum(change, member_.id) || entry.index.value() <= status_.synced_commit,
+      "a membership change would be applied before its commit is synced");
   const std::uint64_t id = change.id;
   if (const auto allowed = cluster_.apply(*decoded); !allowed) {
     change.node_id = raft::kNoNode;

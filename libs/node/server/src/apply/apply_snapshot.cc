@@ -2,6 +2,7 @@
 #include <iterator>
 
 #include "apply/apply_loop.h"
+#include "truss/common/check.h"
 #include "truss/snap/v2_store.h"
 
 /// Snapshots on the apply thread: made for peers from the state as it is, and taken over from the
@@ -9,6 +10,7 @@
 namespace truss::server {
 
 raft::Snapshot ApplyLoop::present_snapshot() const {
+  TRUSS_CHECK(p_.executor.is_current());
   raft::Snapshot snapshot;
   snapshot.metadata = {membership_.conf_state(), applied_, term_};
   snapshot.data = SharedBytes::copy(snap::write_v2_store(membership_.document()));
@@ -127,6 +129,7 @@ void ApplyLoop::report_skipped_revisions(std::int64_t first) {
 }
 
 void ApplyLoop::finish_install(const raft::Snapshot& snapshot) {
+  TRUSS_CHECK(p_.executor.is_current());
   const auto before = membership_.members();
   if (const Result<> loaded = load_installed(snapshot); !loaded) {
     member_.env.process.fatal("cannot install the leader's snapshot at index " +

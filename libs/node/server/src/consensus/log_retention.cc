@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "truss/common/check.h"
+
 namespace truss::server {
 namespace {
 
@@ -42,6 +44,7 @@ bool LogRetention::note_applied(const raft::RawNode& node, const raft::ConfState
   if (index - snapshot_ <= kMemorySnapshotEvery && log_.payload_bytes() <= max_bytes()) {
     return false;
   }
+  TRUSS_CHECK(index <= log_.last_index(), "the log would be compacted beyond its synced entries");
   snapshot_ = index;
   (void)log_.create_snapshot(index, conf, SharedBytes());
   // Before etcd 3.6, only a snapshot on disk lets a leader drop entries that a follower needs.

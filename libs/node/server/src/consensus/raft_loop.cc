@@ -4,6 +4,7 @@
 
 #include "consensus/heartbeat_mark.h"
 #include "requests/once_callback.h"
+#include "truss/common/check.h"
 #include "truss/server/errors.h"
 
 namespace truss::server {
@@ -20,6 +21,7 @@ void RaftLoop::advance_election() {
 
 /// What the WAL thread has made durable.
 void RaftLoop::take_appended(std::vector<WalThread::Job> jobs) {
+  check_owner();
   std::vector<raft::Message> responses;
   for (WalThread::Job& job : jobs) {
     unsynced_.finish_oldest();
@@ -46,6 +48,7 @@ void RaftLoop::settle(WalThread::Job& job) {
 }
 
 void RaftLoop::take_applied(raft::Index index, std::vector<raft::Message> responses) {
+  check_owner();
   applied_ = index;
   send_back(std::move(responses));
   reads_.applied(index);
@@ -150,6 +153,7 @@ void RaftLoop::note_lost(std::uint64_t messages) {
 }
 
 void RaftLoop::step(raft::Message message) {
+  check_owner();
   if (postpones_transfer(message) || lost_data_.intercepts(message)) return;
   observe(message);
   if (message.type == raft::MessageType::kProp &&
@@ -198,6 +202,7 @@ void RaftLoop::propose_changes() {
 }
 
 void RaftLoop::pump() {
+  check_owner();
   restrict_early_apply();
   for (;;) {
     while (node_->has_ready()) handle(node_->ready());
@@ -251,10 +256,16 @@ void RaftLoop::dispatch(raft::MessageList& messages) {
         appends.push_back(std::move(job));
       }
     } else if (m.to == raft::kLocalApplyThread) {
+      const raft::Index last = m.entries.empty() ? raft::Index() : m.entries.back().index;
+      TRUSS_CHECK(last <= status_.committed_index(), "an uncommitted entry would be applied");
+      TRUSS_CHECK(lost_data_.may().apply_early || last <= storage_->last_index(),
+                  "a member that has lost data would apply an unsynced entry");
       machine_->apply({std::move(m.entries), std::move(m.responses)});
     } else if (m.type == raft::MessageType::kSnap) {
       divert_snapshot(std::move(m));
     } else {
+      TRUSS_CHECK(m.type != raft::MessageType::kAppResp && m.type != raft::MessageType::kVoteResp,
+                  "an acknowledgment or a vote would bypass the WAL");
       if (m.type == raft::MessageType::kHeartbeatResp && !throttle(m)) continue;
       if (m.type == raft::MessageType::kHeartbeat) {
         mark_heartbeat(m);
@@ -409,6 +420,7 @@ void RaftLoop::note_alone() {
 }
 
 void RaftLoop::check_transfers(bool give_up_all) {
+  check_owner();
   transfers_.check(soft_.leader, leases_.is_sending(), give_up_all);
 }
 

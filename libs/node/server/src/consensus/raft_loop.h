@@ -29,6 +29,7 @@
 #include "members/removal.h"
 #include "members/this_member.h"
 #include "requests/waiters.h"
+#include "truss/common/check.h"
 #include "truss/common/executor.h"
 #include "truss/lease/lessor.h"
 #include "truss/raft/raw_node.h"
@@ -108,11 +109,17 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   /// Makes the gate count entries, beginning with those after `stored`. Before start().
   void enable_space_gate(raft::Index stored, std::function<void()> remeasure);
   /// Thread: raft.
-  const LostDataGuard& lost_data() const { return lost_data_; }
+  const LostDataGuard& lost_data() const {
+    check_owner();
+    return lost_data_;
+  }
   /// Thread: raft.
   RaftPosition position() const { return {conf_, sole_voter(), applied_}; }
   /// Looks at the core. Thread: raft.
-  raft::RawNode& node() { return *node_; }
+  raft::RawNode& node() {
+    check_owner();
+    return *node_;
+  }
   /// Runs `task` on the raft thread in order with the functions above. Thread: any.
   void run(Task task);
   /// Like run(), but wakes no thread. `task` runs before any later work, within a tick. Thread:
@@ -150,6 +157,8 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   };
 
   explicit RaftLoop(Parts parts);
+  /// shut() runs the last tasks after the executor has stopped.
+  void check_owner() const { TRUSS_CHECK(executor_.is_current() || shut_); }
 
   // raft_inbox.cc
   /// Where the next turn runs. kNo: on the loop's own thread. kYes: on the caller's, if the loop

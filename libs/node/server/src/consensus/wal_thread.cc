@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "consensus/unsynced_appends.h"
+#include "truss/common/check.h"
 #include "truss/common/space_claims.h"
 #include "truss/snap/snap_file.h"
 #include "truss/wal/maintenance.h"
@@ -83,19 +84,26 @@ void WalThread::save_snapshot(raft::Snapshot snapshot, Task done) {
       return logger_.warn("skipped a raft snapshot because the disk is full",
                           {{"error", written.error().message}});
     }
-    wal_->release_to(snapshot.metadata.index);
+    release_to(snapshot.metadata.index);
     done();
   });
 }
 
 void WalThread::snapshot_installed(raft::Index index) {
   executor_.post([this, index] {
-    wal_->release_to(index);
+    release_to(index);
     if (const auto gone = snapshotter_.release_databases(index); !gone) {
       logger_.warn("failed to delete obsolete snapshot databases (.snap.db files)",
                    {{"error", gone.error().message}});
     }
   });
+}
+
+void WalThread::release_to(raft::Index snapshot) {
+  TRUSS_CHECK(executor_.is_current());
+  TRUSS_CHECK(snapshot <= recorded_snapshot_,
+              "segments would be released before their snapshot is saved");
+  wal_->release_to(snapshot);
 }
 
 /// Called without the lock, which the woken thread needs at once.
@@ -104,6 +112,7 @@ void WalThread::schedule() {
 }
 
 void WalThread::turn() {
+  TRUSS_CHECK(executor_.is_current());
   raft::HardState noted;
   std::vector<Job> jobs;
   bool has_more = false;
@@ -135,6 +144,11 @@ void WalThread::turn() {
       executor_.post_at(clock_.now() + kPauseOnFullDisk, [this] { turn(); });
   }
   if (must_sync) sync();
+  TRUSS_CHECK(
+      !wal_->dirty() || std::ranges::all_of(jobs, [](const Job& j) { return j.entries.empty(); }),
+      "an entry would be acknowledged before its sync");
+  TRUSS_CHECK(last_state_.term == synced_state_.term && last_state_.vote == synced_state_.vote,
+              "a vote would be cast before its sync");
   if (!jobs.empty()) listener_->appended(std::move(jobs));
   note_counts();
   // In a separate task, so that finished jobs don't wait for a sync that only a gate needs.
@@ -145,6 +159,7 @@ void WalThread::turn() {
 void WalThread::sync() {
   const MonoTime start = clock_.now();
   wal_->sync();
+  synced_state_ = last_state_;
   const Duration took = clock_.now() - start;
   status_.wal_sync_durations.add(took);
   owner_.io_budget->note_wal_sync(start, start + took);
@@ -195,6 +210,7 @@ bool WalThread::entries_are_queued() {
 }
 
 void WalThread::open_gates() {
+  TRUSS_CHECK(executor_.is_current());
   if (gates_.empty()) return;
   const auto covered = [this](const Gate& gate) {
     return gate.index <= std::min(wal_->durable_index(), wal_->durable_commit());
@@ -221,10 +237,14 @@ Result<> WalThread::try_write_snapshot(const raft::Snapshot& snapshot) {
     return failure;
   }
   wal_->save_snapshot(mark, conf_state_in_log_ ? &meta.conf_state : nullptr);
+  TRUSS_CHECK(!wal_->dirty(), "the snapshot record is not synced");
+  recorded_snapshot_ = std::max(recorded_snapshot_, meta.index);
   return {};
 }
 
 void WalThread::note_counts() {
+  const raft::Index synced = std::min(wal_->durable_index(), wal_->durable_commit());
+  if (synced.value() > status_.synced_commit) status_.synced_commit = synced.value();
   status_.wal_syncs.store(wal_->syncs(), std::memory_order_relaxed);
   const std::uint64_t written = wal_->bytes_written();
   const std::uint64_t before = status_.wal_bytes.exchange(written, std::memory_order_relaxed);
@@ -248,6 +268,7 @@ void WalThread::finish() {
     new_gates_.clear();
   }
   if (wal_->dirty()) sync();
+  status_.synced_commit = UINT64_MAX;  // Everything that raft has handed out is synced.
   gates_.clear();
   for (Gate& gate : open) gate.done();
 }

@@ -82,6 +82,7 @@ class WalThread final : public mvcc::WalGate {
   void schedule();
   void turn();
   void sync();
+  void release_to(raft::Index snapshot);
   /// Returns an error, and writes nothing, if the disk has no space for the job's snapshot.
   Result<> write(Job& job);
   void write_noted(const raft::HardState& state);
@@ -100,6 +101,8 @@ class WalThread final : public mvcc::WalGate {
   LiveStatus& status_;
   std::unique_ptr<wal::Wal> wal_;
   raft::HardState last_state_;
+  raft::HardState synced_state_ = last_state_;
+  raft::Index recorded_snapshot_;  // the newest one of this run with a file and a synced record
   snap::Snapshotter snapshotter_;
   const bool conf_state_in_log_;  // SNAPSHOT records with ConfState, as 3.5 and later
   Listener* listener_ = nullptr;

@@ -19,6 +19,8 @@ struct LiveStatus {
   std::atomic<std::uint64_t> leader{0};     ///< node id, 0 for none
   std::atomic<std::uint64_t> committed{0};  ///< index
   std::atomic<std::uint64_t> applied{0};    ///< index
+  /// The WAL has synced this entry, and a commit index that covers it. Assertions read it.
+  std::atomic<std::uint64_t> synced_commit{0};
   std::atomic<bool> is_leader{false};
   std::atomic<bool> may_serve{false};  ///< see lost_data::Permissions
   /// An append has waited for the disk of the log for two election time-outs or more.

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "truss/bolt/verify.h"
+#include "truss/common/check.h"
 #include "truss/recovery/record_matching.h"
 #include "truss/recovery/unreadable_pages.h"
 
@@ -40,6 +41,7 @@ bool OnlineRepair::persists(const bolt::Corruption& corruption) const {
 }
 
 void OnlineRepair::note(const bolt::Corruption& corruption) {
+  TRUSS_CHECK(executor_.is_current());
   const bool known = std::ranges::count(corrupt_, corruption.page, &bolt::Corruption::page) > 0;
   if (known || corrupt_.size() >= kMaxNotedPages) return;
   if (!persists(corruption)) {
@@ -72,6 +74,7 @@ RepairPeers OnlineRepair::peers() const {
 
 /// The peers pin first, so that they have rarely compacted further than this member.
 void OnlineRepair::attempt() {
+  TRUSS_CHECK(executor_.is_current());
   if (member_.stopping) return;
   // A snapshot from the leader, a write or a compaction may have replaced the corrupt pages.
   if (std::ranges::none_of(corrupt_, [this](const auto& page) { return persists(page); })) {
@@ -98,6 +101,7 @@ void OnlineRepair::pause_and_pin(PeerOffers offers) {
 }
 
 void OnlineRepair::rebuild(Result<std::shared_ptr<DatabaseView>> view, PeerOffers offers) {
+  TRUSS_CHECK(executor_.is_current());
   if (!view) member_.restart_if_alone(view.error().message);
   if (!view) return give_up("the state of the database is unknown: " + view.error().message);
   const auto wal = [this,
@@ -118,6 +122,7 @@ void OnlineRepair::rebuild(Result<std::shared_ptr<DatabaseView>> view, PeerOffer
 }
 
 void OnlineRepair::rebuilt(DatabaseRebuild::Outcome outcome, std::size_t unreachable) {
+  TRUSS_CHECK(executor_.is_current());
   release_peers(peers());
   const auto kept = outcome.status.and_then([this]() -> Result<std::string> {
     TRUSS_ASSIGN(const auto pinned, p_.backend.committed());
@@ -164,6 +169,7 @@ void OnlineRepair::retry(const std::string& why) {
 }
 
 void OnlineRepair::finish() {
+  TRUSS_CHECK(executor_.is_current());
   corrupt_.clear();
   attempts_ = futile_attempts_ = 0;
   last_failure_.clear();

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "truss/common/check.h"
 #include "truss/common/own_files.h"
 #include "truss/snap/db_receiver.h"
 #include "truss/snap/snap_file.h"
@@ -30,6 +31,7 @@ void Defragmenter::run(Done done) {
 }
 
 void Defragmenter::await_removals(const Flag& removed, MonoTime start, Done done) {
+  TRUSS_CHECK(p_.executor.is_current());
   const MonoTime now = p_.member.clock().now();
   if (!*removed) {
     if (now - start < (p_.member.status.disk_full ? kMaxRemovalWaitWhenFull : kMaxRemovalWait)) {

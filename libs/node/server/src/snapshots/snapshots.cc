@@ -1,8 +1,9 @@
 #include "snapshots/snapshots.h"
 
 #include "requests/once_callback.h"
-#include "truss/recovery/received_snapshot.h"
 #include "snapshots/snapshot_reader.h"
+#include "truss/common/check.h"
+#include "truss/recovery/received_snapshot.h"
 #include "truss/snap/snap_file.h"
 
 namespace truss::server {
@@ -18,6 +19,8 @@ Snapshots::Snapshots(Parts parts)
 /// The database must be committed up to the snapshot's index before the `.snap` file is written.
 void Snapshots::save(raft::Snapshot snapshot) {
   p_.backend.commit([this, snapshot = std::move(snapshot)]() mutable {
+    TRUSS_CHECK(snapshot.metadata.index.value() <= p_.backend.committed_consistent_index(),
+                "a raft snapshot would be ahead of the database");
     raft::Snapshot kept = snapshot;
     p_.wal.save_snapshot(std::move(snapshot), [this, kept = std::move(kept)]() mutable {
       member_.logger().info("saved snapshot", {{"snapshot-index", kept.metadata.index.value()}});

@@ -8,6 +8,7 @@
 #include "truss/apply/database_membership.h"
 #include "truss/cluster/member_json.h"
 #include "truss/cluster/membership.h"
+#include "truss/common/check.h"
 #include "truss/raft/codec.h"
 #include "truss/recovery/lost_data.h"
 #include "truss/recovery/quarantine.h"
@@ -383,6 +384,8 @@ Result<Opened> reopen(const DataDir& dir, const Config& config, ClusterInquiry& 
   if (verdict.root && !verdict.root->older && verdict.received_db.empty()) {
     opened.db_root = std::move(verdict.root);
   }
+  TRUSS_CHECK(verdict.db.meta.consistent_index <= opened.hard_state.commit.value(),
+              "an applied entry would not count as committed");
   TRUSS_TRY(put_in_place(verdict.received_db, dir, files, logger));
   tidy(dir, from.index, files, logger);
   TRUSS_TRY(found_again(config, inquiry, opened));

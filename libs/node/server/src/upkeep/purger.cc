@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "truss/common/check.h"
 #include "truss/wal/maintenance.h"
 
 namespace truss::server {
@@ -20,11 +21,13 @@ void Purger::begin(raft::Index older_root) {
 }
 
 void Purger::purge_segments() {
+  TRUSS_CHECK(parts_.executor.is_current());
   under_way_ = false;
   if (parts_.max_wals == 0 || parts_.is_needed()) return;
-  const auto gone =
-      wal::purge(parts_.files, parts_.wal_dir,
-                 {.max_wals = parts_.max_wals, .older_root = replay_floor(), .most = 1});
+  const raft::Index floor = replay_floor();
+  TRUSS_CHECK(floor <= older_root_, "a rollback of the database would lack WAL segments");
+  const auto gone = wal::purge(parts_.files, parts_.wal_dir,
+                               {.max_wals = parts_.max_wals, .older_root = floor, .most = 1});
   if (!gone) parts_.logger.warn("failed to purge WAL files", {{"error", gone.error().message}});
   if (!gone || gone->empty()) return;
   under_way_ = true;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "truss/apply/log_request.h"
+#include "truss/common/check.h"
 #include "truss/wal/segment.h"
 
 namespace truss::server {
@@ -74,6 +75,7 @@ void Upkeep::start() {
 }
 
 void Upkeep::purge() {
+  TRUSS_CHECK(executor_.is_current());
   // The older root is unknown until the first commit of this run, so every file may be needed.
   const raft::Index older_root = p_.snapshots.older_root();
   next_purge_at_wal_bytes_ = 0;
@@ -127,6 +129,7 @@ void Upkeep::published() {
 
 /// A single member publishes itself before it sets the cluster version, to match etcd's log.
 void Upkeep::check_version() {
+  TRUSS_CHECK(executor_.is_current());
   if (published_ || member_.members()->size() > 1) versions_.check();
 }
 
@@ -210,6 +213,7 @@ void Upkeep::compact_to(std::int64_t revision) {
 }
 
 void Upkeep::compact_if_due() {
+  TRUSS_CHECK(executor_.is_current());
   const std::int64_t revision = due_compaction_;
   if (!member_.status.is_leader || revision <= 0 || revision <= p_.store.compact_revision()) return;
   if (std::exchange(compacting_, true)) return;

@@ -1,4 +1,5 @@
 #include "backend/backend_impl.h"
+#include "truss/common/check.h"
 #include "truss/common/space_claims.h"
 #include "truss/schema/records.h"
 #include "truss/schema/revision.h"
@@ -75,11 +76,16 @@ void Backend::Impl::pass_gate(std::uint64_t index) {
 }
 
 void Backend::Impl::commit_front() {
+  TRUSS_CHECK(executor.is_current());
   std::shared_ptr<Batch> batch;
   {
     std::shared_lock lock(mutex);
     batch = closed.front();
   }
+  TRUSS_CHECK(
+      options.synced_commit == nullptr ||
+          batch->consistent_index <= std::max(committed_index, options.synced_commit->load()),
+      "the database would be ahead of the WAL");
   drop_file_view();
   const MonoTime start = clock.now();
   in_use_before_commit = db->stats().in_use_bytes;
@@ -166,6 +172,7 @@ Result<> Backend::Impl::write_batch(bolt::Tx& tx, const Batch& batch) {
 
 void Backend::Impl::run_update(const std::function<Result<>(bolt::Tx&)>& change,
                                const std::function<void(Result<>)>& done) {
+  TRUSS_CHECK(executor.is_current());
   if (copy) return deferred_updates.push_back([this, change, done] { run_update(change, done); });
   const auto attempt = [&]() -> Result<> {
     TRUSS_ASSIGN(auto tx, db->begin_write());

@@ -1,4 +1,5 @@
 #include "backend/backend_impl.h"
+#include "truss/common/check.h"
 #include "truss/common/log_text.h"
 
 /// Online defragmentation. The file shrinks automatically in small commits within the I/O budget,
@@ -19,6 +20,7 @@ constexpr Duration kShrinkRetryPause = std::chrono::seconds(30);
 }  // namespace
 
 void Backend::Impl::defragment(std::function<void(Result<>)> done, Method method) {
+  TRUSS_CHECK(executor.is_current());
   if (defragmentation && defragmentation->erasure) {
     // The running erasure does not cover what has been deleted since it began.
     return defragmentation->done.push_back(
@@ -47,6 +49,7 @@ void Backend::Impl::defragment(std::function<void(Result<>)> done, Method method
 }
 
 void Backend::Impl::defragment_step(bool from_start) {
+  TRUSS_CHECK(executor.is_current());
   drop_file_view();  // the view would prevent pages from being freed
   const Result<bool> more = db->defragment(kStepPages, from_start);
   drop_file_view();
@@ -71,6 +74,7 @@ void Backend::Impl::defragment_step(bool from_start) {
 }
 
 void Backend::Impl::erase_step(MonoTime deadline) {
+  TRUSS_CHECK(executor.is_current());
   using enum bolt::OnlineErasure::Status;
   drop_file_view();
   const auto status = defragmentation->erasure->step(*db);
@@ -122,6 +126,7 @@ void Backend::Impl::defragment_when_idle() {
 }
 
 void Backend::Impl::defragment_idly() {
+  TRUSS_CHECK(executor.is_current());
   idle_step_armed = false;
   {
     std::shared_lock lock(mutex);

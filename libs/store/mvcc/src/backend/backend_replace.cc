@@ -1,4 +1,5 @@
 #include "backend/backend_impl.h"
+#include "truss/common/check.h"
 
 /// How a database received from the leader takes the place of the present one.
 namespace truss::mvcc {
@@ -15,6 +16,7 @@ void Backend::replace(std::string received, std::shared_ptr<const bolt::KnownLea
 
 void Backend::Impl::run_replace(const std::string& received, const bolt::KnownLeaves* leaves,
                                 const Prepare& prepare) {
+  TRUSS_CHECK(executor.is_current());
   if (copy) abandon_copy();
   if (defragmentation && defragmentation->erasure) defragmentation->erasure.emplace();
   const auto attempt = [&]() -> Result<> {

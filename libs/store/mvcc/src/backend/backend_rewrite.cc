@@ -1,5 +1,6 @@
 #include "backend/backend_impl.h"
 #include "truss/bolt/walk.h"
+#include "truss/common/check.h"
 #include "truss/common/own_files.h"
 
 /// Defragmentation into a new file, which then replaces the database.
@@ -43,6 +44,7 @@ void Backend::Impl::begin_copy() {
 }
 
 void Backend::Impl::copy_step() {
+  TRUSS_CHECK(executor.is_current());
   const Result<bool> complete = copy->step();
   if (complete && !*complete) {
     return post([impl = shared_from_this(), running = std::weak_ptr(copy)] {

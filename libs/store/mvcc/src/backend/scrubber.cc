@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "truss/bolt/meta_pages.h"
+#include "truss/common/check.h"
 #include "truss/schema/readable.h"
 
 namespace truss::mvcc {
@@ -54,6 +55,7 @@ void Scrubber::expedite() {
 }
 
 void Scrubber::start_over() {
+  TRUSS_CHECK(executor_.is_current());
   if (verification_ != Verification::kCorrupt) return;
   expedited_ = false;
   watch(db_.lock(), readers_, true);
@@ -66,6 +68,7 @@ void Scrubber::schedule(MonoTime when) {
 }
 
 void Scrubber::step() {
+  TRUSS_CHECK(executor_.is_current());
   const std::shared_ptr<bolt::DB> db = db_.lock();
   if (stopped_ || !db) return;
   const MonoTime start = clock_.now();

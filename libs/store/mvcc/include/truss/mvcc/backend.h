@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -45,6 +46,8 @@ struct BackendOptions {
   std::uint64_t max_batch_bytes = 32 << 20;
   /// Called before a corrupt page in a commit ends the process. May be null.
   std::function<void(std::string_view why)> on_corrupt_commit{};
+  /// If not null, each commit asserts that it does not raise the consistent index above this one.
+  const std::atomic<std::uint64_t>* synced_commit = nullptr;
 };
 
 /// What is known about the pages that the database had when it was opened.
