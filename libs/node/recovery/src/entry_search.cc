@@ -20,8 +20,8 @@ Result<std::string> respond_from(const wal::Salvage& log, const std::string& bod
 }
 
 /// Advances `gap` over the entries that `peer` has. Returns whether the member can catch up.
-bool can_catch_up_from(const Member& peer, const wal::Salvage& log, LogGap& gap, RepairDesk& desk,
-                       Duration timeout) {
+bool can_catch_up_from(const Member& peer, const wal::Salvage& log, LogGap& gap,
+                       ExtensionDesk& desk, Duration timeout) {
   do {
     const auto body = desk.ask(
         peer, {ClusterId(log.identity->cluster_id), kLostEntriesExtension, gap.request().encode()},
@@ -42,10 +42,10 @@ bool can_catch_up_from(const Member& peer, const wal::Salvage& log, LogGap& gap,
 
 Result<std::optional<std::string>> find_entries_without_copy(
     const wal::Salvage& log, raft::SnapshotMark end, const std::vector<Member>& members,
-    Duration patience, const Settings& config, Clock& clock, RepairDesk& desk) {
+    Duration patience, const Settings& config, Clock& clock, ExtensionDesk& desk) {
   // The handler outlives this call, so it has its own copy of the log.
   desk.handle(kLostEntriesExtension, [own = std::make_shared<const wal::Salvage>(log)](
-                                         const std::string& body, RepairDesk::Reply reply) {
+                                         const std::string& body, ExtensionDesk::Reply reply) {
     reply(respond_from(*own, body));
   });
   TRUSS_TRY(desk.open_early(ClusterId(log.identity->cluster_id)));

@@ -40,7 +40,7 @@ std::vector<Member> listed_peers(const RepairPeers& peers, const Services& env) 
 
 }  // namespace
 
-Result<RecordSource> open_downloaded_database(RepairDesk& desk, FileSystem& files,
+Result<RecordSource> open_downloaded_database(ExtensionDesk& desk, FileSystem& files,
                                               const std::string& path, const std::string& name) {
   TRUSS_ASSIGN(const snap::ImageInfo image, snap::verify_image(files, path));
   if (!image.hashed) return fail(Code::kCorruption, "the database from " + name + " is incomplete");

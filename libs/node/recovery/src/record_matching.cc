@@ -209,7 +209,7 @@ class RecordMatcher : public std::enable_shared_from_this<RecordMatcher> {
 
 }  // namespace
 
-std::optional<RecordSource> matching_source(RepairDesk& desk, FileSystem& files,
+std::optional<RecordSource> matching_source(ExtensionDesk& desk, FileSystem& files,
                                             const std::string& path, const DatabaseState& target,
                                             const std::vector<RecordSource>& donors,
                                             const std::string& wal_dir) {

@@ -54,7 +54,8 @@ struct OfferPoll {
 
 }  // namespace
 
-RecordSource local_source(RepairDesk& desk, std::string name, std::shared_ptr<DatabaseView> view) {
+RecordSource local_source(ExtensionDesk& desk, std::string name,
+                          std::shared_ptr<DatabaseView> view) {
   const DatabaseState state = view->state();
   return {std::move(name), state,
           [&desk, view = std::move(view)](const RecordQuery& query, RecordSource::Done done) {

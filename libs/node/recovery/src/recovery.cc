@@ -12,7 +12,7 @@ namespace {
 /// A repair can take the database back to an earlier state, which discards the only copy of later
 /// writes if the WAL has lost them. Returns the refusal that would follow the repair in any case.
 Result<> check_start_after_repair(const DirectoryFacts& facts, const Settings& config,
-                                  const Services& env, RepairDesk& desk) {
+                                  const Services& env, ExtensionDesk& desk) {
   const DatabaseFault& fault = *facts.database_fault;
   if (fault.wal.intact) return {};
   const auto state = rehearse_database_repair(fault, config, env, desk);
@@ -120,7 +120,7 @@ void Recovery::warn_of_copy(const WalRepair& repair) {
 }
 
 Result<> repair_data_dir(const Settings& config, const Services& env, bool undecodable) {
-  RepairDesk desk(env);
+  ExtensionDesk desk(env);
   Recovery recovery(config, env, desk.executor(), desk,
                     {.verify_all = true, .undecodable = undecodable});
   return recovery.run().map([](const Verdict&) {});
@@ -129,7 +129,7 @@ Result<> repair_data_dir(const Settings& config, const Services& env, bool undec
 StartForecast forecast_start(const Settings& config, const Services& env, bool undecodable) {
   using enum RecoveryCase::Action;
   using enum StartForecast::Outcome;
-  RepairDesk desk(env);
+  ExtensionDesk desk(env);
   DirectoryFacts facts = inspect_directory(config, env, desk.executor(),
                                            {.verify_all = true, .undecodable = undecodable});
   const RecoveryCase* row = &decide_recovery(facts, config);

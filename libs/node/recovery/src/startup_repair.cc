@@ -23,7 +23,7 @@ constexpr Duration kRepairGrace = std::chrono::seconds(10);
 class StartupRepair {
  public:
   StartupRepair(const DatabaseFault& fault, const Settings& config, const Services& environment,
-                RepairDesk& desk)
+                ExtensionDesk& desk)
       : config_(config),
         env_(environment),
         desk_(desk),
@@ -289,7 +289,7 @@ class StartupRepair {
 
   const Settings& config_;
   const Services& env_;
-  RepairDesk& desk_;
+  ExtensionDesk& desk_;
   const DataDir dir_;
   const DatabaseFault& fault_;
   const WalSurvey& wal_;
@@ -306,14 +306,14 @@ class StartupRepair {
 }  // namespace
 
 Result<> repair_database(const DatabaseFault& fault, const Settings& config, const Services& env,
-                         RepairDesk& desk) {
+                         ExtensionDesk& desk) {
   const Result<> repaired = StartupRepair(fault, config, env, desk).repair();
   if (repaired) return {};
   return fail(Code::kCorruption, fault.damage.summary + "; " + repaired.error().message);
 }
 
 Result<DatabaseState> rehearse_database_repair(const DatabaseFault& fault, const Settings& config,
-                                               const Services& env, RepairDesk& desk) {
+                                               const Services& env, ExtensionDesk& desk) {
   return StartupRepair(fault, config, env, desk).rehearse();
 }
 

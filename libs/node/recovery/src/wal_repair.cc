@@ -226,7 +226,7 @@ raft::HardState WalRepair::hard_state() const {
 }
 
 /// A member that cannot tell what it has lost, or who its peers are, finds out after its start.
-Result<> WalRepair::ask_peers(const Services& env, RepairDesk& desk, bool restored_backup) {
+Result<> WalRepair::ask_peers(const Services& env, ExtensionDesk& desk, bool restored_backup) {
   const std::vector<Member>& members = db_.membership.members;
   if (!has_lost() || gives_up() || !log_.end_known || members.empty() ||
       count_member_changes() > 0 || exists(env.files, config_->dir().lost_data())) {

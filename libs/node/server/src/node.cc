@@ -177,9 +177,10 @@ Result<> Node::open() {
   opened.db_root.reset();
   (void)remove_own_files(env_.files, member_->dir.snap, OwnFile::kRepairProgress);
   const bool restored = has_restored_keys(opened, state_.store->current_revision());
-  repair_desk_.handle(kOriginExtension, [restored](const std::string&, RepairDesk::Reply reply) {
-    reply(std::string(restored ? kRestoredOrigin : ""));
-  });
+  extension_desk_.handle(kOriginExtension,
+                         [restored](const std::string&, ExtensionDesk::Reply reply) {
+                           reply(std::string(restored ? kRestoredOrigin : ""));
+                         });
   if (config().initial_corrupt_check && !opened.fresh) {
     TRUSS_TRY(compare_with_peers(*member_, *state_.backend, *state_.store, inquiry));
   }
@@ -187,7 +188,7 @@ Result<> Node::open() {
   TRUSS_TRY(make_loops(std::move(opened)));
   serving_ = std::make_unique<ServingMonitor>(*member_, *serving_executor_, *proposer_);
   watch_corruption();
-  TRUSS_TRY(repair_desk_.member_starts(member_->cluster));
+  TRUSS_TRY(extension_desk_.member_starts(member_->cluster));
   watch_space();
   keep_checkpoint(index.get());
   connect_peers();
@@ -205,7 +206,7 @@ Result<> Node::open() {
 /// Only loading the database verifies all of it, so a failure to load is one more fact for the
 /// recovery table.
 Result<Opened> Node::open_or_repair(ClusterInquiry& inquiry) {
-  Recovery recovery(configured_, env_.for_recovery(), *wal_allocator_, repair_desk_);
+  Recovery recovery(configured_, env_.for_recovery(), *wal_allocator_, extension_desk_);
   for (;; close_storage()) {
     Result<Opened> opened = open_storage(inquiry, recovery);
     if (opened) return opened;
@@ -291,17 +292,18 @@ Result<> Node::make_loops(Opened opened) {
                      *state_.lessor, *state_.users, state_.alarms, *state_.quota, *raft_,
                      *snapshots_, *removal_, *upkeep_, snapshot, *response_executor_}));
   raft_->apply_to(*apply_);
-  repair_desk_.counts().last_unix_seconds =
+  extension_desk_.counts().last_unix_seconds =
       Quarantine(env_.files, env_.runtime.clock(), configured_).last_repair_seconds();
-  repair_desk_.handle(kLeaseTimesExtension,
-                      [this](const std::string& times, RepairDesk::Reply reply) {
-                        raft_->take_over_leases(times, std::move(reply));
-                      });
-  repair_desk_.handle(kLostEntriesExtension, [this](std::string request, RepairDesk::Reply reply) {
-    raft_->run([this, request = std::move(request), reply = std::move(reply)]() mutable {
-      reply(raft_->lost_data().respond(request));
-    });
-  });
+  extension_desk_.handle(kLeaseTimesExtension,
+                         [this](const std::string& times, ExtensionDesk::Reply reply) {
+                           raft_->take_over_leases(times, std::move(reply));
+                         });
+  extension_desk_.handle(
+      kLostEntriesExtension, [this](std::string request, ExtensionDesk::Reply reply) {
+        raft_->run([this, request = std::move(request), reply = std::move(reply)]() mutable {
+          reply(raft_->lost_data().respond(request));
+        });
+      });
   return {};
 }
 
@@ -315,12 +317,12 @@ void Node::make_requests() {
   downgrades_ = std::make_unique<DowngradeRequests>(*member_, *proposer_);
   maintenance_.reset(new MaintenanceRequests(
       {*member_, *maintenance_executor_, *backend_executor_, waiters_, state_.alarms, *state_.quota,
-       *state_.users, *state_.backend, *state_.store, *raft_, repair_desk_.counts(),
+       *state_.users, *state_.backend, *state_.store, *raft_, extension_desk_.counts(),
        [this] { return upkeep_->diverging_keys(); },
        [this](Defragmenter::Done done) { checkpoint_writer_->discard(std::move(done)); }}));
   slots_ = std::make_unique<SlotRequests>(*member_, *maintenance_executor_, *state_.store);
   peers_.reset(new PeerRequests({*member_, *leases_, *members_, *downgrades_, *maintenance_,
-                                 *slots_, *snapshots_, repair_desk_}));
+                                 *slots_, *snapshots_, extension_desk_}));
 }
 
 void Node::make_upkeep() {
@@ -333,14 +335,14 @@ void Node::watch_space() {
   if (!SpaceMonitor::is_needed(*member_)) return;
   space_executor_ = env_.runtime.make_executor("space");
   space_.reset(new SpaceMonitor({*member_, *space_executor_, *maintenance_executor_, *raft_,
-                                 *apply_, *proposer_, repair_desk_, state_.alarms, *state_.quota,
+                                 *apply_, *proposer_, extension_desk_, state_.alarms, *state_.quota,
                                  *state_.backend, *state_.store}));
 }
 
 void Node::watch_corruption() {
   donor_.attach(*state_.backend, *state_.store);
   online_repair_.reset(
-      new OnlineRepair({*member_, repair_desk_, *state_.backend, *state_.store,
+      new OnlineRepair({*member_, extension_desk_, *state_.backend, *state_.store,
                         [this](Task paused) { apply_->pause_for_repair(std::move(paused)); },
                         [this](bool replaced) { apply_->resume_after_repair(replaced); }}));
   state_.backend->set_corruption_listener(
@@ -383,7 +385,7 @@ void Node::shut_down(Shutdown how) {
   upkeep_executor_->stop();
   if (graceful) env_.transport.stop();
   env_.queries.stop();
-  repair_desk_.stop();
+  extension_desk_.stop();
   snapshot_executor_->stop();
   raft_executor_->stop();
   if (raft_) raft_->shut();

@@ -26,12 +26,12 @@ Result<RecordChunk> read_checksums(DatabaseView& view, RecordQuery query) {
 
 }  // namespace
 
-DatabaseDonor::DatabaseDonor(RepairDesk& desk, const Environment& environment, std::string path)
+DatabaseDonor::DatabaseDonor(ExtensionDesk& desk, const Environment& environment, std::string path)
     : executor_(desk.executor()),
       files_(environment.files),
       clock_(environment.runtime.clock()),
       path_(std::move(path)) {
-  desk.handle(kDatabaseExtension, [this](const std::string& body, RepairDesk::Reply reply) {
+  desk.handle(kDatabaseExtension, [this](const std::string& body, ExtensionDesk::Reply reply) {
     serve(body, std::move(reply));
   });
 }
@@ -44,7 +44,7 @@ void DatabaseDonor::attach(mvcc::Backend& backend, const mvcc::Store& store) {
   });
 }
 
-void DatabaseDonor::serve(const std::string& body, RepairDesk::Reply reply) {
+void DatabaseDonor::serve(const std::string& body, ExtensionDesk::Reply reply) {
   auto request = decode_database_request(body);
   if (!request) return reply(Unexpected(request.error()));
   std::shared_ptr<DatabaseView> pinned = release(request->requester);

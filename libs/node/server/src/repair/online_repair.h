@@ -15,7 +15,7 @@ namespace truss::server {
 ///
 /// The target is the member's own state. If that cannot be completed, the process ends or restarts,
 /// because a start has more options (see startup_repair.h). Lives on: the executor of the
-/// RepairDesk.
+/// ExtensionDesk.
 class OnlineRepair {
  public:
   /// Failed attempts, with all peers responding, before the process ends.
@@ -23,7 +23,7 @@ class OnlineRepair {
 
   struct Parts {
     ThisMember& member;
-    RepairDesk& desk;
+    ExtensionDesk& desk;
     mvcc::Backend& backend;
     mvcc::Store& store;
     /// Runs the task once no entry is being applied. None is applied until `resume` is called.

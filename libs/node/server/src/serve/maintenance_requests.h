@@ -5,7 +5,7 @@
 #include "serve/defragmenter.h"
 #include "serve/proposer.h"
 #include "truss/mvcc/store.h"
-#include "truss/recovery/repair_desk.h"
+#include "truss/recovery/extension_desk.h"
 
 namespace truss::server {
 

@@ -1,10 +1,10 @@
 #pragma once
 
-#include "truss/recovery/repair_desk.h"
 #include "serve/downgrade_requests.h"
 #include "serve/lease_requests.h"
 #include "serve/slot_requests.h"
 #include "snapshots/snapshots.h"
+#include "truss/recovery/extension_desk.h"
 
 namespace truss::server {
 
@@ -19,7 +19,7 @@ class PeerRequests final : public cluster::LocalMember {
     Maintenance& maintenance;
     SlotRequests& slots;
     Snapshots& snapshots;
-    RepairDesk& repairs;
+    ExtensionDesk& desk;
   };
   explicit PeerRequests(Parts parts) : p_(parts) {}
 
@@ -41,12 +41,12 @@ class PeerRequests final : public cluster::LocalMember {
   void stored_records(StoredRecords request, Done<StoredRecords> done) override {
     p_.slots.records(std::move(request), std::move(done));
   }
-  void call_extension(ExtensionRequest request, RepairDesk::Reply done) override {
+  void call_extension(ExtensionRequest request, ExtensionDesk::Reply done) override {
     // Renewals must not wait for the repair executor, which may block on the disk.
     if (request.name == kRenewalsExtension && request.cluster == p_.member.cluster) {
       return p_.leases.renew_batch_for_peer(request.body, std::move(done));
     }
-    p_.repairs.answer(std::move(request), std::move(done));
+    p_.desk.answer(std::move(request), std::move(done));
   }
   void downgrade_enabled(Done<bool> done) override { p_.downgrades.enabled(std::move(done)); }
   Result<std::unique_ptr<snap::DbReceiver>> receive_db(

@@ -32,12 +32,12 @@ Result<NumberPair> decode_pair(const std::string& bytes) {
 }  // namespace
 
 SmallerDatabase::SmallerDatabase(Parts parts) : p_(parts), member_(parts.member) {
-  p_.desk.handle(kSpaceExtension, [this](const std::string& request, RepairDesk::Reply reply) {
+  p_.desk.handle(kSpaceExtension, [this](const std::string& request, ExtensionDesk::Reply reply) {
     respond(request, std::move(reply));
   });
 }
 
-void SmallerDatabase::respond(const std::string& request, RepairDesk::Reply reply) {
+void SmallerDatabase::respond(const std::string& request, ExtensionDesk::Reply reply) {
   const auto asked = decode_pair(request);
   if (!asked) return reply(Unexpected(asked.error()));
   const raft::NodeId peer(asked->first);

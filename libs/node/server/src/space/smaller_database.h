@@ -5,10 +5,10 @@
 #include <string>
 
 #include "consensus/raft_loop.h"
-#include "truss/recovery/repair_desk.h"
 #include "space/space_plan.h"
 #include "space/space_reclaimer.h"
 #include "truss/mvcc/backend.h"
+#include "truss/recovery/extension_desk.h"
 
 namespace truss::server {
 
@@ -26,7 +26,7 @@ class SmallerDatabase {
     ThisMember& member;
     Executor& executor;
     RaftLoop& raft;
-    RepairDesk& desk;
+    ExtensionDesk& desk;
     const mvcc::Backend& backend;
     SpaceReclaimer& reclaimer;
   };
@@ -40,7 +40,7 @@ class SmallerDatabase {
   bool probes_free_space() const { return probing_; }
 
  private:
-  void respond(const std::string& request, RepairDesk::Reply reply);
+  void respond(const std::string& request, ExtensionDesk::Reply reply);
   void ask(const SpacePlan& plan, const Member& leader);
   void decide(const SpacePlan& plan, std::uint64_t leader_bytes, bool snapshot_sent);
 

@@ -25,7 +25,7 @@ class SpaceMonitor {
     RaftLoop& raft;
     StateMachine& machine;
     Proposer& proposer;
-    RepairDesk& desk;
+    ExtensionDesk& desk;
     const Alarms& alarms;
     const Quota& quota;
     mvcc::Backend& backend;

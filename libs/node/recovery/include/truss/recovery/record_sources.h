@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "truss/recovery/database_view.h"
-#include "truss/recovery/repair_desk.h"
+#include "truss/recovery/extension_desk.h"
 #include "truss/recovery/wal_survey.h"
 
 namespace truss::recovery {
@@ -17,11 +17,12 @@ struct RecordSource {
 
   std::string name;  ///< for the log
   DatabaseState state;
-  /// Thread: it is called, and calls `done` later, on the executor of the RepairDesk.
+  /// Thread: it is called, and calls `done` later, on the executor of the ExtensionDesk.
   std::function<void(const RecordQuery& query, Done done)> read;
 };
 
-RecordSource local_source(RepairDesk& desk, std::string name, std::shared_ptr<DatabaseView> view);
+RecordSource local_source(ExtensionDesk& desk, std::string name,
+                          std::shared_ptr<DatabaseView> view);
 
 /// Lets `source` also supply the buckets that no entry changes between its state and the target.
 /// `wal` is called only if such a bucket is requested.
@@ -29,7 +30,7 @@ RecordSource bridged_by_wal(RecordSource source, std::function<const WalSurvey&(
 
 /// The peers that a member asks for records.
 struct RepairPeers {
-  RepairDesk& desk;
+  ExtensionDesk& desk;
   ClusterId cluster;
   raft::NodeId self;
   std::vector<Member> members;
@@ -44,7 +45,7 @@ struct PeerOffers {
   std::size_t unsupported = 0;  ///< etcd, or Truss before 0.4.0
 };
 
-/// Asks all peers to pin their databases. `done` runs on the executor of the RepairDesk.
+/// Asks all peers to pin their databases. `done` runs on the executor of the ExtensionDesk.
 void pin_peers(const RepairPeers& peers, absl::AnyInvocable<void(PeerOffers)> done);
 /// Does not wait for the responses.
 void release_peers(const RepairPeers& peers);

@@ -11,7 +11,7 @@ namespace truss::recovery {
 class Recovery {
  public:
   /// All references are borrowed. `helper` takes part in reading a large WAL.
-  Recovery(const Settings& config, const Services& env, Executor& helper, RepairDesk& desk,
+  Recovery(const Settings& config, const Services& env, Executor& helper, ExtensionDesk& desk,
            RecoveryProgress progress = {})
       : config_(config), env_(env), helper_(helper), desk_(desk), progress_(std::move(progress)) {}
 
@@ -34,7 +34,7 @@ class Recovery {
   const Settings& config_;
   const Services env_;
   Executor& helper_;
-  RepairDesk& desk_;
+  ExtensionDesk& desk_;
   RecoveryProgress progress_;
   bool found_usable_ = false;
 };

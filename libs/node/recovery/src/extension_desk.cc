@@ -1,4 +1,4 @@
-#include "truss/recovery/repair_desk.h"
+#include "truss/recovery/extension_desk.h"
 
 #include <future>
 #include <utility>
@@ -8,15 +8,15 @@
 
 namespace truss::recovery {
 
-RepairDesk::RepairDesk(const Services& environment)
+ExtensionDesk::ExtensionDesk(const Services& environment)
     : env_(environment), executor_(environment.runtime.make_executor("repair")) {}
 
-void RepairDesk::handle(const std::string& name, Handler handler) {
+void ExtensionDesk::handle(const std::string& name, Handler handler) {
   const std::lock_guard lock(mutex_);
   handlers_[name] = std::move(handler);
 }
 
-Result<RepairDesk::Handler> RepairDesk::handler_for(const ExtensionRequest& request) {
+Result<ExtensionDesk::Handler> ExtensionDesk::handler_for(const ExtensionRequest& request) {
   const std::lock_guard lock(mutex_);
   if (cluster_ != request.cluster) return fail(Code::kFailedPrecondition, "cluster ID mismatch");
   const auto found = handlers_.find(request.name);
@@ -26,7 +26,7 @@ Result<RepairDesk::Handler> RepairDesk::handler_for(const ExtensionRequest& requ
   return found->second;
 }
 
-void RepairDesk::answer(ExtensionRequest request, Reply reply) {
+void ExtensionDesk::answer(ExtensionRequest request, Reply reply) {
   executor_->post([this, request = std::move(request), reply = std::move(reply)]() mutable {
     const auto handler = handler_for(request);
     if (!handler) return reply(Unexpected(handler.error()));
@@ -34,7 +34,7 @@ void RepairDesk::answer(ExtensionRequest request, Reply reply) {
   });
 }
 
-Result<> RepairDesk::open_early(ClusterId cluster) {
+Result<> ExtensionDesk::open_early(ClusterId cluster) {
   {
     const std::lock_guard lock(mutex_);
     cluster_ = cluster;
@@ -45,7 +45,7 @@ Result<> RepairDesk::open_early(ClusterId cluster) {
   });
 }
 
-Result<> RepairDesk::member_starts(ClusterId cluster) {
+Result<> ExtensionDesk::member_starts(ClusterId cluster) {
   {
     const std::lock_guard lock(mutex_);
     cluster_ = cluster;
@@ -53,16 +53,17 @@ Result<> RepairDesk::member_starts(ClusterId cluster) {
   return close_port();
 }
 
-Result<> RepairDesk::close_port() {
+Result<> ExtensionDesk::close_port() {
   return std::exchange(port_open_, false) ? env_.extension_port->close() : Result<>();
 }
 
-void RepairDesk::stop() {
+void ExtensionDesk::stop() {
   (void)close_port();
   executor_->stop();
 }
 
-void RepairDesk::ask(const Member& peer, ExtensionRequest request, Duration timeout, Reply done) {
+void ExtensionDesk::ask(const Member& peer, ExtensionRequest request, Duration timeout,
+                        Reply done) {
   PeerPoll<std::string>::begin(
       {peer},
       [this, request = std::move(request), timeout](const std::string& url, auto reply) {
@@ -74,8 +75,8 @@ void RepairDesk::ask(const Member& peer, ExtensionRequest request, Duration time
       });
 }
 
-Result<std::string> RepairDesk::ask(const Member& peer, ExtensionRequest request,
-                                    Duration timeout) {
+Result<std::string> ExtensionDesk::ask(const Member& peer, ExtensionRequest request,
+                                       Duration timeout) {
   std::promise<Result<std::string>> promise;
   auto future = promise.get_future();
   ask(peer, std::move(request), timeout,
@@ -85,7 +86,7 @@ Result<std::string> RepairDesk::ask(const Member& peer, ExtensionRequest request
   return await(*executor_, std::move(future));
 }
 
-void RepairDesk::sleep(Duration time) {
+void ExtensionDesk::sleep(Duration time) {
   std::promise<void> promise;
   auto future = promise.get_future();
   executor_->post_at(env_.runtime.clock().now() + time,

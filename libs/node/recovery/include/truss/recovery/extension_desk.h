@@ -24,17 +24,17 @@ struct RepairCounts {
   std::atomic<std::int64_t> last_unix_seconds{0};
 };
 
-/// Responds to the repair requests of peers, and sends this member's requests. It exists before the
-/// data directory is opened, so that a member which cannot start still serves its intact data.
+/// Responds to the extension requests of peers, and sends this member's requests. It exists before
+/// the data directory is opened, so that a member which cannot start still serves its intact data.
 /// Thread: any, unless stated otherwise.
-class RepairDesk {
+class ExtensionDesk {
  public:
   using Reply = cluster::ExtensionReply;
   /// Runs on executor(), and may block on the disk.
   using Handler = std::function<void(std::string body, Reply reply)>;
 
-  explicit RepairDesk(const Services& environment);
-  ~RepairDesk() { stop(); }
+  explicit ExtensionDesk(const Services& environment);
+  ~ExtensionDesk() { stop(); }
 
   Executor& executor() const { return *executor_; }
   RepairCounts& counts() { return counts_; }
