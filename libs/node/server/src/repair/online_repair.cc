@@ -45,7 +45,7 @@ void OnlineRepair::note(const bolt::Corruption& corruption) {
   const bool known = std::ranges::count(corrupt_, corruption.page, &bolt::Corruption::page) > 0;
   if (known || corrupt_.size() >= kMaxNotedPages) return;
   if (!persists(corruption)) {
-    if (corrupt_.empty()) p_.backend.verify_again();
+    if (corrupt_.empty()) p_.backend.dismiss_corruption(corruption.page);
     return;
   }
   corrupt_.push_back(corruption);
@@ -78,7 +78,7 @@ void OnlineRepair::attempt() {
   if (member_.stopping) return;
   // A snapshot from the leader, a write or a compaction may have replaced the corrupt pages.
   if (std::ranges::none_of(corrupt_, [this](const auto& page) { return persists(page); })) {
-    p_.backend.verify_again();
+    for (const bolt::Corruption& gone : corrupt_) p_.backend.dismiss_corruption(gone.page);
     return finish();
   }
   if (!member_.config.auto_repair) return retry("");

@@ -126,8 +126,8 @@ void Backend::set_corruption_listener(bolt::CorruptionListener listener) {
 
 Verification Backend::verification() const { return impl_->scrubber->verification(); }
 void Backend::expedite_verification() { impl_->scrubber->expedite(); }
-void Backend::verify_again() {
-  impl_->post([scrubber = impl_->scrubber] { scrubber->start_over(); });
+void Backend::dismiss_corruption(std::uint64_t page) {
+  impl_->post([scrubber = impl_->scrubber, page] { scrubber->dismiss(page); });
 }
 IoBudget& Backend::io_budget() const { return *impl_->options.io_budget; }
 

@@ -54,11 +54,12 @@ void Scrubber::expedite() {
   if (verification_ == Verification::kPending && !expedited_.exchange(true)) schedule(clock_.now());
 }
 
-void Scrubber::start_over() {
+void Scrubber::dismiss(std::uint64_t page) {
   TRUSS_CHECK(executor_.is_current());
-  if (verification_ != Verification::kCorrupt) return;
-  expedited_ = false;
-  watch(db_.lock(), readers_, true);
+  const std::lock_guard lock(mutex_);
+  reported_.erase(page);
+  if (!reported_.empty()) return;
+  verification_ = pass_ && pass_->is_initial ? Verification::kPending : Verification::kIntact;
 }
 
 void Scrubber::schedule(MonoTime when) {

@@ -31,8 +31,8 @@ class Scrubber : public std::enable_shared_from_this<Scrubber> {
   /// See Backend::verification() and Backend::expedite_verification(). Thread: any.
   Verification verification() const { return verification_; }
   void expedite();
-  /// See Backend::verify_again().
-  void start_over();
+  /// See Backend::dismiss_corruption().
+  void dismiss(std::uint64_t page);
   /// Ends the background work. Thread: any.
   void stop() { stopped_ = true; }
 

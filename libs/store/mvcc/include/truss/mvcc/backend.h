@@ -149,8 +149,8 @@ class Backend {
   Verification verification() const;
   /// Completes a pending verification without pauses, even if the scrub is disabled. Thread: any.
   void expedite_verification();
-  /// Makes the verification pending again, because the corrupt pages are gone. Thread: any.
-  void verify_again();
+  /// Withdraws the report of a page that is no longer corrupt or in use. Thread: any.
+  void dismiss_corruption(std::uint64_t page);
   IoBudget& io_budget() const;
 
   // --- Writing. Thread: apply.
