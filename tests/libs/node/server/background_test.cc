@@ -129,7 +129,21 @@ TEST_CASE("the WAL is not purged while it may have the only good copy of a recor
     lab.world.run_for(1500ms);
     lab.start();
     lab.world.run_for(2min);
+    CHECK(lab.logged("repaired the database"));
+  }
+  SUBCASE("a corrupt record holds the WAL until it is gone") {
+    lab.config.auto_repair = false;
+    lab.config.map_populate = true;
+    lab.config.scrub_bytes_per_second = 0;
+    lab.corrupt("/data/member/snap/db", 3);
     lab.start();
+    lab.world.run_for(10s);
+    lab.write(120);
+    lab.world.run_for(2min);
+    CHECK(exists(lab.disk, lab.kOldest));
+    const std::string db = "/data/member/snap/db", bytes = read_file(lab.disk, db).value();
+    for (std::size_t at = 0; (at = bytes.find("corruption", at + 1)) != std::string::npos;)
+      REQUIRE(lab.disk.open(db, {.write = true}).value()->pwrite("vvvvvvvvvv", at));
   }
   SUBCASE("a growing WAL forces the verification") {
     lab.config.scrub_bytes_per_second = 0;
@@ -197,6 +211,50 @@ TEST_CASE("a defragmentation keeps concurrent writes and compactions") {
     CHECK_FALSE((*lab.server)->store().compacting());
     lab.check_keys();
     lab.start();
+    lab.check_keys();
+  }
+}
+
+TEST_CASE("a defragmentation erases deleted data, with an open snapshot and after a crash") {
+  for (std::uint64_t seed = 0; seed < 12; ++seed) {
+    BackgroundLab lab(seed);
+    const bool in_place = seed % 2 == 1;
+    lab.config.checkpoint_min_bytes = 16 << 10;
+    lab.start();
+    for (int i = 0; i < 10; ++i)
+      REQUIRE(lab.server->put(std::to_string(i), std::string(9000, 's')).value());
+    lab.write(20);
+    auto snapshot = (*lab.server)->maintenance().open_snapshot().value();
+    REQUIRE(lab.server->ask(Op::kCompaction, encode_body(CompactionRequest{31})));
+    std::uint64_t writes = 0;
+    lab.disk.inject([&](const SimOp& op) -> std::optional<SimFault> {
+      if (op.kind != OpKind::kWrite) return std::nullopt;
+      ++writes;
+      if (in_place && op.path.ends_with(".tmp.0")) return SimFault::error(ENOSPC);
+      return std::nullopt;
+    });
+    std::optional<bool> erased;
+    const auto defragment = [&] {
+      (*lab.server)->maintenance().defragment([&](const Result<>& r) { erased = r.has_value(); });
+    };
+    defragment();
+    if (seed < 2) {
+      lab.write(1);
+      lab.world.run_for(40s);
+      CHECK(erased == !in_place);
+      std::string image(snapshot->size_bytes(), '\0');
+      CHECK(snapshot->read_at(0, image));
+    }
+    snapshot.reset();
+    if (seed >= 2) {
+      lab.world.run_until([&] { return erased || writes >= 2 * seed; });
+      lab.start();
+    }
+    defragment();
+    lab.world.run_for(5s);
+    lab.disk.inject({});
+    CHECK(erased == true);
+    CHECK(read_file(lab.disk, "/data/member/snap/db")->find("ssssssss") == std::string::npos);
     lab.check_keys();
   }
 }
