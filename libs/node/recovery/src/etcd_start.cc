@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "number.h"
+#include "../../../tools/waltool/src/number.h"
 #include "truss/snap/snap_file.h"
 #include "truss/waltool/belonging.h"
 #include "truss/waltool/member_drift.h"
