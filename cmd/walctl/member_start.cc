@@ -70,48 +70,11 @@ recovery::StartForecast forecast_of(Session& session, const recovery::Settings& 
                              });
 }
 
-/// Whether the last membership in the WAL has more than one member.
-bool wal_lists_peers(const waltool::Evidence& evidence) {
-  cluster::MemberIds members;
-  raft::Index from{};
-  if (!evidence.mark_members.empty()) {
-    const auto& [index, conf] = *evidence.mark_members.rbegin();
-    from = index;
-    members = cluster::member_ids(conf);
-  }
-  for (const auto& [index, change] : evidence.conf_changes) {
-    if (index > from) cluster::replay_change(change, members);
-  }
-  return members.size() > 1;
-}
-
 /// Whether replaying the WAL on an empty database yields all keys of the member.
 bool holds_whole_history(const waltool::Evidence& evidence) {
   const raft::Index last = evidence.entries.last();
   return waltool::founded_through(evidence) == raft::Index(0) && last >= evidence.state.commit &&
          evidence.entries.good_through(raft::Index(0)) == last;
-}
-
-/// Copying a backup over a data directory leaves the later `.snap` files in place, and so does a
-/// crash before a received snapshot is recorded in the WAL. Such a file is no proof of a loss,
-/// because the member and etcd start only from snapshots that the WAL records. If the WAL has a
-/// fault, only the sync record can show that the fault hides no later entries.
-void disregard_leftover_snaps(waltool::Evidence& evidence,
-                              const std::optional<wal::SyncRecord>& synced) {
-  const bool end_known =
-      evidence.faults.empty() || (synced && synced->log.last_index <= evidence.entries.last());
-  if (!end_known || !evidence.db || evidence.db_lost() || !waltool::mismatches_of(evidence).empty())
-    return;
-  raft::Index reached = std::max({evidence.entries.last(), evidence.state.commit,
-                                  raft::Index(evidence.db->meta.consistent_index)});
-  for (const raft::SnapshotMark& mark : evidence.marks) reached = std::max(reached, mark.index);
-  for (waltool::SnapFacts& snap : evidence.snaps) {
-    if (!snap.readable || snap.mark.index <= reached) continue;
-    snap.readable = false;
-    snap.error =
-        "it is newer than the WAL and the database, as after a rollback to a backup, so the member "
-        "ignores it";
-  }
 }
 
 }  // namespace
@@ -125,26 +88,9 @@ MemberStart forecast_member(Session& session, const datadir::DataDir& where,
   }
   recovery::StartForecast forecast =
       forecast_of(session, *config, evidence.db_lost() && !evidence.db_loads);
-  // The forecast has no --initial-cluster, from which a real member takes its peers' addresses.
-  if (forecast.outcome == Outcome::kRefuses && !evidence.db &&
-      forecast.cases == std::vector<std::string>{"corrupt-database"} && wal_lists_peers(evidence)) {
-    forecast.outcome = Outcome::kNeedsPeers;
-    forecast.detail = "it needs a copy of the database, and --initial-cluster must list them";
-  }
-  if (forecast.cases.back() == "foreign-database" && waltool::mismatches_of(evidence).empty()) {
-    evidence.db_mismatch = evidence.db && evidence.db->meta.consistent_index == 0
-                               ? "it has keys but no consistent index"
-                               : "it comes from a restore or from another cluster";
-  }
-  if (forecast.outcome == Outcome::kStarts || forecast.outcome == Outcome::kRepairs)
-    disregard_leftover_snaps(evidence, wal::read_sync_record(session.files, where.wal));
-  const bool needs_peers = forecast.outcome == Outcome::kNeedsPeers;
-  if (forecast.outcome == Outcome::kRepairs) evidence.member_recovers = forecast.last_index;
   if (forecast.outcome == Outcome::kRepairs && evidence.db_loads && !evidence.db_before)
     forecast.detail = "the revisions that the database already lacks stay missing";
-  evidence.member_refuses =
-      forecast.outcome == Outcome::kRefuses || (needs_peers && !evidence.has_snap_dir);
-  if (needs_peers || forecast.outcome == Outcome::kStartsIncomplete) evidence.lost_data = true;
+  evidence.member = forecast;
   return forecast;
 }
 
@@ -172,7 +118,7 @@ MemberStart require_writable(MemberStart member, const datadir::DataDir& where,
     if (error != EROFS && (error != EACCES || !is_owner)) continue;
     return recovery::StartForecast{
         Outcome::kRefuses,
-        {"unusable"},
+        {recovery::Case::kUnusable},
         path +
             (error == EROFS ? " is on a read-only file system; on a writable one"
                             : " is not writable; with the right owner and mode") +
@@ -201,7 +147,7 @@ Result<> repair_as_member(Session& session, const datadir::DataDir& where,
 }
 
 bool may_discard_lost(const MemberStart& member) {
-  return member && member->cases.back() == "no-copy";
+  return member && member->cases.back() == recovery::Case::kNoCopy;
 }
 
 std::vector<std::string> advise(Session& session, const datadir::DataDir& where,
@@ -290,7 +236,8 @@ std::vector<std::string> remember_command(const Session& session,
 
 std::string member_start_text(const recovery::StartForecast& member) {
   std::string cases;
-  for (const std::string& name : member.cases) cases += (cases.empty() ? "" : ", ") + name;
+  for (const recovery::Case row : member.cases)
+    cases += (cases.empty() ? "" : ", ") + std::string(name_of(row));
   return std::string("A Truss member ") + words_for(member.outcome).sentence + " (" + cases + ")" +
          (member.detail.empty() ? "" : ": " + member.detail);
 }
@@ -299,7 +246,7 @@ void write_member_start(tool::JsonWriter& json, const MemberStart& member) {
   if (!member) return;
   json.key("member").begin_object().field("outcome", words_for(member->outcome).name);
   json.key("cases").begin_array();
-  for (const std::string& name : member->cases) json.value(name);
+  for (const recovery::Case row : member->cases) json.value(name_of(row));
   json.end_array().field("detail", member->detail).end_object();
 }
 

@@ -10,7 +10,6 @@ truss_library(waltool
     src/db_history.cc
     src/db_members.cc
     src/entries.cc
-    src/entry_runs.cc
     src/evidence.cc
     src/fields.cc
     src/histories.cc

@@ -1,8 +1,8 @@
-#include "truss/waltool/entry_runs.h"
+#include "truss/recovery/entry_runs.h"
 
 #include <algorithm>
 
-namespace truss::waltool {
+namespace truss::recovery {
 
 using raft::Index;
 using raft::Term;
@@ -93,4 +93,4 @@ Index EntryRuns::good_through(Index after) const {
   return at;
 }
 
-}  // namespace truss::waltool
+}  // namespace truss::recovery

@@ -1,24 +1,21 @@
-#include "truss/waltool/start.h"
+#include "truss/recovery/etcd_start.h"
 
 #include <algorithm>
 
-#include "../../../tools/waltool/src/number.h"
 #include "truss/snap/snap_file.h"
-#include "truss/waltool/belonging.h"
-#include "truss/waltool/member_drift.h"
 
-namespace truss::waltool {
+namespace truss::recovery {
 namespace {
 
 using raft::Index;
 using raft::SnapshotMark;
 
 /// Returns true if the WAL has a SNAPSHOT record for `mark` and the last hard state commits it.
-bool is_committed_snapshot(const Evidence& e, const SnapshotMark& mark) {
+bool is_committed_snapshot(const StoredFiles& e, const SnapshotMark& mark) {
   return mark.index <= e.last_state.commit && std::ranges::find(e.marks, mark) != e.marks.end();
 }
 
-SnapshotMark choose(const Evidence& e, Bootstrap bootstrap) {
+SnapshotMark choose(const StoredFiles& e, Bootstrap bootstrap) {
   if (bootstrap == Bootstrap::kRecords) {
     for (auto it = e.marks.rbegin(); it != e.marks.rend(); ++it)
       if (is_committed_snapshot(e, *it)) return *it;
@@ -29,41 +26,43 @@ SnapshotMark choose(const Evidence& e, Bootstrap bootstrap) {
   return {};
 }
 
-std::string db_state(const Evidence& e) {
+std::string db_state(const StoredFiles& e) {
   if (!e.has_db) return "there is no database";
   if (e.db_empty) return "the database is empty";
   return "the database has applied only up to entry " +
          std::to_string(e.db ? e.db->meta.consistent_index : 0);
 }
 
-std::string db_refusal(const Evidence& e, const Start& start) {
-  if (e.db_other) return "the database file " + e.db_other->what;
+std::string db_refusal(const StoredFiles& e, const Start& start) {
+  if (!e.db_is_other.empty()) return "the database file " + e.db_is_other;
   if (e.db_lost()) return "the database is corrupt: " + e.db_error;
   const Index applied(e.db ? e.db->meta.consistent_index : 0);
   if (start.snapshot.index <= applied) return {};
   if (!start.received_db)
     return "failed to find database snapshot file: " + snap::snap_file_name(start.snapshot) +
-           " is a snapshot at entry " + number(start.snapshot.index) + ", but " + db_state(e);
+           " is a snapshot at entry " + std::to_string(start.snapshot.index.value()) + ", but " +
+           db_state(e);
   // Caution: if the member has no database of its own, etcd switches to the received database and
   // then deletes it.
   return e.has_db ? "" : "database file of the backend is missing";
 }
 
-std::string log_refusal(const Evidence& e, Index from) {
+std::string log_refusal(const StoredFiles& e, Index from) {
   const Index first = e.segments.front().name.first_index;
   if (first > from)
-    return "wal: file not found: the WAL starts at entry " + number(first) +
+    return "wal: file not found: the WAL starts at entry " + std::to_string(first.value()) +
            (from == Index(0) ? ", and no readable .snap file covers the earlier entries"
-                             : ", but the snapshot ends at entry " + number(from));
+                             : ", but the snapshot ends at entry " + std::to_string(from.value()));
   const Index last = e.entries.last();
   if (last <= from) return {};
   const auto gaps = e.entries.not_good({from + 1, last});
   if (gaps.empty()) return {};
   return "wal: slice bounds out of range: the WAL jumps from entry " +
-         number(gaps.front().first - 1) + " to entry " + number(gaps.front().last + 1);
+         std::to_string(gaps.front().first.value() - 1) + " to entry " +
+         std::to_string(gaps.front().last.value() + 1);
 }
 
-std::string version_refusal(const Evidence& e, const std::string& release) {
+std::string version_refusal(const StoredFiles& e, const std::string& release) {
   if (!e.db) return {};
   const auto newer = [&](const std::string& version) { return version.substr(0, 3) > release; };
   // etcd 3.4 reads the cluster version from the .snap file, and a restore writes no version there.
@@ -75,29 +74,13 @@ std::string version_refusal(const Evidence& e, const std::string& release) {
   return {};
 }
 
-std::string outcome(const Evidence& e, const std::string& release, const MemberDrift& drift) {
-  const Start start = start_of(e, release >= "3.7" ? Bootstrap::kRecords : Bootstrap::kSnapFiles);
-  if (!e.faults.empty()) return "may not start: the WAL is corrupt";
-  if (e.db_wrong_values) return "may start, but the database has wrong values";
-  if (e.db_loads) return "may start, but the database lacks revisions";
-  const std::string refusal = start.refusal.empty() ? version_refusal(e, release) : start.refusal;
-  if (!refusal.empty()) return "doesn't start: " + refusal;
-  const Index v2 = release >= "3.7" ? e.last_v2_request : e.last_v2_of_client;
-  if (release >= "3.6" && v2 > start.snapshot.index) {
-    return "doesn't start yet: entry " + number(v2) + " is a v2 API request" +
-           (drift.empty() ? ""
-                          : "; once it starts, it reads the wrong member list from the database");
-  }
-  if (!mismatches_of(e).empty()) return "may start, but the files don't belong together";
-  if (drift.empty()) return "starts";
-  return release < "3.6"
-             ? "starts with the correct member list, which it reads from the .snap file and the WAL"
-             : "reads the wrong member list from the database, which " + drift_text(e, drift);
+Start start_of_release(const StoredFiles& e, const std::string& release) {
+  return start_of(e, release >= "3.7" ? Bootstrap::kRecords : Bootstrap::kSnapFiles);
 }
 
 }  // namespace
 
-Start start_of(const Evidence& e, Bootstrap bootstrap) {
+Start start_of(const StoredFiles& e, Bootstrap bootstrap) {
   Start out;
   out.snapshot = choose(e, bootstrap);
   const Index applied(e.db ? e.db->meta.consistent_index : 0);
@@ -113,7 +96,7 @@ Start start_of(const Evidence& e, Bootstrap bootstrap) {
   return out;
 }
 
-Bootstrap bootstrap_of(const Evidence& e) {
+Bootstrap bootstrap_of(const StoredFiles& e) {
   if (!e.has_snap_dir || e.segments.empty()) return Bootstrap::kSnapFiles;
   if (e.db && e.db->meta.storage_version >= "3.7") return Bootstrap::kRecords;
   // The database of a new member has no version until the received one replaces it.
@@ -123,29 +106,31 @@ Bootstrap bootstrap_of(const Evidence& e) {
   return from_3_8 ? Bootstrap::kRecords : Bootstrap::kSnapFiles;
 }
 
-std::string refusal_of(const Evidence& evidence) {
+std::string refusal_of(const StoredFiles& evidence) {
   if (!evidence.has_snap_dir) return {};
   std::string out = start_of(evidence, bootstrap_of(evidence)).refusal;
   return out.empty() ? start_of(evidence, Bootstrap::kRecords).refusal : out;
 }
 
-std::string before_3_7(const Evidence& e, Index snapshot) {
+std::string before_3_7(const StoredFiles& e, Index snapshot) {
   if (!e.has_snap_dir || e.last_v2_request <= snapshot) return {};
   const bool nor_3_6 = e.last_v2_of_client > snapshot;
-  return "etcd 3.7 cannot start on this directory yet: entry " + number(e.last_v2_request) +
+  return "etcd 3.7 cannot start on this directory yet: entry " +
+         std::to_string(e.last_v2_request.value()) +
          " is a v2 API request, which 3.7 cannot read, and no snapshot covers it. " +
          (nor_3_6 ? "etcd 3.6 cannot start either. Run 3.5 and then 3.6 once each"
                   : "Run etcd 3.6 once") +
          " with --snapshot-count=1, then start 3.7";
 }
 
-std::vector<ReleaseStart> starts_by_release(const Evidence& evidence) {
-  std::vector<ReleaseStart> out;
-  if (!evidence.has_snap_dir) return out;
-  const MemberDrift drift = member_drift(evidence);
-  for (const char* release : {"3.4", "3.5", "3.6", "3.7"})
-    out.push_back({release, outcome(evidence, release, drift)});
-  return out;
+std::string release_refusal(const StoredFiles& files, const std::string& release) {
+  const Start start = start_of_release(files, release);
+  return start.refusal.empty() ? version_refusal(files, release) : start.refusal;
 }
 
-}  // namespace truss::waltool
+Index unreadable_v2_request(const StoredFiles& files, const std::string& release) {
+  const Index v2 = release >= "3.7" ? files.last_v2_request : files.last_v2_of_client;
+  return release >= "3.6" && v2 > start_of_release(files, release).snapshot.index ? v2 : Index();
+}
+
+}  // namespace truss::recovery

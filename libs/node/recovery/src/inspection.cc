@@ -4,6 +4,7 @@
 #include <cerrno>
 
 #include "truss/bolt/verify.h"
+#include "truss/cluster/revision_bump.h"
 #include "truss/recovery/database_view.h"
 #include "truss/recovery/known_peers.h"
 #include "truss/recovery/log_fit.h"
@@ -49,15 +50,10 @@ bool is_directory_in_use(const DataDir& dir, FileSystem& files) {
 }
 
 /// Whether the WAL is readable up to a place at which a copy of a running member can end.
-bool ends_like_a_copy(FileSystem& files, const std::string& dir) {
-  const auto names = wal::inspect::segments_of(files, dir);
-  if (!names) return false;
-  std::optional<bool> first_fits;
-  const auto on_fault = [&](const wal::inspect::Fault& fault) {
-    if (!first_fits) first_fits = wal::may_result_from_copying(fault, names->size());
-  };
-  const wal::inspect::ScanSink sink{[](const wal::inspect::ScannedRecord&) {}, on_fault, {}};
-  return wal::inspect::scan(files, dir, *names, sink) && first_fits.value_or(true);
+bool ends_like_a_copy(const WalSummary& log) {
+  return !log.segments.empty() &&
+         (log.faults.empty() ||
+          wal::may_result_from_copying(log.faults.front(), log.segments.size()));
 }
 
 /// Whether `log` can be a backup of the history that `record` describes, on which no program has
@@ -92,39 +88,39 @@ raft::Snapshot covered_snapshot(const DataDir& dir, FileSystem& files, raft::Ind
 class Inspector {
  public:
   Inspector(const Settings& config, const Services& env, const RecoveryProgress& progress,
-            DirectoryFacts& facts)
+            Inspection& found)
       : config_(config),
         env_(env),
         progress_(progress),
-        facts_(facts),
+        found_(found),
         dir_(config.dir()),
         record_(wal::read_sync_record(env.files, dir_.wal)) {}
 
   void run() {
-    const bool suspect = !facts_.opening || facts_.opening->wal_in_doubt;
+    const bool suspect = !found_.opening || found_.opening->wal_in_doubt;
     if (!suspect && !progress_.verify_all) return;
-    facts_.in_use = is_directory_in_use(dir_, env_.files);
+    found_.in_use = is_directory_in_use(dir_, env_.files);
     const auto segments = wal::list_segments(env_.files, dir_.wal);
-    facts_.rewrite_interrupted = suspect && segments && wal::count_superseded(*segments) > 0;
-    if (facts_.in_use || facts_.rewrite_interrupted) return;
+    found_.rewrite_interrupted = suspect && segments && wal::count_superseded(*segments) > 0;
+    if (found_.in_use || found_.rewrite_interrupted) return;
     const Result<StartingDb> db = read_starting_db(dir_, config_, env_.files);
     if (db && suspect && !progress_.start_error && !progress_.wal_rewritten) inspect_wal(*db);
-    if (db && facts_.is_usable()) verify_for_tool(*db);
-    if (facts_.is_usable()) return;
+    if (db && is_usable(found_.facts(config_))) verify_for_tool(*db);
+    if (is_usable(found_.facts(config_))) return;
     WalSurvey survey =
-        survey_wal(env_.files, dir_.wal, facts_.stale_record ? std::nullopt : record_);
+        survey_wal(env_.files, dir_.wal, summary(), found_.stale_record ? std::nullopt : record_);
     // An intact WAL must not be rewritten to fit a database that came from somewhere else.
-    if (db && !facts_.opening) {
-      facts_.belongs = check_database_belongs(db->summary, survey, dir_, env_.files);
+    if (db && !found_.opening) {
+      found_.belongs = check_database_belongs(db->summary, survey, dir_, env_.files);
     }
     // The old WAL may have the only good copy of a record, so the database is repaired first.
-    if (const Result<> verified = facts_.wal_repair ? verify(*db) : Result<>(); !verified) {
-      facts_.wal_repair->obstruct(WalRepair::Obstacle::kDatabaseCorrupt,
+    if (const Result<> verified = found_.wal_repair ? verify(*db) : Result<>(); !verified) {
+      found_.wal_repair->obstruct(WalRepair::Obstacle::kDatabaseCorrupt,
                                   "the database is unusable too: " + verified.error().message +
                                       "; " + replace_advice(config_));
     }
     if (progress_.database_repairs < kMaxDatabaseRepairs) inspect_database(std::move(survey));
-    facts_.admitted = Quarantine(env_.files, env_.runtime.clock(), config_).admit();
+    found_.admitted = Quarantine(env_.files, env_.runtime.clock(), config_).admit();
   }
 
   void inspect_wal(const StartingDb& db, raft::Index salvageable = {}) {
@@ -145,35 +141,40 @@ class Inspector {
     } else if (auto log = salvage(remains.snapshot.metadata.index, db)) {
       remains.log = *std::move(log);
     } else {
-      if (facts_.opening) facts_.opening = Unexpected(log.error());
+      if (found_.opening) found_.opening = Unexpected(log.error());
       return;
     }
     remains.looks_copied =
-        (remains.log.record || facts_.stale_record) &&
+        (remains.log.record || found_.stale_record) &&
         (db.is_foreign() || wal::is_copy(env_.files, dir_.wal, env_.identify_file)) &&
-        ends_like_a_copy(env_.files, dir_.wal);
-    facts_.wal_repair = WalRepair::plan(std::move(remains), config_);
+        ends_like_a_copy(summary());
+    found_.wal_repair = WalRepair::plan(std::move(remains), config_);
   }
 
  private:
+  const WalSummary& summary() {
+    if (!summary_) summary_ = summarize_wal(env_.files, dir_.wal);
+    return *summary_;
+  }
+
   /// A member adds checksums to a foreign database before it acknowledges anything. The sync record
   /// is therefore older than such a database, and may describe a history that the cluster has
   /// abandoned. It is then used only if the WAL alone does not show its owner or its end, or if
   /// this may be the only member that was put back to a backup.
   Result<wal::Salvage> salvage(raft::Index from, const StartingDb& db) {
-    if (record_ && (db.is_foreign() || facts_.stale_record)) {
+    if (record_ && (db.is_foreign() || found_.stale_record)) {
       auto log = wal::salvage(env_.files, dir_.wal, from, std::nullopt);
       if (log && log->identity && log->end_known) {
         const bool ahead = wal::is_behind(log->last, record_->log.last());
-        facts_.restored_backup =
-            ahead && !facts_.stale_record && !progress_.cluster_rolled_back &&
+        found_.restored_backup =
+            ahead && !found_.stale_record && !progress_.cluster_rolled_back &&
             !config_.force_new_cluster && db.summary.membership.members.size() > 1 &&
             is_unused_backup(*log, *record_, wal::read_takeover(env_.files, dir_.wal));
-        facts_.stale_record = !facts_.restored_backup;
-        facts_.record_is_ahead = facts_.stale_record && ahead;
-        if (facts_.stale_record) return log;
+        found_.stale_record = !found_.restored_backup;
+        found_.record_is_ahead = found_.stale_record && ahead;
+        if (found_.stale_record) return log;
       } else {
-        facts_.stale_record = false;
+        found_.stale_record = false;
       }
     }
     return wal::salvage(env_.files, dir_.wal, from, record_);
@@ -195,8 +196,8 @@ class Inspector {
   }
 
   void verify_for_tool(const StartingDb& db) {
-    if (!progress_.verify_all || !facts_.opening->received_db.empty()) return;
-    if (const Result<> loaded = verify(db); !loaded) facts_.opening = Unexpected(loaded.error());
+    if (!progress_.verify_all || !found_.opening->received_db.empty()) return;
+    if (const Result<> loaded = verify(db); !loaded) found_.opening = Unexpected(loaded.error());
   }
 
   void inspect_database(WalSurvey survey) {
@@ -206,7 +207,7 @@ class Inspector {
     if (!survey.identity) return;
     DatabaseFault fault;
     fault.needs_peer_state =
-        facts_.wal_repair && facts_.wal_repair->obstacle() == WalRepair::Obstacle::kDatabaseTooOld;
+        found_.wal_repair && found_.wal_repair->obstacle() == WalRepair::Obstacle::kDatabaseTooOld;
     if (fault.needs_peer_state) survey.intact = false;
     fault.peers = known_peers(dir_, config_, env_.files, survey);
     std::optional<DatabaseDamage> damage = find_damage(survey);
@@ -214,13 +215,13 @@ class Inspector {
       damage = DatabaseDamage{dir_.db + ": the database is too old to repair the corrupt WAL"};
     }
     if (!damage && !progress_.undecodable) return;
-    if (const auto newest = read_db_summary(env_.files, dir_.db); newest && facts_.belongs) {
-      facts_.belongs = check_database_belongs(*newest, survey, dir_, env_.files);
+    if (const auto newest = read_db_summary(env_.files, dir_.db); newest && found_.belongs) {
+      found_.belongs = check_database_belongs(*newest, survey, dir_, env_.files);
     }
     fault.trusts_own_file = damage.has_value();
     fault.damage = damage.value_or(DatabaseDamage{undecodable_text()});
     fault.wal = std::move(survey);
-    facts_.database_fault = std::move(fault);
+    found_.database_fault = std::move(fault);
   }
 
   std::optional<DatabaseDamage> find_damage(const WalSurvey& wal) const {
@@ -258,33 +259,101 @@ class Inspector {
   const Settings& config_;
   const Services& env_;
   const RecoveryProgress progress_;
-  DirectoryFacts& facts_;
+  Inspection& found_;
   const DataDir dir_;
   const std::optional<wal::SyncRecord> record_;
+  std::optional<WalSummary> summary_;
 };
+
+Facts::Opening kind_of(const Result<Verdict>& opening) {
+  using enum Facts::Opening;
+  if (!opening) return kFails;
+  if (!opening->received_db.empty()) return kReceivedDatabase;
+  if (opening->root && opening->root->older) return kPreviousTransaction;
+  return opening->db_exists ? kOrdinary : kWithoutDatabase;
+}
+
+Facts::Wal kind_of(const std::optional<WalRepair>& repair) {
+  using enum Facts::Wal;
+  if (!repair) return kNeedsNoRepair;
+  if (repair->obstacle() == WalRepair::Obstacle::kNone)
+    return repair->has_lost() ? kLostEntries : kCovered;
+  return repair->obstacle() == WalRepair::Obstacle::kNoCopy ? kNoCopy : kUnrepairable;
+}
 
 }  // namespace
 
-DirectoryFacts inspect_directory(const Settings& config, const Services& env, Executor& helper,
-                                 const RecoveryProgress& progress) {
+Facts Inspection::facts(const Settings& config) const {
+  return {.opening = kind_of(opening),
+          .wal = kind_of(wal_repair),
+          .marker = marker,
+          .in_use = in_use,
+          .rewrite_interrupted = rewrite_interrupted,
+          .is_copy = wal_repair && wal_repair->is_copy(),
+          .record_is_ahead = record_is_ahead,
+          .restored_backup = restored_backup,
+          .foreign_database = !belongs,
+          .corrupt_database = database_fault.has_value(),
+          .repairs_used_up = !admitted,
+          .auto_repair = config.auto_repair,
+          .force_new_cluster = config.force_new_cluster};
+}
+
+Error refusal_for(Case row, const Inspection& found, const Settings& config) {
+  switch (row) {
+    case Case::kWiped:
+      return {Code::kFailedPrecondition,
+              lost_data_advice(config, found.opening->identity.node_id) +
+                  ". If this directory is meant to replace the whole old cluster, start the member "
+                  "once with --force-new-cluster " +
+                  cluster::kRevisionBumpFlags + ", or stop the old members and delete " +
+                  config.dir().lost_data()};
+    case Case::kForeignDatabase:
+      return found.belongs.error();
+    case Case::kRepairLimit:
+      if (can_rewrite(found.facts(config))) return found.admitted.error();
+      return {Code::kCorruption,
+              found.database_fault->damage.summary + "; " + found.admitted.error().message};
+    case Case::kRepairOff:
+      if (!found.wal_repair) return found.opening.error();
+      return found.wal_repair->refusal("--auto-repair is off; turn it on, or run `" +
+                                       fsck_command(config) + "`");
+    case Case::kNoCopy:
+    case Case::kUnrepairableWal:
+      return found.wal_repair->refusal();
+    default:
+      return found.opening ? explain_lock(config.dir().wal, {Code::kUnavailable, ""})
+                           : found.opening.error();
+  }
+}
+
+Inspection usable_after(const Inspection& found, const wal::Identity& identity) {
+  Inspection after{Verdict(), found.marker};
+  after.opening->identity = identity;
+  after.opening->db_exists = true;
+  return after;
+}
+
+Inspection inspect_directory(const Settings& config, const Services& env, Executor& helper,
+                             const RecoveryProgress& progress) {
   // Without syncs, the sync record is not maintained, so its resume point could not be withdrawn.
   const bool reads_all = progress.verify_all || progress.wal_rewritten ||
                          progress.database_repairs > 0 || config.force_new_cluster ||
                          config.unsafe_no_fsync;
   const WalExtent extent = reads_all ? WalExtent::kAll : WalExtent::kNeeded;
-  DirectoryFacts facts{progress.start_error
-                           ? Unexpected(*progress.start_error)
-                           : examine(config.dir(), config, env.files, helper, extent)};
+  Inspection found{progress.start_error ? Unexpected(*progress.start_error)
+                                        : examine(config.dir(), config, env.files, helper, extent)};
   if (const auto loss = load_lost_data(env.files, config).value_or(std::nullopt)) {
-    (loss->kind == LostData::Kind::kWiped ? facts.marked_wiped : facts.marked_behind) = true;
+    found.marker =
+        loss->kind == LostData::Kind::kWiped ? Facts::Marker::kWiped : Facts::Marker::kBehind;
   }
-  Inspector(config, env, progress, facts).run();
-  return facts;
+  Inspector(config, env, progress, found).run();
+  return found;
 }
 
-DirectoryFacts facts_after_repair(const DirectoryFacts& facts, const DatabaseState& state,
-                                  const Settings& config, const Services& env) {
-  const DatabaseFault& fault = *facts.database_fault;
+Inspection inspect_after_repair(const Inspection& found, const DatabaseState& state,
+                                const Settings& config, const Services& env) {
+  const DatabaseFault& fault = *found.database_fault;
   const std::string path = config.dir().db;
   const auto corrupt = read_db_summary(env.files, path);
   StartingDb db{corrupt.value_or(DbSummary())};
@@ -300,10 +369,8 @@ DirectoryFacts facts_after_repair(const DirectoryFacts& facts, const DatabaseSta
     db.summary.membership.members = fault.peers;
     db.summary.membership.members.push_back({.id = fault.wal.identity->node_id});
   }
-  DirectoryFacts after{Verdict(), facts.marked_wiped, facts.marked_behind};
-  after.opening->identity = *fault.wal.identity;
-  after.opening->db_exists = true;
-  after.stale_record = facts.stale_record;
+  Inspection after = usable_after(found, *fault.wal.identity);
+  after.stale_record = found.stale_record;
   Inspector(config, env, {}, after).inspect_wal(db, salvageable);
   return after;
 }

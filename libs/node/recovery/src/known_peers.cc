@@ -6,7 +6,6 @@
 
 #include "truss/apply/db_summary.h"
 #include "truss/cluster/member_json.h"
-#include "truss/raft/codec.h"
 #include "truss/recovery/snap_files.h"
 #include "truss/snap/snapshotter.h"
 #include "truss/snap/v2_store.h"
@@ -38,17 +37,15 @@ Roster newest_roster(const DataDir& dir, FileSystem& files) {
   return {};
 }
 
-void apply_to_roster(const raft::Entry& entry, bool committed, Roster& roster) {
-  const auto change = raft::decode_conf_change(entry.data.view());
-  if (!change) return;
-  if (change->type == raft::ConfChangeType::kRemoveNode) {
-    if (committed) roster.removed.insert(change->node_id);
+void apply_to_roster(const raft::ConfChange& change, bool committed, Roster& roster) {
+  if (change.type == raft::ConfChangeType::kRemoveNode) {
+    if (committed) roster.removed.insert(change.node_id);
     return;
   }
-  const auto context = cluster::parse_member_json(change->context.view());
+  const auto context = cluster::parse_member_json(change.context.view());
   if (!context || context->is_promote) return;
   // An update may have been rejected, so the earlier URLs stay.
-  Member& member = roster.members.try_emplace(change->node_id, context->member).first->second;
+  Member& member = roster.members.try_emplace(change.node_id, context->member).first->second;
   for (const std::string& url : context->member.peer_urls) {
     if (std::ranges::count(member.peer_urls, url) > 0) continue;
     member.peer_urls.insert(member.peer_urls.begin(), url);
@@ -72,9 +69,9 @@ void add_initial_peers(const Settings& config, std::vector<Member>& peers) {
 std::vector<Member> known_peers(const DataDir& dir, const Settings& config, FileSystem& files,
                                 const WalSurvey& wal) {
   Roster roster = newest_roster(dir, files);
-  for (const raft::Entry& entry : wal.conf_changes) {
+  for (const ConfChangeAt& entry : wal.conf_changes) {
     if (entry.index <= roster.index) continue;
-    apply_to_roster(entry, entry.index <= wal.hard_state.commit, roster);
+    apply_to_roster(entry.change, entry.index <= wal.hard_state.commit, roster);
   }
   const bool complete = wal.intact && wal.identity && wal.first <= roster.index + 1 &&
                         roster.members.contains(wal.identity->node_id);

@@ -6,7 +6,6 @@
 #include "truss/apply/database_membership.h"
 #include "truss/apply/level.h"
 #include "truss/cluster/membership.h"
-#include "truss/raft/codec.h"
 #include "truss/recovery/database_view.h"
 #include "truss/recovery/lost_data.h"
 #include "truss/recovery/snap_files.h"
@@ -43,10 +42,7 @@ raft::SnapshotMark newest_committed_snapshot(const WalSurvey& wal) {
 /// Returns the IDs of all members that the WAL and its `.snap` files mention.
 std::set<raft::NodeId> ids_in_wal(const WalSurvey& wal, const DataDir& dir, FileSystem& files) {
   std::set<raft::NodeId> ids{wal.identity->node_id};
-  for (const raft::Entry& entry : wal.conf_changes) {
-    if (const auto change = raft::decode_conf_change(entry.data.view()))
-      ids.insert(change->node_id);
-  }
+  for (const ConfChangeAt& at : wal.conf_changes) ids.insert(at.change.node_id);
   for (const raft::SnapshotMark& mark : wal.snapshots) {
     const auto snapshot = read_snap_file(files, dir.snap, mark);
     if (!snapshot) continue;

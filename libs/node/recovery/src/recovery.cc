@@ -9,99 +9,206 @@
 namespace truss::recovery {
 namespace {
 
-/// A repair can take the database back to an earlier state, which discards the only copy of later
-/// writes if the WAL has lost them. Returns the refusal that would follow the repair in any case.
-Result<> check_start_after_repair(const DirectoryFacts& facts, const Settings& config,
-                                  const Services& env, ExtensionDesk& desk) {
-  const DatabaseFault& fault = *facts.database_fault;
-  if (fault.wal.intact) return {};
-  const auto state = rehearse_database_repair(fault, config, env, desk);
-  if (!state) return {};  // The repair then succeeds with the help of peers, or changes nothing.
-  const DirectoryFacts after = facts_after_repair(facts, *state, config, env);
-  const RecoveryCase& row = decide_recovery(after, config);
-  const bool no_copy =
-      after.wal_repair && after.wal_repair->obstacle() == WalRepair::Obstacle::kNoCopy;
-  if (row.action != RecoveryCase::Action::kRefuse || (!no_copy && !fault.peers.empty())) return {};
-  return Unexpected(row.refusal(after, config));
+using enum StartForecast::Outcome;
+
+/// The only interpreter of the table. `steps` is a Recovery, which carries the actions out, or a
+/// Rehearsal, which predicts them. Each action replaces `found` with the state that it leads to.
+template <class Steps>
+Result<> follow_table(Inspection& found, const Settings& config, Steps& steps) {
+  for (;;) {
+    const Row& row = decide_recovery(found.facts(config));
+    steps.enter(row);
+    switch (row.action) {
+      case Action::kRefuse:
+        return Unexpected(refusal_for(row.id, found, config));
+      case Action::kStart:
+        return steps.start(found);
+      case Action::kFinishRewrite:
+        TRUSS_TRY(steps.finish_rewrite(found));
+        break;
+      case Action::kAcceptRollback:
+        steps.accept_rollback(found);
+        break;
+      case Action::kRepairDatabase:
+        found.wal_repair.reset();  // The rehearsal of the repair reads the entries again.
+        TRUSS_TRY(steps.rebuild_database(found));
+        break;
+      case Action::kRewriteWal:
+        TRUSS_TRY(steps.rewrite_wal(found));
+        break;
+    }
+  }
 }
 
-/// Returns the forecast for the directory as wal::finish_rewrite() would leave it.
-StartForecast forecast_after_rewrite(const Settings& config, const Services& env,
-                                     bool undecodable) {
-  const std::string dir = config.dir().wal;
-  auto old = wal::list_segments(env.files, dir).value_or(std::vector<wal::SegmentName>());
-  old.resize(wal::count_superseded(old));
-  RenamedFiles files(env.files, dir);
-  for (const auto& name : old)
-    files.show_as(name.file_name(), name.file_name() + wal::kCorruptSuffix);
-  Services after{env.runtime, files, env.logger, env.process};
-  after.identify_file = env.identify_file;
-  return forecast_start(config, after, undecodable);
-}
+/// Predicts the result of each action without the help of peers, and writes nothing.
+class Rehearsal {
+ public:
+  Rehearsal(const Settings& config, const Services& env, ExtensionDesk& desk, bool undecodable)
+      : config_(config),
+        files_(env.files, config.dir().wal),
+        env_{env.runtime, files_, env.logger, env.process},
+        desk_(desk),
+        progress_{.verify_all = true, .undecodable = undecodable} {
+    env_.identify_file = env.identify_file;
+  }
+
+  StartForecast run() {
+    Inspection found = inspect();
+    const Result<> started = follow_table(found, config_, *this);
+    if (started) return out_;
+    const bool waits =
+        out_.cases.back() == Case::kCorruptDatabase && !found.database_fault->peers.empty();
+    conclude(waits ? kNeedsPeers : kRefuses, started.error().message);
+    if (found.wal_repair && !found.wal_repair->salvage_keeps_more())
+      out_.last_index = found.wal_repair->kept_end().index;
+    return out_;
+  }
+
+  void enter(const Row& row) {
+    // A start after a repair goes without saying, unless the repair has left a loss unexplained.
+    const bool ordinary =
+        row.action == Action::kStart && row.id != Case::kCopy && row.id != Case::kCatchingUp;
+    if (out_.cases.empty() || row.action != Action::kStart ||
+        (!ordinary && out_.cases.back() == Case::kInterruptedRepair))
+      out_.cases.push_back(row.id);
+    if (row.action != Action::kStart) out_.outcome = std::max(out_.outcome, kRepairs);
+  }
+  Result<> start(const Inspection& found) {
+    if (found.wal_repair) note_result(*found.wal_repair);
+    if (found.marker == Facts::Marker::kBehind && out_.outcome <= kRepairs)
+      conclude(kNeedsPeers, "the member has lost data earlier");
+    return {};
+  }
+  Result<> finish_rewrite(Inspection& found) {
+    TRUSS_ASSIGN(auto old, wal::list_segments(files_, config_.dir().wal));
+    old.resize(wal::count_superseded(old));
+    for (const wal::SegmentName& name : old)
+      files_.show_as(name.file_name(), name.file_name() + wal::kCorruptSuffix);
+    found = inspect();
+    return {};
+  }
+  void accept_rollback(Inspection& found) {
+    conclude(kStartsIncomplete, found.wal_repair->lost_text());
+    found = usable_after(found, found.wal_repair->identity());
+  }
+  Result<> rewrite_wal(Inspection& found) {
+    note_result(*found.wal_repair);
+    found = usable_after(found, found.wal_repair->identity());
+    return {};
+  }
+  Result<> rebuild_database(Inspection& found) {
+    TRUSS_ASSIGN(found, after_database_repair(found));
+    return {};
+  }
+  Result<Inspection> after_database_repair(const Inspection& found) {
+    const DatabaseFault& fault = *found.database_fault;
+    TRUSS_ASSIGN(const auto state, rehearse_database_repair(fault, config_, env_, desk_));
+    out_.last_index = std::max(fault.wal.last, raft::Index(state.index));
+    return inspect_after_repair(found, state, config_, env_);
+  }
+
+ private:
+  Inspection inspect() { return inspect_directory(config_, env_, desk_.executor(), progress_); }
+  void conclude(StartForecast::Outcome outcome, std::string detail) {
+    out_ = {outcome, out_.cases, std::move(detail)};
+  }
+  void note_result(const WalRepair& repair) {
+    out_.last_index = repair.kept_end().index;
+    if (repair.has_lost())
+      conclude(repair.gives_up() ? kStartsIncomplete : kNeedsPeers, repair.lost_text());
+  }
+
+  const Settings& config_;
+  RenamedFiles files_;
+  Services env_;
+  ExtensionDesk& desk_;
+  const RecoveryProgress progress_;
+  StartForecast out_{kStarts};
+};
 
 }  // namespace
 
 Result<Verdict> Recovery::run() {
-  using enum RecoveryCase::Action;
-  for (DirectoryFacts facts = inspect_directory(config_, env_, helper_, progress_);;) {
-    const RecoveryCase& row = decide_recovery(facts, config_);
-    // The last line of a member that refuses to start gives the reason.
-    if (row.action == kRefuse) return Unexpected(row.refusal(facts, config_));
-    env_.logger.info("inspected the data directory", {{"case", std::string_view(row.name)}});
-    if (row.action == kStart) return start(std::move(facts));
-    if (row.action == kFinishRewrite) {
-      TRUSS_TRY(wal::finish_rewrite(env_.files, config_.dir().wal));
-    } else if (row.action == kAcceptRollback) {
-      progress_.cluster_rolled_back = true;
-    } else if (row.action == kRepairDatabase) {
-      facts.wal_repair.reset();  // The rehearsal reads the entries again.
-      TRUSS_TRY(check_start_after_repair(facts, config_, env_, desk_));
-      TRUSS_TRY(rebuild_database(facts));
-    } else {
-      TRUSS_TRY(facts.wal_repair->ask_peers(env_, desk_, facts.restored_backup));
-      if (facts.wal_repair->obstacle() != WalRepair::Obstacle::kNone) continue;
-      TRUSS_TRY(rewrite_wal(*facts.wal_repair));
-    }
-    facts = {Verdict()};  // Two copies of a large WAL's entries may not fit into memory.
-    facts = inspect_directory(config_, env_, helper_, progress_);
-  }
+  Inspection found = inspect_directory(config_, env_, helper_, progress_);
+  TRUSS_TRY(follow_table(found, config_, *this));
+  return std::move(found.opening);
 }
 
-bool Recovery::learn_from(const Error& error, bool undecodable) {
+bool Recovery::learn_from(const Error& error, Stage stage) {
   progress_.start_error = error;
-  progress_.undecodable = undecodable;
+  progress_.undecodable = stage == Stage::kLoading && error.code == Code::kCorruption;
   return std::exchange(found_usable_, false);
 }
 
-Result<Verdict> Recovery::start(DirectoryFacts facts) {
-  TRUSS_TRY(remove_stale_record(facts));
-  if (facts.wal_repair) warn_of_copy(*facts.wal_repair);
-  found_usable_ = true;
-  return std::move(facts.opening);
+void Recovery::enter(const Row& row) {
+  // The last line of a member that refuses to start gives the reason.
+  if (row.action == Action::kRefuse) return;
+  env_.logger.info("inspected the data directory", {{"case", std::string_view(row.name)}});
 }
 
-Result<> Recovery::rewrite_wal(const WalRepair& repair) {
+Result<> Recovery::start(const Inspection& found) {
+  TRUSS_TRY(remove_stale_record(found));
+  if (found.wal_repair) warn_of_copy(*found.wal_repair);
+  found_usable_ = true;
+  return {};
+}
+
+Result<> Recovery::finish_rewrite(Inspection& found) {
+  TRUSS_TRY(wal::finish_rewrite(env_.files, config_.dir().wal));
+  inspect_again(found);
+  return {};
+}
+
+void Recovery::accept_rollback(Inspection& found) {
+  progress_.cluster_rolled_back = true;
+  inspect_again(found);
+}
+
+Result<> Recovery::rewrite_wal(Inspection& found) {
+  WalRepair& repair = *found.wal_repair;
+  TRUSS_TRY(repair.ask_peers(env_, desk_, found.restored_backup));
+  if (repair.obstacle() != WalRepair::Obstacle::kNone) return {};
   if (repair.is_copy()) warn_of_copy(repair);
   TRUSS_TRY(repair.write(env_));
   ++desk_.counts().wal_repairs;
   progress_.wal_rewritten = true;
+  inspect_again(found);
   return {};
 }
 
-Result<> Recovery::rebuild_database(const DirectoryFacts& facts) {
-  TRUSS_TRY(remove_stale_record(facts));
-  TRUSS_TRY(repair_database(*facts.database_fault, config_, env_, desk_));
+Result<> Recovery::rebuild_database(Inspection& found) {
+  TRUSS_TRY(check_start_after_repair(found));
+  TRUSS_TRY(remove_stale_record(found));
+  TRUSS_TRY(repair_database(*found.database_fault, config_, env_, desk_));
   progress_ = {.verify_all = progress_.verify_all,
                .cluster_rolled_back = progress_.cluster_rolled_back,
                .database_repairs = progress_.database_repairs + 1};
+  inspect_again(found);
   return {};
 }
 
+void Recovery::inspect_again(Inspection& found) {
+  found = {Verdict()};  // Two copies of a large WAL's entries may not fit into memory.
+  found = inspect_directory(config_, env_, helper_, progress_);
+}
+
+/// A repair can take the database back to an earlier state, which discards the only copy of later
+/// writes if the WAL has lost them. Returns the refusal that would follow the repair in any case.
+Result<> Recovery::check_start_after_repair(const Inspection& found) {
+  if (found.database_fault->wal.intact) return {};
+  Rehearsal rehearsal(config_, env_, desk_, false);
+  Result<Inspection> after = rehearsal.after_database_repair(found);
+  if (!after) return {};  // The repair then succeeds with the help of peers, or changes nothing.
+  const bool peers_may_help =
+      !found.database_fault->peers.empty() && after->facts(config_).wal != Facts::Wal::kNoCopy;
+  return peers_may_help ? Result<>() : follow_table(*after, config_, rehearsal);
+}
+
 /// Once the database has checksums, nothing would show that the record is stale.
-Result<> Recovery::remove_stale_record(const DirectoryFacts& facts) {
-  if (!facts.stale_record) return {};
+Result<> Recovery::remove_stale_record(const Inspection& found) {
+  if (!found.stale_record) return {};
   const DataDir dir = config_.dir();
-  if (facts.record_is_ahead) {
+  if (found.record_is_ahead) {
     env_.logger.warn(
         "the WAL is older than its sync record, but another program has written the database "
         "since; removing the record and starting on the files as they are",
@@ -127,47 +234,8 @@ Result<> repair_data_dir(const Settings& config, const Services& env, bool undec
 }
 
 StartForecast forecast_start(const Settings& config, const Services& env, bool undecodable) {
-  using enum RecoveryCase::Action;
-  using enum StartForecast::Outcome;
   ExtensionDesk desk(env);
-  DirectoryFacts facts = inspect_directory(config, env, desk.executor(),
-                                           {.verify_all = true, .undecodable = undecodable});
-  const RecoveryCase* row = &decide_recovery(facts, config);
-  StartForecast forecast{row->action == kStart ? kStarts : kRepairs, {row->name}};
-  const auto conclude = [&](StartForecast::Outcome outcome, std::string detail) {
-    return StartForecast{outcome, forecast.cases, std::move(detail)};
-  };
-  if (row->action == kFinishRewrite) {
-    StartForecast after = forecast_after_rewrite(config, env, undecodable);
-    after.cases.insert(after.cases.begin(), row->name);
-    return after.outcome == kStarts ? forecast : after;
-  }
-  if (row->action == kRepairDatabase) {
-    const DatabaseFault& fault = *facts.database_fault;
-    const auto state = rehearse_database_repair(fault, config, env, desk);
-    if (!state)
-      return conclude(fault.peers.empty() ? kRefuses : kNeedsPeers, state.error().message);
-    forecast.last_index = std::max(fault.wal.last, raft::Index(state->index));
-    facts = facts_after_repair(facts, *state, config, env);
-    row = &decide_recovery(facts, config);
-    if (row->action != kStart) forecast.cases.emplace_back(row->name);
-  }
-  if (row->action == kAcceptRollback)
-    return conclude(kStartsIncomplete, facts.wal_repair->lost_text());
-  const auto& repair = facts.wal_repair;
-  if (row->action == kRefuse) {
-    const bool discards = repair && !repair->salvage_keeps_more();
-    return {kRefuses, forecast.cases, row->refusal(facts, config).message,
-            discards ? repair->kept_end().index : raft::Index()};
-  }
-  if (repair) {
-    if (repair->has_lost()) {
-      return conclude(repair->gives_up() ? kStartsIncomplete : kNeedsPeers, repair->lost_text());
-    }
-    forecast.last_index = repair->kept_end().index;
-  }
-  if (facts.marked_behind) return conclude(kNeedsPeers, "the member has lost data earlier");
-  return forecast;
+  return Rehearsal(config, env, desk, undecodable).run();
 }
 
 }  // namespace truss::recovery

@@ -1,19 +1,19 @@
-#include "truss/waltool/evidence.h"
+#include "truss/recovery/wal_summary.h"
 
 #include <algorithm>
 #include <array>
+#include <utility>
 
 #include "truss/apply/log_request.h"
+#include "truss/cluster/membership.h"
 #include "truss/raft/codec.h"
-#include "truss/snap/snap_file.h"
-#include "truss/tool/next.h"
-#include "truss/wal/copy.h"
 #include "truss/wal/frame.h"
-#include "truss/wal/sync_record.h"
 
-namespace truss::waltool {
+namespace truss::recovery {
 namespace {
 
+using namespace apply;
+using namespace wal::inspect;
 using raft::Index;
 using raft::Term;
 using wal::RecordType;
@@ -34,6 +34,26 @@ std::optional<std::string> v2_request_path(ByteView data) {
   return legacy.path;
 }
 
+template <class... Kinds>
+bool is_request_of(const LogRequest& request) {
+  return (std::holds_alternative<Kinds>(request.op) || ...);
+}
+
+Subject subject_of(const EntryView& entry) {
+  if (entry.head.type != raft::EntryType::kNormal) return Subject::kCluster;
+  if (entry.data.empty()) return Subject::kNone;
+  // A member ends rather than apply an entry that it cannot decode.
+  const LogRequest request = decode_log_request(entry.data).value_or(LogRequest());
+  if (is_request_of<mvcc::PutRequest, mvcc::DeleteRangeRequest, mvcc::TxnRequest, DeepTxn,
+                    CompactionRequest>(request)) {
+    return Subject::kNone;
+  }
+  if (is_request_of<LeaseGrantRequest, LeaseRevokeRequest, LeaseCheckpointRequest>(request)) {
+    return Subject::kLeases;
+  }
+  return is_request_of<auth::Request>(request) ? Subject::kAuth : Subject::kCluster;
+}
+
 /// A place where entries may have been, until the next entry tells.
 struct Hole {
   Index last_before{};
@@ -45,10 +65,11 @@ struct Hole {
   std::uint64_t bytes = 0;
 };
 
-/// Folds a scan into Evidence.
+/// Folds a scan into a WalSummary.
 class Folder {
  public:
-  Folder(Evidence& out, const std::vector<wal::SegmentName>& names) : out_(out), names_(names) {}
+  Folder(WalSummary& out, const std::vector<wal::SegmentName>& names, bool subjects)
+      : out_(out), names_(names), subjects_(subjects) {}
 
   void add(const ScannedRecord& scanned) {
     enter(scanned.segment);
@@ -76,6 +97,8 @@ class Folder {
   }
 
   void add(const Fault& fault) {
+    if (fault.early_state) early_state_ = fault.early_state;
+    if (!fault.corrected && !is_only_unusual(fault)) end_replay();
     enter(fault.segment);
     out_.faults.push_back(fault);
     state_seen_ = later_save_ = false;
@@ -91,54 +114,16 @@ class Folder {
   }
 
   void finish() {
+    end_replay();
     accept_pending_state(
         Index(out_.entries.last().value() + (hole_ ? hole_->bytes / kMinEntryBytes : 0)));
   }
 
-  /// Adds what the sync record proves: the state and the entries that were on disk.
-  void add(const wal::SyncRecord& record, bool copied, bool foreign) {
-    const SegmentFacts& tail = out_.segments.back();
-    const wal::Position end{tail.name.sequence, tail.used_bytes};
-    if (end > record.end || out_.state.term > record.state.term) return;
-    if (out_.identity && out_.identity != record.identity) return;
-    if ((foreign && shows_its_end()) || ((copied || foreign) && starts_as_copy())) {
-      out_.ends_before_sync = end < record.end && out_.faults.empty();
-      return;
-    }
-    if (end < record.end && out_.entries.last() <= record.log.last_index) {
-      const std::size_t segment = out_.segments.size() - 1;
-      const bool has_fault = !out_.faults.empty() && out_.faults.back().segment == segment &&
-                             !out_.faults.back().resumed;
-      if (!has_fault) {
-        out_.faults.push_back({FaultKind::kCutShort, segment, end.offset, end.offset,
-                               "the WAL ends before the position of its last sync"});
-      }
-      out_.ends_before_sync = true;
-    }
-    if (out_.faults.empty()) return;
-    const raft::HardState readable = out_.last_state;
-    take_state(record.state);
-    out_.last_state = readable;
-    prove_synced(record.log.last_index);
-  }
-
  private:
-  /// Whether the WAL needs no sync record to show its owner and its last entry.
-  bool shows_its_end() const {
-    return out_.identity &&
-           (out_.faults.empty() || out_.faults.back().resumed ||
-            wal::may_result_from_copying(out_.faults.back(), out_.segments.size()));
-  }
-
-  /// A member without peers starts on a copy, even if the sync record is newer than the WAL.
-  bool starts_as_copy() const {
-    if (!out_.db || !out_.identity) return false;
-    const Index applied(out_.db->meta.consistent_index);
-    return (out_.faults.empty() ||
-            wal::may_result_from_copying(out_.faults.front(), out_.segments.size())) &&
-           out_.db->membership.members.size() == 1 &&
-           out_.db->find_member(out_.identity->node_id.value()) != nullptr &&
-           (out_.conf_changes.empty() || out_.conf_changes.back().index <= applied);
+  void end_replay() {
+    if (std::exchange(replay_ended_, true)) return;
+    out_.readable = static_cast<const LogOutline&>(out_);
+    out_.readable.last_state = early_state_.value_or(out_.last_state);
   }
 
   void open_hole(const Fault& fault) {
@@ -198,6 +183,10 @@ class Folder {
     out_.entry_bytes += entry->data.size();
     while (!out_.conf_changes.empty() && out_.conf_changes.back().index >= head.index)
       out_.conf_changes.pop_back();
+    out_.subjects.erase(out_.subjects.lower_bound(head.index), out_.subjects.end());
+    if (const Subject subject = subjects_ ? subject_of(*entry) : Subject::kNone;
+        subject != Subject::kNone)
+      out_.subjects[head.index] = subject;
     const bool normal = good && head.type == raft::EntryType::kNormal;
     if (const auto path = normal ? v2_request_path(entry->data) : std::nullopt) {
       out_.last_v2_request = head.index;
@@ -243,12 +232,8 @@ class Folder {
 
   void take_state(const raft::HardState& state) {
     out_.last_state = state;
-    if (state.term >= out_.state.term) {
-      const bool same = state.term == out_.state.term;
-      if (!same || state.vote != raft::kNoNode) out_.state.vote = state.vote;
-      out_.state.term = state.term;
-    }
-    out_.state.commit = std::max(out_.state.commit, state.commit);
+    early_state_.reset();
+    out_.merge_state(state);
   }
 
   /// A hard state that no CRC vouches for counts if it commits nothing beyond `bound`.
@@ -266,8 +251,11 @@ class Folder {
       out_.entries.extend(record->mark.index, EntryKind::kInSnapshot);
   }
 
-  Evidence& out_;
+  WalSummary& out_;
   const std::vector<wal::SegmentName>& names_;
+  const bool subjects_;
+  bool replay_ended_ = false;
+  std::optional<raft::HardState> early_state_;  ///< set if it is the last hard state
   std::size_t segment_ = 0;
   std::optional<Hole> hole_;
   std::optional<raft::HardState> pending_state_;
@@ -276,151 +264,37 @@ class Folder {
   Index pending_sync_{};
 };
 
-/// The order in which each segment goes on where another ends, if there is one that is not the
-/// present one.
-std::optional<std::vector<wal::SegmentName>> chained_order(const std::vector<SegmentFacts>& facts) {
-  std::vector<bool> used(facts.size());
-  std::vector<wal::SegmentName> out;
-  std::size_t at = facts.size();
-  for (std::size_t i = 0; i < facts.size(); ++i) {
-    if (!facts[i].has_head) return std::nullopt;
-    const bool follows = std::ranges::any_of(facts, [&](const SegmentFacts& f) {
-      return &f != &facts[i] && f.end_crc == facts[i].start_crc;
-    });
-    if (!follows && at != facts.size()) return std::nullopt;
-    if (!follows) at = i;
-  }
-  while (at != facts.size()) {
-    used[at] = true;
-    out.push_back(facts[at].name);
-    std::size_t next = facts.size();
-    for (std::size_t i = 0; i < facts.size(); ++i) {
-      if (!used[i] && facts[i].start_crc == facts[at].end_crc) next = i;
-    }
-    at = next;
-  }
-  if (out.size() != facts.size()) return std::nullopt;
-  const bool same = std::ranges::equal(out, facts, {}, {}, &SegmentFacts::name);
-  return same ? std::nullopt : std::optional(out);
+}  // namespace
+
+void LogOutline::merge_state(const raft::HardState& newer) {
+  if (newer.term > state.term || (newer.term == state.term && newer.vote != raft::kNoNode))
+    state = {newer.term, newer.vote, state.commit};
+  state.commit = std::max(state.commit, newer.commit);
 }
 
-Result<> read_log(FileSystem& fs, const DataDir& dir, const std::vector<wal::SegmentName>& names,
-                  const std::function<void(std::uint64_t)>& progress, Evidence& out) {
-  Folder folder(out, names);
-  const auto record = wal::read_sync_record(fs, dir.wal);
+Result<WalSummary> summarize_wal(FileSystem& files, const std::string& dir,
+                                 const std::vector<wal::SegmentName>& names,
+                                 const SummaryOptions& options) {
+  WalSummary out;
+  Folder folder(out, names, options.subjects);
   const ScanSink sink{[&](const ScannedRecord& r) { folder.add(r); },
-                      [&](const Fault& f) { folder.add(f); }, progress};
-  TRUSS_ASSIGN(out.segments, scan(fs, dir.wal, names, sink));
+                      [&](const Fault& f) { folder.add(f); }, options.progress};
+  TRUSS_ASSIGN(out.segments, scan(files, dir, names, sink));
   folder.finish();
-  if (record)
-    folder.add(*record, wal::is_copy(fs, dir.wal, identify_file), out.db && out.db->foreign);
-  return {};
-}
-
-Result<> read_snap_folder(FileSystem& fs, const DataDir& dir, Evidence& out) {
-  out.has_snap_dir = !dir.snap.empty();
-  out.lost_data = !dir.member.empty() && exists(fs, dir.lost_data());
-  if (out.has_snap_dir) {
-    TRUSS_ASSIGN(out.snaps, read_snaps(fs, dir.snap));
-    TRUSS_ASSIGN(const auto files, fs.list(dir.snap));
-    for (const std::string& name : files) {
-      if (const auto index = snap::parse_snap_db_file_name(name))
-        out.received_dbs.push_back(*index);
-    }
-  }
-  out.has_db = !dir.db.empty();
-  if (!out.has_db) return {};
-  TRUSS_ASSIGN(const FileInfo file, fs.stat(dir.db));
-  out.db_empty = file.size == 0;
-  auto db = read_db(fs, dir.db);
-  if (db) {
-    out.db = *std::move(db);
-    return {};
-  }
-  if (db.error().code == Code::kPermissionDenied) return Unexpected(db.error());
-  if (!out.db_empty) out.db_other = tool::other_file(fs, dir.db);
-  out.db_error = out.db_other ? "the file " + out.db_other->what : db.error().message;
-  return {};
-}
-
-Result<Evidence> with_log(FileSystem& fs, const DataDir& dir,
-                          const std::vector<wal::SegmentName>& names,
-                          const std::function<void(std::uint64_t)>& progress,
-                          const Evidence& beside) {
-  Evidence out = beside;
-  TRUSS_TRY(read_log(fs, dir, names, progress, out));
-  if (const auto order = out.faults.empty() ? std::nullopt : chained_order(out.segments)) {
-    out = beside;
-    TRUSS_TRY(read_log(fs, dir, *order, progress, out));
-  }
-  for (const SegmentFacts& segment : out.segments) {
-    const auto other = segment.has_head ? std::nullopt : tool::other_file(fs, segment.path);
-    if (other && other->what.starts_with("is compressed"))
-      out.packed_segment = segment.path + " " + other->what;
-  }
   return out;
 }
 
-/// A record that was being written while it was read is whole by now; damage stays.
-bool end_has_healed(FileSystem& fs, const DataDir& dir, const Evidence& e) {
-  const auto fault = std::ranges::find_if(
-      e.faults, [&](const Fault& f) { return f.segment + 1 == e.segments.size() && f.begin > 0; });
-  if (fault == e.faults.end() || fault->kind == FaultKind::kBadType ||
-      fault->kind == FaultKind::kMissingEntries)
-    return false;
-  const auto file = fs.open(e.segments.back().path, {});
-  if (!file) return false;
-  wal::FileWindow window(**file, (*file)->size().value_or(0), kWindowBytes);
-  const auto now = read_frame(window, fault->begin);
-  if (!now || !now->frame) return false;
-  bool stays = false;
-  const ScanSink sink{
-      [](const ScannedRecord&) {}, [&](const Fault& f) { stays |= f.begin <= fault->begin; }, {}};
-  return scan(fs, dir.wal, {e.segments.back().name}, sink) && !stays;
+WalSummary summarize_wal(FileSystem& files, const std::string& dir) {
+  const auto names = segments_of(files, dir);
+  if (!names) return {};
+  return summarize_wal(files, dir, *names, {.subjects = true}).value_or(WalSummary());
 }
 
-/// A snapshot that was taken after the db was read looks as if the db were too old for it.
-bool db_has_caught_up(FileSystem& fs, const DataDir& dir, const Evidence& e) {
-  if (!e.db || e.marks.empty() || e.marks.back().index.value() <= e.db->meta.consistent_index)
-    return false;
-  const auto now = read_db(fs, dir.db);
-  return now && now->meta.consistent_index != e.db->meta.consistent_index;
-}
-
-}  // namespace
-
-std::uint64_t Evidence::bytes() const {
-  std::uint64_t sum = 0;
-  for (const SegmentFacts& segment : segments) sum += segment.file_bytes;
-  return sum;
-}
-
-raft::Index founded_through(const Evidence& evidence) {
-  for (const raft::SnapshotMark& mark : evidence.marks) {
-    if (cluster::has_only_changes_through(evidence.conf_changes, mark.index)) return mark.index;
+raft::Index founded_through(const WalSummary& wal) {
+  for (const raft::SnapshotMark& mark : wal.marks) {
+    if (cluster::has_only_changes_through(wal.conf_changes, mark.index)) return mark.index;
   }
   return Index(0);
 }
 
-Result<Evidence> gather(FileSystem& fs, const DataDir& dir,
-                        const std::function<void(std::uint64_t)>& progress) {
-  constexpr int kReadings = 8;
-  for (int i = 0; i < kReadings; ++i) {
-    // In this order: a member that runs has a log that is ahead of its db, and that of its .snap.
-    Evidence beside;
-    TRUSS_TRY(read_snap_folder(fs, dir, beside));
-    TRUSS_ASSIGN(const auto names, segments_of(fs, dir.wal));
-    auto out = with_log(fs, dir, names, progress, beside);
-    // The sync record may describe a segment that a running member has just begun.
-    if (out && out->ends_before_sync && segments_of(fs, dir.wal).value_or(names) != names) continue;
-    const bool moved_on = out ? end_has_healed(fs, dir, *out) || db_has_caught_up(fs, dir, *out)
-                              : segments_of(fs, dir.wal).value_or(names) != names;
-    if (!moved_on) return out;
-  }
-  return fail(
-      Code::kUnavailable,
-      dir.wal + ": the WAL changed during every attempt to read it: try again, or stop the member" +
-          tool::next_line(tool::typed_with({})));
-}
-
-}  // namespace truss::waltool
+}  // namespace truss::recovery

@@ -207,16 +207,22 @@ Result<> Node::open() {
 /// recovery table.
 Result<Opened> Node::open_or_repair(ClusterInquiry& inquiry) {
   Recovery recovery(configured_, env_.for_recovery(), *wal_allocator_, extension_desk_);
-  for (;; close_storage()) {
-    Result<Opened> opened = open_storage(inquiry, recovery);
-    if (opened) return opened;
-    const bool undecodable = member_ && opened.error().code == Code::kCorruption;
-    if (!recovery.learn_from(opened.error(), undecodable)) return opened;
+  for (;;) {
+    Result<Opened> opened = open_data_dir(configured_, inquiry, env_, *wal_allocator_, recovery);
+    if (!opened) {
+      if (recovery.learn_from(opened.error(), Recovery::Stage::kOpening)) continue;
+      return opened;
+    }
+    const Result<> loaded = load_storage(*opened);
+    if (loaded) return opened;
+    opened->wal->close();
+    if (!recovery.learn_from(loaded.error(), Recovery::Stage::kLoading))
+      return Unexpected(loaded.error());
+    close_storage();
   }
 }
 
-Result<Opened> Node::open_storage(ClusterInquiry& inquiry, Recovery& recovery) {
-  TRUSS_ASSIGN(Opened opened, open_data_dir(configured_, inquiry, env_, *wal_allocator_, recovery));
+Result<> Node::load_storage(const Opened& opened) {
   member_ =
       std::make_unique<ThisMember>(configured_, env_, opened.self, opened.cluster, opened.level);
   removal_ = std::make_unique<Removal>(*member_, *upkeep_executor_);
@@ -230,15 +236,10 @@ Result<Opened> Node::open_storage(ClusterInquiry& inquiry, Recovery& recovery) {
     member_->status.snapshot_wanted = true;
   }
   if (!opened.fetched.empty()) member_->membership.show(opened.fetched);
-  if (Result<> status = open_store(opened); !status) {
-    opened.wal->close();
-    return Unexpected(std::move(status).error());
-  }
-  return opened;
+  return open_store(opened);
 }
 
 void Node::close_storage() {
-  if (!member_) return;
   watch_executor_->stop();
   backend_executor_->stop();
   state_.release();

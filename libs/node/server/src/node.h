@@ -66,8 +66,8 @@ class Node final : public Server {
   enum class Shutdown : std::uint8_t { kGraceful, kCrash };
 
   Result<Opened> open_or_repair(ClusterInquiry& inquiry);
-  Result<Opened> open_storage(ClusterInquiry& inquiry, Recovery& recovery);
-  /// Undoes an open_storage() that has failed, and releases the files.
+  Result<> load_storage(const Opened& opened);
+  /// Undoes a load_storage() that has failed, and releases the files.
   void close_storage();
   Result<> open_store(const Opened& opened);
   Result<> make_loops(Opened opened);

@@ -124,6 +124,12 @@ std::vector<Mismatch> mismatches_of(const Evidence& e) {
     if (!why.empty())
       out.push_back({snap.name + " does not belong to this WAL: " + why, snap.name});
   }
+  if (out.empty() && e.db && e.member_ends_at(Case::kForeignDatabase)) {
+    out.push_back(
+        {std::string("the database does not belong to this WAL: ") +
+         (e.db->meta.consistent_index == 0 ? "it has keys but no consistent index"
+                                           : "it comes from a restore or from another cluster")});
+  }
   return out;
 }
 

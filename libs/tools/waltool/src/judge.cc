@@ -414,6 +414,7 @@ std::optional<Judgement> judge_before(const Evidence& evidence) {
   if (!evidence.db_lost() || !evidence.db_before) return std::nullopt;
   Evidence before = evidence;
   before.db = evidence.db_before;
+  before.member.reset();
   before.db_error.clear();
   before.db_mismatch.clear();  // found in the damaged transaction
   Judgement out = Judge(before).run();
@@ -431,49 +432,69 @@ std::optional<Judgement> judge_before(const Evidence& evidence) {
   return out;
 }
 
-/// The member has sources that the rules above do not know: the checksums of single records, the
-/// puts in a corrupt WAL, and the IDs and terms in the sync record. Its result counts if the files
-/// belong together, and if it reaches every entry that is known to be committed or synced.
-void accept_member_recovery(const Evidence& evidence, Judgement& out) {
-  if (out.repair.kind != RepairKind::kRefused || !evidence.member_recovers ||
-      *evidence.member_recovers < out.needed || !out.mismatches.empty() ||
-      !evidence.packed_segment.empty()) {
+/// Copying a backup over a data directory leaves the later `.snap` files in place, and so does a
+/// crash before a received snapshot is recorded in the WAL. Such a file is no proof of a loss,
+/// because the member and etcd start only from snapshots that the WAL records. If the WAL has a
+/// fault, only the sync record can show that the fault hides no later entries.
+void disregard_leftover_snaps(Evidence& evidence) {
+  const auto& synced = evidence.synced;
+  const bool end_known =
+      evidence.faults.empty() || (synced && synced->log.last_index <= evidence.entries.last());
+  if (!end_known || !evidence.db || evidence.db_lost() || !mismatches_of(evidence).empty()) return;
+  raft::Index reached = std::max({evidence.entries.last(), evidence.state.commit,
+                                  raft::Index(evidence.db->meta.consistent_index)});
+  for (const raft::SnapshotMark& mark : evidence.marks) reached = std::max(reached, mark.index);
+  for (SnapFacts& snap : evidence.snaps) {
+    if (!snap.readable || snap.mark.index <= reached) continue;
+    snap.readable = false;
+    snap.error =
+        "it is newer than the WAL and the database, as after a rollback to a backup, so the member "
+        "ignores it";
+  }
+}
+
+/// The rules above only say what etcd needs. Whether a Truss member can start or repair itself is
+/// taken from the recovery table. Its repair counts if it reaches every entry that is known to be
+/// committed or synced, and if the damage is of a kind that a member notices.
+void defer_to_member(const Evidence& e, Judgement& out) {
+  const bool repairs = e.member_would(Outcome::kRepairs);
+  // The rules above judge a WAL without a `snap` directory on its own.
+  const bool lacks_files = !e.has_snap_dir && (repairs || e.member_would(Outcome::kNeedsPeers));
+  if (out.verdict == Verdict::kClean && (e.member_would(Outcome::kRefuses) || lacks_files)) {
+    out.verdict = repairs ? Verdict::kSafeTrim : Verdict::kUnknown;
+    out.repair.kind = repairs ? RepairKind::kRecover : RepairKind::kRefused;
+    out.why.insert(out.why.begin(),
+                   e.has_snap_dir
+                       ? "the WAL is intact, but a Truss member cannot start on this directory"
+                       : "the WAL is intact, but member/snap and its database are missing");
     return;
   }
-  // A member does not notice missing revisions in valid pages, so it does not restore them.
-  if (evidence.db_loads && !evidence.db_before) return;
+  const bool noticed =
+      out.mismatches.empty() && e.packed_segment.empty() && (!e.db_loads || e.db_before);
+  if (out.repair.kind != RepairKind::kRefused || !repairs || !noticed ||
+      e.member->last_index < out.needed)
+    return;
   out.covered.insert(out.covered.end(), out.lost.begin(), out.lost.end());
   std::ranges::sort(out.covered, {}, &IndexRange::first);
   out.lost.clear();
   out.verdict = out.covered.empty() ? Verdict::kSafeTrim : Verdict::kCovered;
   out.repair.kind = RepairKind::kRecover;
-  out.repair.last = *evidence.member_recovers;
+  out.repair.last = e.member->last_index;
   out.why = {"the files together hold a good copy of everything up to entry " +
              number(out.repair.last)};
-  if (evidence.db_lost()) out.why.push_back("the database is corrupt: " + evidence.db_error);
+  if (e.db_lost()) out.why.push_back("the database is corrupt: " + e.db_error);
   out.cannot_exclude.clear();
-}
-
-/// CLEAN promises that the member can start. The rules above judge a WAL without a `snap` directory
-/// on its own, and they do not know every reason for which a member refuses a directory.
-void require_member_start(const Evidence& evidence, Judgement& out) {
-  const bool rebuilds = evidence.member_recovers && !evidence.has_snap_dir;
-  if (out.verdict != Verdict::kClean || (!evidence.member_refuses && !rebuilds)) return;
-  out.verdict = rebuilds ? Verdict::kSafeTrim : Verdict::kUnknown;
-  out.repair.kind = rebuilds ? RepairKind::kRecover : RepairKind::kRefused;
-  out.why.insert(out.why.begin(),
-                 evidence.has_snap_dir
-                     ? "the WAL is intact, but a Truss member cannot start on this directory"
-                     : "the WAL is intact, but member/snap and its database are missing");
 }
 
 }  // namespace
 
 Judgement judge(const Evidence& evidence) {
   if (auto before = judge_before(evidence)) return *std::move(before);
-  Judgement out = Judge(evidence).run();
-  accept_member_recovery(evidence, out);
-  require_member_start(evidence, out);
+  Evidence relevant = evidence;
+  if (evidence.member_would(Outcome::kStarts) || evidence.member_would(Outcome::kRepairs))
+    disregard_leftover_snaps(relevant);
+  Judgement out = Judge(relevant).run();
+  defer_to_member(evidence, out);
   return out;
 }
 

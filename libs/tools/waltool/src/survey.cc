@@ -134,7 +134,9 @@ Survivor survivor_of(std::string dir, const Evidence& e) {
   const bool refused = judgement.repair.kind == RepairKind::kRefused;
   out.db_whole = e.db && !e.db_lost();
   out.unusable = !judgement.mismatches.empty() || (refused && e.has_snap_dir && !out.db_whole);
-  out.complete = !refused && !out.unusable && !e.lost_data && !e.ends_before_sync &&
+  out.complete = !refused && !out.unusable && !e.lost_data &&
+                 !e.member_would(Outcome::kNeedsPeers) &&
+                 !e.member_would(Outcome::kStartsIncomplete) && !e.ends_before_sync &&
                  judgement.repair.given_up.empty();
   out.founded = founded_through(e) > Index(0);
   out.term = e.state.term;

@@ -6,6 +6,7 @@
 #include "truss/common/coding.h"
 #include "truss/common/format.h"
 #include "truss/common/zeros.h"
+#include "truss/raft/codec.h"
 
 namespace truss::wal::inspect {
 namespace {
@@ -121,6 +122,9 @@ void SegmentScan::take(const Frame& frame) {
     }
     add_suspect(frame.record, fault);
     sense_.hole();
+    if (frame.record.type == RecordType::kState &&
+        Sense(sense_).take(frame.record, position_).empty())
+      fault.early_state = *raft::decode_hard_state(frame.record.data);
     report(std::move(fault));
   } else {
     const bool entry = frame.record.type == wal::RecordType::kEntry;
@@ -201,6 +205,8 @@ Result<bool> SegmentScan::damage(const FrameOrNot& at) {
   fault.detail = detail_of(at, computed);
   if (framed) add_suspect(at.frame->record, fault);
   const FrameOrNot shape{{}, at.why, at.end};  // the views of `at` don't outlive the next read
+  TRUSS_ASSIGN(const bool zeros, zero_sector(offset_ + wal::kFrameHeaderBytes, shape.end));
+  fault.reads_as_end = last_ && (zeros || (!framed && shape.why != NoFrame::kMalformed));
 
   std::optional<Resume> resume;
   if (framed) {
@@ -222,7 +228,6 @@ Result<bool> SegmentScan::damage(const FrameOrNot& at) {
   if (ends_segment) crc_ = stored;
   if (framed && (ends_segment || (resume && resume->verified))) {
     // A torn write can lack a sector in the middle of a record.
-    TRUSS_ASSIGN(const bool zeros, zero_sector(offset_ + wal::kFrameHeaderBytes, shape.end));
     const bool tearable = zeros && last_ && !(resume && resume->damaged_is_good);
     fault.kind = tearable ? FaultKind::kZeroFill : FaultKind::kBitFlip;
   } else {

@@ -3,6 +3,7 @@
 #include <map>
 
 #include "disk_tools.h"
+#include "truss/apply/db_summary.h"
 #include "truss/bolt/meta_pages.h"
 #include "truss/recovery/forecast.h"
 #include "truss/recovery/table.h"
@@ -221,7 +222,7 @@ void check_lone_start(Directory& d, const std::string& row, const StartForecast&
 }
 
 TEST_CASE("recovery table: the forecast and the member take each row on its example") {
-  for (const RecoveryCase& row : recovery_table()) {
+  for (const Row& row : recovery_table()) {
     const std::string name = row.name;
     CAPTURE(name);
     REQUIRE(examples().contains(name));
@@ -231,7 +232,8 @@ TEST_CASE("recovery table: the forecast and the member take each row on its exam
     const auto before = fingerprint(d.disk(), "/data");
     const StartForecast forecast = d.forecast();
     CAPTURE(forecast.detail);
-    CHECK(forecast.cases.front() == (example.after != nullptr ? example.after : name));
+    CHECK(std::string(name_of(forecast.cases.front())) ==
+          (example.after != nullptr ? example.after : name));
     CHECK(forecast.outcome == example.outcome);
     CHECK(fingerprint(d.disk(), "/data") == before);
     if (example.members == 1) {

@@ -57,6 +57,11 @@ struct Fault {
   std::vector<Suspect> suspects{};
   /// True if the scan has restored the record, and reports it next as a good one.
   bool corrected = false;
+  /// True if LogReader, like etcd, takes this place for the end of the log or for a torn write.
+  bool reads_as_end = false;
+  /// A hard state whose only fault is its place. Early etcd 3.4 commits a snapshot before it
+  /// records it.
+  std::optional<raft::HardState> early_state{};
 };
 
 /// How far a record can be believed.

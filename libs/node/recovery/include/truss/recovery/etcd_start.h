@@ -3,11 +3,41 @@
 #include <string>
 #include <vector>
 
+#include "truss/cluster/membership.h"
 #include "truss/raft/snapshot_mark.h"
-#include "truss/waltool/evidence.h"
+#include "truss/recovery/wal_summary.h"
+#include "truss/schema/summary.h"
 
 /// Predicts what etcd does when it starts on a member's files. These functions do no I/O.
-namespace truss::waltool {
+namespace truss::recovery {
+
+/// A `.snap` file.
+struct SnapFacts {
+  std::string name;
+  raft::SnapshotMark mark;
+  bool readable = false;
+  std::string error{};  ///< if not
+  raft::ConfState conf_state{};
+  cluster::MemberIds members{};
+  std::vector<cluster::Member> described{};  ///< the same, with names and addresses
+  /// The file has no v2 data and so lists no members. etcd 3.7 saves a snapshot from 3.8 this way.
+  bool bare = false;
+};
+
+/// A member's WAL, `.snap` files and database, as values.
+struct StoredFiles : WalSummary {
+  /// There is a db, and a start can't use it.
+  bool db_lost() const { return has_db && !db_empty && !db_error.empty(); }
+
+  bool has_snap_dir = false;
+  std::vector<SnapFacts> snaps;
+  std::vector<raft::Index> received_dbs;  ///< `.snap.db` files
+  bool has_db = false;
+  bool db_empty = false;  ///< of no byte: etcd makes a new one of it
+  std::optional<schema::Summary> db;
+  std::string db_error;     ///< why `db` is empty though there is one, or what examine_db() met
+  std::string db_is_other;  ///< what kind of file is in the place of the database
+};
 
 /// How etcd chooses the snapshot to start from.
 enum class Bootstrap : std::uint8_t {
@@ -24,29 +54,25 @@ struct Start {
 /// Predicts startup from the readable entries. Corrupt records are left for judge() to report.
 /// *Source:* etcd server/etcdserver/bootstrap.go, server.go (3.4), api/snap LoadNewestAvailable,
 /// wal ValidSnapshotEntries.
-Start start_of(const Evidence& evidence, Bootstrap bootstrap);
+Start start_of(const StoredFiles& evidence, Bootstrap bootstrap);
 
 /// Returns kRecords if only etcd 3.7 and later can have to start on these files, which then need no
 /// `.snap` file.
-Bootstrap bootstrap_of(const Evidence& evidence);
+Bootstrap bootstrap_of(const StoredFiles& evidence);
 
 /// Returns the reason why at least one etcd release that suits the database cannot start on these
 /// files. The result is empty if all can start, or if the input is a WAL without a `snap`
 /// directory.
-std::string refusal_of(const Evidence& evidence);
+std::string refusal_of(const StoredFiles& evidence);
 
 /// Returns the steps that are needed before etcd 3.7 can start on files that earlier releases
 /// accept, or an empty string if none are needed. etcd 3.7 cannot read v2 API requests, and exits
 /// if it finds one after `snapshot`, the index that it starts from.
-std::string before_3_7(const Evidence& evidence, raft::Index snapshot);
+std::string before_3_7(const StoredFiles& evidence, raft::Index snapshot);
 
-/// What one release of etcd would do with the files.
-struct ReleaseStart {
-  std::string release;  ///< `3.6`
-  std::string does;     ///< `starts`, or one line that describes the problem
-};
-/// Returns a prediction for each etcd release from 3.4 to 3.7. The result is empty for a WAL
-/// without a `snap` directory.
-std::vector<ReleaseStart> starts_by_release(const Evidence& evidence);
+/// Returns why `release`, such as `3.6`, refuses the files, or an empty string.
+std::string release_refusal(const StoredFiles& files, const std::string& release);
+/// Returns the v2 request on which `release` would exit, or 0.
+raft::Index unreadable_v2_request(const StoredFiles& files, const std::string& release);
 
-}  // namespace truss::waltool
+}  // namespace truss::recovery

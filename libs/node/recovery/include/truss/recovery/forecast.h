@@ -4,11 +4,12 @@
 #include <string>
 #include <vector>
 
+#include "truss/raft/types.h"
 #include "truss/recovery/settings.h"
+#include "truss/recovery/table.h"
 
-/// The member's recovery procedure, for tools that work on the directory of a stopped member. Of
-/// the Services, these functions use no transport and contact no peer.
-/// Thread: one that may block.
+/// The member's recovery procedure, for tools that work on the directory of a stopped member. These
+/// functions contact no peer. Thread: one that may block.
 namespace truss::recovery {
 
 /// What a member would do if it were started on a data directory.
@@ -22,10 +23,10 @@ struct StartForecast {
   };
 
   Outcome outcome = Outcome::kRefuses;
-  std::vector<std::string> cases{};  ///< the rows of the recovery table that apply, in order
-  std::string detail{};              ///< what is missing, or the member's error message
-  /// With kRepairs, the last entry of the repaired directory. With the case `no-copy`, the last
-  /// entry that giving up the lost ones keeps, or 0 if a salvage of the database keeps more.
+  std::vector<Case> cases{};  ///< the rows of the recovery table that apply, in order; never empty
+  std::string detail{};       ///< what is missing, or the member's error message
+  /// With kRepairs, the last entry of the repaired directory. With Case::kNoCopy, the last entry
+  /// that giving up the lost ones keeps, or 0 if a salvage of the database keeps more.
   raft::Index last_index{};
 };
 
@@ -38,8 +39,5 @@ StartForecast forecast_start(const Settings& config, const Services& env, bool u
 /// Errors: the member's reason to refuse the directory; I/O.
 /// Durability: each repair is atomic, and is on disk when the function returns.
 Result<> repair_data_dir(const Settings& config, const Services& env, bool undecodable);
-
-/// Returns the recovery table in Markdown.
-std::string recovery_table_markdown();
 
 }  // namespace truss::recovery

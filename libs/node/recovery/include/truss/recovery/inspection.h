@@ -4,6 +4,7 @@
 
 #include "truss/recovery/opening.h"
 #include "truss/recovery/startup_repair.h"
+#include "truss/recovery/table.h"
 #include "truss/recovery/wal_repair.h"
 
 namespace truss::recovery {
@@ -21,14 +22,13 @@ struct RecoveryProgress {
   int database_repairs = 0;
 };
 
-/// Everything that the recovery table needs to know about an existing data directory.
-struct DirectoryFacts {
-  /// Whether the member can use the files without a repair.
-  bool is_usable() const { return opening && (!wal_repair || wal_repair->is_copy()); }
+/// What a data directory holds, and the plans for its repair.
+struct Inspection {
+  /// Returns the values by which the table decides. Does no I/O.
+  Facts facts(const Settings& config) const;
 
   Result<Verdict> opening;  ///< how to open the files as they are, or why that is impossible
-  bool marked_wiped = false;
-  bool marked_behind = false;  ///< the lost-data marker is present, and is of another kind
+  Facts::Marker marker = Facts::Marker::kNone;
 
   // The remaining facts are gathered only if the directory cannot be opened or its WAL is in doubt.
   bool in_use = false;
@@ -48,11 +48,16 @@ struct DirectoryFacts {
 
 /// Reads a data directory and changes nothing. `helper` takes part in reading a large WAL.
 /// Thread: one that may block.
-DirectoryFacts inspect_directory(const Settings& config, const Services& env, Executor& helper,
-                                 const RecoveryProgress& progress);
+Inspection inspect_directory(const Settings& config, const Services& env, Executor& helper,
+                             const RecoveryProgress& progress);
 
+/// Returns the member's error message for a row that refuses to start.
+Error refusal_for(Case row, const Inspection& found, const Settings& config);
+
+/// Returns the state in which all repairs have succeeded.
+Inspection usable_after(const Inspection& found, const wal::Identity& identity);
 /// Returns the facts that would hold once the database had been repaired to `state`.
-DirectoryFacts facts_after_repair(const DirectoryFacts& facts, const DatabaseState& state,
-                                  const Settings& config, const Services& env);
+Inspection inspect_after_repair(const Inspection& found, const DatabaseState& state,
+                                const Settings& config, const Services& env);
 
 }  // namespace truss::recovery

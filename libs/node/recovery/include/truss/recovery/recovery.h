@@ -10,6 +10,9 @@ namespace truss::recovery {
 /// Thread: the one that starts the server.
 class Recovery {
  public:
+  /// Where a start has failed: in opening the files, or in loading the database's records.
+  enum class Stage : std::uint8_t { kOpening, kLoading };
+
   /// All references are borrowed. `helper` takes part in reading a large WAL.
   Recovery(const Settings& config, const Services& env, Executor& helper, ExtensionDesk& desk,
            RecoveryProgress progress = {})
@@ -21,14 +24,20 @@ class Recovery {
 
   /// Reports that a start has failed. Returns whether the failure is a new fact about a directory
   /// that run() has called usable, in which case the caller should close it and call run() again.
-  /// \param undecodable  the store could not load the database's records
-  bool learn_from(const Error& error, bool undecodable);
+  bool learn_from(const Error& error, Stage stage);
+
+  // The actions of the table. Only its interpreter, which run() starts, calls them.
+  void enter(const Row& row);
+  Result<> start(const Inspection& found);
+  Result<> finish_rewrite(Inspection& found);
+  void accept_rollback(Inspection& found);
+  Result<> rewrite_wal(Inspection& found);
+  Result<> rebuild_database(Inspection& found);
 
  private:
-  Result<Verdict> start(DirectoryFacts facts);
-  Result<> rewrite_wal(const WalRepair& repair);
-  Result<> rebuild_database(const DirectoryFacts& facts);
-  Result<> remove_stale_record(const DirectoryFacts& facts);
+  void inspect_again(Inspection& found);
+  Result<> check_start_after_repair(const Inspection& found);
+  Result<> remove_stale_record(const Inspection& found);
   void warn_of_copy(const WalRepair& repair);
 
   const Settings& config_;

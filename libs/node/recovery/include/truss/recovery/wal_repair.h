@@ -40,6 +40,8 @@ class WalRepair {
   /// Returns nullopt if a new WAL would repair nothing. Does no I/O. `config` is borrowed.
   static std::optional<WalRepair> plan(Remains remains, const Settings& config);
 
+  /// Invariant: the obstacle is not kNoIdentity.
+  wal::Identity identity() const { return *log_.identity; }
   Obstacle obstacle() const { return obstacle_; }
   /// Records an obstacle, unless there is one already. `why` ends with advice.
   void obstruct(Obstacle obstacle, std::string why);
@@ -61,7 +63,7 @@ class WalRepair {
 
   /// Waits for the peers if entries are lost; see find_entries_without_copy(). Records the obstacle
   /// kNoCopy if none of them can help. Changes no file. Errors: the peer port cannot be opened.
-  /// \param restored_backup  see DirectoryFacts; unreachable voters then get `repair_patience`
+  /// \param restored_backup  see Inspection; unreachable voters then get `repair_patience`
   Result<> ask_peers(const Services& env, ExtensionDesk& desk, bool restored_backup);
   /// Replaces the WAL. If entries are lost, the lost-data marker is saved first, so that the member
   /// catches up after it has started. Errors: I/O. Durability: as for wal::rewrite().

@@ -8,24 +8,21 @@
 #include "truss/common/file_system.h"
 #include "truss/raft/snapshot_mark.h"
 #include "truss/raft/types.h"
+#include "truss/recovery/wal_summary.h"
 #include "truss/schema/buckets.h"
 #include "truss/wal/sync_record.h"
 
 namespace truss::recovery {
 
-/// What a WAL says, as far as it can be read from its oldest segment on. The payloads of ordinary
-/// entries are not kept, so a large WAL needs little memory.
+/// The part of a WalSummary that a member can replay, from its oldest segment to the first fault.
 struct WalSurvey {
-  /// The groups of buckets that an entry can change, besides `key` and `meta`.
-  enum class Subject : std::uint8_t { kNone, kLeases, kAuth, kCluster };
-
   std::optional<wal::Identity> identity;
   bool intact = false;  ///< nothing that is known to have been synced is missing
   bool has_first_segment = false;
   raft::Index oldest_start;  ///< the lowest index of a snapshot at which the WAL can be opened
   raft::HardState hard_state;
   std::vector<raft::SnapshotMark> snapshots;  ///< above index 0, in log order
-  std::vector<raft::Entry> conf_changes;      ///< by index
+  std::vector<ConfChangeAt> conf_changes;     ///< by index
   /// The last entries that follow each other without a gap are [first, last].
   raft::Index first;
   raft::Index last;
@@ -44,8 +41,8 @@ struct WalSurvey {
 
 /// Changes nothing. An unreadable WAL yields an empty survey.
 WalSurvey survey_wal(FileSystem& files, const std::string& wal_dir);
-/// The same, with `synced` in place of the directory's sync record.
-WalSurvey survey_wal(FileSystem& files, const std::string& wal_dir,
+/// The same from the WAL's summary, with `synced` in place of the directory's sync record.
+WalSurvey survey_wal(FileSystem& files, const std::string& wal_dir, const WalSummary& summary,
                      const std::optional<wal::SyncRecord>& synced);
 
 }  // namespace truss::recovery

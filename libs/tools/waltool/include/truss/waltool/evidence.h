@@ -12,11 +12,12 @@
 #include "truss/common/file_system.h"
 #include "truss/raft/snapshot_mark.h"
 #include "truss/raft/types.h"
+#include "truss/recovery/etcd_start.h"
+#include "truss/recovery/forecast.h"
 #include "truss/schema/summary.h"
 #include "truss/tool/file_kind.h"
-#include "truss/wal/record.h"
+#include "truss/wal/sync_record.h"
 #include "truss/waltool/data_dir.h"
-#include "truss/waltool/entry_runs.h"
 #include "truss/waltool/scan.h"
 
 /// All that a member's files say, as values: what judge() judges.
@@ -24,19 +25,14 @@ namespace truss::waltool {
 
 using cluster::member_ids;
 using cluster::MemberIds;
-
-/// A `.snap` file.
-struct SnapFacts {
-  std::string name;
-  raft::SnapshotMark mark;
-  bool readable = false;
-  std::string error{};  ///< if not
-  raft::ConfState conf_state{};
-  MemberIds members{};
-  std::vector<cluster::Member> described{};  ///< the same, with names and addresses
-  /// The file has no v2 data and so lists no members. etcd 3.7 saves a snapshot from 3.8 this way.
-  bool bare = false;
-};
+using recovery::Case;
+using recovery::ConfChangeAt;
+using recovery::EntryKind;
+using recovery::EntryRuns;
+using recovery::founded_through;
+using recovery::IndexRange;
+using recovery::SnapFacts;
+using Outcome = recovery::StartForecast::Outcome;
 
 /// Reads the summary of a database, including its revision, without a lock.
 /// \param txid  the transaction to read, or 0 for the newest
@@ -45,37 +41,9 @@ Result<schema::Summary> read_db(FileSystem& fs, const std::string& path, std::ui
 /// All `.snap` files of the folder, newest first. *Errors:* I/O of the listing.
 Result<std::vector<SnapFacts>> read_snaps(FileSystem& fs, const std::string& dir);
 
-struct ConfChangeAt {
-  raft::Index index;
-  raft::ConfChange change;
-};
-
-struct Evidence {
-  std::vector<SegmentFacts> segments;
-  std::optional<wal::Identity> identity;
-  std::vector<Fault> faults;
-
-  EntryRuns entries;           ///< the log as it reads, later entries in place of earlier ones
-  raft::HardState state;       ///< highest term, its vote, highest commit of all readable states
-  raft::HardState last_state;  ///< the last readable one
-  std::vector<raft::SnapshotMark> marks;  ///< SNAPSHOT records
-  /// Last entry that a fault took of which it is proved that it had been synced; 0: none.
-  raft::Index synced_through{};
+struct Evidence : recovery::StoredFiles {
+  std::optional<wal::SyncRecord> synced{};
   bool ends_before_sync = false;  ///< the sync record shows that the end of the WAL is lost
-  std::vector<ConfChangeAt> conf_changes;  ///< readable, in the log
-  /// The last entry in the form of the v2 API, as releases up to 3.5 write them for versions and
-  /// members' addresses; 0: none.
-  raft::Index last_v2_request{};
-  std::uint64_t entry_records = 0;
-  std::uint64_t entry_bytes = 0;
-
-  bool has_snap_dir = false;
-  std::vector<SnapFacts> snaps;
-  std::vector<raft::Index> received_dbs;  ///< `.snap.db` files
-  bool has_db = false;
-  bool db_empty = false;  ///< of no byte: etcd makes a new one of it
-  std::optional<schema::Summary> db;
-  std::string db_error;  ///< why `db` is empty though there is one, or what examine_db() met
   /// What the root before says, if the newest is damaged and that one isn't. A start of `member`
   /// goes back to it.
   std::optional<schema::Summary> db_before;
@@ -86,21 +54,10 @@ struct Evidence {
   std::string db_mismatch{};
   /// The log has changes of keys, and examine_db() found none of them in the db.
   bool db_unproved = false;
-  /// The members in the SNAPSHOT records, from 3.5 on.
-  std::map<raft::Index, raft::ConfState> mark_members{};
-  bool other_programs = false;   ///< the log's metadata isn't etcd's
   std::string packed_segment{};  ///< says which segment is compressed, and with what
-  /// The last request of the v2 API that is not about versions or members, as /health of 3.4 writes
-  /// them; 0: none.
-  raft::Index last_v2_of_client{};
-  /// Set by the caller if a Truss member repairs the directory from its own files, without a loss:
-  /// the last entry of the result.
-  std::optional<raft::Index> member_recovers{};
-  /// Set by the caller if a Truss member cannot start on these files alone.
-  bool member_refuses = false;
-  /// The member may have acknowledged entries that it no longer has. gather() sets this for the
-  /// marker `member/lost-data`, and the caller may know of further losses.
-  bool lost_data = false;
+  /// What a Truss member would do. gather() leaves it empty, and so does a running member.
+  std::optional<recovery::StartForecast> member{};
+  bool lost_data = false;  ///< the marker `member/lost-data` exists
   /// `db_error` reports only missing revisions, which neither etcd nor Truss notices at startup.
   bool db_loads = false;
   /// Set with `db_loads` if `db_error` reports values that differ from their puts in the WAL.
@@ -109,8 +66,8 @@ struct Evidence {
   std::string db_unchecked{};
 
   std::uint64_t bytes() const;
-  /// There is a db, and a start can't use it.
-  bool db_lost() const { return has_db && !db_empty && !db_error.empty(); }
+  bool member_would(Outcome outcome) const { return member && member->outcome == outcome; }
+  bool member_ends_at(Case row) const { return member && member->cases.back() == row; }
 };
 
 /// Reads all but the db's keys; never writes, takes no lock. Reads again if what looks
@@ -119,10 +76,6 @@ struct Evidence {
 /// *Errors:* kNotFound without segments; kUnavailable if it was so each time; I/O.
 Result<Evidence> gather(FileSystem& fs, const DataDir& dir,
                         const std::function<void(std::uint64_t)>& progress = {});
-
-/// The last of the entries that founded a cluster from a snapshot, whose keys came with the db:
-/// membership changes from entry 1 on, and a SNAPSHOT record right behind them. 0: it began empty.
-raft::Index founded_through(const Evidence& evidence);
 
 /// Whether --force-new-cluster has appended this change, which then has no request ID. etcd first
 /// discards the end of its WAL, even if the database has applied it.

@@ -1,0 +1,196 @@
+#include "truss/waltool/evidence.h"
+
+#include <algorithm>
+
+#include "truss/snap/snap_file.h"
+#include "truss/tool/next.h"
+#include "truss/wal/copy.h"
+#include "truss/wal/frame.h"
+#include "truss/wal/sync_record.h"
+
+namespace truss::waltool {
+namespace {
+
+using raft::Index;
+
+/// Whether the WAL needs no sync record to show its owner and its last entry.
+bool shows_its_end(const Evidence& e) {
+  return e.identity && (e.faults.empty() || e.faults.back().resumed ||
+                        wal::may_result_from_copying(e.faults.back(), e.segments.size()));
+}
+
+/// A member without peers starts on a copy, even if the sync record is newer than the WAL.
+bool starts_as_copy(const Evidence& e) {
+  if (!e.db || !e.identity) return false;
+  const Index applied(e.db->meta.consistent_index);
+  return (e.faults.empty() || wal::may_result_from_copying(e.faults.front(), e.segments.size())) &&
+         e.db->membership.members.size() == 1 &&
+         e.db->find_member(e.identity->node_id.value()) != nullptr &&
+         (e.conf_changes.empty() || e.conf_changes.back().index <= applied);
+}
+
+/// Adds what the sync record proves: the state and the entries that were on disk.
+void add_sync_record(Evidence& e, const wal::SyncRecord& record, bool copied, bool foreign) {
+  const SegmentFacts& tail = e.segments.back();
+  const wal::Position end{tail.name.sequence, tail.used_bytes};
+  if (end > record.end || e.state.term > record.state.term) return;
+  if (e.identity && e.identity != record.identity) return;
+  if ((foreign && shows_its_end(e)) || ((copied || foreign) && starts_as_copy(e))) {
+    e.ends_before_sync = end < record.end && e.faults.empty();
+    return;
+  }
+  if (end < record.end && e.entries.last() <= record.log.last_index) {
+    const std::size_t segment = e.segments.size() - 1;
+    const bool has_fault =
+        !e.faults.empty() && e.faults.back().segment == segment && !e.faults.back().resumed;
+    if (!has_fault) {
+      e.faults.push_back({FaultKind::kCutShort, segment, end.offset, end.offset,
+                          "the WAL ends before the position of its last sync"});
+    }
+    e.ends_before_sync = true;
+  }
+  if (e.faults.empty()) return;
+  e.merge_state(record.state);
+  e.synced_through = std::max(e.synced_through, record.log.last_index);
+}
+
+/// The order in which each segment goes on where another ends, if there is one that is not the
+/// present one.
+std::optional<std::vector<wal::SegmentName>> chained_order(const std::vector<SegmentFacts>& facts) {
+  std::vector<bool> used(facts.size());
+  std::vector<wal::SegmentName> out;
+  std::size_t at = facts.size();
+  for (std::size_t i = 0; i < facts.size(); ++i) {
+    if (!facts[i].has_head) return std::nullopt;
+    const bool follows = std::ranges::any_of(facts, [&](const SegmentFacts& f) {
+      return &f != &facts[i] && f.end_crc == facts[i].start_crc;
+    });
+    if (!follows && at != facts.size()) return std::nullopt;
+    if (!follows) at = i;
+  }
+  while (at != facts.size()) {
+    used[at] = true;
+    out.push_back(facts[at].name);
+    std::size_t next = facts.size();
+    for (std::size_t i = 0; i < facts.size(); ++i) {
+      if (!used[i] && facts[i].start_crc == facts[at].end_crc) next = i;
+    }
+    at = next;
+  }
+  if (out.size() != facts.size()) return std::nullopt;
+  const bool same = std::ranges::equal(out, facts, {}, {}, &SegmentFacts::name);
+  return same ? std::nullopt : std::optional(out);
+}
+
+Result<> read_log(FileSystem& fs, const DataDir& dir, const std::vector<wal::SegmentName>& names,
+                  const std::function<void(std::uint64_t)>& progress, Evidence& out) {
+  out.synced = wal::read_sync_record(fs, dir.wal);
+  recovery::WalSummary& summary = out;
+  TRUSS_ASSIGN(summary, recovery::summarize_wal(fs, dir.wal, names, {.progress = progress}));
+  if (out.synced)
+    add_sync_record(out, *out.synced, wal::is_copy(fs, dir.wal, identify_file),
+                    out.db && out.db->foreign);
+  return {};
+}
+
+Result<> read_snap_folder(FileSystem& fs, const DataDir& dir, Evidence& out) {
+  out.has_snap_dir = !dir.snap.empty();
+  out.lost_data = !dir.member.empty() && exists(fs, dir.lost_data());
+  if (out.has_snap_dir) {
+    TRUSS_ASSIGN(out.snaps, read_snaps(fs, dir.snap));
+    TRUSS_ASSIGN(const auto files, fs.list(dir.snap));
+    for (const std::string& name : files) {
+      if (const auto index = snap::parse_snap_db_file_name(name))
+        out.received_dbs.push_back(*index);
+    }
+  }
+  out.has_db = !dir.db.empty();
+  if (!out.has_db) return {};
+  TRUSS_ASSIGN(const FileInfo file, fs.stat(dir.db));
+  out.db_empty = file.size == 0;
+  auto db = read_db(fs, dir.db);
+  if (db) {
+    out.db = *std::move(db);
+    return {};
+  }
+  if (db.error().code == Code::kPermissionDenied) return Unexpected(db.error());
+  if (!out.db_empty) out.db_other = tool::other_file(fs, dir.db);
+  if (out.db_other) out.db_is_other = out.db_other->what;
+  out.db_error = out.db_other ? "the file " + out.db_other->what : db.error().message;
+  return {};
+}
+
+Result<Evidence> with_log(FileSystem& fs, const DataDir& dir,
+                          const std::vector<wal::SegmentName>& names,
+                          const std::function<void(std::uint64_t)>& progress,
+                          const Evidence& beside) {
+  Evidence out = beside;
+  TRUSS_TRY(read_log(fs, dir, names, progress, out));
+  if (const auto order = out.faults.empty() ? std::nullopt : chained_order(out.segments)) {
+    out = beside;
+    TRUSS_TRY(read_log(fs, dir, *order, progress, out));
+  }
+  for (const SegmentFacts& segment : out.segments) {
+    const auto other = segment.has_head ? std::nullopt : tool::other_file(fs, segment.path);
+    if (other && other->what.starts_with("is compressed"))
+      out.packed_segment = segment.path + " " + other->what;
+  }
+  return out;
+}
+
+/// A record that was being written while it was read is whole by now; damage stays.
+bool end_has_healed(FileSystem& fs, const DataDir& dir, const Evidence& e) {
+  const auto fault = std::ranges::find_if(
+      e.faults, [&](const Fault& f) { return f.segment + 1 == e.segments.size() && f.begin > 0; });
+  if (fault == e.faults.end() || fault->kind == FaultKind::kBadType ||
+      fault->kind == FaultKind::kMissingEntries)
+    return false;
+  const auto file = fs.open(e.segments.back().path, {});
+  if (!file) return false;
+  wal::FileWindow window(**file, (*file)->size().value_or(0), kWindowBytes);
+  const auto now = read_frame(window, fault->begin);
+  if (!now || !now->frame) return false;
+  bool stays = false;
+  const ScanSink sink{
+      [](const ScannedRecord&) {}, [&](const Fault& f) { stays |= f.begin <= fault->begin; }, {}};
+  return scan(fs, dir.wal, {e.segments.back().name}, sink) && !stays;
+}
+
+/// A snapshot that was taken after the db was read looks as if the db were too old for it.
+bool db_has_caught_up(FileSystem& fs, const DataDir& dir, const Evidence& e) {
+  if (!e.db || e.marks.empty() || e.marks.back().index.value() <= e.db->meta.consistent_index)
+    return false;
+  const auto now = read_db(fs, dir.db);
+  return now && now->meta.consistent_index != e.db->meta.consistent_index;
+}
+
+}  // namespace
+
+std::uint64_t Evidence::bytes() const {
+  std::uint64_t sum = 0;
+  for (const SegmentFacts& segment : segments) sum += segment.file_bytes;
+  return sum;
+}
+
+Result<Evidence> gather(FileSystem& fs, const DataDir& dir,
+                        const std::function<void(std::uint64_t)>& progress) {
+  constexpr int kReadings = 8;
+  for (int i = 0; i < kReadings; ++i) {
+    // In this order: a member that runs has a log that is ahead of its db, and that of its .snap.
+    Evidence beside;
+    TRUSS_TRY(read_snap_folder(fs, dir, beside));
+    TRUSS_ASSIGN(const auto names, segments_of(fs, dir.wal));
+    auto out = with_log(fs, dir, names, progress, beside);
+    // The sync record may describe a segment that a running member has just begun.
+    if (out && out->ends_before_sync && segments_of(fs, dir.wal).value_or(names) != names) continue;
+    const bool moved_on = out ? end_has_healed(fs, dir, *out) || db_has_caught_up(fs, dir, *out)
+                              : segments_of(fs, dir.wal).value_or(names) != names;
+    if (!moved_on) return out;
+  }
+  return fail(
+      Code::kUnavailable,
+      dir.wal + ": the WAL changed during every attempt to read it: try again, or stop the member" +
+          tool::next_line(tool::typed_with({})));
+}
+
+}  // namespace truss::waltool

@@ -1,0 +1,39 @@
+#include "truss/waltool/start.h"
+
+#include "number.h"
+#include "truss/waltool/belonging.h"
+#include "truss/waltool/member_drift.h"
+
+namespace truss::waltool {
+namespace {
+
+std::string outcome(const Evidence& e, const std::string& release, const MemberDrift& drift) {
+  if (!e.faults.empty()) return "may not start: the WAL is corrupt";
+  if (e.db_wrong_values) return "may start, but the database has wrong values";
+  if (e.db_loads) return "may start, but the database lacks revisions";
+  const std::string refusal = release_refusal(e, release);
+  if (!refusal.empty()) return "doesn't start: " + refusal;
+  if (const raft::Index v2 = unreadable_v2_request(e, release); v2 > raft::Index()) {
+    return "doesn't start yet: entry " + number(v2) + " is a v2 API request" +
+           (drift.empty() ? ""
+                          : "; once it starts, it reads the wrong member list from the database");
+  }
+  if (!mismatches_of(e).empty()) return "may start, but the files don't belong together";
+  if (drift.empty()) return "starts";
+  return release < "3.6"
+             ? "starts with the correct member list, which it reads from the .snap file and the WAL"
+             : "reads the wrong member list from the database, which " + drift_text(e, drift);
+}
+
+}  // namespace
+
+std::vector<ReleaseStart> starts_by_release(const Evidence& evidence) {
+  std::vector<ReleaseStart> out;
+  if (!evidence.has_snap_dir) return out;
+  const MemberDrift drift = member_drift(evidence);
+  for (const char* release : {"3.4", "3.5", "3.6", "3.7"})
+    out.push_back({release, outcome(evidence, release, drift)});
+  return out;
+}
+
+}  // namespace truss::waltool

@@ -1,0 +1,3 @@
+truss_test(recovery
+  SOURCES table_test.cc
+  LINK recovery)

@@ -1,0 +1,69 @@
+#include "truss/recovery/table.h"
+
+#include <doctest/doctest.h>
+
+#include <set>
+
+namespace truss::recovery {
+namespace {
+
+constexpr int kCombinations = 5 * 5 * 3 << 10;
+
+Facts combination(int number) {
+  const auto take = [&number](int values) {
+    const int value = number % values;
+    number /= values;
+    return value;
+  };
+  Facts f{static_cast<Facts::Opening>(take(5)), static_cast<Facts::Wal>(take(5)),
+          static_cast<Facts::Marker>(take(3))};
+  static_assert(sizeof(Facts) == 13, "a new fact must be enumerated");
+  for (bool* flag : {&f.in_use, &f.rewrite_interrupted, &f.is_copy, &f.record_is_ahead,
+                     &f.restored_backup, &f.foreign_database, &f.corrupt_database,
+                     &f.repairs_used_up, &f.auto_repair, &f.force_new_cluster}) {
+    *flag = take(2) == 1;
+  }
+  return f;
+}
+
+/// States the safety rules without the table's order or its helper functions.
+bool is_allowed(Action action, const Facts& f) {
+  using enum Facts::Wal;
+  if (f.in_use) return false;
+  if (f.rewrite_interrupted) return action == Action::kFinishRewrite;
+  if (f.opening != Facts::Opening::kFails && (f.wal == kNeedsNoRepair || f.is_copy))
+    return action == Action::kStart && (f.marker != Facts::Marker::kWiped || f.force_new_cluster);
+  if (f.foreign_database) return false;
+  if (action == Action::kAcceptRollback) return f.restored_backup && f.wal == kNoCopy;
+  if (f.repairs_used_up) return false;
+  if (action == Action::kRepairDatabase) return f.corrupt_database && f.auto_repair;
+  return action == Action::kRewriteWal && (f.wal == kCovered || f.wal == kLostEntries) &&
+         (f.auto_repair || f.is_copy || f.force_new_cluster);
+}
+
+TEST_CASE("recovery table: every action is safe, and a member refuses only if none is") {
+  using enum Action;
+  std::set<Case> chosen;
+  for (int number = 0; number < kCombinations; ++number) {
+    CAPTURE(number);
+    const Facts f = combination(number);
+    const Row& row = decide_recovery(f);
+    chosen.insert(row.id);
+    bool any = false;
+    for (const Action action :
+         {kStart, kFinishRewrite, kRewriteWal, kRepairDatabase, kAcceptRollback})
+      any = any || is_allowed(action, f);
+    REQUIRE((row.action == kRefuse ? !any : is_allowed(row.action, f)));
+    if (row.id == Case::kCoveredWal) REQUIRE(f.wal == Facts::Wal::kCovered);
+    if (row.id == Case::kAbandonedEntries) REQUIRE((f.is_copy || f.force_new_cluster));
+    // The messages of these rows quote the error of the opening.
+    if (row.id == Case::kUnusable ||
+        (row.id == Case::kRepairOff && f.wal == Facts::Wal::kNeedsNoRepair))
+      REQUIRE(f.opening == Facts::Opening::kFails);
+  }
+  CHECK(chosen.size() == recovery_table().size());
+  for (const Row& row : recovery_table()) CHECK(std::string(name_of(row.id)) == row.name);
+}
+
+}  // namespace
+}  // namespace truss::recovery
