@@ -7,6 +7,7 @@
 #include "truss/common/coding.h"
 #include "truss/schema/readable.h"
 #include "truss/tool/next.h"
+#include "truss/waltool/situation.h"
 
 namespace truss::boltctl {
 namespace {
@@ -123,7 +124,7 @@ Result<Faults> check_file(Session& session, tool::Console& console, const CheckW
   return Unexpected(moved_on(db_path(session.files, wanted.file)));
 }
 
-void show(const Faults& faults, const std::vector<std::string>& next, tool::Format format,
+void show(const Faults& faults, const std::string& next, tool::Format format,
           tool::Console& console) {
   if (format == tool::Format::kJson) {
     std::string text;
@@ -132,7 +133,7 @@ void show(const Faults& faults, const std::vector<std::string>& next, tool::Form
     if (faults.in_parts) json.field("checkedInParts", true);
     json.key("shown").begin_array();
     for (const std::string& fault : faults.shown) json.value(fault);
-    json.end_array().field("next", tool::command_line(next)).end_object();
+    json.end_array().field("next", next).end_object();
     console.out << text << "\n";
     return;
   }
@@ -150,7 +151,7 @@ void show(const Faults& faults, const std::vector<std::string>& next, tool::Form
     console.out << "OK\n";
   } else {
     console.out << faults.count << (faults.count == 1 ? " error\n" : " errors\n");
-    console.out << "next: " << tool::command_line(next) << "\n";
+    console.out << "next: " << next << "\n";
   }
 }
 
@@ -186,13 +187,13 @@ void add_check(tool::Command& root, Session& session) {
           const int code = failed(session, console, faults.error(), wanted->file);
           return code == tool::kCorruptInput ? tool::kFoundWrong : code;
         }
-        auto next = faults->count == 0 ? std::vector<std::string>()
-                                       : next_for_damage(session.files, wanted->file);
-        if (faults->only_freelist) {
-          const std::string db = db_path(session.files, wanted->file);
-          next = {"boltctl", "surgery", "abandon-freelist",
-                  db,        "--to",    tool::beside(db, ".mended")};
-        }
+        const auto finding = faults->only_freelist ? waltool::Finding::kCorruptFreelist
+                                                   : waltool::Finding::kCorruptFile;
+        const std::string next =
+            faults->count == 0
+                ? ""
+                : waltool::advise(waltool::situation_of(session.files, {wanted->file}, finding))
+                      .next;
         show(*faults, next, session.output.format(), console);
         return faults->count == 0 ? tool::kFine : tool::kFoundWrong;
       });

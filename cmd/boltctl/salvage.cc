@@ -4,6 +4,7 @@
 #include "truss/bolt/bolt.h"
 #include "truss/bolttool/salvage_history.h"
 #include "truss/cluster/revision_bump.h"
+#include "truss/common/join.h"
 #include "truss/schema/history.h"
 #include "truss/tool/member_files.h"
 #include "truss/tool/next.h"
@@ -11,6 +12,7 @@
 #include "truss/wal/segment.h"
 #include "truss/waltool/evidence.h"
 #include "truss/waltool/newer_entries.h"
+#include "truss/waltool/situation.h"
 
 namespace truss::boltctl {
 namespace {
@@ -162,7 +164,7 @@ void write_guesses(tool::JsonWriter& json, const Salvaged& salvaged) {
   json.end_array().field("rename", rename_command(salvaged));
 }
 
-void show(const Salvaged& salvaged, const std::vector<std::string>& next, tool::Format format,
+void show(const Salvaged& salvaged, const waltool::Advice& advice, tool::Format format,
           tool::Console& console) {
   const SalvageReport& r = salvaged.report;
   if (format != tool::Format::kJson) {
@@ -178,7 +180,7 @@ void show(const Salvaged& salvaged, const std::vector<std::string>& next, tool::
     }
     if (r.notes_left_out > 0) console.out << "... and " << r.notes_left_out << " more\n";
     print_guesses(salvaged, console.out);
-    if (!next.empty()) console.out << "next: " << tool::command_line(next) << "\n";
+    console.out << advice.lines();
     return;
   }
   std::string text;
@@ -199,27 +201,25 @@ void show(const Salvaged& salvaged, const std::vector<std::string>& next, tool::
   json.end_array()
       .field("notesLeftOut", r.notes_left_out)
       .field("homeless", r.homeless)
-      .field("next", tool::command_line(next))
+      .field("advice", join_words(advice.notes, "\n"))
+      .field("next", advice.next)
       .end_object();
   console.out << text << "\n";
 }
 
-/// Returns the command to suggest after a salvage, or an empty list if there is none.
-std::vector<std::string> next_of(Session& session, const SalvageArguments& arguments,
-                                 const Salvaged& salvaged) {
+/// Returns the advice after a salvage.
+waltool::Advice next_of(Session& session, const SalvageArguments& arguments,
+                        const Salvaged& salvaged) {
   const std::string& made = salvaged.made;
   if (made.empty()) return {};
   if (!salvaged.missing) {
     if (rename_command(salvaged).empty()) return {};
-    return {"boltctl", "buckets", made};
+    return {.next = tool::command_line({"boltctl", "buckets", made})};
   }
-  if (arguments.out.in_place && !arguments.wal_dir.empty())
-    return {"walctl", "fsck", "--wal-dir", arguments.wal_dir, arguments.file};
-  if (arguments.out.in_place) return {"walctl", "fsck", arguments.file};
-  const auto source = session.files.stat(arguments.file);
-  const std::string& near = source && source->directory ? arguments.file : made;
-  return cluster::with_revision_bump(
-      {"snapctl", "restore", made, "--data-dir", tool::beside(near, ".restored")});
+  const auto finding =
+      arguments.out.in_place ? waltool::Finding::kUnjudged : waltool::Finding::kSalvaged;
+  return waltool::advise(
+      waltool::situation_of(session.files, {arguments.file, arguments.wal_dir}, finding, made));
 }
 
 /// Warns if the member's WAL may hold writes that the result lacks.

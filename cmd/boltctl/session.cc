@@ -10,6 +10,7 @@
 #include "truss/tool/file_kind.h"
 #include "truss/tool/next.h"
 #include "truss/waltool/newer_entries.h"
+#include "truss/waltool/situation.h"
 
 namespace truss::boltctl {
 
@@ -36,29 +37,16 @@ void add_state_option(tool::Command& command, std::int64_t* slot) {
                ""});
 }
 
-std::vector<std::string> next_for_damage(FileSystem& fs, const std::string& path) {
-  const std::string db = db_path(fs, path);
-  const datadir::DataDir member = datadir::find(fs, path);
-  // A member that keeps its WAL elsewhere can repair its database too, and walctl asks for the
-  // path.
-  const bool has_wal = !member.wal.empty() || exists(fs, member.wal_location());
-  if (member.db == db && has_wal) return {"walctl", "fsck", path};
-  return {"boltctl", "salvage", db, "--to", tool::beside(db, ".salvaged")};
-}
-
-std::vector<std::string> next_for_nothing(FileSystem& fs, const std::string& path) {
-  const datadir::DataDir member = datadir::find(fs, path);
-  if (!member.wal.empty() && member.db == db_path(fs, path)) return {"walctl", "log", path};
-  return {"snapctl", "restore", "--help"};
-}
-
 int failed(Session& session, tool::Console& console, Error error, const std::string& path) {
   error = tool::with_file_kind(session.files, db_path(session.files, path), std::move(error));
   const auto typed = tool::typed_with({});
   const bool salvaged = std::ranges::count(typed, "salvage") > 0;  // do not suggest salvage again
   if (tool::exit_code_of(error) == tool::kCorruptInput && tool::next_after(error).empty())
-    error.message += tool::next_line(salvaged ? next_for_nothing(session.files, path)
-                                              : next_for_damage(session.files, path));
+    error.message +=
+        waltool::advise(waltool::situation_of(session.files, {path},
+                                              salvaged ? waltool::Finding::kUnsalvageable
+                                                       : waltool::Finding::kCorruptFile))
+            .text();
   error.message = schema::with_revisions(error.message);
   return tool::report_error(console, "boltctl", error);
 }
@@ -127,8 +115,7 @@ int verdict(Session& session, tool::Console& console, const Census& census, cons
   if (image.moved_on()) return tool::kFoundWrong;
   console.err << "boltctl: " << census.faults << (census.faults == 1 ? " error" : " errors")
               << " found, so the output omits unreadable pages; first error: " << census.first_fault
-              << "\nnext: " << tool::command_line(next_for_damage(session.files, image.path()))
-              << "\n";
+              << waltool::advice_for_corrupt_file(session.files, image.path()).text() << "\n";
   return tool::kFoundWrong;
 }
 

@@ -47,13 +47,6 @@ void add_plot(tool::Command& root, Session& session);
 /// Adds the option `--state 0|1`, which selects a meta page, to a read-only command.
 void add_state_option(tool::Command& command, std::int64_t* slot);
 
-/// Returns the command to suggest for a corrupt file: `walctl fsck` if the file belongs to a member
-/// with a WAL, which may still hold all the data, and `boltctl salvage` otherwise.
-std::vector<std::string> next_for_damage(FileSystem& fs, const std::string& path);
-/// Returns the command to suggest when salvage recovered nothing: `walctl log` if the file belongs
-/// to a member with a WAL, and restoring a backup otherwise.
-std::vector<std::string> next_for_nothing(FileSystem& fs, const std::string& path);
-
 /// Prints the error and a suggested next command to stderr, and returns the exit code.
 /// \param path  the file or data directory that the user named
 int failed(Session& session, tool::Console& console, Error error, const std::string& path);

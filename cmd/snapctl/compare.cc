@@ -212,8 +212,8 @@ Result<snaptool::DiffCounts> run_diff(Session& session, const CompareArguments& 
     return printer.show(d);
   };
   auto counts = compare(args, range, a, b, show, progress);
-  if (a.file) TRUSS_TRY(check_unchanged(*a.file));
-  if (b.file) TRUSS_TRY(check_unchanged(*b.file));
+  if (a.file) TRUSS_TRY(check_unchanged(session, *a.file));
+  if (b.file) TRUSS_TRY(check_unchanged(session, *b.file));
   return counts;
 }
 
@@ -278,7 +278,7 @@ Result<std::uint64_t> run_extract(Session& session, const CompareArguments& args
                            {args.file, args.at, args.revision, args.skip_hash_check}, console));
   const tool::CheckedOutput output(console, [&] { return file.unchanged().has_value(); });
   auto count = print_keys(session, args, file, range, console.out);
-  TRUSS_TRY(check_unchanged(file));
+  TRUSS_TRY(check_unchanged(session, file));
   return count;
 }
 

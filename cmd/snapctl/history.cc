@@ -110,7 +110,8 @@ Result<std::string> run_history(Session& session, const HistoryArguments& args,
   if (!archived) {
     TRUSS_ASSIGN(snaptool::DbFile file, open_source(session, args.place, {args.source}, console));
     return file.if_unchanged(history_of_file(file, range, sink, console))
-        .map_error([&](const Error& error) { return about_file(error, file.path()); });
+        .map_error(
+            [&](const Error& error) { return about_file(session.files, error, file.path()); });
   }
   TRUSS_ASSIGN(const archive::Point since, args.place.point(session, args.since, 0));
   TRUSS_ASSIGN(const archive::Archive from, args.place.open(session, args.source, console));

@@ -15,6 +15,7 @@
 #include "truss/tool/lock_holder.h"
 #include "truss/tool/next.h"
 #include "truss/tool/report.h"
+#include "truss/waltool/situation.h"
 
 namespace truss::snapctl {
 namespace {
@@ -94,12 +95,14 @@ int status(Session& session, const InspectArguments& args, tool::Console& consol
                                         .any_size = args.skip_hash_check,
                                         .threads = session.processors};
   const auto got = snaptool::read_status(session.files, args.file, options, bar.sink());
-  if (!got) return report(console, got.error(), db_of(session, args.file));
+  if (!got)
+    return report(console, about_file(session.files, got.error(), db_of(session, args.file)));
   if (!got->has_key_bucket) {
     const std::string db = db_of(session, args.file);
     const std::string problem = db + ": not an etcd database: it has no bucket named \"key\"" +
                                 tool::next_line({"boltctl", "buckets", db});
-    return report(console, fail(Code::kFailedPrecondition, problem).value(), db);
+    return report(console,
+                  about_file(session.files, fail(Code::kFailedPrecondition, problem).value(), db));
   }
   if (!got->hashed)
     tool::warn_of_ignored(
@@ -127,7 +130,7 @@ Result<snaptool::HashKv> read_hash(Session& session, const InspectArguments& arg
   const Source source{.name = args.file, .skip_hash_check = args.skip_hash_check};
   TRUSS_ASSIGN(auto file, open_source(session, args.place, source, console));
   return file.if_unchanged(snaptool::hash_kv(file.tx(), args.revision))
-      .map_error([&](const Error& error) { return about_file(error, file.path()); });
+      .map_error([&](const Error& error) { return about_file(session.files, error, file.path()); });
 }
 
 int hash_kv(Session& session, const InspectArguments& args, tool::Console& console) {
@@ -225,11 +228,11 @@ int verify(Session& session, const InspectArguments& args, tool::Console& consol
                              tool::next_line({"boltctl", "check", args.file});
     return report(console, found.error());
   }
-  if (!found) return report(console, found.error(), db_of(session, args.file));
+  if (!found)
+    return report(console, about_file(session.files, found.error(), db_of(session, args.file)));
   const std::string db = db_of(session, args.file);
   std::string next;
-  if (found->faults > 0)
-    next = tool::command_line({"boltctl", "salvage", db, "--to", tool::beside(db, ".salvaged")});
+  if (found->faults > 0) next = waltool::advice_for_corrupt_file(session.files, db).next;
   const auto other = found->faults > 0 ? other_than_etcds(session, db) : std::nullopt;
   if (other) {
     faults = {{db, other->what}};

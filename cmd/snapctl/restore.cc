@@ -99,7 +99,8 @@ int restore_file(Session& session, const RestoreArguments& args, tool::Console& 
   const auto made = snaptool::restore(session.files, process, *logger, args.options, bar.sink());
   if (!made) {
     const std::string& from = args.options.snapshot;
-    return report(console, made.error(), snaptool::db_path_of(session.files, from).value_or(from));
+    return report(console, about_file(session.files, made.error(),
+                                      snaptool::db_path_of(session.files, from).value_or(from)));
   }
   warn_of_missing_writes(session, console, args.options.snapshot);
   warn_of_revision_reuse(args, console);

@@ -7,10 +7,11 @@
 #include "truss/tool/exit_code.h"
 #include "truss/tool/lock_holder.h"
 #include "truss/tool/next.h"
+#include "truss/waltool/situation.h"
 
 namespace truss::snapctl {
 
-Error about_file(Error error, const std::string& path) {
+Error about_file(FileSystem& files, Error error, const std::string& path) {
   const bool in_use = error.code == Code::kUnavailable && !path.empty();
   if (in_use) error.message += tool::held_by(path);
   const bool told = error.message.find("\nnext: ") != std::string::npos;
@@ -19,13 +20,12 @@ Error about_file(Error error, const std::string& path) {
     error.message +=
         tool::next_line({"snapctl", "cut", "--in-use", path, tool::beside(path, ".copy")});
   if (damaged && tool::next_after(error).empty())
-    error.message +=
-        tool::next_line({"boltctl", "salvage", path, "--to", tool::beside(path, ".salvaged")});
+    error.message += waltool::advice_for_corrupt_file(files, path).text();
   return error;
 }
 
-int report(tool::Console& console, Error error, const std::string& path) {
-  return tool::report_error(console, "snapctl", about_file(std::move(error), path));
+int report(tool::Console& console, const Error& error) {
+  return tool::report_error(console, "snapctl", error);
 }
 
 Bar::Bar(const Session& session, tool::Console& console, std::string what)

@@ -30,10 +30,10 @@ struct Session : tool::Session {
 
 /// The error with what to do about `path`, the db or snapshot that was read; of a file in use, with
 /// the process that holds it.
-Error about_file(Error error, const std::string& path);
+Error about_file(FileSystem& files, Error error, const std::string& path);
 
-/// Prints about_file(). Returns the exit code.
-int report(tool::Console& console, Error error, const std::string& path = "");
+/// Prints the error. Returns the exit code.
+int report(tool::Console& console, const Error& error);
 
 /// A progress bar that takes its total from the first report. Reports may come from another thread,
 /// one at a time.

@@ -59,13 +59,14 @@ Result<snaptool::DbFile> open_source(Session& session, const ArchiveOptions& pla
   if (archived) return place.open_db(session, source.name, source.at, source.revision, console);
   auto file = open_checked(session, source, console);
   if (file) return file;
-  return Unexpected(about_file(
-      file.error(), snaptool::db_path_of(session.files, source.name).value_or(source.name)));
+  return Unexpected(
+      about_file(session.files, file.error(),
+                 snaptool::db_path_of(session.files, source.name).value_or(source.name)));
 }
 
-Result<> check_unchanged(const snaptool::DbFile& file) {
+Result<> check_unchanged(const Session& session, const snaptool::DbFile& file) {
   return file.unchanged().map_error(
-      [&](const Error& error) { return about_file(error, file.path()); });
+      [&](const Error& error) { return about_file(session.files, error, file.path()); });
 }
 
 void warn_of_newer_entries(Session& session, tool::Console& console, const std::string& path) {

@@ -28,7 +28,7 @@ Result<snaptool::DbFile> open_source(Session& session, const ArchiveOptions& pla
                                      const Source& source, tool::Console& console);
 
 /// Fails, with advice, if a writer has changed the file since it was opened.
-Result<> check_unchanged(const snaptool::DbFile& file);
+Result<> check_unchanged(const Session& session, const snaptool::DbFile& file);
 
 /// Warns if `path` is a member's database that lacks entries of that member's WAL.
 void warn_of_newer_entries(Session& session, tool::Console& console, const std::string& path);

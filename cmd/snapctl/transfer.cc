@@ -103,7 +103,8 @@ int cut(Session& session, const TransferArguments& args, tool::Console& console)
           ": use `snapctl save` to back up a running member, or pass --in-use to copy the "
           "file between two commits" +
           tool::next_line(tool::typed_with({"--in-use"}));
-    return report(console, error, error.code == Code::kUnavailable ? "" : db);
+    return report(console,
+                  about_file(session.files, error, error.code == Code::kUnavailable ? "" : db));
   }
   warn_of_missing_writes(session, console, args.source);
   tool::Record record;

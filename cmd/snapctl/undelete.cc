@@ -156,9 +156,9 @@ struct Undeletion {
     TRUSS_ASSIGN(snaptool::DbFile file, open_source(session, args.place, source, console));
     TRUSS_ASSIGN(to, connect_to(session, session.member.endpoints()));
     auto outcome = restore({[&] { return snaptool::file_keys(file, range, args.revision); },
-                            [&] { return check_unchanged(file); }});
+                            [&] { return check_unchanged(session, file); }});
     if (outcome || archived || outcome.error().code != Code::kCorruption) return outcome;
-    return Unexpected(about_file(outcome.error(), file.path()));
+    return Unexpected(about_file(session.files, outcome.error(), file.path()));
   }
 
   Outcome from_history(client::Client& member) {

@@ -1,12 +1,12 @@
 #include <algorithm>
 #include <ostream>
 
-#include "member_start.h"
 #include "session.h"
 #include "truss/tool/json_writer.h"
 #include "truss/tool/next.h"
 #include "truss/tool/report.h"
 #include "truss/waltool/judge.h"
+#include "truss/waltool/member_start.h"
 #include "truss/waltool/operation.h"
 
 namespace truss::walctl {
@@ -16,6 +16,7 @@ using waltool::Evidence;
 using waltool::Fault;
 using waltool::IndexRange;
 using waltool::Judgement;
+using waltool::MemberStart;
 
 // Keys shown of what is lost.
 constexpr std::size_t kMaxKeys = 64;
@@ -110,8 +111,16 @@ tool::Table fault_table(const Evidence& evidence) {
   return table;
 }
 
+void write_member_start(tool::JsonWriter& json, const MemberStart& member) {
+  if (!member) return;
+  json.key("member").begin_object().field("outcome", waltool::outcome_name(member->outcome));
+  json.key("cases").begin_array();
+  for (const recovery::Case row : member->cases) json.value(name_of(row));
+  json.end_array().field("detail", member->detail).end_object();
+}
+
 void write_json(std::ostream& out, const Evidence& evidence, const Judgement& judgement,
-                const MemberStart& member, const std::vector<std::string>& next) {
+                const MemberStart& member, const std::string& next) {
   std::string text;
   tool::JsonWriter json(text);
   json.begin_object().field("verdict", waltool::verdict_name(judgement.verdict));
@@ -149,7 +158,7 @@ void write_json(std::ostream& out, const Evidence& evidence, const Judgement& ju
   }
   json.field("lastIndex", plan.last.value()).end_object();
   write_member_start(json, member);
-  json.field("next", tool::command_line(next)).end_object();
+  json.field("next", next).end_object();
   out << text << "\n";
 }
 
@@ -169,7 +178,7 @@ void write_text(std::ostream& out, const Evidence& evidence, const Judgement& ju
   for (const std::string& line : judgement.cannot_exclude) out << "  " << line << "\n";
   if (!judgement.before_3_7.empty()) out << "\n" << judgement.before_3_7 << "\n";
   if (!judgement.repair.members.empty()) out << "\n" << release_table(evidence).render(format);
-  if (member) out << "\n" << member_start_text(*member) << "\n";
+  if (member) out << "\n" << waltool::member_start_text(*member) << "\n";
   if (judgement.repair.kind == waltool::RepairKind::kNone) return;
   out << "\nrepair: " << repair_name(judgement.repair.kind);
   if (judgement.repair.kind == waltool::RepairKind::kTrim)
@@ -186,6 +195,21 @@ void write_text(std::ostream& out, const Evidence& evidence, const Judgement& ju
     out << " the database received with the snapshot at entry "
         << judgement.repair.base.index.value();
   out << "\n";
+}
+
+/// Adds the forecast to an error of Session::locate(), if the directory has a database but no WAL.
+Error with_forecast(Session& session, Error error) {
+  datadir::DataDir own = datadir::find(session.files, session.asked);
+  if (error.code != Code::kNotFound || own.db.empty() || !tool::next_after(error).empty())
+    return error;
+  own.wal = session.wal_dir;
+  const auto evidence = waltool::gather_without_wal(session.files, own);
+  // A member bootstraps on the empty database that a failed first start has left.
+  if (!evidence || (evidence->db && evidence->db->meta.consistent_index == 0)) return error;
+  if (const auto member =
+          waltool::forecast_member(session.files, session.environment.process, own, *evidence))
+    error.message += "\n" + waltool::member_start_text(*member);
+  return error;
 }
 
 }  // namespace
@@ -224,17 +248,11 @@ void add_fsck(tool::Command& root, Session& session) {
             return with_forecast(session, error);
           }));
           session.report_lock_holder(where, console);
-          TRUSS_ASSIGN(Evidence evidence, session.examine(*dir, console));
-          const MemberStart member = forecast_member(session, where, evidence);
+          TRUSS_ASSIGN(const Evidence evidence, session.forecast(*dir, console));
           Judgement judgement = waltool::judge(evidence);
-          const auto next = advise(session, where, member, evidence, judgement, judgement.why);
-          const auto restore = restore_of(session, *dir, evidence);
-          if (judgement.verdict == waltool::Verdict::kUnknown && !restore.empty() &&
-              restore != next)
-            judgement.why.push_back(
-                "the database is intact; to create a new cluster from its keys, run: " +
-                tool::command_line(restore));
-          const MemberStart shown = require_writable(member, where, evidence);
+          const auto [notes, next] = session.advise(*dir, evidence, judgement);
+          judgement.why.insert(judgement.why.end(), notes.begin(), notes.end());
+          const MemberStart shown = waltool::require_writable(where, evidence);
           if (session.format() == tool::Format::kJson) {
             write_json(console.out, evidence, judgement, shown, next);
           } else {

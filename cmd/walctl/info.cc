@@ -123,7 +123,7 @@ Result<int> info(Session& session, const std::string& dir, tool::Console& consol
     print_json(console.out, evidence);
   } else {
     print_text(console.out, evidence, session.format());
-    if (!waltool::member_drift(evidence).empty()) print_next(console, session.command("fsck", dir));
+    if (!waltool::member_drift(evidence).empty()) print_next(console, session.fsck_command(dir));
   }
   return tool::kFine;
 }
@@ -149,8 +149,8 @@ Result<int> verify(Session& session, const std::string& dir, tool::Console& cons
     console.out << out.render(session.format());
     return tool::kFine;
   }
-  const std::vector<std::string> next = session.command("fsck", dir);
-  console.out << out.also("next", tool::command_line(next)).render(session.format());
+  const std::string next = session.fsck_command(dir);
+  console.out << out.also("next", next).render(session.format());
   if (!session.json()) print_next(console, next);
   return tool::kFoundWrong;
 }

@@ -1,12 +1,12 @@
 #include <memory>
 #include <ostream>
 
-#include "member_start.h"
 #include "session.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/json_writer.h"
 #include "truss/tool/next.h"
 #include "truss/tool/unfinished.h"
+#include "truss/waltool/member_start.h"
 #include "truss/waltool/repair.h"
 
 namespace truss::walctl {
@@ -19,7 +19,7 @@ struct RepairOptions {
 };
 
 void print(Session& session, tool::Console& console, waltool::Verdict verdict, bool done,
-           const std::vector<std::string>& steps, const std::vector<std::string>& next) {
+           const std::vector<std::string>& steps, const std::string& next) {
   if (session.format() != tool::Format::kJson) {
     console.out << waltool::verdict_name(verdict) << "\n";
     print_steps(console, session.format(), steps);
@@ -31,7 +31,7 @@ void print(Session& session, tool::Console& console, waltool::Verdict verdict, b
   json.begin_object().field("verdict", waltool::verdict_name(verdict)).field("done", done);
   json.key("steps").begin_array();
   for (const std::string& step : steps) json.value(step);
-  json.end_array().field("next", tool::command_line(next)).end_object();
+  json.end_array().field("next", next).end_object();
   console.out << text << "\n";
 }
 
@@ -45,7 +45,8 @@ Result<std::vector<std::string>> recover(Session& session, const std::string& di
   const tool::InterruptGuard guard;
   TRUSS_ASSIGN(const auto kept, waltool::keep_originals(session.files, env.names, where));
   for (const std::string& path : kept) steps.push_back("kept: " + path);
-  TRUSS_TRY(repair_as_member(session, where, evidence, discard_lost));
+  TRUSS_TRY(waltool::repair_as_member(session.files, env.names, env.process, where, evidence,
+                                      discard_lost));
   TRUSS_ASSIGN(where, session.locate(dir));
   TRUSS_ASSIGN(const auto repaired, session.examine(dir, console));
   const auto rest = waltool::judge(repaired);
@@ -58,30 +59,29 @@ Result<std::vector<std::string>> recover(Session& session, const std::string& di
 
 Result<int> repair(Session& session, const RepairOptions& options, tool::Console& console) {
   TRUSS_ASSIGN(const auto where, session.locate(options.dir));
-  TRUSS_ASSIGN(auto evidence, session.examine(options.dir, console));
-  const auto member = forecast_member(session, where, evidence);
+  TRUSS_ASSIGN(const auto evidence, session.forecast(options.dir, console));
   auto judgement = waltool::judge(evidence);
-  const bool discards = options.discard_lost && may_discard_lost(member) &&
-                        judgement.mismatches.empty() &&
-                        judgement.repair.kind == waltool::RepairKind::kRefused;
+  const bool discards = options.discard_lost && waltool::may_discard_lost(evidence, judgement);
   if (discards) judgement.repair.kind = waltool::RepairKind::kRecover;
   const bool refused = judgement.repair.kind == waltool::RepairKind::kRefused;
   if (options.dry_run || refused) {
     auto steps = waltool::repair_steps(where, evidence, judgement);
-    auto next = advise(session, where, member, evidence, judgement, steps);
-    if (discards) next.insert(next.end() - 1, "--discard-lost");
+    auto [notes, next] = session.advise(options.dir, evidence, judgement);
+    steps.insert(steps.end(), notes.begin(), notes.end());
+    if (discards) next += " --discard-lost";
     print(session, console, judgement.verdict, false, steps, next);
     return refused ? tool::kRefused : tool::kFine;
   }
   const auto& env = session.environment;
-  const auto steps =
+  auto steps =
       judgement.repair.kind == waltool::RepairKind::kRecover
           ? recover(session, options.dir, console, evidence, judgement, discards)
           : waltool::repair(session.files, env.names, env.process, where, evidence, judgement);
   if (!steps) return Unexpected(session.with_holder(steps.error(), where));
-  print(session, console, judgement.verdict, true, *steps,
-        discards ? remember_command(session, waltool::survivor_of(options.dir, evidence))
-                 : std::vector<std::string>());
+  const auto [notes, next] =
+      discards ? session.advise(options.dir, waltool::Finding::kDiscarded) : waltool::Advice();
+  steps->insert(steps->end(), notes.begin(), notes.end());
+  print(session, console, judgement.verdict, true, *steps, next);
   return tool::kFine;
 }
 

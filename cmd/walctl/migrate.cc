@@ -5,8 +5,10 @@
 
 #include "session.h"
 #include "truss/tool/exit_code.h"
+#include "truss/tool/next.h"
 #include "truss/tool/report.h"
 #include "truss/waltool/repair.h"
+#include "truss/waltool/unread_input.h"
 
 namespace truss::walctl {
 namespace {
@@ -27,26 +29,30 @@ Result<std::string> correct_members(Session& session, const datadir::DataDir& wh
   return waltool::correct_member_list(session.files, env.names, env.process, where, drift);
 }
 
+Result<> check_start(const waltool::Evidence& evidence, const waltool::Migration& plan) {
+  const std::string prefix =
+      release(plan.to_minor) + " would not start on this directory, because ";
+  const waltool::Judgement judgement = waltool::judge(evidence);
+  const bool only_torn = judgement.repair.kind == waltool::RepairKind::kTrim &&
+                         evidence.faults.front().kind == waltool::FaultKind::kTornTail;
+  if (judgement.verdict != waltool::Verdict::kClean && !only_torn)
+    return fail(Code::kFailedPrecondition, prefix + "it needs a repair");
+  if (plan.obstacle.empty()) return {};
+  return fail(Code::kFailedPrecondition,
+              prefix + plan.obstacle + tool::next_line({"walctl", "migrate", "--help"}));
+}
+
 Result<int> migrate(Session& session, const MigrateOptions& options, tool::Console& console) {
   if (options.target.empty())
     return fail(Code::kInvalidArgument, "--target-version is required: use 3.5, 3.6 or 3.7");
   const auto minor = static_cast<unsigned>(options.target.back() - '0');
   TRUSS_ASSIGN(const auto where, session.locate(options.dir));
-  TRUSS_ASSIGN(const auto evidence, session.gather(options.dir, console));
+  TRUSS_ASSIGN(const auto evidence, session.examine(options.dir, console));
   TRUSS_ASSIGN(const auto plan, waltool::plan_migration(session.files, where, evidence, minor));
-  if (!plan.newer_cluster_version.empty() && !options.force) {
-    return fail(
-        Code::kFailedPrecondition,
-        "the cluster version is " + plan.newer_cluster_version + ", so " + release(minor) +
-            " would refuse this directory: start the cluster and lower its version with `etcdctl "
-            "downgrade enable`, one release at a time; see docs/guides/upgrade.md");
-  }
-  if (plan.too_new != raft::Index(0) && !options.force) {
-    return fail(
-        Code::kFailedPrecondition,
-        "WAL entry " + std::to_string(plan.too_new.value()) +
-            " requires an etcd release newer than " + release(minor) +
-            ": run the member until it takes a snapshot that covers this entry, or use --force");
+  warn(console, waltool::unreadable_parts(where, evidence));
+  if (const Result<> starts = check_start(evidence, plan); !starts) {
+    if (!options.force) return Unexpected(starts.error());
+    warn(console, {starts.error().message.substr(0, starts.error().message.find('\n'))});
   }
   const waltool::MemberDrift drift = waltool::member_drift(evidence);
   if (!drift.empty() && !options.dry_run) {
@@ -79,17 +85,16 @@ void add_migrate(tool::Command& root, Session& session) {
   auto options = std::make_shared<MigrateOptions>();
   root.command("migrate", "convert a stopped member's data directory for another etcd release")
       .describe(
-          "Sets the storage version in the database, as `etcdutl migrate` does. A downgrade to 3.5 "
-          "fails while the WAL has entries that 3.5 cannot read. The command also corrects the "
-          "member list "
-          "in the database, which etcd 3.6 and later rely on.")
+          "Sets the storage version in the database, as `etcdutl migrate` does. The command "
+          "changes nothing if the target release would not start afterwards. Before a downgrade, "
+          "lower the cluster version with `etcdctl downgrade enable`, and let the member take a "
+          "snapshot. The command also corrects the member list in the database, which etcd 3.6 and "
+          "later rely on.")
       .argument("DIR", "data directory of a stopped member", &options->dir, tool::Hint::kFolder)
       .choice("--target-version", "X.Y",
               "etcd release to migrate the data directory to; this flag is required",
               &options->target, {"3.5", "3.6", "3.7"})
-      .flag("--force",
-            "migrate even if the WAL has entries that the target release cannot read; that release "
-            "may then fail to start",
+      .flag("--force", "migrate even if the target release is expected to fail on this directory",
             &options->force)
       .flag("-n,--dry-run", "print the planned changes without changing any file",
             &options->dry_run)

@@ -13,6 +13,7 @@
 #include "truss/waltool/entries.h"
 #include "truss/waltool/evidence.h"
 #include "truss/waltool/judge.h"
+#include "truss/waltool/situation.h"
 
 namespace truss::walctl {
 
@@ -25,8 +26,16 @@ struct Session : tool::Session {
   std::string wal_dir;
   std::string asked;  ///< the directory most recently passed to locate()
 
-  /// Returns the command line `walctl VERB DIR`, including --wal-dir if the user set it.
-  std::vector<std::string> command(const char* verb, const std::string& dir) const;
+  /// Returns the advice for `dir` after a finding or a verdict.
+  template <class... Found>
+  waltool::Advice advise(const std::string& dir, const Found&... found) const {
+    return waltool::advise(waltool::situation_of(files, {dir, wal_dir}, found...));
+  }
+  std::string fsck_command(const std::string& dir) const {
+    return advise(dir, waltool::Finding::kUnjudged).next;
+  }
+  /// Calls examine(), and adds what a Truss member would do.
+  Result<waltool::Evidence> forecast(const std::string& dir, tool::Console& console);
   /// Runs `body` and returns its exit code. If `body` fails, prints the error and returns the
   /// exit code for that error.
   int run(tool::Console& console, const std::function<Result<int>()>& body);
@@ -60,18 +69,12 @@ void add_survey(tool::Command& root, Session& session);
 void add_remember(tool::Command& root, Session& session);
 void add_migrate(tool::Command& root, Session& session);
 
-/// Returns the command to suggest after a verdict on `dir`. It is empty if no action is needed.
-std::vector<std::string> next_after(Session& session, const std::string& dir,
-                                    const waltool::Evidence& evidence,
-                                    const waltool::Judgement& judgement);
-/// Returns the command that restores a new data directory from the member's database. It is empty
-/// if the database is missing or corrupt.
-std::vector<std::string> restore_of(Session& session, const std::string& dir,
-                                    const waltool::Evidence& evidence);
 /// Returns the result of waltool::starts_by_release() as a table.
 tool::Table release_table(const waltool::Evidence& evidence);
 /// Prints the `next:` line, unless `next` is empty.
-void print_next(tool::Console& console, const std::vector<std::string>& next);
+void print_next(tool::Console& console, const std::string& next);
+/// Prints each line to standard error.
+void warn(tool::Console& console, const std::vector<std::string>& lines);
 
 /// Prints completed or planned steps, one per line or as a table.
 void print_steps(tool::Console& console, tool::Format format,

@@ -4,11 +4,12 @@
 #include <memory>
 #include <ostream>
 
-#include "member_start.h"
 #include "session.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/json_writer.h"
+#include "truss/tool/next.h"
 #include "truss/tool/report.h"
+#include "truss/waltool/unread_input.h"
 
 namespace truss::walctl {
 namespace {
@@ -67,10 +68,11 @@ std::string json_of(const std::vector<waltool::Survivor>& survivors) {
   return out + "\n";
 }
 
-/// Go on with the first choice, as a cluster of one.
-std::vector<std::string> next_of(const Session& session, const waltool::Survivor& first) {
-  if (!first.other_db.empty()) return {"snapctl", "diff", first.dir, first.other_db};
-  return first.unusable ? session.command("fsck", first.dir) : remember_command(session, first);
+waltool::Advice advice_for(const Session& session, const waltool::Survivor& first) {
+  if (!first.other_db.empty())
+    return {.next = tool::command_line({"snapctl", "diff", first.dir, first.other_db})};
+  return session.advise(
+      first.dir, first.unusable ? waltool::Finding::kUnjudged : waltool::Finding::kBestSurvivor);
 }
 
 Result<int> survey(Session& session, const std::vector<std::string>& dirs, tool::Console& console) {
@@ -80,8 +82,8 @@ Result<int> survey(Session& session, const std::vector<std::string>& dirs, tool:
   for (const std::string& dir : dirs) {
     TRUSS_ASSIGN(const auto where, session.locate(dir));
     in_use = session.report_lock_holder(where, console) || in_use;
-    TRUSS_ASSIGN(auto evidence, session.examine(dir, console));
-    forecast_member(session, where, evidence);
+    TRUSS_ASSIGN(const auto evidence, session.forecast(dir, console));
+    warn(console, waltool::unreadable_parts(where, evidence));
     survivors.push_back(waltool::survivor_of(dir, evidence));
     logs.push_back({where, survivors.back().commit});
   }
@@ -98,7 +100,7 @@ Result<int> survey(Session& session, const std::vector<std::string>& dirs, tool:
     console.out << "a member is running, so this ranking can still change. If the cluster has lost "
                    "its quorum for good, stop all members and run the survey again.\n";
   } else {
-    print_next(console, next_of(session, survivors.front()));
+    console.out << advice_for(session, survivors.front()).lines();
   }
   return tool::kFine;
 }

@@ -19,12 +19,42 @@ namespace {
 
 constexpr std::string_view kNext = "\nnext: ";
 
+bool is_control(char c) { return static_cast<unsigned char>(c) < ' ' || c == '\x7f'; }
+
+/// Keeps the command on one line, and keeps the terminal from interpreting it. A shell that lacks
+/// the `$'...'` form reads a wrong but harmless word, because the quotes inside are escaped too.
+std::string escaped_word(const std::string& word) {
+  std::string out = "$'";
+  for (const char c : word) {
+    const bool escaped = is_control(c) || c == '\'' || c == '\\';
+    out += escaped ? '\\' : c;
+    for (int shift = 6; escaped && shift >= 0; shift -= 3)
+      out += static_cast<char>('0' + ((c >> shift) & 7));
+  }
+  return out + "'";
+}
+
+/// Suggestions end up in logs and tickets. A command without its password prompts for it.
+std::vector<std::string> without_passwords(const std::vector<std::string>& words) {
+  std::vector<std::string> out;
+  for (std::size_t i = 0; i < words.size(); ++i) {
+    if (words[i] == "--password" || words[i].starts_with("--password=")) {
+      i += words[i] == "--password" ? 1 : 0;
+      continue;
+    }
+    const bool is_user = words[i].starts_with("--user=") || (i > 0 && words[i - 1] == "--user");
+    out.push_back(is_user ? words[i].substr(0, words[i].find(':')) : words[i]);
+  }
+  return out;
+}
+
 std::string shell_word(const std::string& word) {
   const auto plain = [](char c) {
     return std::isalnum(static_cast<unsigned char>(c)) != 0 ||
            std::string_view("-_./=:,+@%").find(c) != std::string_view::npos;
   };
   if (!word.empty() && std::ranges::all_of(word, plain)) return word;
+  if (std::ranges::any_of(word, is_control)) return escaped_word(word);
   std::string out = "'";
   for (const char c : word) out += c == '\'' ? std::string("'\\''") : std::string(1, c);
   return out + "'";
@@ -96,7 +126,7 @@ std::string next_line(const std::vector<std::string>& words) {
 }
 
 std::vector<std::string> typed_with(const std::vector<std::string>& more) {
-  std::vector<std::string> out = typed().words;
+  std::vector<std::string> out = without_passwords(typed().words);
   if (out.empty()) return out;
   // If `more` is an option and its value, it replaces the same option on the typed command line.
   const auto same = more.size() == 2 ? std::ranges::find(out, more.front()) : out.end();
@@ -111,7 +141,7 @@ std::string next_after(const Error& error) {
   const std::size_t position = error.message.find(kNext);
   if (position != std::string::npos) return error.message.substr(position + kNext.size());
   if (error.sys_errno == EACCES && ::geteuid() != 0 && !typed().words.empty())
-    return "sudo " + command_line(typed().words);
+    return "sudo " + command_line(typed_with({}));
   const ExitCode code = exit_code_of(error);
   if (code != kRefused && code != kCorruptInput) return {};
   const std::string flag = named_flag(error.message);

@@ -36,5 +36,10 @@ truss_library(waltool
     src/history/read_history.cc
     src/affected_keys.cc
     src/value_check.cc
+    src/advice.cc
+    src/known_members.cc
+    src/member_start.cc
+    src/situation.cc
+    src/unread_input.cc
   PUBLIC common raft cluster schema snap tool wal apply datadir recovery
   PRIVATE auth bolt mvcc lease proto absl::flat_hash_map absl::flat_hash_set absl::node_hash_map spdlog::spdlog)

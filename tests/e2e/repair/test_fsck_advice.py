@@ -9,6 +9,7 @@ from e2e.repair.directories import DataDir, put_keys
 from e2e.repair.next_commands import follow
 from e2e.repair.test_no_false_alarm import flip_every_copy
 from harness import BIN, TRUSS, run, snapctl, walctl
+from harness.faults import overwrite
 
 
 def stopped_with_keys(lab, count, *flags):
@@ -138,3 +139,35 @@ def test_a_file_that_the_member_cannot_write_is_reported(lab, pattern):
     next(member.data.rglob(pattern)).chmod(0o400)
     assert "refuses to start (unusable)" in run(*member.wrapper, BIN / "walctl", "fsck", member.data).out
     assert not member.launch().try_serving()
+
+
+@pytest.mark.parametrize("name, warning", [("wal/last-sync", "sync record is unreadable"), ("wal/copy.wal", "not read"), ("snap/db", "meta page 0")])
+def test_no_file_is_left_out_silently(lab, name, warning):
+    member = stopped_with_keys(lab, 1)
+    assert not walctl("fsck", member.data).err
+    (member.data / "member" / name).touch()
+    overwrite(member.data / "member" / name, 0, b"?" * 4096)
+    for command in "fsck", "info", "verify", "survey":
+        assert warning in walctl(command, member.data, code=None).err
+
+
+def test_advice_survives_any_name_of_the_directory(lab):
+    member, name = stopped_with_keys(lab, 3), "-it's $(touch x)\n\x1b[2J"
+    member.wal_files[-1].write_bytes(b"")
+    (member.data / "member/wal/last-sync").unlink()
+    member.data.rename(lab.dir / name)
+    [(command, _)] = follow(lab, walctl("fsck", "--", name, cwd=lab.dir, code=13))
+    assert command.isprintable() and not (lab.dir / "x").exists()
+    member.data = lab.dir / f"{name}.restored"
+    assert member.start().count() == 3 and member.call("cluster/member/list")["members"][0]["peerURLs"] == [member.peer_url]
+
+
+def test_a_suggested_command_has_no_password(lab):
+    member = lab.member()
+    member.put("key", "old")
+    snapctl("save", lab.dir / "backup", "--endpoints", member.endpoint)
+    member.put("key", "new")
+    member.enable_auth("hunter2")
+    for login in ["--user", "root:hunter2"], ["--user=root:hunter2"], ["--user=root", "--password", "hunter2"], ["--password=hunter2", "--user=root"]:
+        refusal = snapctl("undelete", *login, "--prefix=key", "--from", lab.dir / "backup", "--to", member.endpoint, code=5)
+        assert re.search("^next: .*--user.root ", refusal.out, re.M) and "hunter2" not in refusal.output

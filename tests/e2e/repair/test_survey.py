@@ -21,8 +21,9 @@ def test_survey_revives_the_directory_of_a_removed_member(lab):
     member.wait()
     cluster.kill()
     survey = walctl("survey", member.data)
-    assert f"{member.name}={member.peer_url}" in next_command(survey)
-    follow(lab, survey)
+    command = re.search("Only if the cluster is lost.*`(.*)`", survey.out)[1]
+    assert f"{member.name}={member.peer_url}" in command and not next_command(survey)
+    type_in(lab, command)
     assert member.start().get("key") == "value"
 
 

@@ -1,4 +1,7 @@
 """`walctl migrate` reports a downgrade only if the target release accepts the directory."""
+import pytest
+
+from e2e.repair.directories import QUICK, DataDir, put_keys
 from harness import truss, wait_for, walctl
 
 
@@ -16,3 +19,25 @@ def test_a_downgrade_needs_a_lower_cluster_version(lab):
     walctl("migrate", "--target-version=3.6", member.data)
     member.kind = truss("3.6")
     assert member.start().count() == 1
+
+
+def test_a_cluster_version_that_only_the_wal_has_counts(lab):
+    member = lab.member(truss("3.6"), *QUICK)
+    member.stop()
+    before = member.db.read_bytes()
+    member.start("--compat=3.7", "--backend-batch-interval=1h")
+    wait_for(lambda: '"etcdcluster":"3.7.0"' in member.http("/version").text, "the higher cluster version")
+    member.kill()
+    member.db.write_bytes(before)
+    assert "etcdctl downgrade enable" in walctl("migrate", "--target-version=3.6", member.data, code=5).err
+
+
+@pytest.mark.parametrize("level, reason", [("3.4", "it needs a repair"), ("3.5", "v2 API request")])
+def test_an_upgrade_is_refused_if_the_target_would_not_start(lab, level, reason):
+    member = lab.member(truss(level), *QUICK)
+    put_keys(member, "key", 1, 10)
+    member.stop()
+    if level == "3.4":
+        DataDir(member.data).corrupt_entry(8)
+    refusal = walctl("migrate", "--target-version", "3.5" if level == "3.4" else "3.7", member.data, code=5).err
+    assert reason in refusal and "--force" not in refusal

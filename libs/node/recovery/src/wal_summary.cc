@@ -188,6 +188,7 @@ class Folder {
         subject != Subject::kNone)
       out_.subjects[head.index] = subject;
     const bool normal = good && head.type == raft::EntryType::kNormal;
+    if (normal) add_cluster_request(head.index, entry->data);
     if (const auto path = normal ? v2_request_path(entry->data) : std::nullopt) {
       out_.last_v2_request = head.index;
       // The cluster keeps its own v2 keys below /0/.
@@ -196,6 +197,17 @@ class Folder {
     if (!good || head.type != raft::EntryType::kConfChange) return;
     if (auto change = raft::decode_conf_change(entry->data))
       out_.conf_changes.push_back({head.index, *std::move(change)});
+  }
+
+  void add_cluster_request(Index index, ByteView data) {
+    // Only a v2 request's ID or a header comes before such a request, so writes need no decoding.
+    if (data.empty() || (data.front() != '\x08' && (data.front() & 0x80) == 0)) return;
+    const LogRequest request = decode_log_request(data).value_or(LogRequest());
+    if (const std::string version = version_set_by(request); !version.empty())
+      out_.versions[version] = index;
+    if (const auto set = attributes_set_by(request))
+      out_.published[set->member] = {
+          index, {.id = set->member, .name = set->name, .client_urls = set->client_urls}};
   }
 
   /// The first entry behind a hole tells what the hole held.

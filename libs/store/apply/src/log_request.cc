@@ -1,6 +1,7 @@
 #include "truss/apply/log_request.h"
 
 #include "truss/apply/proposal.h"
+#include "truss/cluster/member_json.h"
 #include "truss/common/message.h"
 #include "truss/mvcc/request_codec.h"
 
@@ -204,6 +205,21 @@ std::string encode_body(const MemberAttributesSet& op) {
   return encode_proto(op, kMemberAttributesLayout);
 }
 std::string encode_body(const DowngradeInfoSet& op) { return encode_proto(op, kDowngradeLayout); }
+
+std::optional<MemberAttributesSet> attributes_set_by(const LogRequest& request) {
+  constexpr std::string_view kPrefix = "/0/members/";
+  constexpr std::string_view kSuffix = "/attributes";
+  if (const auto* member = std::get_if<MemberAttributesSet>(&request.op)) return *member;
+  const auto* legacy = std::get_if<LegacyRequest>(&request.op);
+  if (legacy == nullptr || legacy->method != "PUT" || !legacy->path.starts_with(kPrefix)) return {};
+  std::string_view path = std::string_view(legacy->path).substr(kPrefix.size());
+  if (!path.ends_with(kSuffix)) return {};
+  path.remove_suffix(kSuffix.size());
+  const auto id = schema::parse_member_key(path);
+  const auto attributes = cluster::parse_attributes_json(legacy->value);
+  if (!id || !attributes) return {};
+  return MemberAttributesSet{raft::NodeId(*id), attributes->name, attributes->client_urls};
+}
 
 std::string version_set_by(const LogRequest& request) {
   if (const auto* set = std::get_if<ClusterVersionSet>(&request.op)) return set->version;

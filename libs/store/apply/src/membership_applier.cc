@@ -66,25 +66,11 @@ bool MembershipApplier::handles(const LogRequest& request) {
 bool MembershipApplier::apply(const LogRequest& request, bool fresh) {
   if (const std::string version = version_set_by(request); !version.empty())
     return set_version(version);
-  if (const auto* legacy = std::get_if<LegacyRequest>(&request.op)) set_attributes(*legacy);
-  if (const auto* member = std::get_if<MemberAttributesSet>(&request.op))
+  if (const auto member = attributes_set_by(request))
     membership_.set_attributes(member->member, {member->name, member->client_urls});
   if (const auto* downgrade = std::get_if<DowngradeInfoSet>(&request.op); downgrade && fresh)
     membership_.set_downgrade(downgrade->info);
   return false;
-}
-
-void MembershipApplier::set_attributes(const LegacyRequest& request) {
-  constexpr std::string_view kPrefix = "/0/members/";
-  constexpr std::string_view kSuffix = "/attributes";
-  std::string_view path = request.path;
-  if (request.method != "PUT" || !path.starts_with(kPrefix)) return;
-  path.remove_prefix(kPrefix.size());
-  if (!path.ends_with(kSuffix)) return;
-  path.remove_suffix(kSuffix.size());
-  const auto id = schema::parse_member_key(path);
-  const auto attributes = cluster::parse_attributes_json(request.value);
-  if (id && attributes) membership_.set_attributes(raft::NodeId(*id), *attributes);
 }
 
 /// Writes the version-dependent keys of bucket `meta`: confState from 3.5 on, and storageVersion

@@ -10,7 +10,7 @@ namespace truss::waltool {
 namespace {
 
 /// Everything that some requests may have written, in any branch.
-struct WrittenKeys {
+struct KeysOfWrites {
   std::set<std::string> keys{};
   std::vector<history::Step> ranges{};
   std::set<std::int64_t> leases{};
@@ -36,7 +36,7 @@ struct WrittenKeys {
 
 /// Adds the requests between the intact neighbors of `range`. Returns false if they are not known.
 bool add_requests_of(const schema::RevisionRange& range, const history::History& past,
-                     const history::Matching& matching, WrittenKeys& written) {
+                     const history::Matching& matching, KeysOfWrites& written) {
   const auto& origins = matching.origins();
   const auto inside =
       std::ranges::lower_bound(origins, range.first, {}, &history::Origin::revision);
@@ -57,13 +57,13 @@ Result<std::optional<std::set<std::string>>> keys_affected_by(
   if (past.newer_opaque) return std::nullopt;
   past.floor = INT64_MAX;  // Compares cannot be evaluated on incomplete records.
   const history::Matching matching(past);
-  WrittenKeys old;
+  KeysOfWrites old;
   std::int64_t last_lost = 0;
   for (const schema::RevisionRange& range : lost) {
     if (!add_requests_of(range, past, matching, old)) return std::nullopt;
     last_lost = std::max(last_lost, range.last);
   }
-  WrittenKeys newer;
+  KeysOfWrites newer;
   for (const history::Request& request : past.newer) newer.add(request);
 
   TRUSS_ASSIGN(const auto db, bolt::DB::open(fs, dir.db, {.read_only = true, .low_memory = true}));

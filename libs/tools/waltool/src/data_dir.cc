@@ -1,11 +1,10 @@
 #include "truss/waltool/data_dir.h"
 
-#include "truss/cluster/revision_bump.h"
 #include "truss/tool/file_kind.h"
 #include "truss/tool/member_files.h"
 #include "truss/tool/next.h"
 #include "truss/wal/segment.h"
-#include "truss/waltool/evidence.h"
+#include "truss/waltool/situation.h"
 
 namespace truss::waltool {
 
@@ -19,31 +18,16 @@ Result<> refuse_folders(FileSystem& fs, const DataDir& dir) {
     for (const std::string& name : *names)
       if (wal::parse_segment_name(name)) files.push_back(join_path(dir.wal, name));
   }
+  const std::string again = tool::command_line(tool::typed_with({}));
   for (const std::string& path : files) {
     const auto info = fs.stat(path);
     if (info && info->directory)
       return fail(Code::kFailedPrecondition,
                   path + ": expected a file but found a directory: move the directory away" +
-                      tool::next_line({"mv", path, path + ".broken"}));
+                      tool::next_line({"mv", path, path + ".broken"}) +
+                      (again.empty() ? "" : " && " + again));
   }
   return {};
-}
-
-/// A restore is never the next command. It would lose the last writes if the WAL is only in another
-/// place, and it would split the cluster if the member has peers.
-std::string advice_without_wal(FileSystem& fs, const std::string& dir, const std::string& db) {
-  const std::vector<std::string> restore =
-      cluster::with_revision_bump({"snapctl", "restore", db, "--skip-hash-check", "--data-dir",
-                                   tool::beside(dir, ".restored")});
-  const auto facts = read_db(fs, db);
-  if (!facts || facts->membership.members.size() <= 1) {
-    return "; if the WAL is lost, restore the database as a new cluster with `" +
-           tool::command_line(restore) + "`";
-  }
-  return "; if the WAL is lost, start the member with its usual flags: it recovers from the other "
-         "members, or prints the commands that make it rejoin them. Only if no other member has "
-         "the data, run `" +
-         tool::command_line(restore) + "`";
 }
 
 }  // namespace
@@ -89,7 +73,7 @@ Result<DataDir> locate(FileSystem& fs, const std::string& dir, const std::string
                                      tool::next_line({"walctl", "fsck", inner}));
   if (!out.db.empty()) {
     if (wal_dir.empty()) what += "; if the WAL is in another directory, pass --wal-dir";
-    what += advice_without_wal(fs, dir, out.db);
+    what += advise(situation_of(fs, {dir, wal_dir}, Finding::kMissingWal)).text();
   }
   return fail(Code::kNotFound, std::move(what));
 }

@@ -172,13 +172,18 @@ std::uint64_t Evidence::bytes() const {
   return sum;
 }
 
+Result<Evidence> gather_without_wal(FileSystem& fs, const DataDir& dir) {
+  Evidence out;
+  TRUSS_TRY(read_snap_folder(fs, dir, out));
+  return out;
+}
+
 Result<Evidence> gather(FileSystem& fs, const DataDir& dir,
                         const std::function<void(std::uint64_t)>& progress) {
   constexpr int kReadings = 8;
   for (int i = 0; i < kReadings; ++i) {
     // In this order: a member that runs has a log that is ahead of its db, and that of its .snap.
-    Evidence beside;
-    TRUSS_TRY(read_snap_folder(fs, dir, beside));
+    TRUSS_ASSIGN(const Evidence beside, gather_without_wal(fs, dir));
     TRUSS_ASSIGN(const auto names, segments_of(fs, dir.wal));
     auto out = with_log(fs, dir, names, progress, beside);
     // The sync record may describe a segment that a running member has just begun.

@@ -3,13 +3,16 @@
 #include <charconv>
 #include <utility>
 
+#include "number.h"
 #include "truss/bolt/bolt.h"
 #include "truss/cluster/release.h"
+#include "truss/common/json_writer.h"
 #include "truss/schema/buckets.h"
 #include "truss/tool/next.h"
 #include "truss/waltool/entries.h"
 #include "truss/waltool/operation.h"
 #include "truss/waltool/repair.h"
+#include "truss/waltool/start.h"
 
 namespace truss::waltool {
 namespace {
@@ -44,6 +47,48 @@ Result<raft::Index> first_too_new(FileSystem& fs, const DataDir& dir, const Evid
   return found;
 }
 
+constexpr const char* kTakeSnapshot =
+    ": run the member's present release once with --snapshot-count=1, and write a few keys";
+
+/// A release exits on a higher cluster version in the database, in the snapshot from which it
+/// starts, or in any entry after that snapshot.
+std::string version_obstacle(unsigned minor, const Evidence& e) {
+  const auto is_newer = [minor](const std::string& text) {
+    const auto version = cluster::parse_version(text);
+    return version && std::cmp_greater(version->minor, minor);
+  };
+  const raft::SnapshotMark start = start_of(e, Bootstrap::kSnapFiles).snapshot;
+  const auto snap = std::ranges::find(e.snaps, start, &SnapFacts::mark);
+  std::string agreed = e.db->membership.cluster_version;
+  bool replayed = is_newer(agreed) || (snap != e.snaps.end() && is_newer(snap->version));
+  raft::Index agreed_at(e.db->meta.consistent_index);
+  for (const auto& [version, index] : e.versions) {
+    replayed = replayed || (index > start.index && is_newer(version));
+    if (index > agreed_at) std::tie(agreed, agreed_at) = std::tie(version, index);
+  }
+  if (is_newer(agreed)) {
+    return "the cluster version is " + printable(agreed) +
+           ": start the cluster and lower its version with `etcdctl downgrade enable`, one release "
+           "at a time; see docs/guides/upgrade.md";
+  }
+  return replayed ? std::string("no snapshot covers the downgrade yet") + kTakeSnapshot : "";
+}
+
+std::string obstacle_to(unsigned minor, const Evidence& e) {
+  const std::string release = "3." + std::to_string(minor);
+  if (std::string why = version_obstacle(minor, e); !why.empty()) return why;
+  if (start_of(e, bootstrap_of(e)).received_db)
+    return std::string("a received snapshot is about to replace the database") + kTakeSnapshot;
+  recovery::StoredFiles after = static_cast<const recovery::StoredFiles&>(e);
+  after.db->meta.storage_version.reset();
+  if (const std::string why = release_refusal(after, release); !why.empty())
+    return why + kTakeSnapshot;
+  const raft::Index v2 = unreadable_v2_request(after, release);
+  if (v2 == raft::Index()) return {};
+  return "WAL entry " + number(v2) + " is a v2 API request: run release 3." +
+         std::to_string(minor - 1) + " once with --snapshot-count=1, and write a few keys";
+}
+
 }  // namespace
 
 Result<Migration> plan_migration(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
@@ -63,13 +108,11 @@ Result<Migration> plan_migration(FileSystem& fs, const DataDir& dir, const Evide
                 "before you migrate it" +
                     tool::next_line(tool::typed_with({"--target-version", "3.5"})));
   }
-  const std::string& agreed = evidence.db->membership.cluster_version;
-  if (const auto version = cluster::parse_version(agreed);
-      version && std::cmp_greater(version->minor, to_minor)) {
-    out.newer_cluster_version = agreed;
-  }
-  if (to_minor < kFirstStored) {
-    TRUSS_ASSIGN(out.too_new, first_too_new(fs, dir, evidence));
+  out.obstacle = obstacle_to(to_minor, evidence);
+  if (out.obstacle.empty() && to_minor < kFirstStored) {
+    TRUSS_ASSIGN(const raft::Index too_new, first_too_new(fs, dir, evidence));
+    if (too_new > raft::Index())
+      out.obstacle = "it cannot read WAL entry " + number(too_new) + kTakeSnapshot;
   }
   return out;
 }

@@ -18,6 +18,7 @@ Result<> read_into(FileSystem& fs, const std::string& dir, SnapFacts& facts) {
   if (facts.bare) return {};
   TRUSS_ASSIGN(const auto membership, snap::parse_v2_store(snapshot.data.view()));
   facts.members = member_ids(membership.members);
+  facts.version = membership.version;
   facts.described = membership.members;
   return {};
 }

@@ -4,7 +4,6 @@
 #include <tuple>
 
 #include "number.h"
-#include "truss/cluster/member_json.h"
 #include "truss/tool/json_writer.h"
 
 namespace truss::waltool {
@@ -83,19 +82,6 @@ std::string further_entries(const Survivor& s, const Reach& reach) {
   return out;
 }
 
-/// The database of a removed member has forgotten its address. etcd's default serves if the WAL has
-/// too, because a single member needs no peer URL.
-MemberAddress address_before_removal(const Evidence& e, raft::NodeId id) {
-  MemberAddress address{"default", "http://localhost:2380"};
-  for (const ConfChangeAt& at : e.conf_changes) {
-    const auto context = cluster::parse_member_json(at.change.context.view());
-    if (at.change.node_id != id || !context || context->member.peer_urls.empty()) continue;
-    address.peer_url = context->member.peer_urls.front();
-    if (!context->member.name.empty()) address.name = context->member.name;
-  }
-  return address;
-}
-
 /// Every committed entry is on a majority of the voters. The surveyed directories therefore have
 /// all committed entries only if the other voters cannot form a majority. Returns what else may be
 /// lost, or an empty string.
@@ -145,10 +131,6 @@ Survivor survivor_of(std::string dir, const Evidence& e) {
     out.consistent_index = e.db->meta.consistent_index;
     out.revision = e.db->revision;
     out.members = member_ids(e.db->membership.members);
-    if (const cluster::Member* own = e.db->find_member(out.node_id.value()))
-      out.address = {own->name, own->peer_urls.empty() ? "" : own->peer_urls.front()};
-    else if (e.db->has_removed(out.node_id.value()))
-      out.address = address_before_removal(e, out.node_id);
   } else if (!e.snaps.empty()) {
     out.members = e.snaps.front().members;
   }

@@ -1,6 +1,6 @@
 truss_test(walctl-verdicts
   SOURCES corpus.cc corpus_test.cc exhaustive_test.cc follower_test.cc histories_test.cc hole_rule_test.cc model_log.cc start_test.cc
-    survey_test.cc truth.cc
+    survey_test.cc truth.cc advice_test.cc
   LINK waltool common_testing test_support wal raft common)
 truss_test(walctl-mending
   SOURCES corpus.cc migrate_test.cc model_log.cc remember_test.cc repair_test.cc sim_member.cc truth.cc

@@ -15,8 +15,8 @@ std::string command_line(const std::vector<std::string>& words);
 /// Returns an empty string if `words` is empty.
 std::string next_line(const std::vector<std::string>& words);
 
-/// Returns the command line that the user typed, with `more` appended. The result is empty outside
-/// run_tool().
+/// Returns the command line that the user typed, without passwords and with `more` appended. The
+/// result is empty outside run_tool().
 std::vector<std::string> typed_with(const std::vector<std::string>& more);
 
 /// Returns the command to suggest after `error`. The first rule that applies wins: the `next:` line

@@ -22,6 +22,7 @@ struct SnapFacts {
   std::vector<cluster::Member> described{};  ///< the same, with names and addresses
   /// The file has no v2 data and so lists no members. etcd 3.7 saves a snapshot from 3.8 this way.
   bool bare = false;
+  std::string version{};  ///< the cluster version
 };
 
 /// A member's WAL, `.snap` files and database, as values.

@@ -37,6 +37,12 @@ struct LogOutline {
   std::map<raft::Index, Subject> subjects;  ///< only with SummaryOptions::subjects
 };
 
+/// The name and the client URLs that a member has published last.
+struct PublishedAt {
+  raft::Index index;
+  cluster::Member member;
+};
+
 struct WalSummary : LogOutline {
   std::vector<wal::inspect::SegmentFacts> segments;
   std::vector<wal::inspect::Fault> faults;
@@ -47,6 +53,8 @@ struct WalSummary : LogOutline {
   /// The last v2 request, or 0. Releases up to 3.5 write them for versions and members' addresses.
   raft::Index last_v2_request{};
   raft::Index last_v2_of_client{};  ///< the last one of another kind, as /health of 3.4 writes it
+  std::map<raft::NodeId, PublishedAt> published;
+  std::map<std::string, raft::Index> versions;  ///< the last entry that sets each cluster version
   std::uint64_t entry_records = 0;
   std::uint64_t entry_bytes = 0;
   bool other_programs = false;  ///< the metadata is not etcd's

@@ -95,6 +95,8 @@ std::string encode_body(const ClusterVersionSet& op);
 std::string encode_body(const MemberAttributesSet& op);
 std::string encode_body(const DowngradeInfoSet& op);
 
+/// Returns the name and the client URLs that `request` publishes, in either encoding.
+std::optional<MemberAttributesSet> attributes_set_by(const LogRequest& request);
 /// Returns the cluster version that `request` sets, or an empty string if it sets none.
 std::string version_set_by(const LogRequest& request);
 

@@ -40,7 +40,6 @@ class MembershipApplier {
 
  private:
   bool set_version(const std::string& version);
-  void set_attributes(const LegacyRequest& request);
   void store_versions();
 
   Membership& membership_;

@@ -77,6 +77,9 @@ struct Evidence : recovery::StoredFiles {
 Result<Evidence> gather(FileSystem& fs, const DataDir& dir,
                         const std::function<void(std::uint64_t)>& progress = {});
 
+/// Reads only the database and the `.snap` files. judge() cannot use the result. *Errors:* I/O.
+Result<Evidence> gather_without_wal(FileSystem& fs, const DataDir& dir);
+
 /// Whether --force-new-cluster has appended this change, which then has no request ID. etcd first
 /// discards the end of its WAL, even if the database has applied it.
 inline bool is_forced(const raft::ConfChange& change) {

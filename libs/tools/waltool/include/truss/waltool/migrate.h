@@ -9,10 +9,8 @@ namespace truss::waltool {
 struct Migration {
   unsigned from_minor = 0;  ///< 6 for 3.6
   unsigned to_minor = 0;
-  /// The first entry behind the newest snapshot that the target release can't read; 0: none.
-  raft::Index too_new{};
-  /// The cluster version if it is above the target, which then refuses to start. Otherwise empty.
-  std::string newer_cluster_version{};
+  /// Why the target release would not start afterwards, and what to do. Empty if it would start.
+  std::string obstacle{};
 };
 
 /// \param to_minor  5 to 7

@@ -10,11 +10,6 @@
 /// After a lost quorum: which of the remaining directories to go on with.
 namespace truss::waltool {
 
-struct MemberAddress {
-  std::string name;
-  std::string peer_url;
-};
-
 /// One member's directory in short.
 struct Survivor {
   std::string dir;
@@ -27,8 +22,7 @@ struct Survivor {
   raft::Index commit;       ///< highest index that it knows to be committed
   std::uint64_t consistent_index = 0;
   std::int64_t revision = 0;
-  MemberIds members;  ///< as its db has them, else its newest .snap
-  MemberAddress address{};
+  MemberIds members;        ///< as its db has them, else its newest .snap
   Divergence divergence{};  ///< as compare_histories() has it
   std::string loses{};      ///< filled by rank()
   /// Its files don't belong together, or its db is damaged beyond repair.

@@ -1,0 +1,306 @@
+#include "truss/waltool/advice.h"
+
+#include <algorithm>
+
+#include "number.h"
+#include "truss/cluster/revision_bump.h"
+#include "truss/common/join.h"
+#include "truss/tool/next.h"
+
+namespace truss::waltool {
+namespace {
+
+using tool::command_line;
+
+/// Leaves out URLs that may hold a password, and those that would not stay one item of a list.
+std::vector<std::string> usable_urls(std::vector<std::string> urls) {
+  std::erase_if(urls, [](const std::string& url) {
+    return url.find_first_of("@,?") != std::string::npos || url.starts_with('-');
+  });
+  return urls;
+}
+
+class Adviser {
+  using Words = std::vector<std::string>;
+  using Database = Situation::Database;
+
+ public:
+  explicit Adviser(const Situation& situation)
+      : s_(situation), self_(s_.members.self), own_urls_(usable_urls(self_.peer_urls)) {}
+
+  Advice run() {
+    // Replacing or salvaging a member gives up its intact data, which its peers may need.
+    const bool only_starts = s_.recovers_from_peers && s_.ran_truss;
+    if (only_starts) {
+      note(
+          "start the Truss member with its usual flags, while the other members are running or "
+          "starting. The following lines apply only if it exits");
+    }
+    const std::string next = choose();
+    if (only_starts && !next.empty()) note("the next command is then `" + next + "`");
+    return {std::move(notes_), only_starts ? "" : next};
+  }
+
+ private:
+  std::string choose() {
+    switch (s_.finding) {
+      case Finding::kNothing:
+        break;
+      case Finding::kUnjudged:
+        return walctl({"fsck"});
+      case Finding::kRepairable:
+        return walctl({"repair"});
+      case Finding::kCompressedWal:
+        note("unpack the segments under their present names, and run `" + walctl({"fsck"}) + "`");
+        return command_line({"ls", "-l", s_.file});
+      case Finding::kWrongWalDir:
+        return command_line({"walctl", "fsck", s_.dir});
+      case Finding::kForeignSnapFile:
+        return move_aside() + " && " + walctl({"fsck"});
+      case Finding::kForeignDatabase:
+        return after_foreign_database();
+      case Finding::kLoss:
+        return after_loss();
+      case Finding::kMissingWal:
+        return without_wal();
+      case Finding::kCorruptFile:
+        return salvage();
+      case Finding::kCorruptFreelist:
+        return command_line({"boltctl", "surgery", "abandon-freelist", s_.db, "--to", s_.salvaged});
+      case Finding::kUnsalvageable:
+        return has_peers() && s_.has_wal ? walctl({"fsck"}) : restore_backup();
+      case Finding::kSalvaged:
+        return after_salvage();
+      case Finding::kDiscarded:
+      case Finding::kBestSurvivor:
+        return new_cluster(remember());
+    }
+    return {};
+  }
+
+  std::string after_loss() {
+    if (!s_.unpack.empty()) {
+      note("put the unpacked database in place of this file, and run `" + walctl({"fsck"}) + "`");
+      return s_.unpack;
+    }
+    if (has_peers()) return replace_member();
+    if (s_.first_lost > raft::Index() && !s_.has_applied_entries) return force_start();
+    if (s_.database == Database::kMissing) return restore_backup();
+    if (s_.database == Database::kCurrent) return restore(s_.db);
+    // A salvage only writes a new file, and may find the list of members.
+    if (s_.first_lost == raft::Index() || !s_.members.is_alone()) return salvage();
+    // Unlike a salvage, a repair can also restore records by their checksums.
+    note("to keep every entry before entry " + number(s_.first_lost) +
+         ", run the next command, or " + forced_start() +
+         ". That can keep more writes than boltctl salvage");
+    return walctl({"repair", "--discard-lost"});
+  }
+
+  /// The IDs and addresses in such files may be those of another cluster, so no command uses them.
+  std::string after_foreign_database() {
+    if (s_.may_be_newly_restored) {
+      note(
+          "unless you have replaced the database since the member last ran, start the member with "
+          "its usual flags, which keeps the writes in the WAL. The following lines apply only if "
+          "you have");
+      if (const std::string next = restore(s_.db); !next.empty()) note("run `" + next + "`");
+      return {};
+    }
+    if (s_.replay != Situation::Replay::kIncomplete && s_.members.is_alone()) {
+      std::string replay = move_aside() + " && " + walctl({"repair"});
+      note("the WAL holds the whole history of this member; to recover its keys, run `" + replay +
+           "`");
+      if (s_.was_forced) note("the WAL may lack the last writes before --force-new-cluster");
+      if (s_.replay == Situation::Replay::kKeepsMore) {
+        if (s_.database != Database::kCorrupt)
+          note("to keep the keys of the database instead, run `" + restore_command(s_.db) + "`");
+        return replay;
+      }
+    }
+    if (s_.database != Database::kCorrupt) return restore(s_.db);
+    return has_peers() ? new_cluster(salvage()) : salvage();
+  }
+
+  /// No command is safe, because the WAL may only be in another place.
+  std::string without_wal() {
+    const std::string command =
+        s_.database == Database::kCorrupt ? salvage() : restore_command(s_.db);
+    if (s_.members.is_alone()) {
+      note("if the WAL is lost, restore the database as a new cluster with `" + command + "`");
+      return {};
+    }
+    note("the following lines apply only if the WAL is lost");
+    if (s_.ran_truss && has_peers()) {
+      note(
+          "first start the member with its usual flags: it recovers from the other "
+          "members, or prints the commands that make it rejoin them");
+    }
+    return new_cluster(command);
+  }
+
+  std::string after_salvage() {
+    if (!has_peers() || !s_.has_wal) return restore(s_.file);
+    note("this member has peers, so repair it from them. " + last_resort(restore_command(s_.file)));
+    return walctl({"fsck"});
+  }
+
+  /// The data directory is not moved here: a supervisor that restarted the member with its old
+  /// flags could bootstrap an empty cluster.
+  std::string replace_member() {
+    if (s_.recovers_from_peers && !s_.ran_truss) {
+      note(
+          "Truss repairs this directory when it starts, if --initial-cluster lists the other "
+          "members and they are running; etcd cannot");
+    }
+    note(
+        "if the other members have lost their quorum for good, stop them, compare all "
+        "directories with `walctl survey`, and follow docs/guides/disaster-recovery.md");
+    if (s_.members.other_voters() < (self_.is_learner || s_.members.removed ? 1U : 2U)) {
+      note("the other members have no quorum without this one, so they cannot replace it");
+      return {};
+    }
+    const std::string etcdctl = etcdctl_for_peers();
+    if (etcdctl.empty() || own_urls_.empty() || self_.id == raft::kNoNode) {
+      note("otherwise " + replacement());
+      return {};
+    }
+    note(
+        "otherwise replace this member: stop it, and run the next command, with the "
+        "ETCDCTL_CACERT, ETCDCTL_CERT, ETCDCTL_KEY and ETCDCTL_USER that the cluster requires. "
+        "Then " +
+        rejoining());
+    Words add = {"member", "add", own_name(), "--peer-urls", join_words(own_urls_, ",")};
+    if (self_.is_learner) add.emplace_back("--learner");
+    const std::string remove = etcdctl + " member remove " + cluster::id_text(self_.id) + " && ";
+    return (s_.members.removed ? "" : remove) + etcdctl + " " + command_line(add);
+  }
+
+  /// Only a start can replay the WAL and then raise the revision, which clients need after a loss.
+  std::string force_start() {
+    warn_of_peers();
+    note("restore a backup; without one, to keep every entry before entry " +
+         number(s_.first_lost) + ", " + forced_start() + ". `" + walctl({"log"}) +
+         "` lists the writes");
+    return {};
+  }
+
+  std::string restore_backup() {
+    if (!s_.has_wal) {
+      note("nothing can be recovered from this file; use another copy, or restore a backup");
+      return "snapctl restore --help";
+    }
+    warn_of_peers();
+    note("these files do not have the keys, so restore a backup with `" +
+         restore_command("BACKUP") + "`. The next command lists the writes that the WAL still has");
+    return walctl({"log"});
+  }
+
+  std::string restore(const std::string& source) {
+    std::string next = new_cluster(restore_command(source));
+    note("after the restore, start the member with " + command_line({"--data-dir", s_.restored}) +
+         (s_.wal_dir.empty() ? "" : ", and without " + command_line({"--wal-dir", s_.wal_dir})));
+    return next;
+  }
+
+  /// Every command that creates a cluster passes through here before it becomes the next command.
+  std::string new_cluster(const std::string& command) {
+    if (s_.members.is_alone()) return command;
+    if (s_.finding != Finding::kBestSurvivor) warn_of_peers();
+    note(last_resort(command));
+    return {};
+  }
+
+  void warn_of_peers() {
+    if (s_.members.is_alone()) return;
+    note((has_peers() ? "this data comes from a cluster of several members"
+                      : "the files do not show whether the cluster has other members") +
+         (". If other members still have a quorum, restore nothing, but " + replacement()));
+  }
+
+  static std::string last_resort(const std::string& command) {
+    return "Only if the cluster is lost, and no other member will start again on its old data, run "
+           "`" +
+           command + "` and add the other members again; see docs/guides/disaster-recovery.md";
+  }
+  std::string replacement() const {
+    return "replace this member: run `etcdctl member list`, `member remove` and `member add` "
+           "against another member, " +
+           rejoining();
+  }
+  std::string rejoining() const {
+    return std::string(
+               "give this member the settings that `member add` prints, move its data directory") +
+           (s_.wal_dir.empty() ? "" : " and its WAL directory") + " aside, and start it";
+  }
+  static std::string forced_start() {
+    return std::string(
+               "copy the directory and start a Truss member once with --force-new-cluster ") +
+           cluster::kRevisionBumpFlags;
+  }
+
+  /// Returns an empty string without endpoints, because etcdctl's default may be another cluster.
+  std::string etcdctl_for_peers() const {
+    Words urls;
+    for (const cluster::Member& peer : s_.members.peers) {
+      const Words usable = usable_urls(peer.client_urls);
+      if (!peer.is_learner && !usable.empty()) urls.push_back(usable.front());
+    }
+    return urls.empty() ? "" : command_line({"etcdctl", "--endpoints", join_words(urls, ",")});
+  }
+
+  std::string restore_command(const std::string& source) const {
+    Words words = {"snapctl", "restore", source, "--data-dir", s_.restored};
+    if (s_.finding == Finding::kMissingWal) words.emplace_back("--skip-hash-check");
+    if (!own_urls_.empty()) {
+      words.insert(words.end(), {"--name", own_name(), "--initial-cluster", own_cluster(),
+                                 "--initial-advertise-peer-urls", join_words(own_urls_, ",")});
+    }
+    return command_line(cluster::with_revision_bump(std::move(words)));
+  }
+  std::string remember() const {
+    return walctl({"remember", "--members", own_cluster()}) + " " + cluster::kRevisionBumpFlags;
+  }
+  std::string salvage() const {
+    Words words = {"boltctl", "salvage", s_.has_wal ? s_.dir : s_.db, "--to", s_.salvaged};
+    if (s_.has_wal && !s_.wal_dir.empty()) words.insert(words.end(), {"--wal-dir", s_.wal_dir});
+    return command_line(words);
+  }
+  std::string move_aside() const { return command_line({"mv", s_.file, s_.aside}); }
+  std::string walctl(Words words) const {
+    if (!s_.wal_dir.empty()) words.insert(words.begin() + 1, {"--wal-dir", s_.wal_dir});
+    words.push_back(s_.dir);
+    return "walctl " + command_line(words);
+  }
+
+  /// A member publishes its name at every start, so a stand-in for an unusable name does not last.
+  std::string own_name() const {
+    const bool usable = !self_.name.empty() && !self_.name.starts_with('-') &&
+                        self_.name.find_first_of(",=") == std::string::npos;
+    return usable ? self_.name : "default";
+  }
+  /// etcd's default URL serves if no file has one, because a single member needs no peer URL.
+  std::string own_cluster() const {
+    const std::string prefix = own_name() + "=";
+    return prefix +
+           (own_urls_.empty() ? "http://localhost:2380" : join_words(own_urls_, "," + prefix));
+  }
+  bool has_peers() const { return !s_.members.peers.empty(); }
+  void note(std::string line) { notes_.push_back(std::move(line)); }
+
+  const Situation& s_;
+  const cluster::Member& self_;
+  const Words own_urls_;
+  Words notes_;
+};
+
+}  // namespace
+
+std::string Advice::text() const {
+  std::string out;
+  for (const std::string& line : notes) out += "\n" + line;
+  return next.empty() ? out : out + "\nnext: " + next;
+}
+
+Advice advise(const Situation& situation) { return Adviser(situation).run(); }
+
+}  // namespace truss::waltool

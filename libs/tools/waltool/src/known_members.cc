@@ -1,0 +1,155 @@
+#include "truss/waltool/known_members.h"
+
+#include <algorithm>
+#include <set>
+
+#include "truss/cluster/member_json.h"
+#include "truss/waltool/belonging.h"
+
+namespace truss::waltool {
+namespace {
+
+/// A flipped bit in an ordinary entry, or a fault without entries, hides no membership change.
+bool may_hide_change(const Fault& fault) {
+  return !fault.no_entries && (fault.kind != FaultKind::kBitFlip || fault.suspects.size() != 1 ||
+                               fault.suspects.front().conf_change);
+}
+
+void update_member(cluster::Member& member, const cluster::Member& newer) {
+  if (!newer.name.empty()) member.name = newer.name;
+  if (!newer.peer_urls.empty()) member.peer_urls = newer.peer_urls;
+  if (!newer.client_urls.empty()) member.client_urls = newer.client_urls;
+}
+
+class MemberSearch {
+ public:
+  MemberSearch(const Evidence& evidence, const MemberIds& former)
+      : e_(evidence),
+        former_(former),
+        self_(e_.identity ? e_.identity->node_id
+              : e_.synced ? e_.synced->identity.node_id
+                          : raft::kNoNode) {
+    const auto of_database = [](const Mismatch& mismatch) { return mismatch.snap.empty(); };
+    if (!e_.db || std::ranges::any_of(mismatches_of(e_), of_database)) return;
+    db_ = &*e_.db;
+    applied_ = raft::Index(db_->meta.consistent_index);
+  }
+
+  KnownMembers run() {
+    choose_newest_list();
+    replay_changes();
+    add_traces();
+    for (const raft::NodeId id : removed_) ids_.erase(id.value());
+    if (self_ == raft::kNoNode && ids_.size() == 1) self_ = raft::NodeId(ids_.begin()->first);
+    KnownMembers out{describe(self_), {}, has_list(), removed_.contains(self_)};
+    for (const auto& [id, is_learner] : ids_) {
+      cluster::Member& member =
+          id == self_.value() ? out.self : out.peers.emplace_back(describe(raft::NodeId(id)));
+      member.is_learner = is_learner;
+    }
+    return out;
+  }
+
+ private:
+  /// etcd's database is no such list: it has no checksums, and can name the wrong members.
+  void choose_newest_list() {
+    const auto offer = [this](raft::Index index, MemberIds ids) {
+      if (ids.empty() || index < listed_at_) return;
+      listed_at_ = index;
+      ids_ = std::move(ids);
+    };
+    if (db_ != nullptr && !db_->foreign) offer(applied_, member_ids(db_->membership.members));
+    for (const SnapFacts& snap : e_.snaps) {
+      if (snap.readable) offer(snap.mark.index, member_ids(snap.conf_state));
+    }
+    for (const auto& [index, conf] : e_.mark_members) offer(index, member_ids(conf));
+  }
+
+  /// An addition counts at once, but a removal only when it is committed.
+  void replay_changes() {
+    for (const auto& [index, change] : e_.conf_changes) {
+      if (change.type != raft::ConfChangeType::kRemoveNode) {
+        if (index > listed_at_) cluster::replay_change(change, ids_);
+      } else if (index <= std::max(e_.state.commit, applied_)) {
+        removed_.insert(change.node_id);
+      }
+    }
+  }
+
+  /// Adds the members that unreadable entries have added.
+  void add_traces() {
+    for (const auto& [id, published] : e_.published) {
+      if (has_gap_before(published.index)) ids_.try_emplace(id.value());
+    }
+    if (e_.state.vote != raft::kNoNode && has_gap_before(end()))
+      ids_.try_emplace(e_.state.vote.value());
+    if (db_ == nullptr || (!ids_.empty() && !has_gap_before(applied_))) return;
+    removed_.insert(db_->membership.removed.begin(), db_->membership.removed.end());
+    for (const auto& listed : member_ids(db_->membership.members)) {
+      if (!former_.contains(listed.first)) ids_.insert(listed);
+    }
+    if (!db_->meta.conf_state) return;
+    for (const std::uint64_t id : db_->meta.conf_state->voters) ids_.try_emplace(id, false);
+    for (const std::uint64_t id : db_->meta.conf_state->learners) ids_.try_emplace(id, true);
+  }
+
+  bool has_list() const {
+    if (!ids_.contains(self_.value())) return false;
+    const std::size_t stored = e_.db ? e_.db->membership.members.size() : 0;
+    if (db_ != nullptr && stored > 0) return true;
+    // If the files do not belong together, either of them may be the member's own.
+    if (stored > 1 || e_.segments.empty()) return false;
+    if (!has_gap_before(end())) return true;
+    return e_.entries.first() <= listed_at_ + 1 && superseded_through(e_) <= listed_at_ &&
+           !e_.ends_before_sync && std::ranges::none_of(e_.faults, may_hide_change);
+  }
+
+  /// Takes each attribute from the newest source that has it.
+  cluster::Member describe(raft::NodeId id) const {
+    std::multimap<raft::Index, cluster::Member> sources;
+    for (const SnapFacts& snap : e_.snaps) {
+      for (const cluster::Member& member : snap.described) sources.emplace(snap.mark.index, member);
+    }
+    for (const auto& [index, change] : e_.conf_changes) {
+      const auto context = cluster::parse_member_json(change.context.view());
+      if (context) sources.emplace(index, context->member);
+    }
+    for (const auto& [key, published] : e_.published)
+      sources.emplace(published.index, published.member);
+    if (const cluster::Member* stored = e_.db ? e_.db->find_member(id.value()) : nullptr)
+      sources.emplace(e_.db->foreign ? raft::Index() : applied_, *stored);
+    cluster::Member out{.id = id};
+    for (const auto& [index, member] : sources) {
+      if (member.id == id) update_member(out, member);
+    }
+    return out;
+  }
+
+  raft::Index end() const {
+    return std::max({e_.entries.last(), e_.state.commit, e_.synced_through});
+  }
+  bool has_gap_before(raft::Index index) const {
+    return e_.entries.good_through(listed_at_) < index;
+  }
+
+  const Evidence& e_;
+  const MemberIds& former_;
+  raft::NodeId self_;
+  const schema::Summary* db_ = nullptr;  ///< null unless the database belongs to the WAL
+  raft::Index applied_{};
+  raft::Index listed_at_{};  ///< the index of the list from which `ids_` has started
+  MemberIds ids_;
+  std::set<raft::NodeId> removed_;
+};
+
+}  // namespace
+
+std::size_t KnownMembers::other_voters() const {
+  return static_cast<std::size_t>(std::ranges::count(peers, false, &cluster::Member::is_learner));
+}
+
+KnownMembers known_members(const Evidence& evidence, const MemberIds& former) {
+  return MemberSearch(evidence, former).run();
+}
+
+}  // namespace truss::waltool

@@ -1,0 +1,136 @@
+#include "truss/waltool/situation.h"
+
+#include <algorithm>
+
+#include "truss/tool/next.h"
+#include "truss/waltool/repair.h"
+
+namespace truss::waltool {
+namespace {
+
+/// Keeps a command from taking the path for an option.
+std::string as_operand(const std::string& path) {
+  return path.starts_with('-') ? "./" + path : path;
+}
+
+std::string unused_path(FileSystem& fs, const std::string& path) {
+  return exists(fs, path) ? free_name(fs, path) : path;
+}
+
+/// Returns an empty value for any other file than a member's database.
+DataDir member_at(FileSystem& fs, const Situation& s) {
+  DataDir own = datadir::find(fs, s.dir);
+  const bool is_file = !fs.stat(s.dir).value_or(FileInfo()).directory;
+  if (is_file && s.dir != "db" && !s.dir.ends_with("/db")) own = {};
+  if (!s.wal_dir.empty()) own.wal = s.wal_dir;
+  return own;
+}
+
+Situation with_paths(FileSystem& fs, const GivenPaths& given) {
+  Situation s{.dir = as_operand(given.path), .wal_dir = as_operand(given.wal_dir)};
+  const DataDir own = member_at(fs, s);
+  s.db = own.db.empty() ? s.dir : own.db;
+  s.has_wal = !own.wal.empty() && wal::has_wal(fs, own.wal);
+  s.ran_truss = !own.member.empty() && exists(fs, own.wal_location());
+  // New files belong beside the data directory, also if the operator has named a part of it.
+  std::string near = own.member.ends_with("/member") ? parent_path(own.member)
+                     : own.member.empty()            ? s.dir
+                                                     : own.member;
+  if (near == "." || near.ends_with("..")) near = join_path(near, "data");
+  s.salvaged = unused_path(fs, as_operand(tool::beside(near, ".salvaged")));
+  s.restored = unused_path(fs, as_operand(tool::beside(near, ".restored")));
+  return s;
+}
+
+Situation::Database state_of_database(const Evidence& e) {
+  using enum Situation::Database;
+  if (!e.has_db || e.db_empty || e.db_other) return kMissing;
+  if (!e.db || e.db_lost()) return kCorrupt;
+  return e.entries.last().value() > e.db->meta.consistent_index ? kBehindWal : kCurrent;
+}
+
+Situation::Replay result_of_replay(const Evidence& e, bool forced) {
+  using enum Situation::Replay;
+  const raft::Index last = e.entries.last();
+  if (founded_through(e) > raft::Index() || last < e.state.commit ||
+      e.entries.good_through(raft::Index()) != last) {
+    return kIncomplete;
+  }
+  // A restore resets the consistent index, so only the revision shows how much the database holds.
+  const raft::Index applied(e.db->meta.consistent_index);
+  const bool more = (last > applied || (last == applied && !forced)) &&
+                    last.value() > static_cast<std::uint64_t>(e.db->revision);
+  return more ? kKeepsMore : kMayKeepLess;
+}
+
+void describe_mismatch(FileSystem& fs, const Evidence& e, const Mismatch& first, Situation& s) {
+  const DataDir own = datadir::find(fs, s.dir);
+  s.file = first.snap.empty() ? s.db : join_path(own.snap, first.snap);
+  s.aside = unused_path(fs, s.file + ".broken");
+  s.finding = !s.wal_dir.empty() && !own.wal.empty() ? Finding::kWrongWalDir
+              : first.snap.empty()                   ? Finding::kForeignDatabase
+                                                     : Finding::kForeignSnapFile;
+  if (s.finding != Finding::kForeignDatabase) return;
+  s.was_forced = std::ranges::any_of(e.conf_changes, is_forced, &ConfChangeAt::change);
+  s.replay = result_of_replay(e, s.was_forced);
+  s.may_be_newly_restored = e.member_would(Outcome::kStarts) && e.db_unproved &&
+                            e.db->meta.consistent_index == founded_through(e).value();
+}
+
+}  // namespace
+
+Situation situation_of(FileSystem& fs, const GivenPaths& given, const Evidence& e,
+                       const Judgement& judgement) {
+  Situation s = with_paths(fs, given);
+  s.members = known_members(e, judgement.former_members);
+  if (judgement.repair.kind != RepairKind::kRefused) {
+    if (judgement.repair.kind != RepairKind::kNone) s.finding = Finding::kRepairable;
+    return s;
+  }
+  s.finding = Finding::kLoss;
+  s.has_wal = true;
+  s.ran_truss = e.synced || (s.ran_truss && !(e.db && e.db->foreign));
+  s.database = state_of_database(e);
+  const auto& usable = e.db_before ? e.db_before : e.db;
+  s.has_applied_entries = usable && usable->meta.consistent_index > 0;
+  s.recovers_from_peers = e.member_would(Outcome::kNeedsPeers);
+  if (e.member_ends_at(Case::kNoCopy) && e.member->last_index > raft::Index())
+    s.first_lost = e.member->last_index + 1;
+  if (e.db_other && e.db_other->what.ends_with("unpack it first")) s.unpack = e.db_other->next;
+  if (!e.packed_segment.empty()) {
+    s.finding = Finding::kCompressedWal;
+    s.file = as_operand(parent_path(e.segments.front().path));
+  } else if (!judgement.mismatches.empty()) {
+    describe_mismatch(fs, e, judgement.mismatches.front(), s);
+  }
+  return s;
+}
+
+Situation situation_of(FileSystem& fs, const GivenPaths& given, Finding finding,
+                       const std::string& salvaged) {
+  Situation s = with_paths(fs, given);
+  s.finding = finding;
+  s.file = as_operand(salvaged);
+  if (finding == Finding::kUnjudged) return s;
+  if (finding == Finding::kCorruptFile || finding == Finding::kCorruptFreelist) {
+    // A member that keeps its WAL elsewhere can repair its database too; walctl asks for the path.
+    if (s.has_wal || s.ran_truss) s.finding = Finding::kUnjudged;
+    return s;
+  }
+  DataDir own = member_at(fs, s);
+  own.db = s.db;
+  if (own.member.empty() && !salvaged.empty())
+    s.restored = unused_path(fs, tool::beside(s.file, ".restored"));
+  Result<Evidence> e = s.has_wal ? gather(fs, own) : gather_without_wal(fs, own);
+  if (!e) return s;
+  s.database = state_of_database(*e);
+  if (auto result = read_db(fs, salvaged);
+      result && (!e->db || e->db->membership.members.empty())) {
+    e->db = *std::move(result);
+    e->db->foreign = true;  // Its new checksums do not vouch for its records.
+  }
+  s.members = known_members(*e, s.has_wal ? judge(*e).former_members : MemberIds());
+  return s;
+}
+
+}  // namespace truss::waltool

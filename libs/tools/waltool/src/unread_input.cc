@@ -1,0 +1,46 @@
+#include "truss/waltool/unread_input.h"
+
+#include <algorithm>
+
+#include "truss/bolt/meta_pages.h"
+#include "truss/common/json_writer.h"
+
+namespace truss::waltool {
+
+std::vector<std::string> ignored_files(FileSystem& fs, const DataDir& dir,
+                                       const Evidence& evidence) {
+  std::vector<std::string> out;
+  for (const std::string& name : fs.list(dir.wal).value_or(std::vector<std::string>())) {
+    const std::string path = join_path(dir.wal, name);
+    if (name == wal::kSyncRecordName && !evidence.synced)
+      out.push_back(path +
+                    ": the sync record is unreadable, so a lost end of the WAL may go unnoticed");
+    if (name.ends_with(".wal") &&
+        std::ranges::count(evidence.segments, path, &SegmentFacts::path) == 0)
+      out.push_back(printable(path) +
+                    ": not read, because its name is invalid or another segment takes its place");
+  }
+  const auto file = evidence.db ? fs.open(dir.db, {}).value_or(nullptr) : nullptr;
+  if (!file) return out;
+  const auto choice = bolt::choose_meta(bolt::read_head(*file).value_or(""), dir.db);
+  if (choice && !choice->other_valid) {
+    out.push_back(dir.db + ": meta page " + std::to_string(1 - choice->slot) +
+                  " is unreadable, so transaction " + std::to_string(choice->meta.txid) +
+                  " was read, which may not be the latest");
+  }
+  return out;
+}
+
+std::vector<std::string> unreadable_parts(const DataDir& dir, const Evidence& evidence) {
+  std::vector<std::string> out;
+  if (!evidence.faults.empty())
+    out.push_back(dir.wal +
+                  ": parts of the WAL are unreadable and were left out; `walctl fsck` lists them");
+  for (const SnapFacts& snap : evidence.snaps) {
+    if (!snap.readable) out.push_back(join_path(dir.snap, snap.name) + ": left out: " + snap.error);
+  }
+  if (evidence.db_lost()) out.push_back(dir.db + ": its keys were left out: " + evidence.db_error);
+  return out;
+}
+
+}  // namespace truss::waltool

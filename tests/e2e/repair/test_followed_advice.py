@@ -1,0 +1,122 @@
+"""An operator who pastes every `next:` line ends up with one cluster, in which each key is right or covered by a report.
+
+TRUSS_SEEDS=FIRST:END[:STEP] selects the seeds of the long test. Seeds that are equal modulo 8 share one original cluster.
+"""
+import os
+import random
+import re
+import shlex
+import shutil
+from pathlib import Path
+
+import pytest
+
+from e2e.repair.damaged import Originals
+from e2e.repair.next_commands import next_command, type_in
+from harness import TRUSS, wait_for
+
+FIRST_COMMANDS = ["walctl fsck {}", "walctl repair {}", "walctl verify {}", "boltctl check {}", "snapctl verify {}",
+                  "boltctl salvage {0} --to {0}.first"]
+LOST_END = "^LOST|--discard-lost|keep every entry before|the WAL may have (held|been trunc)|lost entries|WAL is lost"
+
+
+@pytest.fixture(scope="module")
+def originals(module_lab):
+    return Originals(module_lab)
+
+
+def paste(lab, command):
+    """Runs a command and all that follow from it, and returns their outputs by command."""
+    steps = {}
+    while command:
+        assert command not in steps and len(steps) < 8, f"the advice does not end: {command}"
+        result = type_in(lab, command)
+        print(f"$ {command}\n{result.output}")
+        assert result.code == 0 or not command.startswith(("etcdctl", "snapctl restore", "walctl remember"))
+        steps[command], command = result.output, next_command(result)
+    return steps
+
+
+def replace(cluster, member):
+    [listed] = [listed for listed in cluster[0].call("cluster/member/list")["members"] if listed["name"] == member.name]
+    cluster[0].call("cluster/member/remove", ID=listed["ID"])
+    cluster[0].call("cluster/member/add", peerURLs=listed["peerURLs"])
+
+
+def start_as_advised(lab, cluster, member, steps):
+    """Does what the last command says in words. Returns False if only a backup can help."""
+    command, text = list(steps.items())[-1]
+    if lost_wal := re.search("if the WAL is lost, .*`(.*)`", text):
+        steps |= paste(lab, lost_wal[1])
+        return start_as_advised(lab, cluster, member, steps)
+    if command.startswith("snapctl restore /"):
+        member.data = Path(re.search(r"--data-dir (\S+)", command)[1])
+    elif command.startswith("walctl log") or "no database" in text and "no write-ahead log" in text and len(cluster) == 1:
+        return False
+    elif forced := re.search(r"start a Truss member once with (.*)\. `walctl log", text):
+        kind, member.kind = member.kind, TRUSS
+        member.launch(*forced[1].split())
+        member.kind = kind
+        return member.wait_serving()
+    elif len(cluster) == 1 and (last_resort := re.search("Only if the cluster is lost.*`(.*)`", text)):
+        steps |= paste(lab, last_resort[1])
+        return start_as_advised(lab, cluster, member, steps)
+    elif "with its usual flags" in text and member.launch().try_serving():
+        return True
+    elif command.startswith("etcdctl") or "replace this member" in text:
+        if not command.startswith("etcdctl"):
+            replace(cluster, member)
+        for peer in cluster[:-1]:
+            peer.revision()  # The peer has then applied the addition.
+        for path in list((member.data / "member").iterdir()):
+            shutil.move(path, lab.unique_path("aside"))
+        member.initial_state = "existing"
+    return member.start()
+
+
+def uncovered_keys(lab, steps, states, found):
+    """Returns the wrong keys of which no report has warned."""
+    wrong = {key for key in found.keys() | states[-1].keys() if found.get(key) != states[-1].get(key)}
+    reports = "\n".join(steps.values())
+    if not wrong or found in states and re.search(LOST_END, reports, re.M):
+        return set()  # The last writes are lost, and the report says so.
+    if "values could not be compared with the WAL" in reports:
+        wrong = {key for key in wrong if key.startswith("/key/") and key in states[-1]}  # These keys were written through the WAL.
+    if any(command.startswith("snapctl restore") for command in steps):
+        for command in (command for command in steps if command.startswith("boltctl salvage")):
+            words = shlex.split(command)
+            report = type_in(lab, shlex.join([*words[:3], "--to", str(lab.unique_path("again")), "-o", "json"])).json
+            wrong = set() if report["affectedKeysUnknown"] else wrong - {key["key"] for key in report["affectedKeys"]}
+    return wrong
+
+
+def follow_advice(lab, originals, seed):
+    original = originals.for_seed(seed)
+    cluster, member = original.cluster, original.member
+    what, states = original.damage(seed)
+    print(what)
+    lab.defer(cluster.kill)
+    for peer in [peer.launch() for peer in cluster[:-1]]:
+        peer.wait_serving()
+    steps = paste(lab, random.Random(f"first {seed}").choice(FIRST_COMMANDS).format(member.data))
+    if not any(command.startswith(("walctl fsck", "walctl remember", "snapctl restore /", "etcdctl")) for command in steps):
+        steps = paste(lab, f"walctl fsck {member.data}")  # The first command has checked only some of the files.
+    if not start_as_advised(lab, cluster, member, steps):
+        assert len(cluster) == 1 and "restore a backup" in "".join(steps.values())
+        return
+    assert not uncovered_keys(lab, steps, states if len(cluster) == 1 else states[-1:], member.items())
+    assert sorted(listed["peerURLs"] for listed in member.call("cluster/member/list")["members"]) == sorted([m.peer_url] for m in cluster)
+    if "alarms" not in member.call("maintenance/alarm"):  # The entry that disarmed the alarm may be among the lost ones.
+        wait_for(lambda: member.put("/after", "recovery"), "a write")
+    assert all(peer.items() == states[-1] | {"/after": "recovery"} for peer in cluster[:-1])
+
+
+@pytest.mark.parametrize("seed", range(16))
+def test_sample(lab, originals, seed):
+    follow_advice(lab, originals, seed)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("seed", range(*map(int, os.environ.get("TRUSS_SEEDS", "0:500").split(":"))))
+def test_campaign(lab, originals, seed):
+    follow_advice(lab, originals, seed)
