@@ -134,10 +134,4 @@ const char* type_name(std::uint16_t flags) {
   }
 }
 
-std::string shown_path(const std::vector<ByteView>& buckets) {
-  std::string out;
-  for (const ByteView name : buckets) out += (out.empty() ? "" : "/") + tool::printable(name);
-  return out;
-}
-
 }  // namespace truss::boltctl

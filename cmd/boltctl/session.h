@@ -6,6 +6,7 @@
 #include "commands.h"
 #include "truss/bolttool/census.h"
 #include "truss/bolttool/image.h"
+#include "truss/bolttool/typed_names.h"
 #include "truss/tool/console.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/json_writer.h"
@@ -77,8 +78,5 @@ int verdict(Session& session, tool::Console& console, const Census& census, cons
 
 /// Returns the name of the page type that the flags of a page header indicate.
 const char* type_name(std::uint16_t flags);
-
-/// Formats the names of nested buckets as a printable path, such as `a/b`.
-std::string shown_path(const std::vector<ByteView>& buckets);
 
 }  // namespace truss::boltctl

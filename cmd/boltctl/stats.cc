@@ -1,5 +1,6 @@
 #include "session.h"
 #include "truss/bolttool/census.h"
+#include "truss/bolttool/space_usage.h"
 
 namespace truss::boltctl {
 namespace {
@@ -44,27 +45,6 @@ tool::Table bucket_table(const Census& census) {
   return table;
 }
 
-/// Sums over the tree.
-struct Totals {
-  std::uint64_t pairs = 0, leaf = 0, branch = 0, overflow = 0, leaf_used = 0, branch_used = 0;
-  std::uint64_t inlined = 0, inline_bytes = 0, buckets = 0;
-  int levels = 0;
-
-  explicit Totals(const Census& census) : buckets(census.buckets.size() - 1) {
-    for (const BucketUse& use : census.buckets) {
-      pairs += use.pairs;
-      leaf += use.leaf_pages;
-      branch += use.branch_pages;
-      overflow += use.overflow_pages;
-      leaf_used += use.leaf_used;
-      branch_used += use.branch_used;
-      inlined += use.root == 0 ? 1U : 0U;
-      inline_bytes += use.inline_bytes;
-      levels = std::max(levels, use.levels);
-    }
-  }
-};
-
 std::uint64_t longest(const std::vector<bolt::Run>& runs) {
   std::uint64_t most = 0;
   for (const bolt::Run run : runs) most = std::max(most, run.count);
@@ -72,7 +52,7 @@ std::uint64_t longest(const std::vector<bolt::Run>& runs) {
 }
 
 tool::Record totals(const Image& image, const Census& census) {
-  const Totals t(census);
+  const TreeTotals t(census);
   const std::uint64_t room = (t.leaf + t.branch + t.overflow) * image.page_size();
   tool::Record record;
   record.add("file bytes", "fileBytes", image.file_bytes())

@@ -1,11 +1,8 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdlib>
-#include <map>
 #include <memory>
 #include <ostream>
-#include <set>
-#include <tuple>
 
 #include "entry_output.h"
 #include "session.h"
@@ -15,6 +12,7 @@
 #include "truss/tool/report.h"
 #include "truss/waltool/key_history.h"
 #include "truss/waltool/revisions.h"
+#include "truss/waltool/write_totals.h"
 
 namespace truss::walctl {
 namespace {
@@ -158,12 +156,6 @@ Result<int> history(Session& session, const LogOptions& options, tool::Console& 
   return tool::kFine;
 }
 
-struct Total {
-  std::uint64_t writes = 0;
-  std::uint64_t bytes = 0;
-  std::set<std::string> users{};  ///< by the requests' headers: none without authentication
-};
-
 struct TopOptions {
   std::string dir;
   std::string by = "prefix";
@@ -171,61 +163,9 @@ struct TopOptions {
   std::uint64_t seconds = 0;  ///< to watch a running member; 0: sum up what the log holds
 };
 
-/// `/a/b/` of `/a/b/c`; the key itself if it has no slash.
-std::string prefix_of(ByteView key) {
-  const std::size_t slash = key.rfind('/');
-  return std::string(slash == ByteView::npos || slash == 0 ? key : key.substr(0, slash + 1));
-}
-
-/// Who writes what, summed up.
-class Totals {
- public:
-  explicit Totals(const TopOptions& options) : options_(options) {}
-
-  void add(const LogEntry& entry) {
-    const auto operation = waltool::decode_operation(entry.type, entry.data);
-    if (options_.by == "user") return count(operation.user, operation, entry.data.size());
-    if (options_.by == "operation") return count(operation.name, operation, entry.data.size());
-    for (const Touch& touch : operation.touches) {
-      if (touch.kind == OperationKind::kRange) continue;
-      count(options_.by == "key" ? std::string(touch.key) : prefix_of(touch.key), operation,
-            touch.key.size() + touch.value.size());
-    }
-  }
-
-  tool::Table table() const {
-    std::vector<std::pair<std::string, Total>> rows(totals_.begin(), totals_.end());
-    std::ranges::sort(rows, [](const auto& a, const auto& b) {
-      return std::tie(b.second.bytes, a.first) < std::tie(a.second.bytes, b.first);
-    });
-    rows.resize(std::min<std::size_t>(rows.size(), options_.limit));
-    tool::Table out(
-        {{"BYTES", "bytes"}, {"WRITES", "writes"}, {"NAME", "name"}, {"USERS", "users"}});
-    for (auto& [name, total] : rows)
-      out.add({total.bytes, total.writes, tool::Bytes{name}, joined(total.users)});
-    return out;
-  }
-
- private:
-  void count(const std::string& name, const Operation& operation, std::uint64_t bytes) {
-    Total& total = totals_[name];
-    ++total.writes;
-    total.bytes += bytes;
-    if (!operation.user.empty()) total.users.insert(operation.user);
-  }
-  static std::string joined(const std::set<std::string>& users) {
-    std::string out;
-    for (const std::string& user : users) out += (out.empty() ? "" : " ") + tool::printable(user);
-    return out;
-  }
-
-  const TopOptions& options_;
-  std::map<std::string, Total> totals_;
-};
-
 /// Counts what is appended from now on.
 Result<> watch(Session& session, const datadir::DataDir& where, const TopOptions& options,
-               Totals& totals, tool::Console& console) {
+               waltool::WriteTotals& totals, tool::Console& console) {
   session.report_lock_holder(where, console);
   const tool::InterruptFlag interrupt;
   waltool::Follower follower(session.files, where);
@@ -243,14 +183,14 @@ Result<> watch(Session& session, const datadir::DataDir& where, const TopOptions
 
 Result<int> top(Session& session, const TopOptions& options, tool::Console& console) {
   TRUSS_ASSIGN(const auto where, session.locate(options.dir));
-  Totals totals(options);
+  waltool::WriteTotals totals(options.by);
   if (options.seconds > 0) {
     TRUSS_TRY(watch(session, where, options, totals, console));
   } else {
     TRUSS_TRY(session.each_entry(where, console,
                                  [&](const LogEntry& entry) { return totals.add(entry), true; }));
   }
-  console.out << totals.table().render(session.format());
+  console.out << totals.table(options.limit).render(session.format());
   return tool::kFine;
 }
 

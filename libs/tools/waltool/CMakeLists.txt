@@ -31,6 +31,7 @@ truss_library(waltool
     src/bumped_db.cc
     src/output_path.cc
     src/refill_survey.cc
+    src/write_totals.cc
     src/history/history.cc
     src/history/matching.cc
     src/history/read_history.cc

@@ -85,4 +85,10 @@ Result<std::optional<bolt::KeyValue>> resolve_pair(const Image& image, const Fou
   return found;
 }
 
+std::string shown_path(const std::vector<ByteView>& buckets) {
+  std::string out;
+  for (const ByteView name : buckets) out += (out.empty() ? "" : "/") + tool::printable(name);
+  return out;
+}
+
 }  // namespace truss::bolttool

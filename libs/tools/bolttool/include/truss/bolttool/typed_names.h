@@ -30,4 +30,7 @@ Result<std::optional<bolt::KeyValue>> resolve_pair(const Image& image, const Fou
                                                    const std::vector<ByteView>& decoded,
                                                    const std::string& word);
 
+/// Formats the names of nested buckets as a printable path, such as `a/b`.
+std::string shown_path(const std::vector<ByteView>& buckets);
+
 }  // namespace truss::bolttool
