@@ -27,7 +27,7 @@ endfunction()
 add_custom_target(programs)
 
 # The layers that only tools link
-set(TRUSS_TOOL_LIBS tools/waltool tools/snaptool tools/archive tools/bolttool tools/measure tools/peertool)
+set(TRUSS_TOOL_LIBS tools/display tools/waltool tools/snaptool tools/archive tools/bolttool tools/measure tools/peertool)
 
 set(installed ${TRUSS_LIBS})
 foreach(lib IN LISTS installed)

@@ -1,0 +1,14 @@
+truss_library(display
+  SOURCES
+    src/node.cc
+    src/descriptors.cc
+    src/proto_decoder.cc
+    src/kubernetes.cc
+    src/summary.cc
+    src/field_changes.cc
+    src/value_display.cc
+    src/display_options.cc
+    src/previous_values.cc
+    src/transaction.cc
+  PUBLIC common tool
+  PRIVATE json mvcc protobuf::libprotobuf)

@@ -1,0 +1,140 @@
+#include "kubernetes.h"
+
+#include <algorithm>
+
+#include "descriptors.h"
+#include "proto_decoder.h"
+#include "truss/common/join.h"
+#include "truss/common/spelling.h"
+
+namespace truss::display {
+namespace {
+
+constexpr ByteView kProtobufPrefix{"k8s\0", 4};
+constexpr ByteView kEncryptedPrefix = "k8s:enc:";
+
+// These are the only field numbers that the tools know: the envelope, and the metadata that all
+// kinds share.
+constexpr FieldType kTypeFields[] = {{1, "apiVersion", Form::kText}, {2, "kind", Form::kText}, {}};
+constexpr FieldType kEnvelope[] = {
+    {1, "type", Form::kMessage, false, kTypeFields}, {2, "body", Form::kText}, {}};
+constexpr FieldType kKmsFields[] = {{2, "keyId", Form::kText}, {}};
+constexpr FieldType kOwner[] = {{1, "kind", Form::kText}, {3, "name", Form::kText}, {}};
+constexpr FieldType kManager[] = {
+    {1, "manager", Form::kText}, {4, "time", Form::kTime}, {7, "fieldsV1", Form::kWrapped}, {}};
+constexpr FieldType kMetadata[] = {
+    {17, "managedFields", Form::kMessage, true, kManager},  // A summary skips this first entry.
+    {1, "name", Form::kText},
+    {3, "namespace", Form::kText},
+    {5, "uid", Form::kText},
+    {7, "generation"},
+    {8, "creationTimestamp", Form::kTime},
+    {9, "deletionTimestamp", Form::kTime},
+    {11, "labels", Form::kMap, true},
+    {12, "annotations", Form::kMap, true},
+    {13, "ownerReferences", Form::kMessage, true, kOwner},
+    {14, "finalizers", Form::kText, true},
+    {}};
+constexpr FieldType kAnyObject[] = {{1, "metadata", Form::kMessage, false, kMetadata}, {}};
+constexpr FieldType kSummarized[] = {{1, "metadata", Form::kMessage, false, &kMetadata[1]}, {}};
+
+bool contains(ByteView text, ByteView part) { return text.find(part) != ByteView::npos; }
+
+/// A corrupt length makes a field include its neighbors, whose tags fail this test.
+bool is_identifier(ByteView text) {
+  const auto allowed = [](char c) {
+    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
+           contains("-./:", {&c, 1});
+  };
+  return text.size() <= 320 && std::ranges::all_of(text, allowed);
+}
+
+/// Matches `PREFIX/secrets/NAMESPACE/NAME`, because --etcd-prefix can be anything.
+bool is_secret_key(ByteView key) {
+  if (key.starts_with("/registry/secrets/")) return true;
+  for (int i = 0; i < 2; ++i) key = key.substr(0, contains(key, "/") ? key.rfind('/') : 0);
+  return key.ends_with("/secrets");
+}
+
+/// Parses `PROVIDER:VERSION:KEY:`. With KMS, the last part is the name of the plugin.
+StoredValue identify_encrypted(ByteView rest) {
+  const auto parts = split(rest.substr(0, 512), ':');
+  if (parts.size() < 4 || !is_identifier(parts[0]) || !is_identifier(parts[1])) return {};
+  StoredValue out{.encoding = StoredValue::Encoding::kEncrypted, .header = {Node::Kind::kObject}};
+  std::size_t i = 0;
+  for (const char* name : {"provider", "providerVersion", "keyName"}) {
+    rest.remove_prefix(parts[i].size() + 1);
+    out.header.add(name, {Node::Kind::kText, parts[i++]});
+  }
+  if (parts[0] != "kms" || parts[1] != "v2") return out;
+  const Node kms = decode_message(rest, {.fields = kKmsFields}, UnknownFields::kSkip);
+  if (kms["keyId"].exists()) out.header.children.push_back(kms["keyId"]);
+  return out;
+}
+
+StoredValue identify_object(ByteView value) {
+  if (value.starts_with(kProtobufPrefix)) {
+    const Node envelope = decode_message(value.substr(kProtobufPrefix.size()),
+                                         {.fields = kEnvelope}, UnknownFields::kSkip);
+    StoredValue out{StoredValue::Encoding::kProtobuf, false, envelope["type"],
+                    envelope["body"].text};
+    const Node object = decode_message(out.body, {.fields = kSummarized}, UnknownFields::kSkip);
+    if (!object["metadata"].exists()) return {};
+    out.header.children.push_back(object["metadata"]);
+    return out;
+  }
+  if (!trim_space(value).starts_with('{') || !contains(value, "\"apiVersion\"")) return {};
+  return {.encoding = StoredValue::Encoding::kJson, .header = parse_json_object(value)};
+}
+
+bool is_well_formed(const StoredValue& stored) {
+  for (const char* name : {"apiVersion", "kind"}) {
+    const Node& field = stored.header[name];
+    if (field.kind != Node::Kind::kText || field.text.empty() || !is_identifier(field.text))
+      return false;
+  }
+  for (const char* name : {"name", "namespace", "uid", "creationTimestamp", "deletionTimestamp"}) {
+    if (stored.secret && !is_identifier(stored.header["metadata"][name].text)) return false;
+  }
+  return true;
+}
+
+}  // namespace
+
+bool is_encrypted(ByteView value) { return value.starts_with(kEncryptedPrefix); }
+
+bool may_contain_secret(ByteView bytes) {
+  if (contains(bytes, "/registry/secrets/")) return true;
+  if (!contains(bytes, "Secret")) return false;
+  return contains(bytes, "\x06Secret") || contains(bytes, "kind: Secret") ||
+         (contains(bytes, "\"kind") && contains(bytes, "\"Secret")) ||
+         (bytes.starts_with(kProtobufPrefix) && contains(bytes.substr(0, 24), "Secret"));
+}
+
+StoredValue identify(ByteView key, ByteView value) {
+  StoredValue out = is_encrypted(value) ? identify_encrypted(value.substr(kEncryptedPrefix.size()))
+                                        : identify_object(value);
+  const std::string& kind = out.header["kind"].text;
+  out.secret = is_secret_key(key) || kind == "Secret" || kind == "SecretList";
+  if (out.encoding == StoredValue::Encoding::kEncrypted || is_well_formed(out)) return out;
+  return {.secret = out.secret || may_contain_secret(value)};
+}
+
+DecodedObject decode_object(const StoredValue& stored, ByteView value,
+                            const Descriptors* descriptors) {
+  if (stored.encoding != StoredValue::Encoding::kProtobuf) return {parse_json_object(value)};
+  const Node& api_version = stored.header["apiVersion"];
+  const Node& kind = stored.header["kind"];
+  DecodedObject out;
+  if (const auto* type =
+          descriptors != nullptr ? descriptors->find(api_version.text, kind.text) : nullptr)
+    out.fields = decode_message(stored.body, {.message = type}, UnknownFields::kDecode);
+  out.numbered = !out.fields.exists();
+  if (out.numbered)
+    out.fields = decode_message(stored.body, {.fields = kAnyObject}, UnknownFields::kDecode);
+  if (out.fields.exists())
+    out.fields.children.insert(out.fields.children.begin(), {api_version, kind});
+  return out;
+}
+
+}  // namespace truss::display
