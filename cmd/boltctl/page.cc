@@ -3,6 +3,7 @@
 #include "session.h"
 #include "truss/bolt/freelist_page.h"
 #include "truss/bolttool/shown_page.h"
+#include "truss/display/display_options.h"
 
 // page: what is in some pages, whether the tree reaches them or not.
 namespace truss::boltctl {
@@ -11,6 +12,7 @@ namespace {
 struct PageWanted {
   std::string file;
   std::vector<std::string> ids;
+  display::DisplayOptions forms{"boltctl"};
   std::int64_t slot = -1;
   bool all = false;
   bool hex = false;
@@ -167,11 +169,12 @@ Result<int> show_pages(Session& session, const Image& image, const PageWanted& w
   if (wanted.ids.empty() != wanted.all)
     return fail(Code::kInvalidArgument, "specify either page numbers or --all, but not both");
   const tool::Format format = session.output.format();
+  TRUSS_ASSIGN(const auto shown, wanted.forms.open(session, console));
   Places places(image, [&] { return census_of(session, console, image); });
   TRUSS_ASSIGN(const std::vector<std::uint64_t> ids, wanted_ids(image, places, wanted));
   ElementTable table;
   for (const std::uint64_t id : ids) {
-    const ShownPage page(image, places.of(id), id);
+    const ShownPage page(image, places.of(id), id, shown);
     if (format == tool::Format::kTable) {
       table.add(page);
     } else if (format == tool::Format::kJson) {
@@ -203,6 +206,7 @@ void add_page(tool::Command& root, Session& session) {
             [&](const Image& image) { return show_pages(session, image, *one, console); },
             {.slot = static_cast<int>(one->slot)});
       });
+  one->forms.add_to(page);
   add_state_option(page, &one->slot);
 }
 

@@ -1,6 +1,7 @@
 #include "session.h"
 #include "truss/bolttool/etcd.h"
 #include "truss/bolttool/shown_page.h"
+#include "truss/display/display_options.h"
 
 // page-item: one element of a page, also of one that the tree doesn't reach.
 namespace truss::boltctl {
@@ -10,6 +11,7 @@ struct ItemWanted {
   std::string file;
   std::string page;
   std::string item;
+  display::DisplayOptions forms{"boltctl"};
   std::int64_t slot = -1;
   bool key_only = false;
   bool value_only = false;
@@ -67,8 +69,9 @@ Result<int> show_item(Session& session, const Image& image, const ItemWanted& wa
                       tool::Console& console) {
   TRUSS_TRY(check_words(wanted));
   TRUSS_ASSIGN(const std::uint64_t id, parse_page_id(image, wanted.page));
+  TRUSS_ASSIGN(const auto shown, wanted.forms.open(session, console));
   Places places(image, [&] { return census_of(session, console, image); });
-  const ShownPage page(image, places.of(id), id);
+  const ShownPage page(image, places.of(id), id, shown);
   TRUSS_ASSIGN(const PageElement e, find_element(page, wanted.item));
   if (wanted.raw && wanted.value_only && !page.leaf())
     return fail(
@@ -110,6 +113,7 @@ void add_page_item(tool::Command& root, Session& session) {
             [&](const Image& image) { return show_item(session, image, *wanted, console); },
             {.slot = static_cast<int>(wanted->slot)});
       });
+  wanted->forms.add_to(command);
   add_state_option(command, &wanted->slot);
 }
 

@@ -1,11 +1,15 @@
 #include <algorithm>
 #include <set>
+#include <utility>
 
 #include "session.h"
 #include "truss/bolttool/census.h"
 #include "truss/bolttool/etcd.h"
+#include "truss/bolttool/key_search.h"
 #include "truss/bolttool/typed_names.h"
+#include "truss/display/display_options.h"
 #include "truss/schema/revision.h"
+#include "truss/tool/next.h"
 
 // keys, get, dump: pairs of a bucket, decoded where they are etcd's.
 namespace truss::boltctl {
@@ -21,6 +25,8 @@ struct PairsWanted {
   bool hex = false;
   bool redact = false;
   std::string prefix;
+  display::DisplayOptions forms{"boltctl"};
+  display::ValueDisplay shown;  ///< set from `forms` before the file is read
 };
 
 std::vector<ByteView> views(const std::vector<std::string>& words) {
@@ -39,21 +45,22 @@ class Printer {
         shown_(tool::values_if(wanted.redact)),
         console_(console),
         etcd_(is_db_of_etcd(image)),
-        prefixes_(readings_of(wanted.prefix)) {}
+        filter_(wanted.prefix, !values) {}
 
   Result<> bucket(const FoundBucket& bucket, std::vector<ByteView>& path) {
     std::vector<bolt::KeyValue> nested;
     TRUSS_TRY(for_each_pair(image_, bucket, wanted_.reverse, [&](const bolt::KeyValue& kv) {
-      if (!wanted_.prefix.empty() && !has_prefix(kv.key)) return true;
       if (kv.is_bucket && values_) {
         nested.push_back(kv);
         return true;
       }
-      print(path, kv);
+      if (filter_.matches(decoded(path), kv)) print(path, kv);
       return wanted_.limit == 0 || printed_ < wanted_.limit;
     }));
     for (const bolt::KeyValue& kv : nested) {
-      if (path.size() > bolt::kMaxNesting) break;
+      if (path.size() > bolt::kMaxNesting)
+        return Unexpected(
+            image_.view().corrupt(kv.key.data(), "buckets are nested too deeply to be read"));
       if (wanted_.limit != 0 && printed_ >= wanted_.limit) break;
       TRUSS_ASSIGN(const FoundBucket inside, as_bucket(image_, kv));
       if (inside.root != 0 && !roots_.insert(inside.root).second) {
@@ -62,7 +69,8 @@ class Printer {
             "page " + std::to_string(inside.root) + " is the root of two buckets"));
       }
       path.push_back(kv.key);
-      if (format_ == tool::Format::kText) held_ += "bucket " + shown_path(path) + "\n";
+      if (format_ == tool::Format::kText) heading_ = "bucket " + shown_path(path) + "\n";
+      if (filter_.matches(kv.key)) held_ += std::exchange(heading_, {});
       TRUSS_TRY(this->bucket(inside, path));
       path.pop_back();
     }
@@ -74,14 +82,28 @@ class Printer {
     held_.clear();
   }
 
-  void finish() {
+  /// Says what a search has not found or could not read, and returns the exit code.
+  int finish(const std::vector<ByteView>& path) {
     if (format_ == tool::Format::kTable) console_.out << table_.box();
+    if (filter_.undecodable() > 0) {
+      console_.err << "boltctl: " << image_.path() << ": the output omits " << filter_.undecodable()
+                   << " of " << filter_.examined()
+                   << " records, which cannot be decoded and may match the prefix"
+                   << tool::next_line({"boltctl", "check", image_.path()}) << "\n";
+      return tool::kFoundWrong;
+    }
+    if (printed_ == 0 && !wanted_.prefix.empty()) {
+      const bool searched_records = path.empty() ? values_ : path[0] == "key";
+      console_.err << "boltctl: none of the " << filter_.examined()
+                   << " keys that were searched starts with " << truss::quoted(wanted_.prefix)
+                   << (etcd_ && !searched_records
+                           ? "; etcd's keys are in the bucket `key`, which was not searched\n"
+                           : "\n");
+    }
+    return tool::kFine;
   }
 
  private:
-  bool has_prefix(ByteView key) const {
-    return std::ranges::any_of(prefixes_, [&](ByteView prefix) { return key.starts_with(prefix); });
-  }
   /// The path by which pairs are decoded.
   const std::vector<ByteView>& decoded(const std::vector<ByteView>& path) const {
     return etcd_ ? path : no_path_;
@@ -89,9 +111,10 @@ class Printer {
 
   void print(const std::vector<ByteView>& path, const bolt::KeyValue& kv) {
     ++printed_;
+    held_ += std::exchange(heading_, {});
     if (format_ == tool::Format::kJson) return print_json(path, kv);
     if (format_ == tool::Format::kText) return print_line(path, kv);
-    const PairText text = wanted_.raw ? raw_text(kv) : pair_text(decoded(path), kv, shown_);
+    const PairText text = wanted_.raw ? raw_text(kv) : pair_text(decoded(path), kv, wanted_.shown);
     table_.add({shown_path(path), text.key, with_value(kv) ? text.value : std::string()});
   }
 
@@ -106,7 +129,7 @@ class Printer {
       if (with_value(kv)) held_ += "  " + text.value;
     } else {
       append_key_text(held_, decoded(path), kv);
-      if (with_value(kv)) append_value_text(held_ += "  ", decoded(path), kv, shown_);
+      if (with_value(kv)) append_value_text(held_ += "  ", decoded(path), kv, wanted_.shown);
     }
     held_ += '\n';
     if (held_.size() >= kHeldBytes) flush();
@@ -128,7 +151,7 @@ class Printer {
     } else if (values_) {
       tool::write_value(json, "value", kv.value, wanted_.raw ? shown_ : shown_values(kv, shown_));
     }
-    if (!wanted_.raw && values_) write_decoded(json, decoded(path), kv, shown_);
+    if (!wanted_.raw && values_) write_decoded(json, decoded(path), kv, wanted_.shown);
     if (!wanted_.raw && !values_) write_decoded_key(json, decoded(path), kv);
     json.end_object();
     console_.out << text << "\n";
@@ -141,7 +164,8 @@ class Printer {
   const tool::Values shown_;
   tool::Console& console_;
   const bool etcd_;
-  const std::vector<std::string> prefixes_;
+  PrefixFilter filter_;
+  std::string heading_;  ///< of the current bucket, until a pair of it is printed
   const std::vector<ByteView> no_path_;
   tool::Table table_{{{"bucket", "bucket"}, {"key", "key"}, {"value", "value"}}};
   std::string held_;
@@ -158,8 +182,7 @@ Result<int> print_pairs(const Image& image, const PairsWanted& wanted, tool::For
   const Result<> walked = printer.bucket(bucket, path);
   printer.flush();  // what comes before damage shows
   TRUSS_TRY(walked);
-  printer.finish();
-  return tool::kFine;
+  return printer.finish(path);
 }
 
 Result<int> print_one(const Image& image, const PairsWanted& wanted, tool::Format format,
@@ -173,8 +196,13 @@ Result<int> print_one(const Image& image, const PairsWanted& wanted, tool::Forma
   TRUSS_ASSIGN(const FoundBucket bucket, find_bucket(image, names));
   const std::string& word = wanted.words.back();
   const auto by_bytes = [&](const std::string& key) { return find_pair(image, bucket, key); };
-  TRUSS_ASSIGN(const auto kv, wanted.hex ? parse_key(path, word, true).and_then(by_bytes)
-                                         : resolve_pair(image, bucket, path, word));
+  TRUSS_ASSIGN(auto kv, wanted.hex ? parse_key(path, word, true).and_then(by_bytes)
+                                   : resolve_pair(image, bucket, path, word));
+  if (!kv && path.size() == 1 && path[0] == "key") {
+    const std::string typed =
+        wanted.hex ? printable(parse_key(path, word, true).value_or("")) : word;
+    TRUSS_ASSIGN(kv, find_record(image, bucket, typed));
+  }
   if (!kv) TRUSS_TRY(parse_key(path, word, wanted.hex));  // a wrong escape may be why
   if (!kv || kv->is_bucket) {
     console.err << "boltctl: " << (kv ? "the key names a bucket, not a value: " : "no such key: ")
@@ -185,7 +213,7 @@ Result<int> print_one(const Image& image, const PairsWanted& wanted, tool::Forma
     console.out << kv->value;
     return tool::kFine;
   }
-  const PairText shown = pair_text(path, *kv);
+  const PairText shown = pair_text(path, *kv, wanted.shown);
   if (format == tool::Format::kText) {
     console.out << shown.value << "\n";
     return tool::kFine;
@@ -200,7 +228,7 @@ Result<int> print_one(const Image& image, const PairsWanted& wanted, tool::Forma
   tool::JsonWriter json(text);
   json.begin_object().bytes("key", kv->key);
   tool::write_value(json, "value", kv->value, shown_values(*kv, tool::Values::kShown));
-  write_decoded(json, path, *kv);
+  write_decoded(json, path, *kv, wanted.shown);
   json.end_object();
   console.out << text << "\n";
   return tool::kFine;
@@ -213,7 +241,11 @@ void finish(tool::Command& command, Session& session, const std::shared_ptr<Pair
   add_state_option(command, &wanted->slot);
   command.run([&session, wanted, body](tool::Console& console) {
     return with_image(session, console, wanted->file,
-                      [&](const Image& image) { return body(image, *wanted, console); },
+                      [&](const Image& image) -> Result<int> {
+                        TRUSS_ASSIGN(wanted->shown,
+                                     wanted->forms.open(session, console, wanted->redact));
+                        return body(image, *wanted, console);
+                      },
                       {.slot = static_cast<int>(wanted->slot)});
   });
 }
@@ -224,7 +256,10 @@ void add_walk(tool::Command& command, PairsWanted& wanted, std::size_t at_least)
                  at_least)
       .option("--limit", "N", "maximum number of keys to print; the default, 0, prints all keys",
               &wanted.limit)
-      .option("--prefix", "TEXT", "print only keys that start with this prefix", &wanted.prefix)
+      .option("--prefix", "TEXT",
+              "print only keys that start with this prefix; in etcd's `key` bucket, these are the "
+              "revisions of the etcd keys with this prefix",
+              &wanted.prefix)
       .flag("--reverse", "print keys in descending order", &wanted.reverse)
       .flag("--raw",
             "print keys and values as quoted bytes instead of decoding them; the output can then "
@@ -259,10 +294,12 @@ void add_pairs(tool::Command& root, Session& session) {
       .describe(
           "Type bucket names and keys as boltctl prints them: \\xNN is one byte, and a/b is bucket "
           "b inside bucket a. Put -- before an argument that starts with a dash. In etcd's `key` "
-          "bucket, you can give a revision as the key (12, 12_3, 12_3t). In the `lease` bucket, "
+          "bucket, you can give a revision as the key (12, 12_3, 12_3t), or an etcd key to get its "
+          "newest revision. In the `lease` bucket, "
           "you can give the lease ID in hexadecimal. Password hashes are shown only with --raw.")
       .example("Show what revision 12 wrote:", "boltctl get db key 12")
       .example("Show the consistent index:", "boltctl get db meta consistent_index");
+  get->forms.add_to(get_command);
   finish(get_command, session, get,
          [&session](const Image& image, const PairsWanted& w, tool::Console& c) {
            return print_one(image, w, session.output.format(), c);
@@ -280,6 +317,7 @@ void add_pairs(tool::Command& root, Session& session) {
                "boltctl dump db key --reverse --limit 1")
       .example("Show the permissions of each role:", "boltctl dump db authRoles")
       .example("Export the entire file as JSON:", "boltctl dump db -o json");
+  dump->forms.add_to(dump_command);
   finish(dump_command, session, dump,
          [&session](const Image& image, const PairsWanted& w, tool::Console& c) {
            return print_pairs(image, w, session.output.format(), true, c);

@@ -71,7 +71,8 @@ int run_plot(Session& session, const PlotWanted& wanted, tool::Console& console)
                       const Census census = census_of(session, console, image);
                       const std::string picture = draw_map(image, census);
                       if (!wanted.to.empty() && image.moved_on()) return tool::kFoundWrong;
-                      return deliver(session, wanted, picture, console);
+                      TRUSS_TRY(deliver(session, wanted, picture, console));
+                      return verdict(session, console, census, image);
                     },
                     {.slot = static_cast<int>(wanted.slot)});
 }

@@ -1,7 +1,9 @@
 #include "session.h"
 #include "truss/bolttool/etcd.h"
+#include "truss/bolttool/key_search.h"
 #include "truss/bolttool/loose_leaf.h"
 #include "truss/bolttool/page_header.h"
+#include "truss/display/display_options.h"
 #include "truss/schema/key_value.h"
 #include "truss/schema/revision.h"
 
@@ -14,15 +16,17 @@ struct ScanWanted {
   std::string key;
   std::int64_t from = 0;
   bool redact = false;
+  display::DisplayOptions forms{"boltctl"};
 };
 
 /// True for what --from and --key ask for.
-bool is_wanted(const ScanWanted& wanted, const bolt::KeyValue& kv) {
+bool is_wanted(const ScanWanted& wanted, PrefixFilter& filter, const bolt::KeyValue& kv) {
   if (wanted.from == 0 && wanted.key.empty()) return true;
   const auto revision = schema::decode_revision(kv.key);
-  const auto record = schema::decode_key_value(kv.value);
-  return revision && record && revision->revision.main >= wanted.from &&
-         record->key.starts_with(wanted.key);
+  if (revision) return revision->revision.main >= wanted.from && filter.matches({"key"}, kv);
+  const auto record = schema::decode_key_value(kv.value);  // Only the revision may be corrupt.
+  return record && record->version > 0 && record->mod_revision >= wanted.from &&
+         filter.matches(record->key);
 }
 
 /// Returns the pairs of etcd's `key` bucket if `kv` is that bucket and it is stored inline, which
@@ -43,11 +47,12 @@ std::vector<bolt::KeyValue> inline_revisions(const Image& image, const bolt::Key
 /// Prints pairs with the page they are on.
 class Findings {
  public:
-  Findings(tool::Format format, tool::Values values, std::ostream& out)
+  Findings(tool::Format format, const display::ValueDisplay& values, std::ostream& out)
       : format_(format), values_(values), out_(out) {}
 
   void add(std::uint64_t page, const std::string& use, const std::vector<ByteView>& path,
            const bolt::KeyValue& kv) {
+    empty_ = false;
     if (format_ == tool::Format::kJson) return add_json(page, use, path, kv);
     const PairText text = pair_text(path, kv, values_);
     if (format_ == tool::Format::kTable) {
@@ -56,6 +61,7 @@ class Findings {
       out_ << "page " << page << ", " << use << ": " << text.key << "  " << text.value << "\n";
     }
   }
+  bool empty() const { return empty_; }
   void finish() {
     if (format_ == tool::Format::kTable) out_ << table_.box();
   }
@@ -69,7 +75,7 @@ class Findings {
     if (kv.is_bucket) {
       json.field("isBucket", true);
     } else {
-      tool::write_value(json, "value", kv.value, shown_values(kv, values_));
+      tool::write_value(json, "value", kv.value, shown_values(kv, values_.values));
     }
     write_decoded(json, path, kv, values_);
     json.end_object();
@@ -77,21 +83,28 @@ class Findings {
   }
 
   const tool::Format format_;
-  const tool::Values values_;
+  const display::ValueDisplay& values_;
+  bool empty_ = true;
   std::ostream& out_;
   tool::Table table_{{{"PAGE", "page"}, {"USE", "use"}, {"KEY", "key"}, {"VALUE", "value"}}};
 };
 
 Result<int> scan(Session& session, const Image& image, const ScanWanted& wanted,
                  tool::Console& console) {
+  TRUSS_ASSIGN(const auto shown, wanted.forms.open(session, console, wanted.redact));
+  PrefixFilter filter(wanted.key);
+  std::uint64_t unreadable = 0;
   const Census census = census_of(session, console, image);
-  Findings findings(session.output.format(), tool::values_if(wanted.redact), console.out);
+  Findings findings(session.output.format(), shown, console.out);
   for (std::uint64_t id = bolt::kFirstDataPage; id < image.file_pages();) {
     const auto leaf = read_loosely(image, id, false);
     if (!leaf) {
+      const PageHeader header(image.page_bytes(id));
+      if (header.id == id && header.flags == bolt::kLeafFlag) unreadable += header.count;
       ++id;
       continue;
     }
+    unreadable += leaf->lost_elements;
     const bool known = id < census.pages.size();
     const bool reached = known && in_tree(census.pages[id]);
     // What nothing refers to is most often of etcd's keys; all else shows as it is.
@@ -99,13 +112,25 @@ Result<int> scan(Session& session, const Image& image, const ScanWanted& wanted,
         reached ? census.buckets[census.owner[id]].path : std::vector<ByteView>{"key"};
     const std::string use = known ? use_name(census.pages[id]) : "past the last page";
     for (const bolt::KeyValue& kv : leaf->pairs) {
-      if (is_wanted(wanted, kv)) findings.add(id, use, path, kv);
+      if (is_wanted(wanted, filter, kv)) findings.add(id, use, path, kv);
       for (const bolt::KeyValue& revision : inline_revisions(image, kv))
-        if (is_wanted(wanted, revision)) findings.add(id, use, {"key"}, revision);
+        if (is_wanted(wanted, filter, revision)) findings.add(id, use, {"key"}, revision);
     }
     id += reached ? leaf->pages : 1;
   }
   findings.finish();
+  const std::string place = "boltctl: " + image.path() + ": ";
+  if (census.faults > 0)
+    console.err << place
+                << "the output omits what corrupt pages held; first error: " << census.first_fault
+                << "\n";
+  if (const std::uint64_t omitted = unreadable + filter.undecodable())
+    console.err << place << "the output omits elements of used or free pages that cannot be read: "
+                << omitted << "\n";
+  if (findings.empty())
+    console.err << place
+                << "no readable leaf page has a match; fragments of overwritten pages and the WAL "
+                   "were not searched\n";
   return tool::kFine;
 }
 
@@ -113,7 +138,9 @@ Result<int> scan(Session& session, const Image& image, const ScanWanted& wanted,
 
 void add_scan(tool::Command& root, Session& session) {
   auto wanted = std::make_shared<ScanWanted>();
-  root.command("scan", "print the keys and values of every leaf page, including unreachable pages")
+  tool::Command& command = root.command(
+      "scan", "print the keys and values of every leaf page, including unreachable pages");
+  command
       .describe(
           "Reads the file page by page, without using the tree or the meta pages. It therefore "
           "finds keys in files that other commands cannot read, and old revisions in free pages "
@@ -134,6 +161,7 @@ void add_scan(tool::Command& root, Session& session) {
             [&](const Image& image) { return scan(session, image, *wanted, console); },
             {.pages_only = true});
       });
+  wanted->forms.add_to(command);
 }
 
 }  // namespace truss::boltctl

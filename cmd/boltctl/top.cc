@@ -76,6 +76,8 @@ Result<int> run_top(Session& session, const TopWanted& wanted, tool::Console& co
     if (image.live() && look == 1)
       console.err << "boltctl: " << image.path() << ": the file is being written" << image.holders()
                   << "\n";
+    if (const std::string doubt = doubt_about_state(image); look == 1 && !doubt.empty())
+      console.err << "boltctl: " << image.path() << ": " << doubt << "\n";
     if (look == 1) warn_of_newer_entries(session.files, console, image);
     auto seen = top_of(session, image, wanted, console);
     const bool still = !image.moved_on();

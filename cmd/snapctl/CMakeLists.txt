@@ -5,6 +5,6 @@ add_library(truss_snapctl_commands STATIC
 target_include_directories(truss_snapctl_commands PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 target_link_libraries(truss_snapctl_commands
   PUBLIC truss_snaptool truss_tool truss_common
-  PRIVATE truss_archive truss_cluster truss_net truss_waltool truss_flags)
+  PRIVATE truss_display truss_archive truss_cluster truss_net truss_waltool truss_flags)
 
 truss_command(snapctl SOURCES main.cc LINK snapctl_commands tool common)

@@ -5,6 +5,7 @@
 #include "archive_options.h"
 #include "session.h"
 #include "sources.h"
+#include "truss/display/display_options.h"
 #include "truss/snaptool/diff.h"
 #include "truss/tool/checked_output.h"
 #include "truss/tool/exit_code.h"
@@ -23,6 +24,8 @@ struct CompareArguments {
   bool skip_hash_check = false;
   std::string at_a, at_b, at;
   ArchiveOptions place;
+  bool unencrypted = false;
+  display::DisplayOptions forms{"snapctl"};
 };
 
 constexpr const char* kSkipHelp =
@@ -42,11 +45,20 @@ const char* kind_name(Difference::Kind kind) {
   return "";
 }
 
+std::string value_text(const display::ValueDisplay& shown, const schema::KeyValueView& kv) {
+  return shown.text(kv.key, kv.value) + shown.object_text(kv.key, kv.value);
+}
+
 /// Writes one difference after the other, as they are found.
 class DiffPrinter {
  public:
-  DiffPrinter(const Session& session, bool values, std::ostream& out)
-      : format_(session.format()), values_(values), out_(out), table_(columns(values)) {}
+  DiffPrinter(const Session& session, bool values, const display::ValueDisplay& shown,
+              std::ostream& out)
+      : format_(session.format()),
+        values_(values),
+        shown_(shown),
+        out_(out),
+        table_(columns(values)) {}
   Result<> show(const Difference& d) {
     if (format_ == tool::Format::kJson) show_json(d);
     if (format_ == tool::Format::kTable) show_row(d);
@@ -88,6 +100,11 @@ class DiffPrinter {
     return out;
   }
 
+  std::string changes(const Difference& d) const {
+    return d.kind == Difference::Kind::kChanged ? shown_.changes_text(d.b.key, d.a.value, d.b.value)
+                                                : "";
+  }
+
   void show_row(const Difference& d) {
     const bool in_a = d.kind != Difference::Kind::kAdded;
     const bool in_b = d.kind != Difference::Kind::kRemoved;
@@ -96,10 +113,11 @@ class DiffPrinter {
     };
     const auto value = [&](bool there, const schema::KeyValueView& kv) {
       if (!there) return std::string();
-      return values_ ? tool::printable(kv.value) : std::to_string(kv.value.size());
+      return values_ ? value_text(shown_, kv) : std::to_string(kv.value.size());
     };
     table_.add({std::string(kind_name(d.kind)), tool::printable(in_a ? d.a.key : d.b.key),
-                revision(in_a, d.a), revision(in_b, d.b), value(in_a, d.a), value(in_b, d.b)});
+                revision(in_a, d.a), revision(in_b, d.b), value(in_a, d.a),
+                value(in_b, d.b) + changes(d)});
   }
 
   void show_json(const Difference& d) {
@@ -109,6 +127,8 @@ class DiffPrinter {
     json.bytes("key", d.kind == Difference::Kind::kAdded ? d.b.key : d.a.key);
     if (d.kind != Difference::Kind::kAdded) side(json, "a", d.a);
     if (d.kind != Difference::Kind::kRemoved) side(json, "b", d.b);
+    if (d.kind == Difference::Kind::kChanged)
+      shown_.write_changes(json, d.b.key, d.a.value, d.b.value);
     json.end_object();
     out_ << text;
   }
@@ -122,6 +142,7 @@ class DiffPrinter {
           .field("lease", kv.lease)
           .field("valueBytes", kv.value.size());
     }
+    if (values_ || shown_.readable) shown_.write_decoded(json, kv.key, kv.value);
     json.end_object();
   }
   void show_text(const Difference& d) {
@@ -131,11 +152,12 @@ class DiffPrinter {
     if (d.kind != Difference::Kind::kAdded) half(" ", d.a);
     if (d.kind == Difference::Kind::kChanged || d.kind == Difference::Kind::kTouched) out_ << " ->";
     if (d.kind != Difference::Kind::kRemoved) half(" ", d.b);
-    out_ << "\n";
+    const schema::KeyValueView& last = d.kind == Difference::Kind::kRemoved ? d.a : d.b;
+    const std::string title = values_ ? "" : shown_.title(last.key, last.value);
+    out_ << (title.empty() ? "" : " ") << title << changes(d) << "\n";
     if (!values_) return;
-    if (!added) out_ << "    - " << tool::printable(d.a.value) << "\n";
-    if (d.kind != Difference::Kind::kRemoved)
-      out_ << "    + " << tool::printable(d.b.value) << "\n";
+    if (!added) out_ << "    - " << value_text(shown_, d.a) << "\n";
+    if (d.kind != Difference::Kind::kRemoved) out_ << "    + " << value_text(shown_, d.b) << "\n";
   }
   void half(const char* before, const schema::KeyValueView& kv) {
     out_ << before << "[rev " << kv.mod_revision << ", " << kv.value.size() << " B]";
@@ -143,6 +165,7 @@ class DiffPrinter {
 
   const tool::Format format_;
   const bool values_;
+  const display::ValueDisplay& shown_;
   std::ostream& out_;
   tool::Table table_;
   bool first_ = true;
@@ -221,7 +244,9 @@ int diff(Session& session, CompareArguments args, tool::Console& console) {
   prepare_sources(session, args.place, {args.a, args.b}, console);
   if (!tool::was_given("--rev-a")) args.revision_a = args.revision;
   if (!tool::was_given("--rev-b")) args.revision_b = args.revision;
-  DiffPrinter printer(session, args.values, console.out);
+  const auto forms = args.forms.open(session, console);
+  if (!forms) return report(console, forms.error());
+  DiffPrinter printer(session, args.values || forms->objects, *forms, console.out);
   const auto counts = run_diff(session, args, printer, console);
   if (!counts) return report(console, counts.error());
   printer.finish(*counts);
@@ -229,27 +254,28 @@ int diff(Session& session, CompareArguments args, tool::Console& console) {
 }
 
 void print_key(const Session& session, const CompareArguments& args, const schema::KeyValueView& kv,
-               tool::Table& table, std::ostream& out) {
+               const display::ValueDisplay& shown, tool::Table& table, std::ostream& out) {
   if (session.format() == tool::Format::kTable && !args.value_only) {
-    table.add({tool::printable(kv.key), args.keys_only ? std::string() : tool::printable(kv.value),
+    table.add({tool::printable(kv.key), args.keys_only ? std::string() : value_text(shown, kv),
                kv.create_revision, kv.mod_revision, kv.version});
   } else if (session.json()) {
     out << json_line([&](tool::JsonWriter& json) {
       json.bytes("key", kv.key);
       write_key_value(json, kv);
+      shown.write_decoded(json, kv.key, kv.value);
     });
   } else if (args.value_only) {
     out << kv.value;
   } else if (args.keys_only) {
     out << tool::printable(kv.key) << "\n";
   } else {
-    out << tool::printable(kv.key) << "\n" << tool::printable(kv.value) << "\n";
+    out << tool::printable(kv.key) << "\n" << value_text(shown, kv) << "\n";
   }
 }
 
 Result<std::uint64_t> print_keys(const Session& session, const CompareArguments& args,
                                  snaptool::DbFile& file, const snaptool::KeyRange& range,
-                                 std::ostream& out) {
+                                 const display::ValueDisplay& shown, std::ostream& out) {
   TRUSS_ASSIGN(const auto keys, snaptool::file_keys(file, range, args.revision));
   tool::Table table({{"KEY", "key"},
                      {"VALUE", "value"},
@@ -259,8 +285,10 @@ Result<std::uint64_t> print_keys(const Session& session, const CompareArguments&
   std::uint64_t count = 0;
   TRUSS_ASSIGN(auto kv, keys->next());
   while (kv) {
-    ++count;
-    print_key(session, args, *kv, table, out);
+    if (!args.unencrypted || !display::is_encrypted(kv->value)) {
+      ++count;
+      print_key(session, args, *kv, shown, table, out);
+    }
     TRUSS_ASSIGN(kv, keys->next());
   }
   if (table.rows() > 0) out << table.box();
@@ -270,6 +298,7 @@ Result<std::uint64_t> print_keys(const Session& session, const CompareArguments&
 Result<std::uint64_t> run_extract(Session& session, const CompareArguments& args,
                                   tool::Console& console) {
   TRUSS_ASSIGN(const snaptool::KeyRange range, args.range.range());
+  TRUSS_ASSIGN(const auto shown, args.forms.open(session, console));
   if (args.value_only && args.range.key.empty()) {
     return fail(Code::kInvalidArgument, "--value-only requires --only KEY");
   }
@@ -277,7 +306,7 @@ Result<std::uint64_t> run_extract(Session& session, const CompareArguments& args
                open_source(session, args.place,
                            {args.file, args.at, args.revision, args.skip_hash_check}, console));
   const tool::CheckedOutput output(console, [&] { return file.unchanged().has_value(); });
-  auto count = print_keys(session, args, file, range, console.out);
+  auto count = print_keys(session, args, file, range, shown, console.out);
   TRUSS_TRY(check_unchanged(session, file));
   return count;
 }
@@ -333,6 +362,7 @@ void add_diff(tool::Command& root, Session& session,
       .flag("--values", "print the old and new values, not only their sizes", &args->values)
       .flag("--skip-hash-check", kSkipHelp, &args->skip_hash_check);
   args->place.add_to(command);
+  args->forms.add_with_changes_to(command);
   session.member.add_to(command);
   command.example("Compare two backups:", "snapctl diff monday.db tuesday.db --prefix /registry/")
       .example("Show what changed since a backup:", "snapctl diff backup.db 127.0.0.1:2379 -o json")
@@ -358,6 +388,8 @@ Holder add_compare_commands(tool::Command& root, Session& session) {
               &args->revision)
       .option("--at", "TIME", kAtHelp, &args->at)
       .flag("--keys-only", "print only the keys, without their values", &args->keys_only)
+      .flag("--unencrypted", "print only the keys whose values Kubernetes has not encrypted",
+            &args->unencrypted)
       .flag("--value-only", "print the raw value of a single key; select the key with --only KEY",
             &args->value_only)
       .flag("--skip-hash-check", kSkipHelp, &args->skip_hash_check)
@@ -369,6 +401,10 @@ Holder add_compare_commands(tool::Command& root, Session& session) {
                "snapctl extract backup.db --only config --rev 4709 --value-only")
       .run([&session, args](tool::Console& c) { return extract(session, *args, c); });
   args->place.add_to(command);
+  args->forms.add_to(command);
+  command.ignores("--pretty,--objects", "with --keys-only or --value-only", [&session, args] {
+    return !session.json() && (args->keys_only || args->value_only);
+  });
   return args;
 }
 

@@ -5,6 +5,8 @@
 
 #include "archive_options.h"
 #include "sources.h"
+#include "truss/display/display_options.h"
+#include "truss/display/previous_values.h"
 #include "truss/snaptool/records.h"
 #include "truss/tool/checked_output.h"
 #include "truss/tool/exit_code.h"
@@ -20,20 +22,22 @@ struct HistoryArguments {
   bool redact = false;
   RangeOptions range;
   ArchiveOptions place;
+  display::DisplayOptions forms{"snapctl"};
 };
 
 /// Prints changes. Text and JSON are streamed line by line, and a table is printed at the end.
 class ChangePrinter {
  public:
-  ChangePrinter(tool::Format format, bool redact, std::ostream& out)
-      : format_(format), redact_(redact), out_(out) {}
+  ChangePrinter(tool::Format format, const display::ValueDisplay& shown, std::ostream& out)
+      : format_(format), shown_(shown), out_(out) {}
 
   Result<> show(const archive::KeyChange& change) {
+    if (shown_.changes) remember(change);
     if (format_ == tool::Format::kJson) show_json(change);
     if (format_ == tool::Format::kText) show_text(change);
     if (format_ == tool::Format::kTable)
       table_.add({change.timeline, when(change), change.revision, verb(change),
-                  tool::printable(change.kv.key), value(change)});
+                  tool::printable(change.kv.key), value(change) + details(change)});
     timeline_ = change.timeline;
     if (out_) return {};
     return fail(Code::kUnknown, "writing to standard output failed");
@@ -53,7 +57,18 @@ class ChangePrinter {
   }
   std::string value(const archive::KeyChange& change) const {
     if (change.deleted) return "";
-    return redact_ ? tool::hidden_value(change.kv.value) : truss::quoted(change.kv.value);
+    return shown_.text(change.kv.key, change.kv.value, display::Quotes::kYes);
+  }
+  void remember(const archive::KeyChange& change) {
+    if (timeline_ != change.timeline) previous_values_ = display::PreviousValues();
+    previous_ = previous_values_.exchange(
+        change.kv.key, change.deleted ? std::nullopt : std::optional(change.kv.value));
+  }
+  std::string details(const archive::KeyChange& change) const {
+    if (change.deleted) return "";
+    const schema::KeyValueView& kv = change.kv;
+    return (kv.version > 1 ? shown_.changes_text(kv.key, previous_, kv.value) : "") +
+           shown_.object_text(kv.key, kv.value);
   }
   void show_text(const archive::KeyChange& change) {
     if (change.timeline > 1 && timeline_ != change.timeline)
@@ -62,7 +77,7 @@ class ChangePrinter {
          << tool::printable(change.kv.key);
     if (!change.deleted) out_ << " " << value(change);
     if (change.kv.lease != 0) out_ << " lease " << std::hex << change.kv.lease << std::dec;
-    out_ << "\n";
+    out_ << details(change) << "\n";
   }
   void show_json(const archive::KeyChange& change) {
     out_ << json_line([&](tool::JsonWriter& json) {
@@ -72,15 +87,20 @@ class ChangePrinter {
           .field("kind", verb(change))
           .bytes("key", change.kv.key);
       if (change.deleted) return;
-      tool::write_value(json, "value", change.kv.value, tool::values_if(redact_));
+      tool::write_value(json, "value", change.kv.value, shown_.values);
       json.field("createRevision", change.kv.create_revision)
           .field("version", change.kv.version)
           .field("lease", change.kv.lease);
+      shown_.write_decoded(json, change.kv.key, change.kv.value);
+      if (change.kv.version > 1)
+        shown_.write_changes(json, change.kv.key, previous_, change.kv.value);
     });
   }
 
   const tool::Format format_;
-  const bool redact_;
+  const display::ValueDisplay& shown_;
+  display::PreviousValues previous_values_;
+  std::optional<std::string> previous_;  ///< the value that the current change replaces
   std::ostream& out_;
   std::optional<std::uint64_t> timeline_;  ///< The timeline of the last change that was printed.
   tool::Table table_{{{"TIMELINE", "timeline"},
@@ -123,7 +143,9 @@ Result<std::string> run_history(Session& session, const HistoryArguments& args,
 }
 
 int history(Session& session, const HistoryArguments& args, tool::Console& console) {
-  ChangePrinter printer(session.format(), args.redact, console.out);
+  const auto forms = args.forms.open(session, console, args.redact);
+  if (!forms) return report(console, forms.error());
+  ChangePrinter printer(session.format(), *forms, console.out);
   const auto shown = run_history(
       session, args, [&](const archive::KeyChange& change) { return printer.show(change); },
       console);
@@ -155,6 +177,7 @@ Holder add_history_command(tool::Command& root, Session& session) {
               "the source must be a backup archive",
               &args->since)
       .flag("--redact", tool::kRedactHelp, &args->redact);
+  args->forms.add_with_changes_to(command);
   args->place.add_to(command);
   command
       .example("Show what happened to a key in the last two days:",

@@ -3,8 +3,12 @@
 #include <ostream>
 
 #include "entry_output.h"
+#include "log_search.h"
 #include "record_output.h"
 #include "session.h"
+#include "truss/common/format.h"
+#include "truss/common/join.h"
+#include "truss/display/display_options.h"
 #include "truss/snap/snap_file.h"
 #include "truss/tool/exit_code.h"
 #include "truss/waltool/entries.h"
@@ -26,6 +30,7 @@ struct DumpOptions {
   bool fields = false;
   bool redact = false;
   bool raw = false;
+  display::DisplayOptions forms{"walctl"};
 };
 
 /// The words of --entry-type, as etcd-dump-logs has them.
@@ -54,15 +59,11 @@ constexpr const char* kEntryTypes[] = {
 
 Result<std::vector<std::string>> parse_types(const std::string& list) {
   if (list.empty()) return std::vector<std::string>{"Normal", "ConfigChange"};
-  std::vector<std::string> out;
-  for (std::size_t at = 0; at <= list.size();) {
-    const std::size_t end = std::min(list.find(',', at), list.size());
-    out.push_back(list.substr(at, end - at));
-    if (std::ranges::find(kEntryTypes, out.back()) == std::end(kEntryTypes))
-      return fail(Code::kInvalidArgument, "--entry-type: unknown type " +
-                                              truss::quoted(out.back()) +
+  std::vector<std::string> out = split(list, ',');
+  for (const std::string& type : out) {
+    if (std::ranges::find(kEntryTypes, type) == std::end(kEntryTypes))
+      return fail(Code::kInvalidArgument, "--entry-type: unknown type " + truss::quoted(type) +
                                               "; walctl dump --help lists the types");
-    at = end + 1;
   }
   return out;
 }
@@ -93,18 +94,19 @@ Result<int> dump(Session& session, const DumpOptions& options, tool::Console& co
   if (!options.decoder.empty()) {
     TRUSS_ASSIGN(decoder, StreamDecoder::start(options.decoder));
   }
-  EntryOutput output(session.format(), console.out,
-                     {.decoded = decoder != nullptr,
-                      .fields = options.fields,
-                      .values = tool::values_if(options.redact)});
+  TRUSS_ASSIGN(const auto shown, options.forms.open(session, console, options.redact));
+  LogSearch search(session, where, console);
+  waltool::ReadableRequests requests(session.files, where, shown, search.coverage());
+  EntryOutput output(session.format(), console.out, requests,
+                     {.decoded = decoder != nullptr, .fields = options.fields});
   Result<> decoded_all;
-  TRUSS_TRY(session.each_entry(where, console, [&](const LogEntry& entry) {
+  TRUSS_TRY(search.each_entry([&](const LogEntry& entry) {
     if (entry.index.value() < first) return true;
     if (options.end_index && entry.index.value() >= *options.end_index) return false;
     const auto operation = waltool::decode_operation(entry.type, entry.data);
     const bool wanted = std::ranges::any_of(
         types, [&](const std::string& word) { return wanted_by(word, entry, operation); });
-    if (!wanted) return true;
+    if (!wanted) return search.coverage().add_request(entry.index, operation.kind), true;
     if (!decoder) return output.add(entry, operation), true;
     const auto decoded = decoder->decode(entry.data);
     if (!decoded) return decoded_all = Unexpected(decoded.error()), false;
@@ -112,7 +114,7 @@ Result<int> dump(Session& session, const DumpOptions& options, tool::Console& co
   }));
   output.finish();
   TRUSS_TRY(decoded_all);
-  return tool::kFine;
+  return search.finish(!output.empty(), raft::Index(first));
 }
 
 /// Every record as it lies in the files, damaged places among them, from the segment on that has
@@ -131,10 +133,8 @@ Result<int> dump_raw(Session& session, const DumpOptions& options, tool::Console
   while (names.size() > 1 && names[1].first_index.value() <= first) names.erase(names.begin());
   RecordOutput output(session.format(), console.out);
   const auto add = [&](const waltool::ScannedRecord& r) {
-    char crc[9];
-    std::snprintf(crc, sizeof crc, "%08x", r.record.crc);
     output.add({names[r.segment].file_name(), r.offset, wal::type_name(r.record.type),
-                std::string(crc), tool::Bytes{std::string(r.record.data)}});
+                hex_text(r.record.crc, 8), tool::Bytes{std::string(r.record.data)}});
   };
   const auto fault = [&](const waltool::Fault& f) {
     output.add({names[f.segment].file_name(), f.begin, waltool::fault_name(f.kind), std::string(),
@@ -149,7 +149,8 @@ Result<int> dump_raw(Session& session, const DumpOptions& options, tool::Console
 
 void add_dump(tool::Command& root, Session& session) {
   auto options = std::make_shared<DumpOptions>();
-  root.command("dump", "print the WAL entries as decoded operations")
+  tool::Command& command = root.command("dump", "print the WAL entries as decoded operations");
+  command
       .argument("DIR", "data directory, member directory or WAL directory", &options->dir,
                 tool::Hint::kFolder)
       .option("--start-snap", "NAME",
@@ -186,6 +187,9 @@ void add_dump(tool::Command& root, Session& session) {
                               : dump(session, *options, console);
         });
       });
+  options->forms.add_to(command);
+  command.ignores("--pretty", "with --fields",
+                  [&session, options] { return options->fields && !session.json(); });
 }
 
 }  // namespace truss::walctl

@@ -9,13 +9,15 @@ namespace {
 
 constexpr std::size_t kHeldBytes = 64 << 10;
 
-void write_touch(tool::JsonWriter& json, const waltool::Touch& touch, tool::Values values) {
+void write_touch(tool::JsonWriter& json, const waltool::Touch& touch,
+                 const display::ValueDisplay& shown) {
   json.begin_object().field("operation", waltool::operation_name(touch.kind));
   json.bytes("key", touch.key);
   if (!touch.range_end.empty()) json.bytes("rangeEnd", touch.range_end);
   if (touch.kind == waltool::OperationKind::kPut)
-    tool::write_value(json, "value", touch.value, values);
+    tool::write_value(json, "value", touch.value, shown.values);
   if (touch.lease != 0) json.field("lease", touch.lease);
+  if (touch.kind == waltool::OperationKind::kPut) shown.write_decoded(json, touch.key, touch.value);
   json.end_object();
 }
 
@@ -42,16 +44,36 @@ std::vector<tool::Column> columns(const EntryForm& form) {
 
 }  // namespace
 
-EntryOutput::EntryOutput(tool::Format format, std::ostream& out, const EntryForm& form)
-    : format_(format), out_(out), form_(form), table_(columns(form)) {}
+EntryOutput::EntryOutput(tool::Format format, std::ostream& out,
+                         waltool::ReadableRequests& requests, const EntryForm& form)
+    : format_(format),
+      out_(out),
+      requests_(requests),
+      shown_(requests.shown()),
+      form_(form),
+      table_(columns(form)) {}
 
 std::string EntryOutput::text_of(const waltool::LogEntry& entry,
                                  const waltool::Operation& op) const {
   // The one text in words that has a value in it.
   const bool telling =
-      op.kind == waltool::OperationKind::kRequest && form_.values == tool::Values::kHidden;
+      op.kind == waltool::OperationKind::kRequest && shown_.values == tool::Values::kHidden;
   const bool fields = entry.type == raft::EntryType::kNormal && (form_.fields || telling);
-  return fields ? waltool::fields_text(entry.data, form_.values) : op.text;
+  if (fields) return waltool::fields_text(entry.data, shown_.values);
+  if (format_ == tool::Format::kJson || !shown_.readable) return op.text;
+  return requests_.text(entry).value_or(op.text);
+}
+
+std::string EntryOutput::details(const waltool::Operation& operation, const Effect* effect) const {
+  std::string out;
+  if (effect && effect->after)
+    out = shown_.changes_text(effect->key, effect->before, *effect->after);
+  for (const waltool::Touch& touch : operation.touches) {
+    const bool requested = effect ? touch.key == effect->key : touch.key.starts_with(form_.prefix);
+    if (touch.kind == waltool::OperationKind::kPut && requested)
+      out += shown_.object_text(touch.key, touch.value);
+  }
+  return out;
 }
 
 void EntryOutput::add_json(const waltool::LogEntry& entry, const waltool::Operation& op,
@@ -66,23 +88,27 @@ void EntryOutput::add_json(const waltool::LogEntry& entry, const waltool::Operat
   if (!op.user.empty()) json.field("user", op.user);
   json.field("text", text_of(entry, op)).field("bytes", entry.data.size());
   if (!op.touches.empty()) json.key("keys").begin_array();
-  for (const waltool::Touch& touch : op.touches) write_touch(json, touch, form_.values);
+  for (const waltool::Touch& touch : op.touches) write_touch(json, touch, shown_);
   if (!op.touches.empty()) json.end_array();
-  if (form_.fields && normal) waltool::write_fields(json.key("fields"), entry.data, form_.values);
+  if (form_.fields && normal) waltool::write_fields(json.key("fields"), entry.data, shown_.values);
   if (effect && effect->revision != 0) json.field("revision", effect->revision);
   if (decoded) json.field("decoderStatus", decoded->status).field("decodedData", decoded->data);
+  if (op.kind == waltool::OperationKind::kTxn) requests_.write(json, entry);
+  if (effect && effect->after)
+    shown_.write_changes(json, effect->key, effect->before, *effect->after);
   json.end_object();
   held_ += '\n';
 }
 
 void EntryOutput::add(const waltool::LogEntry& entry, const waltool::Operation& op,
                       const Decoded* decoded, const Effect* effect) {
+  empty_ = false;
   const char* type = entry.type == raft::EntryType::kNormal ? "norm" : "conf";
   if (format_ == tool::Format::kJson) {
     add_json(entry, op, decoded, effect);
   } else if (format_ == tool::Format::kTable) {
     std::vector<tool::Cell> row = {entry.term.value(), entry.index.value(), std::string(type),
-                                   entry.committed, text_of(entry, op)};
+                                   entry.committed, text_of(entry, op) + details(op, effect)};
     if (effect)
       row.insert(row.end(), {revision_text(*effect), effect->value, tool::printable(op.user)});
     if (decoded) row.insert(row.end(), {decoded->status, decoded->data});
@@ -95,7 +121,7 @@ void EntryOutput::add(const waltool::LogEntry& entry, const waltool::Operation& 
     if (effect && !effect->value.empty()) held_ += "\t" + effect->value;
     if (effect && !op.user.empty()) held_ += "\tuser " + tool::printable(op.user);
     if (decoded) held_ += "\t" + decoded->status + "\t" + decoded->data;
-    held_ += "\n";
+    held_.append(details(op, effect)).append("\n");
   }
   if (held_.size() >= kHeldBytes) flush();
 }

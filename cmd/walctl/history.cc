@@ -3,10 +3,13 @@
 #include <cstdlib>
 #include <memory>
 #include <ostream>
+#include <utility>
 
 #include "entry_output.h"
+#include "log_search.h"
 #include "session.h"
 #include "truss/common/random.h"
+#include "truss/display/display_options.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/progress.h"
 #include "truss/tool/report.h"
@@ -42,6 +45,7 @@ struct LogOptions {
   bool reads = false;
   bool follow = false;
   bool redact = false;
+  display::DisplayOptions forms{"walctl"};
   std::optional<std::uint64_t> from_revision;
   std::uint64_t from_index = 0;
 };
@@ -61,10 +65,6 @@ bool puts_another(const LogEntry& entry, ByteView key) {
          entry.data.find(key) == ByteView::npos;
 }
 
-EntryForm form_of(const LogOptions& options, bool live) {
-  return {.live = live, .values = tool::values_if(options.redact)};
-}
-
 /// The first entry asked for; 0 if none was.
 Result<raft::Index> first_of(Session& session, const LogOptions& options,
                              const datadir::DataDir& where) {
@@ -79,13 +79,27 @@ Result<raft::Index> first_of(Session& session, const LogOptions& options,
   return std::max(index, made);
 }
 
-/// Prints the entry if it is one of those asked for.
-void print_wanted(const LogOptions& options, raft::Index first, const LogEntry& entry,
-                  EntryOutput& output) {
-  if (entry.index < first || puts_another(entry, options.key)) return;
-  const auto operation = waltool::decode_operation(entry.type, entry.data);
-  if (wanted(options, operation)) output.add(entry, operation);
-}
+/// Prints the entries that `log` was asked for.
+struct LogPrinter {
+  void print_wanted(const LogEntry& entry) {
+    if (entry.index < first || puts_another(entry, options.key)) return;
+    const Operation operation = search.decode(entry);
+    const bool revokes = operation.kind == OperationKind::kLeaseRevoke;
+    if (wanted(options, operation) || (revokes && options.key.empty())) {
+      output.add(entry, operation);
+    } else if (revokes && !std::exchange(skipped_revocation, true)) {
+      search.coverage().add_note(
+          "lease revocations, which name no keys, are not listed with a prefix; `walctl history` "
+          "finds those that deleted a key");
+    }
+  }
+
+  const LogOptions& options;
+  raft::Index first;
+  LogSearch& search;
+  EntryOutput& output;
+  bool skipped_revocation = false;
+};
 
 Result<int> follow(Session& session, const LogOptions& options, tool::Console& console) {
   if (session.format() == tool::Format::kTable)
@@ -95,16 +109,24 @@ Result<int> follow(Session& session, const LogOptions& options, tool::Console& c
   TRUSS_ASSIGN(const raft::Index first, first_of(session, options, where));
   const tool::InterruptFlag interrupt;
   waltool::Follower follower(session.files, where, first);
-  EntryOutput output(session.format(), console.out, form_of(options, true));
+  TRUSS_ASSIGN(const auto shown, options.forms.open(session, console, options.redact));
+  LogSearch search(session, where, console);
+  waltool::ReadableRequests requests(session.files, where, shown, search.coverage());
+  EntryOutput output(session.format(), console.out, requests,
+                     {.live = true, .prefix = options.key});
+  LogPrinter printer{options, first, search, output};
+  bool checked = false;
   while (!interrupt.raised() && console.out) {
-    const auto polled = follower.poll([&](const LogEntry& entry) {
-      print_wanted(options, first, entry, output);
+    const auto polled = search.poll(follower, [&](const LogEntry& entry) {
+      printer.print_wanted(entry);
       return !interrupt.raised();
     });
     output.flush();
     TRUSS_TRY(polled);
+    if (!std::exchange(checked, true)) TRUSS_TRY(search.check_followable());
     session.environment.sleep(kPollInterval);
   }
+  TRUSS_TRY(search.finish(true, first));
   return tool::kInterrupted;
 }
 
@@ -112,48 +134,84 @@ Result<int> log(Session& session, const LogOptions& options, tool::Console& cons
   if (options.follow) return follow(session, options, console);
   TRUSS_ASSIGN(const auto where, session.locate(options.dir));
   TRUSS_ASSIGN(const raft::Index first, first_of(session, options, where));
-  EntryOutput output(session.format(), console.out, form_of(options, false));
-  TRUSS_TRY(session.each_entry(where, console, [&](const LogEntry& entry) {
-    print_wanted(options, first, entry, output);
+  TRUSS_ASSIGN(const auto shown, options.forms.open(session, console, options.redact));
+  LogSearch search(session, where, console);
+  waltool::ReadableRequests requests(session.files, where, shown, search.coverage());
+  EntryOutput output(session.format(), console.out, requests,
+                     {.live = false, .prefix = options.key});
+  LogPrinter printer{options, first, search, output};
+  TRUSS_TRY(search.each_entry([&](const LogEntry& entry) {
+    printer.print_wanted(entry);
     return true;
   }));
   output.finish();
-  return tool::kFine;
+  return search.finish(!output.empty(), first);
 }
 
-/// What the operation puts under the key; of a transaction, in either branch.
-std::string value_text(const LogOptions& options, const Operation& operation) {
-  std::string out;
-  for (const Touch& touch : operation.touches) {
-    if (touch.kind != OperationKind::kPut || touch.key != options.key) continue;
-    out += (out.empty() ? "" : " or ") +
-           (options.redact ? tool::hidden_value(touch.value) : tool::printable(touch.value));
+/// Follows the value of one key through its history.
+class KeyEffects {
+ public:
+  KeyEffects(waltool::ReadableRequests& requests, ByteView key) : requests_(requests), key_(key) {}
+
+  /// The result views `event` and earlier events.
+  Effect next(const waltool::KeyEvent& event, const Operation& operation) {
+    Effect effect{event.revision, "", key_, value_, std::nullopt};
+    const auto writes = event.deleted ? Writes(1) : writes_of(event, operation);
+    for (const auto& value : writes) {
+      if (value)
+        effect.value += (effect.value.empty() ? "" : " or ") + requests_.shown().text(key_, *value);
+    }
+    if (writes.empty()) return effect;
+    value_ = writes.size() == 1 ? writes.front() : std::nullopt;
+    if (exists_) effect.after = value_;
+    exists_ = value_ || writes.size() > 1;
+    return effect;
   }
-  return out;
-}
+
+ private:
+  using Writes = std::vector<std::optional<ByteView>>;
+
+  /// The output for scripts lists the puts of both branches.
+  Writes writes_of(const waltool::KeyEvent& event, const Operation& operation) {
+    if (requests_.shown().readable) return requests_.possible_writes(event.entry(), key_);
+    Writes out;
+    for (const Touch& touch : operation.touches) {
+      if (touch.kind == OperationKind::kPut && touch.key == key_) out.emplace_back(touch.value);
+    }
+    return out;
+  }
+
+  waltool::ReadableRequests& requests_;
+  ByteView key_;
+  std::optional<ByteView> value_;
+  bool exists_ = false;
+};
 
 Result<int> history(Session& session, const LogOptions& options, tool::Console& console) {
   TRUSS_ASSIGN(const auto where, session.locate(options.dir));
-  session.report_lock_holder(where, console);
+  TRUSS_ASSIGN(const auto shown, options.forms.open(session, console, options.redact));
+  LogSearch search(session, where, console);
+  waltool::ReadableRequests requests(session.files, where, shown, search.coverage());
   TRUSS_ASSIGN(const std::uint64_t total, session.log_bytes(where));
-  tool::Progress progress(console, session.clock, !session.output.no_progress, "reading", total);
+  std::optional<tool::Progress> progress(std::in_place, console, session.clock,
+                                         !session.output.no_progress, "reading", total);
   const auto touches = [&](const LogEntry& entry) {
-    return !puts_another(entry, options.key) &&
-           wanted(options, waltool::decode_operation(entry.type, entry.data));
+    return !puts_another(entry, options.key) && wanted(options, search.decode(entry));
   };
   TRUSS_ASSIGN(const auto events,
-               waltool::key_history(session.files, where, options.key, touches,
-                                    [&](std::uint64_t done) { progress.update(done); }));
-  EntryOutput output(session.format(), console.out,
-                     {.values = tool::values_if(options.redact), .effects = true});
+               waltool::key_history(
+                   session.files, where, options.key, touches,
+                   [&](std::uint64_t done) { progress->update(done); }, &search.coverage()));
+  progress.reset();
+  EntryOutput output(session.format(), console.out, requests, {.effects = true});
+  KeyEffects effects(requests, options.key);
   for (const waltool::KeyEvent& event : events) {
     const auto operation = waltool::decode_operation(raft::EntryType::kNormal, event.data);
-    const Effect effect{event.revision,
-                        session.json() || event.deleted ? "" : value_text(options, operation)};
+    const Effect effect = effects.next(event, operation);
     output.add(event.entry(), operation, nullptr, &effect);
   }
   output.finish();
-  return tool::kFine;
+  return search.finish(!output.empty());
 }
 
 struct TopOptions {
@@ -165,17 +223,17 @@ struct TopOptions {
 
 /// Counts what is appended from now on.
 Result<> watch(Session& session, const datadir::DataDir& where, const TopOptions& options,
-               waltool::WriteTotals& totals, tool::Console& console) {
-  session.report_lock_holder(where, console);
+               LogSearch& search, const LogSearch::Visit& count, tool::Console& console) {
   const tool::InterruptFlag interrupt;
   waltool::Follower follower(session.files, where);
   TRUSS_TRY(follower.poll([](const LogEntry&) { return true; }));  // what is there already
+  TRUSS_TRY(search.check_followable());
   const MonoTime begin = session.clock.now();
   const Duration length = std::chrono::seconds(options.seconds);
   tool::Progress progress(console, session.clock, !session.output.no_progress, "watching", 0);
   while (!interrupt.raised() && session.clock.now() - begin < length) {
     session.environment.sleep(kPollInterval);
-    TRUSS_TRY(follower.poll([&](const LogEntry& entry) { return totals.add(entry), true; }));
+    TRUSS_TRY(search.poll(follower, count));
     progress.update_share(std::chrono::duration<double>(session.clock.now() - begin) / length);
   }
   return {};
@@ -184,21 +242,26 @@ Result<> watch(Session& session, const datadir::DataDir& where, const TopOptions
 Result<int> top(Session& session, const TopOptions& options, tool::Console& console) {
   TRUSS_ASSIGN(const auto where, session.locate(options.dir));
   waltool::WriteTotals totals(options.by);
+  LogSearch search(session, where, console);
+  const auto count = [&](const LogEntry& entry) {
+    return totals.add(entry, search.decode(entry)), true;
+  };
   if (options.seconds > 0) {
-    TRUSS_TRY(watch(session, where, options, totals, console));
+    TRUSS_TRY(watch(session, where, options, search, count, console));
   } else {
-    TRUSS_TRY(session.each_entry(where, console,
-                                 [&](const LogEntry& entry) { return totals.add(entry), true; }));
+    TRUSS_TRY(search.each_entry(count));
   }
   console.out << totals.table(options.limit).render(session.format());
-  return tool::kFine;
+  return search.finish();
 }
 
 }  // namespace
 
 void add_history(tool::Command& root, Session& session) {
   auto options = std::make_shared<LogOptions>();
-  root.command("log", "print or follow the WAL entries that affect keys with a given prefix")
+  tool::Command& log_command =
+      root.command("log", "print or follow the WAL entries that affect keys with a given prefix");
+  log_command
       .argument("DIR", "data directory, member directory or WAL directory", &options->dir,
                 tool::Hint::kFolder)
       .option("--key", "PREFIX",
@@ -222,9 +285,12 @@ void add_history(tool::Command& root, Session& session) {
       .run([&session, options](tool::Console& console) {
         return session.run(console, [&] { return log(session, *options, console); });
       });
+  options->forms.add_to(log_command);
   auto one = std::make_shared<LogOptions>();
   one->exact = true;
-  root.command("history", "print every write to one key that the WAL still contains")
+  tool::Command& history_command =
+      root.command("history", "print every write to one key that the WAL still contains");
+  history_command
       .describe(
           "Prints each entry with the value that it wrote, the revision that it created, and its "
           "user if authentication was enabled. Deletions of a range and revocations of the key's "
@@ -242,6 +308,7 @@ void add_history(tool::Command& root, Session& session) {
       .run([&session, one](tool::Console& console) {
         return session.run(console, [&] { return history(session, *one, console); });
       });
+  one->forms.add_with_changes_to(history_command);
   auto most = std::make_shared<TopOptions>();
   root.command("top", "summarize past or live writes by prefix, key, operation or user")
       .describe(

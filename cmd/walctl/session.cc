@@ -52,16 +52,6 @@ Result<std::uint64_t> Session::log_bytes(const datadir::DataDir& where) {
   return total;
 }
 
-Result<> Session::each_entry(const datadir::DataDir& where, tool::Console& console,
-                             const std::function<bool(const waltool::LogEntry&)>& visit) {
-  report_lock_holder(where, console);
-  TRUSS_ASSIGN(const std::uint64_t total, log_bytes(where));
-  tool::Progress progress(console, clock, !output.no_progress && !console.out_is_tty, "reading",
-                          2 * total);
-  return waltool::each_entry(files, where, visit,
-                             [&](std::uint64_t done) { progress.update(done); });
-}
-
 Result<waltool::Evidence> Session::gather(const std::string& dir, tool::Console& console) {
   TRUSS_ASSIGN(const auto where, locate(dir));
   TRUSS_ASSIGN(const std::uint64_t total, log_bytes(where));

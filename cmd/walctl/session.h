@@ -48,10 +48,6 @@ struct Session : tool::Session {
   Result<waltool::Evidence> look(const std::string& dir, tool::Console& console);
   /// Calls gather() and waltool::examine_db() to collect all the evidence that a verdict needs.
   Result<waltool::Evidence> examine(const std::string& dir, tool::Console& console);
-  /// Calls report_lock_holder() and then waltool::each_entry(). Shows a progress bar unless
-  /// standard output is a terminal, where the entries are printed.
-  Result<> each_entry(const datadir::DataDir& where, tool::Console& console,
-                      const std::function<bool(const waltool::LogEntry&)>& visit);
   /// If a process has locked the WAL, names it on standard error, because it may be writing, and
   /// returns true.
   bool report_lock_holder(const datadir::DataDir& where, tool::Console& console);

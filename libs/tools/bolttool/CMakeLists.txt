@@ -27,7 +27,8 @@ truss_library(bolttool
     src/page_map.cc
     src/salvage_history.cc
     src/edited_copy.cc
-  PUBLIC bolt tool common waltool
+    src/key_search.cc
+  PUBLIC display bolt tool common waltool
   PRIVATE snap schema absl::flat_hash_map absl::flat_hash_set)
 # Their local names, such as kFree, would clash with those of other files.
 set_source_files_properties(src/page_map.cc src/space_usage.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

@@ -42,5 +42,7 @@ truss_library(waltool
     src/member_start.cc
     src/situation.cc
     src/unread_input.cc
-  PUBLIC common raft cluster schema snap tool wal apply datadir recovery
+    src/log_coverage.cc
+    src/readable_requests.cc
+  PUBLIC display common raft cluster schema snap tool wal apply datadir recovery
   PRIVATE auth bolt mvcc lease proto absl::flat_hash_map absl::flat_hash_set absl::node_hash_map spdlog::spdlog)

@@ -91,7 +91,7 @@ void append_quoted(std::string& out, ByteView bytes) {
   out += '"';
 }
 
-void append_record(std::string& out, const Revised& r, tool::Values values) {
+void append_record(std::string& out, const Revised& r, const display::ValueDisplay& shown) {
   const schema::KeyValueView& kv = r.kv;
   if (r.revision.tombstone) {
     out += "deleted ";
@@ -99,10 +99,10 @@ void append_record(std::string& out, const Revised& r, tool::Values values) {
   }
   append_quoted(out, kv.key);
   out += " = ";
-  if (values == tool::Values::kShown) {
+  if (shown.values == tool::Values::kShown && !shown.readable) {
     append_quoted(out, kv.value);
   } else {
-    out += tool::hidden_value(kv.value);
+    out += shown.text(kv.key, kv.value, display::Quotes::kYes);
   }
   out += " (created ";
   append_number(out, kv.create_revision);
@@ -112,6 +112,7 @@ void append_record(std::string& out, const Revised& r, tool::Values values) {
   append_number(out, kv.version);
   if (kv.lease != 0) out += ", lease " + hex16(static_cast<std::uint64_t>(kv.lease));
   out += ')';
+  out += shown.object_text(kv.key, kv.value);
 }
 
 Result<std::string> from_hex(const std::string& text);
@@ -188,29 +189,30 @@ tool::Values shown_values(const bolt::KeyValue& kv, tool::Values wanted) {
 }
 
 PairText pair_text(const std::vector<ByteView>& buckets, const bolt::KeyValue& kv,
-                   tool::Values values) {
+                   const display::ValueDisplay& shown) {
   PairText out;
   append_key_text(out.key, buckets, kv);
-  append_value_text(out.value, buckets, kv, values);
+  append_value_text(out.value, buckets, kv, shown);
   return out;
 }
 
 void append_value_text(std::string& out, const std::vector<ByteView>& buckets,
-                       const bolt::KeyValue& kv, tool::Values values) {
+                       const bolt::KeyValue& kv, const display::ValueDisplay& shown) {
   if (kv.is_bucket) {
     out += "(bucket)";
     return;
   }
-  if (buckets.size() == 1) {
-    if (buckets[0] == "key") {
-      if (const auto record = key_record(kv)) return append_record(out, *record, values);
-    } else if (const auto small = small_value(buckets[0], kv)) {
-      out += *small;
-      return;
-    }
+  // The bucket of a free page is not known, but the page may hold Kubernetes objects.
+  if (buckets.empty() ? shown.readable : buckets.size() == 1 && buckets[0] == "key") {
+    if (const auto record = key_record(kv)) return append_record(out, *record, shown);
   }
-  if (shown_values(kv, values) == tool::Values::kShown) return tool::append_unquoted(out, kv.value);
-  out += tool::hidden_value(kv.value);
+  if (const auto small = buckets.size() == 1 ? small_value(buckets[0], kv) : std::nullopt) {
+    out += *small;
+  } else if (holds_password(kv)) {
+    out += tool::hidden_value(kv.value);
+  } else {
+    out.append(shown.text(kv.key, kv.value)).append(shown.object_text(kv.key, kv.value));
+  }
 }
 
 void append_key_text(std::string& out, const std::vector<ByteView>& buckets,
@@ -239,7 +241,7 @@ void write_decoded_key(tool::JsonWriter& json, const std::vector<ByteView>& buck
 }
 
 void write_decoded(tool::JsonWriter& json, const std::vector<ByteView>& buckets,
-                   const bolt::KeyValue& kv, tool::Values values) {
+                   const bolt::KeyValue& kv, const display::ValueDisplay& shown) {
   if (buckets.size() != 1 || kv.is_bucket) return;
   if (buckets[0] == "key") {
     const auto record = key_record(kv);
@@ -253,8 +255,9 @@ void write_decoded(tool::JsonWriter& json, const std::vector<ByteView>& buckets,
       json.field("createRevision", record->kv.create_revision)
           .field("modRevision", record->kv.mod_revision)
           .field("version", record->kv.version);
-      tool::write_value(json, "value", record->kv.value, values);
+      tool::write_value(json, "value", record->kv.value, shown.values);
       json.field("lease", record->kv.lease);
+      shown.write_decoded(json, record->kv.key, record->kv.value);
     }
     json.end_object();
     return;

@@ -7,8 +7,10 @@
 
 namespace truss::bolttool {
 
-ShownPage::ShownPage(const Image& of, PagePlace place, std::uint64_t page)
+ShownPage::ShownPage(const Image& of, PagePlace place, std::uint64_t page,
+                     const display::ValueDisplay& values)
     : image(of),
+      shown(values),
       id(page),
       header(of.page_bytes(page)),
       use(std::move(place.use)),
@@ -30,12 +32,13 @@ PageElement ShownPage::element(std::uint32_t index) const {
 }
 
 std::string element_value(const ShownPage& page, const PageElement& e) {
-  return page.leaf() ? pair_text(page.path, e.kv).value : "-> page " + std::to_string(e.child);
+  return page.leaf() ? pair_text(page.path, e.kv, page.shown).value
+                     : "-> page " + std::to_string(e.child);
 }
 
 std::string element_text(const ShownPage& page, const PageElement& e) {
   if (!e.readable) return "element points outside its page";
-  return pair_text(page.path, e.kv).key + "  " + element_value(page, e);
+  return pair_text(page.path, e.kv, {tool::Values::kHidden}).key + "  " + element_value(page, e);
 }
 
 void write_element_value(tool::JsonWriter& json, const ShownPage& page, const PageElement& e) {
@@ -45,7 +48,7 @@ void write_element_value(tool::JsonWriter& json, const ShownPage& page, const Pa
     json.field("isBucket", true);
   } else {
     tool::write_value(json, "value", e.kv.value, shown_values(e.kv, tool::Values::kShown));
-    write_decoded(json, page.path, e.kv);
+    write_decoded(json, page.path, e.kv, page.shown);
   }
 }
 

@@ -5,6 +5,7 @@
 #include "truss/raft/codec.h"
 #include "truss/wal/frame.h"
 #include "truss/wal/sense.h"
+#include "truss/waltool/log_coverage.h"
 #include "truss/waltool/scan.h"
 
 namespace truss::waltool {
@@ -55,15 +56,15 @@ const wal::SegmentName& segment_with(Index entry, const std::vector<wal::Segment
 
 Result<> each_entry(FileSystem& fs, const DataDir& dir,
                     const std::function<bool(const LogEntry&)>& visit,
-                    const std::function<void(std::uint64_t)>& progress) {
+                    const std::function<void(std::uint64_t)>& progress, LogCoverage* coverage) {
   TRUSS_ASSIGN(const auto names, segments_of(fs, dir.wal));
-  return each_entry_of(fs, dir, names, visit, progress);
+  return each_entry_of(fs, dir, names, visit, progress, coverage);
 }
 
 Result<> each_entry_of(FileSystem& fs, const DataDir& dir,
                        const std::vector<wal::SegmentName>& names,
                        const std::function<bool(const LogEntry&)>& visit,
-                       const std::function<void(std::uint64_t)>& progress) {
+                       const std::function<void(std::uint64_t)>& progress, LogCoverage* coverage) {
   FirstPass first;
   std::uint64_t before = 0;  // read by the first pass
   std::uint64_t read = 0;
@@ -86,9 +87,13 @@ Result<> each_entry_of(FileSystem& fs, const DataDir& dir,
     ++number;
     const auto& head = entry->head;
     if (next_cut < first.cuts.size() && first.cuts[next_cut].index <= head.index) return;
+    if (coverage != nullptr) coverage->add_entry(head.index);
     going = visit({head.index, head.term, head.type, entry->data, head.index <= first.commit});
   };
-  TRUSS_TRY(scan(fs, dir.wal, names, {take, [](const Fault&) {}, tell}));
+  const auto note = [&](const Fault& fault) {
+    if (coverage != nullptr) coverage->add_fault(names, fault);
+  };
+  TRUSS_TRY(scan(fs, dir.wal, names, {take, note, tell}));
   return {};
 }
 

@@ -13,6 +13,7 @@
 #include "truss/tool/unlocked_files.h"
 #include "truss/wal/frame.h"
 #include "truss/waltool/evidence.h"
+#include "truss/waltool/log_coverage.h"
 #include "truss/waltool/operation.h"
 #include "truss/waltool/scan.h"
 
@@ -229,7 +230,8 @@ std::span<KeyEvent> applied_events(std::vector<KeyEvent>& events, const StoredKe
 
 Result<std::vector<KeyEvent>> key_history(FileSystem& fs, const DataDir& dir, ByteView key,
                                           const std::function<bool(const LogEntry&)>& filter,
-                                          const std::function<void(std::uint64_t)>& progress) {
+                                          const std::function<void(std::uint64_t)>& progress,
+                                          LogCoverage* coverage) {
   std::vector<KeyEvent> out;
   std::vector<KeyEvent> revocations;
   raft::Index commit{}, last{};
@@ -243,6 +245,7 @@ Result<std::vector<KeyEvent>> key_history(FileSystem& fs, const DataDir& dir, By
                            : std::nullopt;
     if (!entry) return;
     last = entry->head.index;
+    if (coverage != nullptr) coverage->add_entry(last);
     for (auto* events : {&out, &revocations})  // This entry overwrites those at or after its index.
       while (!events->empty() && events->back().index >= last) events->pop_back();
     if (filter({last, entry->head.term, entry->head.type, entry->data})) {
@@ -253,13 +256,25 @@ Result<std::vector<KeyEvent>> key_history(FileSystem& fs, const DataDir& dir, By
   };
   const auto then = read_db(fs, dir.db);
   TRUSS_ASSIGN(const auto names, segments_of(fs, dir.wal));
-  TRUSS_TRY(scan(fs, dir.wal, names, {take, [](const Fault&) {}, progress}));
+  const auto note = [&](const Fault& fault) {
+    if (coverage != nullptr) coverage->add_fault(names, fault);
+  };
+  TRUSS_TRY(scan(fs, dir.wal, names, {take, note, progress}));
+  const auto without_database = [&](const std::string& why) {
+    if (coverage != nullptr)
+      coverage->add_note("revisions, and leases older than the WAL, are unknown: " + why);
+  };
+  if (!then) without_database(dir.db.empty() ? "there is no database" : then.error().message);
+  if (then && then->meta.consistent_index > last.value())
+    without_database("the database is ahead of the WAL");
   StoredKey stored;
   if (then && then->meta.consistent_index <= last.value() &&
       (!out.empty() || !revocations.empty())) {
     // The put that attached the key to a revoked lease may be older than the WAL.
     const raft::Index first = revocations.empty() ? out.front().index : raft::Index(0);
-    stored = read_stored_key(fs, dir, key, *then, first).value_or(StoredKey());
+    auto read = read_stored_key(fs, dir, key, *then, first);
+    if (!read) without_database(read.error().message);
+    stored = std::move(read).value_or(StoredKey());
   }
   if (!out.empty())
     Numbering(applied_events(out, stored)).puts(stored.writes_since(out.front().index));

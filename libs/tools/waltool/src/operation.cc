@@ -13,8 +13,6 @@
 namespace truss::waltool {
 namespace {
 
-constexpr std::size_t kMaxTouches = 4096;
-
 struct NamedField {
   std::uint32_t field;
   const char* name;
@@ -73,7 +71,6 @@ Touch touch_of(const mvcc::RangeRequest& r) {
 void add_touches(const mvcc::TxnRequest& txn, std::vector<Touch>& out) {
   for (const auto* branch : {&txn.success, &txn.failure}) {
     for (const mvcc::RequestOp& op : *branch) {
-      if (out.size() >= kMaxTouches) return;
       std::visit(
           [&](const auto& request) {
             using T = std::decay_t<decltype(request)>;

@@ -17,8 +17,7 @@ std::string prefix_of(ByteView key) {
 
 }  // namespace
 
-void WriteTotals::add(const LogEntry& entry) {
-  const auto operation = decode_operation(entry.type, entry.data);
+void WriteTotals::add(const LogEntry& entry, const Operation& operation) {
   const auto count = [&](const std::string& name, std::uint64_t bytes) {
     Total& total = totals_[name];
     ++total.writes;

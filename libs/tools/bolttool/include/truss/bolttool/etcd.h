@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "truss/bolt/bolt.h"
-#include "truss/tool/values.h"
+#include "truss/display/value_display.h"
 
 namespace truss::bolttool {
 
@@ -16,13 +16,13 @@ struct PairText {
   std::string value;
 };
 PairText pair_text(const std::vector<ByteView>& buckets, const bolt::KeyValue& kv,
-                   tool::Values values = tool::Values::kShown);
+                   const display::ValueDisplay& shown = {});
 
 /// Append PairText::key, without a look at the value, and PairText::value.
 void append_key_text(std::string& out, const std::vector<ByteView>& buckets,
                      const bolt::KeyValue& kv);
 void append_value_text(std::string& out, const std::vector<ByteView>& buckets,
-                       const bolt::KeyValue& kv, tool::Values values);
+                       const bolt::KeyValue& kv, const display::ValueDisplay& shown);
 
 /// `wanted`, but never kShown for the hash of a password: whoever wants that takes the raw bytes.
 tool::Values shown_values(const bolt::KeyValue& kv, tool::Values wanted);
@@ -33,7 +33,7 @@ void write_decoded_key(tool::JsonWriter& json, const std::vector<ByteView>& buck
 
 /// Adds the fields of a decoded pair to an open JSON object, nothing for bytes it doesn't know.
 void write_decoded(tool::JsonWriter& json, const std::vector<ByteView>& buckets,
-                   const bolt::KeyValue& kv, tool::Values values = tool::Values::kShown);
+                   const bolt::KeyValue& kv, const display::ValueDisplay& shown = {});
 
 /// The bytes of a key as a user writes it: in etcd's bucket `key` a revision (`12`, `12_3`,
 /// `12_3t`), in `lease` a hex number, otherwise the text itself, with `\xNN` for odd bytes.

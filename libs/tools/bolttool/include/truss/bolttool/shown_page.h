@@ -6,6 +6,7 @@
 #include "truss/bolttool/image.h"
 #include "truss/bolttool/page_header.h"
 #include "truss/bolttool/page_place.h"
+#include "truss/display/value_display.h"
 #include "truss/tool/json_writer.h"
 
 namespace truss::bolttool {
@@ -22,9 +23,11 @@ struct PageElement {
 class ShownPage {
  public:
   /// \param id  below image.file_pages()
-  ShownPage(const Image& image, PagePlace place, std::uint64_t id);
+  ShownPage(const Image& image, PagePlace place, std::uint64_t id,
+            const display::ValueDisplay& values);
 
   const Image& image;
+  const display::ValueDisplay& shown;
   const std::uint64_t id;
   const PageHeader header;
   std::string use;             ///< in this state

@@ -14,6 +14,8 @@
 
 namespace truss::waltool {
 
+class LogCoverage;
+
 /// One entry of the log as it reads: what later entries replaced is left out.
 struct LogEntry {
   raft::Index index;
@@ -25,17 +27,20 @@ struct LogEntry {
 
 /// Reads all entries in order, with bounded memory, in two passes: the first finds what was
 /// replaced later and what is committed. `visit` returns false to stop. Never writes, takes no
-/// lock. Damage is passed over. \param progress  told of the bytes read, twice the log at the end
+/// lock. Skips corrupt regions, and records them in `coverage`.
+/// \param progress  told of the bytes read, twice the log at the end
 /// *Errors:* kNotFound without segments; I/O.
 Result<> each_entry(FileSystem& fs, const DataDir& dir,
                     const std::function<bool(const LogEntry&)>& visit,
-                    const std::function<void(std::uint64_t)>& progress = {});
+                    const std::function<void(std::uint64_t)>& progress = {},
+                    LogCoverage* coverage = nullptr);
 
 /// The same of these segments in this order.
 Result<> each_entry_of(FileSystem& fs, const DataDir& dir,
                        const std::vector<wal::SegmentName>& names,
                        const std::function<bool(const LogEntry&)>& visit,
-                       const std::function<void(std::uint64_t)>& progress = {});
+                       const std::function<void(std::uint64_t)>& progress = {},
+                       LogCoverage* coverage = nullptr);
 
 /// The entries that are appended to a log while it is watched. *Thread:* one.
 class Follower {

@@ -31,6 +31,7 @@ struct KeyEvent {
 /// revisions are left at 0.
 Result<std::vector<KeyEvent>> key_history(FileSystem& fs, const DataDir& dir, ByteView key,
                                           const std::function<bool(const LogEntry&)>& filter,
-                                          const std::function<void(std::uint64_t)>& progress = {});
+                                          const std::function<void(std::uint64_t)>& progress = {},
+                                          LogCoverage* coverage = nullptr);
 
 }  // namespace truss::waltool

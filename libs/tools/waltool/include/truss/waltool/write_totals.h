@@ -6,6 +6,7 @@
 
 #include "truss/tool/report.h"
 #include "truss/waltool/entries.h"
+#include "truss/waltool/operation.h"
 
 namespace truss::waltool {
 
@@ -14,7 +15,7 @@ class WriteTotals {
  public:
   /// `by` is `prefix`, `key`, `operation` or `user`.
   explicit WriteTotals(std::string by) : by_(std::move(by)) {}
-  void add(const LogEntry& entry);
+  void add(const LogEntry& entry, const Operation& operation);
   /// Returns the `limit` groups with the most bytes.
   tool::Table table(std::size_t limit) const;
 

@@ -1,0 +1,40 @@
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "truss/display/transaction.h"
+#include "truss/waltool/entries.h"
+#include "truss/waltool/revisions.h"
+
+namespace truss::waltool {
+
+/// Describes puts and transactions. The first branch that is needed costs one more pass over the
+/// WAL and the database. Thread: one.
+class ReadableRequests {
+ public:
+  /// All arguments are borrowed. `coverage` learns why branches are unknown.
+  ReadableRequests(FileSystem& fs, const DataDir& dir, const display::ValueDisplay& shown,
+                   LogCoverage& coverage)
+      : fs_(fs), dir_(dir), shown_(shown), coverage_(coverage) {}
+
+  const display::ValueDisplay& shown() const { return shown_; }
+  /// Returns nullopt for other requests, or unless the display is readable.
+  std::optional<std::string> text(const LogEntry& entry);
+  /// Adds the field `txn` for a transaction. It names the branch only if the display is readable.
+  void write(JsonWriter& json, const LogEntry& entry);
+  /// Returns the values that the entry may have written to `key`, with nullopt for a deletion.
+  /// It omits the branches that are known not to have run.
+  std::vector<std::optional<ByteView>> possible_writes(const LogEntry& entry, ByteView key);
+
+ private:
+  display::Branch branch_of(const LogEntry& entry);
+
+  FileSystem& fs_;
+  const DataDir& dir_;
+  const display::ValueDisplay& shown_;
+  LogCoverage& coverage_;
+  std::optional<EntryEffects> effects_;
+};
+
+}  // namespace truss::waltool
