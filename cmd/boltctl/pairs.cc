@@ -9,7 +9,6 @@
 #include "truss/bolttool/typed_names.h"
 #include "truss/display/display_options.h"
 #include "truss/schema/revision.h"
-#include "truss/tool/next.h"
 
 // keys, get, dump: pairs of a bucket, decoded where they are etcd's.
 namespace truss::boltctl {
@@ -89,7 +88,8 @@ class Printer {
       console_.err << "boltctl: " << image_.path() << ": the output omits " << filter_.undecodable()
                    << " of " << filter_.examined()
                    << " records, which cannot be decoded and may match the prefix"
-                   << tool::next_line({"boltctl", "check", image_.path()}) << "\n";
+                   << "; dump prints their bytes without --prefix"
+                   << "\n";
       return tool::kFoundWrong;
     }
     if (printed_ == 0 && !wanted_.prefix.empty()) {

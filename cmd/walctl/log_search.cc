@@ -3,8 +3,8 @@
 #include <ostream>
 
 #include "truss/tool/exit_code.h"
-#include "truss/tool/next.h"
 #include "truss/tool/progress.h"
+#include "truss/waltool/unread_input.h"
 
 namespace truss::walctl {
 
@@ -49,6 +49,7 @@ Result<> LogSearch::poll(waltool::Follower& follower, const Visit& visit) {
 
 Result<int> LogSearch::finish(bool found, raft::Index from) {
   if (in_use_) TRUSS_TRY(coverage_.drop_transient_faults(session_.files, where_.wal));
+  if (!in_use_) walctl::warn(console_, waltool::ignored_segments(session_.files, where_));
   for (const std::string& warning : coverage_.warnings()) warn(warning);
   const std::uint64_t first = coverage_.first().value();
   if (first > 1 && (!found || (from.value() > 0 && from.value() < first)))
@@ -58,7 +59,7 @@ Result<int> LogSearch::finish(bool found, raft::Index from) {
     warn("no match among the entries that were read, which end at index " +
          std::to_string(coverage_.last().value()));
   if (coverage_.complete()) return tool::kFine;
-  console_.err << "next: " << tool::command_line(session_.command("fsck", session_.asked)) << "\n";
+  console_.err << "next: " << session_.fsck_command(session_.asked) << "\n";
   return tool::kFoundWrong;
 }
 

@@ -7,19 +7,24 @@
 
 namespace truss::waltool {
 
-std::vector<std::string> ignored_files(FileSystem& fs, const DataDir& dir,
-                                       const Evidence& evidence) {
+std::vector<std::string> ignored_segments(FileSystem& fs, const DataDir& dir) {
+  const auto read = segments_of(fs, dir.wal).value_or(std::vector<wal::SegmentName>());
   std::vector<std::string> out;
   for (const std::string& name : fs.list(dir.wal).value_or(std::vector<std::string>())) {
-    const std::string path = join_path(dir.wal, name);
-    if (name == wal::kSyncRecordName && !evidence.synced)
-      out.push_back(path +
-                    ": the sync record is unreadable, so a lost end of the WAL may go unnoticed");
-    if (name.ends_with(".wal") &&
-        std::ranges::count(evidence.segments, path, &SegmentFacts::path) == 0)
-      out.push_back(printable(path) +
+    if (name.ends_with(".wal") && std::ranges::count(read, name, &wal::SegmentName::file_name) == 0)
+      out.push_back(printable(join_path(dir.wal, name)) +
                     ": not read, because its name is invalid or another segment takes its place");
   }
+  return out;
+}
+
+std::vector<std::string> ignored_files(FileSystem& fs, const DataDir& dir,
+                                       const Evidence& evidence) {
+  std::vector<std::string> out = ignored_segments(fs, dir);
+  if (const std::string path = join_path(dir.wal, wal::kSyncRecordName);
+      !evidence.synced && exists(fs, path))
+    out.push_back(path +
+                  ": the sync record is unreadable, so a lost end of the WAL may go unnoticed");
   const auto file = evidence.db ? fs.open(dir.db, {}).value_or(nullptr) : nullptr;
   if (!file) return out;
   const auto choice = bolt::choose_meta(bolt::read_head(*file).value_or(""), dir.db);

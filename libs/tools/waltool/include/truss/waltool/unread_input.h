@@ -7,6 +7,9 @@
 
 namespace truss::waltool {
 
+/// Returns one line for each `.wal` file that segments_of() leaves out.
+std::vector<std::string> ignored_segments(FileSystem& fs, const DataDir& dir);
+
 /// Returns one line for each file that gather() had to leave out without recording that in
 /// `evidence`. Call it only if no member is writing the files.
 std::vector<std::string> ignored_files(FileSystem& fs, const DataDir& dir,
