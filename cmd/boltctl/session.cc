@@ -57,7 +57,7 @@ Error moved_on(const std::string& path) {
               tool::held_by(path) +
               "; no result was produced. Work on a copy, or on a backup made by the program that "
               "writes it" +
-              tool::next_line({"snapctl", "cut", "--in-use", path, tool::beside(path, ".copy")})};
+              tool::next_line(tool::copy_in_use_command(path))};
 }
 
 std::string doubt_about_state(const Image& image) {
@@ -95,10 +95,8 @@ int with_image(Session& session, tool::Console& console, const std::string& path
   if (!image->moved_on()) return code ? *code : failed(session, console, code.error(), path);
   console.err << "boltctl: " << image->path()
               << ": the file changed while it was being read, so the output "
-              << (image->live() ? "may mix old and new data" : "is incomplete") << "\nnext: "
-              << tool::command_line({"snapctl", "cut", "--in-use", image->path(),
-                                     tool::beside(image->path(), ".copy")})
-              << "\n";
+              << (image->live() ? "may mix old and new data" : "is incomplete")
+              << "\nnext: " << tool::command_line(tool::copy_in_use_command(image->path())) << "\n";
   return tool::kFoundWrong;
 }
 

@@ -16,9 +16,7 @@ Error about_file(FileSystem& files, Error error, const std::string& path) {
   if (in_use) error.message += tool::held_by(path);
   const bool told = error.message.find("\nnext: ") != std::string::npos;
   const bool damaged = tool::exit_code_of(error) == tool::kCorruptInput && !path.empty();
-  if (in_use && !told)
-    error.message +=
-        tool::next_line({"snapctl", "cut", "--in-use", path, tool::beside(path, ".copy")});
+  if (in_use && !told) error.message += tool::next_line(tool::copy_in_use_command(path));
   if (damaged && tool::next_after(error).empty())
     error.message += waltool::advice_for_corrupt_file(files, path).text();
   return error;

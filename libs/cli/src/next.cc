@@ -167,4 +167,8 @@ std::string beside(std::string path, const std::string& ending) {
   return is_read_only(parent_path(out)) ? out.substr(out.rfind('/') + 1) : out;
 }
 
+std::vector<std::string> copy_in_use_command(const std::string& db) {
+  return {"snapctl", "cut", "--in-use", db, db.substr(db.rfind('/') + 1) + ".copy"};
+}
+
 }  // namespace truss::tool

@@ -2,6 +2,7 @@
 #include "db_history.h"
 #include "truss/bolt/bolt.h"
 #include "truss/bolt/freelist_page.h"
+#include "truss/bolt/live_check.h"
 #include "truss/bolt/meta_pages.h"
 #include "truss/bolt/sound_root.h"
 #include "truss/bolt/walk.h"
@@ -16,7 +17,7 @@ namespace truss::waltool {
 namespace {
 
 // A running member may reuse pages while they are being read. Each retry uses the newest root.
-constexpr int kExaminations = 5;
+constexpr int kExaminations = 2;
 
 Result<> read_pages(bolt::Tx& tx, const std::function<void(double)>& progress) {
   bolt::PageSet reached(tx.view().page_limit);
@@ -81,6 +82,13 @@ Result<> examine_newest(FileSystem& files, const DataDir& dir, Evidence& evidenc
     return {};
   }
   evidence.db_unsettled = true;
+  const auto note = [&](const std::string& fault) {
+    if (evidence.db_error.empty()) evidence.db_error = schema::with_revisions(fault);
+  };
+  TRUSS_TRY(bolt::check_live(files, dir.db, note, [&](double done) {
+    if (progress) progress(done);
+    return Result<>();
+  }));
   return {};
 }
 

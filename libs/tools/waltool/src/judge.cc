@@ -385,7 +385,7 @@ class Judge {
           "the WAL's writes");
     if (e_.db_unsettled)
       out_.cannot_exclude.push_back(
-          "the database may be corrupt: it changed during every attempt to check it");
+          "the database may lack records: it kept changing, so only its pages were checked");
   }
 
   const Evidence& e_;

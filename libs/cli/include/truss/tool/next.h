@@ -36,4 +36,8 @@ std::string next_or_help(const Error& error);
 /// volume is read-only, the result is a name in the working directory.
 std::string beside(std::string path, const std::string& ending);
 
+/// Returns the command that copies a database that is in use. The copy goes to the working
+/// directory, because it could fill the member's disk.
+std::vector<std::string> copy_in_use_command(const std::string& db);
+
 }  // namespace truss::tool
