@@ -185,6 +185,14 @@ Result<> check_numbers(const BenchWanted& w) {
 
 void add_bench(tool::Command& root, Session& session) {
   auto wanted = std::make_shared<BenchWanted>();
+  const auto is_plain = [wanted] {
+    return !wanted->write_mode.empty() || !wanted->read_mode.empty();
+  };
+  const auto is_populate = [wanted, is_plain] {
+    return !is_plain() && !wanted->map_populate.empty();
+  };
+  const std::string churn_only =
+      "--no-freelist-sync,--freelist-type,--commits,--readers,--hold,--windows,--plot";
   tool::Command& command =
       root.command("bench", "benchmark the bolt storage engine and its options");
   command
@@ -240,9 +248,12 @@ void add_bench(tool::Command& root, Session& session) {
               "write an SVG chart to this file, showing file size and commit latency in the "
               "key-overwrite benchmark (--no-freelist-sync)",
               &wanted->svg, tool::Hint::kFile)
+      .ignores(churn_only + ",--map-populate,--reads", "with --write-mode or --read-mode", is_plain)
+      .ignores(churn_only + ",--batch,--sync", "with --map-populate", is_populate)
+      .ignores_without("--reads", "--map-populate")
       .example(
           "Compare file growth and commit latency with and without NoFreelistSync:",
-          "boltctl bench /tmp --no-freelist-sync=both --commits 5000 --hold 2000 --svg growth.svg")
+          "boltctl bench /tmp --no-freelist-sync=both --commits 5000 --hold 2000 --plot growth.svg")
       .example("Measure the effect of MAP_POPULATE on a 1 GiB file:",
                "boltctl bench /tmp --map-populate=both --keys 1400000")
       .example("Measure random puts and reads:",

@@ -120,7 +120,9 @@ void OutputFile::add_to(tool::Command& command) {
             "replace the input file atomically, and keep the old one as FILE.original", &in_place)
       .flag("--discard-original",
             "with --in-place, delete the old file instead of keeping it as FILE.original", &discard)
-      .flag("--dry-run", "report what the command would do, without changing any file", &dry_run);
+      .flag("--dry-run", "report what the command would do, without changing any file", &dry_run)
+      .ignores_without("--force", "--to")
+      .ignores_without("--discard-original", "--in-place");
 }
 
 Result<Written> write_output(Session& session, tool::Console& console, const std::string& source,

@@ -198,6 +198,8 @@ void add_page(tool::Command& root, Session& session) {
       .flag("--all", "show every allocated page, including free pages", &one->all)
       .flag("--hex", "also print a hex dump of each page", &one->hex)
       .describe("With -o json, prints one object per line.")
+      .ignores("--hex", "with -o table",
+               [&session] { return session.format() == tool::Format::kTable; })
       .example("Inspect a page that `boltctl check` reported:", "boltctl page db 17 --hex")
       .example("Export all pages as JSON:", "boltctl page db --all -o json")
       .run([&session, one](tool::Console& console) {

@@ -104,6 +104,7 @@ void add_page_item(tool::Command& root, Session& session) {
           "--raw",
           "write the raw bytes of the key or value to stdout; requires --key-only or --value-only",
           &wanted->raw)
+      .ignores_with("--output,--write-out", "--raw")
       .example("Show the third element of page 17:", "boltctl page-item db 17 2")
       .example("Save a value from an unreachable page to a file:",
                "boltctl page-item db 40 0 --value-only --raw >value")

@@ -297,6 +297,7 @@ void add_pairs(tool::Command& root, Session& session) {
           "bucket, you can give a revision as the key (12, 12_3, 12_3t), or an etcd key to get its "
           "newest revision. In the `lease` bucket, "
           "you can give the lease ID in hexadecimal. Password hashes are shown only with --raw.")
+      .ignores_with("--output,--write-out", "--raw")
       .example("Show what revision 12 wrote:", "boltctl get db key 12")
       .example("Show the consistent index:", "boltctl get db meta consistent_index");
   get->forms.add_to(get_command);

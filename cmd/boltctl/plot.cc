@@ -1,10 +1,10 @@
-
 #include <algorithm>
 
 #include "session.h"
 #include "truss/bolttool/growth.h"
 #include "truss/bolttool/page_map.h"
 #include "truss/bolttool/svg.h"
+#include "truss/tool/seconds_option.h"
 #include "truss/waltool/output_path.h"
 
 // plot: a map of the file, page by page from the top left, as an SVG picture.
@@ -85,22 +85,27 @@ void add_plot(tool::Command& root, Session& session) {
       root.command("plot", "draw a map of the file: live data, history, overflow, free pages");
   command
       .describe(
-          "Draws the pages of the file as an SVG image, in order from the top left. With --follow, "
+          "Draws the pages of the file as an SVG image, in order from the top left. With "
+          "--duration, "
           "the command instead charts file size, used pages and free pages over time. That mode "
           "takes no lock, so it works on a running member. To chart a synthetic workload, use "
-          "`boltctl bench --svg`.")
+          "`boltctl bench --plot`.")
       .argument("FILE", "bolt file or data directory", &wanted->file, tool::Hint::kFile)
       .option("--to", "FILE", "write the SVG image to this file instead of stdout", &wanted->to,
               tool::Hint::kFile)
-      .option(
-          "--follow", "SECONDS",
-          "watch the file for this many seconds and chart its growth, instead of drawing its pages",
-          &wanted->follow)
+      .add(tool::seconds_option("--duration,--follow",
+                                "watch the file for this long, such as 10m, and chart its growth "
+                                "instead of drawing its pages",
+                                &wanted->follow))
+      .ignores_with("--state", "--duration")
+      .ignores_without("--force", "--to")
+      .ignores("--output,--write-out", "on an SVG image")
       .flag("--force", "overwrite the output file (--to) if it already exists", &wanted->force)
       .example("See where the free space is:", "boltctl plot db --to db.svg")
       .example("Chart the growth of a member's database over ten minutes:",
-               "boltctl plot /var/lib/etcd/default --follow 600 --to growth.svg")
+               "boltctl plot /var/lib/etcd/default --duration 10m --to growth.svg")
       .run([&session, wanted](tool::Console& console) {
+        if (wanted->to == "-") wanted->to.clear();
         return run_plot(session, *wanted, console);
       });
   add_state_option(command, &wanted->slot);

@@ -148,11 +148,11 @@ void add_scan(tool::Command& root, Session& session) {
       .argument("FILE", "bolt file or data directory", &wanted->file, tool::Hint::kFile)
       .option("--from", "REV", "show only changes made at this etcd revision or later",
               &wanted->from)
-      .option("--key", "PREFIX", "show only changes to etcd keys that start with this prefix",
-              &wanted->key)
+      .option("--prefix,--key", "PREFIX",
+              "show only changes to etcd keys that start with this prefix", &wanted->key)
       .flag("--redact", tool::kRedactHelp, &wanted->redact)
       .example("Find out whether a deleted key is still in the file:",
-               "boltctl scan db --key /registry/secrets/default/")
+               "boltctl scan db --prefix /registry/secrets/default/")
       .example("Show the last revisions of a database that makes etcd panic:",
                "boltctl scan db --from 4700")
       .run([&session, wanted](tool::Console& console) {

@@ -1,5 +1,3 @@
-
-
 #include "session.h"
 #include "truss/bolttool/space_usage.h"
 #include "truss/bolttool/typed_names.h"
@@ -122,9 +120,11 @@ void add_top(tool::Command& root, Session& session) {
               "maximum number of rows to show, or 0 for all; the remaining rows are summed in one "
               "extra row",
               &wanted->rows)
+      .ignores("--depth", "without --by prefix", [wanted] { return wanted->by != "prefix"; })
+      .ignores("--limit", "with --by age", [wanted] { return wanted->by == "age"; })
       .example("See which resource types use the most space in a Kubernetes database:",
                "boltctl top db --depth 2")
-      .example("Find the most frequently written keys:", "boltctl top db --by versions --rows 10")
+      .example("Find the most frequently written keys:", "boltctl top db --by versions --limit 10")
       .example("Inspect a running member:", "boltctl top /var/lib/etcd/default --by versions")
       .run([&session, wanted](tool::Console& console) {
         auto code = run_top(session, *wanted, console);

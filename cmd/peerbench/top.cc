@@ -112,6 +112,9 @@ void add_top(tool::Command& root, Session& session) {
             &options.limit, {1, top::kMaxEntries});
   options.member.add_to(command);
   if (session.environment.variables) options.member.take(session.environment.variables);
+  command.ignores_with("--interval", "--once");
+  command.ignores("--period,--limit", "with -o json, which has all periods and rows",
+                  [&session] { return session.json(); });
   command.example("Watch a cluster that requires client certificates:",
                   "peerbench top --endpoints https://10.0.0.1:2379 --cacert ca.crt --cert "
                   "admin.crt --key admin.key");

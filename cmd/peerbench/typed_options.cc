@@ -18,8 +18,11 @@ void add_duration(tool::Command& command, const std::string& names, const std::s
                   Duration* to) {
   command.parsed(
       names, "TIME", help,
-      [to](const std::string& text) -> Result<> {
-        TRUSS_ASSIGN(*to, parse_duration(text));
+      [to, names](const std::string& text) -> Result<> {
+        // In every tool, a --duration without a unit means seconds.
+        const bool seconds =
+            names == "--duration" && text.find_first_not_of("0123456789") == std::string::npos;
+        TRUSS_ASSIGN(*to, parse_duration(seconds ? text + "s" : text));
         return {};
       },
       duration_text(*to));

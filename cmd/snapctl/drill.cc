@@ -158,6 +158,8 @@ Holder add_drill_command(tool::Command& root, Session& session) {
   args->place.add_keys_to(command);
   command.add(args->place.scratch_option());
   command
+      .ignores("--output,--write-out", "with `table`, because the result is not a table",
+               [&session] { return session.format() == tool::Format::kTable; })
       .example("Run a nightly drill and export its result:",
                "snapctl drill /mnt/backup/etcd --max-age 10m --metrics "
                "/var/lib/prometheus/node-exporter/drill.prom")

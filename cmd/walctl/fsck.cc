@@ -240,6 +240,8 @@ void add_fsck(tool::Command& root, Session& session) {
       .exit_code(13,
                  "UNKNOWN: the files do not show whether data is lost, or the database, WAL and "
                  ".snap files do not belong together")
+      .ignores("--output,--write-out", "with `table`, because the verdict is not a table",
+               [&session] { return session.format() == tool::Format::kTable; })
       .example("Check a member that does not start:", "walctl fsck /var/lib/etcd/default")
       .example("Get the verdict in a script:", "walctl fsck -o json DIR | jq -r .verdict")
       .run([&session, dir](tool::Console& console) {

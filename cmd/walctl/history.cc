@@ -13,6 +13,7 @@
 #include "truss/tool/exit_code.h"
 #include "truss/tool/progress.h"
 #include "truss/tool/report.h"
+#include "truss/tool/seconds_option.h"
 #include "truss/waltool/key_history.h"
 #include "truss/waltool/revisions.h"
 #include "truss/waltool/write_totals.h"
@@ -264,7 +265,7 @@ void add_history(tool::Command& root, Session& session) {
   log_command
       .argument("DIR", "data directory, member directory or WAL directory", &options->dir,
                 tool::Hint::kFolder)
-      .option("--key", "PREFIX",
+      .option("--prefix,--key", "PREFIX",
               "print only entries that affect keys starting with PREFIX (default all keys)",
               &options->key)
       .option("--from", "REV",
@@ -279,9 +280,9 @@ void add_history(tool::Command& root, Session& session) {
             &options->follow)
       .flag("--redact", tool::kRedactHelp, &options->redact)
       .example("Show the writes under a prefix:",
-               "walctl log --key /registry/leases/ /var/lib/etcd/default")
+               "walctl log --prefix /registry/leases/ /var/lib/etcd/default")
       .example("Follow writes as they happen:",
-               "walctl log -f --key /registry/ -o json /var/lib/etcd/default")
+               "walctl log -f --prefix /registry/ -o json /var/lib/etcd/default")
       .run([&session, options](tool::Console& console) {
         return session.run(console, [&] { return log(session, *options, console); });
       });
@@ -312,7 +313,8 @@ void add_history(tool::Command& root, Session& session) {
   auto most = std::make_shared<TopOptions>();
   root.command("top", "summarize past or live writes by prefix, key, operation or user")
       .describe(
-          "By default, top summarizes the whole WAL. With --for, it watches a running member and "
+          "By default, top summarizes the whole WAL. With --duration, it watches a running member "
+          "and "
           "counts "
           "only new writes. The USERS column lists the users who sent the requests; it is empty "
           "unless authentication is enabled.")
@@ -321,14 +323,15 @@ void add_history(tool::Command& root, Session& session) {
       .choice("--by", "WHAT", "group the writes by this attribute", &most->by,
               {"prefix", "key", "operation", "user"})
       .option("-n,--limit", "N", "print at most N rows", &most->limit)
-      .option("--for", "SECONDS",
-              "watch a running member for this many seconds and count only new writes; the "
-              "default, 0, summarizes the writes that are already in the WAL",
-              &most->seconds)
+      .add(tool::seconds_option(
+          "--duration",
+          "watch a running member for this long, such as 10s, and count only new writes (default: "
+          "summarize the writes that are already in the WAL)",
+          &most->seconds))
       .example("Show the ten prefixes with the most bytes written:",
                "walctl top -n 10 /var/lib/etcd/default")
       .example("Show which keys are written in the next ten seconds:",
-               "walctl top --for 10 --by key /var/lib/etcd/default")
+               "walctl top --duration 10s --by key /var/lib/etcd/default")
       .run([&session, most](tool::Console& console) {
         return session.run(console, [&] { return top(session, *most, console); });
       });

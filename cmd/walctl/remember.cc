@@ -175,10 +175,11 @@ void add_remember(tool::Command& root, Session& session) {
           "member "
           "cannot start until you run --undo.")
       .argument("DIR", "data directory of a stopped member", &options->dir, tool::Hint::kFolder)
-      .option("--members", "NAME=URL,...", "names and peer URLs of all members of the new cluster",
-              &options->members)
+      .option("--initial-cluster,--members", "NAME=URL,...",
+              "names and peer URLs of all members of the new cluster", &options->members)
       .option("--name", "NAME",
-              "name of the member that will use this data directory; required if --members lists "
+              "name of the member that will use this data directory; required if --initial-cluster "
+              "lists "
               "more than one member",
               &options->name)
       .option("--cluster-token", "TEXT",
@@ -202,12 +203,17 @@ void add_remember(tool::Command& root, Session& session) {
             "print the steps of the membership change without changing any file; cannot "
             "be combined with --undo",
             &options->dry_run)
+      .ignores_with(
+          "--initial-cluster,--name,--initial-cluster-token,--bump-revision,--mark-compacted",
+          "--undo")
       .example("Recover as a single-member cluster:",
-               "walctl remember --members s1=http://10.0.0.1:2380 /var/lib/etcd/s1 --bump-revision "
+               "walctl remember --initial-cluster s1=http://10.0.0.1:2380 /var/lib/etcd/s1 "
+               "--bump-revision "
                "1000000000 --mark-compacted")
-      .example("Make this copy the second of three members:",
-               "walctl remember --members s1=http://a:2380,s2=http://b:2380,s3=http://c:2380 "
-               "--name s2 /var/lib/etcd/s2 --bump-revision 1000000000 --mark-compacted")
+      .example(
+          "Make this copy the second of three members:",
+          "walctl remember --initial-cluster s1=http://a:2380,s2=http://b:2380,s3=http://c:2380 "
+          "--name s2 /var/lib/etcd/s2 --bump-revision 1000000000 --mark-compacted")
       .example("Undo the change before any member has started:",
                "walctl remember --undo /var/lib/etcd/s1/member/remember.undo /var/lib/etcd/s1")
       .run([&session, options](tool::Console& console) {

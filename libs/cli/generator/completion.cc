@@ -62,7 +62,8 @@ std::string fish_action(const Option& option) {
 std::string bash_words(const std::vector<Located>& all, const Located& located) {
   std::string out;
   for (const auto& sub : located.command->commands()) out += sub->name() + " ";
-  for (const Option* option : options_of(all, located)) out += "--" + option->long_name() + " ";
+  for (const Option* option : options_of(all, located))
+    for (const std::string& spelling : option->long_names()) out += spelling + " ";
   return out + "--help";
 }
 
@@ -130,8 +131,9 @@ std::string zsh_completion(const Command& root) {
     out += "'" + located.words() + "')\n  _arguments \\\n";
     for (const Option* option : options_of(all, located)) {
       const bool value = !option->value_name.empty();
-      out += "    '--" + option->long_name() + (value ? "=" : "") + "[" + zsh_text(option->help) +
-             "]" + (value ? zsh_action(option->hint, option->choices) : "") + "' \\\n";
+      for (const std::string& spelling : option->long_names())
+        out += "    '" + spelling + (value ? "=" : "") + "[" + zsh_text(option->help) + "]" +
+               (value ? zsh_action(option->hint, option->choices) : "") + "' \\\n";
     }
     if (!located.command->commands().empty()) {
       out += "    '1:command:((";
@@ -158,9 +160,10 @@ std::string fish_completion(const Command& root) {
       out += "complete -c " + name + (top ? " -n __fish_use_subcommand" : condition) + " -a " +
              sub->name() + " -d '" + fish_text(sub->summary()) + "'\n";
     for (const Option& option : located.command->options()) {
-      out += "complete -c " + name + condition + " -l " + option.long_name() +
-             (option.short_name().empty() ? "" : " -s " + option.short_name()) +
-             fish_action(option) + " -d '" + fish_text(option.help) + "'\n";
+      for (const std::string& spelling : option.long_names())
+        out += "complete -c " + name + condition + " -l " + spelling.substr(2) +
+               (option.short_name().empty() ? "" : " -s " + option.short_name()) +
+               fish_action(option) + " -d '" + fish_text(option.help) + "'\n";
     }
     if (!top && word_hint(*located.command) != Hint::kNone) {
       out += "complete -c " + name + condition +
