@@ -21,6 +21,7 @@ bolt_test(bolt
     tx_test.cc
     write_back_test.cc
     unused_space_test.cc
+    live_check_test.cc
   LINK bolt common_testing truss_test_support absl::btree absl::flat_hash_map)
 
 bolt_test(bolt_property

@@ -1,0 +1,31 @@
+"""Reads the commands, options and examples of the four tools from their --help."""
+import functools
+import re
+
+from harness import BIN, run
+
+TOOLS = ("walctl", "snapctl", "boltctl", "peerbench")
+
+
+def section(page, title):
+    found = re.search(rf"^{title}\n((?: .*\n)+)", page, re.MULTILINE)
+    return found[1] if found else ""
+
+
+@functools.cache
+def pages():
+    """Returns the help of every command, by names such as `boltctl surgery copy-page`."""
+    found, waiting = {}, [[tool] for tool in TOOLS]
+    for words in waiting:
+        page = found[" ".join(words)] = run(BIN / words[0], *words[1:], "--help").out
+        waiting += [[*words, name] for name in re.findall(r"^  (\S+)", section(page, "COMMANDS"), re.MULTILINE)]
+    return found
+
+
+def examples():
+    return sorted({line for page in pages().values() for line in re.findall(r"^    (.*)", section(page, "EXAMPLES"), re.MULTILINE)})
+
+
+def options(page):
+    """Returns the name of the value of each listed option. It is empty for a flag."""
+    return dict(re.findall(r"^  (?:-\w, )?(--[\w-]+)(?: (\S+))?", page, re.MULTILINE))

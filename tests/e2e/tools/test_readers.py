@@ -1,0 +1,62 @@
+"""Commands that only read never keep a member from starting, and print nothing that a starting member has overwritten."""
+import subprocess
+
+import pytest
+
+from e2e.backup.archive import compact, transact
+from e2e.repair.directories import QUICK
+from harness import BIN, ETCD, boltctl, run, snapctl, truss
+
+
+def fill(member, value):
+    for batch in range(10):
+        revision = transact(member, {f"/app/{batch}/{number:0300}": value * 300 for number in range(100)})
+    return revision
+
+
+@pytest.mark.parametrize("kind", [ETCD, truss("3.4")], ids=str)
+def test_a_member_starts_and_reuses_pages_while_readers_wait_in_a_pager(lab, kind):
+    member = lab.member(kind, *QUICK)
+    snapctl("save", empty := lab.dir / "empty.db", "--endpoints", member.endpoint)
+    fill(member, "x")
+    member.stop()
+    commands = [["boltctl", "dump", member.data, "key"], ["boltctl", "scan", member.data], ["snapctl", "extract", member.data],
+                ["snapctl", "history", member.data], ["snapctl", "diff", empty, member.data, "--values"], ["snapctl", "cut", member.data, "-"]]
+    expected = [run(BIN / tool, *words, code=None).out.encode(errors="surrogateescape") for tool, *words in commands]
+    readers = [lab.spawn(BIN / tool, *words, stdout=subprocess.PIPE) for tool, *words in commands]
+    for reader in readers:
+        reader.child.stdout.peek(1)
+    member.start()
+    for value in "yzw":
+        compact(member, fill(member, value))
+    member.stop()
+    for reader, complete in zip(readers, expected):
+        with reader.child.stdout as pipe:
+            assert complete.startswith(pipe.read()), reader.command
+        assert reader.wait() > 0 and ("changed while" in reader.log or "truncated the file" in reader.log), reader.command
+
+
+def test_no_reader_locks_a_file_of_the_member_even_briefly(lab):
+    member = lab.member(truss("3.6"), *QUICK)
+    member.put("key", "value")
+    member.stop()
+    readers = {
+        "walctl": ["info DIR", "verify DIR", "dump DIR", "log DIR --from 2", "history DIR key", "top DIR", "fsck DIR", "survey DIR", "repair DIR -n",
+                   "remember DIR -n --members a=http://127.0.0.1:1", "migrate DIR -n --target-version 3.6"],
+        "snapctl": ["status DIR", "verify DIR", "hashkv DIR", "diff DIR DIR", "cut DIR cut.db", "restore DIR --data-dir restored"],
+        "boltctl": ["check DIR", "info DIR", "top DIR", "plot DIR", "compact DIR --to small.db", "compact DIR --in-place --dry-run",
+                    "salvage DIR --to salvaged.db", "salvage DIR --dry-run", "surgery revert-meta DIR --in-place --dry-run"]}
+    script = "\n".join(f"{BIN / tool} {words.replace('DIR', str(member.data))}" for tool, commands in readers.items() for words in commands)
+    trace = lab.dir / "trace"
+    run("strace", "-fy", "--seccomp-bpf", "-o", trace, "-e", "trace=flock,fcntl", "sh", "-ec", script, cwd=lab.dir,
+        env={"ASAN_OPTIONS": "detect_leaks=0"})
+    locks = [line for line in trace.read_text().splitlines() if "flock(" in line or "SETLK" in line]
+    assert locks and [line for line in locks if any(f"<{path}>" in line for path in (member.db, *member.wal_files))] == []
+
+
+def test_verify_leads_to_a_check_of_the_running_member_that_writes_nothing(lab):
+    member = lab.member(ETCD, *QUICK)
+    files = sorted(member.db.parent.iterdir())
+    assert f"next: boltctl check {member.data}" in snapctl("verify", member.data, code=5).err
+    assert boltctl("check", member.data).lines == ["OK"]
+    assert sorted(member.db.parent.iterdir()) == files
