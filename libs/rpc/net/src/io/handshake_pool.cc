@@ -1,18 +1,10 @@
 #include "io/handshake_pool.h"
 
-#include <algorithm>
-#include <chrono>
 #include <functional>
 #include <system_error>
 #include <utility>
 
 namespace truss::net {
-namespace {
-
-/// A thread waits this long for another step before it exits.
-constexpr auto kHandshakeThreadIdleTime = std::chrono::milliseconds(100);
-
-}  // namespace
 
 void HandshakePool::run(std::string_view host, Task step) {
   std::unique_lock lock(mutex_);
@@ -26,22 +18,20 @@ void HandshakePool::run(std::string_view host, Task step) {
 
 /// Starts a thread if all are busy. Returns false if no thread runs.
 bool HandshakePool::provide_thread() {
-  const auto unused = std::ranges::find(slots_, false, &Slot::in_use);
-  if (idle_threads_ > steps_.size() || unused == slots_.end()) return true;
+  if (idle_threads_ > steps_.size() || threads_.size() == max_threads_) return true;
   try {
-    unused->thread = Thread("tls-handshake", [this, &slot = *unused] { work(slot); });
-    unused->in_use = true;
+    threads_.emplace_back("tls-handshake", [this] { work(); });
     return true;
   } catch (const std::system_error&) {
-    return std::ranges::any_of(slots_, &Slot::in_use);
+    return !threads_.empty();
   }
 }
 
-void HandshakePool::work(Slot& slot) {
+void HandshakePool::work() {
   std::unique_lock lock(mutex_);
   while (true) {
     ++idle_threads_;
-    changed_.wait_for(lock, kHandshakeThreadIdleTime, [&] { return stopped_ || !steps_.empty(); });
+    changed_.wait(lock, [&] { return stopped_ || !steps_.empty(); });
     --idle_threads_;
     if (steps_.empty()) break;
     Task step = steps_.pop();
@@ -49,7 +39,6 @@ void HandshakePool::work(Slot& slot) {
     std::exchange(step, nullptr)();
     lock.lock();
   }
-  slot.in_use = false;
 }
 
 void HandshakePool::stop() {
@@ -58,7 +47,7 @@ void HandshakePool::stop() {
     stopped_ = true;
   }
   changed_.notify_all();
-  for (Slot& slot : slots_) slot.thread.join();
+  for (Thread& thread : threads_) thread.join();
 }
 
 }  // namespace truss::net

@@ -13,12 +13,12 @@ namespace truss::net {
 
 /// Runs the steps of a server's TLS handshakes, which cost a millisecond or more each, off the
 /// event loops. Client addresses take turns. A connection queues one step at a time, so the limit
-/// on connections bounds the queue. Threads exist only while there are handshakes.
+/// on connections bounds the queue. Threads start when they are first needed.
 ///
 /// Thread: any.
 class HandshakePool {
  public:
-  explicit HandshakePool(std::size_t max_threads) : slots_(max_threads) {}
+  explicit HandshakePool(std::size_t max_threads) : max_threads_(max_threads) {}
   ~HandshakePool() { stop(); }
   HandshakePool(const HandshakePool&) = delete;
   HandshakePool& operator=(const HandshakePool&) = delete;
@@ -30,18 +30,14 @@ class HandshakePool {
   void stop();
 
  private:
-  struct Slot {
-    Thread thread;
-    bool in_use = false;
-  };
-
   bool provide_thread();
-  void work(Slot& slot);
+  void work();
 
+  const std::size_t max_threads_;
   std::mutex mutex_;  // guards all below
   std::condition_variable changed_;
   RoundRobinQueue<Task, 1> steps_;
-  std::vector<Slot> slots_;
+  std::vector<Thread> threads_;
   std::size_t idle_threads_ = 0;
   bool stopped_ = false;
 };
