@@ -8,7 +8,7 @@ truss_library(net
   SOURCES
     src/io/asio_impl.cc
     src/io/block_pool.cc
-    src/tls/byte_stream.cc
+    src/io/socket.cc
     src/grpc/call_state.cc
     src/tls/certificate.cc
     src/tls/certificate_subject.cc
@@ -41,9 +41,9 @@ truss_library(net
     src/http/http_url.cc
     src/http/http2_exchange.cc
     src/http/http2_session.cc
-    src/io/io_pollers.cc
+    src/io/io_turns.cc
     src/io/io_thread.cc
-    src/io/socket_set.cc
+    src/io/standby.cc
     src/io/listener.cc
     src/grpc/message_series.cc
     src/grpc/ping_policy.cc

@@ -10,11 +10,12 @@
 #include <vector>
 
 #include "io/io_thread_impl.h"
+#include "io/socket.h"
 #include "seeded_threads.h"
 #include "truss/common/random.h"
 
-/// The thread pool, its executors and the pollers, under many interleavings. Only one thread runs
-/// at a time, so the tests need no locks.
+/// The thread pool, its executors and the event loops, under many interleavings. Only one thread
+/// runs at a time, so the tests need no locks.
 namespace truss::seeded_threads {
 namespace {
 
@@ -44,11 +45,12 @@ class Port {
   Port(ThreadRuntime& runtime, const std::string& name)
       : loop_(name, runtime.clock(), &runtime.turns()) {
     REQUIRE(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends_.data()) == 0);
+    socket_.assign({AF_UNIX, 0}, ends_[0]);
     loop_.post([this] { receive(); });
   }
   ~Port() {
     loop_.stop();
-    for (const int end : ends_) ::close(end);
+    ::close(ends_[1]);
   }
 
   Executor& loop() { return loop_; }
@@ -64,12 +66,13 @@ class Port {
       in_flight_.pop_front();
       task();
     }
-    loop_.impl().sockets().await_read(ends_[0], net::make_waiter([this] { receive(); }), true);
+    socket_.async_wait(net::Socket::wait_read, [this](std::error_code) { receive(); });
   }
 
   std::array<int, 2> ends_{};
   std::deque<Task> in_flight_;
   net::IoThread loop_;
+  net::Socket socket_{loop_.impl().executor()};
 };
 
 /// Executors of every kind that a member has. Messages travel between them at random, and every

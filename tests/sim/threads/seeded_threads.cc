@@ -24,6 +24,8 @@ namespace truss::seeded_threads {
 namespace {
 
 constexpr MonoTime kNoDeadline = MonoTime::max();
+/// Asio wakes up every five minutes, so time continues even in a deadlock.
+constexpr MonoTime kDeadlockTime{std::chrono::hours(12)};
 
 struct ManagedThread {
   /// Weights differ widely, so that some schedules starve a thread for long.
@@ -96,7 +98,7 @@ ManagedThread& choose_thread() {
       schedule->hash = schedule->hash * 1'000'003 + total_weight * 131 + chosen->weight;
       return *chosen;
     }
-    TRUSS_CHECK(next != kNoDeadline, "deadlock with seed " + std::to_string(schedule->seed));
+    TRUSS_CHECK(next < kDeadlockTime, "deadlock with seed " + std::to_string(schedule->seed));
     schedule->now = next;
   }
 }
@@ -272,6 +274,11 @@ int epoll_wait(int epoll, epoll_event* events, int capacity, int timeout_ms) {
   }
 }
 
+int ppoll(pollfd* descriptors, nfds_t count, const timespec*, const sigset_t*) {
+  seeded::block([=] { return ::poll(descriptors, count, 0) > 0; });
+  return 1;
+}
+
 int timerfd_create(clockid_t, int) noexcept {
   const int fd = ::eventfd(0, EFD_NONBLOCK);
   seeded::VirtualAlarm& alarm = seeded::schedule->alarms[fd];
@@ -281,9 +288,12 @@ int timerfd_create(clockid_t, int) noexcept {
 }
 
 int timerfd_settime(int fd, int, const itimerspec* time, itimerspec*) noexcept {
+  seeded::pause();
   eventfd_t expirations = 0;
   (void)::eventfd_read(fd, &expirations);  // Setting a timerfd also discards these.
-  seeded::schedule->alarms[fd].due = seeded::schedule->now + seeded::duration_of(time->it_value);
+  const truss::Duration delay = seeded::duration_of(time->it_value);
+  seeded::schedule->alarms[fd].due =
+      delay.count() == 0 ? seeded::kNoDeadline : seeded::schedule->now + delay;
   return 0;
 }
 

@@ -3,7 +3,6 @@
 #include <absl/container/flat_hash_map.h>
 #include <absl/container/flat_hash_set.h>
 #include <sys/resource.h>
-#include <unistd.h>
 
 #include <atomic>
 #include <condition_variable>
@@ -29,9 +28,9 @@ namespace {
 /// etcd's, of every TLS port.
 constexpr Duration kTlsHandshakeTimeout = std::chrono::seconds(10);
 
-std::unique_ptr<ByteStream> open_stream(int fd, const ListenAddress& port) {
-  if (port.tls && port.plain_too) return std::make_unique<EitherStream>(port.tls(), fd);
-  std::unique_ptr<ByteStream> stream = std::make_unique<SocketStream>(fd);
+std::unique_ptr<ByteStream> open_stream(Socket& socket, const ListenAddress& port) {
+  if (port.tls && port.plain_too) return std::make_unique<EitherStream>(port.tls(), socket);
+  std::unique_ptr<ByteStream> stream = std::make_unique<SocketStream>(socket);
   if (port.tls) stream = std::make_unique<TlsStream>(port.tls(), std::move(stream));
   return stream;
 }
@@ -87,12 +86,10 @@ struct Worker {
   std::shared_ptr<const Dismissal> dismissal;  ///< net thread only
   std::unique_ptr<IoThread> own;  ///< null: somebody else's; joined before the rest goes
   IoThread& thread;
-  const std::shared_ptr<BusyConnections> busy =
-      std::make_shared<BusyConnections>(thread.impl().sockets());
+  const std::shared_ptr<BusyConnections> busy = std::make_shared<BusyConnections>(thread.impl());
 };
 
 struct Port {
-  BoundSocket socket;
   ListenAddress asked;
   std::shared_ptr<Listener> listener;  ///< first worker's thread
 };
@@ -108,8 +105,11 @@ struct Server::Impl {
         turns(server_turns) {}
 
   using Asked = std::shared_ptr<const ListenAddress>;
-  void accepted(int fd, const Asked& port);
-  void adopt(Worker& worker, int fd, const Asked& port, std::unique_ptr<ByteStream> stream);
+  /// Starts event loops until there are `count`, unless the server uses a shared one.
+  void provide_workers(std::size_t count);
+  void accepted(Socket socket, const Asked& port);
+  void adopt(Worker& worker, SocketPtr socket, const Asked& port,
+             std::unique_ptr<ByteStream> stream);
   /// What a port with TLS makes sure of before a client's first byte.
   void guard(ConnectionHooks& hooks, const Asked& port, const std::string& peer);
   ConnectionHooks::Choice choose(Worker& worker, Protocols protocols, RemoteEnd remote,
@@ -133,8 +133,8 @@ struct Server::Impl {
   ServiceTable table;
   std::shared_ptr<RejectionLog> rejections;  ///< from start() on
   HandshakePool handshakes{std::max<std::size_t>(options.io_threads, 1)};
-  std::vector<Port> ports;
   std::vector<std::unique_ptr<Worker>> workers;
+  std::vector<Port> ports;
   std::size_t next_worker = 0;  ///< first worker's thread
   bool on_network = false;  ///< other hosts can reach one of the ports; constant from start() on
   bool started = false;
@@ -164,26 +164,37 @@ void Server::Impl::run_on(Worker& worker, Body body) {
   done.wait(lock, [&] { return ran; });
 }
 
-void Server::Impl::accepted(int fd, const Asked& port) {
+void Server::Impl::provide_workers(std::size_t count) {
+  if (shared_thread != nullptr && workers.empty()) {
+    workers.push_back(std::make_unique<Worker>(*shared_thread));
+  }
+  for (std::size_t i = workers.size(); i < count && shared_thread == nullptr; ++i) {
+    workers.push_back(std::make_unique<Worker>("net-" + std::to_string(i), clock, turns));
+  }
+}
+
+void Server::Impl::accepted(Socket socket, const Asked& port) {
   if (options.max_connections > 0 && connection_count.load() >= options.max_connections) {
-    ::close(fd);
     return;
   }
-  if (is_reserved(fd, options.reserved_descriptors)) {
-    rejections->add(port->rejection, peer_name(fd),
+  if (is_reserved(socket.native_handle(), options.reserved_descriptors)) {
+    rejections->add(port->rejection, peer_name(socket),
                     {"too many open files",
                      "the remaining file descriptors are reserved; close idle connections, or "
                      "raise the limit (ulimit -n, LimitNOFILE=)"});
-    ::close(fd);
     return;
   }
-  connection_count.fetch_add(1);
   Worker& worker = *workers[next_worker++ % workers.size()];
-  std::unique_ptr<ByteStream> stream = open_stream(fd, *port);
-  if (worker.thread.is_current()) return adopt(worker, fd, port, std::move(stream));
-  worker.thread.post([this, &worker, fd, port, stream = std::move(stream)]() mutable {
-    adopt(worker, fd, port, std::move(stream));
-  });
+  std::error_code error;
+  SocketPtr moved = move_to_loop(std::move(socket), worker.thread.impl().executor(), error);
+  if (error) return rejections->add(port->rejection, "?", {go_error(error)});
+  connection_count.fetch_add(1);
+  std::unique_ptr<ByteStream> stream = open_stream(*moved, *port);
+  if (worker.thread.is_current()) return adopt(worker, std::move(moved), port, std::move(stream));
+  worker.thread.post(
+      [this, &worker, port, moved = std::move(moved), stream = std::move(stream)]() mutable {
+        adopt(worker, std::move(moved), port, std::move(stream));
+      });
 }
 
 void Server::Impl::guard(ConnectionHooks& hooks, const Asked& port, const std::string& peer) {
@@ -200,7 +211,7 @@ void Server::Impl::guard(ConnectionHooks& hooks, const Asked& port, const std::s
   };
 }
 
-void Server::Impl::adopt(Worker& worker, int fd, const Asked& port,
+void Server::Impl::adopt(Worker& worker, SocketPtr socket, const Asked& port,
                          std::unique_ptr<ByteStream> stream) {
   ConnectionHooks hooks;
   hooks.busy = worker.busy;
@@ -208,8 +219,9 @@ void Server::Impl::adopt(Worker& worker, int fd, const Asked& port,
   if (options.http_read_timeout > Duration::zero()) {
     hooks.first_byte_timeout = std::min(hooks.first_byte_timeout, options.http_read_timeout);
   }
-  if (options.unsent_kernel_bytes > 0) limit_unsent(fd, options.unsent_kernel_bytes);
-  const std::string peer = peer_name(fd);
+  if (options.unsent_kernel_bytes > 0) limit_unsent(*socket, options.unsent_kernel_bytes);
+  const std::string peer = peer_name(*socket);
+  const bool on_loopback = on_network && is_on_loopback(*socket);
   if (port->tls) guard(hooks, port, peer);
   hooks.choose = [this, &worker, protocols = port->protocols, peer](
                      ByteView start, const ByteStream& with, SessionOwner& owner) {
@@ -217,12 +229,12 @@ void Server::Impl::adopt(Worker& worker, int fd, const Asked& port,
                   {peer, with.common_name(), with.secure(), with.certificate_name()},
                   tell_protocol(protocols, start, with), owner);
   };
-  auto connection = std::make_shared<Connection>(worker.thread.impl(), fd, std::move(stream));
+  auto connection =
+      std::make_shared<Connection>(worker.thread.impl(), std::move(socket), std::move(stream));
   hooks.closed = [this, &worker, weak = std::weak_ptr(connection)] { forget(worker, weak.lock()); };
   connection->set_hooks(std::move(hooks));
   worker.connections.insert(connection);
   if (!port->keeps_clients) {
-    const bool on_loopback = on_network && is_on_loopback(fd);
     worker.dismissible.emplace(connection.get(), on_loopback);
     connection->set_dismissal(unless_spared(worker.dismissal, on_loopback));
   }
@@ -266,13 +278,13 @@ void Server::Impl::spread_dismissal() {
 
 void Server::Impl::stop_listening() {
   if (!started) {
-    for (Port& port : ports) ::close(port.socket.fd);
+    for (Port& port : ports) port.listener->close();
   } else {
     run_on(*workers.front(), [this] {
       for (Port& port : ports) port.listener->close();
     });
   }
-  for (const Port& port : ports) remove_closed_socket(port.socket.address);
+  for (const Port& port : ports) port.listener->remove_dead_socket();
   ports.clear();
 }
 
@@ -325,27 +337,22 @@ Result<std::string> Server::listen(const ListenAddress& address) {
   for (Port& port : impl_->ports) {
     if (!is_same_door(port.asked, address)) continue;
     share(port.asked, address);
-    return port.socket.address;
+    return port.listener->address();
   }
-  TRUSS_ASSIGN(BoundSocket bound, bind_and_listen(address.address, address.shares_port));
-  std::string text = bound.address;
-  impl_->on_network |= is_on_network(bound.fd);
-  impl_->ports.push_back({std::move(bound), address, nullptr});
-  return text;
+  impl_->provide_workers(1);
+  const auto listener =
+      std::make_shared<Listener>(impl_->workers.front()->thread.impl(), impl_->logger);
+  TRUSS_TRY(listener->listen(address.address, address.shares_port));
+  impl_->on_network |= listener->is_on_network();
+  impl_->ports.push_back({address, listener});
+  return listener->address();
 }
 
 void Server::start() {
   Impl& impl = *impl_;
   TRUSS_CHECK(!impl.started && !impl.stopped);
   impl.started = true;
-  if (impl.shared_thread != nullptr) {
-    impl.workers.push_back(std::make_unique<Worker>(*impl.shared_thread));
-  }
-  const std::size_t count = std::max<std::size_t>(impl.options.io_threads, 1);
-  for (std::size_t i = 0; i < count && impl.shared_thread == nullptr; ++i) {
-    impl.workers.push_back(
-        std::make_unique<Worker>("net-" + std::to_string(i), impl.clock, impl.turns));
-  }
+  impl.provide_workers(std::max<std::size_t>(impl.options.io_threads, 1));
   {
     const std::lock_guard lock(impl.dismissal_mutex);
     impl.workers_run = true;
@@ -355,12 +362,9 @@ void Server::start() {
       std::make_shared<RejectionLog>(impl.workers.front()->thread.impl(), impl.logger);
   Impl::run_on(*impl.workers.front(), [&impl] {
     for (Port& port : impl.ports) {
-      port.listener = std::make_shared<Listener>(
-          impl.workers.front()->thread.impl(), port.socket.fd, impl.logger,
-          [&impl, asked = std::make_shared<const ListenAddress>(port.asked)](int fd) {
-            impl.accepted(fd, asked);
-          });
-      port.listener->start();
+      const auto asked = std::make_shared<const ListenAddress>(port.asked);
+      port.listener->start(
+          [&impl, asked](Socket socket) { impl.accepted(std::move(socket), asked); });
     }
   });
 }

@@ -13,34 +13,37 @@
 
 #include "io/io_thread_impl.h"
 #include "io/run_and_wait.h"
+#include "io/socket.h"
 
-/// How an IoThread's pollers handle sockets, and the work that follows from them.
+/// How an IoThread's threads handle sockets, and the work that follows from them.
 namespace truss::net {
 namespace {
 
 /// A socket pair. Each byte that is sent calls `on_byte` on the loop.
-class ByteSource final : public SocketWaiter, public std::enable_shared_from_this<ByteSource> {
+class ByteSource final : public std::enable_shared_from_this<ByteSource> {
  public:
   ByteSource(IoThread::Impl& loop, std::function<void()> on_byte)
-      : loop_(loop), on_byte_(std::move(on_byte)) {
+      : socket_(loop.executor()), on_byte_(std::move(on_byte)) {
     REQUIRE(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends_.data()) == 0);
+    socket_.assign({AF_UNIX, 0}, ends_[0]);
   }
-  ~ByteSource() override {
-    for (const int end : ends_) ::close(end);
-  }
+  ~ByteSource() { ::close(ends_[1]); }
   ByteSource(const ByteSource&) = delete;
   ByteSource& operator=(const ByteSource&) = delete;
 
-  void await() { loop_.sockets().await_read(ends_[0], shared_from_this(), true); }
+  void await() {
+    socket_.async_wait(Socket::wait_read,
+                       [self = shared_from_this()](std::error_code) { self->receive(); });
+  }
   void send() { REQUIRE(::write(ends_[1], "x", 1) == 1); }
-  void socket_readable() override {
+
+ private:
+  void receive() {
     for (char byte = 0; ::read(ends_[0], &byte, 1) == 1;) on_byte_();
     await();
   }
-  void socket_writable() override {}
 
- private:
-  IoThread::Impl& loop_;
+  Socket socket_;
   std::function<void()> on_byte_;
   std::array<int, 2> ends_{};
 };
@@ -186,7 +189,27 @@ TEST_CASE("a loop serves its sockets, and can be stopped, while a poller waits f
   recovered.set_value();
 }
 
-TEST_CASE("no event is lost when several pollers and senders run at once") {
+TEST_CASE("a loop's two threads replace each other each time that the disk hangs") {
+  DiskLoop loop;
+  const auto serving_thread = [&] {
+    std::thread::id id;
+    run_and_wait(loop.thread.impl(), [&] { id = std::this_thread::get_id(); });
+    return id;
+  };
+  for (int hang = 0; hang < 4; ++hang) {
+    const auto blocked = std::make_shared<std::promise<std::thread::id>>();
+    std::promise<void> recovered;
+    loop.run_inline([blocked, recovery = recovered.get_future().share()] {
+      blocked->set_value(std::this_thread::get_id());
+      recovery.wait();
+    });
+    const std::thread::id blocked_thread = blocked->get_future().get();
+    CHECK(serving_thread() != blocked_thread);
+    recovered.set_value();
+  }
+}
+
+TEST_CASE("no event is lost when blocking work and several senders run at once") {
   constexpr int kSenders = 4;
   constexpr int kBytesEach = 500;
   DiskLoop loop;

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <asio/io_context.hpp>
 #include <vector>
 
 #include "truss/net/resolver.h"
@@ -8,6 +9,6 @@ namespace truss::net {
 
 /// Sorts addresses by the main rules of RFC 6724: addresses without a route come last, and public
 /// IPv6 addresses precede IPv4 addresses, which precede unique local IPv6 addresses. Sends nothing.
-void sort_addresses(std::vector<NameRecord>& addresses);
+void sort_addresses(asio::io_context& context, std::vector<NameRecord>& addresses);
 
 }  // namespace truss::net

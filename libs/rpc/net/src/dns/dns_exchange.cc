@@ -5,6 +5,7 @@
 #include <netdb.h>
 
 #include <array>
+#include <asio/posix/basic_stream_descriptor.hpp>
 #include <charconv>
 
 #include "dns/address_records.h"
@@ -107,9 +108,26 @@ int set_name_server(ares_channel channel, std::string server) {
 
 }  // namespace
 
-DnsExchange::DnsExchange(const DnsSettings& settings, const std::string& server,
+/// A socket that c-ares owns, and for which Asio only waits.
+struct DnsExchange::WatchedSocket {
+  using Descriptor = asio::posix::basic_stream_descriptor<asio::io_context::executor_type>;
+  struct Interest {
+    bool wanted = false;
+    bool waiting = false;
+  };
+
+  explicit WatchedSocket(asio::io_context& context) : descriptor(context) {}
+  ~WatchedSocket() { descriptor.release(); }
+  Interest& interest(bool write) { return write ? output : input; }
+
+  Descriptor descriptor;
+  Interest input;
+  Interest output;
+};
+
+DnsExchange::DnsExchange(DnsLoop& loop, const DnsSettings& settings, const std::string& server,
                          const std::string& name, RecordType type)
-    : type_(type) {
+    : loop_(loop), type_(type) {
   if (const int status = open(settings, server); status != ARES_SUCCESS) {
     finish(status, nullptr, 0);
     return;
@@ -134,9 +152,14 @@ int DnsExchange::open(const DnsSettings& settings, const std::string& server) {
   options.tries = 1;
   options.ednspsz = kMaxDatagramBytes;
   options.resolvconf_path = no_file.data();
-  const int status = ::ares_init_options(&channel_, &options,
-                                         ARES_OPT_FLAGS | ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES |
-                                             ARES_OPT_EDNSPSZ | ARES_OPT_RESOLVCONF);
+  options.sock_state_cb_data = this;
+  options.sock_state_cb = [](void* self, ares_socket_t descriptor, int read, int write) {
+    static_cast<DnsExchange*>(self)->watch(descriptor, read != 0, write != 0);
+  };
+  const int status =
+      ::ares_init_options(&channel_, &options,
+                          ARES_OPT_FLAGS | ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES | ARES_OPT_EDNSPSZ |
+                              ARES_OPT_RESOLVCONF | ARES_OPT_SOCK_STATE_CB);
   return status == ARES_SUCCESS ? set_name_server(channel_, server) : status;
 }
 
@@ -151,18 +174,35 @@ void DnsExchange::finish(int status, const unsigned char* response, int size) {
   }
 }
 
-void DnsExchange::add_sockets(std::vector<pollfd>& out) const {
-  if (answer_) return;
-  std::array<ares_socket_t, ARES_GETSOCK_MAXNUM> fds{};
-  // The low bits mark the sockets to read, and the high bits mark the sockets to write.
-  const auto bits =
-      static_cast<unsigned>(::ares_getsock(channel_, fds.data(), ARES_GETSOCK_MAXNUM));
-  for (std::size_t i = 0; i < fds.size(); ++i) {
-    pollfd one{fds[i], 0, 0};
-    if ((bits >> i & 1U) != 0) one.events |= POLLIN;
-    if ((bits >> (i + fds.size()) & 1U) != 0) one.events |= POLLOUT;
-    if (one.events != 0) out.push_back(one);
+/// c-ares withdraws both interests before it closes a socket.
+void DnsExchange::watch(ares_socket_t descriptor, bool read, bool write) {
+  if (!read && !write) return void(sockets_.erase(descriptor));
+  std::shared_ptr<WatchedSocket>& socket = sockets_[descriptor];
+  if (socket == nullptr) {
+    socket = std::make_shared<WatchedSocket>(loop_.context);
+    std::error_code ignored;  // The query times out if its socket cannot be watched.
+    socket->descriptor.assign(descriptor, ignored);
   }
+  socket->input.wanted = read;
+  socket->output.wanted = write;
+  await(socket, false);
+  await(socket, true);
+}
+
+void DnsExchange::await(const std::shared_ptr<WatchedSocket>& socket, bool write) {
+  using Descriptor = WatchedSocket::Descriptor;
+  WatchedSocket::Interest& interest = socket->interest(write);
+  if (!interest.wanted || std::exchange(interest.waiting, true)) return;
+  const ares_socket_t fd = socket->descriptor.native_handle();
+  auto ready = [this, &interest, fd, write, weak = std::weak_ptr(socket)](std::error_code error) {
+    if (error || weak.expired()) return;
+    interest.waiting = false;
+    ::ares_process_fd(channel_, write ? ARES_SOCKET_BAD : fd, write ? fd : ARES_SOCKET_BAD);
+    if (const auto still_open = weak.lock()) await(still_open, write);
+    loop_.on_progress();
+  };
+  socket->descriptor.async_wait(write ? Descriptor::wait_write : Descriptor::wait_read,
+                                std::move(ready));
 }
 
 Duration DnsExchange::time_left() const {
@@ -172,15 +212,7 @@ Duration DnsExchange::time_left() const {
 }
 
 void DnsExchange::advance() {
-  if (answer_) return;
-  std::vector<pollfd> all;
-  add_sockets(all);
-  (void)::poll(all.data(), all.size(), 0);
-  for (const pollfd& one : all) {
-    ::ares_process_fd(channel_, (one.revents & ~POLLOUT) != 0 ? one.fd : ARES_SOCKET_BAD,
-                      (one.revents & POLLOUT) != 0 ? one.fd : ARES_SOCKET_BAD);
-  }
-  if (all.empty()) ::ares_process_fd(channel_, ARES_SOCKET_BAD, ARES_SOCKET_BAD);
+  if (!answer_) ::ares_process_fd(channel_, ARES_SOCKET_BAD, ARES_SOCKET_BAD);
 }
 
 }  // namespace truss::net

@@ -21,10 +21,6 @@ bool DnsQuestion::has_attempts_left() const {
          settings_.servers.size() * static_cast<std::size_t>(settings_.attempts);
 }
 
-void DnsQuestion::add_sockets(std::vector<pollfd>& out) const {
-  for (const DnsExchange& exchange : exchanges_) exchange.add_sockets(out);
-}
-
 Duration DnsQuestion::time_until_due(MonoTime now) const {
   if (exchanges_.empty()) return kLookupLimit;
   Duration time = has_attempts_left() ? next_attempt_ - now : kLookupLimit;
@@ -39,7 +35,7 @@ void DnsQuestion::advance(MonoTime now) {
   while (has_attempts_left() && conclusive() == exchanges_.end() &&
          (exchanges_.empty() || has_ended(exchanges_.back()) || now >= next_attempt_)) {
     const std::string& server = settings_.servers[exchanges_.size() % settings_.servers.size()];
-    exchanges_.emplace_back(settings_, server, name_, type_);
+    exchanges_.emplace_back(loop_, settings_, server, name_, type_);
     next_attempt_ = now + kNameServerHeadStart;
   }
   if (conclusive() != exchanges_.end()) {

@@ -15,11 +15,10 @@ namespace truss::net {
 class DnsQuestion {
  public:
   /// `settings` must outlive the question. Nothing is sent before advance().
-  DnsQuestion(const DnsSettings& settings, std::string name, RecordType type)
-      : settings_(settings), name_(std::move(name)), type_(type) {}
+  DnsQuestion(DnsLoop& loop, const DnsSettings& settings, std::string name, RecordType type)
+      : loop_(loop), settings_(settings), name_(std::move(name)), type_(type) {}
 
   const std::optional<NameRecords>& answer() const { return answer_; }
-  void add_sockets(std::vector<pollfd>& out) const;
   /// Returns the longest time that may pass before the next advance().
   Duration time_until_due(MonoTime now) const;
   void advance(MonoTime now);
@@ -27,6 +26,7 @@ class DnsQuestion {
  private:
   bool has_attempts_left() const;
 
+  DnsLoop& loop_;
   const DnsSettings& settings_;
   const std::string name_;
   const RecordType type_;

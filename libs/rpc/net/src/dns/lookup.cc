@@ -32,8 +32,8 @@ std::string reverse_lookup_name(const std::string& address) {
 
 }  // namespace
 
-Lookup::Lookup(LookupKind kind, std::string name, NameSettings settings)
-    : kind_(kind), name_(std::move(name)), settings_(std::move(settings)) {
+Lookup::Lookup(DnsLoop& loop, LookupKind kind, std::string name, NameSettings settings)
+    : loop_(loop), kind_(kind), name_(std::move(name)), settings_(std::move(settings)) {
   if (settings_.sources.front() == NameSource::kHostsFile) {
     if (auto records = search_hosts_file(); !records.empty()) {
       finish(std::move(records));
@@ -68,7 +68,7 @@ void Lookup::advance(MonoTime now) {
 
 void Lookup::ask_next_name() {
   const auto ask = [this](RecordType type) {
-    questions_.emplace_back(settings_.dns, names_.front(), type);
+    questions_.emplace_back(loop_, settings_.dns, names_.front(), type);
   };
   if (kind_ == LookupKind::kNames) return ask(RecordType::kPtr);
   if (kind_ == LookupKind::kServices) return ask(RecordType::kSrv);
@@ -106,7 +106,7 @@ void Lookup::finish(std::vector<NameRecord> records) {
   if (kind_ == LookupKind::kAddresses) {
     // Resolve localhost even without /etc/hosts, so that the default URLs work (RFC 6761).
     if (records.empty() && unrooted(name_) == "localhost") records.push_back({"127.0.0.1"});
-    sort_addresses(records);
+    sort_addresses(loop_.context, records);
   }
   if (records.empty()) {
     answer_.emplace(
@@ -114,10 +114,6 @@ void Lookup::finish(std::vector<NameRecord> records) {
   } else {
     answer_.emplace(std::move(records));
   }
-}
-
-void Lookup::add_sockets(std::vector<pollfd>& out) const {
-  for (const DnsQuestion& question : questions_) question.add_sockets(out);
 }
 
 Duration Lookup::time_until_due(MonoTime now) const {

@@ -16,18 +16,16 @@ namespace truss::net {
 class Lookup {
  public:
   /// Nothing is sent before advance().
-  Lookup(LookupKind kind, std::string name, NameSettings settings);
+  Lookup(DnsLoop& loop, LookupKind kind, std::string name, NameSettings settings);
   Lookup(const Lookup&) = delete;
   Lookup& operator=(const Lookup&) = delete;
 
   /// Returns the result, or nullopt while the lookup is pending. Call the other methods only while
   /// it is pending.
   const std::optional<NameRecords>& answer() const { return answer_; }
-  /// Appends the sockets that the lookup is waiting on.
-  void add_sockets(std::vector<pollfd>& out) const;
   /// Returns the longest time that may pass before the next advance().
   Duration time_until_due(MonoTime now) const;
-  /// Reads any responses, and sends the queries that are due.
+  /// Evaluates any responses, and sends the queries that are due.
   void advance(MonoTime now);
 
  private:
@@ -37,6 +35,7 @@ class Lookup {
   std::vector<NameRecord> take_records();
   void finish(std::vector<NameRecord> records);
 
+  DnsLoop& loop_;
   const LookupKind kind_;
   const std::string name_;
   const NameSettings settings_;

@@ -1,11 +1,11 @@
 #include "truss/net/resolver.h"
 
 #include <arpa/inet.h>
-#include <sys/eventfd.h>
-#include <unistd.h>
 
 #include <algorithm>
-#include <cerrno>
+#include <asio/basic_waitable_timer.hpp>
+#include <asio/executor_work_guard.hpp>
+#include <asio/post.hpp>
 #include <future>
 #include <map>
 #include <mutex>
@@ -18,9 +18,6 @@
 
 namespace truss::net {
 namespace {
-
-/// The resolver's thread exits after this long without a lookup.
-constexpr Duration kResolverIdleTime = std::chrono::seconds(2);
 
 /// Returns the canonical form of `host` if it is an IP address, including short forms such as `0`
 /// and `127.1`.
@@ -42,12 +39,16 @@ Unexpected lookup_canceled(const std::string& name) {
 
 class Resolver::Impl {
  public:
-  explicit Impl(std::string name_servers) : name_servers_(std::move(name_servers)) {}
+  explicit Impl(std::string name_servers) : name_servers_(std::move(name_servers)) {
+    loop_.on_progress = [this] { advance_all(); };
+  }
 
   void ask(LookupKind kind, const std::string& name, Duration limit, Done done);
   void stop();
 
  private:
+  using Timer = asio::basic_waitable_timer<MonoTime::clock, asio::wait_traits<MonoTime::clock>,
+                                           asio::io_context::executor_type>;
   using Query = std::pair<LookupKind, std::string>;
   /// A pending lookup. It continues after its callers time out, so that their next attempt can use
   /// a slow server's response.
@@ -55,30 +56,24 @@ class Resolver::Impl {
     std::unique_ptr<Lookup> lookup;
     std::multimap<MonoTime, Done> callers;  ///< ordered by deadline
   };
-  struct Asked {
-    Query query;
-    MonoTime deadline;
-    Done done;
-  };
 
   Result<> start_thread(const std::string& name);
   void run();
-  bool take_queries();
+  void advance_all();
   bool advance(const Query& query, Open& open);
   NameSettings current_settings();
-  void sleep();
+  void set_timer();
 
   const std::string name_servers_;
-  SystemClock clock_;           ///< c-ares always uses the system clock
+  SystemClock clock_;  ///< c-ares always uses the system clock
+  DnsLoop loop_;
+  std::optional<Timer> timer_;  ///< created with the thread, because it needs descriptors
   std::map<Query, Open> open_;  ///< accessed only by the resolver's thread
   std::size_t rotations_ = 0;   ///< likewise
-  MonoTime last_busy_;          ///< likewise
 
   std::mutex mutex_;  ///< guards the members below
-  std::vector<Asked> asked_;
   bool stopped_ = false;
   bool thread_runs_ = false;
-  int wake_ = -1;  ///< constant while the thread runs
   Thread thread_;
 };
 
@@ -88,19 +83,23 @@ void Resolver::Impl::ask(LookupKind kind, const std::string& name, Duration limi
     lock.unlock();
     return done(Unexpected(runs.error()));
   }
-  asked_.push_back({{kind, name}, clock_.now() + limit, std::move(done)});
-  (void)::eventfd_write(wake_, 1);
+  asio::post(loop_.context, [this, query = Query(kind, name), deadline = clock_.now() + limit,
+                             caller = std::move(done)]() mutable {
+    open_[query].callers.emplace(deadline, std::move(caller));
+    advance_all();
+  });
 }
 
 Result<> Resolver::Impl::start_thread(const std::string& name) {
   if (stopped_) return lookup_canceled(name);
   if (thread_runs_) return {};
-  if (wake_ < 0) wake_ = ::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-  if (wake_ < 0) return fail_errno("lookup " + name, errno);
   try {
+    timer_.emplace(loop_.context);
     thread_ = Thread("names", [this] { run(); });
   } catch (const std::system_error& error) {
-    return fail(Code::kUnavailable, "lookup " + name + ": cannot start a thread: " + error.what());
+    return fail(Code::kUnavailable,
+                "lookup " + name + ": cannot start the resolver: " + error.what(),
+                error.code().value());
   }
   thread_runs_ = true;
   return {};
@@ -109,41 +108,33 @@ Result<> Resolver::Impl::start_thread(const std::string& name) {
 void Resolver::Impl::stop() {
   {
     const std::lock_guard lock(mutex_);
-    if (std::exchange(stopped_, true) || wake_ < 0) return;
+    if (std::exchange(stopped_, true) || !thread_runs_) return;
   }
-  (void)::eventfd_write(wake_, 1);
+  // The queries that are still queued come first, so that run() cancels them too.
+  asio::post(loop_.context, [this] { loop_.context.stop(); });
   thread_.join();
-  ::close(wake_);
 }
 
 void Resolver::Impl::run() {
-  while (take_queries()) {
-    for (auto it = open_.begin(); it != open_.end();) {
-      it = advance(it->first, it->second) ? open_.erase(it) : std::next(it);
-    }
-    sleep();
-  }
+  const auto work = asio::make_work_guard(loop_.context);
+  loop_.context.run();
   for (auto& [query, open] : open_) {
     for (auto& [deadline, done] : open.callers) done(lookup_canceled(query.second));
   }
   open_.clear();
 }
 
-/// Moves new queries to `open_`. Returns false if the thread must exit.
-bool Resolver::Impl::take_queries() {
-  const std::lock_guard lock(mutex_);
-  for (Asked& one : asked_) open_[one.query].callers.emplace(one.deadline, std::move(one.done));
-  asked_.clear();
-  const MonoTime now = clock_.now();
-  if (!open_.empty()) last_busy_ = now;
-  thread_runs_ = !stopped_ && now - last_busy_ < kResolverIdleTime;
-  return thread_runs_;
+void Resolver::Impl::advance_all() {
+  for (auto it = open_.begin(); it != open_.end();) {
+    it = advance(it->first, it->second) ? open_.erase(it) : std::next(it);
+  }
+  if (!open_.empty()) set_timer();
 }
 
 /// Returns true when the lookup has finished and all its callers have been notified.
 bool Resolver::Impl::advance(const Query& query, Open& open) {
   if (open.lookup == nullptr) {
-    open.lookup = std::make_unique<Lookup>(query.first, query.second, current_settings());
+    open.lookup = std::make_unique<Lookup>(loop_, query.first, query.second, current_settings());
   }
   open.lookup->advance(clock_.now());
   if (const auto& answer = open.lookup->answer()) {
@@ -171,18 +162,16 @@ NameSettings Resolver::Impl::current_settings() {
   return settings;
 }
 
-void Resolver::Impl::sleep() {
-  std::vector<pollfd> sockets = {{wake_, POLLIN, 0}};
-  Duration time = kResolverIdleTime;
+void Resolver::Impl::set_timer() {
+  Duration time = kLookupLimit;
   for (const auto& [query, open] : open_) {
-    open.lookup->add_sockets(sockets);
     time = std::min(time, open.lookup->time_until_due(clock_.now()));
     if (!open.callers.empty()) time = std::min(time, open.callers.begin()->first - clock_.now());
   }
-  const auto ms = std::chrono::ceil<std::chrono::milliseconds>(std::max(time, Duration::zero()));
-  (void)::poll(sockets.data(), sockets.size(), static_cast<int>(ms.count()));
-  eventfd_t wakes = 0;
-  (void)::eventfd_read(wake_, &wakes);
+  timer_->expires_after(std::chrono::ceil<std::chrono::milliseconds>(time));
+  timer_->async_wait([this](std::error_code canceled) {
+    if (!canceled) advance_all();
+  });
 }
 
 Resolver::Resolver(std::string name_servers)

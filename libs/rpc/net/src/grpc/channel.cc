@@ -11,7 +11,6 @@
 #include "io/connection.h"
 #include "io/dialer.h"
 #include "io/host_port.h"
-#include "io/listener.h"
 #include "io/run_and_wait.h"
 #include "tls/tls_stream.h"
 #include "truss/net/server.h"
@@ -23,13 +22,6 @@ namespace {
 std::string certified_host(const std::string& address) {
   if (address.starts_with("unix:")) return "localhost";
   return split_address(address).first;
-}
-
-/// Whether it is `name:port`, which takes a look-up.
-bool has_host_name(const std::string& address) {
-  const auto [host, port] = split_address(address);
-  return !address.starts_with("unix:") && !port.empty() && host.find(':') == std::string::npos &&
-         !is_numeric_host(host);
 }
 
 /// Ends a call that no session has taken.
@@ -56,8 +48,8 @@ struct Channel::Impl : std::enable_shared_from_this<Channel::Impl> {
   std::shared_ptr<ClientCall> make_call(std::string_view path, const CallOptions& call_options);
   Result<void> connect();
   void dial();
-  void dialed(Result<int> fd);
-  std::unique_ptr<ByteStream> stream_on(int fd) const;
+  void dialed(Result<SocketPtr> socket);
+  std::unique_ptr<ByteStream> stream_on(Socket& socket) const;
   void start(const std::shared_ptr<ClientCall>& call, bool half_close);
   /// Runs `step` for the call in a later task, unless close() ends the call first.
   template <class Step>
@@ -68,10 +60,10 @@ struct Channel::Impl : std::enable_shared_from_this<Channel::Impl> {
   Clock& clock;
   const std::string address;
   const ChannelOptions options;
-  std::shared_ptr<Connection> connection;           ///< the one that takes new calls
-  GrpcClientSession* session = nullptr;             ///< on `connection`
-  std::shared_ptr<Dialer> dialer;                   ///< while `connection` has no socket
-  std::vector<std::weak_ptr<Connection>> draining;  ///< these end when their calls are done
+  std::shared_ptr<Connection> connection;             ///< the one that takes new calls
+  GrpcClientSession* session = nullptr;               ///< on `connection`
+  std::shared_ptr<Dialer> dialer;                     ///< while `connection` has no socket
+  std::vector<std::shared_ptr<Connection>> draining;  ///< these end when their calls are done
   bool closed = false;
   std::mutex deferred_mutex;
   absl::flat_hash_set<std::shared_ptr<ClientCall>> deferred;
@@ -100,44 +92,48 @@ std::shared_ptr<ClientCall> Channel::Impl::make_call(std::string_view path,
   return call;
 }
 
-std::unique_ptr<ByteStream> Channel::Impl::stream_on(int fd) const {
-  std::unique_ptr<ByteStream> stream = std::make_unique<SocketStream>(fd);
+std::unique_ptr<ByteStream> Channel::Impl::stream_on(Socket& socket) const {
+  std::unique_ptr<ByteStream> stream = std::make_unique<SocketStream>(socket);
   if (options.tls == nullptr) return stream;
   return std::make_unique<TlsStream>(options.tls, std::move(stream), certified_host(address), "h2");
 }
 
 void Channel::Impl::dial() {
-  const auto [host, port] = split_address(address);
-  dialer = std::make_shared<Dialer>(thread, host, port, [weak = weak_from_this()](Result<int> fd) {
-    if (const auto self = weak.lock()) self->dialed(std::move(fd));
-  });
+  const auto [host, port] =
+      is_unix_address(address) ? std::pair(address, std::string()) : split_address(address);
+  dialer = std::make_shared<Dialer>(thread, host, port,
+                                    [weak = weak_from_this()](Result<SocketPtr> socket) {
+                                      if (const auto self = weak.lock())
+                                        self->dialed(std::move(socket));
+                                    });
   dialer->prefer_ipv4();
   dialer->start(clock.now() + options.connect_timeout);
 }
 
-void Channel::Impl::dialed(Result<int> fd) {
+void Channel::Impl::dialed(Result<SocketPtr> socket) {
   dialer.reset();
-  if (fd) {
-    tune_socket(*fd);
-    limit_unsent(*fd, kMultiplexedUnsentBytes);
-    return connection->attach(*fd, stream_on(*fd));
+  if (socket) {
+    tune_socket(**socket);
+    limit_unsent(**socket, kMultiplexedUnsentBytes);
+    auto stream = stream_on(**socket);
+    return connection->attach(*std::move(socket), std::move(stream));
   }
-  if (!never_sent(fd.error())) fd.error().sys_errno = EDESTADDRREQ;
+  if (!never_sent(socket.error())) socket.error().sys_errno = EDESTADDRREQ;
   session = nullptr;  // first: whoever hears of the failure may call again at once
-  std::exchange(connection, nullptr)->close(fd.error());
+  std::exchange(connection, nullptr)->close(socket.error());
 }
 
 Result<void> Channel::Impl::connect() {
-  std::shared_ptr<Connection> fresh;
-  if (has_host_name(address)) {
-    fresh = std::make_shared<Connection>(thread);
-    dial();
+  if (is_unix_address(address)) {
+    TRUSS_TRY(parse_unix_address(address));
   } else {
-    TRUSS_ASSIGN(const int fd, start_connect(address));
-    fresh = std::make_shared<Connection>(thread, fd, stream_on(fd));
+    TRUSS_TRY(check_host_port(address));
   }
+  const auto fresh = std::make_shared<Connection>(thread);
+  dial();
   ConnectionHooks hooks;
   hooks.closed = [self = shared_from_this(), raw = fresh.get()] {
+    std::erase_if(self->draining, [raw](const auto& old) { return old.get() == raw; });
     if (self->connection.get() != raw) return;
     if (const auto pending = std::move(self->dialer)) pending->cancel();
     self->session = nullptr;
@@ -155,7 +151,6 @@ Result<void> Channel::Impl::connect() {
 void Channel::Impl::start(const std::shared_ptr<ClientCall>& call, bool half_close) {
   if (session != nullptr && session->draining()) {
     session = nullptr;
-    std::erase_if(draining, [](const auto& old) { return old.expired(); });
     draining.emplace_back(std::exchange(connection, nullptr));
   }
   Result<void> connected;
@@ -175,9 +170,7 @@ void Channel::Impl::close() {
   session = nullptr;
   const Error why{Code::kUnavailable, "channel to " + address + " is closed"};
   if (const auto last = std::move(connection)) last->close(why);
-  for (const auto& old : std::exchange(draining, {})) {
-    if (const auto open = old.lock()) open->close(why);
-  }
+  for (const auto& old : std::exchange(draining, {})) old->close(why);
   // A callback may make another call, which is deferred too.
   for (std::unique_lock lock(deferred_mutex); !deferred.empty(); lock.lock()) {
     const auto calls = std::exchange(deferred, {});

@@ -10,7 +10,6 @@
 #include "http/http_exchange.h"
 #include "io/connection.h"
 #include "io/dialer.h"
-#include "io/listener.h"
 #include "io/run_and_wait.h"
 #include "tls/tls_stream.h"
 #include "tls/tunnel_stream.h"
@@ -50,7 +49,7 @@ struct HttpClient::Impl final : HttpSessionHome, std::enable_shared_from_this<Im
   HttpExchange submit(Exchange exchange);
   void start(const Exchange& exchange);
   void dial(const Exchange& exchange);
-  void connected(const Exchange& exchange, int fd);
+  void connected(const Exchange& exchange, SocketPtr socket);
   void run(Http1ClientSession& session, const Exchange& exchange);
   Http1ClientSession* take_idle(const std::string& key);
   void forget(Connection* connection);
@@ -118,27 +117,28 @@ void HttpClient::Impl::dial(const Exchange& exchange) {
   const auto& proxy = exchange->proxy;
   exchange->dialer = std::make_shared<Dialer>(
       thread, proxy ? proxy->host : exchange->url.host, proxy ? proxy->port : exchange->url.port,
-      [self = shared_from_this(), exchange](Result<int> fd) {
+      [self = shared_from_this(), exchange](Result<SocketPtr> socket) {
         exchange->dialer = nullptr;
-        if (!fd) return exchange->finish(Unexpected(std::move(fd).error()));
-        self->connected(exchange, *fd);
+        if (!socket) return exchange->finish(Unexpected(std::move(socket).error()));
+        self->connected(exchange, *std::move(socket));
       });
   exchange->dialer->call_from(options.local_address);
   exchange->dialer->start(deadline);
 }
 
-void HttpClient::Impl::connected(const Exchange& exchange, int fd) {
-  tune_socket(fd, options.tcp_keepalive);
-  std::unique_ptr<ByteStream> stream = std::make_unique<SocketStream>(fd);
+void HttpClient::Impl::connected(const Exchange& exchange, SocketPtr socket) {
+  tune_socket(*socket, options.tcp_keepalive);
+  std::unique_ptr<ByteStream> stream = std::make_unique<SocketStream>(*socket);
   if (exchange->url.tls) {
     stream = std::make_unique<TlsStream>(options.tls(), std::move(stream), exchange->url.host,
                                          "http/1.1");
     if (exchange->proxy) {
-      stream = std::make_unique<TunnelStream>(fd, connect_request(*exchange->proxy, exchange->url),
+      stream = std::make_unique<TunnelStream>(std::make_unique<SocketStream>(*socket),
+                                              connect_request(*exchange->proxy, exchange->url),
                                               std::move(stream));
     }
   }
-  auto connection = std::make_shared<Connection>(thread, fd, std::move(stream));
+  auto connection = std::make_shared<Connection>(thread, std::move(socket), std::move(stream));
   Connection* raw = connection.get();
   ConnectionHooks hooks;
   if (exchange->call.times.connect > Duration::zero()) {

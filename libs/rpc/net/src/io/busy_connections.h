@@ -3,7 +3,7 @@
 #include <deque>
 #include <memory>
 
-#include "io/socket_set.h"
+#include "io/io_thread_impl.h"
 #include "truss/common/executor.h"
 
 namespace truss::net {
@@ -13,27 +13,21 @@ namespace truss::net {
 /// waits for one share at most, however many connections are busy.
 ///
 /// Lives on: one net thread.
-class BusyConnections final : public SocketWaiter,
-                              public std::enable_shared_from_this<BusyConnections> {
+class BusyConnections final : public std::enable_shared_from_this<BusyConnections> {
  public:
-  explicit BusyConnections(SocketSet& sockets);
-  ~BusyConnections() override;
-  BusyConnections(const BusyConnections&) = delete;
-  BusyConnections& operator=(const BusyConnections&) = delete;
+  explicit BusyConnections(IoThread::Impl& loop) : loop_(loop) {}
 
   /// Runs `resume` in a later turn, after those that were added before.
   void add(Task resume);
   bool empty() const { return waiting_.empty(); }
-  /// Drops what waits and leaves the event loop.
-  void stop();
+  /// Drops what waits.
+  void stop() { waiting_.clear(); }
 
  private:
-  void socket_readable() override {}
-  void socket_writable() override;
+  void await_turn();
+  void resume_first();
 
-  SocketSet& sockets_;
-  /// It is always writable, so waiting for it lets the sockets that are ready go first.
-  const int eventfd_;
+  IoThread::Impl& loop_;
   std::deque<Task> waiting_;
 };
 

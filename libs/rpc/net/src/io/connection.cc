@@ -6,7 +6,6 @@
 #include <poll.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 #include <cstring>
 #include <span>
@@ -28,26 +27,20 @@ constexpr auto kLinger = std::chrono::milliseconds(500);
 constexpr auto kLastWords = std::chrono::seconds(5);
 constexpr auto kLingerWhileStopping = std::chrono::milliseconds(10);
 
-bool has_unacknowledged_output(int fd) {
+bool has_unacknowledged_output(Socket& socket) {
   int bytes = 0;
-  return ::ioctl(fd, SIOCOUTQ, &bytes) == 0 && bytes > 0;
+  return ::ioctl(socket.native_handle(), SIOCOUTQ, &bytes) == 0 && bytes > 0;
 }
 
 }  // namespace
 
-Connection::Connection(IoThread::Impl& thread, int fd, std::unique_ptr<ByteStream> stream)
-    : thread_(thread), fd_(fd), stream_(std::move(stream)) {
-  if (stream_ == nullptr) stream_ = std::make_unique<SocketStream>(fd);
-}
+Connection::Connection(IoThread::Impl& thread, SocketPtr socket, std::unique_ptr<ByteStream> stream)
+    : thread_(thread), socket_(std::move(socket)), stream_(std::move(stream)) {}
 
 Connection::Connection(IoThread::Impl& thread) : thread_(thread) {}
 
-Connection::~Connection() {
-  if (fd_ >= 0) ::close(fd_);
-}
-
-void Connection::attach(int fd, std::unique_ptr<ByteStream> stream) {
-  fd_ = fd;
+void Connection::attach(SocketPtr socket, std::unique_ptr<ByteStream> stream) {
+  socket_ = std::move(socket);
   stream_ = std::move(stream);
   wait_readable();
   session_changed();
@@ -157,17 +150,22 @@ void Connection::wait_readable() {
   if (stream_->has_more()) {
     return thread_.post([self = shared_from_this()] { self->socket_readable(); });
   }
-  thread_.sockets().await_read(fd_, shared_from_this(), drained_);
+  // Waiting before reading lets all connections share the loop's buffer.
+  socket_->async_wait(Socket::wait_read, [weak = weak_from_this()](std::error_code) {
+    if (const auto self = weak.lock()) self->socket_readable();
+  });
 }
 
 void Connection::wait_writable() {
   if (writing_ || closed_) return;
   writing_ = true;
-  thread_.sockets().await_write(fd_, shared_from_this());
+  socket_->async_wait(Socket::wait_write, [weak = weak_from_this()](std::error_code) {
+    if (const auto self = weak.lock()) self->socket_writable();
+  });
 }
 
 void Connection::socket_readable() {
-  reading_ = drained_ = false;
+  reading_ = false;
   handshake_due_ = true;
   if (!closed_) on_readable();
 }
@@ -190,13 +188,13 @@ void Connection::read_socket() {
   const IoOutcome got = stream_->read(buffer);
   written_since_read_ = 0;
   // TLS stops reading before the buffer is full, but not while half of it is free.
-  drained_ = !got.needs_room && got.bytes < buffer.size() / 2 && !stream_->has_more();
+  const bool drained = !got.needs_room && got.bytes < buffer.size() / 2 && !stream_->has_more();
   if (got.kind == IoOutcome::Kind::kWouldBlock) return;
   if (got.kind == IoOutcome::Kind::kEnd) return take_end();
   if (got.kind == IoOutcome::Kind::kBroken) return close(broken(got));
   if (lingering_) return;
   backlog_ = take_share(ByteView(buffer.data(), got.bytes));
-  if (drained_ || hooks_.busy == nullptr) return;
+  if (drained || hooks_.busy == nullptr) return;
   input_waits_ = true;
   yield_turn();
 }
@@ -267,8 +265,8 @@ void Connection::take_end() {
 }
 
 std::optional<InputEnd> Connection::input_end() {
-  if (fd_ < 0) return std::nullopt;
-  pollfd state{fd_, POLLRDHUP, 0};
+  if (socket_ == nullptr) return std::nullopt;
+  pollfd state{socket_->native_handle(), POLLRDHUP, 0};
   if (::poll(&state, 1, 0) <= 0) return std::nullopt;
   if ((state.revents & POLLHUP) != 0) return InputEnd{.total = true};
   tcp_info info{};
@@ -455,11 +453,11 @@ void Connection::close(const Error& why) {
   const auto self = weak_from_this().lock();
   thread_.post([self, doomed = std::move(session_)] {});
   thread_.cancel(timer_);
-  if (fd_ >= 0) {
-    thread_.sockets().remove(fd_);
+  if (socket_ != nullptr) {
     // The number must not be reused during a handshake step, so the destructor closes it then.
     handshake_abandoned_ = true;
-    handshaking_ ? ::shutdown(fd_, SHUT_RDWR) : ::close(std::exchange(fd_, -1));
+    std::error_code ignored;
+    handshaking_ ? socket_->shutdown(Socket::shutdown_both, ignored) : socket_->close(ignored);
   }
   if (const auto closed = std::move(hooks_.closed)) closed();
 }
@@ -488,7 +486,7 @@ void Connection::on_timer() {
   if (closed_) return;
   const MonoTime now = thread_.clock().now();
   if (own_deadline_ && now >= *own_deadline_) {
-    if (delivers_ && has_unacknowledged_output(fd_)) return linger();
+    if (delivers_ && has_unacknowledged_output(*socket_)) return linger();
     const Error late{Code::kCanceled, "connection timed out"};
     return open_ ? close(late) : turn_away({"i/o timeout"}, late);
   }

@@ -9,7 +9,7 @@
 #include "io/busy_connections.h"
 #include "io/io_thread_impl.h"
 #include "io/session.h"
-#include "tls/byte_stream.h"
+#include "io/socket.h"
 
 namespace truss::net {
 
@@ -43,20 +43,18 @@ struct ConnectionHooks {
 /// One socket and the session on it: reads and writes a bounded share in each turn, and closes
 /// politely.
 ///
-/// Lives on: one net thread. The loop keeps it alive while it waits for its socket.
+/// Lives on: one net thread. Its owner keeps it until it is closed.
 class Connection final : public Flushable,
                          public SessionOwner,
-                         public SocketWaiter,
                          public std::enable_shared_from_this<Connection> {
  public:
-  /// Takes `fd`, which is non-blocking. `stream` carries its bytes; null: as they are.
-  Connection(IoThread::Impl& thread, int fd, std::unique_ptr<ByteStream> stream = nullptr);
+  /// `stream` carries the bytes of `socket`.
+  Connection(IoThread::Impl& thread, SocketPtr socket, std::unique_ptr<ByteStream> stream);
   /// One that is still being dialled: its session queues output and keeps its times until attach().
   explicit Connection(IoThread::Impl& thread);
-  ~Connection() override;
 
   /// Takes the socket that was dialled, as the first constructor does. Not after close().
-  void attach(int fd, std::unique_ptr<ByteStream> stream);
+  void attach(SocketPtr socket, std::unique_ptr<ByteStream> stream);
 
   /// Before start().
   void set_hooks(ConnectionHooks hooks) { hooks_ = std::move(hooks); }
@@ -73,8 +71,6 @@ class Connection final : public Flushable,
   void session_changed() override;
   std::optional<InputEnd> input_end() override;
   void flush() override;
-  void socket_readable() override;
-  void socket_writable() override;
 
  private:
   bool open_stream();
@@ -88,6 +84,8 @@ class Connection final : public Flushable,
   Error broken(const IoOutcome& how) const;
   void wait_readable();
   void wait_writable();
+  void socket_readable();
+  void socket_writable();
   void on_readable();
   void read_socket();
   ByteView take_share(ByteView bytes);
@@ -112,7 +110,9 @@ class Connection final : public Flushable,
   void on_timer();
 
   IoThread::Impl& thread_;
-  int fd_ = -1;
+  /// The socket needs its loop until it is destroyed.
+  const std::shared_ptr<IoThread::Impl> loop_owner_ = thread_.shared_from_this();
+  SocketPtr socket_;
   std::unique_ptr<ByteStream> stream_;
   ConnectionHooks hooks_;
   std::unique_ptr<Session> session_;
@@ -130,14 +130,13 @@ class Connection final : public Flushable,
   bool open_ = false;           ///< bytes can pass
   bool asking_ = false;         ///< whether the other end may come in
   bool handshake_due_ = false;  ///< the socket has had an event since the last step began
-  bool handshaking_ = false;    ///< another thread uses `stream_` and `fd_`
+  bool handshaking_ = false;    ///< another thread uses `stream_` and `socket_`
   std::atomic<bool> handshake_abandoned_ = false;
   bool waits_for_turn_ = false;  ///< it is among the busy connections
   bool output_waits_ = false;    ///< ... because it has written its share
   bool input_waits_ = false;     ///< ... because it has read its share
   bool has_waited_ = false;      ///< its output has just got a turn
   bool reading_ = false;
-  bool drained_ = false;  ///< a read has emptied the socket since its last event
   bool writing_ = false;
   bool dirty_ = false;
   bool failed_ = false;     ///< the session can't go on: close after the output

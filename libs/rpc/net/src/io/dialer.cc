@@ -1,13 +1,9 @@
 #include "io/dialer.h"
 
-#include <sys/socket.h>
-#include <unistd.h>
-
 #include <algorithm>
 #include <cerrno>
 
 #include "io/host_port.h"
-#include "io/listener.h"
 
 namespace truss::net {
 namespace {
@@ -15,70 +11,55 @@ namespace {
 /// The delay before the next address is tried in parallel.
 constexpr Duration kHeadStart = std::chrono::milliseconds(250);
 
-bool is_unix_host(const std::string& host) { return host.starts_with("unix:"); }
-
 std::string bracketed(const std::string& host) {
   return host.find(':') == std::string::npos ? host : "[" + host + "]";
 }
 
-/// Returns the text of a system error with a lower-case first letter, as in Go.
-std::string text_of(int error) {
-  std::string text = std::system_category().message(error);
-  if (!text.empty() && text[0] >= 'A' && text[0] <= 'Z') text[0] = static_cast<char>(text[0] + 32);
-  return text;
-}
-
-/// Returns 0 if the socket is connected, EINPROGRESS if it is still connecting, or else the error.
-int connect_status(int fd) {
-  asio::ip::tcp::endpoint local;
-  asio::ip::tcp::endpoint remote;
-  auto size = static_cast<socklen_t>(remote.capacity());
-  if (::getpeername(fd, remote.data(), &size) == 0 && ::getsockname(fd, local.data(), &size) == 0) {
-    // When dialing an unused local port in the ephemeral range, the kernel may choose the same port
-    // as the source port and connect the socket to itself.
-    return local == remote ? ECONNREFUSED : 0;
-  }
-  int error = 0;
-  size = sizeof(error);
-  if (::getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size) != 0) return errno;
-  return error != 0 ? error : EINPROGRESS;
+/// Detects the two failures that async_connect() reports as a success. A Unix socket stays
+/// unconnected if the listener's queue is full. When dialing an unused local port in the ephemeral
+/// range, the kernel may choose the same port as the source port and connect the socket to itself.
+std::error_code verify_connected(const Socket& socket) {
+  std::error_code error;
+  const SocketAddress remote = socket.remote_endpoint(error);
+  if (!error && socket.local_endpoint(error) == remote) return asio::error::connection_refused;
+  return error;
 }
 
 }  // namespace
 
 Dialer::Dialer(IoThread::Impl& thread, std::string host, std::string port, Done done)
-    : thread_(thread),
+    : thread_(thread.shared_from_this()),
       host_(std::move(host)),
       port_(std::move(port)),
-      subject_(is_unix_host(host_) ? host_ : "dial tcp " + bracketed(host_) + ":" + port_),
+      subject_(is_unix_address(host_) ? "dial " + host_
+                                      : "dial tcp " + bracketed(host_) + ":" + port_),
       done_(std::move(done)) {}
 
-Dialer::~Dialer() {
-  for (const int fd : attempts_) {
-    if (fd >= 0) ::close(fd);
-  }
-}
-
 void Dialer::start(std::optional<MonoTime> deadline) {
-  if (is_unix_host(host_)) {
-    return thread_.post([self = shared_from_this()] {
-      if (self->done_) self->finish(start_connect(self->host_));
-    });
-  }
-  if (deadline) deadline_timer_ = at(*deadline, &Dialer::time_out);
-  auto answered = [&thread = thread_, weak = weak_from_this()](NameRecords records) {
+  if (is_unix_address(host_))
+    return thread_->post([self = shared_from_this()] { self->connect_locally(); });
+  if (deadline) schedule(deadline_timer_, *deadline - thread_->clock().now(), &Dialer::time_out);
+  auto answered = [&thread = *thread_, weak = weak_from_this()](NameRecords records) {
     thread.post([weak, found = std::move(records)] {
       if (const auto self = weak.lock()) self->resolved(found);
     });
   };
-  thread_.resolver().look_up(LookupKind::kAddresses, host_.empty() ? "localhost" : host_,
-                             kLookupLimit, std::move(answered));
+  thread_->resolver().look_up(LookupKind::kAddresses, host_.empty() ? "localhost" : host_,
+                              kLookupLimit, std::move(answered));
 }
 
 void Dialer::call_from(const std::string& address) {
   std::error_code failed;
   const asio::ip::address parsed = asio::ip::make_address(address, failed);
   if (!failed) local_ = parsed;
+}
+
+void Dialer::connect_locally() {
+  if (!done_) return;
+  const Result<SocketAddress> address = parse_unix_address(host_);
+  if (!address) return finish(Unexpected(address.error()));
+  addresses_.push_back(*address);
+  try_next();
 }
 
 void Dialer::resolved(const NameRecords& found) {
@@ -89,67 +70,56 @@ void Dialer::resolved(const NameRecords& found) {
   for (const NameRecord& record : *found) {
     std::error_code failed;
     const asio::ip::address address = asio::ip::make_address(record.host, failed);
-    if (!failed) addresses_.emplace_back(address, *port);
+    if (!failed) addresses_.emplace_back(asio::ip::tcp::endpoint(address, *port));
   }
   if (ipv4_first_) {
-    std::stable_partition(addresses_.begin(), addresses_.end(),
-                          [](const Endpoint& one) { return one.address().is_v4(); });
+    std::stable_partition(addresses_.begin(), addresses_.end(), [](const SocketAddress& one) {
+      return one.protocol().family() == AF_INET;
+    });
   }
   try_next();
 }
 
 void Dialer::try_next() {
-  thread_.cancel(next_timer_);
+  next_timer_.cancel();
   if (failures_ == addresses_.size()) return finish(Unexpected(last_error_));
   if (attempts_.size() == addresses_.size()) return;
   const std::size_t attempt = attempts_.size();
-  const Endpoint& remote = addresses_[attempt];
-  const int fd = attempts_.emplace_back(
-      ::socket(remote.protocol().family(), SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
-  if (fd < 0) return attempt_failed(attempt, "connect", errno);
-  if (local_ && local_->is_v4() == remote.address().is_v4()) {
-    const Endpoint source(*local_, 0);
-    if (::bind(fd, source.data(), static_cast<socklen_t>(source.size())) != 0) {
-      const int error = errno;
-      return attempt_failed(attempt, "bind " + local_->to_string(), error);
-    }
+  const SocketAddress& remote = addresses_[attempt];
+  Socket& socket = attempts_.emplace_back(thread_->executor());
+  std::error_code error;
+  socket.open(remote.protocol(), error);
+  if (error) return attempt_failed(attempt, "connect", error);
+  close_on_exec(socket.native_handle());
+  if (local_ && remote.protocol().family() == (local_->is_v4() ? AF_INET : AF_INET6)) {
+    socket.bind(asio::ip::tcp::endpoint(*local_, 0), error);
+    if (error) return attempt_failed(attempt, "bind " + local_->to_string(), error);
   }
-  if (::connect(fd, remote.data(), static_cast<socklen_t>(remote.size())) != 0 &&
-      errno != EINPROGRESS) {
-    return attempt_failed(attempt, "connect", errno);
-  }
-  await_connection(attempt);
-  if (attempts_.size() < addresses_.size()) {
-    next_timer_ = at(thread_.clock().now() + kHeadStart, &Dialer::try_next);
-  }
+  socket.async_connect(remote, [weak = weak_from_this(), attempt](std::error_code outcome) {
+    if (const auto self = weak.lock(); self && self->done_) self->connected(attempt, outcome);
+  });
+  if (attempts_.size() < addresses_.size()) schedule(next_timer_, kHeadStart, &Dialer::try_next);
 }
 
-void Dialer::await_connection(std::size_t attempt) {
-  const auto check = [self = shared_from_this(), attempt] { self->check_connection(attempt); };
-  thread_.sockets().await_write(attempts_[attempt], make_waiter(check));
-}
-
-void Dialer::check_connection(std::size_t attempt) {
-  const int status = connect_status(attempts_[attempt]);
-  if (status == EINPROGRESS) return await_connection(attempt);
-  if (status != 0) return attempt_failed(attempt, "connect", status);
-  finish(take_socket(attempt));
-}
-
-/// Ends an attempt. Returns its socket, or -1 if it has none.
-int Dialer::take_socket(std::size_t attempt) {
-  const int fd = std::exchange(attempts_[attempt], -1);
-  if (fd >= 0) thread_.sockets().remove(fd);
-  return fd;
+void Dialer::connected(std::size_t attempt, std::error_code error) {
+  if (!error) error = verify_connected(attempts_[attempt]);
+  if (error) return attempt_failed(attempt, "connect", error);
+  // Asio would otherwise keep watching for writability, which adds an event to every later read.
+  SocketPtr socket = move_to_loop(std::move(attempts_[attempt]), thread_->executor(), error);
+  if (error) return attempt_failed(attempt, "connect", error);
+  finish(std::move(socket));
 }
 
 /// Records a failed attempt. "Connection refused" takes precedence over other errors, because it
 /// shows that the host is up.
-void Dialer::attempt_failed(std::size_t attempt, const std::string& step, int error) {
-  if (const int fd = take_socket(attempt); fd >= 0) ::close(fd);
+void Dialer::attempt_failed(std::size_t attempt, const std::string& step,
+                            const std::error_code& error) {
+  std::error_code ignored;
+  attempts_[attempt].close(ignored);
   ++failures_;
   if (last_error_.sys_errno != ECONNREFUSED) {
-    last_error_ = {Code::kUnavailable, subject_ + ": " + step + ": " + text_of(error), error};
+    last_error_ = {Code::kUnavailable, subject_ + ": " + step + ": " + go_error(error),
+                   error.value()};
   }
   try_next();
 }
@@ -161,13 +131,15 @@ void Dialer::time_out() {
               subject_ + (looking ? ": lookup " + host_ : "") + ": i/o timeout"));
 }
 
-TimerId Dialer::at(MonoTime when, void (Dialer::*step)()) {
-  return thread_.post_at(when, [weak = weak_from_this(), step] {
+void Dialer::schedule(LoopTimer& timer, Duration delay, void (Dialer::*step)()) {
+  timer.expires_after(delay);
+  timer.async_wait([weak = weak_from_this(), step](std::error_code canceled) {
+    if (canceled) return;
     if (const auto self = weak.lock(); self && self->done_) (*self.*step)();
   });
 }
 
-void Dialer::finish(Result<int> outcome) {
+void Dialer::finish(Result<SocketPtr> outcome) {
   const Done done = std::move(done_);
   cancel();
   done(std::move(outcome));
@@ -175,11 +147,9 @@ void Dialer::finish(Result<int> outcome) {
 
 void Dialer::cancel() {
   done_ = nullptr;
-  thread_.cancel(deadline_timer_);
-  thread_.cancel(next_timer_);
-  for (std::size_t attempt = 0; attempt < attempts_.size(); ++attempt) {
-    if (const int fd = take_socket(attempt); fd >= 0) ::close(fd);
-  }
+  deadline_timer_.cancel();
+  next_timer_.cancel();
+  attempts_.clear();
 }
 
 }  // namespace truss::net

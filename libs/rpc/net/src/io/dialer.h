@@ -1,6 +1,6 @@
 #pragma once
 
-#include <asio/ip/tcp.hpp>
+#include <deque>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "io/io_thread_impl.h"
+#include "io/socket.h"
 #include "truss/common/error.h"
 
 namespace truss::net {
@@ -20,10 +21,9 @@ namespace truss::net {
 class Dialer final : public std::enable_shared_from_this<Dialer> {
  public:
   /// Gets the non-blocking socket, or kUnavailable `dial tcp HOST:PORT: …`, or kDeadlineExceeded.
-  using Done = std::function<void(Result<int> fd)>;
+  using Done = std::function<void(Result<SocketPtr> socket)>;
 
   Dialer(IoThread::Impl& thread, std::string host, std::string port, Done done);
-  ~Dialer();
   /// `deadline`: none means for ever. `done` comes later, never inside this call.
   void start(std::optional<MonoTime> deadline);
   /// Calls from this address, if it is one and of the same kind as the other end's. Before start().
@@ -34,30 +34,27 @@ class Dialer final : public std::enable_shared_from_this<Dialer> {
   void cancel();
 
  private:
-  using Endpoint = asio::ip::tcp::endpoint;
-
+  void connect_locally();
   void resolved(const NameRecords& found);
   void try_next();
-  void await_connection(std::size_t attempt);
-  void check_connection(std::size_t attempt);
-  void attempt_failed(std::size_t attempt, const std::string& step, int error);
-  int take_socket(std::size_t attempt);
+  void connected(std::size_t attempt, std::error_code error);
+  void attempt_failed(std::size_t attempt, const std::string& step, const std::error_code& error);
   void time_out();
-  TimerId at(MonoTime when, void (Dialer::*step)());
-  void finish(Result<int> outcome);
+  void schedule(LoopTimer& timer, Duration delay, void (Dialer::*step)());
+  void finish(Result<SocketPtr> outcome);
 
-  IoThread::Impl& thread_;
+  const std::shared_ptr<IoThread::Impl> thread_;
   std::string host_;
   std::string port_;
   std::string subject_;  ///< for messages: `dial tcp 127.0.0.1:2380`
   Done done_;
   std::optional<asio::ip::address> local_;
   bool ipv4_first_ = false;
-  std::vector<Endpoint> addresses_;
-  std::vector<int> attempts_;  ///< a socket for each address tried so far; -1 once it is closed
+  std::vector<SocketAddress> addresses_;
+  std::deque<Socket> attempts_;  ///< a socket for each address tried so far
   std::size_t failures_ = 0;
-  TimerId deadline_timer_ = TimerId::kNone;
-  TimerId next_timer_ = TimerId::kNone;
+  LoopTimer deadline_timer_{thread_->executor()};
+  LoopTimer next_timer_{thread_->executor()};
   Error last_error_{Code::kUnavailable, "no address"};
 };
 

@@ -1,8 +1,5 @@
 #include "io/either_stream.h"
 
-#include <sys/socket.h>
-
-#include <cerrno>
 #include <utility>
 
 #include "tls/tls_stream.h"
@@ -14,21 +11,16 @@ constexpr char kHandshakeRecord = 0x16;
 
 }  // namespace
 
-EitherStream::EitherStream(std::shared_ptr<const TlsContext> context, int fd)
-    : context_(std::move(context)), fd_(fd) {}
+EitherStream::EitherStream(std::shared_ptr<const TlsContext> context, Socket& socket)
+    : context_(std::move(context)), socket_(socket) {}
 
 IoOutcome EitherStream::open() {
   if (chosen_ != nullptr) return chosen_->open();
   char first = 0;
-  const ssize_t size = ::recv(fd_, &first, 1, MSG_PEEK);
-  if (size == 0) return {.kind = IoOutcome::Kind::kEnd};
-  if (size < 0) {
-    const int error = errno;
-    const bool later = error == EAGAIN || error == EWOULDBLOCK || error == EINTR;
-    if (later) return {.kind = IoOutcome::Kind::kWouldBlock};
-    return {.kind = IoOutcome::Kind::kBroken, .sys_errno = error};
-  }
-  chosen_ = std::make_unique<SocketStream>(fd_);
+  std::error_code error;
+  socket_.receive(asio::buffer(&first, 1), Socket::message_peek, error);
+  if (error) return io_outcome(error, 0);
+  chosen_ = std::make_unique<SocketStream>(socket_);
   if (first == kHandshakeRecord) {
     chosen_ = std::make_unique<TlsStream>(std::move(context_), std::move(chosen_));
   }
@@ -36,7 +28,7 @@ IoOutcome EitherStream::open() {
 }
 
 void EitherStream::end_writing() {
-  chosen_ != nullptr ? chosen_->end_writing() : SocketStream(fd_).end_writing();
+  chosen_ != nullptr ? chosen_->end_writing() : SocketStream(socket_).end_writing();
 }
 
 }  // namespace truss::net

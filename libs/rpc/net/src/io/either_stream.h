@@ -4,7 +4,7 @@
 #include <optional>
 #include <string>
 
-#include "tls/byte_stream.h"
+#include "io/socket.h"
 #include "truss/net/tls.h"
 
 namespace truss::net {
@@ -15,8 +15,8 @@ namespace truss::net {
 /// Thread: one net thread.
 class EitherStream final : public ByteStream {
  public:
-  /// `fd` is a non-blocking socket. The caller keeps ownership of it.
-  EitherStream(std::shared_ptr<const TlsContext> context, int fd);
+  /// `socket` is non-blocking. The caller keeps ownership of it.
+  EitherStream(std::shared_ptr<const TlsContext> context, Socket& socket);
 
   IoOutcome open() override;
   IoOutcome read(std::span<char> into) override { return chosen_->read(into); }
@@ -35,7 +35,7 @@ class EitherStream final : public ByteStream {
 
  private:
   std::shared_ptr<const TlsContext> context_;
-  const int fd_;
+  Socket& socket_;
   std::unique_ptr<ByteStream> chosen_;  ///< null until the first byte arrives
 };
 

@@ -1,5 +1,8 @@
 #include "truss/net/io_thread.h"
 
+#include <asio/post.hpp>
+#include <system_error>
+
 #include "io/io_thread_impl.h"
 #include "truss/common/check.h"
 
@@ -7,15 +10,15 @@ namespace truss::net {
 
 namespace {
 
-/// A longer queue wakes a poller, because the dispatching thread has its own work to continue.
+/// A longer queue wakes the loop, because the dispatching thread has its own work to continue.
 constexpr std::size_t kMostInlineTasks = 8;
-/// Work that remains after this many rounds of an inline run wakes a poller.
+/// Work that remains after this many rounds of an inline run wakes the loop.
 constexpr int kInlineRounds = 4;
 
 }  // namespace
 
 IoThread::Impl::Impl(const std::string& name, Clock& clock, Turns* threads)
-    : name_(name), clock_(clock), threads_(threads), poller_(name, [this] { poll(); }) {}
+    : name_(name), clock_(clock), threads_(threads), first_thread_(name, [this] { serve(); }) {}
 
 void IoThread::Impl::push(Command command) {
   Lock lock(mutex_);
@@ -35,38 +38,51 @@ void IoThread::Impl::post(Task task) {
   Lock lock(mutex_);
   if (stopped_) return;
   tasks_.push_back(std::move(task));
-  wake_poller(std::move(lock));
+  wake_thread(std::move(lock));
+}
+
+void IoThread::Impl::post_as_event(Task task) {
+  asio::post(context_,
+             [this, handler = std::move(task)]() mutable { add_handler(std::move(handler)); });
+}
+
+/// The thread that runs the io_context starts a turn next, so it needs no wake-up.
+void IoThread::Impl::add_handler(Task handler) {
+  Lock lock(mutex_);
+  if (stopped_) return;
+  handlers_.push_back(std::move(handler));
+  if (!context_.get_executor().running_in_this_thread()) wake_thread(std::move(lock));
 }
 
 void IoThread::Impl::announce_dispatch(Lock lock) {
-  if (is_running() || poller_woken_) return;
+  if (is_running() || woken_) return;
   if (threads_ == nullptr || commands_.size() + tasks_.size() > kMostInlineTasks) {
-    return wake_poller(std::move(lock));
+    return wake_thread(std::move(lock));
   }
   lock.unlock();
   InlineScope::defer_or_wake(*threads_, shared_from_this());
 }
 
 /// Does nothing while the loop has a runner, because the runner does this when it finishes.
-void IoThread::Impl::wake_poller(Lock lock) {
-  if (is_running() || !has_work() || std::exchange(poller_woken_, true)) return;
+void IoThread::Impl::wake_thread(Lock lock) {
+  if (is_running() || !has_work() || std::exchange(woken_, true)) return;
   lock.unlock();
-  sockets_.interrupt();
+  asio::post(context_, [] {});
 }
 
 void IoThread::Impl::release(Lock lock) {
   runner_ = std::thread::id();
   if (last_turn_) return last_turn_ended_.notify_all();
-  wake_poller(std::move(lock));
+  wake_thread(std::move(lock));
 }
 
-/// An inline run only writes to sockets, which never blocks. It leaves input and timers to pollers.
-/// It also leaves a saturated loop to its poller, which writes the output in fewer, larger batches.
+/// An inline run only writes to sockets, which never blocks. It leaves input and timers to the
+/// loop's thread. It also leaves a saturated loop to that thread, which writes larger batches.
 void IoThread::Impl::run_inline() {
   const MonoTime start = clock_.now();
   Lock lock(mutex_);
-  if (is_running() || poller_woken_ || last_turn_ || !has_work()) return;
-  if (start < load_.saturated_until()) return wake_poller(std::move(lock));
+  if (is_running() || woken_ || last_turn_ || !has_work()) return;
+  if (start < load_.saturated_until()) return wake_thread(std::move(lock));
   runner_ = std::this_thread::get_id();
   lock.unlock();
   for (int i = 0; i < kInlineRounds && run_queued(); ++i) flush_dirty();
@@ -91,7 +107,10 @@ TimerId IoThread::Impl::post_at(MonoTime when, Task task) {
 void IoThread::Impl::set_alarm(MonoTime now) {
   if (timers_.empty() || timers_.begin()->first.first >= alarm_at_) return;
   alarm_at_ = timers_.begin()->first.first;
-  sockets_.set_alarm(std::max(alarm_at_, now) - now);
+  alarm_.expires_after(std::max(alarm_at_, now) - now);
+  alarm_.async_wait([this](std::error_code canceled) {
+    if (!canceled) run_timers();
+  });
 }
 
 void IoThread::Impl::cancel(TimerId id) {
@@ -128,6 +147,7 @@ bool IoThread::Impl::run_queued() {
 }
 
 void IoThread::Impl::run_timers() {
+  run_queued();  // A task that was posted before a timer was due runs first, and can cancel it.
   const MonoTime now = clock_.now();
   std::vector<Task> due;
   {
@@ -160,23 +180,36 @@ void IoThread::Impl::stop() {
   absl::btree_map<std::pair<MonoTime, std::uint64_t>, Task> timers;
   std::vector<Command> commands;
   std::vector<Task> tasks;
+  std::vector<Task> handlers;
   lock.lock();
   if (std::exchange(stopped_, true)) return;
   timers.swap(timers_);
   timer_times_.clear();
   commands.swap(commands_);
   tasks.swap(tasks_);
+  handlers.swap(handlers_);
   lock.unlock();  // before what is dropped: its end may come back here
-  sockets_.interrupt();
-  sockets_.clear();
+  context_.stop();
 }
 
-IoThread::IoThread(const std::string& name, Clock& clock, Turns* turns)
-    : impl_(std::make_shared<Impl>(name, clock, turns)) {}
+void LoopExecutor::execute(Task handler) const { loop_->add_handler(std::move(handler)); }
+
+asio::io_context& LoopExecutor::query(asio::execution::context_t) const noexcept {
+  return loop_->context_;
+}
+
+IoThread::IoThread(const std::string& name, Clock& clock, Turns* turns) {
+  try {
+    impl_ = std::make_shared<Impl>(name, clock, turns);
+  } catch (const std::system_error& error) {
+    TRUSS_CHECK(error.code().value() == EAGAIN, "cannot create an event loop; raise ulimit -n");
+    throw;  // The process has reached its limit of threads.
+  }
+}
 
 IoThread::~IoThread() {
   stop();
-  impl_->join_pollers();
+  impl_->join_threads();
 }
 
 void IoThread::post(Task task) { impl_->post(std::move(task)); }

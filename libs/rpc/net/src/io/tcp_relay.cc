@@ -1,11 +1,9 @@
 #include "truss/net/tcp_relay.h"
 
 #include <absl/container/flat_hash_set.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 #include <array>
-#include <cerrno>
+#include <asio/write.hpp>
 #include <utility>
 
 #include "io/dialer.h"
@@ -16,116 +14,65 @@
 namespace truss::net {
 namespace {
 
-/// The maximum number of reads for one connection before other connections get a turn.
-constexpr int kReadsPerTurn = 8;
-
 /// Forwards data between two sockets in both directions.
 ///
 /// Thread: the relay's. Pending handlers keep the object alive until both directions have closed.
 class SocketPair final : public std::enable_shared_from_this<SocketPair> {
  public:
-  SocketPair(IoThread::Impl& thread, int one, int other, std::function<void()> closed)
-      : thread_(thread), ends_{one, other}, closed_(std::move(closed)) {}
-  ~SocketPair() {
-    if (closed_ == nullptr) return;
-    for (const int end : ends_) ::close(end);
-  }
+  SocketPair(IoThread::Impl& thread, Socket one, Socket other, std::function<void()> closed)
+      : thread_(thread), ends_{std::move(one), std::move(other)}, closed_(std::move(closed)) {}
 
   void start() {
-    pass(0);
-    pass(1);
+    await_input(0);
+    await_input(1);
   }
 
   void close() {
     const auto closed = std::exchange(closed_, nullptr);
     if (closed == nullptr) return;
-    for (const int end : ends_) {
-      thread_.sockets().remove(end);
-      ::close(end);
-    }
+    std::error_code ignored;
+    for (Socket& end : ends_) end.close(ignored);
     closed();
   }
 
  private:
-  struct Direction {
-    std::string rest;  ///< bytes that the destination has not accepted yet
-    bool finished = false;
-  };
-
-  /// Copies bytes from socket `from` to the other socket until either would block.
-  void pass(std::size_t from) {
-    for (int i = 0; i < kReadsPerTurn; ++i) {
-      if (closed_ == nullptr || directions_[from].finished) return;
-      if (!write_rest(from) || !read_chunk(from)) return;
-    }
-    await_input(from);
-  }
-
-  /// Writes the buffered bytes. Returns false if some remain.
-  bool write_rest(std::size_t from) {
-    std::string& rest = directions_[from].rest;
-    if (rest.empty()) return true;
-    const std::size_t taken = write(from, rest);
-    if (taken < rest.size()) {
-      rest.erase(0, taken);
-      return false;
-    }
-    std::string().swap(rest);
-    return true;
-  }
-
-  /// Returns how many bytes the kernel accepted. If that is not all of them, waits for the
-  /// destination to become writable.
-  std::size_t write(std::size_t from, ByteView bytes) {
-    const int reader = ends_[1 - from];
-    const ssize_t sent = ::send(reader, bytes.data(), bytes.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
-    if (sent < 0 && errno != EAGAIN && errno != EINTR) {
-      close();
-      return 0;
-    }
-    const std::size_t taken = sent < 0 ? 0 : static_cast<std::size_t>(sent);
-    if (taken < bytes.size()) thread_.sockets().await_write(reader, resume(from));
-    return taken;
-  }
-
-  /// Reads and forwards one chunk. Returns false if nothing was read or the write was partial.
-  bool read_chunk(std::size_t from) {
-    const std::span<char> buffer = thread_.read_buffer();
-    const ssize_t got = ::recv(ends_[from], buffer.data(), buffer.size(), 0);
-    if (got == 0) return finish_direction(from);
-    if (got < 0) {
-      if (errno == EAGAIN || errno == EINTR) {
-        await_input(from);
-      } else {
-        close();
-      }
-      return false;
-    }
-    const ByteView chunk(buffer.data(), static_cast<std::size_t>(got));
-    const std::size_t taken = write(from, chunk);
-    if (taken == chunk.size()) return true;
-    if (closed_ != nullptr) directions_[from].rest = chunk.substr(taken);
-    return false;
-  }
-
-  bool finish_direction(std::size_t from) {
-    directions_[from].finished = true;
-    ::shutdown(ends_[1 - from], SHUT_WR);
-    if (directions_[1 - from].finished) close();
-    return false;
-  }
-
+  /// Waiting before reading lets idle connections do without a buffer.
   void await_input(std::size_t from) {
-    thread_.sockets().await_read(ends_[from], resume(from), false);
+    ends_[from].async_wait(Socket::wait_read,
+                           [self = shared_from_this(), from](std::error_code error) {
+                             error ? self->close() : self->read_chunk(from);
+                           });
   }
 
-  std::shared_ptr<SocketWaiter> resume(std::size_t from) {
-    return make_waiter([self = shared_from_this(), from] { self->pass(from); });
+  void read_chunk(std::size_t from) {
+    const std::span<char> buffer = thread_.read_buffer();
+    const IoOutcome got = SocketStream(ends_[from]).read(buffer);
+    if (got.kind == IoOutcome::Kind::kWouldBlock) return await_input(from);
+    if (got.kind == IoOutcome::Kind::kEnd) return finish_direction(from);
+    if (got.kind == IoOutcome::Kind::kBroken) return close();
+    forward(from, ByteView(buffer.data(), got.bytes));
+  }
+
+  /// Only the bytes that the destination does not accept immediately are copied.
+  void forward(std::size_t from, ByteView chunk) {
+    const IoOutcome put = SocketStream(ends_[1 - from]).write(chunk);
+    if (put.kind == IoOutcome::Kind::kBroken) return close();
+    if (put.bytes == chunk.size()) return await_input(from);
+    const auto rest = std::make_shared<const std::string>(chunk.substr(put.bytes));
+    asio::async_write(ends_[1 - from], asio::buffer(*rest),
+                      [self = shared_from_this(), from, rest](std::error_code error, std::size_t) {
+                        error ? self->close() : self->await_input(from);
+                      });
+  }
+
+  void finish_direction(std::size_t from) {
+    SocketStream(ends_[1 - from]).end_writing();
+    if (std::exchange(half_closed_, true)) close();
   }
 
   IoThread::Impl& thread_;
-  const std::array<int, 2> ends_;
-  std::array<Direction, 2> directions_;
+  std::array<Socket, 2> ends_;
+  bool half_closed_ = false;
   std::function<void()> closed_;  ///< null once the sockets are closed
 };
 
@@ -136,9 +83,9 @@ struct TcpRelay::Impl : std::enable_shared_from_this<TcpRelay::Impl> {
   Impl(IoThread::Impl& loop, Logger& log, TcpRoute& where, Duration timeout)
       : thread(loop), logger(log), route(where), dial_timeout(timeout) {}
 
-  void take(int client);
-  void connect_backend(int client, std::vector<std::string> tried);
-  void join(int client, int server);
+  void take(Socket client);
+  void connect_backend(const std::shared_ptr<Socket>& client, std::vector<std::string> tried);
+  void join(Socket client, Socket server);
   void dial(const std::string& address, Dialer::Done done);
   void stop();
 
@@ -148,28 +95,25 @@ struct TcpRelay::Impl : std::enable_shared_from_this<TcpRelay::Impl> {
   const Duration dial_timeout;
   std::vector<std::shared_ptr<Listener>> listeners;
   absl::flat_hash_set<std::shared_ptr<Dialer>> dialers;
-  absl::flat_hash_set<int> waiting;  ///< clients that are not yet connected to a backend
   absl::flat_hash_set<std::shared_ptr<SocketPair>> pairs;
   bool stopped = false;
 };
 
-void TcpRelay::Impl::take(int client) {
-  waiting.insert(client);
-  connect_backend(client, {});
+void TcpRelay::Impl::take(Socket client) {
+  std::error_code error;
+  client.non_blocking(true, error);
+  if (!error) connect_backend(std::make_shared<Socket>(std::move(client)), {});
 }
 
-void TcpRelay::Impl::connect_backend(int client, std::vector<std::string> tried) {
+void TcpRelay::Impl::connect_backend(const std::shared_ptr<Socket>& client,
+                                     std::vector<std::string> tried) {
   const std::optional<std::string> address = route.next(tried);
-  if (!address) {
-    waiting.erase(client);
-    ::close(client);
-    return;
-  }
+  if (!address) return;  // Dropping the socket disconnects the client.
   tried.push_back(*address);
-  dial(*address, [this, client, tried = std::move(tried)](Result<int> server) {
+  dial(*address, [this, client, tried = std::move(tried)](Result<SocketPtr> server) {
     if (server) {
       route.reached(tried.back());
-      return join(client, *server);
+      return join(std::move(*client), std::move(**server));
     }
     route.failed(tried.back(), server.error());
     connect_backend(client, tried);
@@ -178,23 +122,22 @@ void TcpRelay::Impl::connect_backend(int client, std::vector<std::string> tried)
 
 void TcpRelay::Impl::dial(const std::string& address, Dialer::Done done) {
   auto [host, port] = split_address(address);
-  // The dialer's pending handlers keep it alive briefly after it is erased here.
+  // The dialer's running handler keeps it alive briefly after it is erased here.
   const auto slot = std::make_shared<std::weak_ptr<Dialer>>();
   const auto dialer =
-      std::make_shared<Dialer>(thread, host, port, [this, slot, done](Result<int> fd) {
+      std::make_shared<Dialer>(thread, host, port, [this, slot, done](Result<SocketPtr> socket) {
         dialers.erase(slot->lock());
-        done(std::move(fd));
+        done(std::move(socket));
       });
   *slot = dialer;
   dialers.insert(dialer);
   dialer->start(thread.clock().now() + dial_timeout);
 }
 
-void TcpRelay::Impl::join(int client, int server) {
-  waiting.erase(client);
+void TcpRelay::Impl::join(Socket client, Socket server) {
   tune_socket(server);
   const auto slot = std::make_shared<std::weak_ptr<SocketPair>>();
-  const auto pair = std::make_shared<SocketPair>(thread, client, server,
+  const auto pair = std::make_shared<SocketPair>(thread, std::move(client), std::move(server),
                                                  [this, slot] { pairs.erase(slot->lock()); });
   *slot = pair;
   pairs.insert(pair);
@@ -203,9 +146,8 @@ void TcpRelay::Impl::join(int client, int server) {
 
 void TcpRelay::Impl::stop() {
   stopped = true;
-  for (const auto& listener : listeners) listener->close();
+  for (const auto& listener : std::exchange(listeners, {})) listener->close();
   for (const auto& dialer : std::exchange(dialers, {})) dialer->cancel();
-  for (const int client : std::exchange(waiting, {})) ::close(client);
   for (const auto& pair : std::exchange(pairs, {})) pair->close();
 }
 
@@ -215,22 +157,20 @@ TcpRelay::TcpRelay(IoThread& thread, Logger& logger, TcpRoute& route, Duration d
 TcpRelay::~TcpRelay() { stop(); }
 
 Result<std::string> TcpRelay::listen(const std::string& address) {
-  TRUSS_ASSIGN(const BoundSocket bound, bind_and_listen(address));
-  run_and_wait(impl_->thread, [this, fd = bound.fd] {
-    const auto listener = std::make_shared<Listener>(
-        impl_->thread, fd, impl_->logger, [impl = impl_.get()](int client) { impl->take(client); });
+  const auto listener = std::make_shared<Listener>(impl_->thread, impl_->logger);
+  TRUSS_TRY(listener->listen(address));
+  run_and_wait(impl_->thread, [&] {
     impl_->listeners.push_back(listener);
-    listener->start();
+    listener->start([impl = impl_.get()](Socket client) { impl->take(std::move(client)); });
   });
-  return bound.address;
+  return listener->address();
 }
 
 void TcpRelay::probe(const std::string& address, std::function<void(Result<> reached)> done) {
   impl_->thread.post([impl = impl_, address, done = std::move(done)] {
     if (impl->stopped) return;
-    impl->dial(address, [done](Result<int> fd) {
-      if (!fd) return done(Unexpected(fd.error()));
-      ::close(*fd);
+    impl->dial(address, [done](Result<SocketPtr> socket) {
+      if (!socket) return done(Unexpected(socket.error()));
       done({});
     });
   });

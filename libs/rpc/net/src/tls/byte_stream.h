@@ -29,8 +29,8 @@ struct Rejection {
   CertificateNames names = {};  ///< of the certificate that it showed
 };
 
-/// The bytes of one connection as the protocol sees them. Plain TCP and unix sockets here; TLS
-/// (tls_stream.h) stands between the same calls.
+/// The bytes of one connection as the protocol sees them. Plain TCP and unix sockets (io/socket.h);
+/// TLS (tls_stream.h) stands between the same calls.
 ///
 /// Lives on: one net thread.
 class ByteStream {
@@ -59,18 +59,6 @@ class ByteStream {
   virtual bool secure() const { return false; }
   /// What TLS's handshake agreed on (ALPN): `h2`, `http/1.1`; empty: nothing.
   virtual std::string_view protocol() const { return {}; }
-};
-
-/// A non-blocking socket that somebody else owns.
-class SocketStream final : public ByteStream {
- public:
-  explicit SocketStream(int fd) : fd_(fd) {}
-  IoOutcome read(std::span<char> into) override;
-  IoOutcome write(ByteView bytes) override;
-  void end_writing() override;
-
- private:
-  int fd_;
 };
 
 }  // namespace truss::net

@@ -29,7 +29,7 @@ IoOutcome TunnelStream::open() {
 
 IoOutcome TunnelStream::ask() {
   while (!request_.empty()) {
-    IoOutcome put = proxy_.write(request_);
+    IoOutcome put = proxy_->write(request_);
     put.needs_room = put.kind == IoOutcome::Kind::kWouldBlock;
     if (put.kind != IoOutcome::Kind::kDone) return put;
     request_.erase(0, put.bytes);
@@ -45,7 +45,7 @@ IoOutcome TunnelStream::hear() {
       return {.kind = IoOutcome::Kind::kBroken, .sys_errno = EPROTO};
     }
     char next = 0;
-    const IoOutcome got = proxy_.read({&next, 1});
+    const IoOutcome got = proxy_->read({&next, 1});
     if (got.kind != IoOutcome::Kind::kDone) return got;
     answer_ += next;
   }

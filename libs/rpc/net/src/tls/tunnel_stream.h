@@ -16,8 +16,9 @@ class TunnelStream final : public ByteStream {
   /// \param socket   the connection to the proxy
   /// \param request  the CONNECT request
   /// \param inner    the stream that uses the same socket once the tunnel is open
-  TunnelStream(int socket, std::string request, std::unique_ptr<ByteStream> inner)
-      : proxy_(socket), request_(std::move(request)), inner_(std::move(inner)) {}
+  TunnelStream(std::unique_ptr<ByteStream> socket, std::string request,
+               std::unique_ptr<ByteStream> inner)
+      : proxy_(std::move(socket)), request_(std::move(request)), inner_(std::move(inner)) {}
 
   IoOutcome open() override;
   IoOutcome read(std::span<char> into) override { return inner_->read(into); }
@@ -34,7 +35,7 @@ class TunnelStream final : public ByteStream {
   IoOutcome ask();
   IoOutcome hear();
 
-  SocketStream proxy_;
+  const std::unique_ptr<ByteStream> proxy_;
   std::string request_;  ///< the unsent part of the CONNECT request
   std::string answer_;   ///< the proxy's response, up to the end of its headers
   bool is_open_ = false;

@@ -35,9 +35,9 @@ using NameRecords = Result<std::vector<NameRecord>>;
 inline constexpr Duration kLookupLimit = std::chrono::seconds(30);
 
 /// Resolves names as etcd does, using /etc/hosts, /etc/resolv.conf and /etc/nsswitch.conf. The
-/// files are reread for each lookup. Lookups run concurrently on one thread, which exits when it is
-/// idle, so a slow name delays only its own callers. Concurrent identical queries share one lookup.
-/// Results are not cached.
+/// files are reread for each lookup. Lookups run concurrently on one thread, which starts with the
+/// first, so a slow name delays only its own callers. Concurrent identical queries share one
+/// lookup. Results are not cached.
 ///
 /// Thread: any.
 class Resolver {
