@@ -9,7 +9,7 @@
 namespace truss::peerbench {
 namespace {
 
-Result<std::unique_ptr<peertool::Listener>> start_serving(Session& session) {
+Result<std::unique_ptr<peertool::RemoteListener>> start_serving(Session& session) {
   peertool::ListenerOptions& options = session.listener;
   if (options.url.empty())
     return usage("serve requires --listen URL, such as http://10.0.0.2:2390");

@@ -28,7 +28,7 @@ peer::Options call_back_options(const ListenerOptions& options) {
 }
 
 /// Thread: that of `end_`, except for start() and the destructor.
-class LinkListener final : public Listener {
+class LinkListener final : public RemoteListener {
  public:
   LinkListener(Runtime& runtime, const ListenerOptions& options, const peer::Options& transport)
       : clock_(runtime.clock()),
@@ -187,7 +187,8 @@ class LinkListener final : public Listener {
 
 }  // namespace
 
-Result<std::unique_ptr<Listener>> start_listener(Runtime& runtime, const ListenerOptions& options) {
+Result<std::unique_ptr<RemoteListener>> start_listener(Runtime& runtime,
+                                                       const ListenerOptions& options) {
   auto listener = std::make_unique<LinkListener>(runtime, options, call_back_options(options));
   TRUSS_TRY(listener->start());
   return listener;

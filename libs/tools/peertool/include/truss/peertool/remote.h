@@ -24,15 +24,16 @@ struct ListenerOptions {
 };
 
 /// The far end of a measurement. It serves one client at a time, until it is destroyed.
-class Listener {
+class RemoteListener {
  public:
-  virtual ~Listener() = default;
+  virtual ~RemoteListener() = default;
   /// Returns the bound URL, with its port filled in.
   virtual const std::string& url() const = 0;
 };
 
 /// Errors: kUnavailable if the address cannot be bound.
-Result<std::unique_ptr<Listener>> start_listener(Runtime& runtime, const ListenerOptions& options);
+Result<std::unique_ptr<RemoteListener>> start_listener(Runtime& runtime,
+                                                       const ListenerOptions& options);
 
 struct RemoteOptions {
   std::string url{};  ///< of the listener
