@@ -40,7 +40,7 @@ void DisplayOptions::add_with_changes_to(tool::Command& command) {
 Result<ValueDisplay> DisplayOptions::open(const tool::Session& session, tool::Console& console,
                                           bool redact) const {
   constexpr std::uint64_t kMaxDescriptorBytes = 64U << 20;
-  const bool pretty = tool::was_given("--pretty") ? pretty_ : console.out_is_tty;
+  const bool pretty = pretty_ && (console.out_is_tty || tool::was_given("--pretty"));
   ValueDisplay out{tool::values_if(redact), pretty || objects_ || changes_, objects_, changes_,
                    session.format() == tool::Format::kTable};
   const bool named = !descriptors_.empty();

@@ -24,7 +24,7 @@ class DisplayOptions {
 
  private:
   const char* program_;
-  bool pretty_ = false;
+  bool pretty_ = true;  ///< false only with --pretty=false
   bool objects_ = false;
   bool changes_ = false;
   std::string descriptors_;
