@@ -111,7 +111,7 @@ Result<int> follow(Session& session, const LogOptions& options, tool::Console& c
   const tool::InterruptFlag interrupt;
   waltool::Follower follower(session.files, where, first);
   TRUSS_ASSIGN(const auto shown, options.forms.open(session, console, options.redact));
-  LogSearch search(session, where, console);
+  LogSearch search(session, where, console, true);
   waltool::ReadableRequests requests(session.files, where, shown, search.coverage());
   EntryOutput output(session.format(), console.out, requests,
                      {.live = true, .prefix = options.key});

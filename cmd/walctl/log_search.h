@@ -10,12 +10,14 @@ class LogSearch {
  public:
   using Visit = std::function<bool(const waltool::LogEntry&)>;
 
-  /// Borrows its arguments, and names the process that has locked the WAL.
-  LogSearch(Session& session, const datadir::DataDir& where, tool::Console& console)
+  /// Borrows its arguments, and names the process that has locked the WAL, unless the command
+  /// `follows` it.
+  LogSearch(Session& session, const datadir::DataDir& where, tool::Console& console,
+            bool follows = false)
       : session_(session),
         where_(where),
         console_(console),
-        in_use_(session.report_lock_holder(where, console)) {}
+        in_use_(follows || session.report_lock_holder(where, console)) {}
 
   waltool::LogCoverage& coverage() { return coverage_; }
   /// Decodes an entry, and counts it if that fails.
