@@ -143,7 +143,7 @@ TEST_CASE("of several end points the first that answers is asked") {
                                    options_for("127.0.0.1:1,http://127.0.0.1:2", dir / "n", left));
   REQUIRE_FALSE(none);
   CHECK(none.error().message.find("127.0.0.1:1") != std::string::npos);
-  CHECK(none.error().message.find("; 127.0.0.1:2") != std::string::npos);
+  CHECK(none.error().message.find("; dial tcp 127.0.0.1:2") != std::string::npos);
   CHECK(left.empty());
   CHECK_FALSE(exists(posix, dir / "n"));
 }
