@@ -44,7 +44,7 @@ def test_the_last_entry_is_corrupt_but_applied(lab):
 def test_a_corrupt_value_is_taken_from_the_wal(lab):
     member = with_twenty_keys(lab)
     flip_every_copy(member.db, b"value 15")
-    follow(lab, walctl("fsck", member.data, code=13))
+    follow(lab, walctl("fsck", member.data, code=10))
     assert member.start().get("key15") == "value 15"
 
 
@@ -83,10 +83,12 @@ def test_an_applied_entry_that_force_new_cluster_has_discarded_is_no_alarm(lab):
     put_keys(member.start("--force-new-cluster"), "key", 21, 30)
     member.stop()
     walctl("fsck", member.data, code=0)
-    for value in b"value 15", b"value 25":
+    for value, advice in (b"value 15", "snapctl restore"), (b"value 25", "boltctl salvage"):
         copy = DataDir(member.data).copy(lab.unique_path("copy"))
         flip_every_copy(copy.db, value)
-        assert next_command(walctl("fsck", copy.path, code=13)).startswith("snapctl restore")
+        assert next_command(walctl("fsck", copy.path, code=13)).startswith(advice)
+    follow(lab, walctl("fsck", copy.path, code=13))
+    assert lab.member(TRUSS, data=f"{copy.path}.restored").items() == {f"key{number}": f"value {number}" for number in range(1, 31)}
 
 
 @pytest.mark.parametrize("part", ["entry type", "address"])

@@ -9,10 +9,14 @@ import pytest
 from e2e.repair.directories import PAGE, QUICK, DataDir, first_index
 from e2e.repair.test_salvage import ONLY_IN_THE_WAL
 from harness import BIN, ETCD, boltctl, run, snapctl, truss, walctl
-from harness.clients import GatewayError
+from harness.clients import GatewayError, unb64
 from harness.faults import flip_bit, overwrite
 
 TRUSS = truss("3.4")
+
+
+def named_in(report):
+    return {unb64(row["key"]) for row in report["affectedKeys"]}
 
 
 class Client:
@@ -78,6 +82,10 @@ class History:
             source, member.data = member.db, lab.unique_path("restored")
             snapctl("restore", source, "--skip-hash-check", *member.identity_flags)
             member.start()
+        # Successful creations do not prove that the WAL covers their revisions, but a few updates do.
+        for key in b"/node/1", b"/node/2", b"/node/3":
+            member.call("kv/txn", compare=[{"key": key, "target": "MOD", "mod_revision": member.put(key, "new")}],
+                        success=[{"request_put": {"key": key, "value": b"ready"}}])
         client.run(80)
         self.compacted = member.revision() - 5
         member.call("kv/compaction", revision=self.compacted, physical=True)
@@ -106,13 +114,13 @@ class History:
         done = boltctl("salvage", source, "--to", result, "-o", "json", code=None)
         report = done.json
         assert done.code == (0 if report["whole"] else 1)
-        found = {row["key"]: row.get("value", "") for row in snapctl("extract", result, "-o", "json").json_lines}
+        found = {unb64(row["key"]): unb64(row.get("value", "")) for row in snapctl("extract", result, "-o", "json").json_lines}
         wrong = {key for key in found | self.items if found.get(key) != self.items.get(key)}
-        assert report["affectedKeysUnknown"] or wrong <= {row["key"] for row in report["affectedKeys"]}, report
+        assert report["affectedKeysUnknown"] or wrong <= named_in(report), report
         assert report["affectedKeysUnknown"] == bool(report["affectedKeysReason"])
         return report, wrong
 
-    def damaged(self, leaves):
+    def damaged(self, leaves, wal_too):
         copy, rng = self.copy(), self.rng
         for page in rng.sample(leaves, rng.choice([1, 1, 2])):
             kind = rng.randrange(5)
@@ -122,7 +130,7 @@ class History:
                 overwrite(copy.db, page * PAGE + 512 * rng.randrange(4), bytes(512))
             else:
                 flip_bit(copy.db, page * PAGE + rng.randrange(rng.choice([200, 2000])), 1 << rng.randrange(8))
-        if rng.random() < 0.25:
+        if wal_too:
             segment = rng.choice(copy.segments)
             overwrite(segment, rng.randrange(len(segment.read_bytes().rstrip(b"\0"))), rng.randbytes(16))
         return copy
@@ -156,13 +164,27 @@ def test_reports_agree_with_the_history(lab, kind, start, seed):
         copy = history.copy()
         value = history.created[max(revision for revision in history.created if revision <= history.stored)]
         copy.db.write_bytes(copy.db.read_bytes().replace(value, value[:-1] + b"y"))
-        assert "differs from its put in the WAL" in walctl("fsck", copy.path, code=13).out
+        assert "differs from its put in the WAL" in walctl("fsck", copy.path, code=10 if start == "complete" else 13).out
         report, wrong = history.salvage(copy.path)
-        assert not report["whole"] and wrong <= {row["key"] for row in report["affectedKeys"]}
+        assert not report["whole"] and wrong <= named_in(report)
+        if start == "complete":
+            walctl("repair", copy.path)
+            assert not wrong and lab.member(TRUSS, *QUICK, data=copy.path).items() == history.items
+
+    if kind == TRUSS and start != "complete":
+        # No replay can restore a compacted record, but the WAL shows which keys it may have held.
+        intact = history.dir.db.read_bytes()
+        for value in [value for revision, value in history.created.items() if revision <= history.compacted and value in intact][-4:]:
+            copy = history.copy()
+            copy.db.write_bytes(intact.replace(value, value[:-1] + b"y"))
+            report, wrong = history.salvage(copy.path)
+            assert not report["affectedKeysUnknown"], report
+            print(f"one record: {len(wrong)} wrong, {len(report['affectedKeys'])} named")
 
     leaves = history.dir.leaves()
-    for _ in range(10):
-        report, wrong = history.salvage(history.damaged(leaves).path)
+    for wal_too in [False] * 6 + [True] * 2:
+        report, wrong = history.salvage(history.damaged(leaves, wal_too).path)
+        assert not wrong or wal_too or start != "complete" or kind == ETCD, report
         print(f"salvage: {len(wrong)} wrong, {len(report['affectedKeys'])} named, unknown: {report['affectedKeysReason'] or 'no'}")
 
 
@@ -189,7 +211,7 @@ def test_a_lost_key_is_named_or_replayed_with_the_permissions_of_its_time(lab, c
     member.stop()
     member.db.write_bytes(member.db.read_bytes().replace(b"<value 8>", b"<VALUE 8>"))
     report = boltctl("salvage", member.data, "--to", lab.dir / "salvaged", "-o", "json", code=1).json
-    named, kept = {row["key"] for row in report["affectedKeys"]}, snapctl("extract", lab.dir / "salvaged", "--keys-only").out.split()
+    named, kept = named_in(report), snapctl("extract", lab.dir / "salvaged", "--keys-only").out.split()
     assert not report["affectedKeysUnknown"] and named <= {"key7", "key8", "old"}
     assert "old" in kept and ("key8" in named, "key8" in kept) == (compacted, not compacted)
 

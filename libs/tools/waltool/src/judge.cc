@@ -196,6 +196,11 @@ class Judge {
     } else if (missing && e_.db_lost()) {
       unknown(std::string(e_.db_other ? "the database is unreadable" : "the database is corrupt") +
               ", and the WAL is not complete enough to rebuild it: " + e_.db_error);
+    } else if (e_.db_wrong_values &&
+               std::ranges::any_of(e_.conf_changes, is_forced, &ConfChangeAt::change)) {
+      unknown(
+          "the WAL cannot replace the database, because it may lack the last writes before "
+          "--force-new-cluster");
     } else if (!out_.lost.empty()) {
       out_.verdict = Verdict::kLost;
     } else if (!out_.covered.empty()) {

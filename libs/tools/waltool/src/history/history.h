@@ -41,6 +41,7 @@ struct Step {
   std::int64_t number = 0;  ///< a lease, or the operand of a compare
 
   bool covers(ByteView name) const;
+  friend bool operator==(const Step&, const Step&) = default;
 };
 
 /// An entry that may change keys. The compares come first.
@@ -49,6 +50,8 @@ struct Request {
   absl::InlinedVector<Step, 1> steps{};
   bool under_alarm = false;  ///< an alarm may have been active
   bool may_fail = false;     ///< it may have been rejected, for example for a lease or a permission
+  bool futile =
+      false;  ///< it repeats the compare-and-swap of the previous entry, so it cannot write
 
   bool conditional() const { return steps.front().kind == Step::Kind::kCompare; }
   /// Whether it has created a revision, whatever the keys were.

@@ -77,7 +77,8 @@ bool Matching::fits(const Request& request, bool success, const Origin& origin) 
 }
 
 bool Matching::fits(std::ptrdiff_t position, const Origin& origin) const {
-  return fits(at(position), true, origin) || fits(at(position), false, origin);
+  const Request& request = at(position);
+  return !request.futile && (fits(request, true, origin) || fits(request, false, origin));
 }
 
 /// Sets `last`, and also `first` where the request cannot have been without effect.

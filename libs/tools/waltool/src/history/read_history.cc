@@ -109,6 +109,16 @@ std::optional<apply::LogRequest> transparent_request(const LogEntry& entry) {
   return *std::move(request);
 }
 
+/// Whether the request only puts a key if that key has a certain revision, as Kubernetes does.
+bool is_compare_and_swap(const Request& request) {
+  if (request.steps.size() != 2 || !request.conditional()) return false;
+  const Step& compare = request.steps[0];
+  const Step& put = request.steps[1];
+  return compare.target == mvcc::CompareTarget::kMod &&
+         compare.result == mvcc::CompareResult::kEqual && compare.end == nullptr &&
+         put.kind == Step::Kind::kPut && put.key == compare.key && put.on_success && !put.nested;
+}
+
 class HistoryReader {
  public:
   HistoryReader(FileSystem& fs, const DataDir& dir) : fs_(fs), dir_(dir) {}
@@ -189,6 +199,11 @@ class HistoryReader {
     std::visit(StepCollector{past_, obstacles_, request}, logged->op);
     std::visit([&](const auto& op) { obstacles_.advance(op); }, logged->op);
     if (request.steps.empty() || request.steps.back().kind == Step::Kind::kCompare) return;
+    if (!past_.requests.empty() && !obstacles_.auth && is_compare_and_swap(request)) {
+      const Request& previous = past_.requests.back();
+      request.futile = previous.index + 1 == entry.index && previous.steps == request.steps &&
+                       previous.may_fail == request.may_fail;
+    }
     (entry.index <= past_.applied ? past_.requests : past_.newer).push_back(std::move(request));
   }
 
