@@ -7,11 +7,15 @@ namespace truss::display {
 
 void DisplayOptions::add_to(tool::Command& command) {
   command
-      .flag(
-          "--pretty",
-          "summarize Kubernetes objects, without the contents of Secrets, and spell out "
-          "transactions; this is the default on a terminal, where --pretty=false prints the bytes",
-          &pretty_, {}, tool::Hint::kNone, ""})
+      .add(
+          {"--pretty",
+           "",
+           "summarize Kubernetes objects, without the contents of Secrets, and spell out "
+           "transactions; this is the default on a terminal, where --pretty=false prints the bytes",
+           &pretty_,
+           {},
+           tool::Hint::kNone,
+           ""})
       .flag("--objects",
             "print all fields of Kubernetes and JSON objects, including the contents of Secrets; "
             "implies --pretty",
@@ -20,13 +24,14 @@ void DisplayOptions::add_to(tool::Command& command) {
               "print protobuf fields with the names from this descriptor set (protoc "
               "--include_imports -o FILE) instead of their numbers",
               &descriptors_, tool::Hint::kFile);
-const bool compares = command.has_option("changes");
-const std::string decoding =
-    compares ? "--objects,--descriptors,--changes" : "--objects,--descriptors";
-command.ignores("--descriptors", compares ? "without --objects or --changes" : "without --objects",
-                [this] { return !objects_ && !changes_; });
-if (command.has_option("redact")) command.ignores_with(decoding, "--redact");
-if (command.has_option("raw")) command.ignores_with("--pretty," + decoding, "--raw");
+  const bool compares = command.has_option("changes");
+  const std::string decoding =
+      compares ? "--objects,--descriptors,--changes" : "--objects,--descriptors";
+  command.ignores("--descriptors",
+                  compares ? "without --objects or --changes" : "without --objects",
+                  [this] { return !objects_ && !changes_; });
+  if (command.has_option("redact")) command.ignores_with(decoding, "--redact");
+  if (command.has_option("raw")) command.ignores_with("--pretty," + decoding, "--raw");
 }
 
 void DisplayOptions::add_with_changes_to(tool::Command& command) {
