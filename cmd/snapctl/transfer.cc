@@ -138,7 +138,8 @@ Holder add_transfer_commands(tool::Command& root, Session& session) {
                 &args->path, tool::Hint::kFile)
       .option("--retries", "N", "restart an interrupted transfer up to N times", &args->retries)
       .flag("--keep-free-pages",
-            "store the snapshot exactly as received; by default, free pages are removed if they "
+            "store the snapshot exactly as received, even if its free pages hold deleted data; by "
+            "default, they are erased, and removed if they "
             "make up more than a quarter of the file",
             &args->keep_free_pages)
       .example("Back up the member on this machine:", "snapctl save backup.db")

@@ -39,18 +39,17 @@ _boltctl() {
   done
   case "$last" in
   --output | -o) COMPREPLY=($(compgen -W 'text json table' -- "$word")); return ;;
+  --write-out | -w) return ;;
   --from-page) return ;;
   --threads) return ;;
-  --show) return ;;
+  --limit | -n) return ;;
   --state) return ;;
-  --limit) return ;;
   --prefix) return ;;
+  --descriptors) COMPREPLY=($(compgen -f -- "$word")); return ;;
   --type) COMPREPLY=($(compgen -W 'free meta freelist leaf branch overflow lost' -- "$word")); return ;;
   --from) return ;;
-  --key) return ;;
   --by) COMPREPLY=($(compgen -W 'prefix bucket age versions' -- "$word")); return ;;
   --depth) return ;;
-  --rows) return ;;
   --to) COMPREPLY=($(compgen -f -- "$word")); return ;;
   --page-size) return ;;
   --fill) return ;;
@@ -80,62 +79,62 @@ _boltctl() {
   --hold) return ;;
   --windows) return ;;
   --reads) return ;;
-  --svg) COMPREPLY=($(compgen -f -- "$word")); return ;;
-  --follow) return ;;
+  --plot) COMPREPLY=($(compgen -f -- "$word")); return ;;
+  --duration) return ;;
   esac
   case "$path" in
-  'boltctl') COMPREPLY=($(compgen -W 'check info stats buckets keys get dump pages page page-item scan top compact salvage surgery freelist bench plot --output --no-progress --help' -- "$word")) ;;
+  'boltctl') COMPREPLY=($(compgen -W 'check info stats buckets keys get dump pages page page-item scan top compact salvage surgery freelist bench plot --output --write-out --no-progress --help' -- "$word")) ;;
   'boltctl check') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --from-page --threads --show --state --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --from-page --threads --limit --rows --show --state --help' -- "$word")) ;;
   'boltctl info') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --state --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --state --help' -- "$word")) ;;
   'boltctl stats') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --state --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --state --help' -- "$word")) ;;
   'boltctl buckets') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --state --help' -- "$word")) ;;
-  'boltctl keys') COMPREPLY=($(compgen -W '--output --no-progress --limit --prefix --reverse --raw --state --help' -- "$word")) ;;
-  'boltctl get') COMPREPLY=($(compgen -W '--output --no-progress --hex --raw --state --help' -- "$word")) ;;
-  'boltctl dump') COMPREPLY=($(compgen -W '--output --no-progress --limit --prefix --reverse --raw --redact --state --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --state --help' -- "$word")) ;;
+  'boltctl keys') COMPREPLY=($(compgen -W '--output --write-out --no-progress --limit --rows --prefix --reverse --raw --state --help' -- "$word")) ;;
+  'boltctl get') COMPREPLY=($(compgen -W '--output --write-out --no-progress --hex --raw --pretty --objects --descriptors --state --help' -- "$word")) ;;
+  'boltctl dump') COMPREPLY=($(compgen -W '--output --write-out --no-progress --limit --rows --prefix --reverse --raw --redact --pretty --objects --descriptors --state --help' -- "$word")) ;;
   'boltctl pages') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --type --state --help' -- "$word")) ;;
-  'boltctl page') COMPREPLY=($(compgen -W '--output --no-progress --all --hex --state --help' -- "$word")) ;;
-  'boltctl page-item') COMPREPLY=($(compgen -W '--output --no-progress --key-only --value-only --raw --state --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --type --state --help' -- "$word")) ;;
+  'boltctl page') COMPREPLY=($(compgen -W '--output --write-out --no-progress --all --hex --pretty --objects --descriptors --state --help' -- "$word")) ;;
+  'boltctl page-item') COMPREPLY=($(compgen -W '--output --write-out --no-progress --keys-only --key-only --value-only --raw --pretty --objects --descriptors --state --help' -- "$word")) ;;
   'boltctl scan') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --from --key --redact --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --from --prefix --key --redact --pretty --objects --descriptors --help' -- "$word")) ;;
   'boltctl top') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --by --depth --rows --state --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --by --depth --limit --rows --state --help' -- "$word")) ;;
   'boltctl compact') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --to --force --in-place --discard-original --dry-run --page-size --fill --freelist --no-verify --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --to --force --in-place --discard-original --dry-run --page-size --fill --freelist --no-verify --help' -- "$word")) ;;
   'boltctl salvage') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --to --force --in-place --discard-original --dry-run --wal-dir --no-stale --page-size --help' -- "$word")) ;;
-  'boltctl surgery') COMPREPLY=($(compgen -W 'copy-page clear-elements clear-page revert-meta update-meta abandon-freelist rebuild-freelist rename-bucket remove-bucket --output --no-progress --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --to --force --in-place --discard-original --dry-run --wal-dir --no-stale --page-size --help' -- "$word")) ;;
+  'boltctl surgery') COMPREPLY=($(compgen -W 'copy-page clear-elements clear-page revert-meta update-meta abandon-freelist rebuild-freelist rename-bucket remove-bucket --output --write-out --no-progress --help' -- "$word")) ;;
   'boltctl surgery copy-page') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --to --force --in-place --discard-original --dry-run --from --onto --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --to --force --in-place --discard-original --dry-run --from --onto --help' -- "$word")) ;;
   'boltctl surgery clear-elements') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --to --force --in-place --discard-original --dry-run --page --first --last --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --to --force --in-place --discard-original --dry-run --page --first --last --help' -- "$word")) ;;
   'boltctl surgery clear-page') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --to --force --in-place --discard-original --dry-run --page --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --to --force --in-place --discard-original --dry-run --page --help' -- "$word")) ;;
   'boltctl surgery revert-meta') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --to --force --in-place --discard-original --dry-run --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --to --force --in-place --discard-original --dry-run --help' -- "$word")) ;;
   'boltctl surgery update-meta') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --to --force --in-place --discard-original --dry-run --meta --root --freelist --no-freelist --high-water --txid --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --to --force --in-place --discard-original --dry-run --meta --root --freelist --no-freelist --high-water --txid --help' -- "$word")) ;;
   'boltctl surgery abandon-freelist') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --to --force --in-place --discard-original --dry-run --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --to --force --in-place --discard-original --dry-run --help' -- "$word")) ;;
   'boltctl surgery rebuild-freelist') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --to --force --in-place --discard-original --dry-run --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --to --force --in-place --discard-original --dry-run --help' -- "$word")) ;;
   'boltctl surgery rename-bucket') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --to --force --in-place --discard-original --dry-run --bucket --as --flatten --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --to --force --in-place --discard-original --dry-run --bucket --as --flatten --help' -- "$word")) ;;
   'boltctl surgery remove-bucket') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --to --force --in-place --discard-original --dry-run --bucket --help' -- "$word")) ;;
-  'boltctl freelist') COMPREPLY=($(compgen -W 'show convert --output --no-progress --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --to --force --in-place --discard-original --dry-run --bucket --help' -- "$word")) ;;
+  'boltctl freelist') COMPREPLY=($(compgen -W 'show convert --output --write-out --no-progress --help' -- "$word")) ;;
   'boltctl freelist show') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --runs --state --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --runs --state --help' -- "$word")) ;;
   'boltctl freelist convert') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --form --to --force --in-place --discard-original --dry-run --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --form --to --force --in-place --discard-original --dry-run --help' -- "$word")) ;;
   'boltctl bench') [[ $word == -* ]] || { COMPREPLY=($(compgen -d -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --no-freelist-sync --map-populate --write-mode --read-mode --freelist-type --keys --value-bytes --commits --batch --readers --hold --windows --reads --sync --svg --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --no-freelist-sync --map-populate --write-mode --read-mode --freelist-type --keys --value-bytes --commits --batch --readers --hold --windows --reads --sync --plot --svg --help' -- "$word")) ;;
   'boltctl plot') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --to --follow --force --state --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --to --duration --for --follow --force --state --help' -- "$word")) ;;
   esac
 }
 complete -o filenames -F _boltctl boltctl

@@ -35,6 +35,7 @@ _snapctl() {
   --password) return ;;
   --dial-timeout) return ;;
   --command-timeout) return ;;
+  --scratch) COMPREPLY=($(compgen -d -- "$word")); return ;;
   --max-age) return ;;
   --rev) return ;;
   --data-dir) COMPREPLY=($(compgen -d -- "$word")); return ;;
@@ -48,20 +49,19 @@ _snapctl() {
   --timeout) return ;;
   --from) COMPREPLY=($(compgen -d -- "$word")); return ;;
   --at) return ;;
-  --revision) return ;;
   --timeline) return ;;
   --retry-for) return ;;
   --decrypt-with) COMPREPLY=($(compgen -f -- "$word")); return ;;
-  --scratch) COMPREPLY=($(compgen -d -- "$word")); return ;;
   --prefix) return ;;
   --only) return ;;
   --rev-a) return ;;
   --rev-b) return ;;
   --at-a) return ;;
   --at-b) return ;;
-  --to) return ;;
+  --descriptors) COMPREPLY=($(compgen -f -- "$word")); return ;;
   --if-changed) COMPREPLY=($(compgen -W 'refuse skip overwrite' -- "$word")); return ;;
   --since) return ;;
+  --to) COMPREPLY=($(compgen -d -- "$word")); return ;;
   --encrypt-to) COMPREPLY=($(compgen -f -- "$word")); return ;;
   --every) return ;;
   --keep) return ;;
@@ -76,35 +76,35 @@ _snapctl() {
   --metrics) COMPREPLY=($(compgen -f -- "$word")); return ;;
   esac
   case "$path" in
-  'snapctl') COMPREPLY=($(compgen -W 'save cut status hashkv verify restore diff extract undelete history archive keygen drill prune base --output --no-progress --write-out --help' -- "$word")) ;;
+  'snapctl') COMPREPLY=($(compgen -W 'save cut status hashkv verify restore diff extract undelete history archive keygen drill prune base --output --write-out --no-progress --help' -- "$word")) ;;
   'snapctl save') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --write-out --retries --keep-free-pages --endpoints --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --retries --keep-free-pages --endpoints --endpoint --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help' -- "$word")) ;;
   'snapctl cut') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --write-out --in-use --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --in-use --scratch --temp-dir --help' -- "$word")) ;;
   'snapctl status') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --write-out --check-hash --skip-hash-check --max-age --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --check-hash --skip-hash-check --max-age --scratch --temp-dir --help' -- "$word")) ;;
   'snapctl hashkv') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --write-out --rev --skip-hash-check --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --rev --revision --skip-hash-check --scratch --temp-dir --help' -- "$word")) ;;
   'snapctl verify') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --write-out --skip-hash-check --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --skip-hash-check --scratch --temp-dir --help' -- "$word")) ;;
   'snapctl restore') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --write-out --data-dir --wal-dir --name --initial-cluster --initial-cluster-token --initial-advertise-peer-urls --skip-hash-check --bump-revision --mark-compacted --initial-memory-map-size --timeout --dry-run --from --at --revision --keep-revisions --all-members --timeline --retry-for --decrypt-with --scratch --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --data-dir --wal-dir --name --initial-cluster --initial-cluster-token --cluster-token --initial-advertise-peer-urls --skip-hash-check --bump-revision --mark-compacted --initial-memory-map-size --timeout --dry-run --from --at --rev --revision --keep-revisions --all-members --timeline --retry-for --decrypt-with --scratch --temp-dir --help' -- "$word")) ;;
   'snapctl diff') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --write-out --prefix --only --rev-a --rev-b --at-a --at-b --touched --values --skip-hash-check --timeline --retry-for --decrypt-with --scratch --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --prefix --only --rev --revision --rev-a --revision-a --rev-b --revision-b --at-a --at-b --touched --values --skip-hash-check --timeline --retry-for --decrypt-with --scratch --temp-dir --changes --pretty --objects --descriptors --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help' -- "$word")) ;;
   'snapctl extract') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --write-out --prefix --only --rev --at --keys-only --value-only --skip-hash-check --timeline --retry-for --decrypt-with --scratch --help' -- "$word")) ;;
-  'snapctl undelete') COMPREPLY=($(compgen -W '--output --no-progress --write-out --prefix --only --from --to --rev --at --if-changed --dry-run --timeline --retry-for --decrypt-with --scratch --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --prefix --only --rev --revision --at --keys-only --key-only --unencrypted --value-only --skip-hash-check --timeline --retry-for --decrypt-with --scratch --temp-dir --pretty --objects --descriptors --help' -- "$word")) ;;
+  'snapctl undelete') COMPREPLY=($(compgen -W '--output --write-out --no-progress --prefix --only --from --endpoints --endpoint --to --rev --revision --at --if-changed --dry-run --timeline --retry-for --decrypt-with --scratch --temp-dir --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help' -- "$word")) ;;
   'snapctl history') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --write-out --prefix --only --since --redact --timeline --retry-for --decrypt-with --scratch --help' -- "$word")) ;;
-  'snapctl archive') COMPREPLY=($(compgen -W '--output --no-progress --write-out --to --encrypt-to --every --keep --keep-bases --base-every --hash-every --new-timeline --listen-metrics --s3-sse --s3-sse-kms-key-id --scratch --endpoints --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --prefix --only --since --redact --changes --pretty --objects --descriptors --timeline --retry-for --decrypt-with --scratch --temp-dir --help' -- "$word")) ;;
+  'snapctl archive') COMPREPLY=($(compgen -W '--output --write-out --no-progress --to --encrypt-to --every --keep --keep-bases --base-every --hash-every --new-timeline --listen-metrics --s3-sse --s3-sse-kms-key-id --scratch --temp-dir --endpoints --endpoint --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help' -- "$word")) ;;
   'snapctl keygen') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --write-out --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --help' -- "$word")) ;;
   'snapctl drill') [[ $word == -* ]] || { COMPREPLY=($(compgen -d -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --write-out --member --metrics --max-age --decrypt-with --scratch --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --member --metrics --max-age --decrypt-with --scratch --temp-dir --help' -- "$word")) ;;
   'snapctl prune') [[ $word == -* ]] || { COMPREPLY=($(compgen -d -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --write-out --keep --keep-bases --trust-clock --dry-run --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --keep --keep-bases --trust-clock --dry-run --help' -- "$word")) ;;
   'snapctl base') [[ $word == -* ]] || { COMPREPLY=($(compgen -d -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --write-out --timeout --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --timeout --help' -- "$word")) ;;
   esac
 }
 complete -o filenames -F _snapctl snapctl

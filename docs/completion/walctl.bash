@@ -21,48 +21,49 @@ _walctl() {
   done
   case "$last" in
   --output | -o) COMPREPLY=($(compgen -W 'text json table' -- "$word")); return ;;
+  --write-out | -w) return ;;
   --wal-dir) COMPREPLY=($(compgen -d -- "$word")); return ;;
   --start-snap) return ;;
-  --start-index) return ;;
+  --from-index) return ;;
   --end-index) return ;;
   --entry-type) return ;;
   --stream-decoder) return ;;
-  --key) return ;;
+  --descriptors) COMPREPLY=($(compgen -f -- "$word")); return ;;
+  --prefix) return ;;
   --from) return ;;
-  --from-index) return ;;
   --by) COMPREPLY=($(compgen -W 'prefix key operation user' -- "$word")); return ;;
   --limit | -n) return ;;
-  --for) return ;;
-  --members) return ;;
+  --duration) return ;;
+  --initial-cluster) return ;;
   --name) return ;;
-  --cluster-token) return ;;
+  --initial-cluster-token) return ;;
   --bump-revision) return ;;
   --undo) COMPREPLY=($(compgen -f -- "$word")); return ;;
   --target-version) COMPREPLY=($(compgen -W '3.5 3.6 3.7' -- "$word")); return ;;
   esac
   case "$path" in
-  'walctl') COMPREPLY=($(compgen -W 'info verify dump log history top fsck repair survey remember migrate --output --no-progress --wal-dir --help' -- "$word")) ;;
+  'walctl') COMPREPLY=($(compgen -W 'info verify dump log history top fsck repair survey remember migrate --output --write-out --no-progress --wal-dir --help' -- "$word")) ;;
   'walctl info') [[ $word == -* ]] || { COMPREPLY=($(compgen -d -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --wal-dir --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --wal-dir --help' -- "$word")) ;;
   'walctl verify') [[ $word == -* ]] || { COMPREPLY=($(compgen -d -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --wal-dir --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --wal-dir --help' -- "$word")) ;;
   'walctl dump') [[ $word == -* ]] || { COMPREPLY=($(compgen -d -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --wal-dir --start-snap --start-index --end-index --entry-type --stream-decoder --fields --redact --raw --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --wal-dir --start-snap --from-index --start-index --end-index --entry-type --stream-decoder --fields --redact --raw --pretty --objects --descriptors --help' -- "$word")) ;;
   'walctl log') [[ $word == -* ]] || { COMPREPLY=($(compgen -d -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --wal-dir --key --from --from-index --reads --follow --redact --help' -- "$word")) ;;
-  'walctl history') COMPREPLY=($(compgen -W '--output --no-progress --wal-dir --redact --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --wal-dir --prefix --key --from --from-index --start-index --reads --follow --redact --pretty --objects --descriptors --help' -- "$word")) ;;
+  'walctl history') COMPREPLY=($(compgen -W '--output --write-out --no-progress --wal-dir --redact --changes --pretty --objects --descriptors --help' -- "$word")) ;;
   'walctl top') [[ $word == -* ]] || { COMPREPLY=($(compgen -d -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --wal-dir --by --limit --for --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --wal-dir --by --limit --rows --duration --for --help' -- "$word")) ;;
   'walctl fsck') [[ $word == -* ]] || { COMPREPLY=($(compgen -d -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --wal-dir --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --wal-dir --help' -- "$word")) ;;
   'walctl repair') [[ $word == -* ]] || { COMPREPLY=($(compgen -d -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --wal-dir --dry-run --discard-lost --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --wal-dir --dry-run --discard-lost --help' -- "$word")) ;;
   'walctl survey') [[ $word == -* ]] || { COMPREPLY=($(compgen -d -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --wal-dir --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --wal-dir --help' -- "$word")) ;;
   'walctl remember') [[ $word == -* ]] || { COMPREPLY=($(compgen -d -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --wal-dir --members --name --cluster-token --bump-revision --mark-compacted --undo --dry-run --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --wal-dir --initial-cluster --members --name --initial-cluster-token --cluster-token --bump-revision --mark-compacted --undo --dry-run --help' -- "$word")) ;;
   'walctl migrate') [[ $word == -* ]] || { COMPREPLY=($(compgen -d -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --no-progress --wal-dir --target-version --force --dry-run --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --wal-dir --target-version --force --dry-run --help' -- "$word")) ;;
   esac
 }
 complete -o filenames -F _walctl walctl

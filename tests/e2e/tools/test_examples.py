@@ -34,7 +34,7 @@ SHORTER = {
     "boltctl bench .*--commits": "--commits 20",
     "(walctl top|boltctl plot) .*--duration": "--duration 1s",
     "peerbench (channels|mix|doctor)": "--duration 200ms",
-    "peerbench (channels|mix)": "--warm-up 10ms",
+    "peerbench (channels|mix)(?! --target)": "--warm-up 10ms",
     "peerbench channels(?! --target)": "--saturation 20ms --snapshot-size 1MiB --snapshots 1",
     "peerbench channels --remote": "--sizes 1KiB",
     "peerbench heartbeat": "--during-snapshot 1MiB --gaps 20",

@@ -21,7 +21,7 @@ class TestRunningMember(Scenario):
         return snapctl("undelete", "--from", self.file, "--to", self.member.endpoint, *flags, code=code)
 
     def test_save_writes_the_same_file_as_etcdctl(self):
-        snapctl("save", self.file, "--endpoint", self.member.endpoint)
+        snapctl("save", self.file, "--endpoint", self.member.endpoint, "--keep-free-pages")
         self.member.ctl("snapshot", "save", self.lab.dir / "etcdctl.db")
         self.saved = self.file.read_bytes()
         assert self.saved == (self.lab.dir / "etcdctl.db").read_bytes()

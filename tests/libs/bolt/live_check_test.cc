@@ -33,7 +33,7 @@ struct BusyFile {
   }
 
   static constexpr int kKeys = 1000;
-  SimFileSystem fs;
+  truss::testing::SimFileSystem fs;
   std::unique_ptr<DB> db = open_db(fs, "/db", {.page_size = 1024, .page_checksums = true});
   int leaves = 0;
 };

@@ -1,0 +1,97 @@
+"""The four tools follow docs/reference/tool-conventions.md and docs/reference/exit-codes.md."""
+import contextlib
+import os
+import pty
+import re
+import termios
+
+import pytest
+
+from e2e.repair.directories import QUICK
+from e2e.tools.help_pages import options, pages, section
+from harness import BIN, SOURCE, TRUSS, run
+from harness.faults import overwrite
+
+EXIT_CODES = (SOURCE / "docs/reference/exit-codes.md").read_text()
+CONVENTIONS = (SOURCE / "docs/reference/tool-conventions.md").read_text()
+
+
+def quoted(text):
+    return re.findall(r"`([^`]+)`", text)
+
+
+def documented_examples():
+    table = EXIT_CODES.partition("## walctl, snapctl")[2].partition("###")[0]
+    return [(line, int(code)) for code, cell in re.findall(r"^\| (\d+) \|.*\|(.*)\|$", table, re.MULTILINE) for line in quoted(cell)]
+
+
+@pytest.fixture(scope="module")
+def shell(module_lab):
+    """Runs a command line among the files that exit-codes.md describes."""
+    root = module_lab.dir
+    member = module_lab.member(TRUSS, *QUICK, data=root / "good")
+    for number in range(20):
+        member.put(f"/{'long/' * 20}{number}", "amount=1" * 100)
+    member.stop()
+    run("cp", "-a", "--sparse=always", "good", "bad", cwd=root)
+    member.data = root / "bad"
+    member.db.write_bytes(member.db.read_bytes().replace(b"amount=1", b"amount=9"))
+    overwrite(member.wal_files[0], 5000, b"garbage")
+    module_lab.member(TRUSS, *QUICK, data=root / "running")
+    module_lab.write("notes.txt", "This is not a database.\n")
+    env = {"PATH": f"{BIN}:{os.environ['PATH']}", "DOWN": f"http://127.0.0.1:{module_lab.port()}"}
+    return lambda line, code=0: run("bash", "-c", line, cwd=root, env=env, code=code)
+
+
+@pytest.mark.parametrize(("line", "code"), documented_examples())
+def test_exit_code(shell, line, code):
+    shell(line, code)
+
+
+def test_every_exit_code_in_the_help_is_documented():
+    for name, page in pages().items():
+        for code in re.findall(r"^  (\d+)", section(page, "EXIT CODES"), re.MULTILINE):
+            assert name in quoted(EXIT_CODES.partition("### Findings")[2]) if code == "1" else f"| {code} |" in EXIT_CODES, name
+
+
+def test_every_command_lists_the_shared_name_and_all_other_spellings():
+    concepts = {flag: quoted(others) for flag, others in re.findall(r"^\| `(--\S+)` \|(.*?)\|", CONVENTIONS, re.MULTILINE)}
+    for name, page in pages().items():
+        listed, words = options(page), set(re.findall(r"(?<![\w-])--?[\w-]+", page))
+        assert "--output" in listed and {flag for flag, value in listed.items() if value == "PREFIX"} <= {"--prefix"}, name
+        for flag, others in concepts.items():
+            assert set(others) <= words if flag in listed else not set(others) & set(listed), (name, flag)
+
+
+@pytest.mark.parametrize(("old", "new"), [
+    ("boltctl top good --by versions --rows 1 -o json", "boltctl top good --by versions --limit 1 -w json"),
+    ("walctl top good --by key --limit 1", "walctl top good --by key --rows 1 -w simple"),
+    ("walctl log good --key /long", "walctl log good --prefix /long"),
+    ("snapctl extract good --rev 3", "snapctl extract good --revision 3")])
+def test_spellings_are_equivalent(shell, old, new):
+    assert shell(old) == shell(new)
+
+
+@pytest.mark.parametrize(("line", "flag"), [
+    ("boltctl top good --by bucket", "--depth=2"), ("boltctl plot good", "--force"), ("boltctl compact good --dry-run", "--discard-original"),
+    ("snapctl extract good", "--timeline=2"), ("snapctl diff good good", "--key=/long"), ("snapctl status good", "--check-hash"),
+    ("walctl fsck good", "--output=table")])
+def test_a_flag_without_effect_causes_a_warning(shell, line, flag):
+    plain, flagged = shell(line), shell(f"{line} {flag}")
+    assert "no effect" not in plain.err and f"warning: {flag.partition('=')[0]} has no effect" in flagged.err
+    assert plain.out == flagged.out
+
+
+@pytest.mark.parametrize("line", ["walctl survey good", "walctl info good", "walctl top good --by key", "walctl dump good -o table",
+                                  "boltctl buckets good", "boltctl dump good -o table", "snapctl history good -o table"])
+def test_tables_fit_the_terminal(module_lab, shell, line):
+    screen, terminal = pty.openpty()
+    termios.tcsetwinsize(terminal, (24, 80))
+    tool, *words = line.split()
+    process, text = module_lab.spawn(BIN / tool, *words, stdout=terminal, cwd=module_lab.dir), b""
+    os.close(terminal)
+    with open(screen, "rb", buffering=0) as output, contextlib.suppress(OSError):
+        while chunk := output.read(65536):
+            text += chunk
+    assert process.wait() == 0
+    assert max(len(row) for row in text.decode().splitlines() if not row.startswith("next: ")) <= 80
