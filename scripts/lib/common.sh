@@ -122,6 +122,15 @@ unpack_load_balancers() {
     haproxy liblua5.3-0 libopentracing-c-wrapper0 libopentracing1 nginx
 }
 
+# unpack_iperf3: provides Debian 12's iperf3. The package is not installed, because it contains a service.
+unpack_iperf3() {
+  local dir=$TRUSS_ROOT/build/iperf3
+  [ -x "$dir/root/usr/bin/iperf3" ] && return 0
+  command -v apt-get >/dev/null || { say "iperf3 is fetched by apt, which this system lacks"; return 1; }
+  source scripts/lib/debian.sh
+  use_debian "$TRUSS_ROOT/build/oracle/apt" "$(own_arch)" && unpack_debian "$dir/deb" "$dir/root" libsctp1 libiperf0 iperf3
+}
+
 # port_free PORT: nobody listens on 127.0.0.1:PORT
 port_free() { ! (exec 3<>"/dev/tcp/127.0.0.1/$1") 2>/dev/null; }
 

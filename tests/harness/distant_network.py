@@ -1,11 +1,13 @@
 """Hosts with distance and narrow links between them. It needs /dev/net/tun, but no traffic control in the kernel."""
 import collections
 import contextlib
+import ctypes
 import fcntl
 import heapq
 import itertools
 import multiprocessing
 import os
+import random
 import select
 import struct
 import time
@@ -16,9 +18,19 @@ from .namespaces import configure
 from .programs import Unavailable
 
 TUNSETIFF, IFF_TUN, IFF_NO_PI = 0x400454CA, 0x1, 0x1000
+TCP, SYN, ACK = 6, 0x02, 0x10
 # Packets and socket buffers are large, so that the router is cheap and TCP's slow start decides no result.
 PACKET_BYTES, NARROW_PACKET_BYTES, SOCKET_BUFFERS = 65000, 4000, "4096 4194304 16777216"
 LONGEST_QUEUE_SECONDS = 0.1  # A narrow link drops the packets that would wait longer.
+
+
+class Impairment(ctypes.Structure):
+    _fields_ = [("loss", ctypes.c_double), ("largest_packet", ctypes.c_int), ("open_port", ctypes.c_int)]
+
+    def drops(self, packet):
+        connects = self.open_port and packet[9] == TCP and packet[33] & (SYN | ACK) == SYN
+        return (0 < self.largest_packet < len(packet) or (self.loss and random.random() < self.loss)
+                or (connects and int.from_bytes(packet[22:24], "big") != self.open_port))
 
 
 class DistantNetwork:
@@ -31,6 +43,7 @@ class DistantNetwork:
         namespaces.require()
         self._lab, self._namespaces, self._devices = lab, [], []
         self._delays, self._rates = ([multiprocessing.RawArray("d", count + 1) for _ in range(count + 1)] for _ in range(2))
+        self._impairments = [multiprocessing.RawArray(Impairment, count + 1) for _ in range(count + 1)]
         for _ in range(count):
             with namespaces.other_network():
                 self._add_host()
@@ -56,6 +69,15 @@ class DistantNetwork:
             if megabits:
                 with self.on(source):
                     configure(f"ip route replace {self.address(target)} dev wire mtu {NARROW_PACKET_BYTES} congctl reno")
+
+    def impair(self, source, target, megabits=None, **faults):
+        """Changes one direction of a link. The faults replace earlier ones, and drop packets silently.
+
+        `loss` is a probability, `largest_packet` is in bytes, and `open_port` is the only TCP port that a firewall lets `source` connect to.
+        """
+        self._impairments[source][target] = Impairment(**faults)
+        if megabits is not None:
+            self._rates[source][target] = megabits * 1e6 / 8
 
     def _open(self, path, flags):
         descriptor = os.open(path, flags)
@@ -90,7 +112,7 @@ class DistantNetwork:
         while True:
             for source, target, packet in self._receive(max(0, in_flight[0][0] - time.monotonic()) if in_flight else None):
                 now, rate = time.monotonic(), self._rates[source][target]
-                if busy_until[source, target] <= now + LONGEST_QUEUE_SECONDS:
+                if busy_until[source, target] <= now + LONGEST_QUEUE_SECONDS and not self._impairments[source][target].drops(packet):
                     sent = busy_until[source, target] = max(busy_until[source, target], now) + (len(packet) / rate if rate else 0)
                     heapq.heappush(in_flight, (sent + self._delays[source][target], next(order), self._devices[target], packet))
             while in_flight and in_flight[0][0] <= time.monotonic():

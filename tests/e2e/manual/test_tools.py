@@ -4,7 +4,7 @@ import re
 import pytest
 
 from e2e.manual.machines import machines
-from e2e.manual.pages import GUIDES, blocks
+from e2e.manual.pages import GUIDES, block, blocks
 
 pytestmark = pytest.mark.isolated
 DATA = "/var/lib/truss/default"
@@ -88,3 +88,11 @@ def test_peerbench(machine):
         output = machine.follow(name, lines=0)
         assert phrase in output and not re.search("exit code [^1]", output), output
     assert "<svg" in machine.path("gaps.svg").read_text()
+
+
+@pytest.mark.long
+def test_peerbench_between_two_hosts(lab):
+    m1, m2 = machines(lab, 1, 2)
+    serve = block("peerbench-serve").text
+    m2.shell(f"({serve}) >serve.log 2>&1 &\nuntil grep -q listening serve.log; do sleep 0.1; done")
+    assert "a database of 8.0 GiB takes" in m1.follow("peerbench-remote", lines=0)

@@ -66,13 +66,14 @@ class PathProbe {
   /// A busy CPU, a lost packet or slow start delays single bursts. Only a narrow link delays all.
   bool passes_quickly(bool inbound, std::uint64_t bytes, PathFindings& found) {
     double best = 0;
-    for (int slow = 0, timeouts = 0; slow < kSlowBursts && !over_;) {
+    bool quick = false;
+    for (int arrived = 0, timeouts = 0; arrived < kSlowBursts && !over_;) {
       const auto burst = inbound ? exchange(0, bytes) : exchange(bytes, 0);
       if (!burst) {
         // The small request also opens a new connection.
         if (exchange(0, 0) && burst.error().code == Code::kDeadlineExceeded) ++timeouts;
         if (timeouts < kTimeoutsInARow) continue;
-        if (slow == 0 && bytes <= kJumboBurstBytes) found.blocked_bytes = bytes;
+        if (arrived == 0 && bytes <= kJumboBurstBytes) found.blocked_bytes = bytes;
         return false;
       }
       if (inbound && burst->received_bytes < bytes) return false;
@@ -80,10 +81,11 @@ class PathProbe {
       best = std::max(best, static_cast<double>(bytes) / in_seconds(sending));
       found.passed_bytes = bytes;
       found.bytes_per_second = best;
-      if (sending < 50ms + round_trip_) return true;
-      ++slow;
+      quick = quick || sending < 50ms + round_trip_;
+      if (quick && bytes < kLastBurstBytes) return true;
+      ++arrived;
     }
-    found.saturated = !over_;
+    found.saturated = !quick && !over_;
     return false;
   }
 
@@ -99,8 +101,15 @@ class PathProbe {
     for (int i = 0; i < kLossRequests && !over_; ++i) {
       const std::uint64_t packets =
           std::min(now.sent - before.sent, now.received - before.received);
-      if (elapsed_ > duration + (packets < kMinPacketsForLoss ? 5s : 0s)) break;
-      static_cast<void>(exchange(size(out_.outbound), size(out_.inbound)));
+      // The first lost packet calls for a sample that can tell chance from a fault.
+      const bool suspect =
+          now.retransmitted > before.retransmitted || out_.inbound.lost_packets > 0;
+      if (elapsed_ > duration + (packets < (suspect ? 10 : 1) * kMinPacketsForLoss ? 10s : 0s))
+        break;
+      // The directions alternate, because a redirect of a request with a body closes the
+      // connection.
+      static_cast<void>(i % 2 == 0 ? exchange(size(out_.outbound), 0)
+                                   : exchange(0, size(out_.inbound)));
       const TcpCounts previous = std::exchange(now, path_.packets());
       if (now.out_of_order > previous.out_of_order) ++out_.inbound.lost_packets;
     }

@@ -29,7 +29,7 @@ inline constexpr std::uint64_t kResponseFactor = 6;
 
 /// Measures bandwidth, loss and large packets in both directions, with one request at a time.
 /// Requests stop growing once they occupy the link for 50 ms plus a round trip. Blocks for about
-/// `duration` and a few dozen round trips.
+/// `duration` and a few dozen round trips, and up to 10 s more on a slow or lossy link.
 void probe_path(ProbedPath& path, Duration duration, PeerFindings& out);
 
 /// Calls probe_path() for the peer port at `out.url`. It sends only GET requests.

@@ -33,8 +33,9 @@ inline constexpr std::uint64_t kMaxSnapshotBytes = 1ULL << 40;
 /// The most bytes of records that may wait to be sent.
 inline constexpr std::size_t kMaxBacklogBytes = 4U << 20;
 inline constexpr Duration kPingInterval = std::chrono::milliseconds(500);
-/// A longer silence ends the session, as it ends a stream between members.
-inline constexpr Duration kSilenceLimit = std::chrono::seconds(5);
+inline constexpr Duration kConnectLimit = std::chrono::seconds(5);
+/// A longer silence ends the session. An overloaded link can starve a connection for many seconds.
+inline constexpr Duration kSilenceLimit = std::chrono::seconds(20);
 
 /// What one end knows about the messages that it has sent.
 enum Counter : std::uint8_t {

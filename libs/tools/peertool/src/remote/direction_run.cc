@@ -128,7 +128,7 @@ Result<> DirectionRun::operator()(MixOptions options) {
     all.unfinished += row.unfinished;
   }
   adopt_series(*part);
-  return all.unfinished > 0 ? rig_.discard_backlog() : Result<>();
+  return all.unfinished > 0 ? rig_.reconnect() : Result<>();
 }
 
 /// Measures what the conclusions need, for the workloads that do not saturate the link themselves.
@@ -154,7 +154,7 @@ Result<> DirectionRun::measure_idle(Duration duration) {
     report_.series.push_back(series(summary_.direction + " heartbeat on an idle link",
                                     kHeartbeatRoundTrip, result.batches, nullptr));
   }
-  return check_large_packets(rig_);
+  return {};
 }
 
 /// Snapshots grow until one lasts so long that TCP's slow start no longer matters. A snapshot of
@@ -170,7 +170,7 @@ Result<> DirectionRun::measure_snapshots(const ChannelsOptions& options, bool fi
     return in_seconds(std::max(t.took - setup, t.took / 4));
   };
   const double target =
-      in_seconds(std::max(options.duration, std::min<Duration>(120 * round_trip_, 20s)));
+      in_seconds(std::max(2 * options.duration, std::min<Duration>(120 * round_trip_, 20s)));
   TRUSS_ASSIGN(Transfer last, measure_snapshot(fit ? 64U << 10 : options.snapshot_bytes));
   while (fit && sending(last) < 0.7 * target && last.bytes < control::kMaxSnapshotBytes) {
     // A step ends either at the target or far below it, so that little time goes into the search.
@@ -216,7 +216,9 @@ Result<Transfer> DirectionRun::measure_snapshot(std::uint64_t bytes) {
 
 Result<ChannelReport> DirectionRun::measure_capacity(Channel channel, std::uint64_t bytes,
                                                      const ChannelsOptions& options) {
-  const Duration slow_start = 12 * round_trip_;
+  // Packets that an earlier measurement lost would keep the stream's congestion window small.
+  if (channel != Channel::kPipeline) TRUSS_TRY(rig_.reconnect());
+  const Duration slow_start = (channel == Channel::kPipeline ? 10 : 20) * round_trip_;
   TRUSS_ASSIGN(const RemoteRig::Usage before, rig_.usage());
   TRUSS_ASSIGN(const Saturation most,
                saturate_channel(rig_, channel, bytes, std::max(options.warm_up, slow_start),

@@ -9,7 +9,7 @@
 namespace truss::peertool {
 namespace {
 
-constexpr Duration kStallLimit = std::chrono::seconds(10);
+constexpr Duration kStallLimit = control::kSilenceLimit + std::chrono::seconds(5);
 constexpr Duration kUnlimitedWait = Duration::max();
 
 /// Keeps enough messages in flight to fill the link. The window doubles with each round trip until
@@ -119,7 +119,7 @@ Result<Saturation> saturate_channel(RemoteRig& rig, Channel channel, std::size_t
     return Saturation{window.per_second(), limit, window.in_flight()};
   });
   if (out.per_second > 0) return out;
-  return link_failure(rig, "nothing arrived on the " + channel_name(channel) + " channel for 10 s");
+  return link_failure(rig, "nothing arrived on the " + channel_name(channel) + " channel for 25 s");
 }
 
 Result<Transfer> transfer_snapshot(RemoteRig& rig, std::uint64_t bytes) {
@@ -166,10 +166,12 @@ Result<> check_large_packets(RemoteRig& rig) {
   bool arrived = false;
   const ScopedLine line(rig, [&](std::uint64_t, MonoTime) { arrived = true; });
   on_executor(rig.executor(), [&] { line.send(channel, 0, kLargerThanJumboFrame); });
-  TRUSS_ASSIGN(const bool passed, rig.wait_until([&] { return arrived; }, kStallLimit));
+  TRUSS_ASSIGN(const bool passed,
+               rig.wait_until([&] { return arrived; }, 2 * control::kConnectLimit));
   if (passed) return {};
+  TRUSS_TRY(rig.usage());  // Small packets must still arrive.
   return link_failure(rig,
-                      "the link drops large packets: heartbeats arrive, but a message of 10 kB "
+                      "the link drops large packets: small ones arrive, but a message of 10 kB "
                       "does not; check the MTU");
 }
 

@@ -100,7 +100,7 @@ class LinkListener final : public RemoteListener {
   void open(std::uint64_t id, const std::string& host, net::HttpReply& reply) {
     client_ = std::make_unique<Client>(Client{.id = id, .host = host, .output = reply});
     client_->deadline =
-        end_.thread().post_at(clock_.now() + control::kSilenceLimit, [this, id] { close(id); });
+        end_.thread().post_at(clock_.now() + control::kConnectLimit, [this, id] { close(id); });
     if (options_.log) options_.log(host + " connected");
     end_.connect(raft::NodeId(id), {});
     reply.begin(200, {});
@@ -114,7 +114,7 @@ class LinkListener final : public RemoteListener {
     const std::string back = scheme_ + address_with_port(client_->host, std::to_string(port));
     client_->call_back =
         http_->fetch({.url = back + control::kSessionPath + "?id=" + peer::id_text(id),
-                      .times = {.connect = control::kSilenceLimit, .whole = control::kSilenceLimit},
+                      .times = {.connect = control::kConnectLimit, .whole = control::kConnectLimit},
                       .max_response_bytes = 1024},
                      [this, id, back](const Result<net::HttpResponse>& response) {
                        if (!serves(id)) return;

@@ -37,6 +37,10 @@ Result<RemoteResult> measure_remote(Runtime& runtime, const RemoteOptions& optio
   std::array<double, 2> done{};
   RemoteRig rig(runtime, options, [&] { return !tick || tick((done[0] + done[1]) / 2); });
   TRUSS_TRY(rig.connect());
+  for (const Direction direction : {Direction::kOutbound, Direction::kInbound}) {
+    rig.turn(direction);
+    TRUSS_TRY(check_large_packets(rig));
+  }
   RemoteResult out{.report = new_report(kKinds.at(workload.index()), options.url, runtime.clock())};
   Report& report = out.report;
   report.link.database_bytes = options.database_bytes;

@@ -71,7 +71,7 @@ Result<> RemoteRig::connect() {
 
 /// Even a rejected stream request tells a member that it has a peer, so this request comes first.
 Result<std::string> RemoteRig::greet() {
-  Getter getter(runtime_, "hello", control::kSilenceLimit, {.tls = net::always(options_.tls)});
+  Getter getter(runtime_, "hello", control::kConnectLimit, {.tls = net::always(options_.tls)});
   const auto response = getter.fetch(getter.call(options_.url + control::kHelloPath));
   const std::string doctor = tool::next_line({"peerbench", "doctor", "--peers", options_.url});
   if (!response) {
@@ -136,7 +136,7 @@ Result<> RemoteRig::connect_streams() {
   }
 }
 
-Result<> RemoteRig::discard_backlog() {
+Result<> RemoteRig::reconnect() {
   on_executor(executor(), [this] { end_.disconnect(); });
   return connect_streams();
 }
@@ -167,17 +167,18 @@ std::string RemoteRig::call_back_problem() const {
 
 Result<> RemoteRig::status() {
   if (!go_on_()) return fail(Code::kCanceled, "interrupted");
-  return on_rig(*this, [this]() -> Result<> {
-    if (!control_->ended()) return {};
+  if (!on_rig(*this, [this] { return control_->ended(); })) return {};
+  const std::string again = tool::next_line(tool::typed_with({}));
+  return on_rig(*this, [&]() -> Result<> {
     if (control_->is_busy()) {
       return fail(Code::kUnavailable, subject() + " is busy with a measurement from " +
                                           truss::quoted(control_->other_client()) +
-                                          "; try again when that has ended");
+                                          "; try again when that has ended" + again);
     }
     return fail(Code::kUnavailable,
                 subject() + ": lost the listener, which " +
-                    (control_->timed_out() ? "was silent for 5 s" : "closed the connection") +
-                    "; check the link and `peerbench serve`, and measure again");
+                    (control_->timed_out() ? "was silent for 20 s" : "closed the connection") +
+                    "; check the link and `peerbench serve`, and measure again" + again);
   });
 }
 

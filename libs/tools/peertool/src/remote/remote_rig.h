@@ -47,7 +47,7 @@ class RemoteRig final : public Rig {
   /// Reads the counters of both ends.
   Result<Usage> usage();
   /// Reconnects the streams, which discards the messages that they have queued.
-  Result<> discard_backlog();
+  Result<> reconnect();
 
   std::string subject() const override { return options_.url; }
   std::string measured() const override { return "round trip"; }
