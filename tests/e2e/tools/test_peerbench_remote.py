@@ -105,6 +105,7 @@ def test_tls_with_the_files_of_a_cluster(lab):
     only_ca = [flag for flag in tls.peer.flags if flag.startswith("--cacert")]
     for flags in [], only_ca, tls.client.flags:
         assert "--cert" in peerbench(*MIX, "--remote", listener.url, *flags, code=5).err
+    assert "use an http:// URL" in peerbench(*MIX, "--remote", serve(lab).url.replace("http", "https"), code=5).err
     assert "use an https:// URL" in peerbench(*MIX, "--remote", listener.url.replace("https", "http"), code=5).err
     assert measured(peerbench("channels", "--remote", listener.url, *BRIEF, *tls.peer.flags, "-o", "json").json) == EVERYTHING
 

@@ -143,8 +143,9 @@ bool fails_at_tls(const PeerFindings& peer) {
   const auto says = [&](const char* part) { return peer.error.find(part) != std::string::npos; };
   if (!peer.round_trips.empty() || peer.handshake_stalls) return false;
   // A port that speaks TLS hangs up on plain HTTP.
-  return peer.url.starts_with("http://") ? says("unexpected EOF")
-                                         : says("certificate") || says("tls: ");
+  return peer.url.starts_with("http://")
+             ? says("unexpected EOF")
+             : says("certificate") || says("tls: ") || says("without TLS");
 }
 
 Check judge_tls(const PeerFindings& peer) {
@@ -158,7 +159,8 @@ Check judge_tls(const PeerFindings& peer) {
 /// The same command with what the handshake lacked; the files are for the user to name.
 std::vector<std::string> with_certificates(const std::string& url, const Findings& findings) {
   const std::string& error = std::ranges::find(findings.peers, url, &PeerFindings::url)->error;
-  if (error.find("does not look like a TLS handshake") != std::string::npos)
+  if (error.find("does not look like a TLS handshake") != std::string::npos ||
+      error.ends_with("without TLS"))
     return {"peerbench", "doctor", "--peers", "http" + url.substr(url.find("://"))};
   std::vector<std::string> out = {"peerbench", "doctor",
                                   "--peers",   "https" + url.substr(url.find("://")),
@@ -184,6 +186,10 @@ Check judge_network(const PeerFindings& peer) {
   Check out = judge("network " + peer.url, std::move(measures),
                     "heartbeats and appends use this link: check it for packet loss, saturation or "
                     "long distance");
+  if (out.verdict == "warn" && path.unmeasured.empty() && p99 - p50 <= kJitter.warn)
+    out.advice =
+        "the link has no fault, but every write waits for its round trip: use the recommended "
+        "timeouts";
   if (!peer.error.empty()) out.advice += (out.advice.empty() ? "" : "; ") + peer.error;
   if (!path.advice.empty()) out.advice = join_words(path.advice, "; ");
   out.faults = std::move(path.faults);

@@ -25,7 +25,8 @@ peer::Options dialing_options(const RemoteOptions& options) {
 
 const char* connection_advice(const Error& error, bool tls) {
   const auto says = [&](const char* part) { return error.message.find(part) != std::string::npos; };
-  if (says("does not look like a TLS handshake")) return "use an http:// URL";
+  if (says("does not look like a TLS handshake") || says("without TLS"))
+    return "use an http:// URL";
   if (says("certificate") || says("tls: ")) return "check --cacert, --cert and --key on both hosts";
   if (says("EOF") || says("reset by peer"))
     return tls ? "check that the listener uses https://, and that it trusts --cert"
