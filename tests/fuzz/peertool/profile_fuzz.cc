@@ -1,6 +1,7 @@
 // A profile that is taken can be driven, and comes back from its own JSON as it was.
 #include <cstdint>
 
+#include "../../libs/tools/peertool/profile_json.h"
 #include "truss/common/check.h"
 #include "truss/peertool/profile.h"
 

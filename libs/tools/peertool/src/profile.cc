@@ -108,17 +108,6 @@ Result<Profile> parse_profile(const std::string& saved, const std::string& path)
   return out;
 }
 
-std::string profile_json(const Profile& profile) {
-  std::ostringstream out;
-  {
-    cereal::JSONOutputArchive archive(out);
-    Profile copy = profile;
-    serialize(archive, copy);
-  }
-  out << '\n';
-  return out.str();
-}
-
 Result<Profile> record_profile(FileSystem& files, const std::string& dir) {
   TRUSS_ASSIGN(const std::string folder, wal_folder(files, dir));
   TRUSS_ASSIGN(const OpenLog log, open_log(files, folder));

@@ -2,6 +2,7 @@
 
 #include <doctest/doctest.h>
 
+#include "profile_json.h"
 #include "truss/common/process.h"
 #include "truss/test_support/temp_dir.h"
 #include "truss/wal/wal.h"

@@ -30,7 +30,6 @@ struct Profile {
 /// A Cereal JSON archive of a Profile, all keys of which must be there. Errors: kCorruption;
 /// kInvalidArgument for no sizes, rates or weights out of range, payloads above 1 MiB.
 Result<Profile> parse_profile(const std::string& json, const std::string& path);
-std::string profile_json(const Profile& profile);
 
 /// The sizes of the entries in a WAL, which is only read and may be in use: a torn end is the end.
 /// \param dir  a data directory, `member` directory or `wal` directory
