@@ -69,7 +69,7 @@ def test_salvage_after_a_lost_entry(machine):
     write(machine, "put /jobs/2 unapplied", "put /jobs/3 queued", "put /jobs/4 queued")
     machine.shell(f"cp old.db {DATA}/member/snap/db")
     corrupt_wal(machine, b"unapplied")
-    follow_transcripts(machine, transcripts()[3:], [12, 0, 0])
+    follow_transcripts(machine, transcripts()[3:], [12, 1, 0])
 
 
 def test_review_lost_and_found(machine):
