@@ -6,6 +6,8 @@
 #include <array>
 #include <utility>
 
+#include "truss/common/host_paths.h"
+
 namespace truss {
 namespace {
 
@@ -120,7 +122,7 @@ Result<std::unique_ptr<File>> create_anew(FileSystem& fs, const std::string& pat
 
 Result<> check_replaceable(FileSystem& fs, const std::string& path) {
   struct stat info {};
-  if (dynamic_cast<PosixFileSystem*>(&fs) == nullptr || ::stat(path.c_str(), &info) != 0) return {};
+  if (!uses_host_paths(fs) || ::stat(path.c_str(), &info) != 0) return {};
   // /dev/stdout is a link, which may lead to a regular file.
   if ((S_ISREG(info.st_mode) && parent_path(path) != "/dev") || S_ISDIR(info.st_mode)) return {};
   return fail(
@@ -130,8 +132,7 @@ Result<> check_replaceable(FileSystem& fs, const std::string& path) {
 
 Result<> remove_link(FileSystem& fs, const std::string& path) {
   struct stat info {};
-  if (dynamic_cast<PosixFileSystem*>(&fs) == nullptr || ::lstat(path.c_str(), &info) != 0)
-    return {};
+  if (!uses_host_paths(fs) || ::lstat(path.c_str(), &info) != 0) return {};
   const bool link = S_ISLNK(info.st_mode) || (S_ISREG(info.st_mode) && info.st_nlink > 1);
   return link ? fs.remove(path) : Result<>();
 }

@@ -95,3 +95,11 @@ def test_tables_fit_the_terminal(module_lab, shell, line):
             text += chunk
     assert process.wait() == 0
     assert max(len(row) for row in text.decode().splitlines() if not row.startswith("next: ")) <= 80
+
+
+def test_no_output_replaces_a_pipe_or_reaches_a_members_file_through_a_link(shell):
+    before = shell("mkfifo pipe && ln -s good/member/snap link && sha256sum good/member/snap/db").out
+    for command in "snapctl cut good", "boltctl compact good --force --to":
+        for output in "pipe", "link/db":
+            shell(f"{command} {output}", 5)
+    assert shell("test -p pipe && sha256sum good/member/snap/db").out == before

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <filesystem>
 
+#include "truss/common/host_paths.h"
 #include "truss/common/own_files.h"
 #include "truss/tool/member_files.h"
 #include "truss/wal/segment.h"
@@ -14,7 +15,7 @@ namespace {
 /// Any of the three can be the name under which a member knows the file.
 std::vector<std::filesystem::path> spellings_of(FileSystem& fs, const std::string& path) {
   std::vector<std::filesystem::path> out = {path};
-  if (dynamic_cast<PosixFileSystem*>(&fs) == nullptr) return out;
+  if (!uses_host_paths(fs)) return out;
   std::error_code error;
   const auto directory = std::filesystem::canonical(parent_path(path), error);
   if (!error) out.push_back(directory / out.front().filename());
@@ -26,7 +27,7 @@ std::vector<std::filesystem::path> spellings_of(FileSystem& fs, const std::strin
 bool is_one_file(FileSystem& fs, const std::string& a, const std::string& b) {
   if (a == b) return exists(fs, a);
   std::error_code error;
-  return dynamic_cast<PosixFileSystem*>(&fs) != nullptr && std::filesystem::equivalent(a, b, error);
+  return uses_host_paths(fs) && std::filesystem::equivalent(a, b, error);
 }
 
 bool is_file_of_member(FileSystem& fs, const std::filesystem::path& path) {

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "truss/common/forwarding_files.h"
+#include "truss/common/host_paths.h"
 
 namespace truss::tool {
 
@@ -14,7 +15,7 @@ bool names_piped_input(const std::string& path);
 /// Wraps the kernel's file system so that piped input can be read like a file. A database needs
 /// random access, so the first use copies a pipe to a temporary file. That file has no name, and
 /// disappears when the process ends. A redirected file is read in place. *Thread:* any.
-class PipedInput final : public ForwardingFileSystem {
+class PipedInput final : public ForwardingFileSystem, public HostPaths {
  public:
   using ForwardingFileSystem::ForwardingFileSystem;
   ~PipedInput() override;

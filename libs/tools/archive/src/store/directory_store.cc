@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "truss/archive/store.h"
+#include "truss/common/host_paths.h"
 
 namespace truss::archive {
 namespace {
@@ -13,11 +14,10 @@ std::string unfinished_path(const std::string& path) {
   return path + std::string(kUnfinishedSuffix);
 }
 
-/// Describes a directory entry without following a link. Only a PosixFileSystem has links.
+/// Describes a directory entry without following a link. A simulated disk has no links.
 std::optional<struct stat> entry_status(FileSystem& fs, const std::string& path) {
   struct stat info {};
-  if (dynamic_cast<PosixFileSystem*>(&fs) == nullptr || ::lstat(path.c_str(), &info) != 0)
-    return std::nullopt;
+  if (!uses_host_paths(fs) || ::lstat(path.c_str(), &info) != 0) return std::nullopt;
   return info;
 }
 
