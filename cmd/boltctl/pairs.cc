@@ -82,7 +82,7 @@ class Printer {
   }
 
   /// Says what a search has not found or could not read, and returns the exit code.
-  int finish(const std::vector<ByteView>& path) {
+  Result<int> finish(const std::vector<ByteView>& path) {
     if (format_ == tool::Format::kTable) console_.out << table_.box();
     if (filter_.undecodable() > 0) {
       console_.err << "boltctl: " << image_.path() << ": the output omits " << filter_.undecodable()
@@ -92,8 +92,12 @@ class Printer {
                    << "\n";
       return tool::kFoundWrong;
     }
+    const bool searched_records = path.empty() ? values_ : path[0] == "key";
+    const bool reached_end = wanted_.limit == 0 || printed_ < wanted_.limit;
+    // A command that reads a few pages must not pay for the whole file.
+    if (searched_records && reached_end && (values_ || !wanted_.prefix.empty()))
+      TRUSS_TRY(verify_checksums(image_));
     if (printed_ == 0 && !wanted_.prefix.empty()) {
-      const bool searched_records = path.empty() ? values_ : path[0] == "key";
       console_.err << "boltctl: none of the " << filter_.examined()
                    << " keys that were searched starts with " << truss::quoted(wanted_.prefix)
                    << (etcd_ && !searched_records
@@ -204,6 +208,7 @@ Result<int> print_one(const Image& image, const PairsWanted& wanted, tool::Forma
     TRUSS_ASSIGN(kv, find_record(image, bucket, typed));
   }
   if (!kv) TRUSS_TRY(parse_key(path, word, wanted.hex));  // a wrong escape may be why
+  if (!kv) TRUSS_TRY(verify_checksums(image));
   if (!kv || kv->is_bucket) {
     console.err << "boltctl: " << (kv ? "the key names a bucket, not a value: " : "no such key: ")
                 << wanted.words.back() << "\n";

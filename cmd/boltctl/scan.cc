@@ -124,6 +124,8 @@ Result<int> scan(Session& session, const Image& image, const ScanWanted& wanted,
     console.err << place
                 << "the output omits what corrupt pages held; first error: " << census.first_fault
                 << "\n";
+  if (const auto verified = census.faults > 0 ? Result<>() : verify_checksums(image); !verified)
+    console.err << "boltctl: " << verified.error().message << "\n";
   if (const std::uint64_t omitted = unreadable + filter.undecodable())
     console.err << place << "the output omits elements of used or free pages that cannot be read: "
                 << omitted << "\n";

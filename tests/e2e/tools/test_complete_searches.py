@@ -55,6 +55,13 @@ def test_an_undecodable_record_is_not_called_absent(data):
     assert "revisions" in walctl("history", data, "/app/a").err
 
 
+def test_a_key_with_a_corrupt_byte_is_not_called_absent(data):
+    overwrite(data / "member/snap/db", b"/app/b", b"/app/x")
+    for command, *words in ["dump"], ["keys", "key", "--prefix=/app/b"], ["get", "key", "/app/b"]:
+        assert "may be wrong" in boltctl(command, data, *words, code=4).err
+    assert "may be wrong" in boltctl("scan", data, "--key=/app/b").err
+
+
 def test_a_corrupt_page_is_reported(data):
     page = boltctl("pages", data, "--type=leaf", "-o", "json").json_lines[-2]["id"]
     with (data / "member/snap/db").open("r+b") as file:

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "truss/bolt/verify.h"
 #include "truss/bolttool/etcd.h"
 #include "truss/bolttool/typed_names.h"
 #include "truss/schema/key_value.h"
@@ -60,6 +61,14 @@ Result<std::optional<bolt::KeyValue>> find_record(const Image& image, const Foun
   return Unexpected(image.view().corrupt(
       found->key.data(), "the record of revision " + printed_key(path, *found) +
                              " cannot be decoded, and may belong to " + truss::quoted(word)));
+}
+
+Result<> verify_checksums(const Image& image) {
+  if (!image.meta().root_checksum) return {};
+  const auto corrupt = bolt::verify(image.view(), image.meta());
+  if (corrupt.empty()) return {};
+  return fail(Code::kCorruption,
+              corrupt.front().message + "; the result may be wrong or incomplete");
 }
 
 }  // namespace truss::bolttool

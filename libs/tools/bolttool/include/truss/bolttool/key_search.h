@@ -37,4 +37,8 @@ class PrefixFilter {
 Result<std::optional<bolt::KeyValue>> find_record(const Image& image, const FoundBucket& bucket,
                                                   const std::string& word);
 
+/// Verifies the whole tree if it has checksums, because a search misses a key with a corrupt byte.
+/// Errors: kCorruption, naming the first corrupt page.
+Result<> verify_checksums(const Image& image);
+
 }  // namespace truss::bolttool
