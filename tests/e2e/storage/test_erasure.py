@@ -21,10 +21,10 @@ def contents(file):
         return b""
 
 
-def write_marks(member, filler=3000):
+def write_marks(member):
     member.call("auth/role/add", name=MARK.decode())
     for i in range(60):
-        pairs = {b"kept/%d" % i: b"k" * filler, b"gone/%s%d" % (MARK, i): MARK, b"secret/%d" % i: MARK * 20 * i}
+        pairs = {b"kept/%d" % i: b"k" * 3000, b"gone/%s%d" % (MARK, i): MARK, b"secret/%d" % i: MARK * 20 * i}
         member.call("kv/txn", success=[{"request_put": {"key": key, "value": value}} for key, value in pairs.items()])
     member.call("maintenance/hash")  # The request commits the database.
     assert marked_files(member.db)
@@ -56,11 +56,13 @@ def test_a_defragmentation_erases_deleted_data(lab, writer, eraser):
 
 def test_a_defragmentation_covers_a_running_compaction_and_derived_files(lab):
     member = lab.member(TRUSS, "--compaction-batch-limit=1", "--compaction-sleep-interval=100ms")
-    write_marks(member, filler=1_150_000)  # A database below 64 MiB gets no checkpoint.
+    write_marks(member)
+    for i in range(48):  # A database below 64 MiB gets no checkpoint.
+        member.ctl("put", f"kept/{i}", stdin=b"k" * 1_450_000)
     member.stop()
     shutil.copy(member.db, member.db.with_name("db.tmp.0"))
     member.start()
-    assert marked_files(member.data / "member/checkpoint")
+    wait_for(lambda: marked_files(member.data / "member/checkpoint"), "a checkpoint")
     shutil.copy(member.db, member.db.with_name(f"{50:016x}.snap.db"))
     remove_marks(member, physical=False)
     check_defragmentation_erases(member)
@@ -68,10 +70,11 @@ def test_a_defragmentation_covers_a_running_compaction_and_derived_files(lab):
 
 @pytest.mark.isolated
 def test_a_defragmentation_erases_without_space_for_a_copy(lab):
-    SmallDisk(lab, lab.dir / "disk", 400)
+    disk = SmallDisk(lab, lab.dir / "disk", 64)
     member = lab.member(TRUSS, data=lab.dir / "disk/data")
     write_marks(member)
     remove_marks(member)
+    disk.fill(leave=28 << 20)
     inode = member.db.stat().st_ino
     check_defragmentation_erases(member)
     assert member.db.stat().st_ino == inode
@@ -99,6 +102,7 @@ def test_the_tools_copy_no_deleted_data_from_etcd(lab):
     snapctl("save", out / "saved.db", "--endpoints", member.endpoint)
     member.stop()
     snapctl("cut", member.data, out / "cut.db")
+    boltctl("salvage", member.data, "--to", out / "salvaged.db")
     boltctl("compact", raw, "--to", out / "compact.db")
     boltctl("freelist", "convert", raw, "--form=synced", "--to", out / "converted.db")
     boltctl("surgery", "rebuild-freelist", raw, "--to", out / "rebuilt.db")
