@@ -96,9 +96,8 @@ def test_the_start_after_a_crash_on_a_corrupt_page_verifies_everything(lab):
     corrupt(member, 7)
     member.start()
     assert LOADED in member.log
-    with pytest.raises(Exception):  # noqa: B017 The member exits while it applies the entry.
+    with pytest.raises(Exception):  # noqa: B017 The member restarts while it applies the entry.
         member.put("key/7", "new", prev_kv=True)
-    member.kill()
-    member.start()
-    assert LOADED not in member.log and "repaired the database" in member.log
+    member.wait_serving()
+    assert member.log.count(LOADED) == 1 and "repaired the database" in member.log
     assert member.get("key/8") == value_of(8)
