@@ -14,6 +14,12 @@ def next_command(result):
     return ["", *re.findall(r"^next: (.*)", result.output, re.MULTILINE)][-1]
 
 
+def last_resort(result):
+    """Returns the command that makes a new cluster of a member with peers, which no `next:` line may do."""
+    assert not next_command(result)
+    return re.search("Only if the cluster is lost.*`(.*)`", result.output)[1]
+
+
 def follow(lab, result):
     """Runs each next command until none is left, and returns the commands with their results."""
     steps = []

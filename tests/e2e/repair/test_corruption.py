@@ -10,7 +10,7 @@ import pytest
 
 from e2e.repair.directories import PAGE, QUICK, DataDir, first_index, make_originals, put_keys
 from e2e.repair.etcd_starts import start_failure
-from e2e.repair.next_commands import follow
+from e2e.repair.next_commands import follow, last_resort, type_in
 from harness import ETCD, SOURCE, boltctl, etcd, snapctl, wait_for, walctl
 from harness.faults import flip_bit, overwrite
 from harness.plugin import EVERY_RELEASE
@@ -197,5 +197,5 @@ def test_survey_prefers_the_majority_to_a_member_that_was_forced_to_continue_alo
     survey = walctl("survey", alone.data, second.data, code=None)
     assert re.search(rf"^ *1 +{second.data} ", survey.out, re.MULTILINE), survey.output
     assert re.search(rf"^ *2 +{alone.data} .*10 keys.* /majority/1.*which a majority committed", survey.out, re.MULTILINE), survey.output
-    follow(lab, survey)
+    assert type_in(lab, last_resort(survey)).code == 0
     assert sum(key.startswith("/majority/") for key in second.start(*QUICK).items()) == 10

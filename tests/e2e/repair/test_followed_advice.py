@@ -14,6 +14,7 @@ import pytest
 from e2e.repair.damaged import Originals
 from e2e.repair.next_commands import next_command, type_in
 from harness import TRUSS, wait_for
+from harness.clients import unb64
 
 FIRST_COMMANDS = ["walctl fsck {}", "walctl repair {}", "walctl verify {}", "boltctl check {}", "snapctl verify {}",
                   "boltctl salvage {0} --to {0}.first"]
@@ -45,20 +46,17 @@ def replace(cluster, member):
 
 def start_as_advised(lab, cluster, member, steps):
     """Does what the last command says in words. Returns False if only a backup can help."""
-    command, text = list(steps.items())[-1]
-    if lost_wal := re.search("if the WAL is lost, .*`(.*)`", text):
-        steps |= paste(lab, lost_wal[1])
-        return start_as_advised(lab, cluster, member, steps)
+    command, text = [step for step in steps.items() if not step[0].endswith("--help")][-1]
     if command.startswith("snapctl restore /"):
         member.data = Path(re.search(r"--data-dir (\S+)", command)[1])
-    elif command.startswith("walctl log") or "no database" in text and "no write-ahead log" in text and len(cluster) == 1:
+    elif len(cluster) == 1 and "restore a backup with" in text:
         return False
     elif forced := re.search(r"start a Truss member once with (.*)\. `walctl log", text):
         kind, member.kind = member.kind, TRUSS
         member.launch(*forced[1].split())
         member.kind = kind
         return member.wait_serving()
-    elif len(cluster) == 1 and (last_resort := re.search("Only if the cluster is lost.*`(.*)`", text)):
+    elif len(cluster) == 1 and (last_resort := re.search("(?:Only if the cluster is lost|as a new cluster with).*`(.*)`", text)):
         steps |= paste(lab, last_resort[1])
         return start_as_advised(lab, cluster, member, steps)
     elif "with its usual flags" in text and member.launch().try_serving():
@@ -80,13 +78,13 @@ def uncovered_keys(lab, steps, states, found):
     reports = "\n".join(steps.values())
     if not wrong or found in states and re.search(LOST_END, reports, re.M):
         return set()  # The last writes are lost, and the report says so.
-    if "values could not be compared with the WAL" in reports:
-        wrong = {key for key in wrong if key.startswith("/key/") and key in states[-1]}  # These keys were written through the WAL.
+    if "values could not be compared with the WAL" in reports and len(wrong) <= 4:
+        return set()  # etcd's database has no checksums, and one damaged sector can change a few records unnoticed.
     if any(command.startswith("snapctl restore") for command in steps):
         for command in (command for command in steps if command.startswith("boltctl salvage")):
             words = shlex.split(command)
             report = type_in(lab, shlex.join([*words[:3], "--to", str(lab.unique_path("again")), "-o", "json"])).json
-            wrong = set() if report["affectedKeysUnknown"] else wrong - {key["key"] for key in report["affectedKeys"]}
+            wrong = set() if report["affectedKeysUnknown"] else wrong - {unb64(key["key"]) for key in report["affectedKeys"]}
     return wrong
 
 
@@ -102,7 +100,7 @@ def follow_advice(lab, originals, seed):
     if not any(command.startswith(("walctl fsck", "walctl remember", "snapctl restore /", "etcdctl")) for command in steps):
         steps = paste(lab, f"walctl fsck {member.data}")  # The first command has checked only some of the files.
     if not start_as_advised(lab, cluster, member, steps):
-        assert len(cluster) == 1 and "restore a backup" in "".join(steps.values())
+        assert "db: " in what
         return
     assert not uncovered_keys(lab, steps, states if len(cluster) == 1 else states[-1:], member.items())
     assert sorted(listed["peerURLs"] for listed in member.call("cluster/member/list")["members"]) == sorted([m.peer_url] for m in cluster)

@@ -70,7 +70,6 @@ SITUATIONS = {
     "only meta pages": ("purged", lambda d: os.truncate(d.db, 2 * PAGE), {"walctl fsck {dir}": 13, "boltctl salvage {dir} --to new.db": 4}),
     "nested too deeply": ("full", nest, {"walctl fsck outer": 3}),
     "database is a directory": ("full", lambda d: replace_with_directory(d.db), {"walctl fsck {dir}": 5}),
-    "segment is a directory": ("full", lambda d: replace_with_directory(d.wal), {"walctl repair {dir}": 5}),
     "empty database": ("full", lambda d: d.db.write_bytes(b""), {REMEMBER: 5}),
 }
 
@@ -99,6 +98,12 @@ def test_output_to_a_full_disk_is_an_error(lab, data, command):
     with open("/dev/full", "w") as full:
         process = lab.spawn(*command_line(command, data), stdout=full)
     assert process.wait() == 3 and "write to standard output: No space left" in process.log
+
+
+def test_a_directory_in_place_of_the_only_segment_leads_to_a_restore(lab, data):
+    replace_with_directory(data.wal)
+    without_wal = type_in(lab, next_command(run(*command_line("walctl repair {dir}", data), code=5)))
+    assert type_in(lab, re.search("`(snapctl restore .*)`", without_wal.err)[1]).code == 0
 
 
 def test_exceeding_the_file_size_limit_leaves_no_file(lab, data):

@@ -3,7 +3,7 @@ import re
 
 import pytest
 
-from e2e.repair.next_commands import follow, next_command, type_in
+from e2e.repair.next_commands import follow, last_resort, next_command, type_in
 from harness import TRUSS, walctl
 
 
@@ -21,8 +21,8 @@ def test_survey_revives_the_directory_of_a_removed_member(lab):
     member.wait()
     cluster.kill()
     survey = walctl("survey", member.data)
-    command = re.search("Only if the cluster is lost.*`(.*)`", survey.out)[1]
-    assert f"{member.name}={member.peer_url}" in command and not next_command(survey)
+    command = last_resort(survey)
+    assert f"{member.name}={member.peer_url}" in command
     type_in(lab, command)
     assert member.start().get("key") == "value"
 

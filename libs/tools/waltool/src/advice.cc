@@ -30,10 +30,10 @@ class Adviser {
 
   Advice run() {
     // Replacing or salvaging a member gives up its intact data, which its peers may need.
-    const bool only_starts = s_.recovers_from_peers && s_.ran_truss;
+    const bool only_starts = (s_.recovers_from_peers || s_.rolls_back) && s_.ran_truss;
     if (only_starts) {
       note(
-          "start the Truss member with its usual flags, while the other members are running or "
+          "start the Truss member with its usual flags, while any other members are running or "
           "starting. The following lines apply only if it exits");
     }
     const std::string next = choose();
@@ -54,6 +54,9 @@ class Adviser {
         note("unpack the segments under their present names, and run `" + walctl({"fsck"}) + "`");
         return command_line({"ls", "-l", s_.file});
       case Finding::kWrongWalDir:
+        note(
+            "the data directory has a WAL of its own, as `snapctl restore` writes it. If the next "
+            "command accepts that WAL, start the member without --wal-dir");
         return command_line({"walctl", "fsck", s_.dir});
       case Finding::kForeignSnapFile:
         return move_aside() + " && " + walctl({"fsck"});
@@ -68,7 +71,9 @@ class Adviser {
       case Finding::kCorruptFreelist:
         return command_line({"boltctl", "surgery", "abandon-freelist", s_.db, "--to", s_.salvaged});
       case Finding::kUnsalvageable:
-        return has_peers() && s_.has_wal ? walctl({"fsck"}) : restore_backup();
+        if (has_peers() && s_.has_wal) return walctl({"fsck"});
+        restore_backup();
+        return "snapctl restore --help";
       case Finding::kSalvaged:
         return after_salvage();
       case Finding::kDiscarded:
@@ -123,17 +128,18 @@ class Adviser {
 
   /// No command is safe, because the WAL may only be in another place.
   std::string without_wal() {
+    note("the following lines apply only if the WAL is lost");
+    if (s_.database == Database::kMissing) return restore_backup();
     const std::string command =
         s_.database == Database::kCorrupt ? salvage() : restore_command(s_.db);
     if (s_.members.is_alone()) {
-      note("if the WAL is lost, restore the database as a new cluster with `" + command + "`");
+      note("restore the database as a new cluster with `" + command + "`");
       return {};
     }
-    note("the following lines apply only if the WAL is lost");
     if (s_.ran_truss && has_peers()) {
       note(
-          "first start the member with its usual flags: it recovers from the other "
-          "members, or prints the commands that make it rejoin them");
+          "first start the member with its usual flags: it recovers from the other members, or "
+          "prints the commands that make it rejoin them");
     }
     return new_cluster(command);
   }
@@ -185,14 +191,11 @@ class Adviser {
   }
 
   std::string restore_backup() {
-    if (!s_.has_wal) {
-      note("nothing can be recovered from this file; use another copy, or restore a backup");
-      return "snapctl restore --help";
-    }
     warn_of_peers();
-    note("these files do not have the keys, so restore a backup with `" +
-         restore_command("BACKUP") + "`. The next command lists the writes that the WAL still has");
-    return walctl({"log"});
+    note("the keys cannot be recovered from here, so restore a backup with `" +
+         restore_command("BACKUP") + "`");
+    if (s_.has_wal) note("`" + walctl({"log"}) + "` lists the writes that the WAL still has");
+    return {};
   }
 
   std::string restore(const std::string& source) {

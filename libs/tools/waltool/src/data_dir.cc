@@ -71,7 +71,7 @@ Result<DataDir> locate(FileSystem& fs, const std::string& dir, const std::string
   if (wal::has_wal(fs, DataDir::at(inner).wal))
     return fail(Code::kNotFound, what + "; the data directory is one level deeper, at " + inner +
                                      tool::next_line({"walctl", "fsck", inner}));
-  if (!out.db.empty()) {
+  if (!out.snap.empty()) {
     if (wal_dir.empty()) what += "; if the WAL is in another directory, pass --wal-dir";
     what += advise(situation_of(fs, {dir, wal_dir}, Finding::kMissingWal)).text();
   }

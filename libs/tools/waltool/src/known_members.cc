@@ -83,7 +83,9 @@ class MemberSearch {
     }
     if (e_.state.vote != raft::kNoNode && has_gap_before(end()))
       ids_.try_emplace(e_.state.vote.value());
-    if (db_ == nullptr || (!ids_.empty() && !has_gap_before(applied_))) return;
+    // A salvaged database may have lost its index, and then the WAL cannot overrule its list.
+    if (db_ == nullptr || (!ids_.empty() && applied_ > raft::Index() && !has_gap_before(applied_)))
+      return;
     removed_.insert(db_->membership.removed.begin(), db_->membership.removed.end());
     for (const auto& listed : member_ids(db_->membership.members)) {
       if (!former_.contains(listed.first)) ids_.insert(listed);
@@ -99,7 +101,8 @@ class MemberSearch {
     if (db_ != nullptr && stored > 0) return true;
     // If the files do not belong together, either of them may be the member's own.
     if (stored > 1 || e_.segments.empty()) return false;
-    if (!has_gap_before(end())) return true;
+    const bool has_end = e_.faults.empty() || e_.faults.back().resumed;
+    if (has_end && !has_gap_before(end())) return true;
     return e_.entries.first() <= listed_at_ + 1 && superseded_through(e_) <= listed_at_ &&
            !e_.ends_before_sync && std::ranges::none_of(e_.faults, may_hide_change);
   }

@@ -82,7 +82,9 @@ MemberStart forecast_member(FileSystem& fs, Process& process, const DataDir& whe
         return recovery::forecast_start(*config, env, evidence.db_lost() && !evidence.db_loads);
       });
   if (forecast.outcome == Outcome::kRepairs && evidence.db_loads && !evidence.db_before)
-    forecast.detail = "the revisions that the database already lacks stay missing";
+    forecast.detail = evidence.db_wrong_values
+                          ? "the wrong values in the database stay wrong"
+                          : "the revisions that the database already lacks stay missing";
   return forecast;
 }
 

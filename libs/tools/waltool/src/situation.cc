@@ -94,6 +94,8 @@ Situation situation_of(FileSystem& fs, const GivenPaths& given, const Evidence& 
   const auto& usable = e.db_before ? e.db_before : e.db;
   s.has_applied_entries = usable && usable->meta.consistent_index > 0;
   s.recovers_from_peers = e.member_would(Outcome::kNeedsPeers);
+  s.rolls_back = e.member_ends_at(Case::kCorruptTransaction) && judgement.mismatches.empty() &&
+                 e.entries.last() >= judgement.needed;
   if (e.member_ends_at(Case::kNoCopy) && e.member->last_index > raft::Index())
     s.first_lost = e.member->last_index + 1;
   if (e.db_other && e.db_other->what.ends_with("unpack it first")) s.unpack = e.db_other->next;
@@ -118,7 +120,7 @@ Situation situation_of(FileSystem& fs, const GivenPaths& given, Finding finding,
     return s;
   }
   DataDir own = member_at(fs, s);
-  own.db = s.db;
+  if (own.member.empty()) own.db = s.db;
   if (own.member.empty() && !salvaged.empty())
     s.restored = unused_path(fs, tool::beside(s.file, ".restored"));
   Result<Evidence> e = s.has_wal ? gather(fs, own) : gather_without_wal(fs, own);

@@ -40,6 +40,7 @@ struct Situation {
   bool has_wal = false;
   bool has_applied_entries = false;  ///< a usable transaction of the database has
   bool recovers_from_peers = false;  ///< a Truss member would
+  bool rolls_back = false;  ///< a Truss member would start on the previous database transaction
   bool ran_truss = false;
   /// A crash before the first commit on a restored database looks like a replaced database.
   bool may_be_newly_restored = false;
