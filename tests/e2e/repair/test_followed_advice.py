@@ -18,7 +18,7 @@ from harness.clients import unb64
 
 FIRST_COMMANDS = ["walctl fsck {}", "walctl repair {}", "walctl verify {}", "boltctl check {}", "snapctl verify {}",
                   "boltctl salvage {0} --to {0}.first"]
-LOST_END = "^LOST|--discard-lost|keep every entry before|the WAL may have (held|been trunc)|lost entries|WAL is lost"
+LOST_END = "^LOST|--discard-lost|keep every entry before|the WAL may have (held|been trunc)|lost entries|last writes are then missing"
 
 
 @pytest.fixture(scope="module")
@@ -56,7 +56,7 @@ def start_as_advised(lab, cluster, member, steps):
         member.launch(*forced[1].split())
         member.kind = kind
         return member.wait_serving()
-    elif len(cluster) == 1 and (last_resort := re.search("(?:Only if the cluster is lost|as a new cluster with).*`(.*)`", text)):
+    elif len(cluster) == 1 and (last_resort := re.search("(?:Only if the cluster is lost|get the snapctl restore command).*`(.*)`", text)):
         steps |= paste(lab, last_resort[1])
         return start_as_advised(lab, cluster, member, steps)
     elif "with its usual flags" in text and member.launch().try_serving():
@@ -74,12 +74,13 @@ def start_as_advised(lab, cluster, member, steps):
 
 def uncovered_keys(lab, steps, states, found):
     """Returns the wrong keys of which no report has warned."""
-    wrong = {key for key in found.keys() | states[-1].keys() if found.get(key) != states[-1].get(key)}
     reports = "\n".join(steps.values())
-    if not wrong or found in states and re.search(LOST_END, reports, re.M):
-        return set()  # The last writes are lost, and the report says so.
-    if "values could not be compared with the WAL" in reports and len(wrong) <= 4:
-        return set()  # etcd's database has no checksums, and one damaged sector can change a few records unnoticed.
+    if not re.search(LOST_END, reports, re.M):  # Otherwise any earlier state is right.
+        states = states[-1:]
+    wrong = min(({key for key in found.keys() | state.keys() if found.get(key) != state.get(key)} for state in states), key=len)
+    # etcd's database has no checksums, and one damaged sector can change a few records unnoticed.
+    if len(wrong) <= (4 if "values could not be compared with the WAL" in reports else 0):
+        return set()
     if any(command.startswith("snapctl restore") for command in steps):
         for command in (command for command in steps if command.startswith("boltctl salvage")):
             words = shlex.split(command)
@@ -102,14 +103,15 @@ def follow_advice(lab, originals, seed):
     if not start_as_advised(lab, cluster, member, steps):
         assert "db: " in what
         return
-    assert not uncovered_keys(lab, steps, states if len(cluster) == 1 else states[-1:], member.items())
+    may_lose_writes = len(cluster) == 1 and (".wal: " in what or "--bump-revision" in "".join(steps))
+    assert not uncovered_keys(lab, steps, states if may_lose_writes else states[-1:], member.items())
     assert sorted(listed["peerURLs"] for listed in member.call("cluster/member/list")["members"]) == sorted([m.peer_url] for m in cluster)
     if "alarms" not in member.call("maintenance/alarm"):  # The entry that disarmed the alarm may be among the lost ones.
         wait_for(lambda: member.put("/after", "recovery"), "a write")
     assert all(peer.items() == states[-1] | {"/after": "recovery"} for peer in cluster[:-1])
 
 
-@pytest.mark.parametrize("seed", range(16))
+@pytest.mark.parametrize("seed", [*range(14), 66, 77])
 def test_sample(lab, originals, seed):
     follow_advice(lab, originals, seed)
 

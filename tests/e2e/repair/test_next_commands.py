@@ -103,7 +103,8 @@ def test_output_to_a_full_disk_is_an_error(lab, data, command):
 def test_a_directory_in_place_of_the_only_segment_leads_to_a_restore(lab, data):
     replace_with_directory(data.wal)
     without_wal = type_in(lab, next_command(run(*command_line("walctl repair {dir}", data), code=5)))
-    assert type_in(lab, re.search("`(snapctl restore .*)`", without_wal.err)[1]).code == 0
+    [(command, result)] = follow(lab, type_in(lab, re.search("`(boltctl salvage .*)`", without_wal.err)[1]))
+    assert command.startswith("snapctl restore") and result.code == 0
 
 
 def test_exceeding_the_file_size_limit_leaves_no_file(lab, data):

@@ -130,10 +130,11 @@ class Adviser {
   std::string without_wal() {
     note("the following lines apply only if the WAL is lost");
     if (s_.database == Database::kMissing) return restore_backup();
-    const std::string command =
-        s_.database == Database::kCorrupt ? salvage() : restore_command(s_.db);
     if (s_.members.is_alone()) {
-      note("restore the database as a new cluster with `" + command + "`");
+      note(
+          "the last writes are then missing, and the database's values could not be compared with "
+          "the WAL. To check it and get the snapctl restore command, run `" +
+          salvage() + "`");
       return {};
     }
     if (s_.ran_truss && has_peers()) {
@@ -141,7 +142,7 @@ class Adviser {
           "first start the member with its usual flags: it recovers from the other members, or "
           "prints the commands that make it rejoin them");
     }
-    return new_cluster(command);
+    return new_cluster(salvage());
   }
 
   std::string after_salvage() {
@@ -253,7 +254,6 @@ class Adviser {
 
   std::string restore_command(const std::string& source) const {
     Words words = {"snapctl", "restore", source, "--data-dir", s_.restored};
-    if (s_.finding == Finding::kMissingWal) words.emplace_back("--skip-hash-check");
     if (!own_urls_.empty()) {
       words.insert(words.end(), {"--name", own_name(), "--initial-cluster", own_cluster(),
                                  "--initial-advertise-peer-urls", join_words(own_urls_, ",")});

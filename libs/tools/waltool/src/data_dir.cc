@@ -55,11 +55,12 @@ Result<DataDir> locate(FileSystem& fs, const std::string& dir, const std::string
     return Unexpected(names.error());
   const auto there = fs.stat(dir);
   if (!there) return Unexpected(there.error());
-  if (const auto other = there->directory ? std::nullopt : tool::other_file(fs, dir))
+  const bool is_part = there->directory || dir == out.db;
+  if (const auto other = is_part ? std::nullopt : tool::other_file(fs, dir))
     return fail(Code::kNotFound,
                 dir + ": expected a data directory or WAL directory, but this file " + other->what +
                     "\nnext: " + other->next);
-  if (!there->directory)
+  if (!is_part)
     return fail(Code::kNotFound,
                 dir + ": expected a data directory or WAL directory, but this is a file" +
                     tool::next_line({"snapctl", "verify", dir}));
