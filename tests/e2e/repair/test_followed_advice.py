@@ -33,7 +33,8 @@ def paste(lab, command):
         assert command not in steps and len(steps) < 8, f"the advice does not end: {command}"
         result = type_in(lab, command)
         print(f"$ {command}\n{result.output}")
-        assert result.code == 0 or not command.startswith(("etcdctl", "snapctl restore", "walctl remember"))
+        expected = 1 if "\ndamage: " in result.out else 0  # A restore keeps known damage visible in its exit code.
+        assert result.code == expected or not command.startswith(("etcdctl", "snapctl restore", "walctl remember"))
         steps[command], command = result.output, next_command(result)
     return steps
 
