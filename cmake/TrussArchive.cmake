@@ -10,5 +10,7 @@ else()
 endif()
 
 if(TRUSS_STATIC)
+  execute_process(COMMAND ${PROJECT_SOURCE_DIR}/packaging/bill-of-materials ${PROJECT_VERSION} ${TRUSS_STATIC_ROOT}/sources
+    OUTPUT_FILE ${TRUSS_STATIC_ROOT}/licences/truss.cdx.json COMMAND_ERROR_IS_FATAL ANY)
   install(DIRECTORY ${TRUSS_STATIC_ROOT}/licences DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT libraries)
 endif()

@@ -18,10 +18,7 @@ jobs:
       - name: Compare the tag with the version
         run: grep -F "project(truss VERSION ${GITHUB_REF_NAME#v} " CMakeLists.txt
       - run: .ci/run
-      - run: scripts/image && scripts/image --as-etcd 3.5 --as-etcd 3.6 --as-etcd 3.7
-      - run: cmake --build --preset static-amd64 --target package && cmake --build --preset static-arm64 --target package
-      - run: mkdir release && cp build/archives/truss-* build/archives/v*/truss-* build/static-*/packages/*.deb release
-      - run: cd release && sha256sum truss-* >SHA256SUMS
+      - run: mv "$(scripts/release --as-etcd 3.5 --as-etcd 3.6 --as-etcd 3.7)" release
       - uses: actions/upload-artifact@v4
         with:
           name: release
