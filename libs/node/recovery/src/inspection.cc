@@ -49,13 +49,6 @@ bool is_directory_in_use(const DataDir& dir, FileSystem& files) {
          (segments && locked(join_path(dir.wal, segments->back().file_name()), LockKind::kOfd));
 }
 
-/// Whether the WAL is readable up to a place at which a copy of a running member can end.
-bool ends_like_a_copy(const WalSummary& log) {
-  return !log.segments.empty() &&
-         (log.faults.empty() ||
-          wal::may_result_from_copying(log.faults.front(), log.segments.size()));
-}
-
 /// Whether `log` can be a backup of the history that `record` describes, on which no program has
 /// run since. Such a backup ends at or before the takeover, and agrees with the record's terms.
 /// etcd begins a new term when it runs again, which breaks one of these conditions unless the
@@ -147,7 +140,8 @@ class Inspector {
     remains.looks_copied =
         (remains.log.record || found_.stale_record) &&
         (db.is_foreign() || wal::is_copy(env_.files, dir_.wal, env_.identify_file)) &&
-        ends_like_a_copy(summary());
+        remains.log.identity &&
+        may_be_copy_of_only_member(summary(), db.summary, remains.log.identity->node_id);
     found_.wal_repair = WalRepair::plan(std::move(remains), config_);
   }
 
@@ -163,8 +157,7 @@ class Inspector {
   /// this may be the only member that was put back to a backup.
   Result<wal::Salvage> salvage(raft::Index from, const StartingDb& db) {
     if (record_ && (db.is_foreign() || found_.stale_record)) {
-      auto log = wal::salvage(env_.files, dir_.wal, from, std::nullopt);
-      if (log && log->identity && log->end_known) {
+      if (auto log = salvage_without_record(env_.files, dir_.wal, from)) {
         const bool ahead = wal::is_behind(log->last, record_->log.last());
         found_.restored_backup =
             ahead && !found_.stale_record && !progress_.cluster_rolled_back &&
@@ -172,7 +165,7 @@ class Inspector {
             is_unused_backup(*log, *record_, wal::read_takeover(env_.files, dir_.wal));
         found_.stale_record = !found_.restored_backup;
         found_.record_is_ahead = found_.stale_record && ahead;
-        if (found_.stale_record) return log;
+        if (found_.stale_record) return *std::move(log);
       } else {
         found_.stale_record = false;
       }
@@ -282,6 +275,22 @@ Facts::Wal kind_of(const std::optional<WalRepair>& repair) {
 }
 
 }  // namespace
+
+bool may_be_copy_of_only_member(const WalSummary& log, const DbSummary& db, raft::NodeId self) {
+  const std::vector<Member>& members = db.membership.members;
+  const auto pending = std::ranges::count_if(log.conf_changes, [&](const ConfChangeAt& at) {
+    return at.index.value() > db.meta.consistent_index;
+  });
+  if (log.segments.empty() || std::ssize(members) + pending != 1) return false;
+  if (!members.empty() && members.front().id != self) return false;
+  return log.faults.empty() || wal::may_result_from_copying(log.faults[0], log.segments.size());
+}
+
+std::optional<wal::Salvage> salvage_without_record(FileSystem& files, const std::string& wal_dir,
+                                                   raft::Index from) {
+  auto log = wal::salvage(files, wal_dir, from, std::nullopt);
+  return log && log->identity && log->end_known ? std::optional(*std::move(log)) : std::nullopt;
+}
 
 Facts Inspection::facts(const Settings& config) const {
   return {.opening = kind_of(opening),

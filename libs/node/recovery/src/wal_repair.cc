@@ -24,7 +24,7 @@ WalRepair::WalRepair(Remains remains, const Settings& config)
     log_.corruption.clear();
     return;
   }
-  is_copy_ = remains.looks_copied && !config.force_new_cluster && log_.identity && is_only_member();
+  is_copy_ = remains.looks_copied && !config.force_new_cluster && is_alone();
   if (!log_.identity) log_.identity = remains.recorded_identity;
   if (!log_.identity) {
     obstruct(Obstacle::kNoIdentity, "the member's ID is lost; " + replace_advice(config));
@@ -197,21 +197,6 @@ cluster::MemberIds WalRepair::members_after_replay() const {
   return members;
 }
 
-/// Counts the membership changes that the database has not applied.
-std::size_t WalRepair::count_member_changes() const {
-  return static_cast<std::size_t>(
-      std::ranges::count_if(log_.entries, [this](const raft::Entry& entry) {
-        return entry.index > applied_ && entry.type != raft::EntryType::kNormal;
-      }));
-}
-
-/// Whether the database lists no other member, and no entry in the WAL is about to add one.
-bool WalRepair::is_only_member() const {
-  return db_.membership.members.size() + count_member_changes() == 1 && is_alone() &&
-         std::ranges::all_of(db_.membership.members,
-                             [this](const Member& m) { return m.id == log_.identity->node_id; });
-}
-
 raft::HardState WalRepair::hard_state() const {
   raft::HardState state = log_.state;
   if (base().term > state.term) state = {base().term, raft::kNoNode, state.commit};
@@ -228,8 +213,11 @@ raft::HardState WalRepair::hard_state() const {
 /// A member that cannot tell what it has lost, or who its peers are, finds out after its start.
 Result<> WalRepair::ask_peers(const Services& env, ExtensionDesk& desk, bool restored_backup) {
   const std::vector<Member>& members = db_.membership.members;
-  if (!has_lost() || gives_up() || !log_.end_known || members.empty() ||
-      count_member_changes() > 0 || exists(env.files, config_->dir().lost_data())) {
+  const bool changing = std::ranges::any_of(log_.entries, [this](const raft::Entry& entry) {
+    return entry.index > applied_ && entry.type != raft::EntryType::kNormal;
+  });
+  if (!has_lost() || gives_up() || !log_.end_known || members.empty() || changing ||
+      exists(env.files, config_->dir().lost_data())) {
     return {};
   }
   env.logger.warn("the WAL has lost entries; asking the other members for a copy",

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "truss/recovery/inspection.h"
 #include "truss/snap/snap_file.h"
 #include "truss/tool/next.h"
 #include "truss/wal/copy.h"
@@ -11,31 +12,25 @@
 namespace truss::waltool {
 namespace {
 
-using raft::Index;
-
-/// Whether the WAL needs no sync record to show its owner and its last entry.
-bool shows_its_end(const Evidence& e) {
-  return e.identity && (e.faults.empty() || e.faults.back().resumed ||
-                        wal::may_result_from_copying(e.faults.back(), e.segments.size()));
-}
-
-/// A member without peers starts on a copy, even if the sync record is newer than the WAL.
-bool starts_as_copy(const Evidence& e) {
+/// Applies the member's rules. A database without members is left out, because the member then
+/// decides by its flags.
+bool ignores_sync_record(FileSystem& fs, const DataDir& dir, const Evidence& e) {
   if (!e.db || !e.identity) return false;
-  const Index applied(e.db->meta.consistent_index);
-  return (e.faults.empty() || wal::may_result_from_copying(e.faults.front(), e.segments.size())) &&
-         e.db->membership.members.size() == 1 &&
-         e.db->find_member(e.identity->node_id.value()) != nullptr &&
-         (e.conf_changes.empty() || e.conf_changes.back().index <= applied);
+  const raft::Index applied(e.db->meta.consistent_index);
+  if (e.db->foreign && recovery::salvage_without_record(fs, dir.wal, applied)) return true;
+  return (e.db->foreign || wal::is_copy(fs, dir.wal, identify_file)) &&
+         !e.db->membership.members.empty() &&
+         recovery::may_be_copy_of_only_member(e, *e.db, e.identity->node_id);
 }
 
 /// Adds what the sync record proves: the state and the entries that were on disk.
-void add_sync_record(Evidence& e, const wal::SyncRecord& record, bool copied, bool foreign) {
+void add_sync_record(FileSystem& fs, const DataDir& dir, Evidence& e) {
+  const wal::SyncRecord& record = *e.synced;
   const SegmentFacts& tail = e.segments.back();
   const wal::Position end{tail.name.sequence, tail.used_bytes};
   if (end > record.end || e.state.term > record.state.term) return;
   if (e.identity && e.identity != record.identity) return;
-  if ((foreign && shows_its_end(e)) || ((copied || foreign) && starts_as_copy(e))) {
+  if (ignores_sync_record(fs, dir, e)) {
     e.ends_before_sync = end < record.end && e.faults.empty();
     return;
   }
@@ -87,9 +82,7 @@ Result<> read_log(FileSystem& fs, const DataDir& dir, const std::vector<wal::Seg
   out.synced = wal::read_sync_record(fs, dir.wal);
   recovery::WalSummary& summary = out;
   TRUSS_ASSIGN(summary, recovery::summarize_wal(fs, dir.wal, names, {.progress = progress}));
-  if (out.synced)
-    add_sync_record(out, *out.synced, wal::is_copy(fs, dir.wal, identify_file),
-                    out.db && out.db->foreign);
+  if (out.synced) add_sync_record(fs, dir, out);
   return {};
 }
 

@@ -38,12 +38,12 @@ class Judge {
     if (start.received_db) received_ = start.snapshot;
     applied_ = std::max(applied_, received_.index);
     out_.refusal = refusal_of(e_);
+    out_.mismatches = mismatches_of(e_);
     choose_snapshot();
     find_committed();
     out_.needed = std::max(out_.committed, e_.synced_through);
     find_former_members();
     sort_missing();
-    out_.mismatches = mismatches_of(e_);
     decide();
     plan();
     plan_members();
@@ -85,11 +85,26 @@ class Judge {
     out_.committed_by = by;
   }
 
+  /// Returns why `snap` proves no commit, or an empty string. If the WAL has a fault, only the sync
+  /// record can show that the fault does not hide the entries of that snapshot.
+  std::string objection_to(const SnapFacts& snap) const {
+    if (!snap.readable) return snap.error;
+    const bool end_known =
+        e_.faults.empty() || (e_.synced && e_.synced->log.last_index <= e_.entries.last());
+    const bool ignored =
+        e_.member && e_.member->outcome <= Outcome::kRepairs &&
+        snap.mark.index > std::max({e_.entries.last(), e_.state.commit, applied_}) &&
+        std::ranges::count(e_.marks, snap.mark) == 0;
+    if (!ignored || !end_known || !has_state() || !out_.mismatches.empty()) return {};
+    return "it is newer than the WAL and the database, as after a rollback to a backup, so the "
+           "member ignores it";
+  }
+
   void find_committed() {
     prove(e_.state.commit, "hard state");
     for (const SnapshotMark& mark : e_.marks) prove(mark.index, "snapshot record");
     for (const SnapFacts& snap : e_.snaps)
-      if (snap.readable) prove(snap.mark.index, ".snap");
+      if (objection_to(snap).empty()) prove(snap.mark.index, ".snap");
     if (e_.db) prove(Index(e_.db->meta.consistent_index), "db");
   }
 
@@ -240,7 +255,8 @@ class Judge {
           "the member starts without any entries after " +
           number(e_.entries.last()) + ", unless other members still have them");
     for (const SnapFacts& snap : e_.snaps)
-      if (!snap.readable) out_.why.push_back(snap.name + " is unusable: " + snap.error);
+      if (const std::string why = objection_to(snap); !why.empty())
+        out_.why.push_back(snap.name + " is unusable: " + why);
     if (out_.committed > Index(0))
       out_.why.push_back("entries up to " + number(out_.committed) +
                          " are committed, according to the " + out_.committed_by);
@@ -308,7 +324,7 @@ class Judge {
     plan.new_snapshot = base->index > Index(0) && !has_snap(*base);
     plan.last = e_.entries.good_through(base->index);
     for (const SnapFacts& snap : e_.snaps)
-      if (!snap.readable) plan.aside.push_back(snap.name);
+      if (!objection_to(snap).empty()) plan.aside.push_back(snap.name);
     if (e_.has_db && !has_state()) plan.aside.emplace_back("db");
     const Index end = e_.entries.last();
     if (end > plan.last) {
@@ -414,9 +430,12 @@ int verdict_exit_code(Verdict verdict) {
 
 namespace {
 
-/// The files as they are once the db has gone back to the root before, if that mends all.
+/// The member decides whether the previous database transaction is usable. Returns nullopt unless
+/// etcd would need no other repair than the same rollback.
 std::optional<Judgement> judge_before(const Evidence& evidence) {
-  if (!evidence.db_lost() || !evidence.db_before) return std::nullopt;
+  using enum recovery::Facts::Opening;
+  if (!evidence.db_before || (evidence.member && evidence.member->facts.opening == kFails))
+    return std::nullopt;
   Evidence before = evidence;
   before.db = evidence.db_before;
   before.member.reset();
@@ -435,27 +454,6 @@ std::optional<Judgement> judge_before(const Evidence& evidence) {
            ", and the WAL has the rest; a Truss member rolls back automatically at startup, "
            "but etcd needs walctl repair"});
   return out;
-}
-
-/// Copying a backup over a data directory leaves the later `.snap` files in place, and so does a
-/// crash before a received snapshot is recorded in the WAL. Such a file is no proof of a loss,
-/// because the member and etcd start only from snapshots that the WAL records. If the WAL has a
-/// fault, only the sync record can show that the fault hides no later entries.
-void disregard_leftover_snaps(Evidence& evidence) {
-  const auto& synced = evidence.synced;
-  const bool end_known =
-      evidence.faults.empty() || (synced && synced->log.last_index <= evidence.entries.last());
-  if (!end_known || !evidence.db || evidence.db_lost() || !mismatches_of(evidence).empty()) return;
-  raft::Index reached = std::max({evidence.entries.last(), evidence.state.commit,
-                                  raft::Index(evidence.db->meta.consistent_index)});
-  for (const raft::SnapshotMark& mark : evidence.marks) reached = std::max(reached, mark.index);
-  for (SnapFacts& snap : evidence.snaps) {
-    if (!snap.readable || snap.mark.index <= reached) continue;
-    snap.readable = false;
-    snap.error =
-        "it is newer than the WAL and the database, as after a rollback to a backup, so the member "
-        "ignores it";
-  }
 }
 
 /// The rules above only say what etcd needs. Whether a Truss member can start or repair itself is
@@ -495,10 +493,7 @@ void defer_to_member(const Evidence& e, Judgement& out) {
 
 Judgement judge(const Evidence& evidence) {
   if (auto before = judge_before(evidence)) return *std::move(before);
-  Evidence relevant = evidence;
-  if (evidence.member_would(Outcome::kStarts) || evidence.member_would(Outcome::kRepairs))
-    disregard_leftover_snaps(relevant);
-  Judgement out = Judge(relevant).run();
+  Judgement out = Judge(evidence).run();
   defer_to_member(evidence, out);
   return out;
 }

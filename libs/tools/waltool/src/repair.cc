@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "number.h"
+#include "truss/apply/database_membership.h"
 #include "truss/bolt/sound_root.h"
 #include "truss/common/file_writes.h"
 #include "truss/common/zeros.h"
@@ -58,17 +59,6 @@ std::uint64_t rebuilt_segment_bytes(FileSystem& fs, const Evidence& evidence) {
   return std::min(largest, wal::Options().segment_bytes);
 }
 
-Result<snap::V2Membership> stored_membership(const DataDir& dir, const Evidence& evidence) {
-  const schema::Membership stored = evidence.db.value_or(schema::Summary()).membership;
-  if (stored.members.empty())
-    return fail(Code::kFailedPrecondition,
-                dir.db + ": cannot create a .snap file because the database lists no members");
-  snap::V2Membership out{stored.members, stored.removed, stored.cluster_version};
-  std::ranges::sort(out.members, {}, &cluster::Member::id);
-  std::ranges::sort(out.removed);
-  return out;
-}
-
 Result<std::string> rebuild(FileSystem& fs, tool::Names& names, Process& process,
                             const DataDir& dir, const Evidence& evidence,
                             const Judgement& judgement, LogLock& lock) {
@@ -83,7 +73,10 @@ Result<std::string> rebuild(FileSystem& fs, tool::Names& names, Process& process
   for (const SnapFacts& snap : evidence.snaps)
     if (snap.readable && snap.mark == plan.base) conf = snap.conf_state;
   if (plan.new_snapshot) {
-    TRUSS_ASSIGN(const auto membership, stored_membership(dir, evidence));
+    const auto membership = apply::stored_membership(evidence.db.value_or(schema::Summary()));
+    if (membership.members.empty())
+      return fail(Code::kFailedPrecondition,
+                  dir.db + ": cannot create a .snap file because the database lists no members");
     TRUSS_ASSIGN(conf, save_snapshot(fs, names, dir, plan.base, membership));
   }
   if (!names.check_exchangeable(dir.wal)) {

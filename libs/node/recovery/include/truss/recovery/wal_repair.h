@@ -20,7 +20,7 @@ class WalRepair {
     wal::Salvage log;
     DbSummary db;
     raft::Snapshot snapshot;  ///< the newest readable one that the database covers, or empty
-    /// The sync record came from another file, and the WAL ends as a copy of a running member can.
+    /// The sync record came from another file, and may_be_copy_of_only_member() holds.
     bool looks_copied = false;
     std::optional<wal::Identity> recorded_identity{};  ///< from `member/wal-location`
     /// If `db` is to replace a corrupt database, the last entry that the corrupt one may contain.
@@ -85,9 +85,7 @@ class WalRepair {
   bool record_leads_to_database() const;
   bool database_knows_members() const;
   bool is_alone() const;
-  bool is_only_member() const;
   cluster::MemberIds members_after_replay() const;
-  std::size_t count_member_changes() const;
   raft::HardState hard_state() const;
 
   const Settings* config_;
