@@ -333,7 +333,8 @@ void add_salvage(tool::Command& root, Session& session) {
                "boltctl salvage member/snap/db --to salvaged.db")
       .run([&session, arguments](tool::Console& console) {
         auto code = run_salvage(session, *arguments, console);
-        return code ? *code : failed(session, console, code.error(), arguments->file);
+        return code ? *code
+                    : failed(session, console, code.error(), arguments->file, arguments->wal_dir);
       });
 }
 

@@ -37,13 +37,15 @@ void add_state_option(tool::Command& command, std::int64_t* slot) {
                ""});
 }
 
-int failed(Session& session, tool::Console& console, Error error, const std::string& path) {
-  error = tool::with_file_kind(session.files, db_path(session.files, path), std::move(error));
+int failed(Session& session, tool::Console& console, Error error, const std::string& path,
+           const std::string& wal_dir) {
+  if (wal_dir.empty())  // Otherwise the file is a member's database, whatever it contains.
+    error = tool::with_file_kind(session.files, db_path(session.files, path), std::move(error));
   const auto typed = tool::typed_with({});
   const bool salvaged = std::ranges::count(typed, "salvage") > 0;  // do not suggest salvage again
   if (tool::exit_code_of(error) == tool::kCorruptInput && tool::next_after(error).empty())
     error.message +=
-        waltool::advise(waltool::situation_of(session.files, {path},
+        waltool::advise(waltool::situation_of(session.files, {path, wal_dir},
                                               salvaged ? waltool::Finding::kUnsalvageable
                                                        : waltool::Finding::kCorruptFile))
             .text();

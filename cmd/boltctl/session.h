@@ -50,7 +50,8 @@ void add_state_option(tool::Command& command, std::int64_t* slot);
 
 /// Prints the error and a suggested next command to stderr, and returns the exit code.
 /// \param path  the file or data directory that the user named
-int failed(Session& session, tool::Console& console, Error error, const std::string& path);
+int failed(Session& session, tool::Console& console, Error error, const std::string& path,
+           const std::string& wal_dir = "");
 
 /// Returns the error for a file that another process modified during every attempt to read it.
 Error moved_on(const std::string& path);

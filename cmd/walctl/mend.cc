@@ -48,7 +48,7 @@ Result<std::vector<std::string>> recover(Session& session, const std::string& di
   TRUSS_TRY(waltool::repair_as_member(session.files, env.names, env.process, where, evidence,
                                       discard_lost));
   TRUSS_ASSIGN(where, session.locate(dir));
-  TRUSS_ASSIGN(const auto repaired, session.examine(dir, console));
+  TRUSS_ASSIGN(const auto repaired, session.examine_for_edit(dir, console));
   const auto rest = waltool::judge(repaired);
   if (rest.repair.kind == waltool::RepairKind::kNone) return steps;
   TRUSS_ASSIGN(const auto more,
@@ -64,6 +64,10 @@ Result<int> repair(Session& session, const RepairOptions& options, tool::Console
   const bool discards = options.discard_lost && waltool::may_discard_lost(evidence, judgement);
   if (discards) judgement.repair.kind = waltool::RepairKind::kRecover;
   const bool refused = judgement.repair.kind == waltool::RepairKind::kRefused;
+  // The repaired or restored files no longer show what was in doubt.
+  if (!evidence.faults.empty()) warn(console, judgement.cannot_exclude);
+  if (judgement.verdict != waltool::Verdict::kClean && !evidence.db_unchecked.empty())
+    warn(console, {evidence.db_unchecked});
   if (options.dry_run || refused) {
     auto steps = waltool::repair_steps(where, evidence, judgement);
     auto [notes, next] = session.advise(options.dir, evidence, judgement);

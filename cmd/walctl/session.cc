@@ -80,6 +80,13 @@ Result<waltool::Evidence> Session::forecast(const std::string& dir, tool::Consol
   return evidence;
 }
 
+Result<waltool::Evidence> Session::examine_for_edit(const std::string& dir,
+                                                    tool::Console& console) {
+  TRUSS_ASSIGN(waltool::Evidence evidence, forecast(dir, console));
+  if (!evidence.member_would(waltool::Outcome::kStarts)) evidence.member.reset();
+  return evidence;
+}
+
 Result<waltool::Evidence> Session::look(const std::string& dir, tool::Console& console) {
   TRUSS_ASSIGN(const auto where, locate(dir));
   report_lock_holder(where, console);

@@ -36,6 +36,9 @@ struct Session : tool::Session {
   }
   /// Calls examine(), and adds what a Truss member would do.
   Result<waltool::Evidence> forecast(const std::string& dir, tool::Console& console);
+  /// Calls forecast(), but keeps only a forecast of a start without a repair. A command that makes
+  /// no repair then accepts whatever fsck calls CLEAN.
+  Result<waltool::Evidence> examine_for_edit(const std::string& dir, tool::Console& console);
   /// Runs `body` and returns its exit code. If `body` fails, prints the error and returns the
   /// exit code for that error.
   int run(tool::Console& console, const std::function<Result<int>()>& body);

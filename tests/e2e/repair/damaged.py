@@ -1,4 +1,5 @@
 """Seeded damage to the data directories of small clusters. A seed fixes the requests and the damage, but not the servers' timing."""
+import dataclasses
 import itertools
 import os
 import random
@@ -6,12 +7,27 @@ import shutil
 
 from e2e.repair.directories import PAGE, QUICK
 from harness import ETCD, TRUSS, snapctl, wait_for
+from harness.clients import unb64
 from harness.faults import flip_bit, overwrite
 
 SECTOR = 512
 WAL_BYTES = 256 << 10  # The rest of a segment is zeros, and reading them would take most of the tools' time.
 # A restored cluster has keys that are not in its WAL, like every cluster that has purged a segment.
 SHAPES = list(itertools.product([TRUSS, ETCD], [1, 3], ["bootstrapped", "restored"]))
+
+
+@dataclasses.dataclass
+class State:
+    """A member's keys at a raft index."""
+    index: int
+    values: dict
+    revisions: dict
+
+    @classmethod
+    def of(cls, member):
+        found = {unb64(kv["key"]): kv for kv in member.call("kv/range", key=b"\0", range_end=b"\0").get("kvs", [])}
+        return cls(int(member.call("maintenance/status")["raftIndex"]), {key: unb64(kv.get("value", "")) for key, kv in found.items()},
+                   {key: int(kv.get("mod_revision", 0)) for key, kv in found.items()})
 
 
 class Image:
@@ -29,6 +45,9 @@ class Image:
             os.link(self.record, self.kept_record)
 
     def put_back(self):
+        if (retired := self.data / "member.old").exists():
+            shutil.rmtree(self.root, ignore_errors=True)
+            retired.rename(self.root)
         for path in [*self.root.iterdir(), *self.data.parent.glob(self.data.name + ".*")]:
             shutil.rmtree(path) if path.is_dir() else path.unlink()
         for path, contents in self.files.items():
@@ -43,7 +62,7 @@ class Original:
 
     def __init__(self, lab, kind, size, origin):
         self.name = f"{size} {origin} {kind}"
-        flags = ["--snapshot-count=25", "--strict-reconfig-check=false", *(QUICK if size == 1 else ())]
+        flags = ["--snapshot-count=25", *(QUICK if size == 1 else ())]
         self.cluster = lab.cluster(*[kind] * size, flags=flags, env={"ETCD_VERIFY": None}, start=False)
         self.member = self.cluster[-1]
         if origin == "restored":
@@ -51,7 +70,7 @@ class Original:
         states, self._endings = [], []
         for turn, stop in enumerate([self.cluster.stop, self.cluster.kill]):
             self.cluster.start()
-            states += [wait_for(lambda: [self.member.items()], "the keys")[0] for _ in self._write(random.Random(turn), lease=turn + 1)]
+            states += [wait_for(lambda: State.of(self.member), "the keys") for _ in self._write(random.Random(turn), lease=turn + 1)]
             stop()
             self._endings.append(([Image(member) for member in self.cluster], list(states)))
 
@@ -89,7 +108,7 @@ class Original:
             yield
 
     def damage(self, seed):
-        """Puts all members' files back and damages those of `member`. Returns a description, and the keys after each write."""
+        """Puts all members' files back and damages those of `member`. Returns a description, and the State after each write."""
         rng = random.Random(seed)
         images, states = rng.choice(self._endings)
         self.cluster.kill()

@@ -5,9 +5,9 @@ import re
 from harness import BIN, ETCD, run
 
 
-def type_in(lab, command):
+def type_in(lab, command, **env):
     """Runs a printed command in a shell, because its quoting is part of what is tested. Accepts any exit code."""
-    return run("bash", "-c", command, cwd=lab.dir, env={"PATH": f"{BIN}:{ETCD.program.parent}:{os.environ['PATH']}"}, code=None)
+    return run("bash", "-c", command, cwd=lab.dir, env={"PATH": f"{BIN}:{ETCD.program.parent}:{os.environ['PATH']}"} | env, code=None)
 
 
 def next_command(result):

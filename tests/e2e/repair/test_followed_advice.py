@@ -5,20 +5,16 @@ TRUSS_SEEDS=FIRST:END[:STEP] selects the seeds of the long test. Seeds that are 
 import os
 import random
 import re
-import shlex
-import shutil
 from pathlib import Path
 
 import pytest
 
-from e2e.repair.damaged import Originals
+from e2e.repair.damaged import Originals, State
 from e2e.repair.next_commands import next_command, type_in
-from harness import TRUSS, wait_for
-from harness.clients import unb64
+from harness import TRUSS, wait_for, walctl
 
 FIRST_COMMANDS = ["walctl fsck {}", "walctl repair {}", "walctl verify {}", "boltctl check {}", "snapctl verify {}",
                   "boltctl salvage {0} --to {0}.first"]
-LOST_END = "^LOST|--discard-lost|keep every entry before|the WAL may have (held|been trunc)|lost entries|last writes are then missing"
 
 
 @pytest.fixture(scope="module")
@@ -26,68 +22,90 @@ def originals(module_lab):
     return Originals(module_lab)
 
 
-def paste(lab, command):
-    """Runs a command and all that follow from it, and returns their outputs by command."""
-    steps = {}
-    while command:
-        assert command not in steps and len(steps) < 8, f"the advice does not end: {command}"
-        result = type_in(lab, command)
-        print(f"$ {command}\n{result.output}")
-        expected = 1 if "\ndamage: " in result.out else 0  # A restore keeps known damage visible in its exit code.
-        assert result.code == expected or not command.startswith(("etcdctl", "snapctl restore", "walctl remember"))
-        steps[command], command = result.output, next_command(result)
-    return steps
+class Operator:
+    """Runs the printed commands for the last member of a cluster, and knows only what they print."""
 
+    def __init__(self, lab, cluster):
+        self.lab, self.cluster, self.member = lab, cluster, cluster[-1]
+        self.steps = []  # Each command with its output.
 
-def replace(cluster, member):
-    [listed] = [listed for listed in cluster[0].call("cluster/member/list")["members"] if listed["name"] == member.name]
-    cluster[0].call("cluster/member/remove", ID=listed["ID"])
-    cluster[0].call("cluster/member/add", peerURLs=listed["peerURLs"])
+    @property
+    def reports(self):
+        return "\n".join(output for _, output in self.steps)
 
+    def paste(self, command):
+        """Runs a command and all that follow from it, and returns the exit code of the first one."""
+        assert command not in dict(self.steps) and len(self.steps) < 10, f"the advice does not end: {command}"
+        result = type_in(self.lab, command, ETCDCTL_ENDPOINTS=self.member.endpoint)
+        if not command.endswith("--help"):
+            print(f"$ {command}\n{result.output}")
+            self.steps.append((command, result.output))
+        if not command.startswith(("walctl fsck", "boltctl salvage")) and len(self.steps) > 1:
+            assert result.code == ("\ndamage: " in result.out)  # A restore keeps known damage visible in its exit code.
+        if next_command(result):
+            self.paste(next_command(result))
+        return result.code
 
-def start_as_advised(lab, cluster, member, steps):
-    """Does what the last command says in words. Returns False if only a backup can help."""
-    command, text = [step for step in steps.items() if not step[0].endswith("--help")][-1]
-    if command.startswith("snapctl restore /"):
-        member.data = Path(re.search(r"--data-dir (\S+)", command)[1])
-    elif len(cluster) == 1 and "restore a backup with" in text:
-        return False
-    elif forced := re.search(r"start a Truss member once with (.*)\. `walctl log", text):
-        kind, member.kind = member.kind, TRUSS
-        member.launch(*forced[1].split())
-        member.kind = kind
-        return member.wait_serving()
-    elif len(cluster) == 1 and (last_resort := re.search("(?:Only if the cluster is lost|get the snapctl restore command).*`(.*)`", text)):
-        steps |= paste(lab, last_resort[1])
-        return start_as_advised(lab, cluster, member, steps)
-    elif "with its usual flags" in text and member.launch().try_serving():
-        return True
-    elif command.startswith("etcdctl") or "replace this member" in text:
-        if not command.startswith("etcdctl"):
-            replace(cluster, member)
-        for peer in cluster[:-1]:
+    def start_member(self):
+        """Does what the last command says in words. Returns False if only a backup can help."""
+        member, alone = self.member, len(self.cluster) == 1
+        command, text = self.steps[-1]
+        if "with its usual flags" in text and member.launch().try_serving():
+            return True
+        if command.startswith("snapctl restore"):
+            member.data = Path(re.search(r"start the member with --data-dir (\S+)", self.reports)[1])
+        elif alone and "restore a backup with" in text:
+            return False
+        elif alone and (forced := re.search(r"start a Truss member once with (.*)\. `walctl log", text)):
+            kind, member.kind = member.kind, TRUSS
+            member.launch(*forced[1].split())
+            member.kind = kind
+            return member.wait_serving()
+        elif held := re.search("(?:next command is then" + alone * "|Only if the cluster is lost|get the snapctl restore" + ").*`(.*)`", text):
+            self.paste(held[1])
+            return self.start_member()
+        elif "member add" in command:
+            return self._rejoin(text)
+        elif "replace this member" in text:
+            return self._rejoin(self._replace())
+        return member.start()
+
+    def _replace(self):
+        peer = self.cluster[0]
+        [listed] = [line.split(", ") for line in peer.ctl("member", "list").lines if self.member.peer_url in line]
+        peer.ctl("member", "remove", listed[0])
+        return wait_for(lambda: peer.ctl("member", "add", listed[2], "--peer-urls", listed[3], code=None).out, "the addition")
+
+    def _rejoin(self, settings):
+        for peer in self.cluster[:-1]:
             peer.revision()  # The peer has then applied the addition.
-        for path in list((member.data / "member").iterdir()):
-            shutil.move(path, lab.unique_path("aside"))
-        member.initial_state = "existing"
-    return member.start()
+        self.paste(re.search("Only after that, run `(.*)`", self.reports)[1])
+        return self.member.start(*(f"--{name.lower().replace('_', '-')}={value}" for name, value in re.findall('ETCD_(.*)="(.*)"', settings)))
 
 
-def uncovered_keys(lab, steps, states, found):
-    """Returns the wrong keys of which no report has warned."""
-    reports = "\n".join(steps.values())
-    if not re.search(LOST_END, reports, re.M):  # Otherwise any earlier state is right.
-        states = states[-1:]
-    wrong = min(({key for key in found.keys() | state.keys() if found.get(key) != state.get(key)} for state in states), key=len)
-    # etcd's database has no checksums, and one damaged sector can change a few records unnoticed.
-    if len(wrong) <= (4 if "values could not be compared with the WAL" in reports else 0):
+def states_in_reports(reports, states):
+    """Returns the final state, and the earlier ones that have every entry before the first one that a report gives up."""
+    kept = [int(index) for index in re.findall(r"(?:any|may have held) entries after (\d+)", reports)]
+    kept += [int(index) - 1 for index in re.findall(r"keep every entry before entry (\d+)", reports)]
+    kept += [int(index) - 1 for index in re.findall(r"entr(?:y|ies) (\d+)[ to\d]*: (?:lost|this part of the WAL is corrupt)", reports)]
+    if "truncated exactly at a record boundary" in reports:
+        kept += map(int, re.findall(r"entries up to (\d+) are committed", reports))
+    required = sum(state.index <= min(kept, default=state.index) for state in states)
+    return states[max(required - 1, 0):]
+
+
+def uncovered_keys(operator, states, found):
+    """Returns the wrong keys that no report names, either one by one, by their revisions, or as unknown after a salvage."""
+    reports = operator.reports
+    affected = "".join(re.findall("keys that may be affected: +(.*)", reports)) if "\ndata directory:" in reports else ""
+    if affected.startswith("unknown"):
         return set()
-    if any(command.startswith("snapctl restore") for command in steps):
-        for command in (command for command in steps if command.startswith("boltctl salvage")):
-            words = shlex.split(command)
-            report = type_in(lab, shlex.join([*words[:3], "--to", str(lab.unique_path("again")), "-o", "json"])).json
-            wrong = set() if report["affectedKeysUnknown"] else wrong - {unb64(key["key"]) for key in report["affectedKeys"]}
-    return wrong
+    unverified = max(map(int, re.findall(r"at or before revision (\d+)", reports)), default=-1)
+
+    def wrong(state):
+        return {key for key, revision in (found.revisions | state.revisions).items()
+                if found.values.get(key) != state.values.get(key) and revision > unverified and f'"{key}"' not in affected}
+    return min(map(wrong, states_in_reports(reports, states) if len(operator.cluster) == 1 else states[-1:]), key=len)
 
 
 def follow_advice(lab, originals, seed):
@@ -98,21 +116,25 @@ def follow_advice(lab, originals, seed):
     lab.defer(cluster.kill)
     for peer in [peer.launch() for peer in cluster[:-1]]:
         peer.wait_serving()
-    steps = paste(lab, random.Random(f"first {seed}").choice(FIRST_COMMANDS).format(member.data))
-    if not any(command.startswith(("walctl fsck", "walctl remember", "snapctl restore /", "etcdctl")) for command in steps):
-        steps = paste(lab, f"walctl fsck {member.data}")  # The first command has checked only some of the files.
-    if not start_as_advised(lab, cluster, member, steps):
-        assert "db: " in what
+    operator = Operator(lab, cluster)
+    first = random.Random(f"first {seed}").choice(FIRST_COMMANDS)
+    if operator.paste(first.format(member.data)) == 0 and "fsck" not in first and not re.search("^(next|kept): ", operator.reports, re.M):
+        operator.paste(f"walctl fsck {member.data}")  # The first command has found nothing in the files that it checks.
+    if not operator.start_member():
+        assert "db: " in what and walctl("fsck", member.data, code=None).code in (3, 12, 13)
+        print("outcome: needs a backup")
         return
-    may_lose_writes = len(cluster) == 1 and (".wal: " in what or "--bump-revision" in "".join(steps))
-    assert not uncovered_keys(lab, steps, states if may_lose_writes else states[-1:], member.items())
+    found = State.of(member)
+    print("outcome:", "exact" if found.values == states[-1].values else "differs")
+    assert not uncovered_keys(operator, states, found)
     assert sorted(listed["peerURLs"] for listed in member.call("cluster/member/list")["members"]) == sorted([m.peer_url] for m in cluster)
-    if "alarms" not in member.call("maintenance/alarm"):  # The entry that disarmed the alarm may be among the lost ones.
-        wait_for(lambda: member.put("/after", "recovery"), "a write")
-    assert all(peer.items() == states[-1] | {"/after": "recovery"} for peer in cluster[:-1])
+    if len(cluster) == 1 and found.values != states[-1].values:
+        member.ctl("alarm", "disarm")  # The entry that disarmed the alarm may be among the lost ones.
+    wait_for(lambda: member.put("/after", "recovery"), "a write")
+    assert all(peer.items() == states[-1].values | {"/after": "recovery"} for peer in cluster[:-1])
 
 
-@pytest.mark.parametrize("seed", [*range(14), 66, 77])
+@pytest.mark.parametrize("seed", [*range(14), 31, 66, 77])
 def test_sample(lab, originals, seed):
     follow_advice(lab, originals, seed)
 

@@ -6,9 +6,9 @@ import shutil
 import pytest
 
 from e2e.repair.directories import DataDir, put_keys
-from e2e.repair.next_commands import follow
+from e2e.repair.next_commands import follow, next_command
 from e2e.repair.test_no_false_alarm import flip_every_copy
-from harness import BIN, TRUSS, run, snapctl, walctl
+from harness import BIN, TRUSS, boltctl, run, snapctl, walctl
 from harness.faults import overwrite
 
 
@@ -127,6 +127,10 @@ def test_snap_files_that_survive_a_rollback_are_no_loss(lab):
     member.stop()
     run("cp", "-a", backup.path / "member", member.data)
     assert "newer than the WAL and the database" in walctl("fsck", member.data, code=0).out
+    walctl("migrate", "--target-version=3.6", member.data)
+    remembered = DataDir(member.data).copy(lab.unique_path("remembered")).path
+    walctl("remember", f"--members={member.name}={member.peer_url}", remembered)
+    assert lab.member(TRUSS, data=remembered).count() == 7
     assert member.start().count() == 7
     member.stop()
     walctl("fsck", member.data, code=0)
@@ -171,3 +175,20 @@ def test_a_suggested_command_has_no_password(lab):
     for login in ["--user", "root:hunter2"], ["--user=root:hunter2"], ["--user=root", "--password", "hunter2"], ["--password=hunter2", "--user=root"]:
         refusal = snapctl("undelete", *login, "--prefix=key", "--from", lab.dir / "backup", "--to", member.endpoint, code=5)
         assert re.search("^next: .*--user.root ", refusal.out, re.M) and "hunter2" not in refusal.output
+
+
+@pytest.mark.parametrize("separate", [False, True])
+def test_a_failed_salvage_leads_to_the_complete_wal(lab, separate):
+    flags = [f"--wal-dir={lab.dir}/wal"] * separate
+    member = stopped_with_keys(lab, 3, *flags)
+    os.truncate(member.db, 0 if separate else 8192)
+    follow(lab, boltctl("salvage", member.data, *flags, "--to", lab.dir / "salvaged", code=4))
+    walctl("fsck", member.data, *flags, code=0)
+    assert member.start().count() == 3
+
+
+def test_a_wiped_member_is_not_restored_beside_its_cluster(lab):
+    member = stopped_with_keys(lab, 1)
+    (member.data / "member/lost-data").touch()
+    fsck = walctl("fsck", member.data, code=13)
+    assert not next_command(fsck) and "replace this member" in fsck.out

@@ -324,7 +324,8 @@ std::string fsck_command(const Settings& config) {
 
 std::string salvage_advice(const Settings& config) {
   return "restore a backup, or keep the intact records with `boltctl salvage " + config.data_dir +
-         " --to salvaged.db`; `" + fsck_command(config) + "` lists the steps";
+         (config.wal_dir.empty() ? "" : " --wal-dir " + config.wal_dir) + " --to salvaged.db`; `" +
+         fsck_command(config) + "` lists the steps";
 }
 
 }  // namespace truss::recovery

@@ -36,9 +36,15 @@ class Adviser {
           "start the Truss member with its usual flags, while any other members are running or "
           "starting. The following lines apply only if it exits");
     }
+    if (s_.only_refused) {
+      note(
+          "remove the cause of the refusal, for example with the release that wrote the files, and "
+          "start the member with its usual flags. The following lines apply only if that fails");
+    }
     const std::string next = choose();
-    if (only_starts && !next.empty()) note("the next command is then `" + next + "`");
-    return {std::move(notes_), only_starts ? "" : next};
+    if (!only_starts && !s_.only_refused) return {std::move(notes_), next};
+    if (!next.empty()) note("the next command is then `" + next + "`");
+    return {std::move(notes_), ""};
   }
 
  private:
@@ -89,9 +95,12 @@ class Adviser {
       return s_.unpack;
     }
     if (has_peers()) return replace_member();
-    if (s_.first_lost > raft::Index() && !s_.has_applied_entries) return force_start();
+    if (s_.first_lost > raft::Index() && s_.applied == raft::Index()) return force_start();
     if (s_.database == Database::kMissing) return restore_backup();
-    if (s_.database == Database::kCurrent) return restore(s_.db);
+    if (s_.database == Database::kCurrent) {
+      note("a restore of the database gives up any entries after " + number(s_.applied));
+      return restore(s_.db);
+    }
     // A salvage only writes a new file, and may find the list of members.
     if (s_.first_lost == raft::Index() || !s_.members.is_alone()) return salvage();
     // Unlike a salvage, a repair can also restore records by their checksums.
@@ -151,9 +160,15 @@ class Adviser {
     return walctl({"fsck"});
   }
 
-  /// The data directory is not moved here: a supervisor that restarted the member with its old
-  /// flags could bootstrap an empty cluster.
+  /// The next command moves no file. A supervisor would restart the member with its old flags, and
+  /// these bootstrap an empty cluster if --initial-cluster names no other member.
   std::string replace_member() {
+    if (s_.members.removed) {
+      note(
+          "this member was removed from its cluster, which no longer needs its files. To add it "
+          "again, see docs/guides/membership.md");
+      return {};
+    }
     if (s_.recovers_from_peers && !s_.ran_truss) {
       note(
           "Truss repairs this directory when it starts, if --initial-cluster lists the other "
@@ -162,7 +177,9 @@ class Adviser {
     note(
         "if the other members have lost their quorum for good, stop them, compare all "
         "directories with `walctl survey`, and follow docs/guides/disaster-recovery.md");
-    if (s_.members.other_voters() < (self_.is_learner || s_.members.removed ? 1U : 2U)) {
+    if (s_.database != Database::kMissing)
+      note("if no other directory and no backup is usable, run `" + salvage() + "`");
+    if (s_.members.other_voters() < (self_.is_learner ? 1U : 2U)) {
       note("the other members have no quorum without this one, so they cannot replace it");
       return {};
     }
@@ -178,8 +195,10 @@ class Adviser {
         rejoining());
     Words add = {"member", "add", own_name(), "--peer-urls", join_words(own_urls_, ",")};
     if (self_.is_learner) add.emplace_back("--learner");
-    const std::string remove = etcdctl + " member remove " + cluster::id_text(self_.id) + " && ";
-    return (s_.members.removed ? "" : remove) + etcdctl + " " + command_line(add);
+    note("if only `member add` fails, repeat it when all other members are running");
+    // The endpoint must have applied the removal, and have been connected for five seconds.
+    return etcdctl + " member remove " + cluster::id_text(self_.id) + " && sleep 5 && " + etcdctl +
+           " " + command_line(add);
   }
 
   /// Only a start can replay the WAL and then raise the revision, which clients need after a loss.
@@ -228,13 +247,13 @@ class Adviser {
   }
   std::string replacement() const {
     return "replace this member: run `etcdctl member list`, `member remove` and `member add` "
-           "against another member, " +
+           "against another member, and " +
            rejoining();
   }
   std::string rejoining() const {
-    return std::string(
-               "give this member the settings that `member add` prints, move its data directory") +
-           (s_.wal_dir.empty() ? "" : " and its WAL directory") + " aside, and start it";
+    return "give this member the settings that `member add` prints. Only after that, " +
+           (s_.retire.empty() ? "move its data and its WAL aside" : "run `" + s_.retire + "`") +
+           ", and start the member";
   }
   static std::string forced_start() {
     return std::string(
@@ -249,7 +268,9 @@ class Adviser {
       const Words usable = usable_urls(peer.client_urls);
       if (!peer.is_learner && !usable.empty()) urls.push_back(usable.front());
     }
-    return urls.empty() ? "" : command_line({"etcdctl", "--endpoints", join_words(urls, ",")});
+    if (urls.empty()) return {};
+    // etcdctl rejects --endpoints if the operator has set this variable.
+    return command_line({"env", "ETCDCTL_ENDPOINTS=" + join_words(urls, ","), "etcdctl"});
   }
 
   std::string restore_command(const std::string& source) const {

@@ -96,7 +96,8 @@ class MemberSearch {
   }
 
   bool has_list() const {
-    if (!ids_.contains(self_.value())) return false;
+    // Only a member with peers records a loss, and its files may be those of a second bootstrap.
+    if (e_.lost_data || !ids_.contains(self_.value())) return false;
     const std::size_t stored = e_.db ? e_.db->membership.members.size() : 0;
     if (db_ != nullptr && stored > 0) return true;
     // If the files do not belong together, either of them may be the member's own.

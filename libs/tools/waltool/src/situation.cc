@@ -26,12 +26,23 @@ DataDir member_at(FileSystem& fs, const Situation& s) {
   return own;
 }
 
+std::string rename_to_old(FileSystem& fs, std::string dir) {
+  while (dir.size() > 1 && dir.ends_with('/')) dir.pop_back();
+  return tool::command_line({"mv", dir, unused_path(fs, dir + ".old")});
+}
+
 Situation with_paths(FileSystem& fs, const GivenPaths& given) {
   Situation s{.dir = as_operand(given.path), .wal_dir = as_operand(given.wal_dir)};
   const DataDir own = member_at(fs, s);
   s.db = own.db.empty() ? s.dir : own.db;
   s.has_wal = !own.wal.empty() && wal::has_wal(fs, own.wal);
   s.ran_truss = !own.member.empty() && exists(fs, own.wal_location());
+  // The data directory itself may be a mount point.
+  const std::string member = own.member.empty() ? DataDir::at(s.dir).member : own.member;
+  if (exists(fs, member) && (member == "member" || member.ends_with("/member"))) {
+    if (s.has_wal && !s.wal_dir.empty()) s.retire = rename_to_old(fs, s.wal_dir) + " && ";
+    s.retire += rename_to_old(fs, member);
+  }
   // New files belong beside the data directory, also if the operator has named a part of it.
   std::string near = own.member.ends_with("/member") ? parent_path(own.member)
                      : own.member.empty()            ? s.dir
@@ -92,7 +103,10 @@ Situation situation_of(FileSystem& fs, const GivenPaths& given, const Evidence& 
   s.ran_truss = e.synced || (s.ran_truss && !(e.db && e.db->foreign));
   s.database = state_of_database(e);
   const auto& usable = e.db_before ? e.db_before : e.db;
-  s.has_applied_entries = usable && usable->meta.consistent_index > 0;
+  s.applied = raft::Index(usable ? usable->meta.consistent_index : 0);
+  s.only_refused = e.member_ends_at(Case::kUnusable) && e.db && e.faults.empty() &&
+                   judgement.refusal.empty() && judgement.lost.empty() &&
+                   judgement.mismatches.empty();
   s.recovers_from_peers = e.member_would(Outcome::kNeedsPeers);
   s.rolls_back = e.member_ends_at(Case::kCorruptTransaction) && judgement.mismatches.empty() &&
                  e.entries.last() >= judgement.needed;
@@ -125,6 +139,10 @@ Situation situation_of(FileSystem& fs, const GivenPaths& given, Finding finding,
     s.restored = unused_path(fs, tool::beside(s.file, ".restored"));
   Result<Evidence> e = s.has_wal ? gather(fs, own) : gather_without_wal(fs, own);
   if (!e) return s;
+  if (finding == Finding::kUnsalvageable && s.has_wal && examine_db(fs, own, *e) &&
+      judge(*e).repair.kind != RepairKind::kRefused) {
+    s.finding = Finding::kUnjudged;  // The WAL can replace the database.
+  }
   s.database = state_of_database(*e);
   if (auto result = read_db(fs, salvaged);
       result && (!e->db || e->db->membership.members.empty())) {

@@ -180,7 +180,7 @@ TEST_CASE("walctl fsck never advises replacing a member that recovers from its p
     const Report fsck = run_walctl(cluster.disk(name), "fsck");
     INFO("seed ", seed, ": ", what, fsck.text);
     CHECK_FALSE(fsck.says("refuses"));
-    CHECK(fsck.text.find(R"("next":"etcdctl)") == std::string::npos);
+    CHECK(fsck.text.find(R"("next":"env ETCDCTL)") == std::string::npos);
     from_peers += fsck.says("needs-peers") ? 1 : 0;
     REQUIRE_MESSAGE(cluster.start(name), cluster.error(name));
     REQUIRE(cluster[name].run_until_ready());

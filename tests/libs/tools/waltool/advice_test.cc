@@ -30,11 +30,12 @@ std::optional<Situation> combination(int number) {
   s.database = static_cast<Situation::Database>(take(4));
   s.replay = static_cast<Situation::Replay>(take(3));
   s.first_lost = Index(static_cast<std::uint64_t>(take(2)));
+  s.applied = Index(static_cast<std::uint64_t>(take(2)));
   s.members.self = numbered(1);
   for (int peers = take(3); peers > 0; --peers)
     s.members.peers.push_back(numbered(s.members.peers.size() + 2));
-  for (bool* flag : {&s.members.has_list, &s.has_wal, &s.has_applied_entries,
-                     &s.recovers_from_peers, &s.ran_truss, &s.may_be_newly_restored}) {
+  for (bool* flag : {&s.members.has_list, &s.has_wal, &s.members.removed, &s.recovers_from_peers,
+                     &s.ran_truss, &s.may_be_newly_restored}) {
     *flag = take(2) == 1;
   }
   return number == 0 ? std::optional(s) : std::nullopt;
@@ -53,8 +54,9 @@ TEST_CASE("advice: no situation splits a cluster, renames a member, or ends with
     if (has(next, "walctl") && s->finding != Finding::kWrongWalDir)
       REQUIRE(has(next, "--wal-dir /w"));
     if (!has(next, "etcdctl")) continue;
-    REQUIRE(s->finding == Finding::kLoss);
-    REQUIRE(next.ends_with("https://m2:2,https://m3:2 member add m1 --peer-urls https://m1:1"));
+    REQUIRE((s->finding == Finding::kLoss && !s->members.removed));
+    REQUIRE(
+        next.ends_with("https://m2:2,https://m3:2 etcdctl member add m1 --peer-urls https://m1:1"));
   }
 }
 

@@ -38,20 +38,22 @@ struct Situation {
   Database database = Database::kMissing;
   Replay replay = Replay::kIncomplete;
   bool has_wal = false;
-  bool has_applied_entries = false;  ///< a usable transaction of the database has
   bool recovers_from_peers = false;  ///< a Truss member would
   bool rolls_back = false;  ///< a Truss member would start on the previous database transaction
   bool ran_truss = false;
   /// A crash before the first commit on a restored database looks like a replaced database.
   bool may_be_newly_restored = false;
-  bool was_forced = false;   ///< the WAL records a --force-new-cluster
-  raft::Index first_lost{};  ///< set if giving up this entry and all later ones keeps the most
+  bool was_forced = false;    ///< the WAL records a --force-new-cluster
+  bool only_refused = false;  ///< no file shows damage, but a Truss member would not start
+  raft::Index applied{};      ///< by a usable transaction of the database
+  raft::Index first_lost{};   ///< set if giving up this entry and all later ones keeps the most
 
   std::string dir{};      ///< the operator's path
   std::string wal_dir{};  ///< the operator's `--wal-dir`
   std::string db{};
-  std::string file{};   ///< what the finding is about, or the result of the salvage
-  std::string aside{};  ///< an unused name for `file`
+  std::string file{};    ///< what the finding is about, or the result of the salvage
+  std::string aside{};   ///< an unused name for `file`
+  std::string retire{};  ///< the command that moves all files of the member aside
   std::string salvaged{};
   std::string restored{};
   std::string unpack{};  ///< the command for a database that is another kind of file
