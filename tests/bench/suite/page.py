@@ -28,6 +28,7 @@ PRODUCTION_VALUES = {"cpu_ms_per_s": "CPU (ms/s)", "wal_syncs_per_s": "WAL syncs
                      "read_p50_ms": "Read p50 (ms)", "read_p99_ms": "Read p99 (ms)", "anonymous_mb": "Anonymous memory (MB)"}
 DISK = {"device_kb_per_s": "KB/s", "flushes_per_s": "Flushes/s"}
 STALLS = {"write_p99_ms": "Write p99 (ms)", "write_p999_ms": "Write p99.9 (ms)", "slow_wal_syncs": "WAL syncs above 16 ms"}
+ENDURANCE = {"anonymous_mb": "Anonymous memory (MB)", "descriptors": "File descriptors", "threads": "Threads", "disk_mb": "Disk use (MB)"}
 RESTART = {"seconds": "Seconds", "read_mb": "MB read"}
 SATURATION = {"ops_per_second": "operations per second", "server_cpu_us": "CPU time per operation (µs)", "p99_ms": "p99 latency (ms)"}
 MILLION = {"per_second": "Renewals per second", "cpu_us": "CPU time per renewal (µs)", "nodes_per_core": "Nodes that one core could serve",
@@ -158,6 +159,11 @@ def range_costs(results: Results) -> str:
                   for case in results.cases))
 
 
+def resource_peaks(results: Results) -> str:
+    rows = [[case, *(number(max(results.values(case, "truss", figure))) for figure in ENDURANCE)] for case in results.cases]
+    return table(["Quarter", *ENDURANCE.values()], rows) if rows else ""
+
+
 def noisy_clients(results: Results) -> str:
     def cell(case: str, server: str, setup: str) -> str:
         run = next((run for run in results.runs if (run["case"], run["server"], run["setup"]) == (case, server, setup)), None)
@@ -232,7 +238,7 @@ def generate() -> dict[Path, str]:
     """Returns the text of each generated file."""
     found = {name: Results.load(name)
              for name in ("production", "disk", "slow-sync", "stalls", "saturation", "ranges", "noisy", "million", "large-objects", "restart",
-                          "idle")}
+                          "idle", "endurance")}
     production, disk = found["production"], found["disk"]
     blocks = {"production": f"{production_ratios(production)}\n\n{overloads(production).strip()}".rstrip(),
               "production_values": production_values(production),
@@ -241,7 +247,7 @@ def generate() -> dict[Path, str]:
               "ranges": range_costs(found["ranges"]), "noisy": noisy_clients(found["noisy"]),
               "disk": side_by_side(disk, DISK, lambda case: f"{case} ({load_text(disk, case).partition(', ')[0]})"),
               "restart": side_by_side(found["restart"], RESTART), "stalls": comparison(found["stalls"], STALLS),
-              "idle": comparison(found["idle"], IDLE), "machines": machines(found)}
+              "idle": comparison(found["idle"], IDLE), "endurance": resource_peaks(found["endurance"]), "machines": machines(found)}
     for name, results in found.items():
         prefix = name.replace("-", "_")
         blocks[f"{prefix}_source"] = provenance(name, results)
