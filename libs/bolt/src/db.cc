@@ -2,6 +2,7 @@
 
 #include "database.h"
 #include "truss/common/check.h"
+#include "truss/common/space_claims.h"
 
 namespace truss::bolt {
 
@@ -119,6 +120,7 @@ Result<> Database::rewrite_meta_pages() {
 }
 
 Result<bool> Database::defragment(std::uint64_t pages, bool from_start) {
+  if (pages > 0) TRUSS_TRY(permit_rewrite(fs_, path_));
   TRUSS_TRY(take_turn());
   prepare_writer();
   if (from_start) writer_->defragmentation.begin(writer_->freelist);

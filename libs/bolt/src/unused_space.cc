@@ -125,6 +125,7 @@ Result<OnlineErasure::Status> OnlineErasure::step(DB& db) {
 }
 
 Result<bool> Database::erase_free_pages(std::uint64_t& next) {
+  TRUSS_TRY(permit_rewrite(fs_, path_));
   TRUSS_ASSIGN(const Tx turn, begin_write());
   std::vector<Run> runs;
   const auto add = [&](Run run) {

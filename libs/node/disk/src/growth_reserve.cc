@@ -11,6 +11,24 @@ namespace {
 constexpr std::uint64_t kGrowthStepBytes = 4 << 20;
 /// A member needs inodes for the next segment, a `.snap` file and a received database.
 constexpr std::uint64_t kNeededInodes = 4;
+/// The steps are small, because another program may take what the waiting write does not use.
+constexpr std::uint64_t kReleaseStepBytes = 256 << 10;
+
+/// Lowers `end` toward `kept_bytes` until some blocks have been freed. Returns whether they were.
+bool release_last_blocks(FileBlocks& blocks, std::uint64_t kept_bytes, std::uint64_t& end) {
+  kept_bytes = (kept_bytes + kDirectAlign - 1) & -kDirectAlign;
+  const std::uint64_t before = blocks.allocated_bytes().value_or(0);
+  while (end > kept_bytes) {
+    const bool is_last = end - kept_bytes < 2 * kReleaseStepBytes;
+    const std::uint64_t start = is_last ? kept_bytes : (end - kReleaseStepBytes) & -kDirectAlign;
+    // `end` is a lower bound, and btrfs frees an extent only when no part of it is left.
+    const std::uint64_t beyond = (end + kReleaseStepBytes + end / 2048) & -kDirectAlign;
+    if (!blocks.release(start, beyond - start)) return false;
+    end = start;
+    if (blocks.allocated_bytes().value_or(before) < before) return true;
+  }
+  return false;
+}
 
 }  // namespace
 
@@ -52,7 +70,8 @@ Result<server::DiskUsage> GrowthReserve::usage(const std::string& dir) {
                           .size_bytes = space.size_bytes,
                           .free_bytes = space.free_bytes,
                           .lacks_inodes = space.free_inodes < kNeededInodes,
-                          .over_quota = over_quota_};
+                          .over_quota = over_quota_,
+                          .supports_snapshots = space.copy_on_write == CopyOnWrite::kAlways};
   if (!blocks_) return usage;
   usage.held_bytes = blocks_end_ - contents_end_;
   for (const auto& [path, bytes] : next_segments_) usage.held_bytes += bytes;
@@ -82,6 +101,30 @@ bool GrowthReserve::grow() {
   const std::uint64_t step = std::min({wanted_end - blocks_end_, spare, kGrowthStepBytes});
   over_quota_ = !extend_to(blocks_end_ + step);
   return !over_quota_;
+}
+
+bool GrowthReserve::release(VolumeId volume) {
+  const std::lock_guard no_writes(writes_);
+  const std::lock_guard lock(mutex_);
+  return blocks_ && target_.held_bytes > 0 && volumes_.volume_of(parent_path(path_)) == volume &&
+         release_last_blocks(*blocks_, contents_end_, blocks_end_);
+}
+
+bool GrowthReserve::release_unclaimed(const std::string& path, std::uint64_t kept_bytes) {
+  const std::lock_guard no_writes(writes_);
+  const std::lock_guard lock(mutex_);
+  if (path == path_ || target_.held_bytes == 0) return false;
+  const auto blocks = volumes_.open_blocks(path);
+  if (!blocks) return false;
+  std::uint64_t end = (*blocks)->allocated_bytes().value_or(0);
+  const bool released = release_last_blocks(**blocks, kept_bytes, end);
+  if (const auto next = next_segments_.find(path); next != next_segments_.end()) next->second = end;
+  return released;
+}
+
+bool GrowthReserve::rewrite_needs_reserve(std::uint64_t free_bytes) {
+  const std::lock_guard lock(mutex_);
+  return blocks_ && free_bytes < 2 * target_.leave_free_bytes && blocks_->is_shared();
 }
 
 /// When space is short, the blocks are taken back before another program can take them.

@@ -4,6 +4,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <shared_mutex>
 #include <string>
 
 #include "truss/common/file_system.h"
@@ -32,6 +33,19 @@ class GrowthReserve {
   /// Counts the blocks of a next segment that an earlier process preallocated.
   Result<> adopt_segment(const std::string& path);
 
+  /// Must be held during each write to a file of this reserve, so that release() frees no data.
+  [[nodiscard]] std::shared_lock<std::shared_mutex> lock_for_write() {
+    return std::shared_lock(writes_);
+  }
+  /// Frees the last few held blocks if they are on `volume`. Returns false if there are none.
+  bool release(VolumeId volume);
+  /// Frees the last few unused blocks after `kept_bytes` of a file that has not been claimed, such
+  /// as the next segment. Returns false if there are none.
+  bool release_unclaimed(const std::string& path, std::uint64_t kept_bytes);
+  /// Whether `free_bytes` are too few for optional overwrites, because the file's blocks are
+  /// shared.
+  bool rewrite_needs_reserve(std::uint64_t free_bytes);
+
   /// Must be called after a truncation that did not extend the file, because that frees blocks.
   void truncated(const std::string& path);
   /// Must be called when the file at `path` was removed, renamed or replaced.
@@ -47,7 +61,8 @@ class GrowthReserve {
   bool grow();
 
   Volumes& volumes_;
-  std::mutex mutex_;  ///< guards the members below
+  std::shared_mutex writes_;  ///< is locked before `mutex_`
+  std::mutex mutex_;          ///< guards the members below
   server::ReserveTarget target_;
   std::string path_;
   std::unique_ptr<FileBlocks> blocks_;  ///< of `path_`; null if it cannot be preallocated

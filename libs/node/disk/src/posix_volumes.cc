@@ -1,5 +1,8 @@
 #include <fcntl.h>
+#include <linux/fiemap.h>
+#include <linux/fs.h>
 #include <linux/magic.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <sys/vfs.h>
@@ -11,8 +14,11 @@
 #include <cerrno>
 #include <charconv>
 #include <cstdlib>
+#include <cstring>
 #include <utility>
+#include <vector>
 
+#include "truss/common/zeros.h"
 #include "truss/disk/volumes.h"
 
 namespace truss::disk {
@@ -52,7 +58,44 @@ class PosixFileBlocks final : public FileBlocks {
     return all - std::min(all, metadata);
   }
 
+  Result<> release(std::uint64_t offset, std::uint64_t bytes) override {
+    TRUSS_TRY(check_zeros(offset, offset + bytes));
+    if (::fallocate(fd_, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, static_cast<off_t>(offset),
+                    static_cast<off_t>(bytes)) != 0) {
+      return fail_errno(description_, errno);
+    }
+    return {};
+  }
+
+  bool is_shared() override {
+    constexpr std::uint32_t kCheckedExtents = 4096;
+    std::vector<std::uint64_t> buffer((sizeof(fiemap) + kCheckedExtents * sizeof(fiemap_extent)) /
+                                      sizeof(std::uint64_t));
+    auto* const map = new (buffer.data()) fiemap;
+    std::memset(map, 0, sizeof(fiemap));
+    map->fm_length = FIEMAP_MAX_OFFSET;
+    map->fm_extent_count = kCheckedExtents;
+    if (::ioctl(fd_, FS_IOC_FIEMAP, map) != 0) return false;
+    return std::any_of(
+        map->fm_extents, map->fm_extents + map->fm_mapped_extents,
+        [](const fiemap_extent& extent) { return (extent.fe_flags & FIEMAP_EXTENT_SHARED) != 0; });
+  }
+
  private:
+  Result<> check_zeros(std::uint64_t offset, std::uint64_t end) const {
+    std::string buffer(64 << 10, '\0');
+    while (offset < end) {
+      const std::uint64_t wanted = std::min<std::uint64_t>(buffer.size(), end - offset);
+      const ssize_t count = ::pread(fd_, buffer.data(), wanted, static_cast<off_t>(offset));
+      if (count < 0) return fail_errno(description_, errno);
+      if (count == 0) break;
+      if (!all_zero({buffer.data(), static_cast<std::size_t>(count)}))
+        return fail(Code::kFailedPrecondition, description_ + ": the blocks hold data");
+      offset += static_cast<std::uint64_t>(count);
+    }
+    return {};
+  }
+
   Unexpected unsupported() const {
     return fail(Code::kUnimplemented, description_ + ": the file system cannot preallocate");
   }
@@ -70,6 +113,11 @@ std::uint64_t usable_blocks(const struct statfs& volume) {
   const std::uint64_t kept = std::min<std::uint64_t>(volume.f_blocks / 45, 4096);
   return std::max<std::uint64_t>(volume.f_bavail,
                                  volume.f_bfree - std::min<std::uint64_t>(volume.f_bfree, kept));
+}
+
+CopyOnWrite copy_on_write_of(const struct statfs& volume) {
+  if (volume.f_type == EXT4_SUPER_MAGIC || volume.f_type == TMPFS_MAGIC) return CopyOnWrite::kNever;
+  return volume.f_type == BTRFS_SUPER_MAGIC ? CopyOnWrite::kAlways : CopyOnWrite::kIfShared;
 }
 
 /// Returns 0 if the attribute cannot be read. Files in sysfs do not report their true size.
@@ -114,7 +162,7 @@ Result<VolumeSpace> PosixVolumes::space(const std::string& dir) {
   }
   const auto block = static_cast<std::uint64_t>(volume.f_frsize);
   return VolumeSpace{volume.f_blocks * block, usable_blocks(volume) * block,
-                     volume.f_files == 0 ? UINT64_MAX : volume.f_ffree};
+                     volume.f_files == 0 ? UINT64_MAX : volume.f_ffree, copy_on_write_of(volume)};
 }
 
 Result<std::unique_ptr<FileBlocks>> PosixVolumes::open_blocks(const std::string& path) {

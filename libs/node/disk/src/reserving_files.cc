@@ -1,11 +1,28 @@
 #include "truss/disk/reserving_files.h"
 
+#include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "growth_reserve.h"
 #include "small_file_reserve.h"
 
 namespace truss::disk {
+namespace {
+
+/// Adds one to a counter for its lifetime.
+class ScopedCount {
+ public:
+  explicit ScopedCount(std::atomic<int>& count) : count_(count) { ++count_; }
+  ~ScopedCount() { --count_; }
+  ScopedCount(const ScopedCount&) = delete;
+  ScopedCount& operator=(const ScopedCount&) = delete;
+
+ private:
+  std::atomic<int>& count_;
+};
+
+}  // namespace
 
 ReservingFiles::ReservingFiles(FileSystem& files, Volumes& volumes, std::function<void()> pause)
     : ForwardingFileSystem(files),
@@ -35,14 +52,35 @@ GrowthReserve* ReservingFiles::growth_of(Kind kind) {
   return kind == Kind::kSegment ? wal_.get() : nullptr;
 }
 
+CopyOnWrite ReservingFiles::copy_on_write(const std::string& path) {
+  return volumes_.space(parent_path(path)).value_or(VolumeSpace()).copy_on_write;
+}
+
+/// The unnamed files go first, because a restart would lose them anyway. The WAL's tail goes last.
+/// A repair at startup writes to files that have not been claimed yet.
+bool ReservingFiles::release_for(Kind kind, const Extent* written) {
+  if ((kind == Kind::kSegment && small_wal_files_->release()) || small_files_->release())
+    return true;
+  if (written == nullptr || copy_on_write(written->path) == CopyOnWrite::kNever) return false;
+  const std::string dir(parent_path(written->path));
+  const VolumeId volume = volumes_.volume_of(dir);
+  if (database_->release(volume)) return true;
+  if (kind == Kind::kDatabase) return database_->release_unclaimed(written->path, written->end);
+  return wal_->release_unclaimed(join_path(dir, "0.tmp"), 0) ||
+         wal_->release_unclaimed(join_path(dir, "1.tmp"), 0) || wal_->release(volume) ||
+         wal_->release_unclaimed(written->path, written->end);
+}
+
 template <class Operation>
-auto ReservingFiles::retry(Kind kind, Operation operation) {
+auto ReservingFiles::retry(Kind kind, Operation operation, const Extent* written) {
+  std::optional<ScopedCount> waiting;
   for (;;) {
     auto outcome = operation();
     if (outcome || !is_out_of_space(outcome.error()) || kind == Kind::kExpendable) return outcome;
-    if (kind == Kind::kSegment && small_wal_files_->release()) continue;
-    if (small_files_->release()) continue;
+    if (release_for(kind, written)) continue;
     if (kind == Kind::kSmall || !may_wait_ || !pause_) return outcome;
+    if (!waiting)
+      waiting.emplace(kind == Kind::kSegment ? waiting_wal_writes_ : waiting_database_writes_);
     pause_();
   }
 }
@@ -56,14 +94,16 @@ class ReservingFiles::ReservingFile final : public ForwardingFile {
         path_(std::move(path)) {}
 
   Result<> pwrite(ByteView bytes, std::uint64_t offset) override {
-    return owner_.retry(kind_, [&] { return file_->pwrite(bytes, offset); });
+    return write(offset + bytes.size(), [&] { return file_->pwrite(bytes, offset); });
   }
   Result<> pwritev(std::span<const ByteView> chunks, std::uint64_t offset) override {
-    return owner_.retry(kind_, [&] { return file_->pwritev(chunks, offset); });
+    std::uint64_t end = offset;
+    for (const ByteView chunk : chunks) end += chunk.size();
+    return write(end, [&] { return file_->pwritev(chunks, offset); });
   }
   Result<> truncate(std::uint64_t bytes) override {
     TRUSS_ASSIGN(const std::uint64_t before, file_->size());
-    TRUSS_TRY(owner_.retry(kind_, [&] { return file_->truncate(bytes); }));
+    TRUSS_TRY(write(std::min(before, bytes), [&] { return file_->truncate(bytes); }));
     GrowthReserve* const growth = owner_.growth_of(kind_);
     if (growth != nullptr && bytes <= before) growth->truncated(path_);
     return {};
@@ -77,6 +117,18 @@ class ReservingFiles::ReservingFile final : public ForwardingFile {
   }
 
  private:
+  template <class Operation>
+  Result<> write(std::uint64_t end, Operation operation) {
+    GrowthReserve* const growth = owner_.growth_of(kind_);
+    if (growth == nullptr) return owner_.retry(kind_, operation);
+    const auto locked = [&] {
+      const auto lock = growth->lock_for_write();
+      return operation();
+    };
+    const Extent written{path_, end};
+    return owner_.retry(kind_, locked, &written);
+  }
+
   ReservingFiles& owner_;
   const Kind kind_;
   const std::string path_;
@@ -111,11 +163,29 @@ Result<> ReservingFiles::remove(const std::string& path) {
 
 Result<> ReservingFiles::claim(const std::string& path, std::uint64_t end) {
   GrowthReserve* const growth = growth_of(kind_of(path));
-  return growth != nullptr ? growth->claim(path, end) : Result<>();
+  if (growth == nullptr) return {};
+  for (;;) {
+    Result<> claimed = growth->claim(path, end);
+    if (claimed || growth != database_.get()) return claimed;
+    if (copy_on_write(path) != CopyOnWrite::kAlways || !small_files_->release()) return claimed;
+  }
+}
+
+Result<> ReservingFiles::permit_rewrite(const std::string& path) {
+  const auto space = usage(server::GrowingFile::kDatabase, std::string(parent_path(path)));
+  if (!space || !database_->rewrite_needs_reserve(space->free_bytes)) return {};
+  return fail_errno("rewrite " + path + ", whose blocks are shared with a copy or a snapshot",
+                    ENOSPC);
 }
 
 Result<server::DiskUsage> ReservingFiles::usage(server::GrowingFile file, const std::string& dir) {
-  return (file == server::GrowingFile::kWal ? wal_ : database_)->usage(dir);
+  const bool wal = file == server::GrowingFile::kWal;
+  TRUSS_ASSIGN(server::DiskUsage out, (wal ? wal_ : database_)->usage(dir));
+  out.write_waits = (wal ? waiting_wal_writes_ : waiting_database_writes_) > 0;
+  // The unnamed files are large on such a volume, and puts must not use what they have released.
+  if (out.supports_snapshots && !wal)
+    out.free_bytes -= std::min(out.free_bytes, small_files_->missing_bytes());
+  return out;
 }
 
 void ReservingFiles::hold(server::GrowingFile file, const std::string& dir,

@@ -12,9 +12,10 @@ constexpr std::uint64_t kInodesLeftFree = 8;
 void SmallFileReserve::hold(const std::string& dir, std::uint64_t bytes,
                             std::uint64_t leave_free_bytes) {
   const std::lock_guard lock(mutex_);
+  file_bytes_ = bytes / kReserveFiles;
   if (bytes == 0) return files_.clear();
   while (files_.size() < kReserveFiles && !unsupported_) {
-    if (!add(dir, bytes / kReserveFiles, leave_free_bytes)) return;
+    if (!add(dir, file_bytes_, leave_free_bytes)) return;
   }
 }
 
@@ -36,6 +37,11 @@ bool SmallFileReserve::release() {
   if (files_.empty()) return false;
   files_.pop_back();
   return true;
+}
+
+std::uint64_t SmallFileReserve::missing_bytes() {
+  const std::lock_guard lock(mutex_);
+  return (kReserveFiles - files_.size()) * file_bytes_;
 }
 
 }  // namespace truss::disk

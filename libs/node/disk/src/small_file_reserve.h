@@ -11,7 +11,8 @@
 namespace truss::disk {
 
 /// A few files without names, which hold blocks and inodes for a member's small files, such as
-/// `.snap` files and markers. Thread: any.
+/// `.snap` files and markers. No copy or snapshot shares these blocks, but they are lost when the
+/// process ends. Thread: any.
 class SmallFileReserve {
  public:
   explicit SmallFileReserve(Volumes& volumes) : volumes_(volumes) {}
@@ -20,6 +21,8 @@ class SmallFileReserve {
   void hold(const std::string& dir, std::uint64_t bytes, std::uint64_t leave_free_bytes);
   /// Frees one of the files. Returns false if there is none.
   bool release();
+  /// How much less it holds than it was last asked to.
+  std::uint64_t missing_bytes();
 
  private:
   bool add(const std::string& dir, std::uint64_t bytes, std::uint64_t leave_free_bytes);
@@ -27,6 +30,7 @@ class SmallFileReserve {
   Volumes& volumes_;
   std::mutex mutex_;  ///< guards the members below
   std::vector<std::unique_ptr<FileBlocks>> files_;
+  std::uint64_t file_bytes_ = 0;
   bool unsupported_ = false;
 };
 

@@ -337,7 +337,7 @@ void Node::watch_space() {
   space_executor_ = env_.runtime.make_executor("space");
   space_.reset(new SpaceMonitor({*member_, *space_executor_, *maintenance_executor_, *raft_,
                                  *apply_, *proposer_, extension_desk_, state_.alarms, *state_.quota,
-                                 *state_.backend, *state_.store}));
+                                 *state_.backend, *state_.store, published_}));
 }
 
 void Node::watch_corruption() {

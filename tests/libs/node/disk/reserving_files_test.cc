@@ -6,6 +6,7 @@
 
 #include "sim_volume.h"
 #include "truss/common/testing/sim_runtime.h"
+#include "truss/test_support/temp_dir.h"
 #include "truss/wal/maintenance.h"
 #include "truss/wal/wal.h"
 
@@ -46,7 +47,105 @@ struct ReservedVolume {
   std::unique_ptr<File> db;
 };
 
+/// A full copy-on-write volume, on which a copy shares the first MiB of the database and the WAL.
+struct CopiedVolume : ReservedVolume {
+  CopiedVolume() {
+    volume.copy_on_write = CopyOnWrite::kIfShared;
+    for (const char* path : {"/db", "/0.wal"}) {
+      REQUIRE(create(path)->pwrite(std::string(kMiB, 'x'), 0));
+      REQUIRE(files->claim(path, kMiB));
+      volume.share(path, kMiB);
+    }
+    files->hold(GrowingFile::kDatabase, "/", kTarget);
+    files->hold(GrowingFile::kWal, "/", {2 * kMiB, 0, kMiB});
+    REQUIRE(create("/0.tmp")->allocate(3 * kMiB));
+    volume.fill(false);
+  }
+  bool overwrite(const std::string& path) {
+    return create(path)->pwrite(std::string(kMiB, 'y'), 0).has_value();
+  }
+  int count_overwrites(const std::string& path) {
+    int count = 0;
+    while (overwrite(path)) ++count;
+    return count;
+  }
+};
+
 }  // namespace
+
+TEST_CASE_FIXTURE(CopiedVolume, "overwrites of the database use its reserve, but not the WAL's") {
+  CHECK(count_overwrites("/db") == 1 + 4);
+  CHECK(usage().held_bytes == 0);
+  CHECK(count_overwrites("/0.wal") == 3 + 2);
+  CHECK(usage(GrowingFile::kWal).held_bytes == 0);
+}
+
+TEST_CASE_FIXTURE(CopiedVolume, "overwrites of the WAL use every reserve") {
+  CHECK(count_overwrites("/0.wal") == 1 + 4 + 3 + 2);
+}
+
+TEST_CASE_FIXTURE(CopiedVolume, "a repair at startup uses the reserve before it is claimed") {
+  db.reset();
+  files.emplace(disk, volume);
+  volume.fill(false);
+  for (const GrowingFile file : {GrowingFile::kDatabase, GrowingFile::kWal})
+    files->hold(file, "/", kTarget);
+  CHECK(count_overwrites("/db") == 4);
+  CHECK(count_overwrites("/0.wal") == 3 + 2);
+}
+
+TEST_CASE_FIXTURE(CopiedVolume,
+                  "a write that waits is reported, and the reserve returns afterwards") {
+  on_pause = [&] {
+    CHECK(usage().write_waits);
+    CHECK_FALSE(usage(GrowingFile::kWal).write_waits);
+    volume.unfill();
+  };
+  for (int occurrence = 0; occurrence < 2; ++occurrence) {
+    files->allow_waiting(false);
+    CHECK(count_overwrites("/db") == 1 + 4);
+    files->allow_waiting(true);
+    CHECK(overwrite("/db"));
+    CHECK_FALSE(usage().write_waits);
+    files->hold(GrowingFile::kDatabase, "/", kTarget);
+    volume.fill(false);
+  }
+}
+
+TEST_CASE_FIXTURE(CopiedVolume, "after a snapshot, the unnamed files remain, but not for puts") {
+  volume.copy_on_write = CopyOnWrite::kAlways;
+  volume.share("/db", kVolumeBytes);
+  CHECK(db->pwrite("page", 0));
+  CHECK(usage().free_bytes == 0);
+  CHECK(files->claim("/db", 5 * kMiB + kMiB / 2));
+  CHECK(count_overwrites("/db") == 0);
+}
+
+TEST_CASE_FIXTURE(CopiedVolume,
+                  "defragmentation is refused only for shared blocks on a full volume") {
+  CHECK_FALSE(files->permit_rewrite("/db"));
+  volume.unfill();
+  CHECK(files->permit_rewrite("/db"));
+  volume.fill(false);
+  volume.share("/db", 0);
+  CHECK(files->permit_rewrite("/db"));
+}
+
+TEST_CASE("releasing blocks never changes a file") {
+  const test_support::TempDir dir;
+  const std::string path = join_path(dir.path(), "db");
+  std::string contents(kMiB, '\0');
+  contents[kMiB / 2 - 1] = 'x';
+  PosixFileSystem files;
+  const auto file = files.open(path, {.write = true, .create = true}).value();
+  REQUIRE(file->pwrite(contents, 0));
+  const auto blocks = PosixVolumes().open_blocks(path).value();
+  CHECK_FALSE(blocks->release(0, kMiB / 2));
+  (void)blocks->release(kMiB / 2, kMiB);  // Some file systems cannot free blocks.
+  std::string after(2 * kMiB, '?');
+  after.resize(file->pread(after, 0).value());
+  CHECK((after == contents));
+}
 
 TEST_CASE_FIXTURE(ReservedVolume, "the reserve survives a restart and a greedy program") {
   CHECK(db->size().value() == 0);

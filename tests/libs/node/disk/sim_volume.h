@@ -21,7 +21,7 @@ class SimVolume : public disk::Volumes {
   disk::VolumeId volume_of(const std::string&) override { return 1; }
   std::size_t sector_bytes(const std::string&) override { return 512; }
   Result<disk::VolumeSpace> space(const std::string&) override {
-    return disk::VolumeSpace{capacity_bytes_, free_bytes(), free_inodes};
+    return disk::VolumeSpace{capacity_bytes_, free_bytes(), free_inodes, copy_on_write};
   }
   Result<std::unique_ptr<disk::FileBlocks>> open_blocks(const std::string& path) override {
     return std::make_unique<Blocks>(*this, path, false);
@@ -32,6 +32,10 @@ class SimVolume : public disk::Volumes {
 
   /// Must see every operation on `files` before it takes effect. Fails those that do not fit.
   std::optional<SimFault> account(SimFileSystem& files, const SimOp& op) {
+    if (op.kind == OpKind::kWrite && op.offset < shared_bytes(op.path)) {
+      if (op.length > free_bytes()) return SimFault::error(ENOSPC);
+      filler_bytes_ += op.length;  // The copy keeps the old blocks.
+    }
     if (op.kind == OpKind::kWrite || op.kind == OpKind::kAllocate) {
       if (const int error = extend(op.path, op.offset + op.length)) return SimFault::error(error);
     } else if (op.kind == OpKind::kTruncate) {
@@ -61,6 +65,9 @@ class SimVolume : public disk::Volumes {
     filler_bytes_ += free_bytes();
     greedy_ = greedy;
   }
+  /// A copy shares the first `bytes` of the file. Each write there needs free blocks, and releasing
+  /// them frees nothing.
+  void share(const std::string& path, std::uint64_t bytes) { shared_[path] = bytes; }
   void unfill() {
     filler_bytes_ = 0;
     greedy_ = false;
@@ -74,8 +81,9 @@ class SimVolume : public disk::Volumes {
     return capacity_bytes_ - std::min(used_bytes() + filler_bytes_, capacity_bytes_);
   }
 
-  std::uint64_t free_inodes = UINT64_MAX;  ///< is only reported
-  std::uint64_t quota_bytes = UINT64_MAX;  ///< is enforced, but not reported
+  std::uint64_t free_inodes = UINT64_MAX;                       ///< is only reported
+  std::uint64_t quota_bytes = UINT64_MAX;                       ///< is enforced, but not reported
+  disk::CopyOnWrite copy_on_write = disk::CopyOnWrite::kNever;  ///< is only reported
 
  private:
   using BlocksByPath = std::map<std::string, std::uint64_t>;
@@ -93,6 +101,13 @@ class SimVolume : public disk::Volumes {
       return {};
     }
     Result<std::uint64_t> allocated_bytes() override { return volume_.blocks_[path_]; }
+    Result<> release(std::uint64_t offset, std::uint64_t) override {
+      const std::uint64_t shared = std::min(volume_.blocks_[path_], volume_.shared_bytes(path_));
+      volume_.filler_bytes_ += shared - std::min(shared, offset);
+      volume_.shrink(path_, offset);
+      return {};
+    }
+    bool is_shared() override { return volume_.shared_bytes(path_) > 0; }
 
    private:
     SimVolume& volume_;
@@ -100,6 +115,9 @@ class SimVolume : public disk::Volumes {
     const bool unnamed_;
   };
 
+  std::uint64_t shared_bytes(const std::string& path) const {
+    return shared_.contains(path) ? shared_.at(path) : 0;
+  }
   /// Returns an errno value, or 0.
   int extend(const std::string& path, std::uint64_t end) {
     std::uint64_t& bytes = blocks_[path];
@@ -138,6 +156,7 @@ class SimVolume : public disk::Volumes {
 
   const std::uint64_t capacity_bytes_;
   BlocksByPath blocks_;
+  BlocksByPath shared_;
   std::map<std::string, std::string> renamed_;  ///< the latest new name of each old one
   std::uint64_t filler_bytes_ = 0;
   bool greedy_ = false;

@@ -22,12 +22,21 @@ class SpaceClaims {
   /// there without changing the file's size. The first claim for a file must name the end of its
   /// present contents. Errors: is_out_of_space().
   virtual Result<> claim(const std::string& path, std::uint64_t end) = 0;
+  /// Fails if optional overwriting, such as a step of a defragmentation, would use up the reserve,
+  /// because the file shares its blocks with a copy. Errors: is_out_of_space().
+  virtual Result<> permit_rewrite(const std::string& path) = 0;
 };
 
 /// Calls SpaceClaims::claim() if `files` has that ability, and succeeds otherwise.
 inline Result<> claim_space(FileSystem& files, const std::string& path, std::uint64_t end) {
   auto* const claims = dynamic_cast<SpaceClaims*>(&files);
   return claims != nullptr ? claims->claim(path, end) : Result<>();
+}
+
+/// Calls SpaceClaims::permit_rewrite() if `files` has that ability, and succeeds otherwise.
+inline Result<> permit_rewrite(FileSystem& files, const std::string& path) {
+  auto* const claims = dynamic_cast<SpaceClaims*>(&files);
+  return claims != nullptr ? claims->permit_rewrite(path) : Result<>();
 }
 
 }  // namespace truss

@@ -12,6 +12,8 @@ constexpr Duration kBusyPollInterval = std::chrono::milliseconds(100);
 /// A member is busy if it has applied this many entries since the previous poll.
 constexpr std::uint64_t kBusyEntries = 10;
 constexpr Duration kReviewInterval = std::chrono::seconds(1);
+/// File systems free blocks in the background, so a shorter wait for space may end without help.
+constexpr Duration kLongWait = std::chrono::seconds(3);
 
 bool keeps_reserve(const Config& config, const Environment& environment) {
   return environment.reserve != nullptr && config.disk_reserve_bytes != 0;
@@ -71,6 +73,7 @@ SpaceMonitor::SpaceMonitor(Parts parts)
 }
 
 void SpaceMonitor::start() {
+  p_.ready.when_notified([this] { ready_ = true; });
   p_.executor.post([this] { poll(); });
 }
 
@@ -148,6 +151,7 @@ void SpaceMonitor::publish(const SpacePlan& plan, const SpaceGate::Activity& act
   status_.disk_low = low;
   status_.disk_full = full;
   note_paused(full && (activity.refused_append || status_.appends_paused));
+  report_waiting(usage, directory_of(file, member_.dir));
   if (full == was_full && low == was_low) return;
   log_change(plan, was_full || !low);
   if (full == was_full) return;
@@ -171,6 +175,27 @@ void SpaceMonitor::log_change(const SpacePlan& plan, bool improved) {
   say(LogLevel::kError,
       "the disk is full, so this member rejects puts; free some disk space, or delete keys and "
       "compact (see docs/guides/disk-space.md)");
+}
+
+/// A member that is not ready answers no health check, so it exits instead, as etcd does.
+void SpaceMonitor::report_waiting(const DiskUsage& usage, const std::string& dir) {
+  const MonoTime now = member_.clock().now();
+  waiting_since_ = usage.write_waits ? std::optional(waiting_since_.value_or(now)) : std::nullopt;
+  const bool waiting = now - waiting_since_.value_or(now) >= kLongWait;
+  if (std::exchange(waiting_reported_, waiting) == waiting) return;
+  std::string detail = describe_shortage(usage, dir);
+  if (waiting) {
+    detail +=
+        ", and the disk reserve is used up; enlarge the volume, or delete other files, copies or "
+        "snapshots on it";
+    if (!ready_) member_.env.process.fatal("cannot start: no space left on device: " + detail);
+    detail = "a write is waiting for disk space: " + detail;
+    member_.logger().error(detail);
+  } else {
+    member_.logger().info("the write that was waiting for disk space has finished");
+  }
+  if (status_.disk_full)
+    member_.health.report(Fault::kDiskFull, Condition::kFailing, {.detail = detail});
 }
 
 void SpaceMonitor::note_paused(bool paused) {

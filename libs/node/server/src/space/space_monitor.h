@@ -1,8 +1,10 @@
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <optional>
 
+#include "requests/notification.h"
 #include "space/disk_alarm.h"
 #include "space/smaller_database.h"
 #include "space/space_plan.h"
@@ -30,6 +32,7 @@ class SpaceMonitor {
     const Quota& quota;
     mvcc::Backend& backend;
     const mvcc::Store& store;
+    Notification& ready;  ///< notified when the member begins to serve clients
   };
   /// Whether the configuration gives the monitor anything to do.
   static bool is_needed(const ThisMember& member);
@@ -52,6 +55,7 @@ class SpaceMonitor {
   void hold_reserves(const SpacePlan& plan);
   void publish(const SpacePlan& plan, const SpaceGate::Activity& activity);
   void log_change(const SpacePlan& plan, bool improved);
+  void report_waiting(const DiskUsage& usage, const std::string& dir);
   void note_paused(bool paused);
   void review_cluster();
 
@@ -63,6 +67,9 @@ class SpaceMonitor {
   SpaceReclaimer reclaimer_;
   SmallerDatabase smaller_database_;
   TimerId timer_ = TimerId::kNone;
+  std::atomic<bool> ready_{false};
+  std::optional<MonoTime> waiting_since_;  ///< since when a write has been waiting for space
+  bool waiting_reported_ = false;
   MonoTime next_review_;
   std::uint64_t reviewed_leader_ = 0;
   raft::Index polled_;   ///< the applied index at the previous poll

@@ -71,16 +71,23 @@ const DiskUsage& SpacePlan::usage(GrowingFile file) const {
   return file == GrowingFile::kWal ? wal_ : database_;
 }
 
+/// After a snapshot of the volume, the unnamed files are the only reserve that is left.
+std::uint64_t SpacePlan::unnamed_bytes(GrowingFile file) const {
+  const bool wal = file == GrowingFile::kWal;
+  if (usage(file).supports_snapshots)
+    return wal ? wal_reserve_bytes_ : std::min(64 * kMebibyte, database_.size_bytes / 12);
+  return wal && wal_.volume == database_.volume ? 0 : margin_of(usage(file)) / 2;
+}
+
 ReserveTarget SpacePlan::target(GrowingFile file) const {
   const std::uint64_t margin = margin_of(usage(file));
   if (file == GrowingFile::kWal) {
-    const bool separate = wal_.volume != database_.volume;
-    return {wal_reserve_bytes_ + wal_reserve_bytes_ / 2, separate ? margin / 2 : 0, 2 * margin,
+    return {wal_reserve_bytes_ + wal_reserve_bytes_ / 2, unnamed_bytes(file), 2 * margin,
             waived_bytes_ > 0 && usable_free_bytes(wal_) >= kAmpleFreeBytes};
   }
   return {database_reserve_bytes_ + burst_bytes_ - waived_bytes_ +
               kDatabaseGrowthPerByte * unstored_bytes_,
-          margin / 2, 2 * margin};
+          unnamed_bytes(file), 2 * margin};
 }
 
 /// Each file first uses its own blocks, and then the free space, which the two may share. In that
@@ -111,7 +118,8 @@ SpaceBudget SpacePlan::budget(bool needed_for_quorum) const {
 bool SpacePlan::is_full(bool was_full) const {
   for (const DiskUsage* usage : {&database_, &wal_}) {
     const std::uint64_t margin = margin_of(*usage);
-    if (usage->lacks_inodes || usage->free_bytes < (was_full ? margin : margin / 2)) return true;
+    if (usage->lacks_inodes || usage->write_waits) return true;
+    if (usage->free_bytes < (was_full ? margin : margin / 2)) return true;
   }
   const std::uint64_t to_resume = unstored_bytes_ + std::min(burst_bytes_, wal_reserve_bytes_) / 4;
   return put_budget(4) <= (was_full ? static_cast<std::int64_t>(to_resume) : 0);
@@ -143,6 +151,8 @@ bool SpacePlan::wants_purge() const {
 }
 
 GrowingFile SpacePlan::tighter_file() const {
+  if (wal_.write_waits) return GrowingFile::kWal;
+  if (database_.write_waits) return GrowingFile::kDatabase;
   const bool wal = wal_.volume != database_.volume && !database_.lacks_inodes &&
                    (wal_.lacks_inodes || usable_free_bytes(wal_) < usable_free_bytes(database_));
   return wal ? GrowingFile::kWal : GrowingFile::kDatabase;

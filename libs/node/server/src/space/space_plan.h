@@ -49,6 +49,7 @@ class SpacePlan {
  private:
   /// The budget for puts that leave `quarters` of each reserve unused.
   std::int64_t put_budget(std::int64_t quarters) const;
+  std::uint64_t unnamed_bytes(GrowingFile file) const;
   std::uint64_t warning_bytes(const DiskUsage& usage) const;
 
   DiskUsage database_;

@@ -19,6 +19,11 @@ class SmallFileReserve;
 /// in advance. An operation on another file that finds the disk full releases a part of a small
 /// separate reserve and is retried. A failed sync is never retried.
 ///
+/// Invariant: a write to the database or the WAL waits or fails for lack of space only after the
+/// reserve that could help it is used up, and usage() reports each write that waits. A
+/// copy-on-write volume needs free blocks even for an overwrite, so the reserve is freed for it.
+/// The WAL may use the database's reserve, but the database never uses the WAL's.
+///
 /// Thread: any. This object must outlive the files that it opens.
 class ReservingFiles final : public ForwardingFileSystem,
                              public SpaceClaims,
@@ -35,6 +40,7 @@ class ReservingFiles final : public ForwardingFileSystem,
   Result<> remove(const std::string& path) override;
 
   Result<> claim(const std::string& path, std::uint64_t end) override;
+  Result<> permit_rewrite(const std::string& path) override;
   std::size_t sector_bytes(const std::string& dir) override { return volumes_.sector_bytes(dir); }
 
   Result<server::DiskUsage> usage(server::GrowingFile file, const std::string& dir) override;
@@ -52,10 +58,19 @@ class ReservingFiles final : public ForwardingFileSystem,
     kSmall,
   };
 
+  /// The beginning of a file, up to the end of a write.
+  struct Extent {
+    const std::string& path;
+    std::uint64_t end;
+  };
+
   static Kind kind_of(std::string_view path);
   GrowthReserve* growth_of(Kind kind);
   template <class Operation>
-  auto retry(Kind kind, Operation operation);
+  auto retry(Kind kind, Operation operation, const Extent* written = nullptr);
+  /// Frees a part of the reserve for an operation that did not fit. Returns false if none is left.
+  bool release_for(Kind kind, const Extent* written);
+  CopyOnWrite copy_on_write(const std::string& path);
 
   Volumes& volumes_;
   const std::function<void()> pause_;
@@ -64,6 +79,8 @@ class ReservingFiles final : public ForwardingFileSystem,
   const std::unique_ptr<SmallFileReserve> small_files_;
   const std::unique_ptr<SmallFileReserve> small_wal_files_;
   std::atomic<bool> may_wait_{false};
+  std::atomic<int> waiting_database_writes_{0};
+  std::atomic<int> waiting_wal_writes_{0};
 };
 
 }  // namespace truss::disk

@@ -12,10 +12,18 @@ namespace truss::disk {
 /// Identifies a mounted file system. Directories with the same ID share their free space.
 using VolumeId = std::uint64_t;
 
+/// When a file system needs a free block to overwrite one that a file already has.
+enum class CopyOnWrite : std::uint8_t {
+  kNever,
+  kIfShared,  ///< if a copy of the file shares the block, as on XFS
+  kAlways,    ///< as on btrfs, whose snapshots also share preallocated blocks
+};
+
 struct VolumeSpace {
   std::uint64_t size_bytes = 0;
   std::uint64_t free_bytes = 0;  ///< for this process, so for root including the reserved blocks
   std::uint64_t free_inodes = UINT64_MAX;
+  CopyOnWrite copy_on_write = CopyOnWrite::kNever;
 };
 
 /// The disk blocks of one file.
@@ -28,6 +36,11 @@ class FileBlocks {
   virtual Result<> allocate(std::uint64_t offset, std::uint64_t bytes) = 0;
   /// Returns a lower bound for the bytes of data blocks that the file occupies.
   virtual Result<std::uint64_t> allocated_bytes() = 0;
+  /// Frees the blocks of a range without changing the file's size or contents. No write to the
+  /// file may be in progress. Errors: kFailedPrecondition if the range holds data; I/O errors.
+  virtual Result<> release(std::uint64_t offset, std::uint64_t bytes) = 0;
+  /// Whether a copy or a snapshot shares blocks with the file. Returns false if that is unknown.
+  virtual bool is_shared() = 0;
 };
 
 /// The operations on volumes and blocks that FileSystem does not have. Each `dir` is any directory

@@ -22,12 +22,15 @@ struct DiskUsage {
   bool lacks_inodes = false;
   /// The volume reports free space, but refused the last allocation. A quota has this effect.
   bool over_quota = false;
+  /// A snapshot of the volume would share the held blocks, which makes them useless.
+  bool supports_snapshots = false;
+  bool write_waits = false;  ///< a write to the file has used up the reserve, and waits for space
 };
 
 /// How much space to allocate in advance.
 struct ReserveTarget {
   std::uint64_t held_bytes = 0;        ///< for the growth of the file
-  std::uint64_t small_file_bytes = 0;  ///< for other files on its volume, such as `.snap` files
+  std::uint64_t small_file_bytes = 0;  ///< in unnamed files, for `.snap` files and overwrites
   std::uint64_t leave_free_bytes = 0;  ///< the reserve never takes the last of the free space
   /// The next WAL segment gets only `held_bytes` until it becomes the tail.
   bool defers_next_segment = false;
