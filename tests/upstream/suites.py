@@ -15,6 +15,9 @@ from harness.programs import ETCD_VERSIONS, SOURCE
 from . import sandbox
 
 MODULE = "go.etcd.io/etcd/tests/v3"
+# Module proxies can offer the tests, and the module with the sample configuration, later than the server.
+TEST_VERSIONS = {"3.5": "3.5.36", "3.6": "3.6.17", "3.7": "3.7.4"}
+SAMPLE_VERSIONS = {"3.5": "3.5.33", "3.6": "3.6.14", "3.7": "3.7.1"}
 BUILD_TAGS = {"e2e": "", "common": "e2e", "robustness": ""}
 
 
@@ -52,20 +55,21 @@ class Suites:
 
     def __init__(self, level: str, programs: Path, last_release: Path, results: Path, timeout: int) -> None:
         self.level, self.programs, self.last_release, self.results, self.timeout = level, programs, last_release, results, timeout
-        self.version = "v" + ETCD_VERSIONS[level]
-        self.build_dir = SOURCE / f"build/oracle/tools/tests-{self.version}"
+        self.version = "v" + TEST_VERSIONS[level]
+        self.build_dir = SOURCE / f"build/oracle/tools/tests-{self.version}-for-{ETCD_VERSIONS[level]}"
         self.build_dir.mkdir(parents=True, exist_ok=True)
         if not (self.build_dir / "go.mod").exists():
             self._go("mod", "init", "tools")
-        self.fixtures = self._download(MODULE) / "fixtures"
-        self.sample_configuration = self._download("go.etcd.io/etcd/v3") / "etcd.conf.yml.sample"
+        self.fixtures = self._download(f"{MODULE}@{self.version}") / "fixtures"
+        self.sample_configuration = self._download(f"go.etcd.io/etcd/v3@v{SAMPLE_VERSIONS[level]}") / "etcd.conf.yml.sample"
 
     def build(self, suite: str) -> Path:
         """Builds the test program of a suite unless it exists, and returns its path."""
         program = self.build_dir / f"{suite}.test"
         if not program.exists():
             print(f"building {MODULE}/{suite}@{self.version}", flush=True)
-            self._go("get", f"{MODULE}/{suite}@{self.version}")
+            # The tests expect the version of the server module that they are built with.
+            self._go("get", f"{MODULE}/{suite}@{self.version}", f"go.etcd.io/etcd/server/v3@v{ETCD_VERSIONS[self.level]}")
             self._go("test", "-c", "-vet=off", "-tags", BUILD_TAGS[suite], "-o", str(program), f"{MODULE}/{suite}")
         return program
 
@@ -112,7 +116,7 @@ class Suites:
         return root / "tests" / suite
 
     def _download(self, module: str) -> Path:
-        return Path(json.loads(self._go("mod", "download", "-json", f"{module}@{self.version}"))["Dir"])
+        return Path(json.loads(self._go("mod", "download", "-json", module))["Dir"])
 
     def _go(self, *arguments: str) -> str:
         env = os.environ | {"GOTOOLCHAIN": "local", "GOFLAGS": "-mod=mod"}

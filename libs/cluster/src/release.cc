@@ -11,7 +11,7 @@ struct Release {
   std::string_view server;
 };
 constexpr std::array<Release, 4> kReleases = {
-    {{"3.4", "3.4.45"}, {"3.5", "3.5.33"}, {"3.6", "3.6.14"}, {"3.7", "3.7.1"}}};
+    {{"3.4", "3.4.45"}, {"3.5", "3.5.37"}, {"3.6", "3.6.18"}, {"3.7", "3.7.5"}}};
 
 const Release& release(CompatLevel level) { return kReleases.at(static_cast<std::size_t>(level)); }
 

@@ -321,15 +321,16 @@ TEST_CASE("kv: a range of many keys that nobody waits for any more is not read")
   CHECK(api.server->store().counters().ranges == ranges);
 }
 
-TEST_CASE("kv: a range_end that is sent empty has no end up to 3.6, unless it is logged") {
-  for (const auto level : {server::CompatLevel::k36, server::CompatLevel::k37}) {
+TEST_CASE("kv: a range_end that is sent empty has no end in 3.4, unless it is logged") {
+  for (const auto level : {server::CompatLevel::k34, server::CompatLevel::k35,
+                           server::CompatLevel::k36, server::CompatLevel::k37}) {
     SimApi api(level);
     for (const char* key : {"a", "b", "c"}) REQUIRE(api.put(key, "v"));
     const std::string range("\x0a\x01\x62\x12\x00", 5);
     const auto ask = [&](const std::string& method, const std::string& bytes) {
       return api.call_bytes("/etcdserverpb.KV/" + method, SharedBytes::copy(bytes)).value();
     };
-    const int found = level == server::CompatLevel::k36 ? 2 : 1;
+    const int found = level == server::CompatLevel::k34 ? 2 : 1;
     CHECK(parse<pb::RangeResponse>(ask("Range", range).view()).count() == found);
     const auto txn = parse<pb::TxnResponse>(ask("Txn", "\x12\x07\x0a\x05" + range).view());
     CHECK(txn.responses(0).response_range().count() == found);

@@ -37,7 +37,7 @@ TEST_CASE("maintenance: status shows what the level shows") {
   SimApi api(k36);
   api.world.run_for(std::chrono::seconds(1));
   got = status(api);
-  CHECK(got.version() == "3.6.14");
+  CHECK(got.version() == "3.6.18");
   CHECK(got.storageversion() == "3.6.0");
   CHECK(got.dbsizequota() == 2147483648);
   CHECK(got.has_downgradeinfo());

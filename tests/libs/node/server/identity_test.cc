@@ -104,7 +104,7 @@ TEST_CASE("levels and versions") {
   CHECK(parse_compat_level("3.7") == CompatLevel::k37);
   CHECK(!parse_compat_level("3.8"));
   CHECK(!parse_compat_level("3.4.0"));
-  CHECK(server_version(CompatLevel::k36) == "3.6.14");
+  CHECK(server_version(CompatLevel::k36) == "3.6.18");
   CHECK(cluster_version_of(CompatLevel::k34) == "3.4.0");
   CHECK(parse_version("3.4.23") == Version{3, 4, 23});
   CHECK(parse_version("3.6.0-rc.1") == Version{3, 6, 0});

@@ -159,7 +159,7 @@ Result<SharedBytes> canonical_request(const Method& method, SharedBytes bytes,
     return fail(Code::kInternal, "proto: cannot parse invalid wire-format data");
   }
   message->DiscardUnknownFields();
-  if (level < server::CompatLevel::k37) open_empty_range_ends(*message, bytes.view());
+  if (level == server::CompatLevel::k34) open_empty_range_ends(*message, bytes.view());
   return serialize(*message);
 }
 

@@ -10,7 +10,7 @@ class Message;
 /// Rewrites of uncommon KV requests, applied before they are served.
 namespace truss::api {
 
-/// Up to 3.6, etcd treats a `range_end` that is present but empty as unbounded in requests that do
+/// etcd 3.4 treats a `range_end` that is present but empty as unbounded in requests that do
 /// not go through raft. This function makes that explicit in `request`, which was parsed from
 /// `sent`. Other requests are unchanged.
 void open_empty_range_ends(google::protobuf::Message& request, ByteView sent);
