@@ -1,5 +1,7 @@
 #include "truss/tool/member_files.h"
 
+#include "truss/tool/next.h"
+
 namespace truss::tool {
 
 Result<> check_access(FileSystem& fs, const std::string& path) {
@@ -14,9 +16,12 @@ Result<> check_access(FileSystem& fs, const std::string& path) {
 Result<std::string> db_of(FileSystem& fs, const std::string& path) {
   TRUSS_ASSIGN(const FileInfo info, fs.stat(path));
   if (!info.directory) return path;
-  std::string db = datadir::find(fs, path).db;
-  if (!db.empty()) return db;
+  const datadir::DataDir found = datadir::find(fs, path);
+  if (!found.db.empty()) return found.db;
   TRUSS_TRY(check_access(fs, path));
+  if (!found.wal.empty() || !found.snap.empty())
+    return fail(Code::kNotFound,
+                path + ": the member's database is missing" + next_line({"walctl", "fsck", path}));
   return fail(Code::kNotFound, path +
                                    ": not a data directory: it contains neither "
                                    "member/snap/db nor snap/db");

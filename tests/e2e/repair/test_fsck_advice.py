@@ -181,7 +181,7 @@ def test_a_suggested_command_has_no_password(lab):
 def test_a_failed_salvage_leads_to_the_complete_wal(lab, separate):
     flags = [f"--wal-dir={lab.dir}/wal"] * separate
     member = stopped_with_keys(lab, 3, *flags)
-    os.truncate(member.db, 0 if separate else 8192)
+    member.db.write_bytes(bytes(8192) if separate else member.db.read_bytes()[:8192])
     follow(lab, boltctl("salvage", member.data, *flags, "--to", lab.dir / "salvaged", code=4))
     walctl("fsck", member.data, *flags, code=0)
     assert member.start().count() == 3
