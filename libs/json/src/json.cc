@@ -1,5 +1,6 @@
 #include "truss/json/json.h"
 
+#include <absl/strings/numbers.h>
 #include <rapidjson/document.h>
 #include <rapidjson/error/en.h>
 
@@ -17,6 +18,35 @@ template <class T>
 std::optional<T> get_if(const rapidjson::Value& value) {
   return value.Is<T>() ? std::optional(value.Get<T>()) : std::nullopt;
 }
+
+/// RapidJSON 1.1.0 must not convert numbers. An exponent near INT_MIN overflows there, and then
+/// fails an assertion or reads outside a table.
+constexpr unsigned kRawNumbers = rapidjson::kParseNumbersAsStringsFlag;
+
+/// A document that converts its numbers with Abseil.
+class CheckedDocument : public rapidjson::Document {
+ public:
+  rapidjson::ParseResult read(ByteView text) {
+    rapidjson::MemoryStream bytes(text.data(), text.size());
+    rapidjson::EncodedInputStream<rapidjson::UTF8<>, rapidjson::MemoryStream> stream(bytes);
+    rapidjson::ParseResult result;
+    auto generate = [&](rapidjson::Document&) {
+      result =
+          rapidjson::Reader().Parse<rapidjson::kParseIterativeFlag | kRawNumbers>(stream, *this);
+      return !result.IsError();
+    };
+    Populate(generate);
+    return result;
+  }
+
+  bool RawNumber(const char* digits, rapidjson::SizeType size, bool /*copy*/) {
+    const absl::string_view text(digits, size);
+    if (std::int64_t whole = 0; absl::SimpleAtoi(text, &whole)) return Int64(whole);
+    if (std::uint64_t large = 0; absl::SimpleAtoi(text, &large)) return Uint64(large);
+    double number = 0;
+    return absl::SimpleAtod(text, &number) && Double(number);
+  }
+};
 
 /// Stops RapidJSON's parser at a limit.
 class LimitCheck : public rapidjson::BaseReaderHandler<rapidjson::UTF8<>, LimitCheck> {
@@ -41,19 +71,18 @@ class LimitCheck : public rapidjson::BaseReaderHandler<rapidjson::UTF8<>, LimitC
 }  // namespace
 
 Json Json::parse(ByteView text, SyntaxError* error) {
-  const auto document = std::make_shared<rapidjson::Document>();
-  document->Parse<rapidjson::kParseIterativeFlag>(text.data(), text.size());
-  if (error != nullptr)
-    *error = {document->GetErrorOffset(), rapidjson::GetParseError_En(document->GetParseError())};
+  const auto document = std::make_shared<CheckedDocument>();
+  const rapidjson::ParseResult result = document->read(text);
+  if (error != nullptr) *error = {result.Offset(), rapidjson::GetParseError_En(result.Code())};
   Json out;
-  if (!document->HasParseError()) out.value_ = std::static_pointer_cast<rapidjson::Value>(document);
+  if (!result.IsError()) out.value_ = std::static_pointer_cast<rapidjson::Value>(document);
   return out;
 }
 
 Json Json::parse_within(ByteView text, Limits limits) {
   LimitCheck check(limits);
   rapidjson::MemoryStream stream(text.data(), text.size());
-  return rapidjson::Reader().Parse(stream, check).IsError() ? Json() : parse(text);
+  return rapidjson::Reader().Parse<kRawNumbers>(stream, check).IsError() ? Json() : parse(text);
 }
 
 Result<Json> Json::parse_body(ByteView text, std::size_t limit_bytes) {

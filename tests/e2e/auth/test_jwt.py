@@ -1,4 +1,5 @@
 """etcd and Truss accept each other's JWTs, with every type of key. Truss rejects a token that is truncated or signed with another key."""
+import base64
 import os
 
 import pytest
@@ -51,6 +52,11 @@ class TestTokenExchange(Scenario):
 
     def test_truss_rejects_a_truncated_token(self):
         response = self.member.http("/v3/kv/range", {"key": b"k"}, headers={"Authorization": self.member.token[:-1]})
+        assert "invalid auth token" in response.text
+
+    def test_truss_rejects_a_header_with_an_extreme_exponent(self):
+        header = base64.urlsafe_b64encode(b'{"alg":0.000000000000000000001e-2147483639}').decode().rstrip("=")
+        response = self.member.http("/v3/kv/range", {"key": b"k"}, headers={"Authorization": f"{header}.e30.e30"})
         assert "invalid auth token" in response.text
 
     def test_etcd_accepts_the_token_of_truss(self):
