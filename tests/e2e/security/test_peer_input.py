@@ -9,7 +9,8 @@ import pytest
 from e2e.security.exposure import twins
 from e2e.security.peer_requests import SILENCE, PeerRequests
 from e2e.security.plain_http import RawResponse, connect
-from harness import wait_for
+from e2e.security.protobuf import number, part
+from harness import TRUSS, wait_for
 from harness.plugin import EVERY_RELEASE, NEWER_RELEASES
 
 pytestmark = pytest.mark.asan
@@ -78,3 +79,16 @@ def test_both_keep_their_data_and_the_same_files(servers, release):
     # Only Truss writes a raft snapshot when the learner is added.
     real, own = ({file.name for file in server.db.parent.iterdir() if file.suffix != ".snap"} for server in servers(release))
     assert own == real
+
+
+def test_a_peer_cannot_speak_for_the_storage_threads(lab):
+    member = lab.member(TRUSS)
+    before = own, _, term = member.status()
+    headers = {"X-Etcd-Cluster-ID": member.peer_http("/members").headers["X-Etcd-Cluster-Id"], "X-Server-Version": "3.6.0"}
+    entry = part(7, number(2, term) + number(3, 1000))
+    for sender in 2**64 - 1, 2**64 - 2:
+        for kind in range(24):
+            message = number(1, kind) + number(2, own) + number(3, sender) + number(4, term) + entry
+            assert member.peer_http("/raft", message, headers=headers).status == 204
+    member.put("still", "serving")
+    assert member.status() == before

@@ -8,6 +8,18 @@
 #include "truss/server/errors.h"
 
 namespace truss::server {
+namespace {
+
+/// Returns whether raft would take `message` as this member's own report that something is synced
+/// or applied. Raft trusts such reports, so they must never come from the network.
+bool claims_local_origin(const raft::Message& message, raft::NodeId self) {
+  using enum raft::MessageType;
+  const bool follows_sync =
+      message.type == kAppResp || message.type == kVoteResp || message.type == kPreVoteResp;
+  return raft::is_storage_thread(message.from) || (message.from == self && follows_sync);
+}
+
+}  // namespace
 
 // --- Work from other threads -----------------------------------------------------------------
 
@@ -86,6 +98,9 @@ void RaftLoop::turn() {
   Inbox in = take_inbox();
   for (Task& task : in.tasks) task();
   if (in.messages_lost > 0) note_lost(in.messages_lost);
+  const auto is_forged = [this](const raft::Message& m) { return claims_local_origin(m, self_); };
+  std::erase_if(in.received.messages, is_forged);
+  std::erase_if(in.batch.forwarded.messages, is_forged);
   for (raft::Message& message : in.received.messages) {
     if (message.from == soft_.leader) heard_leader_ = true;
     step(std::move(message));
