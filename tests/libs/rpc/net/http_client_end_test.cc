@@ -1,5 +1,8 @@
 // How exchanges of HttpClient end when something is wrong, over real sockets.
 #include <doctest/doctest.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
 
 #include <deque>
 #include <string>
@@ -42,6 +45,25 @@ TEST_CASE("unix sockets, named as etcd's members name them") {
   const auto answer = web.fetch({.url = "unix://" + name + "/echo?by=socket"});
   REQUIRE(answer);
   CHECK(answer->body == "GET by=socket ");
+}
+
+TEST_CASE("a unix socket with a full queue is temporarily unavailable") {
+  const std::string name = "truss-net-full:" + std::to_string(::getpid());
+  sockaddr_un path{.sun_family = AF_UNIX, .sun_path = {}};
+  name.copy(path.sun_path, name.size());
+  const auto* const address = reinterpret_cast<const sockaddr*>(&path);
+  const int listener = ::socket(AF_UNIX, SOCK_STREAM, 0);
+  const int queued = ::socket(AF_UNIX, SOCK_STREAM, 0);
+  CHECK(::bind(listener, address, sizeof(path)) == 0);
+  CHECK(::listen(listener, 0) == 0);
+  CHECK(::connect(queued, address, sizeof(path)) == 0);
+  WebClient web;
+  const auto response = web.fetch({.url = "unix://" + name + "/"});
+  ::close(queued);
+  ::close(listener);
+  ::unlink(name.c_str());
+  REQUIRE_FALSE(response);
+  CHECK(response.error().message.ends_with("connect: resource temporarily unavailable"));
 }
 
 TEST_CASE("a client and a channel that outlive their thread end without it") {

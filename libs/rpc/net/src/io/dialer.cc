@@ -18,9 +18,11 @@ std::string bracketed(const std::string& host) {
 /// Detects the two failures that async_connect() reports as a success. A Unix socket stays
 /// unconnected if the listener's queue is full. When dialing an unused local port in the ephemeral
 /// range, the kernel may choose the same port as the source port and connect the socket to itself.
-std::error_code verify_connected(const Socket& socket) {
+std::error_code verify_connected(const Socket& socket, bool is_unix) {
   std::error_code error;
   const SocketAddress remote = socket.remote_endpoint(error);
+  if (error == asio::error::not_connected)
+    return is_unix ? asio::error::try_again : asio::error::connection_reset;
   if (!error && socket.local_endpoint(error) == remote) return asio::error::connection_refused;
   return error;
 }
@@ -102,7 +104,7 @@ void Dialer::try_next() {
 }
 
 void Dialer::connected(std::size_t attempt, std::error_code error) {
-  if (!error) error = verify_connected(attempts_[attempt]);
+  if (!error) error = verify_connected(attempts_[attempt], is_unix_address(host_));
   if (error) return attempt_failed(attempt, "connect", error);
   // Asio would otherwise keep watching for writability, which adds an event to every later read.
   SocketPtr socket = move_to_loop(std::move(attempts_[attempt]), thread_->executor(), error);
