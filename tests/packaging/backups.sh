@@ -1,7 +1,7 @@
 #!/bin/bash
 # backups.sh PACKAGES_DIR: runs the commands of the continuous backup guides on a clean Debian machine that has Debian's etcd and
 # the Truss tools, but not the Truss server. Needs root, debootstrap and Debian's package repository.
-source "$(dirname "$0")/../interop/lib.sh"
+source "$(dirname "$0")/../scripts/lib.sh"
 source "$(dirname "$0")/../scripts/checks.sh"
 source "$(dirname "$0")/machine.sh"
 [ "$(id -u)" = 0 ] || skip "packages are installed by root"
