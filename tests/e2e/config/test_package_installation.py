@@ -1,4 +1,5 @@
 """The package's installation script, in private mounts and with stand-ins for the commands that change the system."""
+import socket
 import subprocess
 
 import pytest
@@ -8,7 +9,7 @@ from harness import SOURCE
 STAND_IN = """#!/bin/sh
 echo "$*" >>/run/calls
 case "$*" in
-  *is-active*) exit 3 ;;
+  *is-active*) test -e /run/active ;;
   *is-enabled*) grep -q 'enable truss-member' /run/calls ;;
   *list-unit*) cat /run/units ;;
 esac
@@ -16,6 +17,9 @@ esac
 SIGNS_OF_ETCD = {
     "unit": "echo 'etcd.service disabled enabled' >/run/units",
     "unit before the first boot": "rmdir /run/systemd/system && echo 'etcd.service enabled enabled' >/run/units",
+    "unit with another name": "mkdir -p /etc/systemd/system && echo 'ExecStart=/opt/bin/etcd --name a' >/etc/systemd/system/dcs.service",
+    "static pod with another name": "mkdir -p /etc/kubernetes/manifests && echo ' image: k8s/etcd:3.6' >/etc/kubernetes/manifests/store.yaml",
+    "Kubespray's settings": "touch /etc/etcd.env",
     "static pod": "mkdir -p /etc/kubernetes/manifests && touch /etc/kubernetes/manifests/etcd.yaml",
     "stopped static pod": "mkdir -p /etc/kubernetes/pki/etcd",
     "Debian's data": "mkdir -p /var/lib/etcd/default/member",
@@ -45,10 +49,20 @@ def test_the_package_starts_nothing_beside_etcd(tmp_path, sign):
     assert "truss-member" not in installation_calls(tmp_path, SIGNS_OF_ETCD[sign])
 
 
+def test_the_package_starts_nothing_if_the_client_port_is_in_use(tmp_path):
+    with socket.create_server(("127.0.0.1", 2379)):
+        assert "truss-member" not in installation_calls(tmp_path, "")
+
+
 def test_the_package_starts_a_member_on_a_machine_without_etcd(tmp_path):
     assert "restart truss-member" in installation_calls(tmp_path, "")
 
 
-def test_an_upgrade_restarts_an_enabled_member_beside_old_etcd_data(tmp_path):
-    setup = "mkdir -p /var/lib/etcd/member && systemctl enable truss-member"
-    assert "restart truss-member" in installation_calls(tmp_path, setup, "0.5.0")
+def test_an_upgrade_restarts_a_running_member_beside_old_etcd_data(tmp_path):
+    setup = "mkdir -p /var/lib/etcd/member && systemctl enable truss-member && touch /run/active"
+    assert "restart truss-member.service" in installation_calls(tmp_path, setup, "0.5.0").splitlines()
+
+
+def test_an_upgrade_does_not_start_a_stopped_member_beside_etcd(tmp_path):
+    calls = installation_calls(tmp_path, "mkdir -p /var/lib/etcd/member && systemctl enable truss-member", "0.5.0")
+    assert not {"start", "restart"} & set(calls.split())
