@@ -1,10 +1,10 @@
-#include <netinet/in.h>
 #include <sys/mman.h>
 #include <sys/sendfile.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 #include <algorithm>
+#include <asio/io_context.hpp>
+#include <asio/ip/tcp.hpp>
+#include <asio/posix/stream_descriptor.hpp>
 #include <future>
 #include <memory>
 #include <vector>
@@ -19,36 +19,18 @@ namespace {
 constexpr std::size_t kSourceBytes = 64u << 20;
 constexpr std::size_t kPieceBytes = 256u << 10;
 
-/// A file descriptor that closes itself.
-class Descriptor {
- public:
-  explicit Descriptor(int fd) : fd_(fd) {}
-  ~Descriptor() {
-    if (fd_ >= 0) ::close(fd_);
-  }
-  Descriptor(const Descriptor&) = delete;
-  Descriptor& operator=(const Descriptor&) = delete;
-  int get() const { return fd_; }
+using Tcp = asio::ip::tcp;
 
- private:
-  int fd_;
-};
-
-/// A listening socket on loopback, and its address.
-struct Listener {
-  Listener() {
-    address.sin_family = AF_INET;
-    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    ok = ::bind(fd.get(), where(), size) == 0 && ::listen(fd.get(), 1) == 0 &&
-         ::getsockname(fd.get(), where(), &size) == 0;
-  }
-  sockaddr* where() { return reinterpret_cast<sockaddr*>(&address); }
-
-  Descriptor fd{::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)};
-  sockaddr_in address{};
-  socklen_t size = sizeof(address);
-  bool ok = false;
-};
+std::error_code connect_over_loopback(Tcp::socket& sender, Tcp::socket& receiver) {
+  Tcp::acceptor listener(sender.get_executor());
+  std::error_code error;
+  listener.open(Tcp::v4(), error);
+  if (!error) listener.bind({asio::ip::address_v4::loopback(), 0}, error);
+  if (!error) listener.listen(1, error);
+  if (!error) sender.connect(listener.local_endpoint(error), error);
+  if (!error) listener.accept(receiver, error);
+  return error;
+}
 
 bool send_file(int socket, int file, std::uint64_t bytes) {
   while (bytes > 0) {
@@ -61,52 +43,44 @@ bool send_file(int socket, int file, std::uint64_t bytes) {
       left -= static_cast<std::size_t>(sent);
     }
   }
-  return ::shutdown(socket, SHUT_WR) == 0;
+  return true;
 }
 
-bool send_from_memory(int socket, const std::vector<char>& piece, std::uint64_t bytes) {
-  while (bytes > 0) {
-    const auto size = static_cast<std::size_t>(std::min<std::uint64_t>(bytes, piece.size()));
-    const ssize_t sent = ::send(socket, piece.data(), size, MSG_NOSIGNAL);
-    if (sent <= 0) return false;
-    bytes -= static_cast<std::uint64_t>(sent);
-  }
-  return ::shutdown(socket, SHUT_WR) == 0;
+bool send_from_memory(Tcp::socket& socket, const std::vector<char>& piece, std::uint64_t bytes) {
+  std::error_code error;
+  while (bytes > 0 && !error) bytes -= socket.write_some(asio::buffer(piece, bytes), error);
+  return !error;
 }
 
-std::uint64_t receive_all(int socket) {
+std::uint64_t receive_all(Tcp::socket& socket) {
   std::vector<char> buffer(kPieceBytes);
   std::uint64_t bytes = 0;
-  for (;;) {
-    const ssize_t got = ::recv(socket, buffer.data(), buffer.size(), 0);
-    if (got <= 0) return bytes;
-    bytes += static_cast<std::uint64_t>(got);
-  }
+  for (std::error_code error; !error;) bytes += socket.read_some(asio::buffer(buffer), error);
+  return bytes;
 }
 
 }  // namespace
 
 Result<double> plain_copy_rate(Runtime& runtime, PlainCopy how, std::uint64_t bytes) {
-  const Descriptor file(::memfd_create("peerbench", MFD_CLOEXEC));
+  asio::io_context context;
+  asio::posix::stream_descriptor file(context);
+  Tcp::socket sender(context);
+  Tcp::socket receiver(context);
   const std::vector<char> piece(kPieceBytes, 'x');
-  Listener listener;
-  for (std::size_t at = 0; at < kSourceBytes; at += kPieceBytes) {
-    if (listener.ok && ::write(file.get(), piece.data(), piece.size()) > 0) continue;
-    return fail_errno("plain copy over loopback", errno);
-  }
-  const Descriptor sender(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
-  if (::connect(sender.get(), listener.where(), listener.size) != 0) {
-    return fail_errno("connect on loopback", errno);
-  }
-  const Descriptor receiver(::accept(listener.fd.get(), nullptr, nullptr));
+  std::error_code error = connect_over_loopback(sender, receiver);
+  if (!error) file.assign(::memfd_create("peerbench", MFD_CLOEXEC), error);
+  for (std::size_t at = 0; at < kSourceBytes && !error;)
+    at += file.write_some(asio::buffer(piece), error);
+  if (error) return fail_errno("plain copy over loopback", error.value());
   const auto executor = runtime.make_executor("plain-copy");
   std::promise<std::uint64_t> received;
   auto future = received.get_future();
   const MonoTime start = runtime.clock().now();
-  executor->post([&] { received.set_value(receive_all(receiver.get())); });
-  const bool sent = how == PlainCopy::kSendfile ? send_file(sender.get(), file.get(), bytes)
-                                                : send_from_memory(sender.get(), piece, bytes);
-  if (!sent) ::shutdown(sender.get(), SHUT_RDWR);
+  executor->post([&] { received.set_value(receive_all(receiver)); });
+  const bool sent = how == PlainCopy::kSendfile
+                        ? send_file(sender.native_handle(), file.native_handle(), bytes)
+                        : send_from_memory(sender, piece, bytes);
+  sender.close(error);
   const std::uint64_t got = future.get();
   const double seconds = std::chrono::duration<double>(runtime.clock().now() - start).count();
   executor->stop();
