@@ -203,8 +203,11 @@ std::variant<Settings, Exit> settings_of_file(FileSystem& files, const std::stri
          "settings into the file",
          "ignored", ignored});
   }
-  if (auto read = read_config_file(files, path, settings); !read)
-    return refusal(read.error().message);
+  if (auto read = read_config_file(files, path, settings); !read) {
+    Exit exit = refusal(read.error().message);
+    exit.retryable = read.error().code != Code::kInvalidArgument;
+    return exit;
+  }
   std::vector<std::string> names;
   for (const auto& [name, text] : settings.all()) names.push_back(name);
   forget_bygone(settings, names);

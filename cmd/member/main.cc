@@ -40,7 +40,8 @@ int leave(const member::Exit& exit) {
 /// the latter alone asks for the two to be told apart.
 member::Exit of_settings(member::Exit exit) {
   const char* const asked = std::getenv("TRUSS_WRONG_SETTING_EXITS_2");
-  if (exit.code == 1 && asked != nullptr && truss::parse_go_bool(asked).value_or(false))
+  if (exit.code == 1 && !exit.retryable && asked != nullptr &&
+      truss::parse_go_bool(asked).value_or(false))
     exit.code = 2;
   return exit;
 }
@@ -174,7 +175,9 @@ int main(int argc, char** argv) {
   member::add_otel_variables(environment(), options);
   member::fit_to_resources(system_resource_sources(), memory_limit_given, options, **logger);
   if (const auto opened = open_audit_log(options); !opened) {
-    return refuse(member::refusal(opened.error()), *log, **logger);
+    member::Exit exit = member::refusal(opened.error());
+    exit.retryable = true;
+    return refuse(exit, *log, **logger);
   }
   // A page that is unreadable raises SIGBUS, and only a start without the checkpoint finds it.
   remove_at_crash(mvcc::checkpoint_marker(options.server.dir().checkpoint()));

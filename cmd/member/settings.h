@@ -16,6 +16,8 @@ struct Exit {
   int code = 0;
   std::string out;  ///< for stdout
   std::string err;  ///< for stderr
+  /// The same settings may work later, for example when a volume has been mounted.
+  bool retryable = false;
 };
 
 /// Code 1 and `member: ` with the error.

@@ -47,6 +47,14 @@ def test_the_unit_does_not_restart_after_an_invalid_config_file(lab):
     assert exit_code(lab, config="max-wals: many", variables=UNIT_VARIABLES) == NO_RESTART
 
 
+@pytest.mark.parametrize("flags", [
+    "--config-file={0}", "--audit-log=all --audit-log-file={0}", "--log-outputs={0}", "--auth-token=jwt,sign-method=RS256,priv-key={0}",
+    "--listen-client-urls=https://127.0.0.1:{1} --cert-file={0} --key-file={0}"])
+def test_the_unit_restarts_if_a_file_is_on_a_volume_that_is_not_mounted_yet(lab, flags):
+    (lab.dir / "volume").symlink_to("absent")  # The member cannot create this directory.
+    assert exit_code(lab, flags=flags.format(lab.dir / "volume/file", lab.port()).split(), variables=UNIT_VARIABLES) == 1
+
+
 def test_the_unit_restarts_if_a_port_is_in_use(lab):
     with socket.create_server(("127.0.0.1", port := lab.port())):
         assert exit_code(lab, flags=[f"--listen-peer-urls=http://127.0.0.1:{port}"], variables=UNIT_VARIABLES) == 1
