@@ -1,44 +1,21 @@
 #include "durations.h"
 
-#include <array>
 #include <charconv>
 #include <cstdlib>
 #include <sstream>
 
 #include "truss/common/byte_size.h"
+#include "truss/common/go_duration.h"
 #include "truss/common/url.h"
 
 namespace truss::peerbench {
-namespace {
-
-struct Unit {
-  const char* name;
-  double factor;
-};
-
-constexpr std::array<Unit, 5> kTimes = {
-    {{"us", 1e3}, {"ms", 1e6}, {"s", 1e9}, {"m", 60e9}, {"h", 3600e9}}};
-constexpr double kDay = 24 * 3600e9;
-
-/// The number times its unit; negative if it is neither.
-template <std::size_t N>
-double parse(const std::string& text, const std::array<Unit, N>& units) {
-  char* end = nullptr;
-  const double number = std::strtod(text.c_str(), &end);
-  if (end == text.c_str() || !(number >= 0)) return -1;
-  for (const Unit& unit : units) {
-    if (std::string(end) == unit.name) return number * unit.factor;
-  }
-  return -1;
-}
-
-}  // namespace
 
 Result<Duration> parse_duration(const std::string& text) {
-  const double ns = parse(text, kTimes);
-  if (ns >= 1 && ns <= kDay) return Duration(static_cast<std::int64_t>(ns));
+  const auto time = parse_go_duration(text);
+  if (time && *time > Duration::zero() && *time <= std::chrono::hours(24)) return *time;
   return fail(Code::kInvalidArgument,
-              "invalid duration \"" + text + "\" (examples: 250us, 10ms, 1.5s, 2m)");
+              "invalid duration \"" + text +
+                  "\" (expected more than 0 and at most 24h; examples: 250us, 10ms, 1.5s, 2m)");
 }
 
 Result<std::uint64_t> parse_bytes(const std::string& text, Bounds bounds) {

@@ -34,10 +34,10 @@ std::string members_table(const top::Report& report, tool::Format format) {
     const top::MemberStatus& s = m.status;
     rows.push_back({m.name.empty() ? m.id : top::shortened(m.name, 40), m.role,
                     s.software.empty() ? "-" : top::software_text(s),
-                    s.database_bytes ? top::bytes_text(*s.database_bytes) : "-",
+                    s.database_bytes ? binary_size_text(*s.database_bytes) : "-",
                     m.lag ? top::count_text(*m.lag) : "-",
                     s.requests_per_second ? top::rate_text(*s.requests_per_second) : "-",
-                    s.p99_seconds.value_or(0) > 0 ? top::seconds_text(*s.p99_seconds) : "-",
+                    s.p99_seconds.value_or(0) > 0 ? seconds_text(*s.p99_seconds) : "-",
                     top::state_text(s) + (s.faults.empty() ? "" : ": " + s.faults) +
                         (s.requests_per_second ? "" : " (its clients are not counted)")});
   }
@@ -86,8 +86,8 @@ std::string render_top(const top::Report& report, const TopView& view) {
   out += "\nTotals of the last " + std::to_string(std::llround(window.seconds)) +
          " seconds: " + top::plural(window.total.requests, "request", "requests") + ", " +
          top::count_text(window.total.failed) + " failed, " +
-         top::bytes_text(window.total.bytes_in) + " in, " +
-         top::bytes_text(window.total.bytes_out) + " out\n";
+         binary_size_text(window.total.bytes_in) + " in, " +
+         binary_size_text(window.total.bytes_out) + " out\n";
   return out + usage_table("Client", window.clients, window.total, view) +
          usage_table("Prefix", window.prefixes, window.total, view);
 }

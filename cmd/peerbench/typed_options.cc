@@ -1,18 +1,8 @@
 #include "typed_options.h"
 
+#include "truss/common/log_text.h"
+
 namespace truss::peerbench {
-namespace {
-
-std::string duration_text(Duration d) {
-  const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(d).count();
-  return ms % 1000 == 0 ? std::to_string(ms / 1000) + "s" : std::to_string(ms) + "ms";
-}
-std::string size_text(std::uint64_t bytes) {
-  return bytes % (1u << 30) == 0 ? std::to_string(bytes >> 30) + "GiB"
-                                 : std::to_string(bytes >> 20) + "MiB";
-}
-
-}  // namespace
 
 void add_duration(tool::Command& command, const std::string& names, const std::string& help,
                   Duration* to) {
@@ -21,7 +11,7 @@ void add_duration(tool::Command& command, const std::string& names, const std::s
       [to, names](const std::string& text) -> Result<> {
         // In every tool, a --duration without a unit means seconds.
         const bool seconds =
-            names == "--duration" && text.find_first_not_of("0123456789") == std::string::npos;
+            names == "--duration" && text.find_first_not_of("0123456789.") == std::string::npos;
         TRUSS_ASSIGN(*to, parse_duration(seconds ? text + "s" : text));
         return {};
       },
@@ -36,7 +26,7 @@ void add_bytes(tool::Command& command, const std::string& names, const std::stri
         TRUSS_ASSIGN(*to, parse_bytes(text));
         return {};
       },
-      *to == 0 ? "" : size_text(*to));
+      *to == 0 ? "" : binary_size_text(*to));
 }
 
 void add_url(tool::Command& command, const std::string& names, const std::string& help,

@@ -36,6 +36,19 @@ std::string duration_text(Duration time) {
   return out + decimal(ns % (60 * kSecond), kSecond, 9) + "s";
 }
 
+std::string seconds_text(double seconds) {
+  const auto in = [](const char* unit, double value, int from_ten = 1) {
+    const int decimals = value >= 99.95 ? 0 : value >= 9.995 ? from_ten : 2;
+    char out[32];
+    std::snprintf(out, sizeof out, "%.*f %s", decimals, value, unit);
+    return std::string(out);
+  };
+  if (seconds < 0.0009995) return in("us", seconds * 1e6, 0);
+  if (seconds < 0.9995) return in("ms", seconds * 1e3);
+  if (seconds < 120) return in("s", seconds);
+  return seconds < 7200 ? in("min", seconds / 60) : in("h", seconds / 3600);
+}
+
 std::string size_text(std::uint64_t bytes) {
   static constexpr const char* kUnits[] = {"B", "kB", "MB", "GB", "TB", "PB", "EB"};
   if (bytes < 10) return std::to_string(bytes) + " B";

@@ -15,10 +15,6 @@ constexpr Duration kMaxClockDifference = std::chrono::seconds(1);
 constexpr Duration kSlowRoundTrip = std::chrono::milliseconds(500);
 constexpr int kProbesToConfirm = 3;
 
-std::string microseconds_text(Duration d) {
-  return std::to_string(std::chrono::duration_cast<std::chrono::microseconds>(d).count()) + "us";
-}
-
 }  // namespace
 
 Prober::Prober(std::shared_ptr<Context> context, raft::NodeId peer, const char* channel,
@@ -89,7 +85,7 @@ void Prober::note_round_trip(Duration round_trip) {
 }
 
 void Prober::watch() {
-  const std::string rtt = microseconds_text(status_.smoothed_rtt());
+  const std::string rtt = duration_text(status_.smoothed_rtt());
   if (!status_.healthy()) {
     context_->logger.warn("prober detected unhealthy status",
                           {{"round-tripper-name", channel_},
@@ -100,7 +96,7 @@ void Prober::watch() {
     context_->logger.warn("prober found high clock drift",
                           {{"round-tripper-name", channel_},
                            {"remote-peer-id", id_text(peer_.value())},
-                           {"clock-drift", microseconds_text(status_.clock_difference())},
+                           {"clock-drift", duration_text(status_.clock_difference())},
                            {"rtt", rtt}});
   }
   after(status_.healthy() ? kWatchHealthy : kWatchUnhealthy, &Prober::watch);

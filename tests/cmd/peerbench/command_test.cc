@@ -51,6 +51,7 @@ TEST_CASE("times and sizes") {
   CHECK(parse_duration("1.5s").value() == 1500ms);
   CHECK(parse_duration("250us").value() == 250us);
   CHECK(parse_duration("2m").value() == 2min);
+  CHECK(parse_duration("1m30s").value() == 90s);
   for (const char* text : {"", "10", "-1s", "0s", "ms", "1x", "25h", "nan"}) {
     CAPTURE(text);
     CHECK_FALSE(parse_duration(text).has_value());

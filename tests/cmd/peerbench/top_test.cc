@@ -15,16 +15,16 @@ TEST_CASE("top shows the noisy client, every member, and only the columns that h
 Noisy client: user a
 
 Member  Role      Software                   Database  Lag  Requests  p99  State
-s1      leader    Truss 0.5.0 (etcd 3.6.14)  2.00 KiB  0    20 /s     -    serving
+s1      leader    Truss 0.5.0 (etcd 3.6.14)  2.0 KiB   0    20 /s     -    serving
 s2      follower  -                          -         -    -         -    down since 1970-01-01 00:01:00 (its clients are not counted)
 
-Totals of the last 60 seconds: 1,200 requests, 0 failed, 0 B in, 3.00 MiB out
+Totals of the last 60 seconds: 1,200 requests, 0 failed, 0 B in, 3.0 MiB out
 
-Load  Requests       Out  Client
-100%     1,200  3.00 MiB  user a
+Load  Requests      Out  Client
+100%     1,200  3.0 MiB  user a
 
-Load  Requests       Out  Prefix
-100%     1,200  3.00 MiB  /p/
+Load  Requests      Out  Prefix
+100%     1,200  3.0 MiB  /p/
 )");
 }
 

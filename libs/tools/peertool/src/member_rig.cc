@@ -10,6 +10,7 @@
 #include "raft_leader.h"
 #include "scratch_folder.h"
 #include "truss/common/coding.h"
+#include "truss/common/log_text.h"
 #include "truss/peer/queries.h"
 #include "truss/peer/text.h"
 #include "truss/tool/child_process.h"
@@ -135,9 +136,9 @@ class MemberRig final : public DrivingRig {
     TRUSS_ASSIGN(const std::uint64_t free, folder_.free_bytes());
     if (free >= wanted) return {};
     return fail(Code::kResourceExhausted,
-                folder_.path() + ": " + std::to_string(free >> 20) + " MiB free, " +
-                    std::to_string(wanted >> 20) +
-                    " MiB needed; choose a smaller snapshot or another --temp-dir");
+                folder_.path() + ": " + binary_size_text(free) + " free, " +
+                    binary_size_text(wanted) +
+                    " needed; choose a smaller snapshot or another --temp-dir");
   }
 
   Result<> start_member() {

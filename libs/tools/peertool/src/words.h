@@ -5,6 +5,8 @@
 #include <cstdio>
 #include <string>
 
+#include "truss/common/log_text.h"
+
 namespace truss::peertool {
 
 /// What printf would print, 255 characters at most.
@@ -16,11 +18,6 @@ std::string text(const char* format, Values... values) {
 }
 
 /// Three digits that matter, with a unit that fits.
-inline std::string time_text(double us) {
-  if (us < 0) return "-";
-  if (us < 1000) return text(us < 10 ? "%.2f us" : "%.0f us", us);
-  if (us < 1e6) return text(us < 10e3 ? "%.2f ms" : us < 100e3 ? "%.1f ms" : "%.0f ms", us / 1e3);
-  return text("%.2f s", us / 1e6);
-}
+inline std::string time_text(double us) { return us < 0 ? "-" : seconds_text(us / 1e6); }
 
 }  // namespace truss::peertool

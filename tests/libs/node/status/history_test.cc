@@ -69,7 +69,9 @@ TEST_CASE("round trips show from the first probe on") {
 TEST_CASE("numbers have a unit and three significant digits") {
   CHECK(count_text(999) == "999");
   CHECK(count_text(1234567) == "1,234,567");
-  CHECK(seconds_text(0.00027) == "0.27 ms");
+  CHECK(seconds_text(0.00027) == "270 us");
+  CHECK(seconds_text(0.9999) == "1.00 s");
+  CHECK(seconds_text(7140) == "119 min");
   CHECK(seconds_text(0.0137) == "13.7 ms");
   CHECK(seconds_text(14.06) == "14.1 s");
   CHECK(rate_text(0.25) == "0.2 /s");

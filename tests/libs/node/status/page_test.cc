@@ -161,7 +161,7 @@ TEST_CASE("a noisy client comes before the slow disk that it causes") {
   const auto found = findings(now);
   REQUIRE(found.size() == 2);
   CHECK(found[0].what ==
-        "Noisy client: certificate backup-job at 10.0.4.17 (grpc-go/1.71.0) received 2.70 GiB in "
+        "Noisy client: certificate backup-job at 10.0.4.17 (grpc-go/1.71.0) received 2.7 GiB in "
         "the last minute, mostly for /registry/pods/");
   CHECK(found[0].commands.at(0).starts_with("peerbench top --endpoints http://10.0.0.1:2379,"));
 }

@@ -32,12 +32,12 @@ constexpr Measure kMeasures[] = {
     {&Usage::connections, 75, 15, "opened", count_text, " connections"},
     {&Usage::open_watches, 4000, 2000, "holds", count_text, " watches"},
     {&Usage::leases, 500, 100, "was granted", count_text, " leases"},
-    {&Usage::bytes_out, 20 * kMebibyte, 4 * kMebibyte, "received", bytes_text, ""},
+    {&Usage::bytes_out, 20 * kMebibyte, 4 * kMebibyte, "received", binary_size_text, ""},
     {&Usage::keys_scanned, 250'000, 50'000, "scanned", count_text, " keys"},
     {&Usage::events, 20'000, 4000, "received", count_text, " watch events"},
     {&Usage::watches, 500, 100, "created", count_text, " watches"},
     {&Usage::requests, 4000, 1000, "sent", count_text, " requests"},
-    {&Usage::bytes_in, 12 * kMebibyte, 2 * kMebibyte, "sent", bytes_text, ""},
+    {&Usage::bytes_in, 12 * kMebibyte, 2 * kMebibyte, "sent", binary_size_text, ""},
     {&Usage::load, 0.5e9, 0.5e9, "used", load_text, " of processing time"},
 };
 

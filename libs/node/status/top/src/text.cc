@@ -11,13 +11,6 @@
 namespace truss::top {
 namespace {
 
-std::string three_digits(double value) {
-  char text[32];
-  const int decimals = value >= 99.95 ? 0 : value >= 9.995 ? 1 : 2;
-  std::snprintf(text, sizeof text, "%.*f", decimals, value);
-  return text;
-}
-
 /// Whether a valid UTF-8 sequence is a control character, is invisible, or changes the direction
 /// of the text.
 bool is_hidden_character(std::string_view character) {
@@ -33,11 +26,6 @@ std::string count_text(std::uint64_t count) {
   std::string out = std::to_string(count);
   for (std::size_t at = out.size(); at > 3; at -= 3) out.insert(at - 3, 1, ',');
   return out;
-}
-
-std::string seconds_text(double seconds) {
-  if (seconds >= 0.9995) return three_digits(seconds) + " s";
-  return three_digits(seconds * 1000) + " ms";
 }
 
 std::string rate_text(double a_second) {
@@ -62,15 +50,6 @@ std::string shortened(std::string_view name, std::size_t most) {
 
 std::string plural(std::uint64_t count, const std::string& one, const std::string& many) {
   return count_text(count) + " " + (count == 1 ? one : many);
-}
-
-std::string bytes_text(std::uint64_t bytes) {
-  if (bytes < 1024) return std::to_string(bytes) + " B";
-  constexpr const char* kUnits[] = {" KiB", " MiB", " GiB", " TiB", " PiB", " EiB"};
-  double value = static_cast<double>(bytes) / 1024;
-  std::size_t unit = 0;
-  for (; value >= 1024; value /= 1024) ++unit;
-  return three_digits(value) + kUnits[unit];
 }
 
 std::string microseconds_text(std::uint64_t duration_us) {
@@ -147,8 +126,8 @@ std::vector<UsageCell> usage_cells(const Usage& usage, const Usage& total) {
   return {{"Load", percent_text(static_cast<double>(usage.load) / all)},
           {"Requests", unless_zero(usage.requests, count_text)},
           {"Writes", unless_zero(usage.writes, count_text)},
-          {"In", unless_zero(usage.bytes_in, bytes_text)},
-          {"Out", unless_zero(usage.bytes_out, bytes_text)},
+          {"In", unless_zero(usage.bytes_in, binary_size_text)},
+          {"Out", unless_zero(usage.bytes_out, binary_size_text)},
           {"Scanned", unless_zero(usage.keys_scanned, count_text)},
           {"Watches", unless_zero(std::max(usage.watches, usage.open_watches), count_text)},
           {"Events", unless_zero(usage.events, count_text)},

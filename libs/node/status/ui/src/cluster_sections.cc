@@ -58,7 +58,7 @@ Html member_row(const Member& m) {
   out << "<tr>" << name_cell(m) << "<td class=role>" << role(m) << "<td>" << state(s);
   out << "<td>" << or_dash(top::software_text(s));
   out << "<td class=num data-name=Database>"
-      << or_dash(s.database_bytes ? top::bytes_text(*s.database_bytes) : "");
+      << or_dash(s.database_bytes ? binary_size_text(*s.database_bytes) : "");
   out << "<td class=num data-name=Requests>"
       << or_dash(s.requests_per_second ? rate_text(*s.requests_per_second) : "");
   out << "<td class=num data-name=Lag>" << or_dash(lag_text(m));
@@ -85,7 +85,7 @@ Html minutes_chart(const top::Load& load, double top::Minute::*figure,
 }
 
 std::string byte_rate_text(std::uint64_t bytes, const top::Window& window) {
-  return top::bytes_text(static_cast<std::uint64_t>(top::per_second(bytes, window))) + "/s";
+  return binary_size_text(static_cast<std::uint64_t>(top::per_second(bytes, window))) + "/s";
 }
 
 std::string latency_text(double seconds) { return seconds > 0 ? seconds_text(seconds) : "–"; }

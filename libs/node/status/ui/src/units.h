@@ -8,7 +8,6 @@ namespace truss::ui {
 using top::count_text;
 using top::plural;
 using top::rate_text;
-using top::seconds_text;
 using top::shortened;
 
 }  // namespace truss::ui

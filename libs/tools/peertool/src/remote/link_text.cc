@@ -19,11 +19,6 @@ std::string retransmitted_cell(const ChannelReport& row) {
               100 * static_cast<double>(row.retransmitted) / static_cast<double>(row.packets));
 }
 
-std::string long_time_text(double seconds) {
-  if (seconds < 120) return rate_cell(seconds) + " s";
-  return seconds < 7200 ? rate_cell(seconds / 60) + " min" : rate_cell(seconds / 3600) + " h";
-}
-
 std::string direction_table(const Report& report, const std::string& direction,
                             tool::Format format) {
   tool::Table table({{direction, "channel"},
@@ -78,7 +73,7 @@ std::string conclusions_text(const LinkReport& link) {
            binary_size_text(link.write_bytes) + " per second to one follower\n";
   }
   return out + "transfer: a database of " + binary_size_text(link.database_bytes) + " takes " +
-         long_time_text(link.transfer_seconds) + "\n";
+         seconds_text(link.transfer_seconds) + "\n";
 }
 
 }  // namespace

@@ -5,20 +5,19 @@
 #include <string_view>
 #include <vector>
 
+#include "truss/common/log_text.h"
 #include "truss/top/report.h"
 
-/// Formats numbers and names for display. Sizes and times have three significant digits and a unit.
+/// Formats numbers and names for display.
 namespace truss::top {
 
 std::string count_text(std::uint64_t count);  ///< `12,345,678`
-std::string seconds_text(double seconds);     ///< `0.270 ms`
 std::string rate_text(double a_second);       ///< `1,234 /s`
 /// Shortens `name` to about `most` bytes. It keeps the beginning and the end, where names usually
 /// differ.
 std::string shortened(std::string_view name, std::size_t most);
 /// Formats a count with its noun: `1 member`, `3 members`.
 std::string plural(std::uint64_t count, const std::string& one, const std::string& many);
-std::string bytes_text(std::uint64_t bytes);               ///< `1.25 GiB`
 std::string microseconds_text(std::uint64_t duration_us);  ///< `13.7 ms`
 std::string percent_text(double share);                    ///< `97%` for 0.97
 std::string time_text(std::int64_t unix_seconds);          ///< `2026-12-27 10:33:12`, in UTC
