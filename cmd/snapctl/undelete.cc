@@ -22,6 +22,7 @@ struct UndeleteArguments {
   std::string if_changed = "refuse";
   std::int64_t revision = 0;
   bool dry_run = false;
+  bool unguarded = false;
   RangeOptions range;
   std::string at;
   ArchiveOptions place;
@@ -96,8 +97,9 @@ class Printer {
       return;
     }
     if (c.refused) {
-      out_ << c.changed << " keys have different values in the cluster: nothing "
-           << (dry_run ? "would be" : "was")
+      out_ << c.changed
+           << (c.changed == 1 ? " key has a different value" : " keys have different values")
+           << " in the cluster: nothing " << (dry_run ? "would be" : "was")
            << " written (--if-changed=skip leaves them, --if-changed=overwrite replaces them)\n";
       return;
     }
@@ -172,7 +174,8 @@ struct Undeletion {
   }
 
   Outcome restore(const snaptool::UndeleteSource& source) {
-    return snaptool::undelete(source, *to, {range, policy(args.if_changed), args.dry_run},
+    return snaptool::undelete(source, *to,
+                              {range, policy(args.if_changed), args.dry_run, args.unguarded},
                               [&](const UndeleteStep& step) { printer.step(step); });
   }
 
@@ -196,6 +199,16 @@ int undelete(Session& session, const UndeleteArguments& args, tool::Console& con
                                       : std::vector<std::string>();
     console.out << "next: " << tool::command_line(tool::typed_with(skip)) << "\n";
   }
+  if (counts->too_large > 0 && !args.unguarded)
+    console.err
+        << "snapctl: the condition that protects concurrent writes adds to the request size; raise "
+           "--max-request-bytes, or stop the writers of these keys and add --unguarded\n";
+  if (counts->source_has_keys &&
+      counts->restored + counts->overwritten + counts->changed + counts->raced +
+              counts->too_large ==
+          0 &&
+      console.err_is_tty)
+    console.err << "snapctl: the cluster already has the selected keys, with the same values\n";
   if (counts->refused) return tool::kRefused;
   if (!counts->source_has_keys) {
     const bool searched = args.from.empty() || names_member(session, {args.from});
@@ -242,6 +255,10 @@ Holder add_undelete_command(tool::Command& root, Session& session) {
               "what to do if a key exists in the cluster with a different value than in the "
               "backup; `refuse` writes no keys at all",
               &args->if_changed, {"refuse", "skip", "overwrite"})
+      .flag("--unguarded",
+            "if a value is too large for a conditional write, put it unconditionally; this can "
+            "replace a concurrent write, so stop the key's writers first",
+            &args->unguarded)
       .flag("--dry-run", "list the keys that would be restored, without writing them",
             &args->dry_run);
   args->place.add_to(command);

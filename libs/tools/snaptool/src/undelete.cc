@@ -81,7 +81,7 @@ class Undeleter {
   /// Halves a batch until its guards hold and it fits the member's limits, which may be lowered.
   Result<> write_batch(std::span<const Write> batch) {
     auto done = commit(batch);
-    if (!done && exceeds_limit(done.error()) && batch.size() == 1)
+    if (!done && exceeds_limit(done.error()) && batch.size() == 1 && options_.unguarded)
       done = put_unguarded(batch.front().put);
     if (!done && !exceeds_limit(done.error())) return Unexpected(done.error());
     if (batch.size() > 1 && !done.value_or(false)) {

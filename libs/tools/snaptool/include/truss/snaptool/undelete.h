@@ -33,6 +33,7 @@ struct UndeleteOptions {
   KeyRange range;
   IfChanged if_changed = IfChanged::kRefuse;
   bool dry_run = false;
+  bool unguarded = false;  ///< allows a plain put of a value that leaves no space for the guard
 };
 
 struct UndeleteCounts {
@@ -60,8 +61,8 @@ struct UndeleteSource {
 
 /// Puts keys back into a running cluster. Each write is guarded by the mod revision that the member
 /// showed when it was compared, so a concurrent write stays, and is reported as kRaced. A value so
-/// close to the request size limit that the guard does not fit is put without one. A concurrent
-/// write that this put replaces is written back.
+/// close to the request size limit that the guard does not fit is reported as kTooLarge, or with
+/// `unguarded` is put without one. A concurrent write that this put replaces is written back.
 /// *Errors:* those of the source and of the member, with the number of keys written before.
 Result<UndeleteCounts> undelete(const UndeleteSource& from, client::Client& to,
                                 const UndeleteOptions& options, const UndeleteSink& sink);
