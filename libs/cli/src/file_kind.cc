@@ -10,6 +10,8 @@
 #include "truss/datadir/data_dir.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/next.h"
+#include "truss/tool/piped_input.h"
+#include "typed.h"
 
 namespace truss::tool {
 namespace {
@@ -141,9 +143,7 @@ std::optional<OtherFile> by_contents(File& file, ByteView head, const std::strin
       list_neighbours(path)};
 }
 
-}  // namespace
-
-std::optional<OtherFile> other_file(FileSystem& fs, const std::string& path) {
+std::optional<OtherFile> identify_file(FileSystem& fs, const std::string& path) {
   const auto file = fs.open(path, {});
   if (!file) return std::nullopt;
   std::string head(std::min((*file)->size().value_or(kChunkBytes), kChunkBytes), '\0');
@@ -155,6 +155,15 @@ std::optional<OtherFile> other_file(FileSystem& fs, const std::string& path) {
   const datadir::DataDir member = datadir::find(fs, path);
   if (other && member.db == path && !member.wal.empty())
     other->next = command_line({"walctl", "fsck", parent_path(member.wal)});
+  return other;
+}
+
+}  // namespace
+
+std::optional<OtherFile> other_file(FileSystem& fs, const std::string& path) {
+  auto other = identify_file(fs, path);
+  // No other command can read a pipe that this one has consumed.
+  if (other && names_piped_input(path)) other->next = typed().help;
   return other;
 }
 

@@ -21,6 +21,7 @@ void add_output_options(Command& root, OutputOptions& options) {
   };
   root.parsed("-w,--write-out", "FORMAT",
               "output format, as in etcdctl: simple, json or table; an alias of --output", parse);
+  root.ignores_with("--output", "--write-out");
   root.flag("--no-progress", "do not show progress on the terminal", &options.no_progress);
 }
 

@@ -312,8 +312,10 @@ int run_tool(const Command& root, const std::vector<std::string>& words, Console
              Located{chosen.command, chosen.path}.words() + " --help",
              parser.given(words)};
   typed().words.insert(typed().words.end(), words.begin(), words.end());
-  for (const IgnoredOptions& rule : chosen.command->ignored())
-    if (!rule.applies || rule.applies()) warn_of_ignored(console, rule.names, rule.reason);
+  for (const Command* command : {&root, chosen.command}) {
+    for (const IgnoredOptions& rule : command->ignored())
+      if (!rule.applies || rule.applies()) warn_of_ignored(console, rule.names, rule.reason);
+  }
   typed().console = &console;
   const int result = chosen.command->body()(console);
   typed().console = nullptr;

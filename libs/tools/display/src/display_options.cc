@@ -47,6 +47,9 @@ Result<ValueDisplay> DisplayOptions::open(const tool::Session& session, tool::Co
   const bool pretty = pretty_ && (console.out_is_tty || tool::was_given("--pretty"));
   ValueDisplay out{tool::values_if(redact), pretty || objects_ || changes_, objects_, changes_,
                    session.format() == tool::Format::kTable};
+  if (!pretty_ && out.readable)
+    console.err << program_ << ": warning: --pretty=false has no effect with "
+                << (objects_ ? "--objects\n" : "--changes\n");
   const bool named = !descriptors_.empty();
   if (named) {
     auto parsed =
