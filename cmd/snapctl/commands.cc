@@ -18,7 +18,8 @@ struct Commands::Impl {
     root.describe(
         "snapctl works on snapshots of Truss and of etcd 3.4 to 3.7, on copies of a database file, "
         "on members' data directories, and on continuous backups. It never modifies its input. If "
-        "another process is writing to a file, snapctl rejects the file and names the process.");
+        "another process is writing to a file, snapctl rejects the file and names the process; "
+        "only verify and cut --in-use read the database of a running member.");
     root.describe(
         "In place of a snapshot file, - means standard output for the result of save and cut, and "
         "standard input everywhere else. Piped input is copied to a temporary file (see "

@@ -25,6 +25,7 @@ struct CompareArguments {
   std::string at_a, at_b, at;
   ArchiveOptions place;
   bool unencrypted = false;
+  bool redact = false;
   display::DisplayOptions forms{"snapctl"};
 };
 
@@ -135,7 +136,7 @@ class DiffPrinter {
   void side(tool::JsonWriter& json, const char* name, const schema::KeyValueView& kv) {
     json.key(name).begin_object();
     if (values_) {
-      write_key_value(json, kv);
+      write_key_value(json, kv, shown_.values);
     } else {
       json.field("modRevision", kv.mod_revision)
           .field("version", kv.version)
@@ -146,6 +147,8 @@ class DiffPrinter {
     json.end_object();
   }
   void show_text(const Difference& d) {
+    // Decoding can print a note, which must not land inside a line.
+    const std::string fields = changes(d);
     static constexpr const char* kMarks[] = {"+", "-", "~", "="};
     const bool added = d.kind == Difference::Kind::kAdded;
     out_ << kMarks[static_cast<int>(d.kind)] << " " << tool::printable(added ? d.b.key : d.a.key);
@@ -154,10 +157,10 @@ class DiffPrinter {
     if (d.kind != Difference::Kind::kRemoved) half(" ", d.b);
     const schema::KeyValueView& last = d.kind == Difference::Kind::kRemoved ? d.a : d.b;
     const std::string title = values_ ? "" : shown_.title(last.key, last.value);
-    out_ << (title.empty() ? "" : " ") << title << changes(d) << "\n";
+    out_ << (title.empty() ? "" : " ") << title << fields << "\n";
     if (!values_) return;
-    if (!added) out_ << "    - " << value_text(shown_, d.a) << "\n";
-    if (d.kind != Difference::Kind::kRemoved) out_ << "    + " << value_text(shown_, d.b) << "\n";
+    if (!added) out_ << "    - " + value_text(shown_, d.a) << "\n";
+    if (d.kind != Difference::Kind::kRemoved) out_ << "    + " + value_text(shown_, d.b) << "\n";
   }
   void half(const char* before, const schema::KeyValueView& kv) {
     out_ << before << "[rev " << kv.mod_revision << ", " << kv.value.size() << " B]";
@@ -244,7 +247,7 @@ int diff(Session& session, CompareArguments args, tool::Console& console) {
   prepare_sources(session, args.place, {args.a, args.b}, console);
   if (!tool::was_given("--rev-a")) args.revision_a = args.revision;
   if (!tool::was_given("--rev-b")) args.revision_b = args.revision;
-  const auto forms = args.forms.open(session, console);
+  const auto forms = args.forms.open(session, console, args.redact);
   if (!forms) return report(console, forms.error());
   DiffPrinter printer(session, args.values || forms->objects, *forms, console.out);
   const auto counts = run_diff(session, args, printer, console);
@@ -261,7 +264,8 @@ void print_key(const Session& session, const CompareArguments& args, const schem
   } else if (session.json()) {
     out << json_line([&](tool::JsonWriter& json) {
       json.bytes("key", kv.key);
-      write_key_value(json, kv);
+      write_key_value(json, kv,
+                      args.keys_only && args.unencrypted ? tool::Values::kHidden : shown.values);
       shown.write_decoded(json, kv.key, kv.value);
     });
   } else if (args.value_only) {
@@ -269,45 +273,56 @@ void print_key(const Session& session, const CompareArguments& args, const schem
   } else if (args.keys_only) {
     out << tool::printable(kv.key) << "\n";
   } else {
-    out << tool::printable(kv.key) << "\n" << value_text(shown, kv) << "\n";
+    out << tool::printable(kv.key) + "\n" + value_text(shown, kv) << "\n";
   }
 }
 
-Result<std::uint64_t> print_keys(const Session& session, const CompareArguments& args,
-                                 snaptool::DbFile& file, const snaptool::KeyRange& range,
-                                 const display::ValueDisplay& shown, std::ostream& out) {
-  TRUSS_ASSIGN(const auto keys, snaptool::file_keys(file, range, args.revision));
+struct Extracted {
+  std::uint64_t matching = 0;
+  std::uint64_t printed = 0;
+};
+
+Result<Extracted> print_keys(const Session& session, const CompareArguments& args, Side& source,
+                             const snaptool::KeyRange& range, const display::ValueDisplay& shown,
+                             std::ostream& out) {
+  TRUSS_TRY(open_keys(source, range, args.revision));
   tool::Table table({{"KEY", "key"},
                      {"VALUE", "value"},
                      {"CREATED", "createRevision"},
                      {"MODIFIED", "modRevision"},
                      {"VERSION", "version"}});
-  std::uint64_t count = 0;
-  TRUSS_ASSIGN(auto kv, keys->next());
+  Extracted count;
+  TRUSS_ASSIGN(auto kv, source.keys->next());
   while (kv) {
+    ++count.matching;
     if (!args.unencrypted || !display::is_encrypted(kv->value)) {
-      ++count;
+      ++count.printed;
       print_key(session, args, *kv, shown, table, out);
     }
-    TRUSS_ASSIGN(kv, keys->next());
+    TRUSS_ASSIGN(kv, source.keys->next());
   }
   if (table.rows() > 0) out << table.box();
   return count;
 }
 
-Result<std::uint64_t> run_extract(Session& session, const CompareArguments& args,
-                                  tool::Console& console) {
+Result<Extracted> run_extract(Session& session, const CompareArguments& args,
+                              tool::Console& console) {
   TRUSS_ASSIGN(const snaptool::KeyRange range, args.range.range());
-  TRUSS_ASSIGN(const auto shown, args.forms.open(session, console));
+  TRUSS_ASSIGN(const auto shown, args.forms.open(session, console, args.redact));
   if (args.value_only && args.range.key.empty()) {
     return fail(Code::kInvalidArgument, "--value-only requires --only KEY");
   }
-  TRUSS_ASSIGN(snaptool::DbFile file,
-               open_source(session, args.place,
-                           {args.file, args.at, args.revision, args.skip_hash_check}, console));
-  const tool::CheckedOutput output(console, [&] { return file.unchanged().has_value(); });
-  auto count = print_keys(session, args, file, range, shown, console.out);
-  TRUSS_TRY(check_unchanged(session, file));
+  if (args.value_only && args.redact)
+    return fail(Code::kInvalidArgument, "--value-only and --redact cannot be used together");
+  TRUSS_ASSIGN(Side source, open_side(session, args, args.file, args.at, args.revision, console));
+  if (source.member) {
+    tool::warn_of_ignored(console, "--skip-hash-check", "on an endpoint");
+    return print_keys(session, args, source, range, shown, console.out);
+  }
+  TRUSS_TRY(check_no_connection_options(console));
+  const tool::CheckedOutput output(console, [&] { return source.file->unchanged().has_value(); });
+  auto count = print_keys(session, args, source, range, shown, console.out);
+  TRUSS_TRY(check_unchanged(session, *source.file));
   return count;
 }
 
@@ -315,7 +330,12 @@ int extract(Session& session, const CompareArguments& args, tool::Console& conso
   prepare_sources(session, args.place, {args.file}, console);
   const auto count = run_extract(session, args, console);
   if (!count) return report(console, count.error());
-  return exit_after_search(session, *count > 0);
+  // A mistyped prefix must not look like the absence of unencrypted Secrets.
+  if (count->matching == 0 && (args.unencrypted || console.out_is_tty))
+    console.err << "snapctl: " << args.file << " holds no matching key\n";
+  if (count->matching > 0 && count->printed == 0)
+    console.err << "snapctl: every matching key is encrypted (" << count->matching << " checked)\n";
+  return exit_after_search(session, count->printed > 0);
 }
 
 void add_diff(tool::Command& root, Session& session,
@@ -360,6 +380,7 @@ void add_diff(tool::Command& root, Session& session,
             "these keys are marked with =",
             &args->touched)
       .flag("--values", "print the old and new values, not only their sizes", &args->values)
+      .flag("--redact", tool::kRedactHelp, &args->redact)
       .flag("--skip-hash-check", kSkipHelp, &args->skip_hash_check);
   args->place.add_to(command);
   args->forms.add_with_changes_to(command);
@@ -379,9 +400,10 @@ void add_diff(tool::Command& root, Session& session,
 Holder add_compare_commands(tool::Command& root, Session& session) {
   auto args = std::make_shared<CompareArguments>();
   add_diff(root, session, args);
-  tool::Command& command = root.command("extract", "print the keys and values in a snapshot");
-  command.argument("FILE", "snapshot, database file, data directory or backup archive", &args->file,
-                   tool::Hint::kFile);
+  tool::Command& command =
+      root.command("extract", "print the keys and values in a snapshot or a running cluster");
+  command.argument("FILE", "snapshot, database file, data directory, backup archive or endpoint",
+                   &args->file, tool::Hint::kFile);
   args->range.add_to(command);
   command
       .option("--rev", "REVISION", "read the keys at this revision; 0 means the newest",
@@ -392,8 +414,11 @@ Holder add_compare_commands(tool::Command& root, Session& session) {
             &args->unencrypted)
       .flag("--value-only", "print the raw value of a single key; select the key with --only KEY",
             &args->value_only)
+      .flag("--redact", tool::kRedactHelp, &args->redact)
       .flag("--skip-hash-check", kSkipHelp, &args->skip_hash_check)
-      .ignores("--keys-only,--value-only", "with -o json", [&session] { return session.json(); })
+      .ignores("--keys-only", "with -o json; --redact omits the values",
+               [&session, args] { return session.json() && !args->unencrypted && !args->redact; })
+      .ignores("--value-only", "with -o json", [&session] { return session.json(); })
       .ignores_with("--keys-only", "--value-only")
       .example("Print one JSON object per key:",
                "snapctl extract backup.db --prefix /registry/pods/ -o json")
@@ -402,6 +427,7 @@ Holder add_compare_commands(tool::Command& root, Session& session) {
       .run([&session, args](tool::Console& c) { return extract(session, *args, c); });
   args->place.add_to(command);
   args->forms.add_to(command);
+  session.member.add_to(command);
   command.ignores("--pretty,--objects", "with --keys-only or --value-only", [&session, args] {
     return !session.json() && (args->keys_only || args->value_only);
   });

@@ -7,6 +7,7 @@
 #include "sources.h"
 #include "truss/display/display_options.h"
 #include "truss/display/previous_values.h"
+#include "truss/snaptool/deletions.h"
 #include "truss/snaptool/records.h"
 #include "truss/tool/checked_output.h"
 #include "truss/tool/exit_code.h"
@@ -18,6 +19,7 @@ namespace {
 
 struct HistoryArguments {
   std::string source;
+  std::string key;
   std::string since;
   bool redact = false;
   RangeOptions range;
@@ -71,13 +73,15 @@ class ChangePrinter {
            shown_.object_text(kv.key, kv.value);
   }
   void show_text(const archive::KeyChange& change) {
+    // Decoding can print a note, which must not land inside a line.
+    const std::string fields = details(change);
     if (change.timeline > 1 && timeline_ != change.timeline)
       out_ << "timeline " << change.timeline << ":\n";
     out_ << when(change) << " rev " << change.revision << " " << verb(change) << " "
          << tool::printable(change.kv.key);
     if (!change.deleted) out_ << " " << value(change);
     if (change.kv.lease != 0) out_ << " lease " << std::hex << change.kv.lease << std::dec;
-    out_ << details(change) << "\n";
+    out_ << fields << "\n";
   }
   void show_json(const archive::KeyChange& change) {
     out_ << json_line([&](tool::JsonWriter& json) {
@@ -111,21 +115,41 @@ class ChangePrinter {
                       {"VALUE", "value"}}};
 };
 
+std::string compaction_remark(std::int64_t revision) {
+  if (revision <= 0) return {};
+  return "; the history up to revision " + std::to_string(revision) + " was compacted";
+}
+
+Result<std::string> history_of_member(client::Client& member, const snaptool::KeyRange& range,
+                                      const archive::KeyChangeSink& sink) {
+  const auto send = [&](const schema::KeyValueView& kv, bool deleted) {
+    return sink({.revision = kv.mod_revision, .deleted = deleted, .kv = kv});
+  };
+  return snaptool::live_history(member, range, send).map(compaction_remark);
+}
+
 /// Returns a remark about the changes that the file no longer holds.
 Result<std::string> history_of_file(snaptool::DbFile& file, const snaptool::KeyRange& range,
                                     const archive::KeyChangeSink& sink, tool::Console& console) {
   const tool::CheckedOutput output(console, [&] { return file.unchanged().has_value(); });
   TRUSS_TRY(archive::history(file, range, sink));
   TRUSS_ASSIGN(const snaptool::Revisions revisions, snaptool::read_revisions(file.tx()));
-  if (revisions.compact <= 0) return std::string();
-  return "; the history up to revision " + std::to_string(revisions.compact) + " was compacted";
+  return compaction_remark(revisions.compact);
 }
 
 /// Returns a remark about the part of the history that could not be searched.
 Result<std::string> run_history(Session& session, const HistoryArguments& args,
                                 const archive::KeyChangeSink& sink, tool::Console& console) {
   prepare_sources(session, args.place, {args.source}, console);
-  TRUSS_ASSIGN(const snaptool::KeyRange range, args.range.range());
+  if (!args.key.empty() && !(args.range.key.empty() && args.range.prefix.empty()))
+    return fail(Code::kInvalidArgument, "KEY cannot be used together with --only or --prefix");
+  TRUSS_ASSIGN(snaptool::KeyRange range, args.range.range());
+  if (!args.key.empty()) range = snaptool::single_key(args.key);
+  if (names_member(session, {args.source, args.since})) {
+    TRUSS_ASSIGN(const auto member, connect_to(session, args.source));
+    return history_of_member(*member, range, sink);
+  }
+  TRUSS_TRY(check_no_connection_options(console));
   TRUSS_ASSIGN(const bool archived, is_archive(session, args.source, args.since));
   if (!archived) {
     TRUSS_ASSIGN(snaptool::DbFile file, open_source(session, args.place, {args.source}, console));
@@ -168,8 +192,12 @@ Holder add_history_command(tool::Command& root, Session& session) {
           "change. A snapshot holds the changes since the last compaction, without times. Neither "
           "source records which user made a change; to find the user, run `walctl history` on a "
           "member's WAL.")
-      .argument("SOURCE", "backup archive, snapshot, database file or data directory",
-                &args->source, tool::Hint::kFile);
+      .describe(
+          "For a member's endpoint, the list starts with the keys as they were at the last "
+          "compaction, in key order.")
+      .argument("SOURCE", "backup archive, snapshot, database file, data directory or endpoint",
+                &args->source, tool::Hint::kFile)
+      .optional_argument("KEY", "list only this key, like --only", &args->key);
   args->range.add_to(command);
   command
       .option("--since", "TIME",
@@ -179,6 +207,7 @@ Holder add_history_command(tool::Command& root, Session& session) {
       .flag("--redact", tool::kRedactHelp, &args->redact);
   args->forms.add_with_changes_to(command);
   args->place.add_to(command);
+  session.member.add_to(command);
   command
       .example("Show what happened to a key in the last two days:",
                "snapctl history /mnt/backup/etcd --only config --since '2d ago'")

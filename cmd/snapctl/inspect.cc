@@ -127,7 +127,8 @@ Result<snaptool::HashKv> read_hash(Session& session, const InspectArguments& arg
                                    tool::Console& console) {
   // An archive is rejected here, because it does not keep the history that the hash covers.
   TRUSS_TRY(snaptool::db_path_of(session.files, args.file));
-  const Source source{.name = args.file, .skip_hash_check = args.skip_hash_check};
+  const Source source{
+      .name = args.file, .skip_hash_check = args.skip_hash_check, .files_only = true};
   TRUSS_ASSIGN(auto file, open_source(session, args.place, source, console));
   return file.if_unchanged(snaptool::hash_kv(file.tx(), args.revision))
       .map_error([&](const Error& error) { return about_file(session.files, error, file.path()); });
@@ -158,17 +159,21 @@ void write_json(std::ostream& out, const snaptool::Inventory& found,
   out << json_line([&](tool::JsonWriter& json) {
     json.field("sound", found.faults == 0)
         .field("faults", found.faults)
-        .field("hashChecked", found.hashed)
-        .field("imageBytes", found.image_bytes)
-        .field("pageBytes", found.page_bytes)
-        .field("records", found.records)
-        .field("tombstones", found.tombstones)
-        .field("keys", found.keys)
-        .field("liveKeys", found.live_keys)
-        .field("leases", found.leases)
-        .field("members", found.members)
-        .field("revision", found.revision)
-        .field("compactRevision", found.compact_revision);
+        .field("hashChecked", found.hashed);
+    if (found.in_parts) {
+      json.field("checkedInParts", true);
+    } else {
+      json.field("imageBytes", found.image_bytes)
+          .field("pageBytes", found.page_bytes)
+          .field("records", found.records)
+          .field("tombstones", found.tombstones)
+          .field("keys", found.keys)
+          .field("liveKeys", found.live_keys)
+          .field("leases", found.leases)
+          .field("members", found.members)
+          .field("revision", found.revision)
+          .field("compactRevision", found.compact_revision);
+    }
     json.key("found").begin_array();
     for (const Fault& fault : faults) {
       json.begin_object().field("place", fault.place).field("what", fault.what).end_object();
@@ -185,16 +190,20 @@ void write_text(std::ostream& out, tool::Format format, const snaptool::Inventor
   }
   tool::Record record;
   record.add("verdict", "sound", found.faults == 0 ? "sound" : bad_verdict)
-      .add("faults", "faults", found.faults)
-      .add("sha256", "hashChecked", found.hashed ? "verified" : "not checked, wrong or missing")
-      .add("image", "imageBytes", binary_size_text(found.image_bytes))
-      .add("records", "records", found.records)
-      .add("tombstones", "tombstones", found.tombstones)
-      .add("live keys", "liveKeys", found.live_keys)
-      .add("leases", "leases", found.leases)
-      .add("members", "members", found.members)
-      .add("revision", "revision", found.revision)
-      .add("compacted", "compactRevision", found.compact_revision);
+      .add("faults", "faults", found.faults);
+  if (found.in_parts) {
+    record.add("not checked", "notChecked", "records, freelist");
+  } else {
+    record.add("sha256", "hashChecked", found.hashed ? "verified" : "not checked, wrong or missing")
+        .add("image", "imageBytes", binary_size_text(found.image_bytes))
+        .add("records", "records", found.records)
+        .add("tombstones", "tombstones", found.tombstones)
+        .add("live keys", "liveKeys", found.live_keys)
+        .add("leases", "leases", found.leases)
+        .add("members", "members", found.members)
+        .add("revision", "revision", found.revision)
+        .add("compacted", "compactRevision", found.compact_revision);
+  }
   out << (format == tool::Format::kTable ? record.box() : record.text());
 }
 
@@ -209,7 +218,6 @@ std::optional<tool::OtherFile> other_than_etcds(Session& session, const std::str
 
 int verify(Session& session, const InspectArguments& args, tool::Console& console) {
   prepare_sources(session, args.place, {args.file}, console);
-  warn_of_newer_entries(session, console, args.file);
   if (archive::names_archive(session.files, args.file))
     return archive_verify(session, args.file, console);
   constexpr std::size_t kShown = 100;
@@ -231,6 +239,12 @@ int verify(Session& session, const InspectArguments& args, tool::Console& consol
   if (!found)
     return report(console, about_file(session.files, found.error(), db_of(session, args.file)));
   const std::string db = db_of(session, args.file);
+  if (!found->running) warn_of_newer_entries(session, console, args.file);
+  if (found->in_parts && found->faults == 0)
+    console.err
+        << "snapctl: " << db
+        << ": the member wrote during the check, so only the pages of the tree were checked; to "
+           "check the records too, run `snapctl save - | snapctl verify -` on another host\n";
   std::string next;
   if (found->faults > 0) next = waltool::advice_for_corrupt_file(session.files, db).next;
   const auto other = found->faults > 0 ? other_than_etcds(session, db) : std::nullopt;
@@ -305,6 +319,10 @@ Holder add_inspect_commands(tool::Command& root, Session& session) {
           "A file without a trailer fails the check unless you pass --skip-hash-check. The "
           "exception is the "
           "database in a member's data directory, which never has a trailer.")
+      .describe(
+          "A running member's database is checked in place, without a lock or a copy. If the "
+          "member commits during the check, only the pages of the tree are checked, and the report "
+          "says so.")
       .describe(
           "For a backup archive, verify reads every object and reports each one that is corrupt or "
           "missing. "

@@ -51,9 +51,9 @@ Result<snaptool::KeyRange> RangeOptions::range() const {
   return key.empty() ? snaptool::prefix_range(prefix) : snaptool::single_key(key);
 }
 
-void write_key_value(tool::JsonWriter& json, const schema::KeyValueView& kv) {
-  json.bytes("value", kv.value)
-      .field("createRevision", kv.create_revision)
+void write_key_value(tool::JsonWriter& json, const schema::KeyValueView& kv, tool::Values values) {
+  tool::write_value(json, "value", kv.value, values);
+  json.field("createRevision", kv.create_revision)
       .field("modRevision", kv.mod_revision)
       .field("version", kv.version)
       .field("lease", kv.lease);

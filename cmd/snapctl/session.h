@@ -14,6 +14,7 @@
 #include "truss/tool/piped_input.h"
 #include "truss/tool/progress.h"
 #include "truss/tool/session.h"
+#include "truss/tool/values.h"
 
 namespace truss::snapctl {
 
@@ -61,7 +62,7 @@ struct RangeOptions {
 };
 
 /// The fields of a key, inside an object that the caller opens.
-void write_key_value(tool::JsonWriter& json, const schema::KeyValueView& kv);
+void write_key_value(tool::JsonWriter& json, const schema::KeyValueView& kv, tool::Values values);
 
 /// `{…}` and a line end: `fill` writes the fields.
 std::string json_line(const std::function<void(tool::JsonWriter&)>& fill);

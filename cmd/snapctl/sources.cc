@@ -48,6 +48,14 @@ bool names_member(const Session& session, const Source& source) {
          !exists(session.files, source.name);
 }
 
+Result<> check_no_connection_options(tool::Console& console) {
+  if (tool::was_given("--key") && !tool::was_given("--cert"))
+    return fail(Code::kInvalidArgument,
+                "--key names a TLS private key; to select a key, use --only KEY");
+  tool::warn_of_ignored(console, snaptool::kConnectionOptions, "without an endpoint");
+  return {};
+}
+
 Result<std::unique_ptr<client::Client>> connect_to(Session& session, const std::string& address) {
   TRUSS_ASSIGN(const snaptool::Endpoint endpoint, session.member.endpoint(address));
   return snaptool::connect(session.files, session.clock, endpoint);
@@ -59,9 +67,13 @@ Result<snaptool::DbFile> open_source(Session& session, const ArchiveOptions& pla
   if (archived) return place.open_db(session, source.name, source.at, source.revision, console);
   auto file = open_checked(session, source, console);
   if (file) return file;
-  return Unexpected(
-      about_file(session.files, file.error(),
-                 snaptool::db_path_of(session.files, source.name).value_or(source.name)));
+  Error error = about_file(session.files, file.error(),
+                           snaptool::db_path_of(session.files, source.name).value_or(source.name));
+  if (error.code == Code::kUnavailable && !source.files_only)
+    error.message.insert(
+        std::min(error.message.find('\n'), error.message.size()),
+        "; pass the member's endpoint (HOST:PORT) in place of the path, or read a copy");
+  return Unexpected(error);
 }
 
 Result<> check_unchanged(const Session& session, const snaptool::DbFile& file) {

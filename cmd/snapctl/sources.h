@@ -18,9 +18,12 @@ struct Source {
   std::string at{};  ///< a time, for an archive
   std::int64_t revision = 0;
   bool skip_hash_check = false;
+  bool files_only = false;  ///< the command cannot read from an endpoint
 };
 
 bool names_member(const Session& session, const Source& source);
+/// Warns of connection options for a file. Fails for --key alone, which is a mistake for --only.
+Result<> check_no_connection_options(tool::Console& console);
 Result<std::unique_ptr<client::Client>> connect_to(Session& session, const std::string& address);
 
 /// Opens an etcd database whose SHA-256, if it has one, is right, or builds one from an archive.

@@ -56,7 +56,7 @@ def member(module_lab):
 def on_terminal(program, *words):
     reader, writer = pty.openpty()
     output = b""
-    with subprocess.Popen([BIN / program, *words], stdout=writer), contextlib.suppress(OSError):
+    with subprocess.Popen([BIN / program, *words], stdout=writer, stderr=writer), contextlib.suppress(OSError):
         os.close(writer)
         while chunk := os.read(reader, 65536):
             output += chunk
@@ -91,6 +91,33 @@ def test_changes_ignore_a_transaction_that_failed(member):
     assert [entry["txn"]["branch"] for entry in entries] == ["then", "else", "then"]
     assert entries[2]["text"].startswith("txn if 1 then 1 else 1")
     assert entries[2]["changes"] == [{"path": "2.1", "kind": "changed", "before": 2, "after": 5}]
+
+
+def test_a_note_never_lands_inside_a_line(member):
+    diff = ["diff", member.data, "--rev-a=2"]
+    for words in ["history", "--changes"], [*diff, "--changes"], [*diff, "--objects"]:
+        lines = on_terminal("snapctl", *words, member.data, "--no-progress").splitlines()
+        assert any(line.startswith("snapctl: protobuf fields") for line in lines)
+
+
+def test_output_can_be_shared_without_secrets(member):
+    for words in ["extract", "--redact"], ["extract", "--unencrypted", "--keys-only"], ["diff", member.data, "--rev-a=2", "--values", "--redact"]:
+        for form in "text", "json", "table":
+            text = snapctl(*words, member.data, "-o", form, code=None).out
+            assert SECRET in text and "hunter" not in text and '"value"' not in text
+    snapctl("extract", member.data, "--only", SECRET, "--value-only", "--redact", code=2)
+
+
+def test_a_mistyped_prefix_does_not_look_encrypted(member):
+    for prefix, message in ("/registry/secret/", "no matching key"), ("/registry/secrets/default/safe", "is encrypted (1 checked)"):
+        assert message in snapctl("extract", member.data, "--unencrypted", "--prefix", prefix, code=1).err
+
+
+def test_contradicting_forms_cause_a_warning(member):
+    assert "--pretty=false has no effect" in snapctl("extract", member.data, "--objects", "--pretty=false").err
+    result = walctl("verify", member.data, "-w", "json", "-o", "table")
+    assert result.json["sound"] and "--output has no effect" in result.err
+    assert "(default true)" not in walctl("dump", "--help").out
 
 
 def test_a_bad_descriptor_set_is_a_usage_error(member):

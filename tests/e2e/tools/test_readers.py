@@ -1,11 +1,12 @@
 """Commands that only read never keep a member from starting, and print nothing that a starting member has overwritten."""
 import subprocess
+import threading
 
 import pytest
 
 from e2e.backup.archive import compact, transact
 from e2e.repair.directories import QUICK
-from harness import BIN, ETCD, boltctl, run, snapctl, truss
+from harness import BIN, ETCD, TRUSS, boltctl, run, snapctl, truss, wait_for
 
 
 def fill(member, value):
@@ -54,9 +55,40 @@ def test_no_reader_locks_a_file_of_the_member_even_briefly(lab):
     assert locks and [line for line in locks if any(f"<{path}>" in line for path in (member.db, *member.wal_files))] == []
 
 
-def test_verify_leads_to_a_check_of_the_running_member_that_writes_nothing(lab):
+def test_a_check_of_a_running_member_writes_nothing(lab):
     member = lab.member(ETCD, *QUICK)
     files = sorted(member.db.parent.iterdir())
-    assert f"next: boltctl check {member.data}" in snapctl("verify", member.data, code=5).err
+    member.put("key")
+    wait_for(lambda: snapctl("verify", member.data, "-o", "json").json.get("liveKeys") == 1, "a complete check")
     assert boltctl("check", member.data).lines == ["OK"]
     assert sorted(member.db.parent.iterdir()) == files
+
+
+def test_verify_finds_a_corrupt_page_of_a_running_member(lab):
+    member = lab.member(TRUSS, *QUICK)
+    member.put("account", "amount=1000" + " " * 9000)
+    member.restart().pause()
+    with member.db.open("r+b") as file:
+        image = file.read().replace(b"amount=1", b"amount=9")
+        file.seek(0)
+        file.write(image)
+    assert "checksum" in snapctl("verify", member.data, code=1).out
+    member.kill()
+
+
+def test_verify_of_a_busy_member_reports_only_what_it_checked(lab):
+    member, done = lab.member(ETCD, *QUICK, "--backend-batch-limit=1"), threading.Event()
+    fill(member, "x")
+
+    def write():
+        while not done.is_set():
+            member.put("counter")
+    writer = threading.Thread(target=write)
+    writer.start()
+    try:
+        for _ in range(10):
+            report = snapctl("verify", member.data, "-o", "json").json
+            assert report["sound"] and ("checkedInParts" in report) != ("records" in report)
+    finally:
+        done.set()
+        writer.join()

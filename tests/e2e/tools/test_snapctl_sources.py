@@ -1,4 +1,5 @@
 """snapctl with pipes, damaged files, busy members and a cluster's own history as its sources."""
+import gzip
 import threading
 
 import pytest
@@ -145,7 +146,7 @@ def test_undelete_finds_the_latest_deletions_in_the_history(lab, kind):
     for restored in 3, 0:
         assert undelete(member, "--prefix=app/", "-o", "json").json["restored"] == restored
         assert member.items() == {"app/a1": "1", "app/a2": "2", "app/b": "3", "app/kept": "4"}
-    undelete(member, "--only=app/a1", "--rev", first, code=5)
+    assert "1 key has" in undelete(member, "--only=app/a1", "--rev", first, code=5).out
     undelete(member, "--only=app/a1", "--rev", first, "--from", member.endpoint, "--if-changed=overwrite")
     assert member.get("app/a1") == "old"
 
@@ -162,9 +163,34 @@ def test_undelete_restores_whatever_the_member_accepted(lab, kind):
     before = member.items()
     snapctl("save", file := lab.dir / "backup.db", "--endpoints", member.endpoint)
     delete(member, "app/")
-    undelete(member, "--prefix=app/", "--from", file)
+    assert "--unguarded" in undelete(member, "--prefix=app/", "--from", file, code=1).err
+    assert member.count() == 9
+    undelete(member, "--prefix=app/", "--from", file, "--unguarded")
     assert member.items() == before
     delete(member, "app/")
     member.restart("--max-request-bytes=18000")
-    assert f"too-large {key}" in undelete(member, "--prefix=app/", "--from", file, code=1).out
+    assert f"too-large {key}" in undelete(member, "--prefix=app/", "--from", file, "--unguarded", code=1).out
     assert member.count() == 9
+
+
+@against_etcd()
+def test_an_endpoint_gives_the_same_keys_and_history_as_its_snapshot(lab, kind):
+    member, file = lab.member(kind, *QUICK), lab.dir / "backup.db"
+    snapctl("history", member.endpoint, code=1)
+    revisions = [transact(member, {"app/a": f'{{"n":{n}}}', "app/b": "b", "other": "c"}) for n in range(3)]
+    delete(member, "app/b")
+    for compacted in None, revisions[1], member.put("other"):
+        if compacted:
+            member.ctl("compact", "--physical", compacted)
+        snapctl("save", file, "--endpoints", member.endpoint)
+        for words in ["extract"], ["history", "--changes"]:
+            live, stored = (snapctl(*words, source, "--prefix=app/", "-o", "json").out for source in (member.endpoint, file))
+            assert live == stored
+    assert "was compacted" in snapctl("history", member.endpoint, "app/b", code=1).err
+    assert "endpoint" in snapctl("history", member.data, code=5).err
+    assert "--only" in snapctl("extract", file, "--key=app/a", code=2).err
+
+
+def test_no_advice_reads_a_consumed_pipe():
+    for data in b"text", gzip.compress(b"text"):
+        assert "next: snapctl status --help" in snapctl("status", "-", stdin=data, code=4).err

@@ -21,11 +21,18 @@ bool reports_progress_in_order(const std::string& version) {
          (numbers >= std::vector{3, 4, 31} && numbers < std::vector{3, 5});
 }
 
-/// Collects deletions from a watch until it has passed the revision `found.revision`.
-class DeletionWatch final : public net::ClientStreamHandler {
+struct HistorySearch {
+  KeyRange range;
+  EventSink sink;
+  bool with_puts = false;
+  std::int64_t compacted = 0;  ///< the search starts after this revision
+  std::int64_t revision = 0;   ///< the search ends at this revision
+};
+
+/// Passes on the events of a watch. It does not use the search after wait() has returned.
+class HistoryWatch final : public net::ClientStreamHandler {
  public:
-  DeletionWatch(KeyRange range, Deletions found)
-      : range_(std::move(range)), found_(std::move(found)) {}
+  explicit HistoryWatch(HistorySearch& search) : search_(search) {}
 
   void on_message(SharedBytes message) override {
     const std::lock_guard lock(mutex_);
@@ -43,8 +50,8 @@ class DeletionWatch final : public net::ClientStreamHandler {
   }
 
   /// Waits for the end of the search, and calls `poll` now and then. *Errors:* kOutOfRange if the
-  /// search must start again after `found.compacted`.
-  Result<> wait(const std::function<void()>& poll, Deletions& found) {
+  /// search must start again after HistorySearch::compacted.
+  Result<> wait(const std::function<void()>& poll) {
     constexpr std::chrono::milliseconds kPollInterval(50);
     std::unique_lock lock(mutex_);
     while (!finished_.wait_for(lock, kPollInterval, [&] { return outcome_.has_value(); })) {
@@ -54,15 +61,13 @@ class DeletionWatch final : public net::ClientStreamHandler {
       poll();
       lock.lock();
     }
-    found = std::move(found_);
     return *outcome_;
   }
 
  private:
   void take(const etcdserverpb::WatchResponse& response) {
     if (response.compact_revision() > 0) {
-      found_.keys.clear();
-      found_.compacted = response.compact_revision();
+      search_.compacted = response.compact_revision();
       return finish(fail(Code::kOutOfRange, "the history was compacted"));
     }
     if (response.canceled())
@@ -70,18 +75,17 @@ class DeletionWatch final : public net::ClientStreamHandler {
     std::int64_t passed = response.created() ? 0 : response.header().revision();
     for (const auto& event : response.events()) {
       passed = event.kv().mod_revision();
-      if (event.type() == mvccpb::Event::DELETE) add(event.kv().key(), passed);
+      if (auto sent = pass_on(event); !sent) return finish(std::move(sent));
     }
-    if (passed >= found_.revision && !response.fragment()) finish({});
+    if (passed >= search_.revision && !response.fragment()) finish({});
   }
 
-  void add(const std::string& key, std::int64_t revision) {
-    constexpr std::uint64_t kMaxKeyMemory = 256 << 20;
-    constexpr std::uint64_t kNodeBytes = 80;
-    if (revision > found_.revision || !range_.contains(key)) return;
-    if (found_.keys.insert_or_assign(key, revision).second) bytes_ += key.size() + kNodeBytes;
-    if (bytes_ > kMaxKeyMemory)
-      finish(fail(Code::kFailedPrecondition, "too many keys were deleted"));
+  Result<> pass_on(const mvccpb::Event& event) const {
+    const mvccpb::KeyValue& kv = event.kv();
+    if (kv.mod_revision() > search_.revision || !search_.range.contains(kv.key())) return {};
+    return search_.sink(
+        {kv.key(), kv.create_revision(), kv.mod_revision(), kv.version(), kv.value(), kv.lease()},
+        event.type() == mvccpb::Event::DELETE);
   }
 
   void finish(Result<> outcome) {
@@ -89,30 +93,28 @@ class DeletionWatch final : public net::ClientStreamHandler {
     finished_.notify_all();
   }
 
-  const KeyRange range_;
+  HistorySearch& search_;
   std::mutex mutex_;
   std::condition_variable finished_;
-  Deletions found_;
-  std::uint64_t bytes_ = 0;
   int silent_polls_ = 0;
   std::optional<Result<>> outcome_;
 };
 
 /// Without progress requests, only a watch of all events shows when the history has been sent,
 /// because every revision has an event.
-Result<> watch_deletions(client::Client& member, const KeyRange& range, bool with_progress,
-                         Deletions& found) {
+Result<> watch_history(client::Client& member, bool with_progress, HistorySearch& search) {
   const auto bound = [&](const std::string& key) {
     return key.empty() || !with_progress ? std::string(1, '\0') : key;
   };
   etcdserverpb::WatchRequest request;
   auto& create = *request.mutable_create_request();
-  create.set_key(bound(range.first));
-  create.set_range_end(bound(range.end));
-  create.set_start_revision(found.compacted + 1);
+  create.set_key(bound(search.range.first));
+  create.set_range_end(bound(search.range.end));
+  create.set_start_revision(search.compacted + 1);
   create.set_fragment(true);
-  if (with_progress) create.add_filters(etcdserverpb::WatchCreateRequest::NOPUT);
-  const auto watch = std::make_shared<DeletionWatch>(range, found);
+  if (with_progress && !search.with_puts)
+    create.add_filters(etcdserverpb::WatchCreateRequest::NOPUT);
+  const auto watch = std::make_shared<HistoryWatch>(search);
   net::ClientStream stream = member.open("/etcdserverpb.Watch/Watch", watch);
   stream.send(SharedBytes::copy(request.SerializeAsString()));
   request.mutable_progress_request();
@@ -120,9 +122,32 @@ Result<> watch_deletions(client::Client& member, const KeyRange& range, bool wit
   const auto poll = [&] {
     if (with_progress) stream.send(SharedBytes::copy(request.SerializeAsString()));
   };
-  auto outcome = watch->wait(poll, found);
+  auto outcome = watch->wait(poll);
   stream.cancel();
   return outcome;
+}
+
+/// Calls `on_compaction` each time that the search has to start at a later revision.
+Result<> search_history(client::Client& member, HistorySearch& search,
+                        const std::function<Result<>()>& on_compaction, const char* advice) {
+  TRUSS_ASSIGN(const client::Header now, current_header(member, search.range));
+  // Only recent releases deny this call to users other than root.
+  const auto status = member.status();
+  if (!status && status.error().code != Code::kPermissionDenied) return Unexpected(status.error());
+  const bool with_progress = !status || reports_progress_in_order(status->version);
+  search.revision = now.revision;
+  // Revision 1 is the empty store.
+  while (std::max<std::int64_t>(search.compacted, 1) < search.revision) {
+    const std::int64_t before = search.compacted;
+    auto done = watch_history(member, with_progress, search);
+    if (done) break;
+    if (search.compacted <= before) {
+      done.error().message += advice;
+      return fail("cannot search the history of " + member.endpoint(), done.error());
+    }
+    TRUSS_TRY(on_compaction());
+  }
+  return {};
 }
 
 /// Reads neighboring keys that one revision deleted as one range.
@@ -159,23 +184,49 @@ class KeysBeforeDeletion final : public KeySource {
 
 }  // namespace
 
+Result<std::int64_t> live_history(client::Client& member, const KeyRange& range,
+                                  const EventSink& sink) {
+  bool started = false;
+  const auto send = [&](const schema::KeyValueView& kv, bool deleted) {
+    started = true;
+    return sink(kv, deleted);
+  };
+  HistorySearch search{range, send, true};
+  const auto send_compacted_state = [&]() -> Result<> {
+    if (started)
+      return fail(Code::kFailedPrecondition,
+                  "a compaction interrupted the listing; run the command again");
+    TRUSS_ASSIGN(const auto keys, live_keys(member, range, search.compacted));
+    while (true) {
+      TRUSS_ASSIGN(const auto kv, keys->next());
+      if (!kv) return {};
+      TRUSS_TRY(send(*kv, false));
+    }
+  };
+  TRUSS_TRY(search_history(member, search, send_compacted_state, ""));
+  return search.compacted;
+}
+
 Result<Deletions> find_deletions(client::Client& member, const KeyRange& range) {
-  TRUSS_ASSIGN(const client::Header now, current_header(member, range));
-  // Only recent releases deny this call to users other than root.
-  const auto status = member.status();
-  if (!status && status.error().code != Code::kPermissionDenied) return Unexpected(status.error());
-  const bool with_progress = !status || reports_progress_in_order(status->version);
-  Deletions found{.keys = {}, .revision = now.revision};
-  // Revision 1 is the empty store.
-  while (std::max<std::int64_t>(found.compacted, 1) < found.revision) {
-    const std::int64_t before = found.compacted;
-    auto done = watch_deletions(member, range, with_progress, found);
-    if (done) break;
-    if (found.compacted > before) continue;
-    done.error().message += "; use --rev to name a revision before the deletion";
-    return fail("cannot search the history of " + member.endpoint(), done.error());
-  }
-  return found;
+  constexpr std::uint64_t kMaxKeyMemory = 256 << 20;
+  constexpr std::uint64_t kNodeBytes = 80;
+  std::map<std::string, std::int64_t> keys;
+  std::uint64_t bytes = 0;
+  const auto add = [&](const schema::KeyValueView& kv, bool deleted) -> Result<> {
+    if (deleted && keys.insert_or_assign(std::string(kv.key), kv.mod_revision).second)
+      bytes += kv.key.size() + kNodeBytes;
+    if (bytes <= kMaxKeyMemory) return {};
+    return fail(Code::kFailedPrecondition, "too many keys were deleted");
+  };
+  const auto forget = [&] {
+    keys.clear();
+    bytes = 0;
+    return Result<>();
+  };
+  HistorySearch search{range, add};
+  TRUSS_TRY(
+      search_history(member, search, forget, "; use --rev to name a revision before the deletion"));
+  return Deletions{std::move(keys), search.compacted, search.revision};
 }
 
 std::unique_ptr<KeySource> keys_before(client::Client& member, const Deletions& deletions) {

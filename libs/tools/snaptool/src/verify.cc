@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "index_check.h"
+#include "truss/bolt/live_check.h"
+#include "truss/bolt/meta_pages.h"
 #include "truss/common/coding.h"
 #include "truss/schema/buckets.h"
 #include "truss/schema/membership.h"
@@ -21,10 +23,10 @@ class Verifier {
   Verifier(FileSystem& fs, bool skip_hash_check, const FaultSink& fault, const Progress& progress)
       : fs_(fs), skip_hash_check_(skip_hash_check), fault_(fault), progress_(progress) {}
 
-  Result<Inventory> run(const std::string& path) {
+  Result<Inventory> run(const std::string& path, DbFile::Lock lock = DbFile::Lock::kShared) {
     TRUSS_ASSIGN(const std::string db, db_path_of(fs_, path));
     TRUSS_TRY(trailer(db));
-    auto file = DbFile::open(fs_, db);
+    auto file = DbFile::open(fs_, db, lock);
     if (!file) {
       TRUSS_TRY(judge("pages", file));
       return out_;
@@ -174,10 +176,58 @@ class Verifier {
   absl::flat_hash_set<std::int64_t> leases_;
 };
 
+/// Returns nothing if the member has committed since `watch` began, because pages may have been
+/// reused. Faults are held back until that is known.
+Result<std::optional<Inventory>> verify_one_state(FileSystem& fs, const std::string& db,
+                                                  const bolt::CommitWatch& watch,
+                                                  const FaultSink& fault) {
+  constexpr std::size_t kMaxHeldFaults = 1000;
+  if (watch.moved_on()) return std::nullopt;
+  std::vector<std::pair<std::string, std::string>> held;
+  const FaultSink hold = [&](std::string_view place, const std::string& what) {
+    if (held.size() < kMaxHeldFaults) held.emplace_back(place, what);
+  };
+  const auto found = Verifier(fs, true, hold, {}).run(db, DbFile::Lock::kNone);
+  if (watch.moved_on()) return std::nullopt;
+  TRUSS_TRY(found);
+  for (const auto& [place, what] : held) fault(place, what);
+  return *found;
+}
+
+Result<Inventory> verify_running(FileSystem& fs, const std::string& db, const FaultSink& fault,
+                                 const Progress& progress) {
+  TRUSS_ASSIGN(const auto file, fs.open(db, {}));
+  TRUSS_ASSIGN(const auto watch, bolt::CommitWatch::begin(*file));
+  TRUSS_ASSIGN(const std::uint64_t bytes, file->size());
+  Inventory out{.in_parts = true};
+  const auto report = [&](const std::string& what) {
+    ++out.faults;
+    fault("pages", what);
+  };
+  const auto tree = bolt::check_live(fs, db, report, [&](double done) {
+    if (progress) progress(static_cast<std::uint64_t>(done * static_cast<double>(bytes)), bytes);
+    return Result<>();
+  });
+  if (!tree && tree.error().code != Code::kCorruption) return Unexpected(tree.error());
+  if (!tree) report(tree.error().message);
+  if (out.faults == 0) {
+    TRUSS_ASSIGN(const auto whole, verify_one_state(fs, db, watch, fault));
+    if (whole) out = *whole;
+  }
+  out.running = true;
+  return out;
+}
+
 }  // namespace
 
 Result<Inventory> verify(FileSystem& fs, const std::string& path, bool skip_hash_check,
                          const FaultSink& fault, const Progress& progress) {
+  if (is_members_own(fs, path)) {
+    TRUSS_ASSIGN(const std::string db, db_path_of(fs, path));
+    const auto file = DbFile::open(fs, db);
+    if (!file && file.error().code == Code::kUnavailable)
+      return verify_running(fs, db, fault, progress);
+  }
   return Verifier(fs, skip_hash_check, fault, progress).run(path);
 }
 

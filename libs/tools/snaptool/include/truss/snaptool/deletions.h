@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -8,6 +9,15 @@
 #include "truss/snaptool/key_source.h"
 
 namespace truss::snaptool {
+
+/// Receives a put or a deletion. Calls come one at a time, possibly on the client's thread.
+using EventSink = std::function<Result<>(const schema::KeyValueView& kv, bool deleted)>;
+
+/// Passes on the keys in `range` as they were at the last compaction, in key order, and then every
+/// later change, oldest first. Returns the revision of that compaction, or 0.
+/// *Errors:* as for find_deletions(), also if a compaction overtakes the listing; those of `sink`.
+Result<std::int64_t> live_history(client::Client& member, const KeyRange& range,
+                                  const EventSink& sink);
 
 /// The deletions in a running cluster's history.
 struct Deletions {

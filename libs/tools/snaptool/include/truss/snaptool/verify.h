@@ -22,6 +22,8 @@ struct Inventory {
   std::int64_t revision = 0;
   std::int64_t compact_revision = -1;
   std::uint64_t faults = 0;
+  bool running = false;   ///< a member has the database open
+  bool in_parts = false;  ///< only bolt::check_live() completed, so only `faults` was counted
 };
 
 /// One line for each fault; `place` is `trailer`, `pages`, or a bucket's name.
@@ -31,6 +33,7 @@ using FaultSink = std::function<void(std::string_view place, const std::string& 
 /// `skip_hash_check` or in a member's directory), every page reachable once, every key and value of
 /// every bucket of etcd's decodes and is in canonical form, revisions, versions and leases fit
 /// together, and the key index can be rebuilt. Goes on after a fault wherever there is more to see.
+/// A running member's database is checked in place.
 /// *Errors:* only what keeps it from reading at all: I/O, kNotFound, kUnavailable.
 Result<Inventory> verify(FileSystem& fs, const std::string& path, bool skip_hash_check,
                          const FaultSink& fault, const Progress& progress = {});
