@@ -1,5 +1,6 @@
 #include "database.h"
 #include "truss/bolt/meta_pages.h"
+#include "truss/common/file_writes.h"
 
 namespace truss::bolt {
 namespace {
@@ -55,9 +56,7 @@ Result<std::unique_ptr<File>> create_file(FileSystem& fs, const std::string& pat
   }
   TRUSS_TRY(file->truncate(0));
   TRUSS_TRY(file->pwrite(new_image(page_size), 0));
-  TRUSS_TRY(file->sync());
-  TRUSS_TRY(fs.rename(temporary, path));
-  TRUSS_TRY(fs.sync_dir(parent_path(path)));
+  TRUSS_TRY(commit_file(fs, *file, temporary, path));
   return file;
 }
 

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "truss/common/check.h"
+#include "truss/common/file_writes.h"
 
 namespace truss::snap {
 namespace {
@@ -100,9 +101,7 @@ Result<> ImageWriter::append(ByteView bytes) {
 Result<ImageInfo> ImageWriter::finish() {
   const ImageInfo info{.image_bytes = offset_, .hashed = true, .hash = hasher_.finish()};
   TRUSS_TRY(file_->pwrite({info.hash.data(), info.hash.size()}, offset_));
-  TRUSS_TRY(file_->sync());
-  TRUSS_TRY(fs_->rename(path_ + ".part", path_));
-  TRUSS_TRY(fs_->sync_dir(parent_path(path_)));
+  TRUSS_TRY(commit_file(*fs_, *file_, path_ + ".part", path_));
   return info;
 }
 
