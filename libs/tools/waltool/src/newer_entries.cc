@@ -1,15 +1,51 @@
 #include "truss/waltool/newer_entries.h"
 
+#include "truss/apply/log_request.h"
 #include "truss/datadir/data_dir.h"
+#include "truss/raft/codec.h"
+#include "truss/wal/scan.h"
 #include "truss/wal/sync_record.h"
 #include "truss/waltool/evidence.h"
 
 namespace truss::waltool {
+namespace {
+
+bool may_change_keys(const raft::Entry& entry) {
+  if (entry.type != raft::EntryType::kNormal || entry.data.empty()) return false;
+  const auto request = apply::decode_log_request(entry.data.view());
+  return request && (std::holds_alternative<mvcc::PutRequest>(request->op) ||
+                     std::holds_alternative<mvcc::DeleteRangeRequest>(request->op) ||
+                     std::holds_alternative<mvcc::TxnRequest>(request->op));
+}
+
+/// Only requests that write keys count, because etcd 3.4 does not store the index of other entries.
+std::string warning_of_newer_writes(FileSystem& fs, const std::string& wal_dir,
+                                    raft::Index applied) {
+  auto names = wal::inspect::segments_of(fs, wal_dir);
+  if (!names) return {};
+  while (names->size() > 1 && (*names)[1].first_index <= applied) names->erase(names->begin());
+  raft::Index first;  // of the writes after `applied`, or 0
+  const auto on_record = [&](const wal::inspect::ScannedRecord& scanned) {
+    if (scanned.record.type != wal::RecordType::kEntry) return;
+    const auto entry = raft::decode_entry(scanned.record.data);
+    // An entry replaces the earlier ones from its index on.
+    if (!entry || (first != raft::Index() && entry->index > first)) return;
+    first = entry->index > applied && may_change_keys(*entry) ? entry->index : raft::Index();
+  };
+  (void)wal::inspect::scan(fs, wal_dir, *names, {on_record, [](const wal::inspect::Fault&) {}, {}});
+  if (first == raft::Index()) return {};
+  return "the database lacks the log entries from " + std::to_string(first.value()) +
+         " on, which are only in the member's WAL and may be acknowledged writes";
+}
+
+}  // namespace
 
 std::string warning_of_newer_entries(FileSystem& fs, const std::string& db, std::uint64_t applied) {
   const datadir::DataDir member = datadir::find(fs, db);
+  if (member.db != db) return {};
   // The sync record is older than a foreign database, and may describe another history.
-  if (member.db != db || read_db(fs, db).value_or(schema::Summary()).foreign) return {};
+  if (read_db(fs, db).value_or(schema::Summary()).foreign)
+    return member.wal.empty() ? "" : warning_of_newer_writes(fs, member.wal, raft::Index(applied));
   const auto synced = member.wal.empty() ? std::nullopt : wal::read_sync_record(fs, member.wal);
   if (synced && applied < synced->log.last_index.value()) {
     return "the database lacks the last " +

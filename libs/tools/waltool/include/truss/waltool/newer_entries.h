@@ -8,8 +8,8 @@
 namespace truss::waltool {
 
 /// Returns a warning if the database at `db`, which has applied the entry `applied`, belongs to a
-/// member whose WAL has later entries or cannot be found. Returns an empty string otherwise, and if
-/// etcd has written the WAL.
+/// member whose WAL has later entries or cannot be found. Returns an empty string otherwise.
+/// If etcd has written the database, this function reads the last segments of the WAL.
 std::string warning_of_newer_entries(FileSystem& fs, const std::string& db, std::uint64_t applied);
 
 }  // namespace truss::waltool
