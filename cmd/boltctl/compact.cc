@@ -61,7 +61,7 @@ Result<int> run_compact(Session& session, const CompactWanted& wanted, tool::Con
   TRUSS_TRY(check_numbers(wanted));
   if (wanted.out.dry_run) {
     return with_image(session, console, wanted.file, [&](const Image& image) -> Result<int> {
-      TRUSS_TRY(check_snapshot_hash(session.files, image));
+      TRUSS_TRY(check_size_and_hash(session.files, image));
       show_plan(session, image, wanted, console);
       return tool::kFine;
     });
@@ -71,7 +71,7 @@ Result<int> run_compact(Session& session, const CompactWanted& wanted, tool::Con
   const auto copy = [&](const std::string& path, Replacement& result) -> Result<> {
     TRUSS_ASSIGN(const Image image, Image::open(session.files, path, {}));
     if (!wanted.out.in_place) warn_of_newer_entries(session.files, console, image);
-    TRUSS_TRY(check_snapshot_hash(session.files, image));
+    TRUSS_TRY(check_size_and_hash(session.files, image));
     doubt = doubt_about_state(image);
     if (!doubt.empty() && wanted.out.in_place && wanted.out.discard) {
       return fail(Code::kFailedPrecondition,

@@ -92,7 +92,7 @@ Result<int> convert(Session& session, const FreelistWanted& wanted, tool::Consol
   std::string doubt;
   const auto write = [&](const std::string& path, Replacement& result) -> Result<> {
     TRUSS_ASSIGN(const Image image, Image::open(session.files, path, {}));
-    TRUSS_TRY(check_snapshot_hash(session.files, image));
+    TRUSS_TRY(check_size_and_hash(session.files, image));
     doubt = doubt_about_state(image);
     TRUSS_TRY(copy_file(session.files, path, result.file()));
     if (bolt::freelist_out_of_range(image.meta()))

@@ -9,6 +9,15 @@ Result<> check_snapshot_hash(FileSystem& fs, const Image& image) {
   return snap::verify_image(fs, image.path()).map([](const snap::ImageInfo&) {});
 }
 
+Result<> check_size_and_hash(FileSystem& fs, const Image& image) {
+  const std::uint64_t size = image.file_bytes();
+  if (snap::has_image_hash(size) || snap::has_image_hash(size + snap::kImageHashBytes))
+    return check_snapshot_hash(fs, image);
+  return fail(Code::kCorruption, image.path() +
+                                     ": the file is truncated or has extra bytes: it ends neither "
+                                     "with a complete page nor with a complete SHA-256 hash");
+}
+
 Result<> finish_edited_copy(FileSystem& fs, const Image& source, Edit edit, File& copy,
                             const std::string& path) {
   const bool is_snapshot = snap::has_image_hash(source.file_bytes());
