@@ -55,6 +55,7 @@ Result<snaptool::Saved> run_save(Session& session, const TransferArguments& args
   const auto& tls = options.from.tls;
   TRUSS_TRY(check_destination(session, args, {tls.ca_file, tls.cert_file, tls.key_file}, console));
   options.drop_free_pages = !args.keep_free_pages;
+  options.scratch_file = [&] { return args.place.host(session).scratch_file(); };
   options.before_retry = [&](const Error& why, std::uint64_t left) {
     bar.reset();
     console.err << "snapctl: the transfer was interrupted (" << why.message
@@ -143,8 +144,12 @@ Holder add_transfer_commands(tool::Command& root, Session& session) {
             "make up more than a quarter of the file",
             &args->keep_free_pages)
       .example("Back up the member on this machine:", "snapctl save backup.db")
-      .ignores("--keep-free-pages", "on standard output, which receives the snapshot unchanged",
-               [args] { return args->to_stdout(); })
+      .option("--scratch", "DIR",
+              "directory for the temporary, unencrypted copy in which a snapshot from etcd has its "
+              "free pages erased before it goes to standard output (default: $TMPDIR or /var/tmp)",
+              &args->place.scratch, tool::Hint::kFolder)
+      .ignores("--scratch", "with a snapshot file or --keep-free-pages",
+               [args] { return !args->to_stdout() || args->keep_free_pages; })
       .example("Compress the snapshot while it arrives:", "snapctl save - | gzip >backup.db.gz")
       .example("Back up a remote member, with TLS and a password:",
                "snapctl save backup.db --endpoints https://10.0.0.1:2379 --cacert ca.pem --user "

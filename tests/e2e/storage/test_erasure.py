@@ -1,6 +1,4 @@
 """Deleted keys and values are in no snapshot, and after a defragmentation in no file but the WAL. etcd is the control."""
-import shutil
-
 import pytest
 
 from harness import ETCD, TRUSS, boltctl, snapctl, wait_for
@@ -58,12 +56,12 @@ def test_a_defragmentation_covers_a_running_compaction_and_derived_files(lab):
     member = lab.member(TRUSS, "--compaction-batch-limit=1", "--compaction-sleep-interval=100ms")
     write_marks(member)
     for i in range(48):  # A database below 64 MiB gets no checkpoint.
-        member.ctl("put", f"kept/{i}", stdin=b"k" * 1_450_000)
+        member.ctl("put", f"kept/{i}", "--command-timeout=60s", stdin=b"k" * 1_450_000)
     member.stop()
-    shutil.copy(member.db, member.db.with_name("db.tmp.0"))
+    member.db.with_name("db.tmp.0").write_bytes(MARK)
     member.start()
     wait_for(lambda: marked_files(member.data / "member/checkpoint"), "a checkpoint")
-    shutil.copy(member.db, member.db.with_name(f"{50:016x}.snap.db"))
+    member.db.with_name(f"{50:016x}.snap.db").write_bytes(MARK)
     remove_marks(member, physical=False)
     check_defragmentation_erases(member)
 
@@ -100,6 +98,7 @@ def test_the_tools_copy_no_deleted_data_from_etcd(lab):
     member.ctl("snapshot", "save", raw)
     assert marked_files(raw)
     snapctl("save", out / "saved.db", "--endpoints", member.endpoint)
+    (out / "piped.db").write_bytes(snapctl("save", "-", "--endpoints", member.endpoint).out.encode(errors="surrogateescape"))
     member.stop()
     snapctl("cut", member.data, out / "cut.db")
     boltctl("salvage", member.data, "--to", out / "salvaged.db")
@@ -125,3 +124,25 @@ def test_boltctl_gives_a_corrupt_snapshot_no_new_hash(lab):
     for operation in ["rebuild-freelist"], ["remove-bucket", "--bucket=alarm"]:
         assert "hash is wrong" in boltctl("surgery", *operation, raw, "--to", copy, "--force", code=1).out
         assert "sha256" in snapctl("restore", copy, "--data-dir", lab.dir / "restored", code=4).err
+
+
+def test_boltctl_does_not_hide_a_truncated_or_extended_hash(lab):
+    raw = lab.dir / "raw.db"
+    lab.member(ETCD).ctl("snapshot", "save", raw)
+    for image in raw.read_bytes()[:-7], raw.read_bytes() + b"\n":
+        for command in ["compact"], ["freelist", "convert"]:
+            assert "SHA-256" in boltctl(*command, lab.write("odd.db", image), "--to", lab.dir / "copy.db", code=4).err
+
+
+def test_only_the_erasure_of_a_piped_snapshot_needs_a_scratch_directory(lab):
+    def save(member, *flags, **options):
+        return snapctl("save", "-", "--endpoints", member.endpoint, *flags, env={"TMPDIR": lab.dir / "missing"}, **options)
+
+    member = lab.member(ETCD)
+    failed = save(member, code=3)
+    assert failed.out == "" and "--keep-free-pages" in failed.err
+    save(member, "--keep-free-pages")
+    (lab.dir / "scratch").mkdir()
+    save(member, "--scratch", lab.dir / "scratch")
+    assert list((lab.dir / "scratch").iterdir()) == []
+    save(lab.member(TRUSS, name="truss"))

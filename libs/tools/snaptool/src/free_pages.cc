@@ -48,18 +48,21 @@ Result<snap::ImageInfo> copy_without_free_pages(FileSystem& fs, const std::strin
   return snap::ImageInfo{size, true, hash};
 }
 
-Result<> erase_free_pages(FileSystem& fs, const std::string& path, snap::ImageHash& hash) {
-  TRUSS_ASSIGN(const auto file, fs.open(path, {.write = true}));
-  TRUSS_ASSIGN(const std::string head, bolt::read_head(*file));
+bool may_hold_deleted_data(ByteView head) {
   // Only Truss writes checksums, and it sends zeros in place of free pages.
-  const auto choice = bolt::choose_meta(head, path);
-  if (!choice || choice->meta.root_checksum) return {};
-  const Result<bool> changed = bolt::erase_unused_space(*file, path);
-  if (!changed && changed.error().code != Code::kCorruption) return Unexpected(changed.error());
-  if (!changed.value_or(false)) return {};
-  TRUSS_ASSIGN(const std::uint64_t size, file->size());
-  TRUSS_ASSIGN(hash, snap::write_image_hash(*file, size - snap::kImageHashBytes));
-  return file->sync();
+  const auto choice = bolt::choose_meta(head, "snapshot");
+  return !choice || !choice->meta.root_checksum;
+}
+
+Result<bool> erase_free_pages(File& file, snap::ImageHash& hash) {
+  TRUSS_ASSIGN(const std::string head, bolt::read_head(file));
+  if (!may_hold_deleted_data(head) || !bolt::choose_meta(head, "snapshot")) return false;
+  Result<bool> changed = bolt::erase_unused_space(file, "snapshot");
+  if (!changed && changed.error().code != Code::kCorruption) return changed;
+  if (!changed.value_or(false)) return false;
+  TRUSS_ASSIGN(const std::uint64_t size, file.size());
+  TRUSS_ASSIGN(hash, snap::write_image_hash(file, size - snap::kImageHashBytes));
+  return true;
 }
 
 }  // namespace truss::snaptool

@@ -13,8 +13,12 @@ namespace truss::snaptool {
 Result<snap::ImageInfo> copy_without_free_pages(FileSystem& fs, const std::string& from,
                                                 const std::string& to);
 
-/// Zeroes the free pages of a verified snapshot from etcd, and updates its trailer and `hash`. A
-/// corrupt database stays as it is. Errors: I/O. Durability: the contents are synced on return.
-Result<> erase_free_pages(FileSystem& fs, const std::string& path, snap::ImageHash& hash);
+/// Decides from the first bytes of a member's snapshot whether its free pages must be erased.
+bool may_hold_deleted_data(ByteView head);
+
+/// Zeroes the free pages of a verified snapshot from etcd, and updates its trailer and `hash`.
+/// Returns whether the file has changed. A corrupt database stays as it is.
+/// Errors: I/O. Durability: none.
+Result<bool> erase_free_pages(File& file, snap::ImageHash& hash);
 
 }  // namespace truss::snaptool

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <utility>
 
 #include "free_pages.h"
 #include "image_sink.h"
@@ -74,40 +75,95 @@ Result<Saved> save_once(FileSystem& fs, client::Client& member, const SaveOption
   if (options.drop_free_pages && has_many_free_pages(member, out.image_bytes)) {
     drop_free_pages(fs, part, out);
   }
-  if (options.drop_free_pages) TRUSS_TRY(erase_free_pages(fs, part, out.hash));
+  if (options.drop_free_pages) {
+    TRUSS_ASSIGN(const auto file, fs.open(part, {.write = true}));
+    TRUSS_ASSIGN(const bool erased, erase_free_pages(*file, out.hash));
+    if (erased) TRUSS_TRY(file->sync());
+  }
   TRUSS_TRY(fs.rename(part, options.path));
   TRUSS_TRY(fs.sync_dir(parent_path(options.path)));
   return out;
 }
 
-Result<Saved> stream_once(client::Client& member, const ByteSink& sink, const Progress& progress) {
+/// Passes a snapshot on to a sink, either as it arrives or after its free pages have been erased.
+class SnapshotRelay {
+ public:
+  SnapshotRelay(const SaveOptions& options, const ByteSink& sink)
+      : options_(options), sink_(sink) {}
+
+  std::uint64_t received() const { return received_; }
+
+  Result<> append(ByteView bytes) {
+    const std::uint64_t offset = std::exchange(received_, received_ + bytes.size());
+    if (offset == 0 && options_.drop_free_pages && may_hold_deleted_data(bytes)) {
+      TRUSS_ASSIGN(scratch_, options_.scratch_file().map_error(explain));
+    }
+    return scratch_ ? scratch_->pwrite(bytes, offset).map_error(explain) : forward(bytes);
+  }
+
+  /// `hash` is the verified trailer. It is updated if the snapshot changes.
+  Result<> finish(snap::ImageHash& hash) {
+    if (scratch_) {
+      TRUSS_TRY(erase_free_pages(*scratch_, hash).map_error(explain));
+      std::string chunk(1 << 20, '\0');
+      for (std::uint64_t offset = 0; offset < received_; offset += chunk.size()) {
+        TRUSS_ASSIGN(const std::size_t got, scratch_->pread(chunk, offset));
+        TRUSS_TRY(forward({chunk.data(), got}));
+      }
+    }
+    return sink_(held_);
+  }
+
+ private:
+  static Error explain(Error error) {
+    error.message +=
+        "; erasing the snapshot's free pages needs a temporary copy, so choose another --scratch "
+        "directory, or pass --keep-free-pages to keep their deleted data";
+    return error;
+  }
+
+  Result<> forward(ByteView bytes) {
+    held_ += bytes;
+    // One more byte is held back, so that an unverified image does not pass as a database file.
+    const std::size_t ready = held_.size() - std::min(held_.size(), snap::kImageHashBytes + 1);
+    TRUSS_TRY(sink_(ByteView(held_).substr(0, ready)));
+    held_.erase(0, ready);
+    return {};
+  }
+
+  const SaveOptions& options_;
+  const ByteSink& sink_;
+  std::unique_ptr<File> scratch_;
+  std::uint64_t received_ = 0;
+  std::string held_;
+};
+
+Result<Saved> stream_once(client::Client& member, const SaveOptions& options, const ByteSink& sink,
+                          const Progress& progress) {
   Saved out;
   out.from = member.endpoint();
   TrailingHasher hasher(snap::kImageHashBytes);
-  std::string held;
+  SnapshotRelay relay(options, sink);
   const auto forward = [&](const client::Client::SnapshotPiece& piece) -> Result<> {
     if (out.version.empty()) out.version = piece.version;
     hasher.update(piece.bytes);
-    held += piece.bytes;
-    // One more byte is held back, so that an unverified image does not pass as a database file.
-    const std::size_t ready = held.size() - std::min(held.size(), snap::kImageHashBytes + 1);
-    TRUSS_TRY(sink(ByteView(held).substr(0, ready)));
-    held.erase(0, ready);
-    out.image_bytes += piece.bytes.size();
-    if (progress) progress(out.image_bytes, out.image_bytes + piece.remaining_bytes);
+    TRUSS_TRY(relay.append(piece.bytes));
+    if (progress) progress(relay.received(), relay.received() + piece.remaining_bytes);
     return {};
   };
   TRUSS_TRY(member.snapshot(forward));
-  TRUSS_ASSIGN(out.hash, compare(hasher, out.image_bytes, out.from));
-  TRUSS_TRY(sink(held));
-  out.image_bytes -= snap::kImageHashBytes;
+  TRUSS_ASSIGN(out.hash, compare(hasher, relay.received(), out.from));
+  TRUSS_TRY(relay.finish(out.hash));
+  out.image_bytes = relay.received() - snap::kImageHashBytes;
   return out;
 }
 
-/// What another try may help against: the member went away, or the stream broke.
+/// What another try may help against: the member went away, the stream broke, or the member found
+/// a corrupt page, which it then repairs.
 bool passing(const Error& error) {
   return error.code == Code::kUnavailable || error.code == Code::kInternal ||
-         error.code == Code::kDeadlineExceeded || error.code == Code::kCorruption;
+         error.code == Code::kDeadlineExceeded || error.code == Code::kCorruption ||
+         error.code == Code::kDataLoss;
 }
 
 }  // namespace
@@ -142,7 +198,7 @@ Result<Saved> save_to_stream(FileSystem& fs, Clock& clock, const SaveOptions& op
   };
   for (std::uint64_t broken = 0;; ++broken) {
     TRUSS_ASSIGN(const auto member, connect(fs, clock, options.from));
-    auto saved = stream_once(*member, tracked, progress);
+    auto saved = stream_once(*member, options, tracked, progress);
     if (saved) saved->broken = broken;
     if (!saved && started) return fail("the snapshot is incomplete", saved.error());
     if (saved || broken == options.retries || !passing(saved.error())) return saved;

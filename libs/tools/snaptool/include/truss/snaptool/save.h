@@ -20,6 +20,8 @@ struct SaveOptions {
   /// Write the db anew if a quarter of it, and a MiB, is free pages. Where that fails, as for lack
   /// of room, the snapshot stays as it came.
   bool drop_free_pages = false;
+  /// Creates an unnamed temporary file. save_to_stream() requires it for `drop_free_pages`.
+  std::function<Result<std::unique_ptr<File>>()> scratch_file = {};
 };
 
 struct Saved {
@@ -41,9 +43,10 @@ struct Saved {
 Result<Saved> save(FileSystem& fs, Clock& clock, const SaveOptions& options,
                    const Progress& progress = {});
 
-/// Passes a member's snapshot to `sink` as it arrives, and writes no file. The trailer is passed on
+/// Passes a member's snapshot to `sink`. With `drop_free_pages`, a snapshot from etcd goes through
+/// a scratch file, because only the whole tree shows which pages are free. The trailer is passed on
 /// only after it has been verified. A transfer is retried only if `sink` has received nothing yet.
-/// `sink` runs on the connection's thread. *Errors:* as for save(), and those of `sink`.
+/// `sink` may run on the connection's thread. *Errors:* as for save(), and those of `sink`.
 Result<Saved> save_to_stream(FileSystem& fs, Clock& clock, const SaveOptions& options,
                              const ByteSink& sink, const Progress& progress = {});
 
