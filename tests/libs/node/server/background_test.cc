@@ -141,9 +141,19 @@ TEST_CASE("the WAL is not purged while it may have the only good copy of a recor
     lab.write(120);
     lab.world.run_for(2min);
     CHECK(exists(lab.disk, lab.kOldest));
-    const std::string db = "/data/member/snap/db", bytes = read_file(lab.disk, db).value();
-    for (std::size_t at = 0; (at = bytes.find("corruption", at + 1)) != std::string::npos;)
-      REQUIRE(lab.disk.open(db, {.write = true}).value()->pwrite("vvvvvvvvvv", at));
+    const std::string db = "/data/member/snap/db";
+    const auto undo_corruption = [&] {
+      const std::string bytes = read_file(lab.disk, db).value();
+      for (std::size_t at = 0; (at = bytes.find("corruption", at + 1)) != std::string::npos;)
+        REQUIRE(lab.disk.open(db, {.write = true}).value()->pwrite("vvvvvvvvvv", at));
+    };
+    // A second report arrives during the repair, and is outdated by then.
+    const auto snapshot = (*lab.server)->maintenance().open_snapshot().value();
+    undo_corruption();
+    lab.corrupt(db, 50);
+    std::string image(snapshot->size_bytes(), '\0');
+    CHECK_FALSE(snapshot->read_at(0, image));
+    undo_corruption();
   }
   SUBCASE("a growing WAL forces the verification") {
     lab.config.scrub_bytes_per_second = 0;

@@ -45,7 +45,8 @@ void OnlineRepair::note(const bolt::Corruption& corruption) {
   const bool known = std::ranges::count(corrupt_, corruption.page, &bolt::Corruption::page) > 0;
   if (known || corrupt_.size() >= kMaxNotedPages) return;
   if (!persists(corruption)) {
-    if (corrupt_.empty()) p_.backend.dismiss_corruption(corruption.page);
+    if (corrupt_.empty()) return p_.backend.dismiss_corruption(corruption.page);
+    if (unconfirmed_.size() < kMaxNotedPages) unconfirmed_.insert(corruption.page);
     return;
   }
   corrupt_.push_back(corruption);
@@ -78,7 +79,6 @@ void OnlineRepair::attempt() {
   if (member_.stopping) return;
   // A snapshot from the leader, a write or a compaction may have replaced the corrupt pages.
   if (std::ranges::none_of(corrupt_, [this](const auto& page) { return persists(page); })) {
-    for (const bolt::Corruption& gone : corrupt_) p_.backend.dismiss_corruption(gone.page);
     return finish();
   }
   if (!member_.config.auto_repair) return retry("");
@@ -170,6 +170,10 @@ void OnlineRepair::retry(const std::string& why) {
 
 void OnlineRepair::finish() {
   TRUSS_CHECK(executor_.is_current());
+  // Any report that remained would keep the WAL from being purged.
+  for (const bolt::Corruption& gone : corrupt_) p_.backend.dismiss_corruption(gone.page);
+  for (const std::uint64_t page : unconfirmed_) p_.backend.dismiss_corruption(page);
+  unconfirmed_.clear();
   corrupt_.clear();
   attempts_ = futile_attempts_ = 0;
   last_failure_.clear();

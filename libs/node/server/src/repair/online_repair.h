@@ -2,6 +2,7 @@
 
 #include <functional>
 #include <optional>
+#include <set>
 
 #include "members/this_member.h"
 #include "truss/recovery/corrupt_pages.h"
@@ -54,6 +55,7 @@ class OnlineRepair {
   Executor& executor_;
   Quarantine quarantine_;
   std::vector<bolt::Corruption> corrupt_;  ///< not empty while a repair is due
+  std::set<std::uint64_t> unconfirmed_;    ///< other pages that were reported meanwhile
   int attempts_ = 0;
   int futile_attempts_ = 0;
   std::string last_failure_;
