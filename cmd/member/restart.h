@@ -9,7 +9,8 @@
 namespace truss::member {
 
 /// Runs the program again in this process, with the command line `words`. Nothing is committed or
-/// closed, as in a crash. Returns if that fails, or has happened three times. Thread: any.
+/// closed, as in a crash. Returns if that fails, or has happened three times in the last hour.
+/// Thread: any.
 void restart_process(std::vector<std::string> words, std::string_view why, Logger& logger);
 
 }  // namespace truss::member
