@@ -143,7 +143,7 @@ std::optional<OtherFile> by_contents(File& file, ByteView head, const std::strin
       list_neighbours(path)};
 }
 
-std::optional<OtherFile> identify_file(FileSystem& fs, const std::string& path) {
+std::optional<OtherFile> recognize_file(FileSystem& fs, const std::string& path) {
   const auto file = fs.open(path, {});
   if (!file) return std::nullopt;
   std::string head(std::min((*file)->size().value_or(kChunkBytes), kChunkBytes), '\0');
@@ -161,7 +161,7 @@ std::optional<OtherFile> identify_file(FileSystem& fs, const std::string& path) 
 }  // namespace
 
 std::optional<OtherFile> other_file(FileSystem& fs, const std::string& path) {
-  auto other = identify_file(fs, path);
+  auto other = recognize_file(fs, path);
   // No other command can read a pipe that this one has consumed.
   if (other && names_piped_input(path)) other->next = typed().help;
   return other;
