@@ -192,3 +192,9 @@ def test_a_wiped_member_is_not_restored_beside_its_cluster(lab):
     (member.data / "member/lost-data").touch()
     fsck = walctl("fsck", member.data, code=13)
     assert not next_command(fsck) and "replace this member" in fsck.out
+
+
+def test_no_advice_reads_a_pipe_again(lab):
+    member = stopped_with_keys(lab, 60)
+    flip_every_copy(member.db, b"value 55")
+    assert "save the input as a file" in snapctl("verify", "-", "--skip-hash-check", stdin=member.db.read_bytes(), code=1).output

@@ -76,6 +76,9 @@ class Adviser {
         return salvage();
       case Finding::kCorruptFreelist:
         return command_line({"boltctl", "surgery", "abandon-freelist", s_.db, "--to", s_.salvaged});
+      case Finding::kCorruptPipe:
+        note("save the input as a file, and run `boltctl salvage FILE --to NEW-FILE`");
+        return "boltctl salvage --help";
       case Finding::kUnsalvageable:
         if (has_peers() && s_.has_wal) return walctl({"fsck"});
         restore_backup();

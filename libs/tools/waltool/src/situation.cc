@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "truss/tool/next.h"
+#include "truss/tool/piped_input.h"
 #include "truss/waltool/repair.h"
 
 namespace truss::waltool {
@@ -129,6 +130,7 @@ Situation situation_of(FileSystem& fs, const GivenPaths& given, Finding finding,
   s.file = as_operand(salvaged);
   if (finding == Finding::kUnjudged) return s;
   if (finding == Finding::kCorruptFile || finding == Finding::kCorruptFreelist) {
+    if (tool::names_piped_input(given.path)) s.finding = Finding::kCorruptPipe;
     // A member that keeps its WAL elsewhere can repair its database too; walctl asks for the path.
     if (s.has_wal || s.ran_truss) s.finding = Finding::kUnjudged;
     return s;

@@ -22,6 +22,7 @@ enum class Finding : std::uint8_t {
   kMissingWal,
   kCorruptFile,      ///< a database or a snapshot that belongs to no member
   kCorruptFreelist,  ///< the same, if nothing else is wrong
+  kCorruptPipe,      ///< the same, if no command can read the input again
   kUnsalvageable,
   kSalvaged,
   kDiscarded,  ///< `walctl repair --discard-lost` has run
