@@ -95,14 +95,14 @@ def test_a_member_that_cannot_start_exits_with_the_reason(lab, kind):
 
 def test_a_compaction_that_exceeds_the_reserve_is_reported_and_resumes(lab):
     volume = Volume(lab, "xfs reflink")
-    member = load(lab.member(TRUSS, "--disk-reserve-bytes=1000000", data=volume.data), 80)
+    member = load(lab.member(TRUSS, "--disk-reserve-bytes=1000000", "--enable-ui", data=volume.data), 80)
     member.restart()
     volume.share()
     volume.fill()
     drop(member, 0, physical=False)
     member.wait_for_log(WAITING)
     assert member.count() == 6000
-    assert WAITING in member.http("/health").text
+    wait_for(lambda: WAITING in member.http("/ui").text, "the status page to report the write")
     volume.free()
     member.wait_for_log("was waiting for disk space has finished")
     drop(member, 1)
