@@ -37,6 +37,18 @@ def test_deletions_by_lease_and_by_range(lab):
                                      ("delete-range", again + 1)]
 
 
+def test_a_rejected_put_of_the_same_value_has_no_revision(lab):
+    member = lab.member(TRUSS, *QUICK)
+    first = member.put("key", "same")
+    member.put("other", "value")
+    member.call("maintenance/alarm", action="ACTIVATE", memberID="1", alarm="NOSPACE")
+    assert member.http("/v3/kv/put", {"key": b"key", "value": b"same"}).status != 200
+    member.call("maintenance/alarm", action="DEACTIVATE", memberID="1", alarm="NOSPACE")
+    last = member.put("key", "same")
+    member.stop()
+    assert events(member, "key") == [("put", first), ("put", None), ("put", last)]
+
+
 def test_a_transaction_that_deleted_the_key_shows_no_value(lab):
     member = lab.member(TRUSS, *QUICK)
     revision = member.put("key", "value")

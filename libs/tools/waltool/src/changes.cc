@@ -4,7 +4,6 @@
 #include <variant>
 
 #include "request.h"
-#include "truss/common/crc32c.h"
 #include "truss/raft/codec.h"
 #include "truss/schema/key_value.h"
 #include "truss/schema/meta.h"
@@ -14,49 +13,28 @@
 namespace truss::waltool {
 namespace {
 
-bool cannot_fail(const mvcc::PutRequest& put) {
-  return put.lease == mvcc::kNoLease && !put.ignore_value && !put.ignore_lease;
-}
+using history::Step;
 
-bool only_plain_puts(const std::vector<mvcc::RequestOp>& branch) {
-  return !branch.empty() && std::ranges::all_of(branch, [](const mvcc::RequestOp& op) {
-    const auto* put = std::get_if<mvcc::PutRequest>(&op.op);
-    return put != nullptr && cannot_fail(*put);
-  });
-}
-
-std::optional<LoggedChange::Guard> guard_of(const mvcc::TxnRequest& txn) {
-  if (txn.compare.size() != 1 || !only_plain_puts(txn.success)) return std::nullopt;
-  const mvcc::Compare& c = txn.compare.front();
-  const bool absent = c.number == 0 && (c.target == mvcc::CompareTarget::kVersion ||
-                                        c.target == mvcc::CompareTarget::kCreate);
-  if (c.result != mvcc::CompareResult::kEqual || !c.range_end.empty() ||
-      (c.target != mvcc::CompareTarget::kMod && !absent))
+std::optional<LoggedChange::Guard> guard_of(const history::Request& request) {
+  const Step& first = request.steps.front();
+  if (request.may_fail || first.end != nullptr || !first.on_success) return std::nullopt;
+  if (first.kind == Step::Kind::kDelete)
+    return LoggedChange::Guard{first.key->first, LoggedChange::Guard::kAny};
+  if (!request.conditional() || request.steps[1].kind != Step::Kind::kPut ||
+      !request.steps[1].on_success || first.result != mvcc::CompareResult::kEqual)
     return std::nullopt;
-  return LoggedChange::Guard{std::string(c.key), c.number};
+  const bool absent = first.number == 0 && (first.target == mvcc::CompareTarget::kVersion ||
+                                            first.target == mvcc::CompareTarget::kCreate);
+  if (first.target != mvcc::CompareTarget::kMod && !absent) return std::nullopt;
+  return LoggedChange::Guard{first.key->first, first.number};
 }
 
-struct AddWrites {
-  LoggedChange& to;
-  void operator()(const mvcc::PutRequest& put) const {
-    to.puts.push_back(
-        {std::string(put.key), put.ignore_value ? std::nullopt : std::optional(crc32c(put.value))});
-  }
-  void operator()(const mvcc::DeleteRangeRequest& range) const {
-    to.deletes.emplace_back(range.key, range.range_end);
-  }
-  void operator()(const mvcc::TxnRequest& txn) const {
-    to.conditional |= !txn.compare.empty();
-    for (const auto* branch : {&txn.success, &txn.failure})
-      for (const mvcc::RequestOp& op : *branch) std::visit(*this, op.op);
-  }
-  void operator()(const apply::LeaseRevokeRequest&) const { to.revokes = true; }
-  void operator()(const apply::AlarmRequest& alarm) const {
-    to.sets_rules = alarm.action != apply::AlarmAction::kGet;
-  }
-  void operator()(const auth::Request&) const { to.sets_rules = true; }
-  void operator()(const auto&) const {}
-};
+/// Whether the request changes alarms, users or roles.
+bool sets_rules(const LoggedRequest& op) {
+  const auto* alarm = std::get_if<apply::AlarmRequest>(&op);
+  return alarm != nullptr ? alarm->action != apply::AlarmAction::kGet
+                          : std::holds_alternative<auth::Request>(op);
+}
 
 Result<bool> may_refuse_puts(bolt::Tx& tx) {
   TRUSS_ASSIGN(const bool auth, schema::read_auth_enabled(tx));
@@ -69,7 +47,7 @@ Result<bool> may_refuse_puts(bolt::Tx& tx) {
 Result<StoredWrite> stored_write(const bolt::KeyValue& record) {
   TRUSS_ASSIGN(const auto at, schema::decode_revision(record.key));
   TRUSS_ASSIGN(const auto kv, schema::decode_key_value(record.value));
-  return StoredWrite{std::string(kv.key), crc32c(kv.value), at.tombstone, kv.lease != 0,
+  return StoredWrite{std::string(kv.key), history::digest_of(kv.value), at.tombstone,
                      at.revision.main};
 }
 
@@ -83,32 +61,13 @@ Result<std::optional<StoredWrite>> first_write_of(const bolt::Bucket& keys, std:
 
 bool LoggedChange::may_have_made(const StoredWrite& write) const {
   if (discarded) return true;
-  if (!write.tombstone) {
-    return std::ranges::any_of(puts, [&](const Put& put) {
-      return put.value_sum.value_or(write.value_sum) == write.value_sum && put.key == write.key;
-    });
-  }
-  return revokes || std::ranges::any_of(deletes, [&](const auto& range) {
-           if (range.second.empty()) return write.key == range.first;
-           return write.key >= range.first &&
-                  (range.second == ByteView("\0", 1) || write.key < range.second);
-         });
-}
-
-LoggedChange logged_change(const LogEntry& entry) {
-  LoggedChange out{entry.index};
-  if (entry.type != raft::EntryType::kNormal) return out;
-  const LoggedRequest request = decode_request(entry.data);
-  std::visit(AddWrites{out}, request);
-  if (const auto* put = std::get_if<mvcc::PutRequest>(&request)) out.sure = cannot_fail(*put);
-  if (const auto* one = std::get_if<mvcc::DeleteRangeRequest>(&request);
-      one && one->range_end.empty())
-    out.guard = LoggedChange::Guard{std::string(one->key), LoggedChange::Guard::kAny};
-  if (const auto* txn = std::get_if<mvcc::TxnRequest>(&request)) {
-    out.sure = txn->compare.empty() && only_plain_puts(txn->success);
-    out.guard = guard_of(*txn);
-  }
-  return out;
+  return std::ranges::any_of(request.steps, [&](const Step& step) {
+    if (write.tombstone)
+      return step.kind == Step::Kind::kRevoke ||
+             (step.kind == Step::Kind::kDelete && step.covers(write.key));
+    return step.kind == Step::Kind::kPut && (step.keeps_value || step.digest == write.digest) &&
+           step.covers(write.key);
+  });
 }
 
 Result<LoggedChanges> read_changes(FileSystem& fs, const DataDir& dir, bolt::Tx& tx,
@@ -131,9 +90,12 @@ Result<LoggedChanges> read_changes(FileSystem& fs, const DataDir& dir, bolt::Tx&
       out.changes.insert(out.changes.end(), kMaxDiscarded,
                          {.index = entry.index, .discarded = true});
     }
-    LoggedChange change = logged_change(entry);
-    if (change.sets_rules) last_rules = std::max(last_rules, entry.index);
-    if (change.writes() && entry.index <= through) out.changes.push_back(std::move(change));
+    if (entry.type != raft::EntryType::kNormal) return true;
+    const LoggedRequest op = decode_request(entry.data);
+    if (sets_rules(op)) last_rules = std::max(last_rules, entry.index);
+    const history::Request request = history::steps_of(op, out.keys);
+    if (request.may_write() && entry.index <= through)
+      out.changes.push_back({entry.index, request, guard_of(request), request.always_writes()});
     return true;
   });
   if (!read) return LoggedChanges{after, after};

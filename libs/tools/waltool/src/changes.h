@@ -3,9 +3,9 @@
 #include <cstdint>
 #include <optional>
 #include <string>
-#include <utility>
 #include <vector>
 
+#include "history/history.h"
 #include "truss/bolt/bolt.h"
 #include "truss/waltool/entries.h"
 
@@ -17,9 +17,8 @@ namespace truss::waltool {
 /// A record in the database's `key` bucket.
 struct StoredWrite {
   std::string key;
-  std::uint32_t value_sum = 0;
+  std::uint64_t digest = 0;
   bool tombstone = false;
-  bool leased = false;
   std::int64_t revision = 0;
 };
 /// Decodes a record of the `key` bucket. *Errors:* kCorruption.
@@ -29,11 +28,6 @@ Result<std::optional<StoredWrite>> first_write_of(const bolt::Bucket& keys, std:
 
 /// The changes to keys that a WAL entry may have made.
 struct LoggedChange {
-  struct Put {
-    std::string key;
-    std::optional<std::uint32_t>
-        value_sum;  ///< CRC of the value; nullopt if the put keeps the value
-  };
   /// The condition under which the entry changes a key. Two kinds of entry have a guard: a
   /// transaction that puts if a key has a given mod revision (as Kubernetes does), and the delete
   /// of a single key.
@@ -48,25 +42,20 @@ struct LoggedChange {
   };
 
   raft::Index index;
-  std::vector<Put> puts{};                                     ///< from all transaction branches
-  std::vector<std::pair<std::string, std::string>> deletes{};  ///< key and range end
+  history::Request request{};
   std::optional<Guard> guard{};
-  bool conditional = false;  ///< the entry is a transaction with comparisons
-  bool sure = false;         ///< the entry creates a revision, unless an alarm or auth rejects it
-  bool revokes = false;      ///< the entry revokes a lease, so it may delete any key
-  bool sets_rules = false;   ///< the entry changes alarms, users or roles
-  bool discarded = false;    ///< the entry is no longer in the WAL, so it may have written anything
+  bool sure = false;       ///< the entry creates a revision, unless an alarm or auth rejects it
+  bool discarded = false;  ///< the entry is no longer in the WAL, so it may have written anything
 
-  bool writes() const { return !puts.empty() || !deletes.empty() || revokes; }
   bool may_have_made(const StoredWrite& write) const;
 };
-LoggedChange logged_change(const LogEntry& entry);
 
 /// The changes made by the contiguous WAL entries with indexes in (after, through].
 struct LoggedChanges {
   raft::Index after;
   raft::Index through;
   std::vector<LoggedChange> changes{};  ///< one for each entry that writes keys
+  history::Keys keys{};                 ///< the changes point into this
 };
 
 /// Reads the available entries in (after, through], beginning at the segment that holds entry

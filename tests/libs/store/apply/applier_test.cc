@@ -40,6 +40,21 @@ TEST_CASE("applier: a put over the quota is applied and reported; the alarm bloc
   CHECK(lone.apply(mvcc::DeleteRangeRequest{.key = "a"}).value().revision == 3);
 }
 
+TEST_CASE("applier: a CORRUPT alarm rejects every change until it is disarmed") {
+  LoneApplier lone(CompatLevel::k36);
+  const AlarmMember alarm{raft::NodeId(1), AlarmType::kCorrupt};
+  const mvcc::PutRequest put{.key = "a"};
+  REQUIRE(lone.apply(put));
+  REQUIRE(lone.apply(AlarmRequest{AlarmAction::kActivate, alarm}));
+  CHECK(lone.apply(put).error() == rejections::corrupt());
+  CHECK(lone.apply(mvcc::DeleteRangeRequest{.key = "a"}).error() == rejections::corrupt());
+  CHECK(lone.apply(mvcc::TxnRequest{{}, {mvcc::RequestOp{put}}, {}}).error() ==
+        rejections::corrupt());
+  CHECK(lone.data.store->current_revision() == 2);
+  REQUIRE(lone.apply(AlarmRequest{AlarmAction::kDeactivate, alarm}));
+  CHECK(lone.apply(put).value().revision == 3);
+}
+
 TEST_CASE(
     "applier: a refused range stops its txn if it is nested, and at the top level from 3.7 on") {
   const mvcc::RequestOp put{mvcc::PutRequest{.key = "a"}};

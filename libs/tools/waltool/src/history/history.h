@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "request.h"
 #include "truss/mvcc/requests.h"
 #include "truss/waltool/entries.h"
 #include "truss/waltool/evidence.h"
@@ -21,6 +22,7 @@ namespace truss::waltool::history {
 /// The name of a key, and the positions of its records in History::records. Equal keys have the
 /// same address.
 using Key = std::pair<const std::string, absl::InlinedVector<std::size_t, 2>>;
+using Keys = absl::node_hash_map<std::string, Key::second_type>;
 
 /// Returns the size and the checksum of a value.
 std::uint64_t digest_of(ByteView value);
@@ -53,10 +55,15 @@ struct Request {
   bool futile =
       false;  ///< it repeats the compare-and-swap of the previous entry, so it cannot write
 
+  bool may_write() const { return !steps.empty() && steps.back().kind != Step::Kind::kCompare; }
   bool conditional() const { return steps.front().kind == Step::Kind::kCompare; }
   /// Whether it has created a revision, whatever the keys were.
   bool always_writes() const;
 };
+
+/// Describes a request as if there were no alarm, no authentication and no known lease. The steps
+/// point into `keys`.
+Request steps_of(const LoggedRequest& op, Keys& keys);
 
 /// A record of the bucket `key`.
 struct Record {
@@ -85,7 +92,7 @@ struct History {
   /// The records that the requests may have created or read, in the order of their revisions.
   std::vector<Record> records;
   std::uint64_t values = 0;  ///< the number of puts in the database, including those left out
-  absl::node_hash_map<std::string, Key::second_type> keys;
+  Keys keys;
 
   /// Each request creates at most one revision, so none of them has created this one or older ones.
   std::int64_t horizon() const { return revision - static_cast<std::int64_t>(requests.size()); }

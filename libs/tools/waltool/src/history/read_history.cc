@@ -43,15 +43,13 @@ struct Obstacles {
 
 /// Lists the steps of an operation.
 struct StepCollector {
-  History& past;
+  Keys& keys;
   const Obstacles& obstacles;
   Request& out;
   int depth = 0;
   bool on_success = true;
 
-  const Key* intern(ByteView name) const {
-    return &*past.keys.try_emplace(std::string(name)).first;
-  }
+  const Key* intern(ByteView name) const { return &*keys.try_emplace(std::string(name)).first; }
   void add(Step step, ByteView key, ByteView end = {}) const {
     step.on_success = on_success;
     step.nested = depth > 1;
@@ -89,7 +87,7 @@ struct StepCollector {
           c.key, c.range_end);
     }
     for (const bool success : {true, false}) {
-      const StepCollector branch{past, obstacles, out, depth + 1, depth > 0 ? on_success : success};
+      const StepCollector branch{keys, obstacles, out, depth + 1, depth > 0 ? on_success : success};
       for (const mvcc::RequestOp& op : success ? txn.success : txn.failure)
         std::visit(branch, op.op);
     }
@@ -196,9 +194,9 @@ class HistoryReader {
     if (!logged) return;
     Request request{.index = entry.index, .under_alarm = !obstacles_.alarms.empty()};
     request.may_fail = request.under_alarm || obstacles_.auth || entry.index <= doubtful_through_;
-    std::visit(StepCollector{past_, obstacles_, request}, logged->op);
+    std::visit(StepCollector{past_.keys, obstacles_, request}, logged->op);
     std::visit([&](const auto& op) { obstacles_.advance(op); }, logged->op);
-    if (request.steps.empty() || request.steps.back().kind == Step::Kind::kCompare) return;
+    if (!request.may_write()) return;
     if (!past_.requests.empty() && !obstacles_.auth && is_compare_and_swap(request)) {
       const Request& previous = past_.requests.back();
       request.futile = previous.index + 1 == entry.index && previous.steps == request.steps &&
@@ -237,6 +235,12 @@ class HistoryReader {
 };
 
 }  // namespace
+
+Request steps_of(const LoggedRequest& op, Keys& keys) {
+  Request request;
+  std::visit(StepCollector{keys, Obstacles(), request}, op);
+  return request;
+}
 
 Result<History> read_history(FileSystem& fs, const DataDir& dir, const Evidence& evidence) {
   return HistoryReader(fs, dir).read(evidence);

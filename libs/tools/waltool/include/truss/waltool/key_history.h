@@ -24,11 +24,10 @@ struct KeyEvent {
 };
 
 /// Returns the entries that `filter` accepts and the revocations of the key's leases, in order,
-/// each with the revision of `key` that it created. The result and all revocations are held in
-/// memory. Reads the WAL once. If the WAL has no revocation, it reads only the database records
-/// that are at least as new as the first accepted entry. \param progress  called with the number of
-/// WAL bytes read so far *Errors:* those of each_entry(). If the database is unreadable, the
-/// revisions are left at 0.
+/// each with the revision of `key` that it created. The result, all revocations and the keys of the
+/// WAL's writes are held in memory. If the database is unreadable, the revisions are left at 0.
+/// *Errors:* those of each_entry().
+/// \param progress  called with the number of WAL bytes read so far
 Result<std::vector<KeyEvent>> key_history(FileSystem& fs, const DataDir& dir, ByteView key,
                                           const std::function<bool(const LogEntry&)>& filter,
                                           const std::function<void(std::uint64_t)>& progress = {},
