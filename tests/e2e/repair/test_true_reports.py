@@ -222,7 +222,8 @@ def test_a_failed_write_of_an_older_key_is_no_alarm(lab):
                 success=[{"request_put": {"key": b"old", "value": b"other"}}])
     member.put("new", "value")
     member.stop()
-    assert "1 of its values could not be compared" in walctl("fsck", member.data).out
+    report = walctl("fsck", member.data).out
+    assert "1 of its values could not be compared" in report and "at or before revision 2 may" in report and "user or role" in report
     assert "does not go back" in walctl("log", "--from", 2, member.data, code=2).err
 
 
@@ -236,3 +237,59 @@ def test_a_wrong_snapshot_hash_stays_visible(lab):
     assert (report["hash"], report["whole"], report["affectedKeysUnknown"]) == ("wrong", False, True)
     os.truncate(backup, backup.stat().st_size - 1)
     assert "unknown, because" in boltctl("salvage", backup, "--to", lab.dir / "truncated", code=1).out
+    assert "has no hash" in boltctl("compact", backup, "--to", lab.dir / "compacted").out
+
+
+def test_wrong_metadata_of_a_record_is_found_and_rebuilt(lab):
+    member = lab.member(ETCD, *QUICK)
+    member.call("lease/grant", ID="7", TTL="3600")
+    member.put("key", "a")
+    member.put("key", "b", lease=7)
+    member.stop()
+    os.truncate(member.wal_files[-1], 256 << 10)
+    intact, expected = member.db.read_bytes(), snapctl("extract", member.data, "-o", "json").out
+    record = b"key\x10%c\x18%c\x20%c\x2a\x01b\x30%c"  # create_revision, mod_revision, version and lease
+    for fields in (3, 3, 2, 7), (2, 2, 2, 7), (2, 3, 6, 7), (2, 3, 2, 5):
+        member.db.write_bytes(intact.replace(record % (2, 3, 2, 7), record % fields))
+        assert '"key" at revision 3' in walctl("fsck", member.data, code=10).out
+        boltctl("salvage", member.data, "--to", lab.dir / "salvaged", "--force", code=1)
+        assert snapctl("extract", lab.dir / "salvaged", "-o", "json").out == expected
+
+
+def test_a_second_salvage_does_not_call_a_loss_intact(lab):
+    member = lab.member(TRUSS, *QUICK)
+    for number in range(9):
+        member.put("key", f"<value {number}>" + "x" * 300)
+    member.stop()
+    (lab.dir / "copy").write_bytes(member.db.read_bytes().replace(b"<value 4>", b"<VALUE 4>"))
+    boltctl("salvage", lab.dir / "copy", "--to", lab.dir / "first", code=1)
+    assert boltctl("salvage", lab.dir / "first", "--to", lab.dir / "second", "-o", "json", code=1).json["affectedKeysUnknown"]
+
+
+def test_a_salvage_says_that_it_has_not_found_the_wal(lab):
+    member = lab.member(ETCD, *QUICK, f"--wal-dir={lab.dir / 'wal'}")
+    member.put("key", "value")
+    member.stop()
+    assert "--wal-dir" in boltctl("salvage", member.data, "--to", lab.dir / "salvaged", "-o", "json").json["affectedKeysReason"]
+
+
+@pytest.mark.parametrize("kind", [TRUSS, ETCD])
+def test_without_meta_pages_the_newest_state_is_salvaged(lab, kind):
+    member = lab.member(kind, *QUICK, env={"ETCD_VERIFY": None})
+    for number in range(1, 30):
+        member.put(f"key{number % 3}", "x" * 900)
+        member.call("lease/grant", ID=str(number), TTL="3600")
+    for number in range(1, 5):  # Each state is smaller than the one before it.
+        member.call("maintenance/hash")  # This commits the database.
+        member.call("lease/revoke", ID=str(number))
+        if number == 3:
+            member.call("kv/compaction", revision=member.revision(), physical=True)
+        member.call("maintenance/hash")
+        member.pause()
+        copy = shutil.copy(member.db, lab.dir / "copy")
+        member.resume()
+        expected = [boltctl("dump", copy, bucket).out for bucket in ("key", "lease")]
+        overwrite(copy, 0, bytes(2 * PAGE))
+        report = boltctl("salvage", copy, "--to", lab.dir / "salvaged", "--force", code=1).out
+        assert [boltctl("dump", lab.dir / "salvaged", bucket).out for bucket in ("key", "lease")] == expected
+        assert "authentication" in report

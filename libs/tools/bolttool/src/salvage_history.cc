@@ -129,8 +129,11 @@ void replay_wal(FileSystem& fs, const SalvageFiles& files, waltool::SalvageLosse
   if (!where || where->db != files.source) {  // A nearby WAL does not belong to a copy.
     if (!files.wal_dir.empty())
       salvaged.refilled.why_not = "--wal-dir requires a database that is in its data directory";
-    if (!files.in_place)
-      salvaged.newer_entries = waltool::warning_of_newer_entries(fs, files.source, 0);
+    if (files.in_place) return;
+    salvaged.newer_entries = waltool::warning_of_newer_entries(fs, files.source, 0);
+    if (salvaged.newer_entries.empty() && datadir::find(fs, files.source).db == files.source)
+      salvaged.newer_entries =
+          "the member's WAL, which may hold newer writes, was not found (see --wal-dir)";
     return;
   }
   using enum waltool::RefillTarget;
@@ -149,6 +152,7 @@ std::string why_keys_are_unknown(const Salvaged& s) {
   if (s.hash == SnapshotHash::kWrong)
     return "the wrong hash does not show which bytes have changed";
   if (!s.missing && !s.intact()) return "the names of the keys were lost with their pages";
+  if (s.has_older_loss) return "intact pages do not show which records were lost or changed";
   if (!log.unknown_keys.empty()) return log.unknown_keys;
   if (log.rebuilt) return "";
   if (!s.has_log && s.missing && (!s.missing->revisions.empty() || s.end_unknown()))
@@ -194,6 +198,18 @@ Result<> salvage_history(FileSystem& fs, const SalvageFiles& files, Salvaged& sa
   std::vector<schema::RevisionRange>& revisions = salvaged.missing->revisions;
   revisions.insert(revisions.end(), losses.revisions.begin(), losses.revisions.end());
   revisions = merged(revisions, salvaged.missing->last);
+  salvaged.has_older_loss = salvaged.intact() && salvaged.missing->key_count > 0;
+  if (salvaged.has_older_loss) {
+    salvaged.damage.push_back("the versions of key " +
+                              truss::quoted(salvaged.missing->keys.front()) +
+                              " do not follow each other, so a record is corrupt or was lost, for "
+                              "example in an earlier salvage");
+  }
+  if (losses.guessed_root && !salvaged.refilled.rebuilt) {
+    salvaged.damage.emplace_back(
+        "leases, users and roles may be lost or outdated; if the cluster used authentication, "
+        "check that it is still enabled");
+  }
   return {};
 }
 

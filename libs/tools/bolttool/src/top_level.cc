@@ -2,11 +2,15 @@
 
 #include <algorithm>
 #include <functional>
+#include <optional>
+#include <tuple>
 #include <utility>
 #include <vector>
 
 #include "truss/bolt/check.h"
 #include "truss/bolttool/loose_leaf.h"
+#include "truss/schema/buckets.h"
+#include "truss/schema/revision.h"
 
 namespace truss::bolttool {
 namespace {
@@ -31,15 +35,79 @@ bool leads_to_buckets(const UntrustedPages& pages, std::uint64_t id) {
   return false;
 }
 
+bolt::KeyValue pair_named(const bolt::PageRef& leaf, ByteView name) {
+  bolt::KeyValue kv;
+  for (std::uint32_t i = 0; i < leaf.count; ++i)
+    if (leaf.pair(i, kv) && kv.key == name) return kv;
+  return {};
+}
+
+bool load_last_leaf(const UntrustedPages& pages, const bolt::KeyValue& bucket,
+                    bolt::PageRef& page) {
+  std::uint64_t id = root_of(bucket);
+  if (id == 0) return bucket.is_bucket && bolt::View::load_inline(bucket.value, page);
+  for (int depth = 0; depth < bolt::kMaxDepth && pages.load_valid(id, {}, page); ++depth) {
+    if (page.leaf) return true;
+    id = page.child(page.count - 1);
+  }
+  return false;
+}
+
+/// How far a state of an etcd database has come. The fields are stored bytes, which are big-endian.
+struct EtcdPosition {
+  ByteView compacted{};
+  ByteView revision{};
+  ByteView index{};  ///< counts last, because a restore resets it
+
+  auto order() const { return std::tie(compacted, revision, index); }
+};
+
+/// Returns nullopt unless the page is an etcd root whose bucket `key` still leads to revisions.
+std::optional<EtcdPosition> etcd_position(const UntrustedPages& pages, std::uint64_t id) {
+  bolt::PageRef root, keys, meta;
+  if (!is_etcd_root(pages, id) || !pages.load_valid(id, {}, root) || !root.leaf ||
+      !load_last_leaf(pages, pair_named(root, "key"), keys) ||
+      !load_last_leaf(pages, pair_named(root, "meta"), meta))
+    return std::nullopt;
+  const ByteView last = keys.count > 0 ? key_at(keys, keys.count - 1) : ByteView();
+  if (keys.count > 0 && !schema::decode_revision(last)) return std::nullopt;
+  return EtcdPosition{pair_named(meta, schema::kFinishedCompactKey).value, last,
+                      pair_named(meta, schema::kConsistentIndexKey).value};
+}
+
+/// The number of reachable elements and the ID of each page that leads to buckets, largest first.
+using RootCandidates = std::vector<std::pair<std::uint64_t, std::uint64_t>>;
+
+/// Returns the intact trees that may be the last state, the most likely one first. That is the
+/// largest one, except in etcd's database, which shrinks at a compaction and records its position.
+std::vector<std::uint64_t> likely_roots(const UntrustedPages& pages, Subtrees& subtrees,
+                                        const RootCandidates& found) {
+  std::vector<std::pair<EtcdPosition, std::uint64_t>> ranked;
+  std::optional<ByteView> compacted;  // in the largest etcd state
+  for (const auto& [elements, id] : found) {
+    const auto position = etcd_position(pages, id);
+    if (!position && is_etcd_root(pages, id)) continue;  // Its pages have been reused.
+    if (position && !compacted) compacted = position->compacted;
+    // A much smaller tree is otherwise a nested bucket or a very old state.
+    const bool shrunk = position && position->compacted > *compacted;
+    if (subtrees.below(id).intact && (shrunk || elements >= found.front().first / 2))
+      ranked.emplace_back(position.value_or(EtcdPosition()), id);
+  }
+  std::stable_sort(ranked.begin(), ranked.end(),
+                   [](const auto& a, const auto& b) { return a.first.order() > b.first.order(); });
+  constexpr std::size_t kMaxRoots = 8;  // Checking one may read the entire file.
+  std::vector<std::uint64_t> out(std::min(ranked.size(), kMaxRoots));
+  for (std::size_t i = 0; i < out.size(); ++i) out[i] = ranked[i].second;
+  return out;
+}
+
 TopLevel guess_top_level(const UntrustedPages& pages, Subtrees& subtrees, bool metas_lost) {
-  std::vector<std::pair<std::uint64_t, std::uint64_t>> found;  // (reachable elements, page ID)
+  RootCandidates found;
   for (std::uint64_t id = bolt::kFirstDataPage; id < pages.view().page_limit; ++id)
     if (leads_to_buckets(pages, id)) found.emplace_back(subtrees.below(id).elements, id);
   std::ranges::sort(found, std::greater<>());
-  int walks = metas_lost ? 8 : 0;  // limited, because each walk may read the entire file
-  for (const auto& [elements, id] : found) {
-    if (elements < found.front().first / 2) break;  // a nested bucket or a very old state
-    if (!subtrees.below(id).intact || walks-- <= 0) continue;
+  for (const std::uint64_t id :
+       likely_roots(pages, subtrees, metas_lost ? found : RootCandidates())) {
     if (bolt::check_below(pages.view(), {.root = id}, id, [](const std::string&) {}) == 0)
       return {id, TopLevel::Source::kIntactTree, is_etcd_root(pages, id)};
   }

@@ -30,7 +30,7 @@ struct TopLevel {
   enum class Source : std::uint8_t {
     kNewest,       ///< referenced by the newest meta page
     kOlder,        ///< referenced by the older meta page
-    kIntactTree,   ///< both meta pages are lost; this is the largest intact tree
+    kIntactTree,   ///< both meta pages are lost; this is the newest or largest intact tree
     kOldEtcdRoot,  ///< an old etcd root; only pages that identify their bucket are trusted
     kNone,
   };

@@ -100,13 +100,17 @@ Result<> examine_values(FileSystem& files, const DataDir& dir, Evidence& evidenc
   const auto choice = bolt::choose_meta(head, dir.db);
   const auto values = compare_values(files, dir, evidence);
   const bool compared = values && !watch.moved_on();
-  if (choice && !choice->meta.root_checksum && (!compared || values->unchecked > 0)) {
+  evidence.db_lacks_checksums = choice && !choice->meta.root_checksum;
+  if (evidence.db_lacks_checksums && (!compared || values->unchecked > 0)) {
     evidence.db_unchecked =
         "the database has no checksums, and " +
         (compared ? std::to_string(values->unchecked) + " of its" : std::string("its")) +
-        " values could not be compared with the WAL";
+        " values could not be compared with the WAL; keys that last changed at or before "
+        "revision " +
+        std::to_string(compared ? values->unchecked_through : evidence.db->revision) +
+        " may be wrong or missing";
   }
-  if (!compared || values->wrong.empty()) return {};
+  if (!compared || (values->wrong.empty() && values->wrong_metadata.empty())) return {};
   if (!values->isolated && (!evidence.db_mismatch.empty() || evidence.db_loads)) return {};
   evidence.db_mismatch.clear();
   evidence.db_error = values->message();

@@ -400,6 +400,9 @@ class Judge {
     if (!e_.has_snap_dir)
       out_.cannot_exclude.push_back(
           "the WAL may not match its database: no database was found to compare it with");
+    if (e_.db_lacks_checksums)
+      out_.cannot_exclude.push_back(
+          "a lease, user or role may be corrupt: the database has no checksums");
     if (e_.db_unproved)
       out_.cannot_exclude.push_back(
           "the database may come from a different cluster history: the database contains none of "

@@ -463,6 +463,8 @@ Result<Refill> restore_keys(FileSystem& fs, const DataDir& dir, const Evidence& 
   // The puts can be told apart only on complete records.
   if (!values.wrong.empty() && !losses.any && lost.empty())
     TRUSS_TRY(correct_values(fs, dir, values.wrong));
+  if (!losses.any && evidence.db_wrong_values && values.wrong.empty())
+    values.wrong = values.wrong_metadata;
   losses.any |= !values.wrong.empty() || lacks_end;
   std::set<std::int64_t> corrupt;
   for (const WrongRecord& record : values.wrong) {

@@ -53,6 +53,39 @@ raft::Index correcting_entry(const history::History& past, const history::Matchi
   return puts == 1 ? request.index : raft::Index(0);
 }
 
+/// `previous` is the key's last record before the put `record`, or null.
+bool continues_key(const history::Record& record, const history::Record* previous,
+                   std::int64_t compacted) {
+  if (record.wrong_mod_revision || record.version < 1) return false;
+  const bool creates = record.version == 1 && record.create_revision == record.revision;
+  if (record.revision <= compacted)
+    return creates || (record.version > 1 && record.create_revision <= record.revision);
+  if (previous == nullptr || previous->tombstone) return creates;
+  return record.version - 1 == previous->version &&
+         record.create_revision == previous->create_revision;
+}
+
+std::vector<WrongRecord> find_wrong_metadata(const history::History& past) {
+  absl::flat_hash_set<std::pair<const history::Key*, std::int64_t>> leases;
+  for (const history::Request& request : past.requests) {
+    for (const history::Step& step : request.steps)
+      if (step.kind == history::Step::Kind::kPut && step.number != 0)
+        leases.emplace(step.key, step.number);
+  }
+  std::vector<WrongRecord> out;
+  for (std::size_t n = 0; n < past.records.size(); ++n) {
+    const history::Record& record = past.records[n];
+    const auto& [name, positions] = *record.key;
+    const auto* own = std::ranges::lower_bound(positions, n);
+    const history::Record* previous =
+        own == positions.begin() ? nullptr : &past.records[*(own - 1)];
+    const bool known_lease = record.lease == 0 || leases.contains({record.key, record.lease});
+    if (!record.tombstone && !(known_lease && continues_key(record, previous, past.floor)))
+      out.push_back({name, record.revision, name});
+  }
+  return out;
+}
+
 /// Returns whether the record exists.
 Result<bool> replace_value(bolt::Bucket& keys, const WrongRecord& record, ByteView value) {
   bolt::Cursor cursor = keys.cursor();
@@ -73,6 +106,11 @@ Result<bool> replace_value(bolt::Bucket& keys, const WrongRecord& record, ByteVi
 }  // namespace
 
 std::string ValueCheck::message() const {
+  if (wrong.empty()) {
+    return fmt::format(
+        "key {} at revision {} has a version, revision or lease that the WAL cannot have produced",
+        truss::quoted(wrong_metadata.front().key), wrong_metadata.front().revision);
+  }
   const WrongRecord& first = wrong.front();
   return fmt::format(
       "the {} of key {} at revision {} differs from its put in the WAL{}",
@@ -85,7 +123,7 @@ Result<ValueCheck> compare_values(FileSystem& fs, const DataDir& dir, const Evid
   const history::Matching matching(past);
   history::Matching::PutCounts left = matching.puts();
   std::vector<const history::Record*> unmatched;
-  ValueCheck out;
+  ValueCheck out{.unchecked_through = std::min(past.revision, matching.logged_from() - 1)};
   std::int64_t last_equal = 0;
   for (const history::Record& record : past.records) {
     if (record.tombstone) continue;
@@ -95,11 +133,13 @@ Result<ValueCheck> compare_values(FileSystem& fs, const DataDir& dir, const Evid
     if (put != left.end() && (!logged || put->second-- > 0 || kept)) {
       ++out.equal;
       last_equal = record.revision;
-    } else if (logged && (!kept || past.complete)) {
-      unmatched.push_back(&record);
+    } else if (logged) {
+      out.unchecked_through = record.revision;
+      if (!kept || past.complete) unmatched.push_back(&record);
     }
   }
   out.unchecked = past.values - out.equal;
+  if (past.complete && out.unchecked == 0) out.wrong_metadata = find_wrong_metadata(past);
   if (unmatched.empty()) return out;
   const UnusedPuts unused(left);
   for (const history::Record* record : unmatched) {

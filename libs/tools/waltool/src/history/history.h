@@ -74,6 +74,7 @@ struct Record {
   std::int64_t lease = 0;
   std::uint64_t digest = 0;
   bool tombstone = false;
+  bool wrong_mod_revision = false;
 };
 
 struct History {

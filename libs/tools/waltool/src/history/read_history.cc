@@ -221,7 +221,8 @@ class HistoryReader {
       Key& key = *past_.keys.try_emplace(std::move(name)).first;
       key.second.push_back(past_.records.size());
       past_.records.push_back({&key, revision, kv.create_revision, kv.version, kv.lease,
-                               digest_of(kv.value), at.tombstone});
+                               digest_of(kv.value), at.tombstone,
+                               !at.tombstone && kv.mod_revision != revision});
       return {};
     });
   }

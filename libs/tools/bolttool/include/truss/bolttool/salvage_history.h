@@ -24,7 +24,8 @@ struct Salvaged {
   SalvageReport report;
   waltool::Refill refilled;
   bool has_log = false;
-  std::string newer_entries;  ///< why the database may lack writes of a WAL that was not found
+  bool has_older_loss = false;  ///< only the versions of the keys show that something is wrong
+  std::string newer_entries;    ///< why the database may lack writes of a WAL that was not found
   std::optional<schema::MissingHistory> missing;  ///< set for every etcd database
   SnapshotHash hash = SnapshotHash::kNone;
   std::vector<std::string> damage;  ///< one line for each finding that belongs to no page

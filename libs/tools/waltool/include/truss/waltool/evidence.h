@@ -64,6 +64,7 @@ struct Evidence : recovery::StoredFiles {
   bool db_wrong_values = false;
   /// Says which values neither a checksum nor the WAL has verified; empty if there are none.
   std::string db_unchecked{};
+  bool db_lacks_checksums = false;  ///< set by examine_db() if the database is readable
 
   std::uint64_t bytes() const;
   bool member_would(Outcome outcome) const { return member && member->outcome == outcome; }

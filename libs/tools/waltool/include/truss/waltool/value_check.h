@@ -19,13 +19,18 @@ struct WrongRecord {
 };
 
 struct ValueCheck {
-  std::uint64_t equal = 0;      ///< stored values that the WAL has too
-  std::uint64_t unchecked = 0;  ///< stored values whose puts may not be in the WAL
+  std::uint64_t equal = 0;             ///< stored values that the WAL has too
+  std::uint64_t unchecked = 0;         ///< stored values whose puts may not be in the WAL
+  std::int64_t unchecked_through = 0;  ///< the WAL has confirmed the records of later revisions
   std::vector<WrongRecord> wrong{};
+  /// Records whose version, revisions or lease the WAL cannot have produced. They are found only if
+  /// it holds the whole history. A lost or wrong record makes its successor appear here too.
+  std::vector<WrongRecord> wrong_metadata{};
   /// The rest of the database fits the WAL, so `wrong` shows corruption and not another history.
   bool isolated = false;
 
-  /// Describes `wrong`, which is not empty, in one line without values.
+  /// Describes `wrong`, or else `wrong_metadata`, in one line without values. One must have
+  /// records.
   std::string message() const;
 };
 
