@@ -4,7 +4,7 @@ import json
 import pytest
 
 from e2e.repair.directories import QUICK
-from harness import TRUSS, walctl
+from harness import ETCD, TRUSS, walctl
 
 
 def events(member, key):
@@ -38,7 +38,7 @@ def test_deletions_by_lease_and_by_range(lab):
 
 
 def test_a_rejected_put_of_the_same_value_has_no_revision(lab):
-    member = lab.member(TRUSS, *QUICK)
+    member = lab.member(ETCD, *QUICK)
     first = member.put("key", "same")
     member.put("other", "value")
     member.call("maintenance/alarm", action="ACTIVATE", memberID="1", alarm="NOSPACE")

@@ -139,11 +139,12 @@ Result<> apply_offline(const OfflineDatabase& db, const EntrySource& entries,
       .level = found.level, .membership = membership_of(found.db), .rollback = rollback};
   OfflineApplier applier(db, start);
   TRUSS_TRY(applier.open());
-  TRUSS_TRY(entries([&](const raft::Entry& entry) -> Result<> {
+  const auto apply_entry = [&](const raft::Entry& entry) -> Result<> {
     TRUSS_TRY(applier.apply(entry));
     if (observe) observe(entry.index, applier.revision());
     return {};
-  }));
+  };
+  TRUSS_TRY(entries(apply_entry));
   TRUSS_TRY(applier.finish());
   return {};
 }
