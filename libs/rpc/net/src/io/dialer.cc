@@ -104,6 +104,9 @@ void Dialer::try_next() {
 }
 
 void Dialer::connected(std::size_t attempt, std::error_code error) {
+  // Asio 1.22 renames the EAGAIN of a full queue.
+  if (error == asio::error::no_buffer_space && is_unix_address(host_))
+    error = asio::error::try_again;
   if (!error) error = verify_connected(attempts_[attempt], is_unix_address(host_));
   if (error) return attempt_failed(attempt, "connect", error);
   // Asio would otherwise keep watching for writability, which adds an event to every later read.
