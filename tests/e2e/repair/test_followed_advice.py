@@ -134,7 +134,7 @@ def follow_advice(lab, originals, seed):
     assert all(peer.items() == states[-1].values | {"/after": "recovery"} for peer in cluster[:-1])
 
 
-@pytest.mark.parametrize("seed", [*range(14), 31, 66, 77])
+@pytest.mark.parametrize("seed", [*range(14), 31, 66, 77, 103])
 def test_sample(lab, originals, seed):
     follow_advice(lab, originals, seed)
 

@@ -197,4 +197,4 @@ def test_a_wiped_member_is_not_restored_beside_its_cluster(lab):
 def test_no_advice_reads_a_pipe_again(lab):
     member = stopped_with_keys(lab, 60)
     flip_every_copy(member.db, b"value 55")
-    assert "save the input as a file" in snapctl("verify", "-", "--skip-hash-check", stdin=member.db.read_bytes(), code=1).output
+    assert next_command(snapctl("verify", "-", "--skip-hash-check", stdin=member.db.read_bytes(), code=1)) == "boltctl salvage --help"

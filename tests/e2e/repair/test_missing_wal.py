@@ -5,7 +5,7 @@ import subprocess
 import pytest
 
 from e2e.repair.next_commands import next_command
-from harness import TRUSS, wait_for, walctl
+from harness import TRUSS, snapctl, truss, wait_for, walctl
 from harness.faults import SmallDisk
 
 
@@ -24,6 +24,23 @@ def test_a_member_recovers_a_deleted_wal_from_its_peers(lab):
         assert "recovers from the other members (lost-entries)" in fsck.err
         member.start().wait_for_log("has caught up after losing data")
         assert (member.count(), member.id) == (turn + 1, identity)
+    cluster.assert_same_hashes()
+
+
+def test_level_3_4_does_not_take_the_term_of_a_restore_for_its_own(lab):
+    source = lab.member(truss("3.4"))
+    source.stop()
+    cluster = lab.cluster(TRUSS, TRUSS, TRUSS, flags=["--compat=3.4"], start=False)
+    for member in cluster:
+        member.initial_cluster = cluster.initial_cluster
+        snapctl("restore", source.data, *member.identity_flags)
+    member = cluster.start().followers()[0]
+    member.put("key", "value")
+    member.stop()
+    shutil.rmtree(member.data / "member/wal")
+    member.launch().wait_for_log("repaired a corrupt WAL")
+    assert len(list(member.data.glob("member/snap/0000000000000001-*.snap"))) == 1
+    member.wait_serving().put("later", "value")
     cluster.assert_same_hashes()
 
 

@@ -103,6 +103,12 @@ Result<> DatabaseView::load_state() {
                                    return loaded.has_value();
                                  });
   if (hole) return fail(Code::kCorruption, hole->message);
+  if (state_.term == 1) {  // The term may be left over from a restore; see schema::read_summary().
+    std::uint64_t members = 0;
+    (void)reader_.scan(schema::bucket_name(schema::BucketId::kMembers), "",
+                       [&](ByteView, ByteView) { return ++members < state_.index; });
+    if (state_.index > members) state_.term = 0;
+  }
   const std::optional<std::string> last = reader_.last_key(kKeyBucket);
   if (!last) return loaded;
   const auto newest = schema::decode_revision(*last);

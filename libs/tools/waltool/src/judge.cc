@@ -376,6 +376,9 @@ class Judge {
       if (other.range.first > index && !after) after = &other;
     }
     if (before && after && before->term == after->term) return before->term;
+    // The lost end of the WAL may have begun a term, and no leader could append to a wrong one.
+    const bool bounded = index <= std::max(e_.state.commit, e_.synced_through);
+    if (!bounded && e_.member_would(Outcome::kNeedsPeers)) return std::nullopt;
     if (before && !after && before->term == e_.state.term) return before->term;
     return std::nullopt;
   }
