@@ -27,6 +27,7 @@ _snapctl() {
   --output | -o) COMPREPLY=($(compgen -W 'text json table' -- "$word")); return ;;
   --write-out | -w) return ;;
   --retries) return ;;
+  --scratch) COMPREPLY=($(compgen -d -- "$word")); return ;;
   --endpoints) return ;;
   --cacert) COMPREPLY=($(compgen -f -- "$word")); return ;;
   --cert) COMPREPLY=($(compgen -f -- "$word")); return ;;
@@ -35,7 +36,6 @@ _snapctl() {
   --password) return ;;
   --dial-timeout) return ;;
   --command-timeout) return ;;
-  --scratch) COMPREPLY=($(compgen -d -- "$word")); return ;;
   --max-age) return ;;
   --rev) return ;;
   --data-dir) COMPREPLY=($(compgen -d -- "$word")); return ;;
@@ -78,7 +78,7 @@ _snapctl() {
   case "$path" in
   'snapctl') COMPREPLY=($(compgen -W 'save cut status hashkv verify restore diff extract undelete history archive keygen drill prune base --output --write-out --no-progress --help' -- "$word")) ;;
   'snapctl save') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --write-out --no-progress --retries --keep-free-pages --endpoints --endpoint --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --retries --keep-free-pages --scratch --temp-dir --endpoints --endpoint --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help' -- "$word")) ;;
   'snapctl cut') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
     COMPREPLY=($(compgen -W '--output --write-out --no-progress --in-use --scratch --temp-dir --help' -- "$word")) ;;
   'snapctl status') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
@@ -90,12 +90,11 @@ _snapctl() {
   'snapctl restore') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
     COMPREPLY=($(compgen -W '--output --write-out --no-progress --data-dir --wal-dir --name --initial-cluster --initial-cluster-token --cluster-token --initial-advertise-peer-urls --skip-hash-check --bump-revision --mark-compacted --initial-memory-map-size --timeout --dry-run --from --at --rev --revision --keep-revisions --all-members --timeline --retry-for --decrypt-with --scratch --temp-dir --help' -- "$word")) ;;
   'snapctl diff') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --write-out --no-progress --prefix --only --rev --revision --rev-a --revision-a --rev-b --revision-b --at-a --at-b --touched --values --skip-hash-check --timeline --retry-for --decrypt-with --scratch --temp-dir --changes --pretty --objects --descriptors --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --prefix --only --rev --revision --rev-a --revision-a --rev-b --revision-b --at-a --at-b --touched --values --redact --skip-hash-check --timeline --retry-for --decrypt-with --scratch --temp-dir --changes --pretty --objects --descriptors --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help' -- "$word")) ;;
   'snapctl extract') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --write-out --no-progress --prefix --only --rev --revision --at --keys-only --key-only --unencrypted --value-only --skip-hash-check --timeline --retry-for --decrypt-with --scratch --temp-dir --pretty --objects --descriptors --help' -- "$word")) ;;
-  'snapctl undelete') COMPREPLY=($(compgen -W '--output --write-out --no-progress --prefix --only --from --endpoints --endpoint --to --rev --revision --at --if-changed --dry-run --timeline --retry-for --decrypt-with --scratch --temp-dir --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help' -- "$word")) ;;
-  'snapctl history') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --write-out --no-progress --prefix --only --since --redact --changes --pretty --objects --descriptors --timeline --retry-for --decrypt-with --scratch --temp-dir --help' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --prefix --only --rev --revision --at --keys-only --key-only --unencrypted --value-only --redact --skip-hash-check --timeline --retry-for --decrypt-with --scratch --temp-dir --pretty --objects --descriptors --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help' -- "$word")) ;;
+  'snapctl undelete') COMPREPLY=($(compgen -W '--output --write-out --no-progress --prefix --only --from --endpoints --endpoint --to --rev --revision --at --if-changed --unguarded --dry-run --timeline --retry-for --decrypt-with --scratch --temp-dir --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help' -- "$word")) ;;
+  'snapctl history') COMPREPLY=($(compgen -W '--output --write-out --no-progress --prefix --only --since --redact --changes --pretty --objects --descriptors --timeline --retry-for --decrypt-with --scratch --temp-dir --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help' -- "$word")) ;;
   'snapctl archive') COMPREPLY=($(compgen -W '--output --write-out --no-progress --to --encrypt-to --every --keep --keep-bases --base-every --hash-every --new-timeline --listen-metrics --s3-sse --s3-sse-kms-key-id --scratch --temp-dir --endpoints --endpoint --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help' -- "$word")) ;;
   'snapctl keygen') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
     COMPREPLY=($(compgen -W '--output --write-out --no-progress --help' -- "$word")) ;;
