@@ -79,8 +79,6 @@ Result<int> run_compact(Session& session, const CompactWanted& wanted, tool::Con
                       "; rerun without --discard-original to keep the original file" +
                       tool::next_line({"boltctl", "compact", wanted.file, "--in-place"}));
     }
-    if (doubt.empty() && image.file_bytes() % 512 != 0 && !snap::has_image_hash(image.file_bytes()))
-      doubt = "the input ends inside a page or a snapshot's hash, so the result has no hash";
     CompactOptions options = wanted.options(session);
     tool::Progress progress(console, session.clock, !session.output.no_progress, "compacting",
                             image.view().page_limit * image.page_size());

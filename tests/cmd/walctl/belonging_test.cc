@@ -16,6 +16,7 @@
 #include "truss/common/testing/sim_file_system.h"
 #include "truss/raft/codec.h"
 #include "truss/schema/buckets.h"
+#include "truss/schema/key_value.h"
 #include "truss/schema/membership.h"
 #include "truss/schema/records.h"
 #include "truss/schema/revision.h"
@@ -162,9 +163,17 @@ struct Site {
     for (const auto& member : all.members)
       put("members", schema::member_key(member.id), cluster::member_json(member));
     std::int64_t revision = 1;
-    for (const History::Write& write : past.state_at(applied))
-      put("key", schema::RevisionKey({++revision, 0}, write.value.empty()).view(),
-          nested(1, write.key) + nested(5, write.value));
+    std::map<std::string, schema::KeyValueView> records;
+    for (const History::Write& write : past.state_at(applied)) {
+      schema::KeyValueView& kv = records[write.key];
+      kv.mod_revision = ++revision;
+      if (kv.version++ == 0) kv.create_revision = revision;
+      if (write.value.empty()) kv = {};
+      kv.key = write.key;
+      kv.value = write.value;
+      put("key", schema::RevisionKey({revision, 0}, write.value.empty()).view(),
+          std::string(schema::encode_key_value(kv).view()));
+    }
     REQUIRE(tx.commit());
   }
   int type(const Words& words, bool with_locks = false) {

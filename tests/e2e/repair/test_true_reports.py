@@ -237,7 +237,7 @@ def test_a_wrong_snapshot_hash_stays_visible(lab):
     assert (report["hash"], report["whole"], report["affectedKeysUnknown"]) == ("wrong", False, True)
     os.truncate(backup, backup.stat().st_size - 1)
     assert "unknown, because" in boltctl("salvage", backup, "--to", lab.dir / "truncated", code=1).out
-    assert "has no hash" in boltctl("compact", backup, "--to", lab.dir / "compacted").out
+    assert "truncated" in boltctl("compact", backup, "--to", lab.dir / "compacted", code=4).err
 
 
 def test_wrong_metadata_of_a_record_is_found_and_rebuilt(lab):
@@ -281,7 +281,9 @@ def test_without_meta_pages_the_newest_state_is_salvaged(lab, kind):
         member.call("lease/grant", ID=str(number), TTL="3600")
     for number in range(1, 5):  # Each state is smaller than the one before it.
         member.call("maintenance/hash")  # This commits the database.
-        member.call("lease/revoke", ID=str(number))
+        for lease in number, number + 10:
+            member.call("lease/revoke", ID=str(lease))
+        member.put("key0", "y")  # etcd 3.4 records its position only when a key changes.
         if number == 3:
             member.call("kv/compaction", revision=member.revision(), physical=True)
         member.call("maintenance/hash")

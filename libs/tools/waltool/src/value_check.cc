@@ -60,6 +60,15 @@ bool continues_key(const history::Record& record, const history::Record* previou
   const bool creates = record.version == 1 && record.create_revision == record.revision;
   if (record.revision <= compacted)
     return creates || (record.version > 1 && record.create_revision <= record.revision);
+  // A salvage marks lost revisions as compacted, so the key may have changed among those.
+  const std::int64_t known = previous != nullptr ? previous->revision : 1;
+  if (known < compacted) {
+    if (creates || (record.version > 1 && record.create_revision > known &&
+                    record.create_revision <= compacted))
+      return true;
+    return previous != nullptr && record.version > previous->version &&
+           record.create_revision == previous->create_revision;
+  }
   if (previous == nullptr || previous->tombstone) return creates;
   return record.version - 1 == previous->version &&
          record.create_revision == previous->create_revision;
