@@ -41,6 +41,14 @@ def time_join(lab, network, megabytes):
     return size, seconds
 
 
+def member_with_tls(lab, network, kind=TRUSS):
+    ca = lab.certificates.ca("ca")
+    certificate = lab.certificates.issue("far", ca, f"IP:{network.address(FAR)}")
+    member = lab.member(kind, *certificate.flags("peer-"), start=False, **on_far_host(network))
+    member.peer_tls = ClientTls(ca, None)
+    return member.start()
+
+
 @pytest.mark.long
 @pytest.mark.parametrize("round_trip_ms", [2, 80])
 @pytest.mark.parametrize("megabits", [10, 100])
@@ -97,12 +105,8 @@ def test_doctor_names_the_fault(lab, fault, direction, kind):
 
 @pytest.mark.long
 def test_doctor_names_dropped_large_packets_when_they_stall_tls(lab):
-    network, certificates = two_hosts(lab), lab.certificates
-    ca = certificates.ca("ca")
-    certificate = certificates.issue("far", ca, f"IP:{network.address(FAR)}")
-    member = lab.member(TRUSS, *certificate.flags("peer-"), start=False, **on_far_host(network))
-    member.peer_tls = ClientTls(ca, None)
-    member.start()
+    network = two_hosts(lab)
+    member = member_with_tls(lab, network)
     assert network_check(member, "--duration=200ms", *member.peer_tls.flags)[1]["faults"] == []
     network.impair(FAR, NEAR, largest_packet=700)
     assert network_check(member, "--duration=200ms", *member.peer_tls.flags)[1]["faults"] == ["large packets dropped"]
@@ -115,4 +119,11 @@ def test_doctor_finds_no_fault_on_a_healthy_link(lab, kind, round_trip_ms):
     member = lab.member(kind, **on_far_host(two_hosts(lab, round_trip_ms)))
     for _ in range(5):
         check = network_check(member, "--duration=1s")[1]
-        assert not check["faults"] and check["verdict"] != "fail" and "not measured" not in check["value"]
+        assert (check["verdict"], check["faults"], check["advice"]) == ("pass", [], "")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("kind", [TRUSS, ETCD], ids=str)
+def test_doctor_does_not_count_handshakes_as_round_trips(lab, kind):
+    member = member_with_tls(lab, two_hosts(lab, 80), kind)
+    assert network_check(member, "--duration=1s", *member.peer_tls.flags)[1]["verdict"] == "pass"

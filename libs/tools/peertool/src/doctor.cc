@@ -45,9 +45,12 @@ constexpr double kMs = 1000;  // measures are in microseconds
 // etcd's own advice: 99 % of WAL syncs below 10 ms, of backend commits below 25 ms.
 constexpr Limit kSync{10 * kMs, 50 * kMs};
 constexpr Limit kCommit{25 * kMs, 250 * kMs};
-// A round trip has to fit into a heartbeat interval of the default 100 ms; jitter eats the reserve.
-constexpr Limit kRoundTrip{50 * kMs, 500 * kMs};
-constexpr Limit kJitter{20 * kMs, 200 * kMs};
+// etcd's tuning guide asks for an election timeout of ten round trips, and a heartbeat interval of
+// at least half a round trip. The defaults are 1000 ms and 100 ms. Jitter matters once it makes a
+// heartbeat miss its interval.
+constexpr Limit kUsualRoundTrip{100 * kMs, 500 * kMs};
+constexpr Limit kRoundTrip{200 * kMs, 500 * kMs};
+constexpr Limit kJitter{100 * kMs, 200 * kMs};
 constexpr Limit kLossPercent{0.5, 5};
 // TCP hides lost packets, so even one failed request is serious.
 constexpr Limit kFailedPercent{0.5, 0};
@@ -148,26 +151,43 @@ bool fails_at_tls(const PeerFindings& peer) {
              : says("certificate") || says("tls: ") || says("without TLS");
 }
 
+bool lacks_tls(const std::string& error) {
+  return error.find("does not look like a TLS handshake") != std::string::npos ||
+         error.ends_with("without TLS");
+}
+
 Check judge_tls(const PeerFindings& peer) {
+  const char* advice =
+      lacks_tls(peer.error)
+          ? "use an http:// URL; "
+          : "the peer is reachable, but the TLS handshake failed: use an https:// URL, give the "
+            "CA certificate with --cacert, and give a client certificate that the peer trusts "
+            "with --cert and --key; ";
   return judge("tls " + peer.url, {measure_of("handshakes failed", 100, "%", kLossPercent)},
-               "the peer is reachable, but the TLS handshake failed: use an https:// URL, give the "
-               "CA certificate with --cacert, and give a client certificate that the peer trusts "
-               "with --cert and --key; " +
-                   peer.error);
+               advice + peer.error);
 }
 
 /// The same command with what the handshake lacked; the files are for the user to name.
 std::vector<std::string> with_certificates(const std::string& url, const Findings& findings) {
   const std::string& error = std::ranges::find(findings.peers, url, &PeerFindings::url)->error;
-  if (error.find("does not look like a TLS handshake") != std::string::npos ||
-      error.ends_with("without TLS"))
+  if (lacks_tls(error))
     return {"peerbench", "doctor", "--peers", "http" + url.substr(url.find("://"))};
   std::vector<std::string> out = {"peerbench", "doctor",
                                   "--peers",   "https" + url.substr(url.find("://")),
                                   "--cacert",  "CA.pem"};
-  if (error.find("remote error") != std::string::npos)
+  if (error.find("remote error") != std::string::npos ||
+      error.find("client certificate") != std::string::npos)
     out.insert(out.end(), {"--cert", "PEER.pem", "--key", "PEER-KEY.pem"});
   return out;
+}
+
+/// Returns advice if the host responded but no member did, and otherwise an empty string.
+std::string wrong_port_advice(const PeerFindings& peer) {
+  if (peer.error.ends_with("connection refused"))
+    return "nothing listens on this port: check the URL, the firewall, and that the member runs";
+  if (peer.error.ends_with("peer URL"))
+    return "use the member's peer port, which is 2380 by default";
+  return "";
 }
 
 Check judge_network(const PeerFindings& peer) {
@@ -183,6 +203,8 @@ Check judge_network(const PeerFindings& peer) {
   }
   PathVerdict path = judge_path(peer);
   measures.insert(measures.end(), path.measures.begin(), path.measures.end());
+  if (!peer.round_trips.empty())
+    measures.push_back(measure_of("round trip p50", p50, "us", kUsualRoundTrip));
   Check out = judge("network " + peer.url, std::move(measures),
                     "heartbeats and appends use this link: check it for packet loss, saturation or "
                     "long distance");
@@ -190,6 +212,7 @@ Check judge_network(const PeerFindings& peer) {
     out.advice =
         "the link has no fault, but every write waits for its round trip: use the recommended "
         "timeouts";
+  if (std::string advice = wrong_port_advice(peer); !advice.empty()) out.advice = std::move(advice);
   if (!peer.error.empty()) out.advice += (out.advice.empty() ? "" : "; ") + peer.error;
   if (!path.advice.empty()) out.advice = join_words(path.advice, "; ");
   out.faults = std::move(path.faults);
@@ -276,7 +299,9 @@ std::string bottleneck_of(const std::vector<Check>& checks) {
   }
   if (cause == nullptr) return sufferer == nullptr ? "none" : sufferer->name;
   const bool starved = processor != nullptr && processor->verdict != "pass";
-  if (starved && cause->faults.empty() && cause->severity < processor->severity * kStarvedFactor)
+  const Measure& first = cause->measures.front();
+  const bool only_slow = cause->faults.empty() && !(first.name == "lost" && first.value > 0);
+  if (starved && only_slow && cause->severity < processor->severity * kStarvedFactor)
     return processor->name;
   return cause->name;
 }
@@ -388,6 +413,7 @@ std::vector<std::string> look_at_link(const std::string& url, const Findings& fi
     if (peer.url == url &&
         (peer.handshake_stalls || peer.outbound.blocked_bytes + peer.inbound.blocked_bytes > 0))
       return {"tracepath", host_of(url)};
+    if (peer.url == url && !wrong_port_advice(peer).empty()) return {"etcdctl", "member", "list"};
     if (peer.url == url && peer.round_trips.empty()) return {"ping", "-c", "4", host_of(url)};
   }
   return {"peerbench", "channels", "--target", url};

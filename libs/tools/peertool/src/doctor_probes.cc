@@ -15,6 +15,7 @@
 #include <future>
 #include <memory>
 #include <thread>
+#include <utility>
 
 #include "member_watch.h"
 #include "path_probe.h"
@@ -32,7 +33,7 @@ constexpr off_t kFileBytes = 16 << 20;
 constexpr Duration kSyncEvery = 10ms;
 constexpr Duration kSpin = 8ms;
 constexpr Duration kSleep = 2ms;
-constexpr double kProbesPerSecond = 20;
+constexpr Duration kProbeEvery = 50ms;
 constexpr Duration kProbeGlance = 100ms;
 
 class Descriptor {
@@ -208,7 +209,8 @@ ProcessorFindings probe_processor(Clock& clock, Duration duration, const Tick& t
 
 namespace {
 
-/// The probes of one peer. Lives on: the net thread.
+/// The probes of one peer. They take turns on one connection, because a concurrent probe would open
+/// another, and its handshakes would look like jitter. Lives on: the net thread.
 class PeerProbe {
  public:
   PeerProbe(net::IoThread& thread, Clock& clock, net::HttpClient& client, std::string url,
@@ -216,12 +218,16 @@ class PeerProbe {
       : clock_(clock), client_(client), timeout_(timeout) {
     while (url.ends_with('/')) url.pop_back();
     findings_.url = url;
-    const measure::OpenLoopSpec spec{.per_second = kProbesPerSecond,
-                                     .warm_up = 200ms,
+    const measure::OpenLoopSpec spec{.per_second = 1.0s / kProbeEvery,
+                                     .warm_up = kProbeEvery,
                                      .duration = duration,
                                      .patience = timeout};
     loop_ = std::make_shared<measure::OpenLoop>(
-        thread, clock, spec, [this](std::uint64_t index) { ask(index); },
+        thread, clock, spec,
+        [this](std::uint64_t index) {
+          due_ = index + 1;
+          ask();
+        },
         [this] { ended_.set_value(); });
   }
 
@@ -230,50 +236,64 @@ class PeerProbe {
   /// Thread: the net thread.
   PeerFindings findings() {
     loop_->cancel();
-    const measure::OpenLoopResult& result = loop_->result();
-    findings_.round_trips = result.latency();
-    findings_.sent = result.started;
-    findings_.failed = result.failed + result.unfinished;
+    due_ = 0;
+    if (findings_.round_trips.empty() && findings_.clock_ahead)
+      findings_.round_trips.add(2 * findings_.clock_error);
     return findings_;
   }
 
  private:
-  void ask(std::uint64_t index) {
+  void ask() {
+    if (findings_.sent >= due_ || std::exchange(waiting_, true)) return;
     net::HttpCall call;
     call.url = findings_.url + "/raft/probing";
     call.times.connect = timeout_;
     call.times.whole = timeout_;
     const MonoTime sent = clock_.now();
-    client_.fetch(std::move(call), [this, index, sent](const Result<net::HttpResponse>& got) {
-      take(index, sent, got);
+    client_.fetch(std::move(call), [this, sent](const Result<net::HttpResponse>& got) {
+      connected_ = take(sent, got);
+      if (!connected_) ++findings_.failed;
+      loop_->finish(findings_.sent++, clock_.now());
+      waiting_ = false;
+      ask();
     });
   }
-  void take(std::uint64_t index, MonoTime sent, const Result<net::HttpResponse>& got) {
+  bool take(MonoTime sent, const Result<net::HttpResponse>& got) {
     const MonoTime now = clock_.now();
     if (!got || got->status != 200) {
       findings_.error = got ? "the server responded with HTTP status " +
                                   std::to_string(got->status) + ": check that this is a peer URL"
                             : got.error().message;
-      return loop_->fail(index);
+      return false;
     }
     const auto answer = peer::parse_probe_json(got->body);
     if (!answer || !answer->ok) {
       findings_.error =
           "the response is not a member's probe response: check that this is a peer URL";
-      return loop_->fail(index);
+      return false;
     }
     const Duration half = (now - sent) / 2;
     if (!findings_.clock_ahead || half < findings_.clock_error) {
       findings_.clock_ahead = answer->now - (clock_.wall() - half);
       findings_.clock_error = half;
     }
-    loop_->finish(index, now);
+    if (connected_) record(now - sent);
+    return true;
+  }
+  /// A stall also counts for the probes that it held back, which avoids coordinated omission.
+  void record(Duration took) {
+    findings_.round_trips.add(took);
+    const Duration fastest = 2 * findings_.clock_error;
+    for (took -= kProbeEvery; took > fastest; took -= kProbeEvery) findings_.round_trips.add(took);
   }
 
   Clock& clock_;
   net::HttpClient& client_;
   const Duration timeout_;
   PeerFindings findings_;
+  std::uint64_t due_ = 0;
+  bool waiting_ = false;
+  bool connected_ = false;
   std::shared_ptr<measure::OpenLoop> loop_;
   std::promise<void> ended_;
   std::future<void> over_ = ended_.get_future();

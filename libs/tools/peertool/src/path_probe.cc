@@ -1,9 +1,11 @@
 #include "path_probe.h"
 
 #include <algorithm>
+#include <deque>
 
 #include "drive.h"
 #include "getter.h"
+#include "path_verdict.h"
 
 namespace truss::peertool {
 namespace {
@@ -15,6 +17,10 @@ constexpr std::uint64_t kFirstBurstBytes = 896;  // With its headers, this fits 
 constexpr std::uint64_t kLastBurstBytes = 224U << 10;
 constexpr std::uint64_t kJumboBurstBytes = 14U << 10;
 constexpr int kSlowBursts = 5;
+constexpr int kBurstsPerSize = 8;
+constexpr int kMaxRepeats = 40;
+/// The largest burst is repeated up to this total, to use up the allowance of a rate limiter.
+constexpr std::uint64_t kSustainedBytes = 2U << 20;
 constexpr int kTimeoutsInARow = 3;
 constexpr int kLossRequests = 300;
 
@@ -37,16 +43,12 @@ class PathProbe {
   }
 
  private:
-  /// Leaves the link idle for most of the time. The rest stays below TCP's retransmission timeout,
-  /// after which the congestion window would start over.
   Result<ProbedPath::Exchange> exchange(std::uint64_t out_bytes, std::uint64_t in_bytes) {
     if (over_) return fail(Code::kCanceled, "the test has ended");
     auto result = path_.exchange(out_bytes, in_bytes);
     ++out_.sent;
     if (result) {
-      const Duration rest = std::clamp<Duration>(3 * (result->took - round_trip_), 10ms, 150ms);
-      path_.rest(rest);
-      elapsed_ += result->took + rest;
+      elapsed_ += result->took;
     } else if (result.error().code == Code::kUnimplemented) {
       over_ = true;
     } else {
@@ -57,18 +59,63 @@ class PathProbe {
     return result;
   }
 
+  /// Leaves the link idle for most of the time. The rest stays below TCP's retransmission timeout,
+  /// after which the congestion window would start over.
+  void rest_after(Duration took) {
+    const Duration rest = std::clamp<Duration>(3 * (took - round_trip_), 10ms, 150ms);
+    path_.rest(rest);
+    elapsed_ += rest;
+  }
+
+  /// A rate limiter can set in at any moment, and heartbeats then queue behind a whole burst. So
+  /// bursts are only as large as the distance requires for showing an adequate bandwidth.
+  bool is_largest(std::uint64_t bytes) const {
+    return bytes >= kLastBurstBytes || adequate_time(bytes) > std::max<Duration>(round_trip_, 20ms);
+  }
+  static Duration adequate_time(std::uint64_t bytes) {
+    return std::chrono::duration_cast<Duration>(
+        1s * (static_cast<double>(bytes) / kAdequateBytesPerSecond));
+  }
+  Result<ProbedPath::Exchange> send_burst(bool inbound, std::uint64_t bytes) {
+    return inbound ? exchange(0, bytes) : exchange(bytes, 0);
+  }
+
   void climb(bool inbound, PathFindings& found) {
-    for (std::uint64_t bytes = kFirstBurstBytes; bytes <= kLastBurstBytes; bytes *= 2) {
-      if (!passes_quickly(inbound, bytes, found)) return;
+    std::uint64_t bytes = kFirstBurstBytes;
+    while (passes_quickly(inbound, bytes, found) && !is_largest(bytes)) bytes *= 2;
+    if (found.saturated) confirm(inbound, bytes / 2, found);
+  }
+
+  /// On a fast link with a short queue, each burst may lose its tail and wait for TCP's timer.
+  /// Smaller bursts then carry far more.
+  void confirm(bool inbound, std::uint64_t bytes, PathFindings& found) {
+    elapsed_ = {};
+    int bursts = 0;
+    for (; bursts < kMaxRepeats && elapsed_ < 500ms; ++bursts) {
+      if (!send_burst(inbound, bytes)) return;
     }
+    const double rate = bursts * static_cast<double>(bytes) / in_seconds(elapsed_);
+    found.saturated = rate < 8 * found.bytes_per_second;
+    found.bytes_per_second = std::max(found.bytes_per_second, rate);
+  }
+
+  bool repeated_enough(std::uint64_t bytes, int bursts, const PathFindings& found) const {
+    if (!is_largest(bytes)) return bursts >= kBurstsPerSize || elapsed_ > 150ms;
+    // Over a long distance, TCP's window may need many round trips to hold a burst.
+    return bursts >= kMaxRepeats ||
+           (bytes * static_cast<std::uint64_t>(bursts) >= kSustainedBytes &&
+            found.bytes_per_second >= kAdequateBytesPerSecond);
   }
 
   /// A busy CPU, a lost packet or slow start delays single bursts. Only a narrow link delays all.
+  /// Each size is repeated without pauses, so that a rate limiter's allowance runs out early.
   bool passes_quickly(bool inbound, std::uint64_t bytes, PathFindings& found) {
-    double best = 0;
-    bool quick = false;
-    for (int arrived = 0, timeouts = 0; arrived < kSlowBursts && !over_;) {
-      const auto burst = inbound ? exchange(0, bytes) : exchange(bytes, 0);
+    const Duration allowed =
+        std::min<Duration>(50ms, is_largest(bytes) ? adequate_time(bytes) : 1s);
+    std::deque<Duration> recent;
+    Duration last_quick = elapsed_ = {};
+    for (int arrived = 0, slow = 0, timeouts = 0; !over_;) {
+      const auto burst = send_burst(inbound, bytes);
       if (!burst) {
         // The small request also opens a new connection.
         if (exchange(0, 0) && burst.error().code == Code::kDeadlineExceeded) ++timeouts;
@@ -78,14 +125,20 @@ class PathProbe {
       }
       if (inbound && burst->received_bytes < bytes) return false;
       const Duration sending = std::max<Duration>(burst->took - round_trip_, 1ms);
-      best = std::max(best, static_cast<double>(bytes) / in_seconds(sending));
+      slow = sending < allowed + round_trip_ ? 0 : slow + 1;
+      if (slow == 0) last_quick = elapsed_;
+      // A few very slow bursts are evidence enough, and more would disturb the member.
+      found.saturated =
+          slow > 1 && elapsed_ - last_quick > (slow < kSlowBursts ? 2s : 500ms) + 10 * round_trip_;
+      recent.push_front(sending);
+      // The first slow burst may have used the rest of the allowance.
+      while (std::ssize(recent) > (found.saturated ? slow - 1 : std::max(slow, kSlowBursts)))
+        recent.pop_back();
       found.passed_bytes = bytes;
-      found.bytes_per_second = best;
-      quick = quick || sending < 50ms + round_trip_;
-      if (quick && bytes < kLastBurstBytes) return true;
-      ++arrived;
+      found.bytes_per_second = static_cast<double>(bytes) / in_seconds(std::ranges::min(recent));
+      if (found.saturated) return false;
+      if (repeated_enough(bytes, ++arrived, found) && slow == 0) return true;
     }
-    found.saturated = !quick && !over_;
     return false;
   }
 
@@ -108,8 +161,9 @@ class PathProbe {
         break;
       // The directions alternate, because a redirect of a request with a body closes the
       // connection.
-      static_cast<void>(i % 2 == 0 ? exchange(size(out_.outbound), 0)
-                                   : exchange(0, size(out_.inbound)));
+      const auto done =
+          i % 2 == 0 ? exchange(size(out_.outbound), 0) : exchange(0, size(out_.inbound));
+      if (done) rest_after(done->took);
       const TcpCounts previous = std::exchange(now, path_.packets());
       if (now.out_of_order > previous.out_of_order) ++out_.inbound.lost_packets;
     }

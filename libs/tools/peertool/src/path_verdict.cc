@@ -9,7 +9,7 @@ namespace truss::peertool {
 namespace {
 
 // A database of 2 GiB takes a quarter of an hour at 20 Mbit/s, and an hour at 5 Mbit/s.
-constexpr double kWarnSecondsPerMb = 8.0 / 20;
+constexpr double kWarnSecondsPerMb = 1e6 / kAdequateBytesPerSecond;
 constexpr double kFailSecondsPerMb = 8.0 / 5;
 constexpr std::uint64_t kEthernetMtu = 1500;
 /// Fewer lost packets can be chance.
@@ -58,10 +58,16 @@ void judge_loss(const PathFindings& path, const std::string& direction, PathVerd
       out);
 }
 
+bool loses_packets(const PathFindings& path) {
+  PathVerdict verdict;
+  judge_loss(path, "", verdict);
+  return !verdict.faults.empty();
+}
+
 /// Bursts that did not fill the link give a lower bound, which can pass a link but not fail it.
 void judge_bandwidth(const PathFindings& path, const std::string& direction, PathVerdict& out) {
   if (path.blocked_bytes > 0 ||
-      (!path.saturated && path.bytes_per_second < 1e6 / kWarnSecondsPerMb))
+      (!path.saturated && path.bytes_per_second < kAdequateBytesPerSecond))
     return out.unmeasured.push_back(direction + " bandwidth");
   add_path_measure({path.saturated ? "bandwidth" : "bandwidth at least",
                     1e6 / path.bytes_per_second, "s/MB", kWarnSecondsPerMb, kFailSecondsPerMb},
@@ -78,9 +84,12 @@ PathVerdict judge_path(const PeerFindings& peer) {
   if (peer.handshake_stalls)
     add_packet_size(true, ": the port responds to small packets, but the TLS handshake stalls",
                     out);
+  // The requests for large responses are large too, so outbound loss slows them down.
+  PathFindings inbound = peer.inbound;
+  if (loses_packets(peer.outbound)) inbound.saturated = false;
   for (const auto rule : {judge_packet_size, judge_loss, judge_bandwidth}) {
     rule(peer.outbound, "outbound", out);
-    rule(peer.inbound, "inbound", out);
+    rule(inbound, "inbound", out);
   }
   return out;
 }

@@ -7,6 +7,9 @@
 
 namespace truss::peertool {
 
+/// A link below this rate, which is 20 Mbit/s, has low bandwidth.
+inline constexpr double kAdequateBytesPerSecond = 2.5e6;
+
 /// The part of a network check that concerns bandwidth, loss and large packets.
 struct PathVerdict {
   std::vector<Measure> measures{};

@@ -82,10 +82,11 @@ TEST_CASE("round trips and clocks of peers; one that isn't there is lost") {
   const std::string nowhere = "http://127.0.0.1:1";
   const auto found = probe_peers(
       there.runtime,
-      {.peers = {there.station.url(), slow.url(), nowhere}, .duration = 1s, .timeout = 500ms});
+      {.peers = {there.station.url(), slow.url(), nowhere}, .duration = 1s, .timeout = 5s});
   REQUIRE(found.size() == 3);
   CHECK(found[0].failed == 0);
-  CHECK(found[0].round_trips.count() == 20);
+  CHECK(found[0].sent == 21);  // The first probe only connects.
+  CHECK(found[0].round_trips.count() >= 20);
   REQUIRE(found[0].clock_ahead.has_value());
   CHECK(std::chrono::abs(*found[0].clock_ahead) < 300ms);  // half of what an answer may take
   CHECK(found[1].round_trips.quantile(0.5) / 1e6 > 19.5);
@@ -104,7 +105,8 @@ TEST_CASE("a link that loses packets, each sent again after 200 ms, is what the 
       probe_peers(there.runtime, {.peers = {lossy.url()}, .duration = 2s, .timeout = 1s});
   const Diagnosis found = diagnose(findings);
   CHECK(found.bottleneck == "network " + lossy.url());
-  CHECK(found.checks.front().severity > 5);
+  const Measure& jitter = found.checks.front().measures.at(2);
+  CHECK(jitter.value > 100'000);
 }
 
 TEST_CASE("the doctor ends as soon as it is told to") {

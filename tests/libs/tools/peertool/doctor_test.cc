@@ -229,3 +229,46 @@ TEST_CASE("doctor: a link that was not fully measured does not pass") {
   CHECK(found.checks[1].value.find("not measured: inbound") != std::string::npos);
   CHECK(found.bottleneck == "none");
 }
+
+TEST_CASE("doctor: delay is reported only if etcd's default timeouts do not cover it") {
+  const auto verdict = [](Duration usual, Duration slowest) {
+    Findings findings = good();
+    findings.peers[0].round_trips = all(usual);
+    findings.peers[0].round_trips.add(slowest.count(), 10);
+    return worst(diagnose(findings));
+  };
+  CHECK(verdict(2ms, 45ms) == Verdict::kPass);
+  CHECK(verdict(80ms, 125ms) == Verdict::kPass);
+  CHECK(verdict(110ms, 110ms) == Verdict::kWarn);
+  CHECK(verdict(2ms, 110ms) == Verdict::kWarn);
+  CHECK(verdict(2ms, 220ms) == Verdict::kFail);
+  CHECK(verdict(600ms, 600ms) == Verdict::kFail);
+}
+
+TEST_CASE("doctor: a busy CPU does not explain a member that stopped responding") {
+  Findings findings = good();
+  findings.processor.stolen = 0.7;
+  findings.peers[0].failed = 16;
+  CHECK(diagnose(findings).bottleneck == "network http://a:2380");
+}
+
+TEST_CASE("doctor: outbound loss is not reported as low inbound bandwidth") {
+  Findings findings = good();
+  findings.peers[0].outbound.lost_packets = 50;
+  findings.peers[0].inbound.bytes_per_second = 2e5;
+  findings.peers[0].inbound.saturated = true;
+  CHECK(diagnose(findings).checks[1].faults == std::vector<std::string>{"packet loss"});
+}
+
+TEST_CASE("doctor: the advice for a wrong URL concerns the URL") {
+  const auto advice = [](const std::string& error) {
+    Findings findings = good();
+    findings.peers[0] = {.url = "https://a:2380", .sent = 9, .failed = 9, .error = error};
+    const Diagnosis found = diagnose(findings);
+    return found.checks[1].advice + "\n" + next_after(found, findings, "");
+  };
+  CHECK(advice("connect: connection refused").starts_with("nothing listens"));
+  CHECK(advice("check that this is a peer URL").ends_with("\netcdctl member list"));
+  CHECK(advice("the remote side responded without TLS").starts_with("use an http:// URL"));
+  CHECK(advice("the server requires a client certificate").ends_with("--key PEER-KEY.pem"));
+}

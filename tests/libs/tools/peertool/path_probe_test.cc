@@ -15,7 +15,18 @@ struct SimulatedPath final : ProbedPath {
     std::uint64_t megabits = 100;
     std::uint64_t max_bytes = UINT64_MAX;
     bool lossy = false;
-    Duration time(std::uint64_t bytes) const { return Duration(bytes * 8000 / megabits); }
+    std::uint64_t bucket_bytes = 0;  ///< what a rate limiter lets through at once after a pause
+    std::uint64_t tokens = bucket_bytes;
+
+    Duration send(std::uint64_t bytes) {
+      const std::uint64_t immediate = std::min(bytes, tokens);
+      tokens -= immediate;
+      return Duration((bytes - immediate) * 8000 / megabits);
+    }
+    void refill(Duration idle) {
+      tokens = std::min(bucket_bytes,
+                        tokens + static_cast<std::uint64_t>(idle.count()) * megabits / 8000);
+    }
   };
 
   Result<Exchange> exchange(std::uint64_t out_bytes, std::uint64_t in_bytes) override {
@@ -27,11 +38,16 @@ struct SimulatedPath final : ProbedPath {
     counts.received += 1 + in_bytes / 1448;
     if (unlucky && out.lossy) ++counts.retransmitted;
     if (unlucky && in.lossy) counts.out_of_order += 4;
-    longest_burst = std::max({longest_burst, out.time(out_bytes), in.time(in_bytes)});
-    return Exchange{round_trip + out.time(out_bytes) + in.time(in_bytes) + (unlucky ? stall : 0s),
-                    in_bytes};
+    rest(round_trip);
+    const Duration there = out.send(out_bytes) + tcp_delay(out_bytes);
+    const Duration back = in.send(in_bytes);
+    longest_burst = std::max({longest_burst, there, back});
+    return Exchange{round_trip + there + back + (unlucky ? stall : 0s), in_bytes};
   }
-  void rest(Duration) override {}
+  void rest(Duration time) override {
+    out.refill(time);
+    in.refill(time);
+  }
   TcpCounts packets() override { return counts; }
 
   PathVerdict verdict() {
@@ -44,6 +60,7 @@ struct SimulatedPath final : ProbedPath {
   Way in;
   Duration round_trip = 2ms;
   Duration stall{};
+  std::function<Duration(std::uint64_t)> tcp_delay = [](std::uint64_t) { return 0s; };
   Duration longest_burst{};
   TcpCounts counts;
   int requests = 0;
@@ -79,6 +96,37 @@ TEST_CASE("path: distance and a busy CPU are not faults") {
     path.round_trip = round_trip;
     path.stall = 500ms;
     const PathVerdict verdict = path.verdict();
+    CHECK(verdict.faults.empty());
+    CHECK(verdict.unmeasured.empty());
+  }
+}
+
+TEST_CASE("path: the burst allowance of a rate limiter does not hide its rate") {
+  for (const std::uint64_t megabits : {1U, 3U, 10U}) {
+    for (const std::uint64_t kibibytes : {32U, 128U, 1024U, 2048U}) {
+      SimulatedPath path;
+      path.out = path.in = {.megabits = megabits, .bucket_bytes = kibibytes << 10};
+      PeerFindings found;
+      probe_path(path, 1s, found);
+      CHECK(found.outbound.saturated);
+      CHECK(path.longest_burst < 500ms);  // This is half of the default election timeout.
+      CHECK(found.outbound.bytes_per_second * 8 ==
+            doctest::Approx(static_cast<double>(megabits) * 1e6).epsilon(0.1));
+    }
+  }
+}
+
+TEST_CASE("path: a short queue or a slowly growing window is not low bandwidth") {
+  SimulatedPath shallow;
+  shallow.tcp_delay = [](std::uint64_t bytes) { return bytes > 20'000 ? 200ms : 0ms; };
+  SimulatedPath distant;
+  distant.round_trip = 80ms;
+  distant.tcp_delay = [window = 100'000U](std::uint64_t bytes) mutable {
+    if (bytes <= window) return 0ms;
+    window += 5000;
+    return 80ms;
+  };
+  for (const PathVerdict& verdict : {shallow.verdict(), distant.verdict()}) {
     CHECK(verdict.faults.empty());
     CHECK(verdict.unmeasured.empty());
   }

@@ -40,7 +40,7 @@ struct PathFindings {
 };
 struct PeerFindings {
   std::string url{};
-  measure::Histogram round_trips{};  ///< from when a probe was due
+  measure::Histogram round_trips{};  ///< on an established connection
   std::uint64_t sent = 0;
   std::uint64_t failed = 0;
   std::optional<Duration> clock_ahead{};  ///< its clock minus ours, from the quickest probe
