@@ -13,6 +13,7 @@
 #include "truss/common/json_writer.h"
 #include "truss/measure/resampling.h"
 #include "truss/tool/report.h"
+#include "words.h"
 
 namespace truss::peertool {
 
@@ -76,6 +77,7 @@ Difference difference(const Series& earlier, const Series& later, const Quantile
   if (obvious && quantile.share == 0.5) out.verdict = direction_of(out);
   if (out.verdict != "same" && !obvious && !(earlier.steady && later.steady))
     out.verdict = "can't tell";
+  if (out.verdict == "same" && differs_by(out.ratio, kBeyondDrift)) out.verdict = "can't tell";
   return out;
 }
 
@@ -83,6 +85,13 @@ Difference difference(const Series& earlier, const Series& later, const Quantile
 bool has_tail(const Series& series, const Quantile& quantile) {
   return quantile.share == 0.5 ||
          static_cast<double>(series.latency.count) * (1 - quantile.share) >= 10;
+}
+
+bool is_comparable(const Report& report, const Series& series, const Quantile& quantile) {
+  if (!report.is_remote()) return true;
+  // Delayed heartbeats arrive in bunches, so a worse link has a lower median gap.
+  if (report.kind == "heartbeat" && quantile.share <= 0.99) return quantile.share > 0.5;
+  return has_tail(series, quantile);
 }
 
 /// Returns the throughputs of a link in MB/s, by name.
@@ -133,7 +142,7 @@ std::string json(Comparison comparison) {
   return on_one_line(out.str());
 }
 
-double rounded(double value) { return std::round(value * 1000) / 1000; }
+std::string ratio_text(double ratio) { return text(ratio < 100 ? "%.2f" : "%.0f", ratio); }
 
 }  // namespace
 
@@ -162,7 +171,7 @@ Result<Comparison> compare(const Report& earlier, const Report& later) {
                           "longer, or on a less busy machine");
     }
     for (const Quantile& q : kQuantiles) {
-      if (!later.is_remote() || (has_tail(before, q) && has_tail(*after, q)))
+      if (is_comparable(earlier, before, q) && is_comparable(later, *after, q))
         out.differences.push_back(difference(before, *after, q));
     }
   }
@@ -176,6 +185,8 @@ Result<Comparison> compare(const Report& earlier, const Report& later) {
                 "cannot compare the reports: they have no latency measurement in common");
   }
   out.verdict = overall(out.differences);
+  if (out.verdict != "slower" && later.problems.size() > earlier.problems.size())
+    out.verdict = "can't tell";
   if (out.verdict == "can't tell" || out.verdict == "slower") out.next = later.command;
   return out;
 }
@@ -189,15 +200,16 @@ std::string render(const Comparison& comparison, tool::Format format) {
   if (format == tool::Format::kJson) return json(comparison);
   tool::Table table({{"distribution", "name"},
                      {"quantile", "quantile"},
-                     {"earlier us", "earlierUs"},
-                     {"later us", "laterUs"},
+                     {"earlier", "earlier"},
+                     {"later", "later"},
                      {"ratio", "ratio"},
-                     {"95% CI low", "low"},
-                     {"95% CI high", "high"},
+                     {"95% CI", "interval"},
                      {"verdict", "verdict"}});
   for (const Difference& d : comparison.differences) {
-    table.add({d.name, d.quantile, rounded(d.earlier_us), rounded(d.later_us), rounded(d.ratio),
-               rounded(d.ratio_95.low), rounded(d.ratio_95.high), d.verdict});
+    const std::string interval =
+        d.ratio_95.high > 0 ? ratio_text(d.ratio_95.low) + "-" + ratio_text(d.ratio_95.high) : "-";
+    table.add({d.name, d.quantile, time_text(d.earlier_us), time_text(d.later_us),
+               ratio_text(d.ratio), interval, d.verdict});
   }
   std::string out = comparison.verdict + "\n\nearlier: " + comparison.earlier +
                     "\nlater:   " + comparison.later + "\n\n" + table.render(format);

@@ -18,6 +18,8 @@ std::string count_text(double value) {
 }
 
 std::vector<tool::Cell> figure_cells(const std::string& name, const Figures& f) {
+  const std::string none = "-";
+  if (f.count == 0) return {name, f.count, none, none, none, none, none, none};
   return {name,
           f.count,
           time_text(f.p50_us),
@@ -173,9 +175,11 @@ std::string draw(const measure::Histogram& histogram, std::size_t width) {
     return static_cast<int>(
         std::floor(std::log2(static_cast<double>(std::max<std::uint64_t>(ns, 1))) * 3));
   };
+  // Delayed messages arrive in bunches, whose tiny gaps would fill dozens of rows.
+  const int lowest = row_of(static_cast<std::uint64_t>(histogram.mean() / 16));
   std::vector<std::pair<int, std::uint64_t>> rows;
   for (const auto& bucket : histogram.buckets()) {
-    const int row = row_of(bucket.low_ns);
+    const int row = std::max(lowest, row_of(bucket.low_ns));
     for (int r = rows.empty() ? row : rows.back().first + 1; r < row; ++r) rows.emplace_back(r, 0);
     if (rows.empty() || rows.back().first != row) rows.emplace_back(row, 0);
     rows.back().second += bucket.count;
@@ -188,7 +192,8 @@ std::string draw(const measure::Histogram& histogram, std::size_t width) {
     const double share =
         std::log1p(static_cast<double>(count)) / std::log1p(static_cast<double>(most));
     const auto bar = static_cast<std::size_t>(std::lround(share * static_cast<double>(width)));
-    out += text("  %10s  %-10llu ", time_text(std::exp2(row / 3.0) / 1e3).c_str(),
+    out += text("  %10s  %-10llu ",
+                row == lowest ? "shorter" : time_text(std::exp2(row / 3.0) / 1e3).c_str(),
                 static_cast<unsigned long long>(count)) +
            std::string(bar, '#') + "\n";
   }

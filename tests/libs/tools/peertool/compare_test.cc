@@ -99,3 +99,29 @@ TEST_CASE("compare: a link with the same latency and less throughput is slower")
   CHECK(compare(wide, from_json(to_json(narrow), "r").value())->verdict == "slower");
   CHECK(compare(wide, wide)->verdict == "same");
 }
+
+TEST_CASE("compare: heartbeats that arrive in bunches are not faster") {
+  Report even = report(10'000'000, 1, 2);
+  even.kind = "heartbeat";
+  even.link.directions = {{.direction = "inbound"}};
+  Report bunched = even;
+  bunched.series[0].latency.p50_us = 1;
+  bunched.series[0].latency.p99_us = 300'000;
+  CHECK(compare(even, bunched)->verdict == "slower");
+  CHECK(compare(bunched, even)->verdict == "faster");
+}
+
+TEST_CASE("compare: an incomplete run or a large uncertain difference is not the same") {
+  const Report base = report(1'000'000, 1, 4);
+  Report later = base;
+  later.problems = {"the run ended early"};
+  CHECK(compare(base, later)->verdict == "can't tell");
+  later = base;
+  later.series[0].latency.p50_us *= 4;
+  CHECK(compare(base, later)->verdict == "can't tell");
+}
+
+TEST_CASE("compare: long times have units instead of exponents") {
+  const Report slow = report(2'500'000'000, 1, 2);
+  CHECK(render(*compare(slow, slow), tool::Format::kText).find(" 2.50 s ") != std::string::npos);
+}

@@ -38,3 +38,21 @@ TEST_CASE("link: the election timeout covers the delay during a snapshot") {
   CHECK(recommend_timeouts(2, 0, 900).flags() ==
         "--heartbeat-interval=100 --election-timeout=2700");
 }
+
+TEST_CASE("link: a row far below the fastest of its direction is not limited by the link") {
+  const auto row = [](const char* channel, const char* direction, double rate, std::uint64_t lost) {
+    return ChannelReport{.channel = channel,
+                         .most_mb_per_second = rate,
+                         .direction = direction,
+                         .packets = 1000,
+                         .retransmitted = lost,
+                         .limit = "link"};
+  };
+  std::vector rows = {row("snapshot", "inbound", 6, 20), row("message", "inbound", 3, 0),
+                      row("msgapp", "inbound", 10, 20), row("msgapp", "outbound", 100, 0)};
+  DirectionReport way{.direction = "inbound"};
+  revise_limits(rows, way);
+  CHECK(way.bulk_limit == "TCP backoff");
+  CHECK(rows[1].limit == "unknown");
+  CHECK(rows[2].limit == "link");
+}

@@ -109,3 +109,16 @@ TEST_CASE("text names channel, figures and judgement") {
     CHECK(render(sample(kind), tool::Format::kText).find("+--") == std::string::npos);
   }
 }
+
+TEST_CASE("report: the shortest times share one row of a histogram") {
+  measure::Histogram gaps;
+  gaps.add(60, 3);
+  gaps.add(10'000'000, 100);
+  CHECK(std::ranges::count(draw(gaps, 50), '\n') < 16);
+}
+
+TEST_CASE("report: a distribution without samples shows no times") {
+  Report failed;
+  failed.series.emplace_back().name = "request";
+  CHECK(render(failed, tool::Format::kText).find("0.00 us") == std::string::npos);
+}

@@ -187,7 +187,6 @@ Result<> DirectionRun::measure_snapshots(const ChannelsOptions& options, bool fi
   }
   best_bytes_per_second_ = static_cast<double>(last.bytes * options.snapshots) / seconds;
   summary_.bulk_mb_per_second = best_bytes_per_second_ / 1e6;
-  summary_.bulk_limit = report_.channels.back().limit;
   summary_.transfer_seconds =
       in_seconds(setup) + static_cast<double>(options_.database_bytes) / best_bytes_per_second_;
   summary_.during_snapshot = figures_of(last.heartbeats);

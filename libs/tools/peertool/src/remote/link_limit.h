@@ -1,7 +1,9 @@
 #pragma once
 
+#include <algorithm>
 #include <string>
 
+#include "truss/peertool/report.h"
 #include "words.h"
 
 namespace truss::peertool {
@@ -36,6 +38,20 @@ inline std::string name_limit(const FullLoad& load) {
   if (load.window_limited > kOften) return "tcp_rmem";
   if (load.buffer_limited > kOften) return "tcp_wmem";
   return "link";
+}
+
+/// The link is not the limit of a row if another row of that direction was much faster.
+inline void revise_limits(std::vector<ChannelReport>& rows, DirectionReport& way) {
+  double best = 0;
+  for (const ChannelReport& row : rows) {
+    if (row.direction == way.direction) best = std::max(best, row.most_mb_per_second);
+  }
+  for (ChannelReport& row : rows) {
+    if (row.direction != way.direction) continue;
+    if (row.limit == "link" && row.most_mb_per_second < 0.8 * best)
+      row.limit = row.retransmitted * 200 > row.packets ? "TCP backoff" : "unknown";
+    if (row.channel == "snapshot") way.bulk_limit = row.limit;
+  }
 }
 
 }  // namespace truss::peertool

@@ -4,6 +4,7 @@
 #include <array>
 
 #include "remote/direction_run.h"
+#include "remote/link_limit.h"
 #include "timeouts.h"
 
 namespace truss::peertool {
@@ -52,6 +53,7 @@ Result<RemoteResult> measure_remote(Runtime& runtime, const RemoteOptions& optio
     double& share = done.at(static_cast<std::size_t>(direction));
     const auto status =
         std::visit(DirectionRun(runtime, rig, direction, options, report, share), workload);
+    revise_limits(report.channels, report.link.directions.back());
     if (!status) {
       out.error = status.error();
       report.problems.emplace_back("the run ended early, so the report is incomplete");
