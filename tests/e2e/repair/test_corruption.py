@@ -163,7 +163,7 @@ def test_salvage_reports_that_a_truncated_database_may_lack_revisions(lab, origi
 
 
 @pytest.mark.parametrize("release", EVERY_RELEASE)
-def test_a_member_that_lost_committed_entries_is_removed_from_its_cluster(lab, release):
+def test_a_member_that_lost_committed_entries_is_replaced(lab, release):
     cluster = lab.cluster(*[etcd(release)] * 3, flags=["--election-timeout=1000"])
     victim, directory = cluster[2], DataDir(cluster[2].data)
     put_keys(victim, "/common/", 1, 10)
@@ -176,7 +176,8 @@ def test_a_member_that_lost_committed_entries_is_removed_from_its_cluster(lab, r
     directory.corrupt_entry(lost)
     wait_for(cluster[0].serves, "the other members to serve")
     follow(lab, assert_fsck_reports(directory, f"LOST {lost}..{lost}", "lost"))
-    wait_for(lambda: len(cluster[0].call("cluster/member/list")["members"]) == 2, "the member to be removed", 30)
+    cluster[0].revision()  # The member has then applied both changes.
+    assert sorted(listed.get("name", "") for listed in cluster[0].call("cluster/member/list")["members"]) == ["", "m0", "m1"]
 
 
 @pytest.mark.parametrize("release", EVERY_RELEASE)

@@ -37,7 +37,8 @@ def test_level_3_4_does_not_take_the_term_of_a_restore_for_its_own(lab):
     member = cluster.start().followers()[0]
     member.put("key", "value")
     member.stop()
-    shutil.rmtree(member.data / "member/wal")
+    member.wal_files[-1].write_bytes(b"")
+    (member.data / "member/wal/last-sync").unlink()
     member.launch().wait_for_log("repaired a corrupt WAL")
     assert len(list(member.data.glob("member/snap/0000000000000001-*.snap"))) == 1
     member.wait_serving().put("later", "value")
