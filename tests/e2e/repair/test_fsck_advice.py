@@ -194,6 +194,14 @@ def test_a_wiped_member_is_not_restored_beside_its_cluster(lab):
     assert not next_command(fsck) and "replace this member" in fsck.out
 
 
+def test_a_replacement_does_not_rename_a_separate_wal_directory(lab):
+    member = stopped_with_keys(lab, 1)
+    wal = (member.data / "member/wal").rename(lab.dir / "mount-point")
+    (member.data / "member/lost-data").touch()
+    report = walctl("fsck", member.data, "--wal-dir", wal, code=13).out
+    assert "move the files out of its --wal-dir" in report and f"mv {wal}" not in report
+
+
 def test_no_advice_reads_a_pipe_again(lab):
     member = stopped_with_keys(lab, 60)
     flip_every_copy(member.db, b"value 55")

@@ -41,8 +41,7 @@ Situation with_paths(FileSystem& fs, const GivenPaths& given) {
   // The data directory itself may be a mount point.
   const std::string member = own.member.empty() ? DataDir::at(s.dir).member : own.member;
   if (exists(fs, member) && (member == "member" || member.ends_with("/member"))) {
-    if (s.has_wal && !s.wal_dir.empty()) s.retire = rename_to_old(fs, s.wal_dir) + " && ";
-    s.retire += rename_to_old(fs, member);
+    s.retire = rename_to_old(fs, member);
   }
   // New files belong beside the data directory, also if the operator has named a part of it.
   std::string near = own.member.ends_with("/member") ? parent_path(own.member)
