@@ -45,6 +45,25 @@ def test_level_3_4_does_not_take_the_term_of_a_restore_for_its_own(lab):
     cluster.assert_same_hashes()
 
 
+def test_level_3_4_does_not_trust_the_term_that_a_newer_level_stored(lab):
+    cluster = lab.cluster(truss("3.5"), truss("3.4"), truss("3.4"))
+    member = cluster[0]
+    member.put("key", "value")
+    member.stop()
+    member.kind = truss("3.4")
+    member.start()
+    for leader in cluster[1:]:
+        cluster.make_leader(leader)
+    member.put("key", "newer value")
+    term = member.status()[2]
+    member.stop()
+    shutil.rmtree(member.data / "member/wal")
+    member.launch().wait_for_log("repaired a corrupt WAL")
+    assert max(int(path.name[:16], 16) for path in member.data.glob("member/snap/*.snap")) >= term
+    member.wait_serving().put("later", "value")
+    cluster.assert_same_hashes()
+
+
 @pytest.mark.long
 def test_a_member_without_its_wal_elects_no_one_who_lacks_its_writes(lab):
     cluster = lab.cluster(TRUSS, TRUSS, TRUSS)

@@ -5,6 +5,7 @@
 #include "truss/bolt/meta_pages.h"
 #include "truss/schema/key_value.h"
 #include "truss/schema/records.h"
+#include "truss/schema/stored_term.h"
 
 namespace truss::recovery {
 namespace {
@@ -96,6 +97,7 @@ Result<> DatabaseView::load_meta_record(ByteView key, ByteView value) {
 }
 
 Result<> DatabaseView::load_state() {
+  const bool has_live_term = state_.term != 0;
   Result<> loaded;
   const auto hole = reader_.scan(schema::bucket_name(schema::BucketId::kMeta), "",
                                  [&](ByteView key, ByteView value) {
@@ -103,12 +105,20 @@ Result<> DatabaseView::load_state() {
                                    return loaded.has_value();
                                  });
   if (hole) return fail(Code::kCorruption, hole->message);
-  if (state_.term == 1) {  // The term may be left over from a restore; see schema::read_summary().
-    std::uint64_t members = 0;
-    (void)reader_.scan(schema::bucket_name(schema::BucketId::kMembers), "",
-                       [&](ByteView, ByteView) { return ++members < state_.index; });
-    if (state_.index > members) state_.term = 0;
+  std::uint64_t members = 0;
+  std::string cluster_version;
+  (void)reader_.scan(schema::bucket_name(schema::BucketId::kMembers), "",
+                     [&](ByteView, ByteView) { return ++members < state_.index; });
+  if (!has_live_term) {
+    (void)reader_.scan(schema::bucket_name(schema::BucketId::kCluster), "",
+                       [&](ByteView key, ByteView value) {
+                         if (key == schema::kClusterVersionKey) cluster_version = value;
+                         return true;
+                       });
   }
+  if (schema::term_may_be_outdated(state_.term, state_.index, std::max<std::uint64_t>(members, 1),
+                                   cluster_version))
+    state_.term = 0;
   const std::optional<std::string> last = reader_.last_key(kKeyBucket);
   if (!last) return loaded;
   const auto newest = schema::decode_revision(*last);

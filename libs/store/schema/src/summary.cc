@@ -2,6 +2,7 @@
 
 #include "truss/bolt/bolt.h"
 #include "truss/bolt/meta.h"
+#include "truss/schema/stored_term.h"
 
 namespace truss::schema {
 
@@ -10,9 +11,8 @@ Result<Summary> read_summary(bolt::Tx& tx) {
   TRUSS_ASSIGN(summary.meta, read_meta(tx));
   TRUSS_ASSIGN(summary.membership, read_membership(tx));
   summary.foreign = !tx.meta().root_checksum && summary.meta.consistent_index > 0;
-  // A restore stores term 1, which has one entry for each member. Level 3.4 never updates the term.
-  const std::size_t members = summary.membership.members.size();
-  if (summary.meta.term == 1 && members > 0 && summary.meta.consistent_index > members)
+  if (term_may_be_outdated(summary.meta.term, summary.meta.consistent_index,
+                           summary.membership.members.size(), summary.membership.cluster_version))
     summary.meta.term = 0;
   return summary;
 }
