@@ -53,7 +53,7 @@ if [ -n "$image" ]; then
     etcd $(at 10.0.0.8) --initial-cluster default=http://10.0.0.8:2380"
   check "with etcdctl inside" soon typed "podman exec c etcdctl --endpoints 10.0.0.8:2379 endpoint health"
   check "the registry has both processors" says arm64 typed "skopeo inspect --raw docker://localhost:5001/truss:\$(podman images --format '{{.Tag}}')"
-  check "containerd takes it" says localhost/truss: typed "cd build/archives; $(grep -o 'ctr -n [^`]*' "$TRUSS_SOURCE/docs/guides/kubeadm.md"); ctr -n k8s.io images ls -q"
+  check "containerd takes it" says localhost/truss: typed "cd build/archives; $(block guides/kubeadm kubeadm-import); ctr -n k8s.io images ls -q"
 fi
 
 # --- a cluster with the addresses that the manual's sentences use -------------------------------------------------------------------
