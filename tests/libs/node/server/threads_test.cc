@@ -3,9 +3,11 @@
 #include <atomic>
 #include <condition_variable>
 #include <mutex>
+#include <thread>
 #include <vector>
 
 #include "truss/common/coding.h"
+#include "truss/common/forwarding_files.h"
 #include "truss/common/testing/memory_logger.h"
 #include "truss/server/server.h"
 #include "truss/test_support/temp_dir.h"
@@ -34,10 +36,33 @@ class Latch {
   int count_;
 };
 
+/// Delays the data syncs of one thread.
+struct SlowSyncs final : ForwardingFileSystem {
+  struct SlowFile final : ForwardingFile {
+    SlowFile(std::unique_ptr<File> file, SlowSyncs& files)
+        : ForwardingFile(std::move(file)), owner(files) {}
+    Result<> sync_data() override {
+      if (owner.thread.load() == std::this_thread::get_id())
+        std::this_thread::sleep_for(std::chrono::milliseconds(100));
+      return file_->sync_data();
+    }
+    SlowSyncs& owner;
+  };
+
+  explicit SlowSyncs(FileSystem& files) : ForwardingFileSystem(files) {}
+  Result<std::unique_ptr<File>> open(const std::string& path, OpenOptions options) override {
+    TRUSS_ASSIGN(auto file, files_.open(path, options));
+    return std::make_unique<SlowFile>(std::move(file), *this);
+  }
+
+  std::atomic<std::thread::id> thread;
+};
+
 /// A member on real threads and a real disk.
 struct RealMember {
-  explicit RealMember(const std::string& dir) {
+  explicit RealMember(const std::string& dir, Duration batch_interval = {}) {
     Config config;
+    config.backend_batch_interval = batch_interval;
     config.name = "m1";
     config.data_dir = dir + "/data";
     config.wal_segment_bytes = 1 << 20;
@@ -55,7 +80,8 @@ struct RealMember {
   }
 
   ThreadRuntime runtime;
-  PosixFileSystem files;
+  PosixFileSystem disk;
+  SlowSyncs files{disk};
   SeededRandom random{1};
   truss::testing::MemoryLogger logger{LogLevel::kInfo};
   SystemProcess process;
@@ -167,4 +193,18 @@ TEST_CASE("a stop in the middle of traffic answers every request once") {
   member.server->stop();
   client.join();
   for (const auto& count : answers) CHECK(count == 1);
+}
+
+TEST_CASE("a database commit that starts during a stop waits for the last sync of the WAL") {
+  const test_support::TempDir dir;
+  RealMember member(dir.path(), std::chrono::milliseconds(50));
+  Latch written(1);
+  member.server->kv().propose(Op::kPut, put_body("k", "v"),
+                              [&](const Result<ApplyResponse>& response) {
+                                CHECK(response);
+                                written.down();
+                              });
+  written.wait();
+  member.files.thread = std::this_thread::get_id();
+  member.server->stop();  // The backend asserts that it is not ahead of the WAL.
 }

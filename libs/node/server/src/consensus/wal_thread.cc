@@ -266,9 +266,10 @@ void WalThread::finish() {
     jobs_.clear();
     for (Gate& gate : new_gates_) open.push_back(std::move(gate));
     new_gates_.clear();
+    // The lock is held through the sync, because when_synced() no longer waits once it is released.
+    if (wal_->dirty()) sync();
+    status_.synced_commit = UINT64_MAX;  // Everything that raft has handed out is synced.
   }
-  if (wal_->dirty()) sync();
-  status_.synced_commit = UINT64_MAX;  // Everything that raft has handed out is synced.
   gates_.clear();
   for (Gate& gate : open) gate.done();
 }
