@@ -238,7 +238,7 @@ void Wal::release_to(raft::Index index) {
 
 void Wal::close() {
   if (impl_->closed) return;
-  if (!impl_->readable) sync();
+  if (!impl_->readable && !impl_->failed) sync();
   // On a full disk, the next start needs either space in the tail or the next segment.
   if (claim_space(impl_->fs, impl_->tail().path, impl_->offset + kRoomAfterClose)) {
     impl_->next.discard();
