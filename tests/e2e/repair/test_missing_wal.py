@@ -55,13 +55,10 @@ def test_level_3_4_does_not_trust_the_term_that_a_newer_level_stored(lab):
     for leader in cluster[1:]:
         cluster.make_leader(leader)
     member.put("key", "newer value")
-    term = member.status()[2]
     member.stop()
     shutil.rmtree(member.data / "member/wal")
-    member.launch().wait_for_log("repaired a corrupt WAL")
-    assert max(int(path.name[:16], 16) for path in member.data.glob("member/snap/*.snap")) >= term
-    member.wait_serving().put("later", "value")
-    cluster.assert_same_hashes()
+    member.launch().wait_for_log("the term or the member list at entry .* is lost.*--rejoin")
+    assert member.wait() == 1 and not list(member.data.glob("member/snap/*.snap"))
 
 
 @pytest.mark.long
