@@ -76,7 +76,7 @@ Html minutes_chart(const top::Load& load, double top::Minute::*figure,
   if (values.empty()) return {};
   const double peak = std::ranges::max(values);
   const std::size_t minutes = std::min<std::size_t>(values.size(), 60);
-  if (values.size() == 1) values.push_back(peak);  // A line needs two points.
+  if (values.size() == 1) values = {peak, peak};  // A line needs two points.
   Html out;
   out << line_chart(values) << "<p class=soft>";
   return out.text((minutes == 1 ? "Last minute" : "Last " + count_text(minutes) + " minutes") +
