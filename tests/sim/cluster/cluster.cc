@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "truss/server/errors.h"
 #include "truss/recovery/lost_data.h"
+#include "truss/server/errors.h"
 
 namespace truss::simulator {
 

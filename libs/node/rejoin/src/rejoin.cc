@@ -8,8 +8,8 @@
 #include "truss/cluster/revision_bump.h"
 #include "truss/common/await.h"
 #include "truss/common/own_files.h"
-#include "truss/server/errors.h"
 #include "truss/recovery/lost_data.h"
+#include "truss/server/errors.h"
 
 namespace truss::rejoin {
 namespace {

@@ -3,9 +3,9 @@
 #include "database_repair_lab.h"
 #include "disk_tools.h"
 #include "truss/recovery/fetched_records.h"
+#include "truss/recovery/lost_data.h"
 #include "truss/recovery/wal_survey.h"
 #include "truss/schema/revision.h"
-#include "truss/recovery/lost_data.h"
 #include "truss/wal/maintenance.h"
 #include "truss/wal/segment.h"
 

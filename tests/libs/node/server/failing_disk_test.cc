@@ -1,9 +1,9 @@
 #include <doctest/doctest.h>
 
 #include "database_repair_lab.h"
+#include "truss/bolt/walk.h"
 #include "truss/recovery/quarantine.h"
 #include "truss/recovery/unreadable_pages.h"
-#include "truss/bolt/walk.h"
 #include "truss/server/disk_reserve.h"
 
 /// Repairs avoid bad sectors, and are limited in number and in the space that they keep.

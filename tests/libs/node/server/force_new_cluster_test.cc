@@ -1,8 +1,8 @@
 #include <doctest/doctest.h>
 
 #include "peer_cluster.h"
-#include "truss/recovery/opening.h"
 #include "truss/common/testing/sweep.h"
+#include "truss/recovery/opening.h"
 #include "truss/wal/maintenance.h"
 
 /// --force-new-cluster, and directories whose commit index lags behind what the db has applied.

@@ -7,8 +7,8 @@
 #include <set>
 #include <string>
 
-#include "truss/recovery/log_gap.h"
 #include "truss/raft/codec.h"
+#include "truss/recovery/log_gap.h"
 #include "truss/wal/sync_record.h"
 
 /// Runs the state machine for every combination of a set of states, situations and events.

@@ -1,11 +1,11 @@
 #include <doctest/doctest.h>
 
 #include "database_repair_lab.h"
+#include "truss/bolt/intact_reader.h"
+#include "truss/bolt/meta_pages.h"
 #include "truss/recovery/database_protocol.h"
 #include "truss/recovery/log_fit.h"
 #include "truss/recovery/received_snapshot.h"
-#include "truss/bolt/intact_reader.h"
-#include "truss/bolt/meta_pages.h"
 #include "truss/snap/v2_store.h"
 
 /// Corrupt records are never passed on or accepted.

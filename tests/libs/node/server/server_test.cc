@@ -1,8 +1,8 @@
 #include <doctest/doctest.h>
 
 #include "sim_member.h"
-#include "truss/recovery/opening.h"
 #include "truss/mvcc/errors.h"
+#include "truss/recovery/opening.h"
 #include "truss/server/errors.h"
 #include "truss/snap/snap_file.h"
 #include "truss/test_support/hex.h"

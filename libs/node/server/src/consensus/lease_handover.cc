@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "truss/recovery/peer_poll.h"
 #include "truss/common/coding.h"
+#include "truss/recovery/peer_poll.h"
 
 namespace truss::server {
 namespace {

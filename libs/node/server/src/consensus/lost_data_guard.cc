@@ -5,11 +5,11 @@
 
 #include "consensus/raft_loop.h"
 #include "consensus/restored_data.h"
-#include "truss/recovery/peer_poll.h"
 #include "truss/apply/log_request.h"
 #include "truss/cluster/revision_bump.h"
 #include "truss/common/coding.h"
 #include "truss/datadir/data_dir.h"
+#include "truss/recovery/peer_poll.h"
 
 namespace truss::server {
 namespace {

@@ -6,9 +6,9 @@
 #include <set>
 #include <vector>
 
-#include "truss/recovery/log_gap.h"
 #include "consensus/lost_data_machine.h"
 #include "members/this_member.h"
+#include "truss/recovery/log_gap.h"
 
 namespace truss::server {
 

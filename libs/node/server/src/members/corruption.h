@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
-#include "truss/recovery/peer_poll.h"
 #include "truss/mvcc/store.h"
+#include "truss/recovery/peer_poll.h"
 #include "truss/server/vocabulary.h"
 
 /// Do the members hold the same data? Told by HashKV at one revision.

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "members/divergence.h"
-#include "truss/recovery/peer_poll.h"
 #include "serve/slot_requests.h"
+#include "truss/recovery/peer_poll.h"
 
 namespace truss::server {
 

@@ -4,9 +4,9 @@
 #include <set>
 
 #include "members/cluster_inquiry.h"
-#include "truss/recovery/peer_poll.h"
 #include "truss/common/join.h"
 #include "truss/common/url.h"
+#include "truss/recovery/peer_poll.h"
 
 namespace truss::server {
 namespace {

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "truss/recovery/peer_poll.h"
 #include "members/version_poll.h"
 #include "truss/common/log_text.h"
+#include "truss/recovery/peer_poll.h"
 
 namespace truss::server {
 namespace {
