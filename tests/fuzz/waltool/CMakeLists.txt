@@ -3,4 +3,4 @@ truss_fuzz(waltool
   LINK waltool tool wal raft common_testing
   CORPUS ${CMAKE_CURRENT_SOURCE_DIR}/../wal/corpus
   ROUNDS 1000)
-target_include_directories(fuzz-waltool PRIVATE ${CMAKE_SOURCE_DIR}/tests/cmd/walctl)
+target_include_directories(fuzz-waltool PRIVATE ${CMAKE_SOURCE_DIR}/tests/libs/tools/waltool)
