@@ -5,6 +5,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <cstdlib>
 #include <map>
 #include <string>
 #include <thread>
@@ -24,7 +25,7 @@ class NameServer {
     address.sin_family = AF_INET;
     address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     socklen_t size = sizeof(address);
-    ::bind(fd_, reinterpret_cast<sockaddr*>(&address), size);
+    if (::bind(fd_, reinterpret_cast<sockaddr*>(&address), size) != 0) std::abort();
     ::getsockname(fd_, reinterpret_cast<sockaddr*>(&address), &size);
     port_ = ntohs(address.sin_port);
     thread_ = std::thread([this] { serve(); });
@@ -73,7 +74,7 @@ class NameServer {
     std::string name;
     std::size_t at = 12;
     while (question[at] != 0) {
-      const auto size = static_cast<std::size_t>(question[at]);
+      const std::size_t size = static_cast<unsigned char>(question[at]);
       name += (name.empty() ? "" : ".") + question.substr(at + 1, size);
       at += size + 1;
     }
