@@ -9,6 +9,7 @@
 #include <algorithm>
 #include <atomic>
 #include <cstdint>
+#include <cstdlib>
 #include <string>
 #include <thread>
 #include <utility>
@@ -25,7 +26,7 @@ class Relay {
   Relay(const std::string& before, std::uint64_t break_after, int breaks)
       : target_(port_of(before)), break_after_(break_after), breaks_(breaks), listener_(open()) {
     sockaddr_in own = loopback(0);
-    ::bind(listener_, reinterpret_cast<const sockaddr*>(&own), sizeof own);
+    if (::bind(listener_, reinterpret_cast<const sockaddr*>(&own), sizeof own) != 0) std::abort();
     ::listen(listener_, 16);
     socklen_t length = sizeof own;
     ::getsockname(listener_, reinterpret_cast<sockaddr*>(&own), &length);
