@@ -1,13 +1,9 @@
 #include "sd_notify.h"
 
-#include <sys/socket.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 #include <algorithm>
-#include <cerrno>
 #include <charconv>
-#include <cstddef>
 #include <cstdint>
 #include <cstdlib>
 #include <cstring>
@@ -15,6 +11,7 @@
 #include <string_view>
 
 #include "signals.h"
+#include "truss/tool/systemd.h"
 
 namespace truss::member {
 namespace {
@@ -24,21 +21,7 @@ constexpr Duration kBetweenNotifyTries = std::chrono::milliseconds(100);
 /// False: it should be tried again. Never blocks.
 bool try_notify(std::string_view state) {
   const char* path = std::getenv("NOTIFY_SOCKET");
-  if (path == nullptr) return true;
-  const std::string_view name(path);
-  sockaddr_un address{};
-  address.sun_family = AF_UNIX;
-  if (name.size() < 2 || name.size() >= sizeof address.sun_path) return true;
-  std::memcpy(address.sun_path, name.data(), name.size());
-  if (name[0] == '@') address.sun_path[0] = '\0';  // abstract name
-  const int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-  if (fd < 0) return false;
-  const auto size = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + name.size());
-  const auto sent = sendto(fd, state.data(), state.size(), MSG_NOSIGNAL | MSG_DONTWAIT,
-                           reinterpret_cast<const sockaddr*>(&address), size);
-  const bool full = sent < 0 && (errno == EAGAIN || errno == ENOBUFS || errno == ENOMEM);
-  close(fd);
-  return !full;
+  return path == nullptr || tool::notify_systemd(path, state) != tool::NotifyResult::kTryAgain;
 }
 
 /// All services share systemd's one queue, which may be full while a machine boots.

@@ -1,15 +1,13 @@
 #include "archive_monitor.h"
 
-#include <sys/socket.h>
-#include <sys/un.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <charconv>
-#include <cstring>
 
 #include "truss/net/server.h"
 #include "truss/tool/json_writer.h"
+#include "truss/tool/systemd.h"
 
 namespace truss::snapctl {
 namespace {
@@ -37,18 +35,7 @@ std::string health_json(const std::string& problem) {
 
 /// Sends one datagram without blocking. Returns false if it was not sent.
 bool send_to_systemd(const std::string& path, const std::string& message) {
-  sockaddr_un address{};
-  address.sun_family = AF_UNIX;
-  if (path.size() < 2 || path.size() >= sizeof address.sun_path) return false;
-  std::memcpy(address.sun_path, path.data(), path.size());
-  if (path[0] == '@') address.sun_path[0] = '\0';  // The name is in the abstract namespace.
-  const int fd = ::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-  if (fd < 0) return false;
-  const auto size = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + path.size());
-  const auto sent = ::sendto(fd, message.data(), message.size(), MSG_NOSIGNAL | MSG_DONTWAIT,
-                             reinterpret_cast<const sockaddr*>(&address), size);
-  ::close(fd);
-  return sent >= 0;
+  return tool::notify_systemd(path, message) == tool::NotifyResult::kSent;
 }
 
 std::int64_t number_or_zero(const std::string& text) {

@@ -27,6 +27,7 @@ truss_library(tool
     src/checked_output.cc
     src/lockless_readers.cc
     src/piped_input.cc
+    src/systemd.cc
   PUBLIC common datadir
   PRIVATE CLI11::CLI11 absl::strings)
 target_compile_definitions(truss_tool PRIVATE TRUSS_VERSION="${PROJECT_VERSION}")
