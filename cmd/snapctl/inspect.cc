@@ -256,7 +256,14 @@ int verify(Session& session, const InspectArguments& args, tool::Console& consol
   if (session.json()) {
     write_json(console.out, *found, faults, next);
   } else {
-    write_text(console.out, session.format(), *found, faults, other ? "no snapshot" : "damaged");
+    const bool only_gaps =
+        !other && found->hashed && found->gaps > 0 && found->gaps == found->faults;
+    const char* verdict = only_gaps ? "inconsistent" : "damaged";
+    write_text(console.out, session.format(), *found, faults, other ? "no snapshot" : verdict);
+    if (only_gaps)
+      console.out << "Every record is readable, but the history has gaps, as after a salvage that "
+                     "lost records. `snapctl restore` does not reject such gaps, so restored keys "
+                     "may be missing or wrong, and deleted keys may exist again.\n";
     if (!next.empty()) console.out << "next: " << next << "\n";
   }
   return found->faults == 0 ? tool::kFine : tool::kFoundWrong;

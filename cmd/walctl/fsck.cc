@@ -188,6 +188,9 @@ void write_text(std::ostream& out, const Evidence& evidence, const Judgement& ju
         << judgement.repair.last.value() << ")";
     if (!judgement.repair.given_up.empty())
       out << ", and discard entries " << ranges_text(judgement.repair.given_up);
+    if (evidence.has_snap_dir && (!evidence.db || evidence.db_lost()) &&
+        judgement.repair.base.index == raft::Index())
+      out << "; the next start then rebuilds the database from the WAL";
   }
   if (judgement.repair.kind == waltool::RepairKind::kGoBack)
     out << " to the previous database transaction";

@@ -266,6 +266,32 @@ def test_a_second_salvage_does_not_call_a_loss_intact(lab):
     assert boltctl("salvage", lab.dir / "first", "--to", lab.dir / "second", "-o", "json", code=1).json["affectedKeysUnknown"]
 
 
+def test_verify_tells_a_lossy_salvage_from_a_damaged_file(lab):
+    member, salvaged = lab.member(TRUSS, *QUICK), lab.dir / "salvaged"
+    for number in range(9):
+        member.put("key", f"<value {number}>" + "x" * 300)
+    member.stop()
+    (lab.dir / "copy").write_bytes(member.db.read_bytes().replace(b"<value 4>", b"<VALUE 4>"))
+    boltctl("salvage", lab.dir / "copy", "--to", salvaged, code=1)
+    snapctl("restore", salvaged, "--data-dir", lab.dir / "restored")
+    report = snapctl("verify", salvaged, code=1).out
+    assert " inconsistent\n" in report and "history has gaps" in report
+    flip_bit(salvaged, salvaged.stat().st_size - 1, 1)
+    report = snapctl("verify", salvaged, code=1).out
+    assert " damaged\n" in report and "history has gaps" not in report
+
+
+def test_fsck_says_that_a_repair_rebuilds_the_database(lab):
+    member = lab.member(TRUSS, *QUICK)
+    member.put("key", "value")
+    expected = member.items()
+    member.stop()
+    overwrite(member.db, 0, bytes(2 * PAGE))
+    assert "rebuilds the database from the WAL" in walctl("fsck", member.data, code=10).out
+    walctl("repair", member.data)
+    assert not member.db.exists() and member.start().items() == expected
+
+
 def test_a_salvage_says_that_it_has_not_found_the_wal(lab):
     member = lab.member(ETCD, *QUICK, f"--wal-dir={lab.dir / 'wal'}")
     member.put("key", "value")

@@ -7,6 +7,11 @@ void IndexCheck::say(const Record& record, const std::string& what) {
          std::to_string(record.revision.sub) + ": " + what);
 }
 
+void IndexCheck::report_gap(const Record& record, const std::string& what) {
+  ++out_.gaps;
+  say(record, what);
+}
+
 void IndexCheck::canonical(const Record& record, const schema::KeyValueView& kv) {
   std::string own(schema::key_value_size(kv), '\0');
   schema::write_key_value(own.data(), kv);
@@ -37,7 +42,7 @@ void IndexCheck::add(const Record& record) {
 
 void IndexCheck::tombstone(const Record& record, State& state, bool known) {
   if ((!known || !state.live) && record.revision.main > out_.compact_revision) {
-    say(record, "the record deletes a key that does not exist");
+    report_gap(record, "the record deletes a key that does not exist");
   }
   state = {};
 }
@@ -59,14 +64,14 @@ void IndexCheck::put(const Record& record, const schema::KeyValueView& kv, State
   }
   if (known && state.live) {
     if (kv.version != state.version + 1 || kv.create_revision != state.create) {
-      say(record, "version " + std::to_string(kv.version) + " with create_revision " +
-                      std::to_string(kv.create_revision) + " cannot follow version " +
-                      std::to_string(state.version) + " with create_revision " +
-                      std::to_string(state.create));
+      report_gap(record, "version " + std::to_string(kv.version) + " with create_revision " +
+                             std::to_string(kv.create_revision) + " cannot follow version " +
+                             std::to_string(state.version) + " with create_revision " +
+                             std::to_string(state.create));
     }
   } else if (!first && (known || main > out_.compact_revision)) {
-    say(record, "the record has version " + std::to_string(kv.version) +
-                    ", but the key did not exist before");
+    report_gap(record, "the record has version " + std::to_string(kv.version) +
+                           ", but the key did not exist before");
   }
   state = {kv.create_revision, kv.version, kv.lease, main, true};
 }
@@ -77,6 +82,7 @@ void IndexCheck::finish() {
     if (!state.live) continue;
     ++out_.live_keys;
     if (state.lease == 0 || leases_.contains(state.lease)) continue;
+    ++out_.gaps;
     fault_("the key written at revision " + std::to_string(state.mod) + " is attached to lease " +
            std::to_string(state.lease) + ", which is missing from the lease bucket");
   }

@@ -33,6 +33,7 @@ class IndexCheck {
   void tombstone(const Record& record, State& state, bool known);
   void canonical(const Record& record, const schema::KeyValueView& kv);
   void say(const Record& record, const std::string& what);
+  void report_gap(const Record& record, const std::string& what);
 
   Inventory& out_;
   const absl::flat_hash_set<std::int64_t>& leases_;

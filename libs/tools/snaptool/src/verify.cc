@@ -110,6 +110,7 @@ class Verifier {
                       std::to_string(scheduled));
     }
     if (revisions.compact > revisions.newest && revisions.newest > 0) {
+      ++out_.gaps;
       say("meta", "the compaction revision " + std::to_string(revisions.compact) +
                       " is higher than the newest revision " + std::to_string(revisions.newest));
     }

@@ -22,8 +22,9 @@ struct Inventory {
   std::int64_t revision = 0;
   std::int64_t compact_revision = -1;
   std::uint64_t faults = 0;
-  bool running = false;   ///< a member has the database open
-  bool in_parts = false;  ///< only bolt::check_live() completed, so only `faults` was counted
+  std::uint64_t gaps = 0;  ///< the faults that a missing record would explain
+  bool running = false;    ///< a member has the database open
+  bool in_parts = false;   ///< only bolt::check_live() completed, so only `faults` was counted
 };
 
 /// One line for each fault; `place` is `trailer`, `pages`, or a bucket's name.
