@@ -83,8 +83,24 @@ void GrowthReserve::hold(const server::ReserveTarget& target) {
   target_ = target;
   // Small deficits are tolerated, so that the file grows in large extents.
   const std::uint64_t enough = target.held_bytes - target.held_bytes / 16;
-  if (blocks_end_ - contents_end_ >= enough && !over_quota_) return;
-  while (grow()) {
+  growth_due_ = blocks_end_ - contents_end_ < enough || over_quota_;
+  grow_while_idle(lock);
+}
+
+void GrowthReserve::begin_io() {
+  const std::lock_guard lock(mutex_);
+  ++running_io_;
+}
+
+void GrowthReserve::end_io() {
+  std::unique_lock lock(mutex_);
+  --running_io_;
+  grow_while_idle(lock);
+}
+
+void GrowthReserve::grow_while_idle(std::unique_lock<std::mutex>& lock) {
+  while (growth_due_ && running_io_ == 0) {
+    growth_due_ = grow();
     lock.unlock();
     lock.lock();
   }

@@ -22,7 +22,17 @@ class GrowthReserve {
   /// See SpaceClaims::claim(). The reserve follows the file that was claimed last.
   Result<> claim(const std::string& path, std::uint64_t end);
   Result<server::DiskUsage> usage(const std::string& dir);
+  /// Extends the reserve to the target. An allocation would wait for a write or a sync of the file,
+  /// which may hang, so in that case the reserve is extended when the last of them ends.
   void hold(const server::ReserveTarget& target);
+  /// Each write and each sync of a file of this reserve must run through this function.
+  template <class Operation>
+  Result<> run_io(Operation operation) {
+    begin_io();
+    Result<> outcome = operation();
+    end_io();
+    return outcome;
+  }
   /// Preallocates the empty file that will be the next WAL segment. Only its beginning gets blocks
   /// if space is short or the target defers the rest. Errors: is_out_of_space() if not even that
   /// fits.
@@ -54,7 +64,10 @@ class GrowthReserve {
  private:
   Result<> allocate_blocks(File& file, const std::string& path, std::uint64_t size,
                            std::uint64_t bytes);
+  void begin_io();
+  void end_io();
   // These functions require `mutex_`.
+  void grow_while_idle(std::unique_lock<std::mutex>& lock);
   void follow(const std::string& path, std::uint64_t end);
   Result<> extend_to(std::uint64_t end);
   /// Extends the reserve by one step. Returns whether another step is needed.
@@ -70,6 +83,8 @@ class GrowthReserve {
   std::uint64_t blocks_end_ = 0;
   std::map<std::string, std::uint64_t> next_segments_;  ///< their allocated bytes, by path
   bool over_quota_ = false;
+  int running_io_ = 0;
+  bool growth_due_ = false;
 };
 
 }  // namespace truss::disk

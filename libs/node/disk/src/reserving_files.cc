@@ -101,12 +101,16 @@ class ReservingFiles::ReservingFile final : public ForwardingFile {
     for (const ByteView chunk : chunks) end += chunk.size();
     return write(end, [&] { return file_->pwritev(chunks, offset); });
   }
+  Result<> sync_data() override { return run_sync(&File::sync_data); }
+  Result<> sync() override { return run_sync(&File::sync); }
   Result<> truncate(std::uint64_t bytes) override {
     TRUSS_ASSIGN(const std::uint64_t before, file_->size());
-    TRUSS_TRY(write(std::min(before, bytes), [&] { return file_->truncate(bytes); }));
-    GrowthReserve* const growth = owner_.growth_of(kind_);
-    if (growth != nullptr && bytes <= before) growth->truncated(path_);
-    return {};
+    return write(std::min(before, bytes), [&] {
+      Result<> outcome = file_->truncate(bytes);
+      GrowthReserve* const growth = owner_.growth_of(kind_);
+      if (outcome && growth != nullptr && bytes <= before) growth->truncated(path_);
+      return outcome;
+    });
   }
   Result<> allocate(std::uint64_t bytes) override {
     if (kind_ != Kind::kSegment) return file_->allocate(bytes);
@@ -117,13 +121,19 @@ class ReservingFiles::ReservingFile final : public ForwardingFile {
   }
 
  private:
+  Result<> run_sync(Result<> (File::*call)()) {
+    const auto operation = [&] { return (*file_.*call)(); };
+    GrowthReserve* const growth = owner_.growth_of(kind_);
+    return growth == nullptr ? operation() : growth->run_io(operation);
+  }
+
   template <class Operation>
   Result<> write(std::uint64_t end, Operation operation) {
     GrowthReserve* const growth = owner_.growth_of(kind_);
     if (growth == nullptr) return owner_.retry(kind_, operation);
     const auto locked = [&] {
       const auto lock = growth->lock_for_write();
-      return operation();
+      return growth->run_io(operation);
     };
     const Extent written{path_, end};
     return owner_.retry(kind_, locked, &written);

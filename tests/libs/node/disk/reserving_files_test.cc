@@ -73,6 +73,24 @@ struct CopiedVolume : ReservedVolume {
 
 }  // namespace
 
+TEST_CASE_FIXTURE(ReservedVolume, "the reserve grows after a write or a sync, never during one") {
+  server::ReserveTarget target = kTarget;
+  disk.inject([&](const truss::testing::SimOp& op) {
+    const std::uint64_t before = usage().held_bytes;
+    target.held_bytes += kMiB;
+    files->hold(GrowingFile::kDatabase, "/", target);
+    CHECK(usage().held_bytes == before);
+    return volume.account(disk, op);
+  });
+  REQUIRE(db->pwrite("page", 0));
+  CHECK(usage().held_bytes == 5 * kMiB);
+  REQUIRE(db->sync_data());
+  CHECK(usage().held_bytes == 6 * kMiB);
+  REQUIRE(db->sync());
+  CHECK(usage().held_bytes == 7 * kMiB);
+  disk.inject({});
+}
+
 TEST_CASE_FIXTURE(CopiedVolume, "overwrites of the database use its reserve, but not the WAL's") {
   CHECK(count_overwrites("/db") == 1 + 4);
   CHECK(usage().held_bytes == 0);
