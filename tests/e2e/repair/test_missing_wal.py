@@ -1,6 +1,7 @@
 """A member replaces a WAL that was deleted, but not one that may only be hidden."""
 import shutil
 import subprocess
+import time
 
 import pytest
 
@@ -59,6 +60,31 @@ def test_level_3_4_does_not_trust_the_term_that_a_newer_level_stored(lab):
     shutil.rmtree(member.data / "member/wal")
     member.launch().wait_for_log("the term or the member list at entry .* is lost.*--rejoin")
     assert member.wait() == 1 and not list(member.data.glob("member/snap/*.snap"))
+
+
+@pytest.mark.long
+def test_an_upgraded_peer_does_not_offer_the_term_that_level_3_4_left_outdated(lab):
+    cluster = lab.cluster(truss("3.5"), truss("3.4"), truss("3.4"))
+    donor, member, third = cluster
+    donor.put("key", "value")
+    donor.stop()
+    donor.kind = truss("3.4")
+    donor.start("--compat=3.4")
+    for leader in member, third, member, third:
+        cluster.make_leader(leader)
+    member.put("key", "newer value")
+    assert donor.get("key") == "newer value"
+    term = member.status()[2]
+    for each in member, donor, third:
+        each.stop()
+    donor.launch("--compat=3.5").wait_for_log("started the server")
+    member.wal_files[-1].write_bytes(b"")
+    (member.data / "member/wal/last-sync").unlink()
+    member.launch()
+    time.sleep(6)  # The member asks the donor, which applies nothing without a quorum.
+    assert all(int(path.name[:16], 16) >= term for path in member.data.glob("member/snap/*.snap"))
+    third.launch()
+    member.wait_serving().put("later", "value")
 
 
 @pytest.mark.long

@@ -103,7 +103,6 @@ Result<> Backend::Impl::load() {
   }
   TRUSS_ASSIGN(const auto meta, make_complete(*db));
   consistent_index = batched_index = committed_index = meta.consistent_index;
-  term = options.write_term ? meta.term : 0;
   TRUSS_ASSIGN(readers, DatabaseReaders::open(fs, *db));
   scrubber->watch(db, readers, options.unverified || options.warm_cache);
   defragment_when_idle();

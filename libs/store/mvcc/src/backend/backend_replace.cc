@@ -54,7 +54,7 @@ void Backend::Impl::adopt(std::shared_ptr<bolt::DB> fresh, DatabaseReaders fresh
   }
   std::swap(readers, fresh_readers);  // The old file is closed after the lock is released.
   consistent_index = batched_index = committed_index = meta.consistent_index;
-  term = options.write_term ? meta.term : 0;
+  term = 0;
 }
 
 }  // namespace truss::mvcc

@@ -196,7 +196,7 @@ class Backend {
                     const std::function<Result<>(ByteView key, ByteView value)>& visit);
   /// Set by the last apply (or read from the file at open).
   std::uint64_t consistent_index() const;
-  std::uint64_t term() const;
+  std::uint64_t term() const;  ///< 0 until an apply, because the stored term may be outdated
   /// Durable in bolt.
   std::uint64_t committed_consistent_index() const;
 
