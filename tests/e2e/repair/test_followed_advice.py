@@ -79,7 +79,7 @@ class Operator:
     def _rejoin(self, settings):
         for peer in self.cluster[:-1]:
             peer.revision()  # The peer has then applied the addition.
-        self.paste(re.search("Only after that, run `(.*)`", self.reports)[1])
+        self.paste(re.search("can restart it, run `(.*)`", self.reports)[1])
         return self.member.start(*(f"--{name.lower().replace('_', '-')}={value}" for name, value in re.findall('ETCD_(.*)="(.*)"', settings)))
 
 

@@ -293,8 +293,8 @@ Error WalRepair::refusal(const std::string& why) const {
 }
 
 std::string replace_advice(const Settings& config) {
-  return "if the rest of the cluster is healthy, move " + config.data_dir +
-         (config.wal_dir.empty() ? "" : " and " + config.wal_dir) +
+  return "if the rest of the cluster is healthy, move " + config.dir().member +
+         (config.wal_dir.empty() ? "" : " and the files in " + config.wal_dir) +
          " aside and start the member with --rejoin; otherwise run `" + fsck_command(config) + "`";
 }
 

@@ -256,7 +256,8 @@ class Adviser {
   std::string rejoining() const {
     // A separate WAL directory may be a mount point or a link, so it must not be renamed.
     const bool wal_may_remain = !s_.retire.empty() && (!s_.has_wal || !s_.wal_dir.empty());
-    return "give this member the settings that `member add` prints. Only after that, " +
+    return "give this member the settings that `member add` prints. Only after that, and while no "
+           "supervisor can restart it, " +
            (s_.retire.empty() ? "move its data and its WAL aside" : "run `" + s_.retire + "`") +
            (wal_may_remain ? ", move the files out of its --wal-dir if it has one" : "") +
            ", and start the member";
