@@ -100,7 +100,8 @@ constexpr const char* kWhatItIs =
 constexpr const char* kFiles =
     "By default, the member logs JSON lines to standard error. The data directory contains the "
     "write-ahead log in member/wal, and the database (db) and raft snapshots in member/snap. If "
-    "the directory is locked, corrupt, from a newer release or uses an unsupported feature, the "
+    "the directory is locked, corrupt beyond repair, from a newer release or uses an unsupported "
+    "feature, the "
     "member reports the reason and exits without changing it.";
 
 void add_texts(tool::Command& root) {
