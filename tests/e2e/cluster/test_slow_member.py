@@ -41,6 +41,9 @@ def test_a_member_answers_before_its_own_sync_and_survives_a_kill(lab):
     cluster = lab.cluster(TRUSS, TRUSS, TRUSS, start=False)
     cluster[0].data = disk.path
     cluster.start().make_leader(cluster[1])
+    # A new leader streams entries only to a follower that has acknowledged one, which takes a sync.
+    cluster[0].put("synced", "v")
+    cluster[0].call("maintenance/hash")  # The request commits the database, so it waits for the WAL.
     disk.hang_syncs(".wal")
     cluster[0].put("early", "v")
     assert cluster[0].get("early") == "v"
