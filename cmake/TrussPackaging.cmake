@@ -68,7 +68,7 @@ set(CPACK_DEBIAN_MEMBER_PACKAGE_DEPENDS "${same_libraries}, adduser")
 set(CPACK_DEBIAN_MEMBER_PACKAGE_RECOMMENDS etcd-client)
 set(CPACK_DEBIAN_MEMBER_PACKAGE_SUGGESTS truss-tools)
 set(CPACK_DEBIAN_MEMBER_PACKAGE_CONTROL_EXTRA
-  ${packaging}/debian/postinst ${packaging}/debian/prerm ${packaging}/debian/postrm
+  ${packaging}/debian/preinst ${packaging}/debian/postinst ${packaging}/debian/prerm ${packaging}/debian/postrm
   ${packaging}/debian/conffiles)
 set(CPACK_COMPONENT_MEMBER_DESCRIPTION "etcd-compatible server
 Serves etcd's v3 API and uses etcd's data directory format. It runs alone or

@@ -71,3 +71,13 @@ def test_every_member_unit_lets_a_member_exit_and_repair_itself(name):
 def test_every_member_unit_restarts_a_hung_member_and_never_gives_up(name):
     lines = set((SOURCE / "packaging" / name).read_text().splitlines())
     assert lines >= {"StartLimitIntervalSec=0", "Type=notify", "WatchdogSec=3min", "OOMScoreAdjust=-500"}
+
+
+def test_a_migrated_service_waits_for_its_data_volume():
+    assert "RequiresMountsFor=/var/lib/etcd /var/lib/etcd/default" in (SOURCE / "packaging/etcd-by-truss.conf").read_text().splitlines()
+
+
+def test_the_migration_guide_moves_flags_to_where_the_drop_in_reads_them():
+    preparation = (SOURCE / "docs/guides/migrate-from-etcd.md").read_text().partition("```sh take-over")[0]
+    assert "systemctl cat etcd" in preparation and "DAEMON_ARGS" in preparation
+    assert "member $DAEMON_ARGS" in (SOURCE / "packaging/etcd-by-truss.conf").read_text()

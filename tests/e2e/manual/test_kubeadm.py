@@ -47,6 +47,16 @@ def program(node):
     return node.attempt("readlink /proc/$(cat /var/lib/units/pod.pid)/exe")[1].strip().rpartition("/")[2]
 
 
+def test_going_back_restores_the_latest_etcd_image(tmp_path):
+    manifest = tmp_path / "manifests/etcd.yaml"
+    manifest.parent.mkdir()
+    for version, steps in ("3.5", ["kubeadm"]), ("3.6", ["kubeadm", "kubeadm", "kubeadm-back"]):
+        manifest.write_text(f"image: registry.k8s.io/etcd:{version}\n")
+        for step in steps:
+            run("sh", "-ec", block(step).text.replace("/etc/kubernetes", str(tmp_path)))
+    assert manifest.read_text() == "image: registry.k8s.io/etcd:3.6\n"
+
+
 class TestKubeadm(Scenario):
     def prepare(self):
         self.m1, self.m2, self.m3 = self.nodes = machines(self.lab, 1, 2, 3)
