@@ -25,7 +25,7 @@ class TestKubelet(Scenario):
     def await_pod(self, image):
         """Waits until a new container has passed kubeadm's startup and readiness probes, and returns its specification."""
         def ready(output):
-            for pod in json.loads(output)["items"]:
+            for pod in json.loads(output)["items"] or []:  # A starting kubelet returns null.
                 for status in pod["status"].get("containerStatuses", []):
                     if status["ready"] and status["image"] == image and status["containerID"] != self.container:
                         self.container, self.specification = status["containerID"], pod["spec"]["containers"][0]
