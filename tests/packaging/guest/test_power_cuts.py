@@ -25,10 +25,10 @@ WRITERS = 4
 MOMENTS = ["writes", "rollover", "compaction", "defragmentation", "start", "writes", "compaction", "defragmentation", "start"]
 
 # The volumes are small, because a WAL segment takes at most an eighth of its volume. Only XFS gets 512-byte sectors, because the
-# checksummed superblocks of ext4 and btrfs span several such sectors.
+# checksummed superblocks of ext4 and btrfs span several such sectors. On 200 MB, btrfs runs out of space under this load.
 Volume = collections.namedtuple("Volume", "megabytes sector options")
 VOLUMES = {"ext4": Volume(128, 4096, ["-b", "4096", "-E", "lazy_itable_init=0"]), "xfs": Volume(300, 512, []),
-           "btrfs": Volume(200, 4096, ["-m", "single"])}
+           "btrfs": Volume(600, 4096, ["-m", "single"])}
 
 
 def begins_segment(data):
