@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """Shows that the cluster simulator can fail: it must find each of the bugs below with faults that Truss survives.
-A bug in code that the simulator does not run names the model-based test that must find it instead.
+A bug that the simulator does not reach names the test that must find it instead.
 A failed assertion also finds a bug, because it fails the seed or the test.
 
 The bugs are planted in a copy of the sources under build/planted, never in the repository. The copy is compiled once
@@ -37,9 +37,9 @@ class Bug(NamedTuple):
     test: tuple[str, str] | None = None  # A doctest program and a pattern of its test cases, which replace the simulator.
 
 
-def unless_bug(name, path, statement, liveness=False):
+def unless_bug(name, path, statement, **fields):
     """Returns a bug that skips the statement."""
-    return Bug(name, path, statement, f"if (!BUG) {statement}", liveness)
+    return Bug(name, path, statement, f"if (!BUG) {statement}", **fields)
 
 
 BUGS = [
@@ -58,7 +58,8 @@ BUGS = [
         "  using enum AppendThrottle::Response;", "  if (BUG) return true;\n  using enum AppendThrottle::Response;"),
     Bug("raft-queues-entries-without-limit", SERVER + "consensus/raft_health.cc",
         "(awaits_apply && queued_bytes()", "(!BUG && awaits_apply && queued_bytes()"),
-    unless_bug("snapshots-pile-up", SERVER + "snapshots/snapshots.cc", "remove_abandoned_before(message.snapshot.metadata.index);"),
+    unless_bug("snapshots-pile-up", SERVER + "snapshots/snapshots.cc", "remove_abandoned_before(message.snapshot.metadata.index);",
+               test=("tests-server", "throttle: * pile up")),  # Random faults almost never abandon four transfers without a restart.
     Bug("wal-skips-sync", "libs/wal/src/wal.cc", "  w.sync_file(*w.tail().file);", "  if (!BUG) w.sync_file(*w.tail().file);"),
     Bug("wal-skips-directory-sync", "libs/wal/src/wal.cc", "if (options.sync) must(fs.sync_dir", "if (!BUG && options.sync) must(fs.sync_dir"),
     Bug("wal-does-not-sync-votes", SERVER + "consensus/wal_thread.cc", "return moved ||", "return (moved && !BUG) ||"),
@@ -97,7 +98,7 @@ BUGS = [
     Bug("lease-of-etcd-leader-is-cut-short", SERVER + "consensus/raft_failover.cc", "if (marked_term_ ==", "if (BUG || marked_term_ =="),
     unless_bug("lease-loses-keys-at-restart", "libs/store/apply/src/applied_state.cc", "store->set_lease_links(lessor.get());", liveness=True),
     unless_bug("recovery-ignores-received-snapshot", SERVER + "start/bootstrap.cc",
-               "TRUSS_TRY(put_in_place(verdict.received_db, dir, files, logger));"),
+               "TRUSS_TRY(put_in_place(verdict.received_db, dir, files, logger));", faults="kill,partition,slow-disk"),
     Bug("recovery-drops-uncommitted-entries", SERVER + "node.cc", "log->append(opened.entries);",
         "auto kept = opened.entries;\n"
         "  if (BUG) std::erase_if(kept, [&](const auto& entry) { return entry.index > opened.hard_state.commit; });\n"
@@ -105,7 +106,7 @@ BUGS = [
     Bug("recovery-ignores-page-checksums", "libs/bolt/src/page_checksum.cc",
         "if (expected) return checksum_of(*this) == *expected;", "if (expected) return BUG || checksum_of(*this) == *expected;"),
     Bug("recovery-copies-corrupt-records", "libs/bolt/src/intact_reader.cc",
-        "!pairs.record_matches(i, pair)", "!(BUG || pairs.record_matches(i, pair))"),
+        "!pairs.record_matches(i, pair)", "!(BUG || pairs.record_matches(i, pair))", faults="database-corruption"),
     unless_bug("recovery-forgets-loss-at-restart", SERVER + "start/bootstrap.cc", "opened.loss = loss;"),
     Bug("recovery-votes-after-losing-data", SERVER + "consensus/lost_data_machine.cc",
         "return asks_vote(m) ? may_vote()", "return asks_vote(m) ? BUG || may_vote()",
