@@ -267,8 +267,9 @@ def test_repeated_writes_do_not_hide_a_restore_behind_a_proxy(lab, member, archi
 
 
 @pytest.mark.parametrize("kind", [etcd("3.4")], ids=str)  # Truss's proxy ends the call even if its request never arrives.
-@pytest.mark.parametrize(("encrypted", "hash_every", "suspension"), [(False, "2s", 0), (True, "1h", 1.1)], ids=["interval", "pause"])
+@pytest.mark.parametrize(("encrypted", "hash_every", "suspension"), [(False, "2s", 0), (True, "5m", 1.1)], ids=["interval", "pause"])
 def test_revisions_are_withdrawn_if_a_proxy_hides_every_sign_of_a_restore(lab, member, archive, encrypted, hash_every, suspension):
+    """Pauses cause at most one proof in a tenth of --hash-every. That time must fit into the test's timeout, but the whole interval must not."""
     encrypt, decrypt = archive.keygen() if encrypted else ((), ())
     relay = SentinelDropper(start_proxy(lab, member))
     lab.defer(relay.close)

@@ -23,7 +23,7 @@ class TestRunningCluster(Scenario):
         rolling(self.members, "tls-switch-peer")
         for machine in self.members:
             machine.follow("tls-switch-client")
-            machine.profile = block("tls-client").text
+            machine.profile = block("tls-client").text + "export ETCDCTL_DIAL_TIMEOUT=20s\n"  # It also limits a login.
         await_health(self.m1)
         assert "http://" not in self.m1.shell("etcdctl member list")
         self.m1.follow("metrics-check")
