@@ -4,6 +4,8 @@
 #include <rapidjson/document.h>
 #include <rapidjson/error/en.h>
 
+#include <charconv>
+
 #include "truss/common/go_text.h"
 
 namespace truss {
@@ -68,11 +70,37 @@ class LimitCheck : public rapidjson::BaseReaderHandler<rapidjson::UTF8<>, LimitC
   std::size_t values_ = 0;
 };
 
+/// RapidJSON 1.1.0 reads the escape of a lone low surrogate as three bytes, which go_text()
+/// replaces. Later versions reject that escape, so this function writes those bytes in its place.
+std::string unescape_lone_low_surrogates(ByteView text) {
+  std::string out;
+  bool after_high = false;
+  while (!text.empty()) {
+    unsigned unit = 0;
+    const bool is_unit = text.starts_with("\\u") && text.size() >= 6 &&
+                         std::from_chars(&text[2], &text[2] + 4, unit, 16).ptr == &text[2] + 4;
+    const ByteView next = text.substr(0, is_unit ? 6 : text[0] == '\\' ? 2 : 1);
+    if (is_unit && unit >> 10 == 0xDC00 >> 10 && !after_high) {
+      out += {'\xED', static_cast<char>(0x80 | (unit >> 6 & 0x3F)),
+              static_cast<char>(0x80 | (unit & 0x3F))};
+    } else {
+      out += next;
+    }
+    after_high = is_unit && unit >> 10 == 0xD800 >> 10;
+    text.remove_prefix(next.size());
+  }
+  return out;
+}
+
 }  // namespace
 
 Json Json::parse(ByteView text, SyntaxError* error) {
   const auto document = std::make_shared<CheckedDocument>();
-  const rapidjson::ParseResult result = document->read(text);
+  rapidjson::ParseResult result = document->read(text);
+  if (result.Code() == rapidjson::kParseErrorStringUnicodeSurrogateInvalid &&
+      !document->read(unescape_lone_low_surrogates(text)).IsError()) {
+    result.Clear();
+  }
   if (error != nullptr) *error = {result.Offset(), rapidjson::GetParseError_En(result.Code())};
   Json out;
   if (!result.IsError()) out.value_ = std::static_pointer_cast<rapidjson::Value>(document);
