@@ -60,6 +60,20 @@ elseif(PROJECT_IS_TOP_LEVEL)
   # ccache can reuse only a precompiled header that has no timestamps.
   target_compile_options(truss_flags INTERFACE "SHELL:-Xclang -fno-pch-timestamp")
 endif()
+# A libstdc++ that was built for an old C library, as conda-forge's is, converts each timeout of a condition variable to the
+# wall clock. A step of that clock would then delay heartbeats. The function that avoids this exists since glibc 2.30.
+include(CheckCXXSourceCompiles)
+check_cxx_source_compiles([[
+  #include <pthread.h>
+  #include <version>
+  #if !defined(__GLIBCXX__) || defined(_GLIBCXX_USE_PTHREAD_COND_CLOCKWAIT)
+  #error The standard library needs no help.
+  #endif
+  int main() { return pthread_cond_clockwait(nullptr, nullptr, CLOCK_MONOTONIC, nullptr); }
+  ]] TRUSS_ENABLES_MONOTONIC_WAITS)
+if(TRUSS_ENABLES_MONOTONIC_WAITS)
+  target_compile_definitions(truss_flags INTERFACE _GLIBCXX_USE_PTHREAD_COND_CLOCKWAIT=1)
+endif()
 if(TRUSS_WERROR)
   target_compile_options(truss_flags INTERFACE -Werror)
 endif()
