@@ -46,11 +46,9 @@ function(truss_optimization out target)
 endfunction()
 
 # Returns the target of a precompiled header, and creates it on first use. `kind` is product or test.
-# A header that was compiled with -Og is also valid with -O1, but since GCC 13 not with -O2.
+# Since GCC 13, a header is valid only at the optimization level with which it was compiled.
 function(truss_precompiled_header out kind flag)
-  if(flag AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 13)
-    set(flag -Og)
-  else()
+  if(NOT CMAKE_CXX_COMPILER_ID STREQUAL "GNU" OR CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)
     set(flag "")
   endif()
   set(target truss_pch_${kind}${flag})

@@ -77,6 +77,8 @@ const std::string& unpacked(const std::string& file) {
 
 const rapidjson::Value& artefacts() { return document()["artefacts"]; }
 
-const rapidjson::Value& manifest(const std::string& name) { return artefacts()[name.c_str()]; }
+const rapidjson::Value& manifest(std::string_view name) {
+  return artefacts()[std::string(name).c_str()];
+}
 
 }  // namespace truss::test_support

@@ -153,7 +153,7 @@ TEST_CASE("watches on threads: each revision once, whole, in order") {
       while (!c.stop) {
         auto response = queue->take();
         if (!response || response->created) continue;
-        stream->fill_and_split(*response);
+        CHECK(stream->fill_and_split(*response).has_value());
         if (response->events.size() % kKeys != 0) ++c.faults;
         for (std::size_t e = 0; e < response->events.size(); ++e)
           if (response->events[e].kv->mod_revision !=

@@ -129,7 +129,7 @@ TEST_CASE("prev_kv of many replayed events, from the file and from memory") {
   w.stream->create({.key = "k", .range_end = "l", .start_revision = 1, .prev_kv = true});
   Strings before;
   while (auto response = w.next()) {
-    w.stream->fill_and_split(*response);
+    CHECK(w.stream->fill_and_split(*response).has_value());
     for (const Event& e : response->events) {
       before.emplace_back(e.prev_kv ? (*e.prev_kv)->value : "none");
     }

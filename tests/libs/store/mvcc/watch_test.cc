@@ -119,7 +119,7 @@ TEST_CASE("prev_kv is the value before, nothing for a creation or past a compact
   auto response = w.next();
   REQUIRE(response);
   CHECK(response->prev_kv);
-  w.stream->fill_and_split(*response);
+  CHECK(w.stream->fill_and_split(*response).has_value());
   REQUIRE(response->events.size() == 3);
   CHECK_FALSE(response->events[0].prev_kv);
   CHECK(response->events[1].prev_kv.value()->value == "1");
@@ -128,7 +128,7 @@ TEST_CASE("prev_kv is the value before, nothing for a creation or past a compact
   std::vector<Event> bare = response->events.copy();
   for (Event& e : bare) e.prev_kv.reset();
   response->events = std::move(bare);
-  w.stream->fill_and_split(*response);
+  CHECK(w.stream->fill_and_split(*response).has_value());
   CHECK_FALSE(response->events[1].prev_kv);
 }
 
@@ -141,7 +141,7 @@ TEST_CASE("prev_kv of a live event outlives a compaction, and goes only to who a
   w.all();
   f.compact(f.put("a", "2"));
   auto response = w.next().value();
-  w.stream->fill_and_split(response);
+  CHECK(w.stream->fill_and_split(response).has_value());
   CHECK(response.events[0].prev_kv.value()->value == "1");
   CHECK_FALSE(w.next().value().events[0].prev_kv);
 }
@@ -155,7 +155,7 @@ TEST_CASE("prev_kv of a live event is the last of a key's values") {
   for (const char* value : {"4", "5"}) f.put("a", value);
   Strings before;
   while (auto response = w.next()) {
-    w.stream->fill_and_split(*response);
+    CHECK(w.stream->fill_and_split(*response).has_value());
     for (const Event& e : response->events) {
       before.emplace_back(e.prev_kv ? (*e.prev_kv)->value : "none");
     }

@@ -34,8 +34,9 @@ bool shorten(const HpackString& string, std::string& out, std::optional<std::str
   // A field that exceeds the 4 KiB header table empties that table. The placeholder must do so too.
   constexpr ByteView kLength4096 = "\x7f\x81\x1f";
   out.append(kLength4096).append(4096, 'x');
-  real = string.decode();
-  return real.has_value();
+  std::optional<std::string> decoded = string.decode();
+  if (decoded) real.emplace(*std::move(decoded));
+  return decoded.has_value();
 }
 
 }  // namespace

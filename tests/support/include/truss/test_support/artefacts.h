@@ -3,6 +3,7 @@
 #include <rapidjson/document.h>
 
 #include <string>
+#include <string_view>
 
 /// The files that real etcd 3.4.23 wrote (tests/data/etcd-3.4.23), and what must be found in them.
 namespace truss::test_support {
@@ -20,7 +21,7 @@ const std::string& unpacked(const std::string& file);
 void unpack_to(const std::string& dir, const std::string& file);
 
 /// `artefacts.NAME` of the manifest.
-const rapidjson::Value& manifest(const std::string& name);
+const rapidjson::Value& manifest(std::string_view name);
 
 /// Every data directory of the artefacts: `visit(artefact, directory, its manifest entry)`, the
 /// directory as a name to put behind unpacked(artefact + ".tar.xz").
