@@ -22,7 +22,6 @@ truss_library(server
     src/space/space_monitor.cc
     src/space/space_plan.cc
     src/space/space_reclaimer.cc
-    src/consensus/raft_space.cc
     src/upkeep/corruption_monitor.cc
     src/upkeep/divergence_monitor.cc
     src/upkeep/lease_clock.cc
@@ -49,12 +48,12 @@ truss_library(server
     src/consensus/lost_data_guard.cc
     src/consensus/outdated_acks.cc
     src/consensus/proposal_queue.cc
-    src/consensus/raft_failover.cc
-    src/consensus/raft_health.cc
-    src/consensus/raft_inbox.cc
+    src/consensus/local_proposals.cc
+    src/consensus/fault_monitor.cc
+    src/consensus/raft_mailbox.cc
     src/consensus/raft_loop.cc
     src/consensus/log_retention.cc
-    src/consensus/raft_start.cc
+    src/consensus/raft_policies.cc
     src/consensus/read_index.cc
     src/consensus/wal_thread.cc
     src/members/corruption.cc

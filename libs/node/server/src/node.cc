@@ -281,9 +281,10 @@ Result<> Node::make_loops(Opened opened) {
       WalThread::Parts{*member_, *wal_executor_, std::move(opened.wal), opened.hard_state});
   state_.backend->set_wal_gate(wal_.get());
   const FaultDetector::Database database{*backend_executor_, state_.backend->metrics()};
-  TRUSS_ASSIGN(raft_, RaftLoop::create({*member_, *raft_executor_, waiters_, *wal_, *state_.lessor,
-                                        *removal_, std::move(log), snapshot.index,
-                                        history_of(opened), database}));
+  RaftPolicies::Dependencies policies{waiters_, *state_.lessor, *removal_, history_of(opened),
+                                      database};
+  TRUSS_ASSIGN(raft_, RaftLoop::create({*member_, *raft_executor_, *wal_, std::move(log),
+                                        snapshot.index, std::move(policies)}));
   snapshots_.reset(new Snapshots(
       {*member_, *snapshot_executor_, *state_.backend, *state_.store, *wal_, *raft_}));
   make_requests();
@@ -297,14 +298,14 @@ Result<> Node::make_loops(Opened opened) {
       Quarantine(env_.files, env_.runtime.clock(), configured_).last_repair_seconds();
   extension_desk_.handle(kLeaseTimesExtension,
                          [this](const std::string& times, ExtensionDesk::Reply reply) {
-                           raft_->take_over_leases(times, std::move(reply));
+                           raft_->policies().leases.take_over(times, std::move(reply));
                          });
-  extension_desk_.handle(
-      kLostEntriesExtension, [this](std::string request, ExtensionDesk::Reply reply) {
-        raft_->run([this, request = std::move(request), reply = std::move(reply)]() mutable {
-          reply(raft_->lost_data().respond(request));
-        });
-      });
+  extension_desk_.handle(kLostEntriesExtension, [this](std::string request,
+                                                       ExtensionDesk::Reply reply) {
+    raft_->mailbox().run([this, request = std::move(request), reply = std::move(reply)]() mutable {
+      reply(raft_->policies().lost_data.respond(request));
+    });
+  });
   return {};
 }
 

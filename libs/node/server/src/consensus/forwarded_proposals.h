@@ -1,12 +1,14 @@
 #pragma once
 
+#include <algorithm>
 #include <deque>
 #include <utility>
 #include <vector>
 
 #include "consensus/unsynced_appends.h"
 #include "truss/common/clock.h"
-#include "truss/raft/types.h"
+#include "truss/raft/status.h"
+#include "truss/server/config.h"
 
 namespace truss::server {
 
@@ -22,11 +24,35 @@ namespace truss::server {
 /// timeout, and proposes them only if it wins the very next term. No other leader can then have
 /// committed a newer write.
 ///
-/// Lives on: raft thread.
+/// Executor: raft.
 class ForwardedProposals {
  public:
-  ForwardedProposals(Duration election_timeout, Duration request_timeout)
-      : window_(election_timeout), request_timeout_(request_timeout) {}
+  explicit ForwardedProposals(const Config& config)
+      : window_(config.heartbeat_interval * config.election_ticks()),
+        request_timeout_(config.request_timeout()),
+        max_held_bytes_(std::max<std::uint64_t>(config.max_unapplied_bytes(), 16 << 20)) {}
+
+  /// Returns true if raft should get `proposal` now. Otherwise holds or drops it. `status` must be
+  /// current, because an earlier message of the same iteration may have changed the role.
+  bool admit(raft::Message& proposal, const raft::BasicStatus& status, bool log_is_full,
+             MonoTime now) {
+    const bool leads = status.soft_state.role == raft::Role::kLeader;
+    const bool has_leader = status.soft_state.leader != raft::kNoNode;
+    if (!leads && !may_relay(now)) {
+      if (!has_leader && kept_.size() < kMaxHeld) {
+        kept_.push_back({now + request_timeout_, std::move(proposal)});
+      }
+      return false;
+    }
+    if (leads && log_is_full) {
+      if (held_bytes_ < max_held_bytes_) hold(std::move(proposal));
+      return false;
+    }
+    const bool in_transfer = leads ? status.leader_transferee != raft::kNoNode : !has_leader;
+    if (!in_transfer || !has_room()) return true;
+    hold(std::move(proposal));
+    return false;
+  }
 
   void tick(MonoTime now, bool leads) {
     // After a long pause, a member may wrongly consider itself the leader.
@@ -48,15 +74,10 @@ class ForwardedProposals {
   /// Whether this member, which is not the leader, may pass a proposal on to the leader.
   bool may_relay(MonoTime now) const { return now < relay_until_; }
 
-  bool has_room() const { return held_.size() < kMostHeld; }
+  bool has_room() const { return held_.size() < kMaxHeld; }
   void hold(raft::Message message) {
     held_bytes_ += sizeof(message) + UnsyncedAppends::size_of(message.entries);
     held_.push_back(std::move(message));
-  }
-  std::uint64_t held_bytes() const { return held_bytes_; }
-  /// Keeps a proposal that may not be relayed, in case this member is elected again.
-  void keep(raft::Message message, MonoTime now) {
-    if (kept_.size() < kMostHeld) kept_.push_back({now + request_timeout_, std::move(message)});
   }
   /// Returns the held proposals and forgets them.
   std::vector<raft::Message> take() {
@@ -65,7 +86,7 @@ class ForwardedProposals {
   }
 
  private:
-  static constexpr std::size_t kMostHeld = 1024;
+  static constexpr std::size_t kMaxHeld = 1024;
   struct Kept {
     MonoTime until;
     raft::Message message;
@@ -77,13 +98,14 @@ class ForwardedProposals {
 
   const Duration window_;
   const Duration request_timeout_;
+  const std::uint64_t max_held_bytes_;
   raft::Term led_term_;  // the last term in which this member was the leader
   MonoTime last_tick_;
   MonoTime doubt_until_;
   MonoTime relay_until_;
   std::vector<raft::Message> held_;
   std::uint64_t held_bytes_ = 0;
-  std::deque<Kept> kept_;
+  std::deque<Kept> kept_;  // These may not be relayed, and wait for this member's next term.
 };
 
 }  // namespace truss::server

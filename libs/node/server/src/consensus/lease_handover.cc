@@ -40,9 +40,8 @@ std::optional<LeaseTimes> decode_lease_times(ByteView message) {
   return times;
 }
 
-LeaseHandover::LeaseHandover(const ThisMember& member, Executor& executor, lease::Lessor& lessor,
-                             std::function<void()> sent)
-    : member_(member), executor_(executor), lessor_(lessor), sent_(std::move(sent)) {}
+LeaseHandover::LeaseHandover(RaftContext& raft, lease::Lessor& lessor, std::function<void()> sent)
+    : member_(raft.member), raft_(raft), lessor_(lessor), sent_(std::move(sent)) {}
 
 void LeaseHandover::note_transfer(raft::Term term) {
   transfer_term_ = term;
@@ -87,7 +86,7 @@ void LeaseHandover::send_page(const Member& successor, MonoTime deadline) {
                                            std::move(reply));
       },
       [this, successor, deadline](const std::vector<Result<std::string>>& responses) {
-        executor_.post([this, successor, deadline, accepted = responses.front().has_value()] {
+        raft_.executor.post([this, successor, deadline, accepted = responses.front().has_value()] {
           continue_sending(successor, deadline, accepted);
         });
       });
@@ -102,10 +101,20 @@ void LeaseHandover::continue_sending(const Member& successor, MonoTime deadline,
   sent_();
 }
 
-/// Every lease keeps an election timeout, so that a renewal that the transfer delayed is in time.
-void LeaseHandover::take_over(const LeaseTimes& times) {
-  if (!member_.status.is_leader || member_.status.term != times.term.value()) return;
-  lessor_.shorten(times.leases, member_.config.election_timeout);
+/// The read completes when this member has applied an entry of its own term, which starts the time
+/// of the leases. Every lease keeps an election timeout, so that a renewal that the transfer
+/// delayed is in time.
+void LeaseHandover::take_over(ByteView message, cluster::ExtensionReply reply) {
+  auto decoded = decode_lease_times(message);
+  if (!decoded) return reply(fail(Code::kInvalidArgument, "malformed times of leases"));
+  raft_.mailbox.read([this, times = *std::move(decoded),
+                      respond = std::move(reply)](const Result<>& current) mutable {
+    if (!current) return respond(Unexpected(current.error()));
+    if (member_.status.is_leader && member_.status.term == times.term.value()) {
+      lessor_.shorten(times.leases, member_.config.election_timeout);
+    }
+    respond(std::string());
+  });
 }
 
 }  // namespace truss::server

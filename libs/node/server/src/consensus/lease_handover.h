@@ -6,8 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "members/this_member.h"
-#include "truss/common/executor.h"
+#include "consensus/raft_context.h"
 #include "truss/lease/lessor.h"
 
 namespace truss::server {
@@ -30,12 +29,11 @@ std::optional<LeaseTimes> decode_lease_times(ByteView message);
 /// leases. If the message is lost, or the successor is etcd, the leases keep their restarted time.
 /// See docs/decisions/0026-failover-and-leases.md.
 ///
-/// Lives on: raft thread.
+/// Executor: raft.
 class LeaseHandover {
  public:
   /// `sent` runs whenever is_sending() has become false.
-  LeaseHandover(const ThisMember& member, Executor& executor, lease::Lessor& lessor,
-                std::function<void()> sent);
+  LeaseHandover(RaftContext& raft, lease::Lessor& lessor, std::function<void()> sent);
 
   /// This member, as the leader of `term`, has asked another member to take over.
   void note_transfer(raft::Term term);
@@ -43,8 +41,9 @@ class LeaseHandover {
   void follow(raft::NodeId leader, raft::Term term);
   bool is_sending() const { return sending_; }
 
-  /// Shortens the leases to the predecessor's times, if this member still leads in that term.
-  void take_over(const LeaseTimes& times);
+  /// Handles the predecessor's LeaseTimes message: shortens the leases to those times, if this
+  /// member still leads in that term. Thread: any.
+  void take_over(ByteView message, cluster::ExtensionReply reply);
 
  private:
   bool was_planned(raft::Term next_term) const;
@@ -52,7 +51,7 @@ class LeaseHandover {
   void continue_sending(const Member& successor, MonoTime deadline, bool accepted);
 
   const ThisMember& member_;
-  Executor& executor_;
+  RaftContext& raft_;
   lease::Lessor& lessor_;
   const std::function<void()> sent_;
   raft::Term transfer_term_;  ///< 0 if no transfer is in progress

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "consensus/raft_loop.h"
 #include "consensus/restored_data.h"
 #include "truss/apply/log_request.h"
 #include "truss/cluster/revision_bump.h"
@@ -17,6 +16,10 @@ namespace {
 constexpr std::size_t kMaxHeldMessages = 64;
 /// The number of election timeouts between two requests for a leadership transfer.
 constexpr int kTimeoutsBetweenTransfers = 10;
+
+raft::SnapshotMark last_entry_of(const raft::MemoryStorage& log) {
+  return {log.last_index(), log.term(log.last_index()).value_or(raft::Term())};
+}
 
 bool starts_at_restore(const raft::MemoryStorage& log) {
   return log.first_index() > raft::Index{1} && log.term(log.first_index() - 1) == kBootstrapTerm;
@@ -161,30 +164,30 @@ bool is_startup_entry(const raft::Entry& entry) {
                      std::holds_alternative<LegacyRequest>(request->op));
 }
 
-LostDataGuard::LostDataGuard(ThisMember& member, RaftLoop& loop, const raft::MemoryStorage& log,
-                             History history, Deliver deliver)
-    : member_(member),
-      loop_(loop),
-      log_(log),
-      deliver_(std::move(deliver)),
+LostDataGuard::LostDataGuard(RaftContext& raft, Removal& removal, History history)
+    : member_(raft.member),
+      raft_(raft),
+      removal_(removal),
+      log_(*raft.log),
       removed_(std::move(history.removed)),
-      started_(member.clock().now()) {
-  const Config& config = member.config;
-  lost_data::State state{.initial = log.hard_state(), .initial_end = log.last_index()};
+      started_(raft.now()) {
+  const Config& config = member_.config;
+  lost_data::State state{.initial = log_.hard_state(), .initial_end = log_.last_index()};
   state.forced = config.force_new_cluster && !history.fresh;
-  state.restored = starts_at_restore(log);
-  state.authoritative = update_authoritative_marker(member, history.fresh, state.restored);
+  state.restored = starts_at_restore(log_);
+  state.authoritative = update_authoritative_marker(member_, history.fresh, state.restored);
   state.bootstraps_alone = config.new_cluster && config.initial_cluster.size() <= 1;
   state.marker = history.loss;
   state.blank = history.blank;
   // A member with the default peer URL has never had peers.
   state.listening = state.blank && !state.authoritative && config.advertise_peer_urls_given;
-  adopt(lost_data::start(state, holds_only_bootstrap_entries(log)));
+  adopt(lost_data::start(state, holds_only_bootstrap_entries(log_)));
   if (restores_log(state_)) {
-    gap_.emplace(member.id, last_entry_of(log), state_.marker->floor, std::move(history.stranded));
+    gap_.emplace(member_.id, last_entry_of(log_), state_.marker->floor,
+                 std::move(history.stranded));
   }
   if (!is_catching_up(state_)) return;
-  member.logger().warn(
+  member_.logger().warn(
       "this member has lost data and has not caught up yet; it does not lead or serve clients "
       "until it has (see docs/reference/failure-behavior.md)",
       {{"marker", config.dir().lost_data()}});
@@ -206,21 +209,25 @@ bool LostDataGuard::intercepts(const raft::Message& message) {
   return asks_vote(message) && !handle(lost_data::Event::kMessage, observe(message)).vote;
 }
 
+void LostDataGuard::report_removal() {
+  raft_.mailbox.run([this] { handle(lost_data::Event::kRemoved, observe()); });
+  removal_.leave("a peer reported the removal", Duration{});
+}
+
 lost_data::Facts LostDataGuard::observe(const raft::Message& message) const {
-  const raft::BasicStatus own = loop_.node().basic_status();
-  const RaftPosition position = loop_.position();
+  const raft::BasicStatus own = raft_.node->basic_status();
   lost_data::Facts facts{.message = message,
-                         .conf = position.conf,
+                         .conf = raft_.conf,
                          .self = member_.id,
                          .uptime = member_.clock().now() - started_,
                          .election_timeout = member_.config.election_timeout,
                          .term = own.hard_state.term,
                          .leader = own.soft_state.leader,
-                         .applied = position.applied,
+                         .applied = raft_.applied,
                          .last_index = own.last_index,
                          .durable_end = last_entry_of(log_),
                          .only_bootstrap = holds_only_bootstrap_entries(log_),
-                         .sole_voter = position.sole_voter,
+                         .sole_voter = raft_.is_sole_voter(),
                          .leads = member_.status.is_leader,
                          .is_removed = removed_.contains(member_.id),
                          .sender_is_removed = removed_.contains(message.from)};
@@ -279,8 +286,8 @@ void LostDataGuard::perform(lost_data::Action action, const lost_data::Facts& fa
         handle(lost_data::Event::kMarkerRemoved, observe());
       return;
     case kStepDown:
-      loop_.node().allow_campaigns(false);
-      return loop_.node().step_down();
+      raft_.node->allow_campaigns(false);
+      return raft_.node->step_down();
     case kPollPeers:
       return ask_members(member_.other_members(), lost_data::Event::kPollResponse);
     case kHold:
@@ -295,14 +302,14 @@ void LostDataGuard::perform(lost_data::Action action, const lost_data::Facts& fa
     case kFetchEntries:
       return fetch_entries();
     case kRead:
-      return loop_.read([this](const Result<>& read) {
-        loop_.run([this, event = read ? lost_data::Event::kReadSucceeded
-                                      : lost_data::Event::kReadFailed] {
+      return raft_.mailbox.read([this](const Result<>& read) {
+        raft_.mailbox.run([this, event = read ? lost_data::Event::kReadSucceeded
+                                              : lost_data::Event::kReadFailed] {
           if (!member_.stopping) handle(event, observe());
         });
       });
     case kLeave:
-      return loop_.removed();
+      return report_removal();
     case kReportLoss:
       probe_context_ = {};  // The response to an earlier probe proves nothing about this loss.
       return logger.error(
@@ -389,10 +396,10 @@ void LostDataGuard::ask_members(std::vector<Member> members, lost_data::Event ev
           if (!member_.stopping) handle(lost_data::Event::kRestoredPeer, observe());
         };
         ask_list_and_origin(
-            member_, url, [this, report] { loop_.run(report); }, std::move(answer));
+            member_, url, [this, report] { raft_.mailbox.run(report); }, std::move(answer));
       },
       [this, event](std::vector<Result<PeerMembers>> lists) {
-        loop_.run([this, event, all = std::move(lists)] { on_member_lists(event, all); });
+        raft_.mailbox.run([this, event, all = std::move(lists)] { on_member_lists(event, all); });
       });
 }
 
@@ -421,7 +428,7 @@ void LostDataGuard::on_member_lists(lost_data::Event event,
   }
   handle(event, facts);
   if (state_.phase == lost_data::Phase::kUnproven) return;
-  for (raft::Message& message : held) deliver_(std::move(message));
+  for (raft::Message& message : held) raft_.step(std::move(message));
 }
 
 // --- Requests to the leader ------------------------------------------------------------------
@@ -456,7 +463,7 @@ void LostDataGuard::request_transfer(raft::NodeId leader, raft::Term term) {
   if (now < next_probe_) return;
   next_probe_ = now + member_.config.election_timeout;
   find_forgotten_voters(member_, [this, leader, term](std::vector<Member> voters) {
-    loop_.run([this, leader, term, found = std::move(voters)] {
+    raft_.mailbox.run([this, leader, term, found = std::move(voters)] {
       if (is_catching_up(state_) && !member_.stopping) send_transfer_request(leader, term, found);
     });
   });
@@ -507,7 +514,7 @@ void LostDataGuard::fetch_from(const Member& peer) {
                                            member_.poll_timeout(), std::move(answer));
       },
       [this, peer](std::vector<Result<std::string>> all) {
-        loop_.run([this, peer, body = std::move(all.front())] { on_entries(peer, body); });
+        raft_.mailbox.run([this, peer, body = std::move(all.front())] { on_entries(peer, body); });
       });
 }
 
@@ -527,7 +534,7 @@ bool LostDataGuard::restore(std::span<const raft::Entry> entries) {
   if (run.empty()) return false;
   const raft::Index first = run.front().index;
   const raft::SnapshotMark last{run.back().index, run.back().term};
-  if (!append_to_log(loop_.node(), gap_->end(), std::move(run))) return false;
+  if (!append_to_log(*raft_.node, gap_->end(), std::move(run))) return false;
   member_.logger().info("restored lost entries",
                         {{"first-index", first.value()}, {"last-index", last.index.value()}});
   gap_->advance(last);
@@ -536,7 +543,7 @@ bool LostDataGuard::restore(std::span<const raft::Entry> entries) {
 
 Result<std::string> LostDataGuard::respond(ByteView body) const {
   TRUSS_ASSIGN(const EntryRequest request, EntryRequest::decode(body));
-  const raft::BasicStatus own = loop_.node().basic_status();
+  const raft::BasicStatus own = raft_.node->basic_status();
   raft::SnapshotMark end = last_entry_of(log_);
   // Entries that are not durable yet, and those that a leader may still append, are of this term.
   if (own.last_index != end.index || own.soft_state.role == raft::Role::kLeader) {

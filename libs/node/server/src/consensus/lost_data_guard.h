@@ -1,18 +1,16 @@
 #pragma once
 
-#include <functional>
 #include <map>
 #include <optional>
 #include <set>
 #include <vector>
 
 #include "consensus/lost_data_machine.h"
-#include "members/this_member.h"
+#include "consensus/raft_context.h"
+#include "members/removal.h"
 #include "truss/recovery/log_gap.h"
 
 namespace truss::server {
-
-class RaftLoop;
 
 /// Whether `entry` is of a kind that a member proposes when it starts, without a client's request.
 bool is_startup_entry(const raft::Entry& entry);
@@ -29,13 +27,13 @@ bool is_startup_entry(const raft::Entry& entry);
 /// Invariants:
 /// - The state changes only through lost_data::step(). It is stored before the step's actions run,
 ///   because an action may cause a further event.
-/// - RaftLoop passes each message from a peer to intercepts() before raft sees it. It consults
+/// - RaftPolicies passes each message from a peer to intercepts() before raft sees it. It consults
 ///   may() before it campaigns, proposes requests or applies unsynced entries.
 /// - If a loss cannot be recorded in the marker file, the process ends. Any event may also end the
 ///   process if the member cannot recover without an operator.
 ///
 /// Executor: raft, which also writes the marker file. The responses of peers return to that
-/// executor through RaftLoop::run().
+/// executor through RaftMailbox::run().
 class LostDataGuard {
  public:
   /// What the data directory showed at startup.
@@ -48,11 +46,8 @@ class LostDataGuard {
     bool blank = false;
     std::vector<raft::Entry> stranded{};  ///< intact entries after a gap in a corrupt WAL
   };
-  using Deliver = std::function<void(raft::Message)>;
 
-  /// `log` is the durable part of the log. `deliver` receives the messages that were held back.
-  LostDataGuard(ThisMember& member, RaftLoop& loop, const raft::MemoryStorage& log, History history,
-                Deliver deliver);
+  LostDataGuard(RaftContext& raft, Removal& removal, History history);
 
   /// Returns what the member may do in its current state.
   const lost_data::Permissions& may() const { return may_; }
@@ -63,8 +58,8 @@ class LostDataGuard {
   void on_append() {
     if (state_.awaits_first_entry) handle(lost_data::Event::kAppend, observe());
   }
-  /// Call this when a peer reports that this member's ID has been removed.
-  void on_removed() { handle(lost_data::Event::kRemoved, observe()); }
+  /// Call this when a peer reports that this member's ID has been removed. Thread: any.
+  void report_removal();
   /// Responds to a peer's request to kLostEntriesExtension. Errors: the body is malformed.
   Result<std::string> respond(ByteView body) const;
 
@@ -86,9 +81,9 @@ class LostDataGuard {
   bool restore(std::span<const raft::Entry> entries);
 
   ThisMember& member_;
-  RaftLoop& loop_;
+  RaftContext& raft_;
+  Removal& removal_;
   const raft::MemoryStorage& log_;
-  const Deliver deliver_;
   const std::set<raft::NodeId> removed_;
   const MonoTime started_;
   const raft::Message no_message_{};

@@ -4,8 +4,18 @@
 #include <optional>
 #include <vector>
 
-#include "consensus/raft_position.h"
+#include "truss/raft/snapshot_mark.h"
+#include "truss/raft/storage.h"
 #include "truss/recovery/lost_data.h"
+#include "truss/server/vocabulary.h"
+
+namespace truss::server {
+
+inline bool asks_vote(const raft::Message& message) {
+  return message.type == raft::MessageType::kVote || message.type == raft::MessageType::kPreVote;
+}
+
+}  // namespace truss::server
 
 /// Decides what a member may do if it may have lost state that it had acknowledged. Raft's safety
 /// assumes that this never happens: a member that forgets a vote can elect two leaders in one term,

@@ -1,143 +1,249 @@
 #include "consensus/raft_loop.h"
 
 #include <algorithm>
+#include <iterator>
+#include <utility>
 
-#include "consensus/heartbeat_mark.h"
 #include "requests/once_callback.h"
-#include "truss/common/check.h"
-#include "truss/server/errors.h"
 
 namespace truss::server {
 namespace {
 
-/// Returns whether raft would take `message` as this member's own report that something is synced
-/// or applied. Raft trusts such reports, so they must never come from the network.
-bool claims_local_origin(const raft::Message& message, raft::NodeId self) {
-  using enum raft::MessageType;
-  const bool follows_sync =
-      message.type == kAppResp || message.type == kVoteResp || message.type == kPreVoteResp;
-  return raft::is_storage_thread(message.from) || (message.from == self && follows_sync);
+/// A leader that cannot commit rejects proposals once this many bytes are uncommitted.
+constexpr std::uint64_t kMaxUncommittedBytes = std::uint64_t{512} << 20;
+/// The limit on unacknowledged appends to one peer. It is smaller than the transport's queue, which
+/// drops the excess; otherwise raft would read and resend the same entries after each response.
+constexpr std::uint64_t kMaxInflightBytes = 32 << 20;
+/// A follower with a slow disk acknowledges a second late, and must keep receiving meanwhile. With
+/// the empty appends that announce commits, this still fits into the transport's queue.
+constexpr std::uint64_t kMaxInflightMessages = 2048;
+
+raft::Config raft_config(const ThisMember& member, raft::Index applied) {
+  raft::Config config;
+  config.id = member.id;
+  config.election_tick = member.config.election_ticks();
+  config.heartbeat_tick = 1;
+  config.applied = applied;
+  config.async_storage_writes = true;
+  config.max_size_per_message = 1 << 20;
+  config.max_committed_size_per_ready = 4 << 20;
+  config.max_uncommitted_size = kMaxUncommittedBytes;
+  config.max_inflight_messages = kMaxInflightMessages;
+  // A follower with as little memory as this member would drop what exceeds its unsynced limit.
+  config.max_inflight_bytes =
+      std::clamp(member.config.max_unsynced_bytes, kMaxInflightBytes / 4, kMaxInflightBytes);
+  config.check_quorum = true;
+  config.brisk_elections = true;
+  config.pre_vote = member.config.pre_vote.value_or(true);
+  return config;
+}
+
+/// Takes the contents of a MsgStorageAppend.
+WalThread::Job job_of(raft::Message& message) {
+  WalThread::Job job;
+  if (message.term != raft::Term{}) job.state = {message.term, message.vote, message.commit};
+  job.entries = std::move(message.entries);
+  if (message.has_snapshot) job.snapshot = std::move(message.snapshot);
+  job.responses = std::move(message.responses);
+  return job;
 }
 
 }  // namespace
 
-// --- Work from other threads -----------------------------------------------------------------
+// --- The loop --------------------------------------------------------------------------------
 
-void RaftLoop::advance_election() {
-  run([this] {
-    for (std::uint64_t i = 2; i < election_ticks_ && soft_.leader == raft::kNoNode; ++i) {
-      node_->tick();
-    }
-  });
-}
-
-/// What the WAL thread has made durable.
-void RaftLoop::take_appended(std::vector<WalThread::Job> jobs) {
-  check_owner();
-  std::vector<raft::Message> responses;
-  for (WalThread::Job& job : jobs) {
-    unsynced_.finish_oldest();
-    settle(job);
-    lost_data_.on_append();
-    step_own(job.responses);
-    std::move(job.responses.begin(), job.responses.end(), std::back_inserter(responses));
+void RaftLoop::iterate() {
+  // 1. Take the input. The tasks include the reports of synced and of applied entries.
+  RaftMailbox::Input input = mailbox_.take();
+  for (Task& task : input.tasks) task();
+  if (input.messages_lost > 0) {
+    status_.messages_lost.fetch_add(input.messages_lost, std::memory_order_relaxed);
+    raft_.member.logger().warn("dropped messages from peers because the raft queue is full",
+                               {{"messages", input.messages_lost}});
   }
-  send(std::move(responses));
-  // After the acknowledgements, which leave the leader nothing to repeat.
-  responses_due_ = !held_responses_.empty();
-  release_held_responses();
-}
 
-/// Takes over what a job has made durable.
-void RaftLoop::settle(WalThread::Job& job) {
-  if (!job.snapshot.empty()) {
-    retention_.install(job.snapshot);
-    // Before the responses: they let raft hand out the entries behind it.
-    machine_->apply({{}, {}, std::move(job.snapshot)});
-  }
-  if (!job.entries.empty()) storage_->adopt(job.entries);
-  if (!job.state.empty()) storage_->set_hard_state(job.state);
-}
-
-void RaftLoop::take_applied(raft::Index index, std::vector<raft::Message> responses) {
-  check_owner();
-  applied_ = index;
-  send_back(std::move(responses));
-  reads_.applied(index);
-  const bool was_full = log_is_full();
-  unapplied_.note_applied(index);
-  if (was_full && !log_is_full()) step_forwarded();
-  if (retention_.note_applied(*node_, conf_, applied_)) retention_.compact(*node_, applied_);
-  propose_changes();
-}
-
-void RaftLoop::apply_conf_change(raft::ConfChange change) {
-  run([this, change = std::move(change)] {
-    status_.alone = false;
-    if (auto conf = node_->apply_conf_change(change)) {
-      conf_ = *std::move(conf);
-      shared_commit_ = node_->basic_status().hard_state.commit;
-    } else {
-      logger_.error("raft rejected a committed membership change",
-                    {{"error", conf.error().message}});
-    }
-  });
-}
-
-void RaftLoop::transfer_leader(raft::NodeId target, ReadIndexRounds::Callback done) {
-  run([this, target, done = OnceCallback<void>(std::move(done))]() mutable {
-    if (soft_.leader == target) return done({});
-    transfers_.add(soft_.leader, target, std::move(done));
-    node_->transfer_leader(target);
-  });
-}
-
-// --- Turns -----------------------------------------------------------------------------------
-
-void RaftLoop::turn() {
-  Inbox in = take_inbox();
-  for (Task& task : in.tasks) task();
-  if (in.messages_lost > 0) note_lost(in.messages_lost);
-  const auto is_forged = [this](const raft::Message& m) { return claims_local_origin(m, self_); };
-  std::erase_if(in.received.messages, is_forged);
-  std::erase_if(in.batch.forwarded.messages, is_forged);
-  for (raft::Message& message : in.received.messages) {
-    if (message.from == soft_.leader) heard_leader_ = true;
+  // 2. Step the messages from peers.
+  bool heard_leader = false;
+  for (raft::Message& message : input.received.messages) {
+    heard_leader |= message.from == raft_.soft.leader;
     step(std::move(message));
   }
-  for (raft::Message& message : in.batch.forwarded.messages) step(std::move(message));
-  admission_.admit(std::move(in.batch.own));
-  propose_entries();
-  heard_leader_ = false;
-  if (!in.reads.empty()) reads_.add(std::move(in.reads), clock_.now());
-  if (!in.confirmations.empty())
-    reads_.add_confirmations(std::move(in.confirmations), clock_.now());
-  stand_if_alone();
-  pump();
-  if (proposals_.empty()) space_gate_.settled();
+
+  // 3. Step the proposals of other members and of local clients as one batch, and queue the reads.
+  for (raft::Message& message : input.batch.forwarded.messages) step(std::move(message));
+  policies_.after_input(std::move(input.batch.own), heard_leader);
+  if (!input.reads.empty()) reads_.add(std::move(input.reads), raft_.now());
+  if (!input.confirmations.empty()) {
+    reads_.add_confirmations(std::move(input.confirmations), raft_.now());
+  }
+
+  // 4. Hand out the appends, the committed entries and the messages that result.
+  hand_out();
+  if (policies_.proposals.empty()) policies_.space_gate.settled();
 }
 
 void RaftLoop::tick() {
-  const MonoTime now = clock_.now();
-  if (has_waiting_work()) turn();
-  check_health(now);
-  note_tick(now);
-  lost_data_.tick();
-  node_->tick();
-  election_timer_is_fresh_ = false;
-  stand_if_alone();
-  reads_.tick(*node_, now);
-  check_transfers();
-  admission_.tick(now);
-  propose_entries();
-  tick_failover(now);
-  retention_.compact(*node_, applied_);
-  pump();
+  const MonoTime now = raft_.now();
+  if (mailbox_.has_unscheduled_input()) iterate();
+  policies_.before_tick(now, now - next_tick_);
+  raft_.node->tick();
+  reads_.tick(*raft_.node, now);
+  policies_.after_tick(now);
+  hand_out();
   sync_commit_index();
-  if (explainer_.due(now)) explainer_.look(node_->status(), now);
-  // A late tick is not made up for: time that this thread did not see must not count.
-  next_tick_ = std::max(next_tick_ + tick_, now);
-  executor_.post_at(next_tick_, [this] { tick(); });
+  if (policies_.explainer.due(now)) policies_.explainer.look(raft_.node->status(), now);
+  // A late tick is not repeated, because time in which this member did not run must not count.
+  next_tick_ = std::max(next_tick_ + raft_.member.config.heartbeat_interval, now);
+  raft_.executor.post_at(next_tick_, [this] { tick(); });
+}
+
+void RaftLoop::step(raft::Message message) {
+  check_executor();
+  if (!policies_.admit_inbound(message)) return;
+  const raft::MessageType type = message.type;
+  const raft::Term term = message.term;
+  const raft::StepResult accepted = raft_.node->step(std::move(message));
+  if (accepted) return policies_.after_step(type, term);
+  raft_.member.logger().debug("rejected a raft message",
+                              {{"reason", std::string_view(raft::reason(accepted.error()))}});
+}
+
+/// Steps and removes the responses that are addressed to this member.
+void RaftLoop::step_own(std::vector<raft::Message>& responses) {
+  const auto is_own = [this](const raft::Message& m) { return m.to == raft_.member.id; };
+  for (raft::Message& response : responses) {
+    if (is_own(response)) step(std::move(response));
+  }
+  std::erase_if(responses, is_own);
+}
+
+/// Handles raft's output until there is none left.
+void RaftLoop::hand_out() {
+  check_executor();
+  raft::RawNode& node = *raft_.node;
+  policies_.before_output();
+  do {
+    while (node.has_ready()) {
+      raft::Ready& ready = node.ready();
+      if (ready.soft_state) change_role(*ready.soft_state);
+      if (ready.hard_state) {
+        // In this order, a thread that sees the new term also sees all commits of earlier terms.
+        status_.committed = ready.hard_state->commit.value();
+        status_.term = ready.hard_state->term.value();
+      }
+      const std::vector<raft::ReadState> read_states = std::move(ready.read_states);
+      route(ready.messages);
+      for (const raft::ReadState& state : read_states) reads_.answered(state);
+    }
+    // A leader knows the commit index only after it has committed an entry of its own term.
+    const bool knows_commit = !raft_.is_leader() || status_.committed_index() >= raft_.first_own;
+    reads_.ask(node, raft_.now(), knows_commit && raft_.soft.leader != raft::kNoNode);
+  } while (node.has_ready());
+  policies_.after_output();
+}
+
+/// Passes each of raft's messages to the WAL, the state machine or the transport.
+void RaftLoop::route(raft::MessageList& messages) {
+  using enum raft::MessageType;
+  std::vector<WalThread::Job> appends;
+  std::vector<raft::Message> vote_requests;  // They wait until the term and the log are synced.
+  std::vector<raft::Message> responses;      // They belong to a job that needs no sync.
+  std::vector<raft::Message> outgoing;
+  const auto add_append = [&](WalThread::Job job) {
+    policies_.on_append(job);
+    appends.push_back(std::move(job));
+  };
+  for (raft::Message& message : messages) {
+    if (message.type == kVote) {
+      vote_requests.push_back(std::move(message));
+    } else if (message.to == raft::kLocalAppendThread) {
+      // Raft adopted the snapshot's membership when it stepped the snapshot.
+      if (message.has_snapshot) raft_.conf = raft_.node->conf_state();
+      if (WalThread::Job job = job_of(message); needs_sync(job)) {
+        add_append(std::move(job));
+      } else {
+        on_persisted(job);
+        wal_.note(job.state);
+        responses = std::move(job.responses);
+      }
+    } else if (message.to == raft::kLocalApplyThread) {
+      apply(message);
+    } else {
+      TRUSS_CHECK(message.type != kAppResp && message.type != kVoteResp,
+                  "an acknowledgment or a vote would bypass the WAL");
+      if (policies_.admit_outbound(message)) outgoing.push_back(std::move(message));
+    }
+  }
+  if (!vote_requests.empty()) add_append({{}, {}, {}, std::move(vote_requests)});
+  step_own(responses);
+  std::ranges::move(responses, std::back_inserter(outgoing));
+  // The appends go first, because waking the WAL takes less time than writing to the sockets.
+  for (WalThread::Job& job : appends) wal_.append(std::move(job));
+  policies_.send(std::move(outgoing));
+}
+
+/// Passes the contents of a MsgStorageApply to the state machine.
+void RaftLoop::apply(raft::Message& message) {
+  const raft::Index last = message.entries.empty() ? raft::Index() : message.entries.back().index;
+  TRUSS_CHECK(last <= status_.committed_index(), "an uncommitted entry would be applied");
+  TRUSS_CHECK(policies_.lost_data.may().apply_early || last <= raft_.log->last_index(),
+              "a member that has lost data would apply an unsynced entry");
+  raft_.machine->apply({std::move(message.entries), std::move(message.responses)});
+}
+
+void RaftLoop::change_role(const raft::SoftState& state) {
+  const raft::SoftState previous = std::exchange(raft_.soft, state);
+  if (raft_.is_leader() && previous.role != raft::Role::kLeader) {
+    raft_.first_own = raft_.node->basic_status().last_index;
+    status_.revocations.clear();
+  }
+  status_.leader = state.leader.value();
+  status_.is_leader = raft_.is_leader();
+  if (state.leader != raft::kNoNode && state.leader != previous.leader) {
+    status_.leader_elected_at = raft_.now().time_since_epoch().count();
+    status_.leader_changes.fetch_add(1, std::memory_order_relaxed);
+    reads_.leader_changed();
+  }
+  policies_.on_role_change(previous);
+}
+
+// --- The WAL and the state machine -----------------------------------------------------------
+
+/// As in etcd, a new commit index alone needs no sync if everything before it is on disk.
+bool RaftLoop::needs_sync(const WalThread::Job& job) const {
+  const raft::HardState& synced = raft_.log->hard_state();
+  const bool changes_vote =
+      !job.state.empty() && (job.state.term != synced.term || job.state.vote != synced.vote);
+  return changes_vote || !job.entries.empty() || !job.snapshot.empty() ||
+         !policies_.backlog.unsynced().empty();
+}
+
+void RaftLoop::appended(std::vector<WalThread::Job> jobs) {
+  const int count = static_cast<int>(jobs.size());
+  Task task = [this, synced = std::move(jobs)]() mutable {
+    std::vector<raft::Message> responses;
+    for (WalThread::Job& job : synced) {
+      policies_.backlog.record_synced();
+      on_persisted(job);
+      policies_.lost_data.on_append();
+      step_own(job.responses);
+      std::ranges::move(job.responses, std::back_inserter(responses));
+    }
+    policies_.send(std::move(responses));
+    policies_.after_sync();
+  };
+  mailbox_.complete(std::move(task), count);
+}
+
+/// Copies the synced entries, hard state and snapshot into raft's storage. The state machine gets
+/// the snapshot before the job's responses let raft hand out the entries after it.
+void RaftLoop::on_persisted(WalThread::Job& job) {
+  if (!job.snapshot.empty()) {
+    policies_.retention.install(job.snapshot);
+    raft_.machine->apply({{}, {}, std::move(job.snapshot)});
+  }
+  if (!job.entries.empty()) raft_.log->adopt(job.entries);
+  if (!job.state.empty()) raft_.log->set_hard_state(job.state);
 }
 
 /// The commit index usually reaches the disk with the next entries. After a tick without any, it is
@@ -150,293 +256,136 @@ void RaftLoop::sync_commit_index() {
   }
 }
 
-/// Notes a gap between ticks: this member was suspended, and may have lost its role meanwhile.
-void RaftLoop::note_tick(MonoTime now) {
-  const MonoTime before{Duration(status_.ticked_at.load(std::memory_order_relaxed))};
-  const auto count = now.time_since_epoch().count();
-  if (now - before > ThisMember::kTicksOfGap * tick_) {
-    status_.awake_since.store(count, std::memory_order_relaxed);
-  }
-  status_.stalls.note_tick(before, now, tick_, election_timeout_);
-  status_.ticked_at.store(count, std::memory_order_release);
+void RaftLoop::applied(raft::Index index, std::vector<raft::Message> responses) {
+  mailbox_.complete([this, index, pending = std::move(responses)]() mutable {
+    raft_.applied = index;
+    step_own(pending);
+    policies_.send(std::move(pending));
+    reads_.applied(index);
+    policies_.on_applied();
+  });
 }
 
-void RaftLoop::note_lost(std::uint64_t messages) {
-  status_.messages_lost.fetch_add(messages, std::memory_order_relaxed);
-  logger_.warn("dropped messages from peers because the raft queue is full",
-               {{"messages", messages}});
-}
-
-void RaftLoop::step(raft::Message message) {
-  check_owner();
-  if (postpones_transfer(message) || lost_data_.intercepts(message)) return;
-  observe(message);
-  if (message.type == raft::MessageType::kProp &&
-      (withholds_proposal(message) || !admit_forwarded(message)))
-    return;
-  const bool is_append = message.type == raft::MessageType::kApp;
-  if (is_append ? !admit_append(message) : !space_gate_.admit_message(message, soft_.leader))
-    return;
-  // A dropped append, or a message from an earlier term, does not reset raft's election timer.
-  const bool resets_timer = (is_append || message.type == raft::MessageType::kHeartbeat) &&
-                            message.term >= node_->basic_status().hard_state.term;
-  const auto taken = node_->step(std::move(message));
-  if (taken && resets_timer) election_timer_is_fresh_ = true;
-  if (taken) return;
-  logger_.debug("rejected a raft message",
-                {{"reason", std::string_view(raft::reason(taken.error()))}});
-}
-
-/// A proposal forwarded to a dead leader is lost, and its client waits for a time-out. So while the
-/// connection to the leader is down, proposals wait for its next message or for its successor.
-bool RaftLoop::reaches_leader() const {
-  if (soft_.leader == raft::kNoNode) return false;
-  return soft_.leader == self_ || heard_leader_ ||
-         transport_.active_since(soft_.leader) != MonoTime{};
-}
-
-/// In a cluster of one, a few proposals wait for more while many entries are being applied: they
-/// could not be applied any sooner, and each batch costs a sync.
-void RaftLoop::propose_entries() {
-  if (is_resuming()) return proposals_.park();
-  propose_changes();
-  if (log_is_full()) return proposals_.park();
-  if (status_.alone) {
-    pump();
-    if (2 * proposals_.fresh() < status_.committed_index() - applied_) return;
-  }
-  if (proposals_.empty()) return;
-  reaches_leader() && lost_data_.may().propose ? proposals_.propose(*node_) : proposals_.park();
-}
-
-/// Until a leader has applied the first entry of its term, it would replace a membership change by
-/// an empty entry, and the client would get no answer.
-void RaftLoop::propose_changes() {
-  if (!proposals_.has_changes() || !reaches_leader()) return;
-  if (node_->term_at(applied_).value() == status_.term) proposals_.propose_changes(*node_);
-}
-
-void RaftLoop::pump() {
-  check_owner();
-  restrict_early_apply();
-  for (;;) {
-    while (node_->has_ready()) handle(node_->ready());
-    const bool leads = soft_.role == raft::Role::kLeader;
-    const bool settled = !leads || status_.committed_index() >= first_own_;
-    reads_.ask(*node_, clock_.now(), settled && soft_.leader != raft::kNoNode);
-    if (!node_->has_ready()) break;
-  }
-  if (unsynced_.empty() || responses_due_) release_held_responses();
-  note_alone();
-  note_round();
-}
-
-void RaftLoop::handle(raft::Ready& ready) {
-  if (ready.soft_state) note_soft_state(*ready.soft_state);
-  if (ready.hard_state) {
-    // In this order, a thread that sees the new term also sees all commits of the earlier terms.
-    status_.committed = ready.hard_state->commit.value();
-    status_.term = ready.hard_state->term.value();
-  }
-  const std::vector<raft::ReadState> read_states = std::move(ready.read_states);
-  dispatch(ready.messages);
-  for (const raft::ReadState& state : read_states) reads_.answered(state);
-}
-
-void RaftLoop::dispatch(raft::MessageList& messages) {
-  std::vector<raft::Message> outgoing;
-  std::vector<raft::Message> votes;  // wait for our own term and log to be durable
-  std::vector<raft::Message> settled;
-  std::vector<WalThread::Job> appends;
-  for (raft::Message& m : messages) {
-    if (m.type == raft::MessageType::kVote) {
-      votes.push_back(std::move(m));
-    } else if (m.to == raft::kLocalAppendThread) {
-      WalThread::Job job;
-      if (m.term != raft::Term{}) job.state = {m.term, m.vote, m.commit};
-      job.entries = std::move(m.entries);
-      space_gate_.appended(job.entries);
-      if (soft_.role == raft::Role::kLeader) status_.revocations.appended(job.entries, applied_);
-      if (m.has_snapshot) {
-        conf_ = node_->conf_state();  // became the snapshot's as it was stepped
-        job.snapshot = std::move(m.snapshot);
-      }
-      job.responses = std::move(m.responses);
-      if (is_durable(job)) {
-        settle(job);
-        wal_.note(job.state);
-        settled = std::move(job.responses);
-      } else {
-        note_append(job);
-        appends.push_back(std::move(job));
-      }
-    } else if (m.to == raft::kLocalApplyThread) {
-      const raft::Index last = m.entries.empty() ? raft::Index() : m.entries.back().index;
-      TRUSS_CHECK(last <= status_.committed_index(), "an uncommitted entry would be applied");
-      TRUSS_CHECK(lost_data_.may().apply_early || last <= storage_->last_index(),
-                  "a member that has lost data would apply an unsynced entry");
-      machine_->apply({std::move(m.entries), std::move(m.responses)});
-    } else if (m.type == raft::MessageType::kSnap) {
-      divert_snapshot(std::move(m));
+void RaftLoop::apply_conf_change(raft::ConfChange change) {
+  mailbox_.run([this, applied_change = std::move(change)] {
+    status_.alone = false;
+    if (auto conf = raft_.node->apply_conf_change(applied_change)) {
+      raft_.conf = *std::move(conf);
+      policies_.sole_member.record_membership_change();
     } else {
-      TRUSS_CHECK(m.type != raft::MessageType::kAppResp && m.type != raft::MessageType::kVoteResp,
-                  "an acknowledgment or a vote would bypass the WAL");
-      if (m.type == raft::MessageType::kHeartbeatResp && !throttle(m)) continue;
-      if (m.type == raft::MessageType::kHeartbeat) {
-        mark_heartbeat(m);
-        note_heartbeat(m.to);
-      }
-      if (m.type == raft::MessageType::kTimeoutNow) leases_.note_transfer(m.term);
-      if (m.type == raft::MessageType::kReadIndex) state_term(m);
-      outgoing.push_back(std::move(m));
+      raft_.member.logger().error("raft rejected a committed membership change",
+                                  {{"error", conf.error().message}});
     }
-  }
-  if (!votes.empty()) {
-    appends.push_back({{}, {}, {}, std::move(votes)});
-    note_append(appends.back());
-  }
-  step_own(settled);
-  std::move(settled.begin(), settled.end(), std::back_inserter(outgoing));
-  // Before the messages: waking the WAL thread takes less than writing to the sockets.
-  for (WalThread::Job& job : appends) wal_.append(std::move(job));
-  send(std::move(outgoing));
-}
-
-/// Puts this member's term into its own read request, in a field that etcd ignores. The leader then
-/// counts this member toward the quorum.
-void RaftLoop::state_term(raft::Message& request) const {
-  if (request.from != self_ || !lost_data_.may().state_term) return;
-  request.log_term = raft::Term(status_.term.load());
-}
-
-/// Whether a job brings nothing that anybody must wait for: as etcd, a new commit index alone needs
-/// no sync, and everything before it is on disk.
-bool RaftLoop::is_durable(const WalThread::Job& job) const {
-  const raft::HardState& known = storage_->hard_state();
-  const bool moved =
-      !job.state.empty() && (job.state.term != known.term || job.state.vote != known.vote);
-  return unsynced_.empty() && !moved && job.entries.empty() && job.snapshot.empty();
-}
-
-void RaftLoop::note_append(const WalThread::Job& job) {
-  unsynced_.add(job.entries);
-  if (!job.snapshot.empty()) unapplied_ = {};
-  unapplied_.add(job.entries);
-  if (!job.entries.empty()) last_appended_ = job.entries.back().index;
-  if (!job.entries.empty() || !job.snapshot.empty()) throttle_.note_space();
-  const std::lock_guard lock(mutex_);
-  ++appends_out_;
-}
-
-/// Counts a heartbeat that leaves more than an interval late.
-void RaftLoop::note_heartbeat(raft::NodeId to) {
-  const MonoTime now = clock_.now();
-  const auto [it, first] = heartbeats_.try_emplace(to, now);
-  if (!first && now - it->second > 2 * tick_) {
-    status_.late_heartbeats.fetch_add(1, std::memory_order_relaxed);
-  }
-  it->second = now;
-}
-
-void RaftLoop::note_soft_state(const raft::SoftState& state) {
-  const bool led = soft_.role == raft::Role::kLeader;
-  const bool leads = state.role == raft::Role::kLeader;
-  const bool elected = state.leader != raft::kNoNode && state.leader != soft_.leader;
-  if (leads && !led) {
-    first_own_ = node_->basic_status().last_index;
-    status_.revocations.clear();
-  }
-  if (!leads) heartbeats_.clear();
-  if (led && !leads) explainer_.stopped_leading(node_->basic_status());
-  soft_ = state;
-  status_.leader = state.leader.value();
-  status_.is_leader = leads;
-  if (elected) {
-    status_.leader_elected_at = clock_.now().time_since_epoch().count();
-    status_.leader_changes.fetch_add(1, std::memory_order_relaxed);
-    logger_.info("elected leader",
-                 {{"leader", id_text(state.leader)}, {"term", status_.term.load()}});
-    note_new_leader();
-  }
-  if (!leads) leases_.follow(state.leader, node_->basic_status().hard_state.term);
-  check_transfers();
-}
-
-void RaftLoop::send_back(std::vector<raft::Message> responses) {
-  step_own(responses);
-  send(std::move(responses));
-}
-
-/// Steps what is addressed to this member; the rest stays.
-void RaftLoop::step_own(std::vector<raft::Message>& responses) {
-  const auto own = [this](const raft::Message& m) { return m.to == self_; };
-  for (raft::Message& m : responses) {
-    if (own(m)) step(std::move(m));
-  }
-  std::erase_if(responses, own);
-}
-
-void RaftLoop::send(std::vector<raft::Message> messages) {
-  drop_outdated_acks(messages);
-  repeated_acks_.drop(messages, status_.committed_index());
-  if (!messages.empty()) transport_.send(std::move(messages));
-}
-
-// --- Snapshots -------------------------------------------------------------------------------
-
-void RaftLoop::divert_snapshot(raft::Message message) {
-  const raft::NodeId peer = message.to;
-  if (!retention_.sends().may_begin(peer, clock_.now())) {
-    return run([this, peer] { node_->report_snapshot(peer, false); });
-  }
-  retention_.sends().began(peer, message.snapshot.metadata.index);
-  if (machine_->send_snapshot(std::move(message))) return;
-  logger_.warn("dropped an outgoing snapshot because too many snapshots are waiting to be sent",
-               {{"to", id_text(peer)}});
-  report_snapshot(peer, false);
-}
-
-void RaftLoop::report_snapshot(raft::NodeId peer, bool delivered) {
-  run([this, peer, delivered] {
-    retention_.sends().ended(peer, delivered, clock_.now());
-    if (!delivered) node_->report_unreachable(peer);
-    node_->report_snapshot(peer, delivered);
   });
 }
 
 void RaftLoop::snapshot_saved(raft::Snapshot snapshot) {
-  run([this, snapshot = std::move(snapshot)] {
-    retention_.note_saved(snapshot, conf_);
-    retention_.compact(*node_, applied_);
+  mailbox_.run([this, saved = std::move(snapshot)] {
+    policies_.retention.note_saved(saved, raft_.conf);
+    policies_.retention.compact(*raft_.node, raft_.applied);
   });
 }
 
-// --- A cluster of one ------------------------------------------------------------------------
+// --- Requests and reports from other executors -----------------------------------------------
 
-bool RaftLoop::sole_voter() const {
-  return conf_.voters.size() == 1 && conf_.voters.front() == self_ && conf_.voters_outgoing.empty();
+void RaftLoop::propose(raft::ConfChange change, Requester requester) {
+  mailbox_.run([this, proposed = std::move(change), by = std::move(requester)]() mutable {
+    policies_.proposals.add(std::move(proposed), std::move(by));
+  });
 }
 
-/// Nobody else can be the leader of a cluster of one: no need to wait for the election time-out.
-/// But not before every membership change committed before the restart is known.
-void RaftLoop::stand_if_alone() {
-  const bool idle = soft_.leader == raft::kNoNode && soft_.role == raft::Role::kFollower;
-  if (idle && sole_voter() && applied_ >= replayed_ && lost_data_.may().campaign) node_->campaign();
+void RaftLoop::transfer_leader(raft::NodeId target, DoneCallback done) {
+  mailbox_.run([this, target, reply = OnceCallback<void>(std::move(done))]() mutable {
+    if (raft_.soft.leader == target) return reply({});
+    policies_.transfers.add(raft_.soft.leader, target, std::move(reply));
+    raft_.node->transfer_leader(target);
+  });
 }
 
-/// A read may skip the read index only if no other member can have acknowledged a write that this
-/// member has not applied. Any other member, even a learner, can apply a committed entry first. So
-/// can a former member, for the entries that were committed before it left, and so can the leader
-/// of an earlier term.
-void RaftLoop::note_alone() {
-  const bool only_member = sole_voter() && conf_.learners.empty();
-  status_.alone = soft_.role == raft::Role::kLeader && only_member &&
-                  applied_ >= std::max(first_own_, shared_commit_);
+void RaftLoop::advance_election() {
+  mailbox_.run([this] {
+    if (raft_.soft.leader != raft::kNoNode) return;
+    for (std::uint64_t i = 2; i < raft_.member.config.election_ticks(); ++i) raft_.node->tick();
+  });
 }
 
-void RaftLoop::check_transfers(bool give_up_all) {
-  check_owner();
-  transfers_.check(soft_.leader, leases_.is_sending(), give_up_all);
+void RaftLoop::offer_snapshot(raft::NodeId peer) {
+  mailbox_.run([this, peer] { policies_.snapshots.offer(peer); });
+}
+
+void RaftLoop::report_snapshot(raft::NodeId peer, bool delivered) {
+  mailbox_.run([this, peer, delivered] { policies_.snapshots.finish(peer, delivered); });
+}
+
+void RaftLoop::report_unreachable(raft::NodeId peer) {
+  mailbox_.run([this, peer] { raft_.node->report_unreachable(peer); });
+}
+
+void RaftLoop::report_down(raft::NodeId peer) {
+  if (status_.leader == peer.value()) mailbox_.run([this, peer] { policies_.on_peer_down(peer); });
+}
+
+// --- Startup and shutdown --------------------------------------------------------------------
+
+Result<std::unique_ptr<RaftLoop>> RaftLoop::create(Dependencies dependencies) {
+  ThisMember& member = dependencies.member;
+  const raft::Config config = raft_config(member, dependencies.applied);
+  std::unique_ptr<RaftLoop> loop(new RaftLoop(std::move(dependencies)));
+  RaftContext& context = loop->raft_;
+  TRUSS_ASSIGN(context.node,
+               raft::RawNode::create(config, *context.log, member.env.random, member.logger()));
+  context.node->allow_campaigns(loop->policies_.lost_data.may().campaign);
+  // A sole member need not wait for a leader, so it skips most of the first election timeout.
+  const bool advance = member.members()->size() == 1;
+  for (std::uint64_t i = 1; advance && i < config.election_tick; ++i) context.node->tick();
+  context.conf = context.node->conf_state();
+  const raft::HardState state = context.node->basic_status().hard_state;
+  context.commit_at_start = state.commit;
+  member.status.term = state.term.value();
+  member.status.committed = state.commit.value();
+  return loop;
+}
+
+RaftLoop::RaftLoop(Dependencies dependencies)
+    : status_(dependencies.member.status),
+      wal_(dependencies.wal),
+      mailbox_(dependencies.member.id, dependencies.executor, [this] { iterate(); }),
+      raft_{.member = dependencies.member,
+            .executor = dependencies.executor,
+            .mailbox = mailbox_,
+            .step = [this](raft::Message message) { step(std::move(message)); },
+            .hand_out = [this] { hand_out(); },
+            .log = std::move(dependencies.log),
+            .applied = dependencies.applied},
+      reads_(raft_.member.id, raft_.member.request_ids.next(),
+             raft_.member.config.request_timeout(), status_),
+      policies_(raft_, std::move(dependencies.policies)) {
+  wal_.deliver_to(*this);
+}
+
+void RaftLoop::enable_space_gate(raft::Index stored, std::function<void()> remeasure) {
+  policies_.space_gate.enable(std::move(remeasure));
+  const raft::Index first = std::max(stored + 1, raft_.log->first_index());
+  if (first > raft_.log->last_index()) return;
+  std::vector<raft::Entry> unstored;
+  (void)raft_.log->entries(first, raft_.log->last_index() + 1, UINT64_MAX, unstored);
+  policies_.space_gate.appended(unstored);
+}
+
+void RaftLoop::start() {
+  raft_.executor.post([this] {
+    next_tick_ = raft_.now();
+    tick();
+  });
+}
+
+void RaftLoop::shut() {
+  RaftMailbox::Input input = mailbox_.close();
+  for (Task& task : input.tasks) task();
+  reads_.add(std::move(input.reads), raft_.now());
+  reads_.add_confirmations(std::move(input.confirmations), raft_.now());
+  reads_.stop();
+  policies_.transfers.check(raft_.soft.leader, policies_.leases.is_sending(), true);
 }
 
 }  // namespace truss::server

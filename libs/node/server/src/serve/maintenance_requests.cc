@@ -9,7 +9,8 @@
 namespace truss::server {
 
 void MaintenanceRequests::raft_status(RaftCallback done) {
-  p_.raft.run([this, done = std::move(done)]() mutable { done(p_.raft.node().status()); });
+  p_.raft.mailbox().run(
+      [this, done = std::move(done)]() mutable { done(p_.raft.node().status()); });
 }
 
 void MaintenanceRequests::defragment(DoneCallback done) {

@@ -139,10 +139,11 @@ void MemberRequests::promote_here(raft::NodeId id, ApplyCallback done, const Req
         },
         requester);
   };
-  if (member_.status.applied >= member_.status.committed) return p_.raft.run(std::move(promote));
+  if (member_.status.applied >= member_.status.committed)
+    return p_.raft.mailbox().run(std::move(promote));
   p_.proposer.linearizable_read_notify(
       [this, promote = std::move(promote)](const Result<>&) mutable {
-        p_.raft.run(std::move(promote));
+        p_.raft.mailbox().run(std::move(promote));
       });
 }
 

@@ -113,7 +113,7 @@ void Proposer::hand_to_raft(ProposalQueue::Proposal proposal, MonoTime since,
                             ApplyCallback&& done) {
   const std::uint64_t id = proposal.id;
   if (!p_.waiters.add(id, since, std::move(done), std::move(proposal.requester.origin))) return;
-  if (!p_.raft.propose(std::move(proposal))) {
+  if (!p_.raft.mailbox().propose(std::move(proposal))) {
     p_.waiters.answer(id, Unexpected(errors::too_many_requests()));
   }
 }
@@ -185,7 +185,7 @@ bool Proposer::stayed_connected(raft::NodeId leader, MonoTime since) const {
 void Proposer::linearizable_read_notify(DoneCallback done) {
   if (member_.stopping) return done(Unexpected(errors::stopped()));
   if (member_.status.alone) return done({});
-  p_.raft.read(std::move(done));
+  p_.raft.mailbox().read(std::move(done));
 }
 
 }  // namespace truss::server

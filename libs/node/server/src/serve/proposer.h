@@ -70,7 +70,7 @@ class Proposer final : public Kv {
 
   /// Calls `done` when a quorum has confirmed the leader, without waiting for the apply loop.
   /// Errors: timeout, stopped.
-  void confirm_leader(DoneCallback done) { p_.raft.confirm_leader(std::move(done)); }
+  void confirm_leader(DoneCallback done) { p_.raft.mailbox().confirm_leader(std::move(done)); }
 
   /// Raises NOSPACE for this member, then runs `done`.
   void raise_no_space(Task done);

@@ -76,7 +76,7 @@ void Snapshots::receive(raft::Message message, std::string path, DoneCallback do
     };
     const auto fit = ignored_by_raft ? Result<>() : check();
     if (fit) {
-      p_.raft.step_snapshot(std::move(message));
+      p_.raft.mailbox().receive_snapshot(std::move(message));
     } else {
       (void)received_->take(path);
       (void)member_.env.files.remove(path);

@@ -59,7 +59,7 @@ SpaceMonitor::SpaceMonitor(Parts parts)
     : p_(parts),
       member_(parts.member),
       status_(member_.status),
-      gate_(p_.raft.space_gate()),
+      gate_(p_.raft.policies().space_gate),
       alarm_({member_, p_.executor, p_.proposer, p_.alarms, p_.quota}),
       reclaimer_({member_, p_.executor, p_.purge_executor, p_.backend, p_.machine}),
       smaller_database_({member_, p_.executor, p_.raft, p_.desk, p_.backend, reclaimer_}) {
@@ -117,7 +117,7 @@ bool SpaceMonitor::manage_disks() {
   if (auto after = plan->is_settled() ? std::nullopt : measure()) plan = after;
   const SpaceGate::Activity activity = gate_.take_activity();
   publish(*plan, activity);
-  p_.raft.defer(
+  p_.raft.mailbox().defer(
       [&gate = gate_, allowed = allowance(*plan, stored, applied)] { gate.allow(allowed); });
   // Entries that changed nothing count as unstored until the next commit.
   if (status_.disk_full && applied > stored && std::exchange(flushed_, applied) != applied) {

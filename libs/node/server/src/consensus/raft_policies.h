@@ -1,0 +1,101 @@
+#pragma once
+
+#include <vector>
+
+#include "consensus/early_transfer.h"
+#include "consensus/entry_backlog.h"
+#include "consensus/explainer.h"
+#include "consensus/fault_monitor.h"
+#include "consensus/forwarded_proposals.h"
+#include "consensus/heartbeat_responder.h"
+#include "consensus/leader_transfers.h"
+#include "consensus/lease_handover.h"
+#include "consensus/local_proposals.h"
+#include "consensus/log_retention.h"
+#include "consensus/lost_data_guard.h"
+#include "consensus/outdated_acks.h"
+#include "consensus/snapshot_sender.h"
+#include "consensus/sole_member.h"
+#include "consensus/space_gate.h"
+#include "consensus/wal_thread.h"
+
+namespace truss::server {
+
+/// The list of everything that a member does beyond plain raft. Each policy is a class with its own
+/// state. This class has no other state: it passes each event of RaftLoop to the policies, and
+/// raft_policies.cc is the one place that defines their order.
+///
+/// To add a policy, declare it below, and call it from the events that it needs. A policy may drop,
+/// hold or reorder any message from or to a peer, because the network may do the same. It releases
+/// a held message with RaftContext::step or with send(), and needs a bound on what it holds.
+///
+/// Executor: raft.
+class RaftPolicies {
+ public:
+  struct Dependencies {
+    Waiters& waiters;
+    lease::Lessor& lessor;
+    Removal& removal;
+    LostDataGuard::History history;
+    FaultDetector::Database database;
+  };
+  RaftPolicies(RaftContext& raft, Dependencies dependencies);
+
+  /// Returns whether raft gets `message` now. The policies may change or take it.
+  bool admit_inbound(raft::Message& message);
+  /// Returns whether a message to a peer that waits for no sync is sent now. The policies may
+  /// change or take it.
+  bool admit_outbound(raft::Message& message);
+  /// Sends messages to the peers. Acknowledgments and votes arrive here after their sync.
+  void send(std::vector<raft::Message> messages);
+
+  /// Raft has accepted a message of this type and term.
+  void after_step(raft::MessageType type, raft::Term term);
+  /// An iteration has stepped its messages. See LocalProposals::add().
+  void after_input(std::vector<ProposalQueue::Proposal> fresh, bool heard_leader);
+  /// `lateness` is how long after its scheduled time the tick runs.
+  void before_tick(MonoTime now, Duration lateness);
+  void after_tick(MonoTime now);
+  void before_output();
+  void after_output();
+  /// The role or the leader has changed. `previous` holds the earlier ones.
+  void on_role_change(const raft::SoftState& previous);
+  /// `job` is about to be passed to the WAL.
+  void on_append(const WalThread::Job& job);
+  /// The WAL has synced some jobs, and their responses have been sent.
+  void after_sync();
+  /// RaftContext::applied has advanced.
+  void on_applied();
+  /// The transport reports that the process of `peer` has ended.
+  void on_peer_down(raft::NodeId peer);
+
+  LostDataGuard lost_data;
+  EarlyTransfer early_transfer;
+  FaultMonitor faults;
+  EntryBacklog backlog;
+  SpaceGate space_gate;
+  LocalProposals proposals;
+  ForwardedProposals forwarded;
+  HeartbeatResponder responder;
+  RepeatedAcks repeated_acks;
+  LogRetention retention;
+  SnapshotSender snapshots;
+  LeaseHandover leases;
+  LeaderTransfers transfers;
+  SoleMember sole_member;
+  Explainer explainer;
+
+ private:
+  void record_heartbeat(const raft::Message& heartbeat);
+  bool admit_forwarded(raft::Message& proposal);
+  bool admit_append(raft::Message& append);
+  void release_forwarded();
+  void release_responses();
+  void check_transfers();
+  bool is_backlogged() const;
+  HeartbeatResponder::Load load() const;
+
+  RaftContext& raft_;
+};
+
+}  // namespace truss::server
