@@ -36,6 +36,7 @@ truss_test(server
     voting_test.cc
     wal_repair_test.cc
     proposal_queue_test.cc
+    raft_policy_test.cc
     no_snap_files_test.cc
     commit_timing_test.cc
     lone_wal_repair_test.cc
