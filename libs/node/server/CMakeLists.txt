@@ -47,6 +47,7 @@ truss_library(server
     src/consensus/lost_data_machine.cc
     src/consensus/lost_data_guard.cc
     src/consensus/outdated_acks.cc
+    src/consensus/planned_stop.cc
     src/consensus/proposal_queue.cc
     src/consensus/local_proposals.cc
     src/consensus/fault_monitor.cc

@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <functional>
+#include <future>
 
 #include "consensus/restored_data.h"
 #include "start/initial_check.h"
+#include "truss/common/await.h"
 #include "truss/common/own_files.h"
 #include "truss/raft/codec.h"
 #include "truss/recovery/quarantine.h"
@@ -374,7 +376,14 @@ void Node::stop() {
   if (stopped_) return;
   stopped_ = true;
   if (env_.reserve != nullptr) env_.reserve->allow_waiting(false);
-  if (apply_) members_->hand_over(*maintenance_executor_);
+  if (apply_) {
+    std::promise<Result<>> prepared;
+    auto future = prepared.get_future();
+    raft_->prepare_stop([done = std::move(prepared)](Result<> result) mutable {
+      done.set_value(std::move(result));
+    });
+    (void)await(*maintenance_executor_, std::move(future));
+  }
   shut_down(Shutdown::kGraceful);
 }
 

@@ -35,6 +35,7 @@ truss_test(server
     version_test.cc
     voting_test.cc
     wal_repair_test.cc
+    planned_stop_test.cc
     proposal_queue_test.cc
     raft_policy_test.cc
     no_snap_files_test.cc

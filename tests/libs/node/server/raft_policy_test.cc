@@ -168,7 +168,8 @@ TEST_CASE("forwarded proposals: a former leader relays them for one election tim
 }
 
 TEST_CASE("entry backlog: applied and overwritten entries no longer count") {
-  const Config config;
+  Config config;
+  config.max_unsynced_bytes = 1 << 10;
   const auto half = static_cast<std::size_t>(config.max_unapplied_bytes() / 2);
   EntryBacklog backlog(config);
   backlog.add(entry(1, half), false);

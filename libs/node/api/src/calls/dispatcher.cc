@@ -216,8 +216,10 @@ Result<> Dispatcher::admit(const Method& method, const CallInfo& info) {
   if (!method.for_learner && context_.is_learner()) {
     return refuse(learner_refusal(context_));
   }
-  if (info.require_leader && context_.server.maintenance().status().leader == raft::kNoNode) {
-    return refuse(errors::no_leader());
+  if (info.require_leader) {
+    const server::Status status = context_.server.maintenance().status();
+    if (status.leader == raft::kNoNode && !status.is_transferring)
+      return refuse(errors::no_leader());
   }
   return {};
 }

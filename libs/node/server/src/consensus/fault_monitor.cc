@@ -40,7 +40,7 @@ void FaultMonitor::record_tick(MonoTime now) {
 /// A candidate must sync its own vote, so a member whose WAL hangs could never win.
 void FaultMonitor::restrict_campaigns() {
   const bool unfit = (wal_is_hung() && !raft_.is_sole_voter()) || handover_.holds_back();
-  raft_.node->allow_campaigns(may_.campaign && !unfit);
+  raft_.node->allow_campaigns(may_.campaign && !unfit && !is_stopping_);
 }
 
 /// A heartbeat's commit index never exceeds what this member has acknowledged. Only appends and

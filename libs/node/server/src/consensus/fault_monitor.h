@@ -27,6 +27,11 @@ class FaultMonitor {
   /// Counts a heartbeat to `peer` that leaves more than an interval late.
   void record_sent_heartbeat(raft::NodeId peer);
   void forget_sent_heartbeats() { heartbeats_.clear(); }
+  /// Keeps a member that is about to stop from campaigning.
+  void record_stop() {
+    is_stopping_ = true;
+    restrict_campaigns();
+  }
   bool wal_is_hung() const { return detector_.wal_is_hung(); }
 
  private:
@@ -38,6 +43,7 @@ class FaultMonitor {
   FaultDetector detector_;
   LinkWatch links_;
   Handover handover_;
+  bool is_stopping_ = false;
   Ticks leader_silent_for_ = 0;
   raft::Index cluster_commit_;                   // the commit index that the leader last reported
   std::map<raft::NodeId, MonoTime> heartbeats_;  // the last heartbeat to each peer

@@ -73,8 +73,11 @@ class ForwardedProposals {
   }
   /// Whether this member, which is not the leader, may pass a proposal on to the leader.
   bool may_relay(MonoTime now) const { return now < relay_until_; }
+  /// The last term in which this member was the leader.
+  raft::Term led_term() const { return led_term_; }
 
-  bool has_room() const { return held_.size() < kMaxHeld; }
+  bool holds_proposals() const { return !held_.empty(); }
+  bool has_room() const { return held_.size() < kMaxHeld || held_bytes_ < max_held_bytes_; }
   void hold(raft::Message message) {
     held_bytes_ += sizeof(message) + UnsyncedAppends::size_of(message.entries);
     held_.push_back(std::move(message));
@@ -99,7 +102,7 @@ class ForwardedProposals {
   const Duration window_;
   const Duration request_timeout_;
   const std::uint64_t max_held_bytes_;
-  raft::Term led_term_;  // the last term in which this member was the leader
+  raft::Term led_term_;
   MonoTime last_tick_;
   MonoTime doubt_until_;
   MonoTime relay_until_;

@@ -302,6 +302,13 @@ void RaftLoop::transfer_leader(raft::NodeId target, DoneCallback done) {
   });
 }
 
+void RaftLoop::prepare_stop(DoneCallback done) {
+  mailbox_.run([this, ready = OnceCallback<void>(std::move(done))]() mutable {
+    policies_.faults.record_stop();
+    policies_.planned_stop.begin(std::move(ready));
+  });
+}
+
 void RaftLoop::advance_election() {
   mailbox_.run([this] {
     if (raft_.soft.leader != raft::kNoNode) return;

@@ -81,6 +81,8 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
   /// Transfers leadership to `target`, and calls `done` when that member is the leader.
   /// Errors: leader_changed if another member is elected, timeout, stopped.
   void transfer_leader(raft::NodeId target, DoneCallback done);
+  /// Calls `done` when this member can stop without losing a write; see PlannedStop. Call it once.
+  void prepare_stop(DoneCallback done);
   /// Advances the election timer by two ticks less than an election timeout, unless a leader is
   /// known.
   void advance_election();

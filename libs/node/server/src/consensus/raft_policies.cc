@@ -17,8 +17,13 @@ RaftPolicies::RaftPolicies(RaftContext& raft, Dependencies dependencies)
       responder(raft.member.config.heartbeat_interval, raft.member.config.election_timeout),
       retention(raft.member, *raft.log, raft.applied),
       snapshots(raft, retention.sends()),
-      leases(raft, dependencies.lessor, [this] { check_transfers(); }),
+      leases(raft, dependencies.lessor,
+             [this] {
+               check_transfers();
+               planned_stop.advance();
+             }),
       transfers(raft.member),
+      planned_stop(raft, forwarded, leases),
       sole_member(raft),
       explainer(raft.member.logger(), raft.member.config.election_timeout,
                 raft.member.config.election_ticks()),
@@ -35,7 +40,12 @@ bool RaftPolicies::admit_inbound(raft::Message& message) {
   // 2. The observers precede the limits, because a message that is dropped for lack of memory or
   //    disk space still shows that its sender is alive.
   faults.observe(message);
+  planned_stop.observe(message);
   if (message.type == kHeartbeat) record_heartbeat(message);
+  // Only the vote request of a leadership transfer has a context.
+  if (message.type == kTimeoutNow || (message.type == kVote && !message.context.empty())) {
+    record_transfer();
+  }
   // 3. The limits come last. Within them, the disk space comes last, because `space_gate` counts
   //    what it admits, so raft must then get the message.
   if (message.type == kProp && !admit_forwarded(message)) return false;
@@ -58,7 +68,10 @@ bool RaftPolicies::admit_outbound(raft::Message& message) {
     mark_heartbeat(message);
     faults.record_sent_heartbeat(message.to);
   }
-  if (message.type == kTimeoutNow) leases.note_transfer(message.term);
+  if (message.type == kTimeoutNow) {
+    leases.note_transfer(message.term);
+    record_transfer();
+  }
   // This member states its term in a field of its read request that etcd ignores. The leader then
   // counts it toward the quorum.
   if (message.type == kReadIndex && message.from == raft_.member.id && lost_data.may().state_term) {
@@ -83,6 +96,10 @@ void RaftPolicies::record_heartbeat(const raft::Message& heartbeat) {
   const Config& config = raft_.member.config;
   raft_.member.status.etcd_renews_until =
       raft_.now() + 2 * (config.election_timeout + config.heartbeat_interval);
+}
+
+void RaftPolicies::record_transfer() {
+  raft_.member.status.transfer_until = raft_.now() + raft_.member.config.election_timeout;
 }
 
 /// A leader with a full disk keeps the puts of other members for its successor.
@@ -128,6 +145,7 @@ void RaftPolicies::after_step(raft::MessageType type, raft::Term term) {
 void RaftPolicies::after_input(std::vector<ProposalQueue::Proposal> fresh, bool heard_leader) {
   proposals.add(std::move(fresh), heard_leader);
   if (lost_data.may().campaign) sole_member.campaign();
+  planned_stop.advance();
 }
 
 /// These policies decide whether the tick may start an election.
@@ -147,6 +165,8 @@ void RaftPolicies::after_tick(MonoTime now) {
   forwarded.tick(now, raft_.is_leader());
   release_forwarded();
   proposals.fail_stranded(now);
+  // The held proposals have been appended before the next transfer begins.
+  planned_stop.advance();
   retention.compact(*raft_.node, raft_.applied);
 }
 

@@ -14,6 +14,7 @@
 #include "consensus/log_retention.h"
 #include "consensus/lost_data_guard.h"
 #include "consensus/outdated_acks.h"
+#include "consensus/planned_stop.h"
 #include "consensus/snapshot_sender.h"
 #include "consensus/sole_member.h"
 #include "consensus/space_gate.h"
@@ -82,11 +83,13 @@ class RaftPolicies {
   SnapshotSender snapshots;
   LeaseHandover leases;
   LeaderTransfers transfers;
+  PlannedStop planned_stop;
   SoleMember sole_member;
   Explainer explainer;
 
  private:
   void record_heartbeat(const raft::Message& heartbeat);
+  void record_transfer();
   bool admit_forwarded(raft::Message& proposal);
   bool admit_append(raft::Message& append);
   void release_forwarded();

@@ -42,6 +42,8 @@ struct LiveStatus {
   std::atomic<std::int64_t> awake_since{0};
   /// Until this time, an etcd leader that has been replaced can still confirm lease renewals.
   std::atomic<MonoTime> etcd_renews_until{};
+  /// Until this time, a missing leader is due to a leadership transfer.
+  std::atomic<MonoTime> transfer_until{};
   std::atomic<std::uint64_t> raft_queued_bytes{0};  ///< see Counters
   StallRecord stalls;
   PendingRevocations revocations;

@@ -1,12 +1,10 @@
 #include "serve/member_requests.h"
 
 #include <algorithm>
-#include <future>
 
 #include "members/leader_request.h"
 #include "requests/once_callback.h"
 #include "truss/cluster/member_json.h"
-#include "truss/common/await.h"
 #include "truss/server/errors.h"
 
 namespace truss::server {
@@ -179,45 +177,6 @@ void MemberRequests::move_leader(raft::NodeId target, DoneCallback done) {
     return done(Unexpected(errors::bad_leader_transferee()));
   }
   p_.raft.transfer_leader(target, std::move(done));
-}
-
-void MemberRequests::hand_over(Executor& executor) {
-  const auto list = member_.members();
-  // A leader that removed itself cannot transfer leadership. The others hold an election instead.
-  if (!member_.status.is_leader || find_member(*list, member_.id) == nullptr) return;
-  raft::NodeId target = raft::kNoNode;
-  MonoTime longest = MonoTime::max();
-  std::size_t voters = 0;
-  for (const Member& member : member_.other_members()) {
-    if (member.is_learner) continue;
-    ++voters;
-    const MonoTime since = member_.env.transport.active_since(member.id);
-    if (since == MonoTime{} || since >= longest) continue;
-    longest = since;
-    target = member.id;
-  }
-  if (voters == 0) return;
-  if (target == raft::kNoNode) {
-    return member_.logger().warn("leadership transfer failed",
-                                 {{"error", errors::unhealthy().message}});
-  }
-  member_.logger().info("leadership transfer starting",
-                        {{"transferee-member-id", id_text(target)}});
-  std::promise<Result<>> moved;
-  auto future = moved.get_future();
-  // This member must still pass on the writes that its followers sent it during the transfer. They
-  // arrive within a round trip, and the transfer took longer than that.
-  p_.raft.transfer_leader(target, [this, began = member_.clock().now(),
-                                   moved = std::move(moved)](Result<> result) mutable {
-    if (!result) return moved.set_value(std::move(result));
-    const MonoTime now = member_.clock().now();
-    const Duration linger = std::clamp(now - began, member_.config.heartbeat_interval / 4,
-                                       member_.config.election_timeout / 2);
-    p_.executor.post_at(now + linger, [done = std::move(moved)]() mutable { done.set_value({}); });
-  });
-  if (const auto result = await(executor, std::move(future)); !result) {
-    member_.logger().warn("leadership transfer failed", {{"error", result.error().message}});
-  }
 }
 
 }  // namespace truss::server

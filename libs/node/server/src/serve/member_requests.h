@@ -29,10 +29,6 @@ class MemberRequests final : public Cluster {
   void promote(raft::NodeId id, ApplyCallback done, const Requester& requester = {}) override;
   void move_leader(raft::NodeId target, DoneCallback done) override;
 
-  /// Called on shutdown. If this member is the leader, transfers leadership to the voter that has
-  /// been connected longest. Blocks the calling thread; `executor` is used only for waiting.
-  void hand_over(Executor& executor);
-
  private:
   Reconfiguration reconfiguration() const;
   void propose_add(std::vector<std::string> peer_urls, bool learner, ApplyCallback done,

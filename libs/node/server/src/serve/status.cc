@@ -36,6 +36,8 @@ std::string MaintenanceRequests::storage_version() const {
 Status MaintenanceRequests::status() const {
   Status s;
   s.leader = raft::NodeId(member_.status.leader.load());
+  s.is_transferring =
+      s.leader == raft::kNoNode && member_.clock().now() < member_.status.transfer_until.load();
   s.term = raft::Term(member_.status.term.load());
   s.committed = member_.status.committed_index();
   s.applied = member_.status.applied_index();

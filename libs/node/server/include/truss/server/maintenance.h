@@ -50,6 +50,7 @@ struct Status {
   std::uint64_t disk_free_bytes = 0;  ///< excluding the reserve
   std::uint64_t disk_reserve_bytes = 0;
   ServingStatus serving;
+  bool is_transferring = false;  ///< there is no leader because a successor is being elected
 };
 
 /// The number of keys on which a member differs from the majority. `member` is kNoNode for keys on
