@@ -52,7 +52,13 @@ struct Mailbox {
     RaftMailbox::Input input = box.take();
     for (Task& task : input.tasks) task();
     messages += input.received.messages.size();
-    if (!input.batch.empty()) batches.push_back(input.batch.own.size());
+    const RaftMailbox::Batch batch = box.take_batch(uncommitted);
+    if (!batch.empty()) batches.push_back(batch.own.size());
+    box.record_uncommitted(uncommitted);
+  }
+  void append(bool replicates) {
+    box.record_append(replicates);
+    box.record_uncommitted(uncommitted = true);
   }
   void propose(Duration then = 100us) {
     REQUIRE(box.propose({1, SharedBytes::copy("put")}));
@@ -61,27 +67,63 @@ struct Mailbox {
 
   truss::testing::SimRuntime world{1};
   std::unique_ptr<Executor> executor = world.make_executor("raft");
-  RaftMailbox box{kSelf, *executor, [this] { iterate(); }};
+  RaftMailbox box{kSelf, world.clock(), *executor, [this] { iterate(); }};
+  bool uncommitted = false;
   std::size_t messages = 0;
   std::vector<std::size_t> batches;
 };
 
 }  // namespace
 
-TEST_CASE("mailbox: proposals wait until the previous batch is synced or committed") {
+TEST_CASE("mailbox: a follower's proposals wait until the previous batch is synced or committed") {
   Mailbox f;
   f.propose();
-  f.box.record_append();
-  f.box.record_uncommitted(true);
+  f.append(false);
   f.propose();
   f.propose();
   CHECK(f.batches == std::vector<std::size_t>{1});
   SUBCASE("synced") {
     f.box.complete([] {}, 1);
   }
-  SUBCASE("committed") { f.box.record_uncommitted(false); }
+  SUBCASE("committed") { f.box.record_uncommitted(f.uncommitted = false); }
   f.world.run_for(1ms);
   CHECK(f.batches == std::vector<std::size_t>{1, 2});
+}
+
+TEST_CASE("mailbox: other input does not release a leader's small batch") {
+  Mailbox f;
+  f.append(true);
+  f.propose(500us);
+  f.box.receive(message(kHeartbeatResp));
+  f.propose(500us);
+  CHECK(f.batches.empty());
+  std::size_t expected = 2;
+  SUBCASE("a commit does") {
+    f.box.complete([&] { f.uncommitted = false; });
+  }
+  SUBCASE("twice the time of the sync does") {
+    f.box.complete([] {}, 1);
+    f.world.run_for(900us);
+    CHECK(f.batches.empty());
+  }
+  SUBCASE("it does after the longest wait, so that a slow disk delays no client") {
+    f.world.run_for(BatchWindow::kMaxWait);
+    f.box.receive(message(kHeartbeatResp));
+  }
+  SUBCASE("it does for a large batch") {
+    for (; expected < BatchWindow::kEnoughProposals; ++expected) f.propose(1us);
+    f.box.receive(message(kHeartbeatResp));
+  }
+  f.world.run_for(200us);
+  CHECK(f.batches == std::vector<std::size_t>{expected});
+}
+
+TEST_CASE("mailbox: a proposal that finds the log committed never waits") {
+  Mailbox f;
+  f.append(true);
+  f.box.record_uncommitted(f.uncommitted = false);
+  f.propose(1us);
+  CHECK(f.batches.size() == 1);
 }
 
 TEST_CASE("mailbox: a peer cannot send a snapshot without data, or this member's own reports") {

@@ -70,8 +70,10 @@ void RaftLoop::iterate() {
   }
 
   // 3. Step the proposals of other members and of local clients as one batch, and queue the reads.
-  for (raft::Message& message : input.batch.forwarded.messages) step(std::move(message));
-  policies_.after_input(std::move(input.batch.own), heard_leader);
+  const raft::Index commit = raft_.node->basic_status().hard_state.commit;
+  RaftMailbox::Batch batch = mailbox_.take_batch(policies_.backlog.last_index() > commit);
+  for (raft::Message& message : batch.forwarded.messages) step(std::move(message));
+  policies_.after_input(std::move(batch.own), heard_leader);
   if (!input.reads.empty()) reads_.add(std::move(input.reads), raft_.now());
   if (!input.confirmations.empty()) {
     reads_.add_confirmations(std::move(input.confirmations), raft_.now());
@@ -356,7 +358,8 @@ Result<std::unique_ptr<RaftLoop>> RaftLoop::create(Dependencies dependencies) {
 RaftLoop::RaftLoop(Dependencies dependencies)
     : status_(dependencies.member.status),
       wal_(dependencies.wal),
-      mailbox_(dependencies.member.id, dependencies.executor, [this] { iterate(); }),
+      mailbox_(dependencies.member.id, dependencies.member.clock(), dependencies.executor,
+               [this] { iterate(); }),
       raft_{.member = dependencies.member,
             .executor = dependencies.executor,
             .mailbox = mailbox_,

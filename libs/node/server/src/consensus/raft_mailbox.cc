@@ -23,29 +23,45 @@ bool claims_local_origin(const raft::Message& message, raft::NodeId self) {
 
 template <class Add>
 bool RaftMailbox::put(Schedule schedule, Add add) {
-  {
-    const std::lock_guard lock(mutex_);
-    if (closed_) return false;
-    add();
-    if (schedule == Schedule::kNever) return true;
-    if (schedule == Schedule::kAfterBatch && (input_.batch.empty() || batch_in_progress())) {
+  std::unique_lock lock(mutex_);
+  if (closed_) return false;
+  add();
+  if (schedule == Schedule::kNever || scheduled_) return true;
+  if (schedule == Schedule::kAfterBatch) {
+    if (batch_.empty() || window_.awaits_sync()) return true;
+    if (holds_batch()) {
+      const MonoTime due = window_.ends();
+      if (std::exchange(timer_due_, due) == due) return true;
+      lock.unlock();
+      wake_at(due);
       return true;
     }
-    if (std::exchange(scheduled_, true)) return true;
   }
+  scheduled_ = true;
+  lock.unlock();
   Task task = [this] { iterate_(); };
   schedule == Schedule::kPost ? executor_.post(std::move(task))
                               : executor_.dispatch(std::move(task));
   return true;
 }
 
+void RaftMailbox::wake_at(MonoTime when) {
+  executor_.post_at(when, [this] { put(Schedule::kAfterBatch, [] {}); });
+}
+
+bool RaftMailbox::holds_batch() const {
+  return window_.has_uncommitted() &&
+         window_.holds(clock_.now(), batch_.own.size() + batch_.forwarded.messages.size(),
+                       batch_.own_bytes + batch_.forwarded.bytes);
+}
+
 bool RaftMailbox::propose(ProposalQueue::Proposal proposal) {
   bool fits = true;
   put(Schedule::kAfterBatch, [&] {
-    fits = input_.batch.own_bytes + proposal.data.size() <= kMaxQueuedBytes;
+    fits = batch_.own_bytes + proposal.data.size() <= kMaxQueuedBytes;
     if (!fits) return;
-    input_.batch.own_bytes += proposal.data.size();
-    input_.batch.own.push_back(std::move(proposal));
+    batch_.own_bytes += proposal.data.size();
+    batch_.own.push_back(std::move(proposal));
   });
   return fits;
 }
@@ -73,14 +89,15 @@ void RaftMailbox::receive_all(std::vector<raft::Message> messages) {
 }
 
 void RaftMailbox::receive_snapshot(raft::Message message) {
+  if (claims_local_origin(message, self_)) return;
   put(Schedule::kPost, [&] { input_.received.messages.push_back(std::move(message)); });
 }
 
 void RaftMailbox::queue(raft::Message message) {
-  if (message.type == raft::MessageType::kSnap) return;
+  if (message.type == raft::MessageType::kSnap || claims_local_origin(message, self_)) return;
   std::size_t bytes = 0;
   for (const raft::Entry& entry : message.entries) bytes += entry.data.size();
-  Messages& to = is_proposal(message) ? input_.batch.forwarded : input_.received;
+  Messages& to = is_proposal(message) ? batch_.forwarded : input_.received;
   if (to.messages.size() >= kMaxQueuedMessages ||
       (bytes > 0 && to.bytes + bytes > kMaxQueuedBytes)) {
     ++input_.messages_lost;
@@ -101,24 +118,26 @@ void RaftMailbox::defer(Task task) {
 void RaftMailbox::complete(Task task, int synced_appends) {
   put(Schedule::kInline, [&] {
     input_.tasks.push_back(std::move(task));
-    unsynced_appends_ -= synced_appends;
+    if (synced_appends > 0) window_.record_synced(synced_appends, clock_.now());
   });
 }
 
 RaftMailbox::Input RaftMailbox::take() {
-  std::unique_lock lock(mutex_);
-  Input input = std::exchange(input_, {});
+  const std::lock_guard lock(mutex_);
   scheduled_ = false;
-  lock.unlock();
-  const auto is_forged = [this](const raft::Message& m) { return claims_local_origin(m, self_); };
-  std::erase_if(input.received.messages, is_forged);
-  std::erase_if(input.batch.forwarded.messages, is_forged);
-  return input;
+  return std::exchange(input_, {});
+}
+
+RaftMailbox::Batch RaftMailbox::take_batch(bool uncommitted) {
+  const std::lock_guard lock(mutex_);
+  window_.record_uncommitted(uncommitted);
+  return batch_.empty() || holds_batch() ? Batch{} : std::exchange(batch_, {});
 }
 
 RaftMailbox::Input RaftMailbox::close() {
   const std::lock_guard lock(mutex_);
   closed_ = true;
+  batch_ = {};
   return std::exchange(input_, {});
 }
 
@@ -129,15 +148,15 @@ bool RaftMailbox::is_closed() const {
 
 bool RaftMailbox::has_unscheduled_input() const {
   const std::lock_guard lock(mutex_);
-  return !scheduled_ && !(input_.tasks.empty() && input_.batch.empty());
+  return !scheduled_ && !(input_.tasks.empty() && batch_.empty());
 }
 
-void RaftMailbox::record_append() {
-  put(Schedule::kNever, [&] { ++unsynced_appends_; });
+void RaftMailbox::record_append(bool replicates) {
+  put(Schedule::kNever, [&] { window_.record_append(clock_.now(), replicates); });
 }
 
 void RaftMailbox::record_uncommitted(bool uncommitted) {
-  put(Schedule::kAfterBatch, [&] { has_uncommitted_ = uncommitted; });
+  put(Schedule::kAfterBatch, [&] { window_.record_uncommitted(uncommitted); });
 }
 
 }  // namespace truss::server

@@ -4,6 +4,7 @@
 #include <mutex>
 #include <vector>
 
+#include "consensus/batch_window.h"
 #include "consensus/proposal_queue.h"
 #include "truss/common/executor.h"
 #include "truss/server/callbacks.h"
@@ -16,9 +17,7 @@ namespace truss::server {
 ///
 /// Invariants:
 /// - At most one iteration is scheduled at a time.
-/// - Proposals schedule no iteration while the previous batch is in progress, so that they share
-///   their messages and syncs. That batch ends when this member has synced it or when it is
-///   committed, so a slow disk delays no client.
+/// - Proposals wait for the previous batch only for as long as BatchWindow says.
 /// - The mailbox rejects local proposals beyond kMaxQueuedBytes. It drops and counts messages
 ///   beyond kMaxQueuedMessages or kMaxQueuedBytes, which raft treats as a loss in the network.
 ///
@@ -43,15 +42,15 @@ class RaftMailbox {
   struct Input {
     std::vector<Task> tasks;
     Messages received;
-    Batch batch;
     std::vector<DoneCallback> reads;
     std::vector<DoneCallback> confirmations;
     std::uint64_t messages_lost = 0;  ///< dropped because their queue was full
   };
 
-  /// `iterate` runs on `executor`, and must call take().
-  RaftMailbox(raft::NodeId self, Executor& executor, std::function<void()> iterate)
-      : self_(self), executor_(executor), iterate_(std::move(iterate)) {}
+  /// `iterate` runs on `executor`, and must call take() and then take_batch().
+  RaftMailbox(raft::NodeId self, const Clock& clock, Executor& executor,
+              std::function<void()> iterate)
+      : self_(self), clock_(clock), executor_(executor), iterate_(std::move(iterate)) {}
 
   /// Queues a proposal. Returns false, and queues nothing, if the mailbox is full.
   bool propose(ProposalQueue::Proposal proposal);
@@ -74,15 +73,17 @@ class RaftMailbox {
   /// inline. `synced_appends` is the number of appends that the WAL returns with `task`.
   void complete(Task task, int synced_appends = 0);
 
-  /// Returns the queued input.
+  /// Returns the queued input, apart from the proposals.
   Input take();
+  /// Returns the proposals, unless they must wait. `uncommitted` is as for record_uncommitted().
+  Batch take_batch(bool uncommitted);
   /// Like take(), but also closes the mailbox.
   Input close();
   bool is_closed() const;
   /// Whether tasks or proposals wait for which no iteration is scheduled.
   bool has_unscheduled_input() const;
-  /// Records that the loop has passed an append to the WAL.
-  void record_append();
+  /// See BatchWindow::record_append().
+  void record_append(bool replicates);
   /// Records whether the log has uncommitted entries. Schedules the next batch if it may start.
   void record_uncommitted(bool uncommitted);
 
@@ -91,25 +92,28 @@ class RaftMailbox {
   enum class Schedule : std::uint8_t {
     kPost,        ///< A worker thread runs it.
     kInline,      ///< The calling thread may run it.
-    kAfterBatch,  ///< Like kInline, but schedules nothing while a batch is in progress.
+    kAfterBatch,  ///< Like kInline, but schedules nothing while the proposals must wait.
     kNever,       ///< The input waits for another iteration or for the next tick.
   };
 
   /// Calls `add` with the lock held. After close(), returns false and does not call it.
   template <class Add>
   bool put(Schedule schedule, Add add);
+  void wake_at(MonoTime when);
   /// These functions require `mutex_`.
   void queue(raft::Message message);
-  bool batch_in_progress() const { return unsynced_appends_ > 0 && has_uncommitted_; }
+  bool holds_batch() const;
 
   const raft::NodeId self_;
+  const Clock& clock_;
   Executor& executor_;
   const std::function<void()> iterate_;
 
   mutable std::mutex mutex_;  // guards the rest
   Input input_;
-  int unsynced_appends_ = 0;
-  bool has_uncommitted_ = false;
+  Batch batch_;
+  BatchWindow window_;
+  MonoTime timer_due_;  // of the last timer that ends a wait of the proposals
   bool scheduled_ = false;
   bool closed_ = false;
 };
