@@ -56,6 +56,7 @@ truss_library(server
     src/consensus/log_retention.cc
     src/consensus/raft_policies.cc
     src/consensus/read_index.cc
+    src/consensus/read_quorum.cc
     src/consensus/wal_thread.cc
     src/members/corruption.cc
     src/members/divergence.cc

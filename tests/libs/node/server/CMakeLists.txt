@@ -38,6 +38,7 @@ truss_test(server
     planned_stop_test.cc
     proposal_queue_test.cc
     raft_policy_test.cc
+    read_quorum_test.cc
     no_snap_files_test.cc
     commit_timing_test.cc
     lone_wal_repair_test.cc

@@ -15,6 +15,8 @@ RaftPolicies::RaftPolicies(RaftContext& raft, Dependencies dependencies)
       proposals(raft, dependencies.waiters, space_gate, backlog, lost_data.may()),
       forwarded(raft.member.config),
       responder(raft.member.config.heartbeat_interval, raft.member.config.election_timeout),
+      read_quorum(raft.member.id, raft.conf, raft.member.clock(), raft.executor,
+                  [this](std::vector<raft::Message> held) { send(std::move(held)); }),
       retention(raft.member, *raft.log, raft.applied),
       snapshots(raft, retention.sends()),
       leases(raft, dependencies.lessor,
@@ -42,6 +44,7 @@ bool RaftPolicies::admit_inbound(raft::Message& message) {
   faults.observe(message);
   planned_stop.observe(message);
   if (message.type == kHeartbeat) record_heartbeat(message);
+  if (message.type == kHeartbeatResp) read_quorum.record_response(message);
   // Only the vote request of a leadership transfer has a context.
   if (message.type == kTimeoutNow || (message.type == kVote && !message.context.empty())) {
     record_transfer();
@@ -53,7 +56,8 @@ bool RaftPolicies::admit_inbound(raft::Message& message) {
   return space_gate.admit_message(message, raft_.soft.leader);
 }
 
-/// Each of these policies handles its own message type, so their order does not matter.
+/// Each message type has its own policies. A heartbeat is marked before it can be held, and it is
+/// counted only if it is sent.
 bool RaftPolicies::admit_outbound(raft::Message& message) {
   using enum raft::MessageType;
   if (message.type == kSnap) {
@@ -66,6 +70,7 @@ bool RaftPolicies::admit_outbound(raft::Message& message) {
   }
   if (message.type == kHeartbeat) {
     mark_heartbeat(message);
+    if (!read_quorum.admit(message)) return false;
     faults.record_sent_heartbeat(message.to);
   }
   if (message.type == kTimeoutNow) {
@@ -148,13 +153,14 @@ void RaftPolicies::after_input(std::vector<ProposalQueue::Proposal> fresh, bool 
   planned_stop.advance();
 }
 
-/// These policies decide whether the tick may start an election.
+/// These policies decide whether the tick may start an election, and who gets its heartbeats.
 void RaftPolicies::before_tick(MonoTime now, Duration lateness) {
   LiveStatus& status = raft_.member.status;
   faults.tick(now, lateness, backlog.unsynced(), retention.sends().is_sending());
   if (!status.disk_full) responder.throttle().note_space();
   status.raft_queued_bytes = backlog.unsynced().bytes() + raft_.log->payload_bytes();
   lost_data.tick();
+  read_quorum.tick();
 }
 
 void RaftPolicies::after_tick(MonoTime now) {

@@ -15,6 +15,7 @@
 #include "consensus/lost_data_guard.h"
 #include "consensus/outdated_acks.h"
 #include "consensus/planned_stop.h"
+#include "consensus/read_quorum.h"
 #include "consensus/snapshot_sender.h"
 #include "consensus/sole_member.h"
 #include "consensus/space_gate.h"
@@ -78,6 +79,7 @@ class RaftPolicies {
   LocalProposals proposals;
   ForwardedProposals forwarded;
   HeartbeatResponder responder;
+  ReadQuorum read_quorum;
   RepeatedAcks repeated_acks;
   LogRetention retention;
   SnapshotSender snapshots;
