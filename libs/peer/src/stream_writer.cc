@@ -13,6 +13,10 @@ bool is_urgent(const raft::Message& message) {
   using enum raft::MessageType;
   constexpr std::size_t kSmallBytes = 256;  // The urgent queue limits only the number of messages.
   if (message.type == kHeartbeat || message.type == kHeartbeatResp) return true;
+  // A stopping member takes these two as proof that the earlier writes have arrived: the response
+  // to a heartbeat of an earlier term, and a read-index request that it has marked.
+  if (message.type == kAppResp && message.index == raft::Index{}) return false;
+  if (message.type == kReadIndex && message.reject) return false;
   return message.type != kProp && message.type != kApp && payload_bytes(message) <= kSmallBytes;
 }
 

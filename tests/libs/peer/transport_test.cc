@@ -212,6 +212,22 @@ TEST_CASE("heartbeats overtake what waits for a slow reader, and queues stay bou
   }));
 }
 
+TEST_CASE("the messages that end a planned stop do not overtake writes") {
+  Pair pair;
+  raft::Message write = message(MessageType::kProp, 1, 2);
+  write.entries.emplace_back().data = SharedBytes::copy(std::string(100'000, 'v'));
+  std::vector<raft::Message> messages(20, write);
+  messages.push_back(message(MessageType::kAppResp, 1, 2));
+  messages.back().index = {};
+  messages.push_back(message(MessageType::kReadIndex, 1, 2));
+  messages.back().reject = true;
+  pair.a.transport.send(messages);
+  REQUIRE(eventually([&] { return pair.b.sink.size() == messages.size(); }));
+  const auto received = pair.b.sink.messages();
+  CHECK(received[20].type == MessageType::kAppResp);
+  CHECK(received[21].type == MessageType::kReadIndex);
+}
+
 TEST_CASE("a snapshot without its database is not sent; a message to nobody is no loss") {
   Pair pair;
   pair.a.transport.send({message(MessageType::kSnap, 1, 2), message(MessageType::kVote, 1, 0)});

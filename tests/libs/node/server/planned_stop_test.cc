@@ -74,7 +74,7 @@ struct StoppingCluster : PeerCluster {
 
 }  // namespace
 
-TEST_CASE("planned stop: successors are ranked by health, then by progress and connection time") {
+TEST_CASE("planned stop: successors are ranked by health, progress and connection time") {
   using enum Condition;
   const auto voter = [](std::uint64_t id, std::optional<Condition> condition, bool keeps_up) {
     return SuccessorFacts{raft::NodeId(id), condition, keeps_up, MonoTime{} + 1s * id};
@@ -85,7 +85,7 @@ TEST_CASE("planned stop: successors are ranked by health, then by progress and c
             voter(4, kHealthy, false), voter(6, kHealthy, true), voter(5, kHealthy, true)})) {
     order += std::to_string(id.value());
   }
-  CHECK(order == "564321");
+  CHECK(order == "563241");
 }
 
 TEST_CASE("planned stop: the writes of the most distant follower are passed on") {

@@ -195,6 +195,7 @@ TEST_CASE("forwarded proposals: a former leader relays them for one election tim
   ForwardedProposals policy{Config{}};
   const auto admit = [&](const raft::BasicStatus& now, Duration after) {
     raft::Message proposal = message(kProp);
+    proposal.entries = entry(0, 200 << 10);
     return policy.admit(proposal, now, false, kStart + after);
   };
   CHECK_FALSE(admit(status(kPeer), 0s));
@@ -207,6 +208,25 @@ TEST_CASE("forwarded proposals: a former leader relays them for one election tim
   CHECK(admit(status(kPeer), 900ms));
   CHECK_FALSE(admit(status(kPeer), 1100ms));
   CHECK(policy.take().empty());
+}
+
+TEST_CASE("forwarded proposals: a second of small writes fits into a few messages") {
+  ForwardedProposals policy{Config{}};
+  for (std::uint64_t i = 0; i < 20'000; ++i) {
+    raft::Message proposal = message(kProp);
+    proposal.from = raft::NodeId(2 + i % 2);
+    proposal.entries = entry(i, 100);
+    REQUIRE_FALSE(policy.admit(proposal, status(kSelf, kPeer), false, kStart));
+  }
+  const std::vector<raft::Message> held = policy.take();
+  CHECK(held.size() < 100);
+  std::uint64_t next[] = {0, 1};
+  for (const raft::Message& proposal : held) {
+    std::uint64_t& expected = next[proposal.from.value() - 2];
+    for (const raft::Entry& one : proposal.entries)
+      expected += one.index.value() == expected ? 2 : 0;
+  }
+  CHECK(next[0] + next[1] == 40'001);
 }
 
 TEST_CASE("entry backlog: applied and overwritten entries no longer count") {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <deque>
+#include <iterator>
 #include <utility>
 #include <vector>
 
@@ -77,10 +78,18 @@ class ForwardedProposals {
   raft::Term led_term() const { return led_term_; }
 
   bool holds_proposals() const { return !held_.empty(); }
-  bool has_room() const { return held_.size() < kMaxHeld || held_bytes_ < max_held_bytes_; }
+  bool has_room() const { return held_.size() < kMaxHeld; }
+  /// Small proposals of one sender share a message, so that they fit into the transport's queue.
   void hold(raft::Message message) {
-    held_bytes_ += sizeof(message) + UnsyncedAppends::size_of(message.entries);
-    held_.push_back(std::move(message));
+    const std::uint64_t bytes = UnsyncedAppends::size_of(message.entries);
+    held_bytes_ += sizeof(message) + bytes;
+    const auto last =
+        std::ranges::find(held_.rbegin(), held_.rend(), message.from, &raft::Message::from);
+    if (last == held_.rend() || last->entries.size() >= kMaxSharedEntries ||
+        UnsyncedAppends::size_of(last->entries) + bytes > kMaxSharedBytes) {
+      return held_.push_back(std::move(message));
+    }
+    std::ranges::move(message.entries, std::back_inserter(last->entries));
   }
   /// Returns the held proposals and forgets them.
   std::vector<raft::Message> take() {
@@ -90,6 +99,8 @@ class ForwardedProposals {
 
  private:
   static constexpr std::size_t kMaxHeld = 1024;
+  static constexpr std::size_t kMaxSharedEntries = 256;
+  static constexpr std::uint64_t kMaxSharedBytes = 256 << 10;
   struct Kept {
     MonoTime until;
     raft::Message message;

@@ -1,6 +1,7 @@
 #include "consensus/planned_stop.h"
 
 #include <algorithm>
+#include <string>
 #include <tuple>
 #include <utility>
 
@@ -8,12 +9,18 @@
 #include "truss/server/errors.h"
 
 namespace truss::server {
+namespace {
+
+constexpr std::uint64_t kMaxEntriesBehind = 1000;
+/// Begins the context of the read-index request that follows the relayed writes.
+constexpr ByteView kFlushPrefix = "stopping ";
+
+}  // namespace
 
 std::vector<raft::NodeId> rank_successors(std::vector<SuccessorFacts> voters) {
   std::ranges::stable_sort(voters, {}, [](const SuccessorFacts& voter) {
-    return std::tuple(voter.condition == Condition::kFailing, !voter.condition,
-                      voter.condition == Condition::kDegraded, !voter.keeps_up,
-                      voter.connected_since);
+    return std::tuple(voter.condition == Condition::kFailing, !voter.keeps_up, !voter.condition,
+                      voter.condition == Condition::kDegraded, voter.connected_since);
   });
   std::vector<raft::NodeId> ranked;
   for (const SuccessorFacts& voter : voters) ranked.push_back(voter.id);
@@ -56,8 +63,8 @@ void PlannedStop::choose_successors(const std::vector<Member>& voters,
     if (const auto& report = reports.at(static_cast<std::size_t>(voter - voters.begin()))) {
       condition = report->disk_full ? Condition::kFailing : report->condition;
     }
-    const bool keeps_up = progress.state == raft::ProgressState::kReplicate &&
-                          progress.match >= status.hard_state.commit;
+    const bool keeps_up =
+        progress.state == raft::ProgressState::kReplicate && peer.behind < kMaxEntriesBehind;
     facts.push_back(
         {progress.id, condition, keeps_up, raft_.member.env.transport.active_since(progress.id)});
   }
@@ -65,10 +72,10 @@ void PlannedStop::choose_successors(const std::vector<Member>& voters,
 }
 
 void PlannedStop::observe(const raft::Message& message) {
-  if (done_ && message.type == raft::MessageType::kAppResp &&
-      message.term > forwarded_.led_term()) {
-    drained_.insert(message.from);
-  }
+  if (!done_ || message.term <= forwarded_.led_term()) return;
+  if (message.type == raft::MessageType::kAppResp) drained_.insert(message.from);
+  flushed_ |= message.type == raft::MessageType::kReadIndexResp && message.entries.size() == 1 &&
+              message.entries[0].data.view().starts_with(kFlushPrefix);
 }
 
 void PlannedStop::proceed() {
@@ -81,7 +88,7 @@ void PlannedStop::proceed() {
 /// Returns false when no successor is left. Raft ends a transfer after an election timeout.
 bool PlannedStop::transfer() {
   const raft::NodeId current = raft_.node->basic_status().leader_transferee;
-  if (current != raft::kNoNode && is_connected(current)) return true;
+  if (current != raft::kNoNode && is_connected(current) && !is_too_slow(current)) return true;
   Logger& logger = raft_.member.logger();
   if (const raft::NodeId failed = std::exchange(target_, {}); failed != raft::kNoNode) {
     logger.warn("a member did not take over leadership in time", {{"to", id_text(failed)}});
@@ -94,8 +101,19 @@ bool PlannedStop::transfer() {
   target_ = successors_.front();
   successors_.erase(successors_.begin());
   logger.info("leadership transfer starting", {{"transferee-member-id", id_text(target_)}});
+  attempt_began_ = raft_.now();
   raft_.node->transfer_leader(target_);
   return true;
+}
+
+/// A successor that catches up late would still be campaigning when raft ends the transfer. The
+/// writes that this member then accepted would be lost, so another successor is the better choice.
+bool PlannedStop::is_too_slow(raft::NodeId successor) const {
+  if (successor != target_ || successors_.empty()) return false;
+  if (raft_.now() - attempt_began_ < raft_.member.config.election_timeout / 2) return false;
+  return std::ranges::any_of(raft_.node->status().peers, [&](const raft::PeerStatus& peer) {
+    return peer.progress.id == successor && peer.behind > 0;
+  });
 }
 
 /// Returns false when no write can be lost any more, or when waiting cannot help.
@@ -110,9 +128,9 @@ bool PlannedStop::drain() {
   if (leader == raft::kNoNode || leader == raft_.member.id) return !peers.empty();
   if (!is_connected(leader)) return false;
   std::erase_if(peers, [this](const Member& peer) { return drained_.contains(peer.id); });
-  if (peers.empty() && !forwarded_.holds_proposals() && !std::exchange(flushing_, true)) {
-    raft_.mailbox.confirm_leader(
-        [this](const Result<>&) { raft_.mailbox.run([this] { flushed_ = true; }); });
+  if (peers.empty() && !forwarded_.holds_proposals() && now >= next_flush_) {
+    next_flush_ = now + raft_.member.config.heartbeat_interval;
+    flush(leader);
   }
   if (peers.empty() || now < next_probe_) return true;
   // To a peer, this is a late heartbeat. In a later term, every raft implementation responds to it
@@ -129,6 +147,20 @@ bool PlannedStop::drain() {
   }
   raft_.member.env.transport.send(std::move(probes));
   return true;
+}
+
+/// `reject` keeps the transport from sending the request ahead of the writes. Raft ignores it. The
+/// request ID makes the context unique, which the safety of other reads requires.
+void PlannedStop::flush(raft::NodeId leader) {
+  raft_.hand_out();
+  std::vector<raft::Message> request(1);
+  request[0].type = raft::MessageType::kReadIndex;
+  request[0].from = raft_.member.id;
+  request[0].to = leader;
+  request[0].reject = true;
+  request[0].entries.emplace_back().data = SharedBytes::copy(
+      std::string(kFlushPrefix) + std::to_string(raft_.member.request_ids.next()));
+  raft_.member.env.transport.send(std::move(request));
 }
 
 bool PlannedStop::is_connected(raft::NodeId peer) const {

@@ -15,13 +15,13 @@ namespace truss::server {
 struct SuccessorFacts {
   raft::NodeId id;
   std::optional<Condition> condition;  ///< nullopt if the voter has not reported it in time
-  bool keeps_up = false;               ///< it replicates, and has all committed entries
+  bool keeps_up = false;               ///< it replicates, and lacks few entries
   MonoTime connected_since;
 };
 
 /// Returns the voters in the order in which a stopping leader tries them: healthy ones, degraded
-/// ones, those that did not report in time, and failing ones. Within each group, a voter that keeps
-/// up comes first, and then the one that has been connected longest, as in etcd.
+/// ones, those that did not report in time, those that lag, and failing ones. Within each group,
+/// the voter that has been connected longest comes first, as in etcd.
 std::vector<raft::NodeId> rank_successors(std::vector<SuccessorFacts> voters);
 
 /// Lets a member stop without losing a write. See docs/decisions/0026-failover-and-leases.md.
@@ -30,8 +30,8 @@ std::vector<raft::NodeId> rank_successors(std::vector<SuccessorFacts> voters);
 /// 1. Polling: a leader asks the other voters for their health, and keeps serving meanwhile.
 /// 2. Transferring: it tries each successor once, until one takes over.
 /// 3. Draining: followers forward writes to this member until they learn of the new term. This
-///    member passes those writes on, until each follower has responded in a later term. A peer's
-///    messages arrive in order, so no write of that follower is then on its way.
+///    member passes those writes on, until each follower has responded in a later term. That
+///    response does not overtake writes, so no write of that follower is then on its way.
 /// 4. Flushing: a read-index request follows the writes to the new leader. Its response shows that
 ///    the leader has received them.
 ///
@@ -62,6 +62,8 @@ class PlannedStop {
   void choose_successors(const std::vector<Member>& voters, const PolledVersions& reports);
   bool transfer();
   bool drain();
+  void flush(raft::NodeId leader);
+  bool is_too_slow(raft::NodeId successor) const;
   bool is_connected(raft::NodeId peer) const;
 
   RaftContext& raft_;
@@ -72,9 +74,10 @@ class PlannedStop {
   bool polling_ = false;
   std::vector<raft::NodeId> successors_;  // those that have not been tried, best first
   raft::NodeId target_;
+  MonoTime attempt_began_;
   std::set<raft::NodeId> drained_;
   MonoTime next_probe_;
-  bool flushing_ = false;
+  MonoTime next_flush_;
   bool flushed_ = false;
 };
 
