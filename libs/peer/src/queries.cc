@@ -150,12 +150,15 @@ struct Queries::Impl {
     client->fetch(std::move(call), [done = std::move(done), read, urls,
                                     url](Result<net::HttpResponse> answer) mutable {
       // Another server's 404 must not pass for the leader's answer that a lease does not exist.
-      if (urls && answer && answer->status >= 400 && urls->is_doubtful(url))
+      const bool is_doubtful = urls && urls->is_doubtful(url);
+      if (is_doubtful && answer && answer->status != 200)
         answer = fail(Code::kUnavailable, url + " returned HTTP status " +
                                               std::to_string(answer->status) +
                                               ", and may not belong to the peer");
-      if (urls && is_unreached(answer)) urls->failed(url);
-      done(judge(std::move(answer)).and_then(read));
+      const bool unreached = is_unreached(answer);
+      Result<T> result = judge(std::move(answer)).and_then(read);
+      if (urls && (unreached || (is_doubtful && !result))) urls->failed(url);
+      done(std::move(result));
     });
   }
 
