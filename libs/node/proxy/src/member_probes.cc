@@ -79,9 +79,29 @@ void MemberSearch::probed(const Candidate& candidate, const Result<SharedBytes>&
   } else {
     return finish(candidate);
   }
-  if (++finished_ < candidates_.size()) return probe_next();
+  if (++finished_ < candidates_.size()) {
+    probe_again(candidate);
+    return probe_next();
+  }
   if (not_serving_) return finish(*not_serving_);
   finish(Unexpected(response.error()));
+}
+
+/// A member may restart while the search waits for a silent one.
+void MemberSearch::probe_again(const Candidate& candidate) {
+  constexpr Duration kPause = std::chrono::milliseconds(250);
+  const auto on_response = [weak = weak_from_this(),
+                            &candidate](const Result<SharedBytes>& response) {
+    const auto self = weak.lock();
+    if (self == nullptr || !self->found_) return;
+    const bool serves = response ? !says_not_serving(*response) : responded(response);
+    serves ? self->finish(candidate) : self->probe_again(candidate);
+  };
+  thread_.post_at(clock_.now() + kPause, [weak = weak_from_this(), &candidate, on_response] {
+    const auto self = weak.lock();
+    if (self == nullptr || !self->found_) return;
+    candidate.link->unary(kProbePath, SharedBytes(), on_response, {{}, self->timing_.timeout});
+  });
 }
 
 void MemberSearch::finish(Result<Candidate> result) {

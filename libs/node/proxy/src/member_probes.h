@@ -52,6 +52,7 @@ class MemberSearch : public std::enable_shared_from_this<MemberSearch> {
  private:
   void probe_next();
   void probed(const Candidate& candidate, const Result<SharedBytes>& response);
+  void probe_again(const Candidate& candidate);
   void finish(Result<Candidate> result);
 
   const std::vector<Candidate> candidates_;

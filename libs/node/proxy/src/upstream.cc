@@ -224,7 +224,7 @@ void Upstream::connect(Candidates members) {
 
 void Upstream::search(Candidates members, MemberSearch::Found found) {
   const net::ChannelOptions& channel = cluster_.channel;
-  // A search probes each member once, so a long one would miss a member that has just restarted.
+  // The first search is short, so that clients soon learn of an outage.
   const bool is_patient = members.size() == 1 || last_search_failed_;
   const MemberSearch::Timing timing{
       .head_start = cluster_.failover_timeout / 4,
