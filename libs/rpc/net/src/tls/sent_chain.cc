@@ -4,6 +4,7 @@
 #include <openssl/x509v3.h>
 
 #include <algorithm>
+#include <array>
 #include <utility>
 #include <vector>
 
@@ -15,12 +16,31 @@ namespace {
 
 constexpr std::size_t kMaxAddedIntermediates = 16;
 
+/// OpenSSL sets EXFLAG_SS without checking the signature, so also for a CA's change of key. Each
+/// thread remembers its last root, so that a handshake does not verify that signature again.
+bool is_root(X509& certificate) {
+  using Digest = std::array<unsigned char, EVP_MAX_MD_SIZE>;
+  thread_local Digest last_root{};
+  if ((X509_get_extension_flags(&certificate) & EXFLAG_SS) == 0) return false;
+  Digest digest{};
+  const bool has_digest = X509_digest(&certificate, EVP_sha256(), digest.data(), nullptr) == 1;
+  if (has_digest && digest == last_root) return true;
+  if (!is_signed_by(certificate, certificate)) return false;
+  last_root = digest;
+  return true;
+}
+
+bool changes_key(const Certificate& certificate) {
+  return (X509_get_extension_flags(certificate.get()) & EXFLAG_SI) != 0 && !is_root(*certificate);
+}
+
 /// Whether the other side trusts the CA for which `namesakes` are the local certificates. It lists
 /// only names, which prove nothing while a CA changes its key and keeps its name.
 bool is_trusted_remotely(const SSL* connection, const std::vector<Certificate>& namesakes) {
   const X509& first = *namesakes.front();
   const auto has_first_key = [&](const Certificate& one) { return same_key(*one, first); };
   if (!std::ranges::all_of(namesakes, has_first_key)) return false;
+  if (std::ranges::any_of(namesakes, changes_key)) return false;
   const STACK_OF(X509_NAME)* const listed = SSL_get0_peer_CA_list(connection);
   for (int i = 0; i < sk_X509_NAME_num(listed); ++i) {
     if (same_name(sk_X509_NAME_value(listed, i), X509_get_subject_name(&first))) return true;
@@ -29,10 +49,7 @@ bool is_trusted_remotely(const SSL* connection, const std::vector<Certificate>& 
 }
 
 bool is_current_intermediate(X509& certificate) {
-  // OpenSSL sets the flag without checking the signature, so also for a CA's change of key.
-  const bool is_root = (X509_get_extension_flags(&certificate) & EXFLAG_SS) != 0 &&
-                       is_signed_by(certificate, certificate);
-  return !is_root && has_become_valid(certificate) && !has_expired(certificate);
+  return !is_root(certificate) && has_become_valid(certificate) && !has_expired(certificate);
 }
 
 std::vector<Certificate> needed_intermediates(SSL* connection, X509* leaf, X509_STORE_CTX& store) {
