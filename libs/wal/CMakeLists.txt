@@ -1,6 +1,7 @@
 truss_library(wal
   SOURCES
     src/copy.cc
+    src/entry_runs.cc
     src/frame_buffer.cc
     src/hole.cc
     src/inspect/frame.cc

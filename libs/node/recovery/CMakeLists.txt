@@ -28,7 +28,6 @@ truss_library(recovery
     src/wal_puts.cc
     src/wal_repair.cc
     src/wal_survey.cc
-    src/entry_runs.cc
     src/etcd_start.cc
     src/wal_summary.cc
   PUBLIC common raft cluster wal bolt schema snap mvcc apply datadir)

@@ -8,12 +8,15 @@
 
 #include "truss/cluster/member.h"
 #include "truss/raft/snapshot_mark.h"
-#include "truss/recovery/entry_runs.h"
+#include "truss/wal/entry_runs.h"
 #include "truss/wal/scan.h"
 
 /// Describes a WAL in any state, for the member and the tools. The payloads of ordinary entries are
 /// not kept, so a large WAL needs little memory. Thread: one that may block.
 namespace truss::recovery {
+
+using wal::EntryKind;
+using wal::EntryRuns;
 
 struct ConfChangeAt {
   raft::Index index;

@@ -27,11 +27,11 @@ using cluster::member_ids;
 using cluster::MemberIds;
 using recovery::Case;
 using recovery::ConfChangeAt;
-using recovery::EntryKind;
-using recovery::EntryRuns;
 using recovery::founded_through;
-using recovery::IndexRange;
 using recovery::SnapFacts;
+using wal::EntryKind;
+using wal::EntryRuns;
+using wal::IndexRange;
 using Outcome = recovery::StartForecast::Outcome;
 
 /// Reads the summary of a database, including its revision, without a lock.

@@ -5,7 +5,7 @@
 
 #include "truss/raft/types.h"
 
-namespace truss::recovery {
+namespace truss::wal {
 
 /// Entries [first, last], both included.
 struct IndexRange {
@@ -57,4 +57,4 @@ class EntryRuns {
   std::vector<Run> runs_;
 };
 
-}  // namespace truss::recovery
+}  // namespace truss::wal

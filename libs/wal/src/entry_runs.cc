@@ -1,8 +1,8 @@
-#include "truss/recovery/entry_runs.h"
+#include "truss/wal/entry_runs.h"
 
 #include <algorithm>
 
-namespace truss::recovery {
+namespace truss::wal {
 
 using raft::Index;
 using raft::Term;
@@ -93,4 +93,4 @@ Index EntryRuns::good_through(Index after) const {
   return at;
 }
 
-}  // namespace truss::recovery
+}  // namespace truss::wal
