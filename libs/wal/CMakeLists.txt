@@ -3,7 +3,6 @@ truss_library(wal
     src/copy.cc
     src/entry_runs.cc
     src/frame_buffer.cc
-    src/hole.cc
     src/inspect/frame.cc
     src/inspect/scan.cc
     src/inspect/segment_scan.cc
@@ -18,6 +17,7 @@ truss_library(wal
     src/salvage.cc
     src/segment.cc
     src/segment_files.cc
+    src/summary.cc
     src/sync_record.cc
     src/sync_recorder.cc
     src/wal.cc

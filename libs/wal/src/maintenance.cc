@@ -1,12 +1,14 @@
 #include "truss/wal/maintenance.h"
 
 #include <algorithm>
+#include <cerrno>
 
 #include "replay.h"
 #include "segment_files.h"
 #include "truss/common/space_claims.h"
 #include "truss/raft/codec.h"
 #include "truss/wal/segment.h"
+#include "truss/wal/summary.h"
 #include "whole_log.h"
 
 namespace truss::wal {
@@ -153,6 +155,28 @@ Result<> repair(FileSystem& fs, const std::string& dir, ReadLimits limits) {
     TRUSS_TRY(write_zeros(file, end, used));
   }
   return file.sync();
+}
+
+Result<std::optional<Hole>> find_hole(FileSystem& fs, const std::string& dir, ReadLimits) {
+  TRUSS_ASSIGN(const auto names, list_segments(fs, dir));
+  TRUSS_ASSIGN(const auto log, summarize(fs, dir, {names.back()}, {.checks_raft_rules = false}));
+  const inspect::SegmentFacts& tail = log.segments.back();
+  if (!tail.unreadable_blocks.empty()) return fail_errno("read " + tail.path, EIO);
+  return log.hole;
+}
+
+std::string Hole::message() const {
+  const auto number = [](std::uint64_t n) { return std::to_string(n); };
+  std::string out = "wal " + path + ": the records between offsets " + number(begin) + " and " +
+                    number(end) + " are unreadable";
+  if (first_after > last_before + 1) {
+    out += ", including entries " + number(last_before.value() + 1) + " to " +
+           number(first_after.value() - 1);
+  }
+  if (!synced) return out + "; they may belong to a write that a crash interrupted";
+  return out +
+         "; they had been synced, so this is corruption rather than a torn write; the WAL was not "
+         "modified; run `walctl fsck` to see whether data is lost and what to do";
 }
 
 }  // namespace truss::wal

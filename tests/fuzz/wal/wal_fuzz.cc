@@ -25,7 +25,9 @@ class Target {
     put(bytes);
     compare_with_reference(bytes);
     static_cast<void>(decode_sync_record(bytes));
-    TRUSS_CHECK(salvage(fs_, "/w", {}).has_value());
+    const auto summary = summarize(fs_, "/w", {SegmentName{}}, {.salvage_from = raft::Index()});
+    TRUSS_CHECK(summary.has_value());
+    static_cast<void>(salvage(*summary, std::nullopt));
     const auto before = read_log(fs_, "/w", {});
     auto opened = open_and_read(fs_, process_, "/w", {}, {});
     TRUSS_CHECK(opened.has_value() == before.has_value());

@@ -13,6 +13,12 @@ namespace {
 
 constexpr Identity kOwner{raft::NodeId(7), 9};
 
+Salvage salvage_dir(FileSystem& fs, const std::string& dir) {
+  const auto names = inspect::segments_of(fs, dir).value_or(std::vector<SegmentName>());
+  return salvage(summarize(fs, dir, names, {.salvage_from = raft::Index()}).value(),
+                 read_sync_record(fs, dir));
+}
+
 /// Three segments with three terms. Each new leader replaces two entries of its predecessor.
 struct RecordedLog : TestLog {
   RecordedLog() {
@@ -41,7 +47,7 @@ struct RecordedLog : TestLog {
 
   /// The remains must tell exactly what the log was.
   Salvage check_exact(FileSystem& copy) const {
-    Salvage found = salvage(copy, dir, {}).value();
+    Salvage found = salvage_dir(copy, dir);
     REQUIRE(found.end_known);
     REQUIRE(found.last == last());
     REQUIRE(found.state == state);
@@ -112,7 +118,7 @@ TEST_CASE_FIXTURE(RecordedLog, "a stale copy of records beyond the end does not 
     CAPTURE(length);
     const auto copy = fs.clone();
     REQUIRE(copy->open(path(name), {.write = true}).value()->pwrite(bytes.substr(0, length), 8192));
-    const Salvage found = salvage(*copy, dir, {}).value();
+    const Salvage found = salvage_dir(*copy, dir);
     REQUIRE(found.last == last());
     check_entries(found);
   }
@@ -143,7 +149,7 @@ TEST_CASE_FIXTURE(TestLog, "a stale sector over the last records leaves the end 
   const std::string bytes = bytes_of(kFirstSegment);
   const std::uint64_t last_sector = bytes.find_last_not_of('\0') / kSectorBytes * kSectorBytes;
   overwrite(kFirstSegment, bytes.substr(kSectorBytes, kSectorBytes), last_sector);
-  CHECK_FALSE(salvage(fs, dir, {}).value().end_known);
+  CHECK_FALSE(salvage_dir(fs, dir).end_known);
 }
 
 TEST_CASE_FIXTURE(RecordedLog, "with the sync record, any corruption leaves the end known") {
@@ -168,7 +174,7 @@ TEST_CASE_FIXTURE(RecordedLog, "with the sync record, any corruption leaves the 
 TEST_CASE_FIXTURE(RecordedLog, "without the sync record, no replaced entry is salvaged") {
   REQUIRE(fs.remove(path(kSyncRecordName)));
   sweep(512, zero_one_sector, [&](FileSystem& copy) {
-    const Salvage found = salvage(copy, dir, {}).value();
+    const Salvage found = salvage_dir(copy, dir);
     if (found.last.term == last().term) check_entries(found);
   });
 }
@@ -178,7 +184,7 @@ TEST_CASE_FIXTURE(RecordedLog,
   REQUIRE(fs.remove(path(kSyncRecordName)));
   const std::string tail = segments.back().file_name();
   overwrite(tail, "\x7f", bytes_of(tail).find_last_not_of('\0'));
-  const Salvage found = salvage(fs, dir, {}).value();
+  const Salvage found = salvage_dir(fs, dir);
   CHECK_FALSE(found.corruption.empty());
   CHECK_FALSE(found.end_known);
 }
@@ -242,8 +248,7 @@ TEST_CASE_FIXTURE(RecordedLog, "a torn write is no corruption, whichever sectors
       const auto file = copy->open(path(name), {.write = true}).value();
       REQUIRE(file->pwrite(torn, 0));
       REQUIRE(file->truncate(size));
-      const Salvage found =
-          batch.size() == 1 ? check_exact(*copy) : salvage(*copy, dir, {}).value();
+      const Salvage found = batch.size() == 1 ? check_exact(*copy) : salvage_dir(*copy, dir);
       REQUIRE(found.corruption == "");
     }
   }
@@ -257,7 +262,7 @@ TEST_CASE_FIXTURE(RecordedLog,
     const auto copy = fs.clone();
     const auto tail = copy->open(path(segments.back().file_name()), {.write = true}).value();
     REQUIRE(tail->pwrite(older.substr(0, length), 8192));
-    const Salvage found = salvage(*copy, dir, {}).value();
+    const Salvage found = salvage_dir(*copy, dir);
     REQUIRE(found.last == last());
     check_entries(found);
   }
@@ -271,7 +276,7 @@ TEST_CASE_FIXTURE(TestLog, "a stale copy does not undo a replacement that is not
   save({entry(3, 2, "new")}, hard_state(3, 1, 1));
   wal->close();
   overwrite(kFirstSegment, older, 8192);
-  const Salvage found = salvage(fs, dir, {}).value();
+  const Salvage found = salvage_dir(fs, dir);
   CHECK(found.last == mark(2, 3));
   for (const raft::Entry& one : found.entries) CHECK(one.data.view() != "old");
 }
@@ -284,7 +289,7 @@ TEST_CASE_FIXTURE(RecordedLog, "a misplaced copy of later records revives no rep
       REQUIRE(file.pwrite(later.substr(from, kSectorBytes), at));
     };
     sweep(kSectorBytes, misdirect,
-          [&](FileSystem& copy) { check_entries(salvage(copy, dir, {}).value()); });
+          [&](FileSystem& copy) { check_entries(salvage_dir(copy, dir)); });
   }
 }
 

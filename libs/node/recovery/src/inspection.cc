@@ -131,10 +131,11 @@ class Inspector {
       remains.log.identity = recorded;
       remains.log.end_known = false;
       remains.log.corruption = dir_.wal + ": the WAL is missing";
-    } else if (auto log = salvage(remains.snapshot.metadata.index, db)) {
-      remains.log = *std::move(log);
+    } else if (const Result<> read = read_wal(remains.snapshot.metadata.index);
+               read || (record_ && read.error().code == Code::kNotFound)) {
+      remains.log = salvage(db);
     } else {
-      if (found_.opening) found_.opening = Unexpected(log.error());
+      if (found_.opening) found_.opening = Unexpected(read.error());
       return;
     }
     remains.looks_copied =
@@ -146,8 +147,16 @@ class Inspector {
   }
 
  private:
+  /// An inspection scans the WAL at most once. After an error, the summary is empty.
+  Result<> read_wal(std::optional<raft::Index> salvage_from) {
+    summary_ = WalSummary();
+    summary_->dir = dir_.wal;
+    TRUSS_ASSIGN(summary_, summarize_wal(env_.files, dir_.wal, salvage_from));
+    return {};
+  }
+
   const WalSummary& summary() {
-    if (!summary_) summary_ = summarize_wal(env_.files, dir_.wal);
+    if (!summary_) (void)read_wal(std::nullopt);
     return *summary_;
   }
 
@@ -155,9 +164,9 @@ class Inspector {
   /// is therefore older than such a database, and may describe a history that the cluster has
   /// abandoned. It is then used only if the WAL alone does not show its owner or its end, or if
   /// this may be the only member that was put back to a backup.
-  Result<wal::Salvage> salvage(raft::Index from, const StartingDb& db) {
+  wal::Salvage salvage(const StartingDb& db) {
     if (record_ && (db.is_foreign() || found_.stale_record)) {
-      if (auto log = salvage_without_record(env_.files, dir_.wal, from)) {
+      if (auto log = salvage_without_record(summary())) {
         const bool ahead = wal::is_behind(log->last, record_->log.last());
         found_.restored_backup =
             ahead && !found_.stale_record && !progress_.cluster_rolled_back &&
@@ -170,7 +179,7 @@ class Inspector {
         found_.stale_record = false;
       }
     }
-    return wal::salvage(env_.files, dir_.wal, from, record_);
+    return wal::salvage(summary(), record_);
   }
 
   /// Verifies every page of the state.
@@ -286,10 +295,9 @@ bool may_be_copy_of_only_member(const WalSummary& log, const DbSummary& db, raft
   return log.faults.empty() || wal::may_result_from_copying(log.faults[0], log.segments.size());
 }
 
-std::optional<wal::Salvage> salvage_without_record(FileSystem& files, const std::string& wal_dir,
-                                                   raft::Index from) {
-  auto log = wal::salvage(files, wal_dir, from, std::nullopt);
-  return log && log->identity && log->end_known ? std::optional(*std::move(log)) : std::nullopt;
+std::optional<wal::Salvage> salvage_without_record(const WalSummary& summary) {
+  wal::Salvage log = wal::salvage(summary, std::nullopt);
+  return log.identity && log.end_known ? std::optional(std::move(log)) : std::nullopt;
 }
 
 Facts Inspection::facts(const Settings& config) const {

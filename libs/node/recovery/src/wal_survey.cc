@@ -4,7 +4,6 @@
 
 #include "truss/cluster/membership.h"
 #include "truss/recovery/settings.h"
-#include "truss/wal/maintenance.h"
 #include "truss/wal/segment.h"
 
 namespace truss::recovery {
@@ -18,9 +17,9 @@ Subject subject_of(schema::BucketId bucket) {
 }
 
 /// Finds the last entries that follow each other without a gap.
-void find_last_entries(const EntryRuns& entries, WalSurvey& survey) {
-  for (const EntryRuns::Run& run : entries.runs()) {
-    if (run.kind != EntryKind::kGood) continue;
+void find_last_entries(const wal::EntryRuns& entries, WalSurvey& survey) {
+  for (const wal::EntryRuns::Run& run : entries.runs()) {
+    if (run.kind != wal::EntryKind::kGood) continue;
     if (survey.terms.empty() || run.range.first != survey.last + 1) {
       survey.terms.clear();
       survey.first = run.range.first;
@@ -42,13 +41,11 @@ bool lacks_synced(const WalSurvey& survey, const wal::SyncRecord& synced) {
 }
 
 /// Corruption in the middle of the last segment can look like the end of the WAL.
-bool reads_to_its_end(FileSystem& files, const WalSummary& summary) {
-  const auto fault = std::ranges::find_if_not(summary.faults, is_only_unusual);
+bool reads_to_its_end(const WalSummary& summary) {
+  const auto fault = std::ranges::find_if_not(summary.faults, wal::is_only_unusual);
   if (fault == summary.faults.end()) return true;
-  const wal::inspect::SegmentFacts& tail = summary.segments.back();
-  if (!fault->reads_as_end || !tail.unreadable_blocks.empty()) return false;
-  const auto hole = wal::find_hole(files, parent_path(tail.path));
-  return hole && !(*hole && (*hole)->synced);
+  return fault->reads_as_end && summary.segments.back().unreadable_blocks.empty() &&
+         !(summary.hole && summary.hole->synced);
 }
 
 }  // namespace
@@ -83,17 +80,17 @@ bool WalSurvey::leaves_unchanged(schema::BucketId bucket, raft::Index older,
 
 WalSurvey survey_wal(FileSystem& files, const std::string& wal_dir) {
   const auto synced = wal::read_sync_record(files, wal_dir);
-  return survey_wal(files, wal_dir, summarize_wal(files, wal_dir), synced);
+  return survey_wal(files, wal_dir, summarize_wal(files, wal_dir).value_or(WalSummary()), synced);
 }
 
 WalSurvey survey_wal(FileSystem& files, const std::string& wal_dir, const WalSummary& summary,
                      const std::optional<wal::SyncRecord>& synced) {
-  const LogOutline& log = summary.readable;
+  const wal::LogOutline& log = summary.readable;
   WalSurvey survey;
   survey.identity = log.identity;
   survey.hard_state = log.last_state;
   survey.conf_changes = log.conf_changes;
-  survey.subjects = log.subjects;
+  survey.subjects = summary.subjects;
   std::ranges::copy_if(log.marks, std::back_inserter(survey.snapshots),
                        [](raft::SnapshotMark mark) { return mark.index > raft::Index(); });
   find_last_entries(log.entries, survey);
@@ -101,7 +98,7 @@ WalSurvey survey_wal(FileSystem& files, const std::string& wal_dir, const WalSum
     survey.has_first_segment = names->front().sequence == 0;
     survey.oldest_start = names->front().first_index;
   }
-  survey.intact = survey.identity && reads_to_its_end(files, summary) &&
+  survey.intact = survey.identity && reads_to_its_end(summary) &&
                   !(synced && synced->identity == survey.identity && lacks_synced(survey, *synced));
   // The start of the oldest segment is corrupt. A repair of the database needs the IDs.
   if (!survey.identity && synced && wal::has_wal(files, wal_dir))

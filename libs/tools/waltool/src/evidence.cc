@@ -12,25 +12,22 @@
 namespace truss::waltool {
 namespace {
 
-/// Applies the member's rules. A database without members is left out, because the member then
+/// Applies the member's rule. A database without members is left out, because the member then
 /// decides by its flags.
-bool ignores_sync_record(FileSystem& fs, const DataDir& dir, const Evidence& e) {
-  if (!e.db || !e.identity) return false;
-  const raft::Index applied(e.db->meta.consistent_index);
-  if (e.db->foreign && recovery::salvage_without_record(fs, dir.wal, applied)) return true;
-  return (e.db->foreign || wal::is_copy(fs, dir.wal, identify_file)) &&
+bool is_copy_of_only_member(FileSystem& fs, const DataDir& dir, const Evidence& e) {
+  return e.db && e.identity && (e.db->foreign || wal::is_copy(fs, dir.wal, identify_file)) &&
          !e.db->membership.members.empty() &&
          recovery::may_be_copy_of_only_member(e, *e.db, e.identity->node_id);
 }
 
 /// Adds what the sync record proves: the state and the entries that were on disk.
-void add_sync_record(FileSystem& fs, const DataDir& dir, Evidence& e) {
+void add_sync_record(FileSystem& fs, const DataDir& dir, bool is_stale, Evidence& e) {
   const wal::SyncRecord& record = *e.synced;
   const SegmentFacts& tail = e.segments.back();
   const wal::Position end{tail.name.sequence, tail.used_bytes};
   if (end > record.end || e.state.term > record.state.term) return;
   if (e.identity && e.identity != record.identity) return;
-  if (ignores_sync_record(fs, dir, e)) {
+  if (is_stale || is_copy_of_only_member(fs, dir, e)) {
     e.ends_before_sync = end < record.end && e.faults.empty();
     return;
   }
@@ -45,7 +42,7 @@ void add_sync_record(FileSystem& fs, const DataDir& dir, Evidence& e) {
     e.ends_before_sync = true;
   }
   if (e.faults.empty()) return;
-  e.merge_state(record.state);
+  e.state = wal::merge_states(record.state, e.state);
   e.synced_through = std::max(e.synced_through, record.log.last_index);
 }
 
@@ -77,15 +74,6 @@ std::optional<std::vector<wal::SegmentName>> chained_order(const std::vector<Seg
   return same ? std::nullopt : std::optional(out);
 }
 
-Result<> read_log(FileSystem& fs, const DataDir& dir, const std::vector<wal::SegmentName>& names,
-                  const std::function<void(std::uint64_t)>& progress, Evidence& out) {
-  out.synced = wal::read_sync_record(fs, dir.wal);
-  recovery::WalSummary& summary = out;
-  TRUSS_ASSIGN(summary, recovery::summarize_wal(fs, dir.wal, names, {.progress = progress}));
-  if (out.synced) add_sync_record(fs, dir, out);
-  return {};
-}
-
 Result<> read_snap_folder(FileSystem& fs, const DataDir& dir, Evidence& out) {
   out.has_snap_dir = !dir.snap.empty();
   out.lost_data = !dir.member.empty() && exists(fs, dir.lost_data());
@@ -115,14 +103,21 @@ Result<> read_snap_folder(FileSystem& fs, const DataDir& dir, Evidence& out) {
 
 Result<Evidence> with_log(FileSystem& fs, const DataDir& dir,
                           const std::vector<wal::SegmentName>& names,
-                          const std::function<void(std::uint64_t)>& progress,
-                          const Evidence& beside) {
-  Evidence out = beside;
-  TRUSS_TRY(read_log(fs, dir, names, progress, out));
+                          const std::function<void(std::uint64_t)>& progress, Evidence out) {
+  out.synced = wal::read_sync_record(fs, dir.wal);
+  wal::ScanOptions options{.progress = progress};
+  // A member ignores a sync record that is older than the database, if the WAL is enough by itself.
+  if (out.synced && out.db && out.db->foreign)
+    options.salvage_from = raft::Index(out.db->meta.consistent_index);
+  recovery::WalSummary& summary = out;
+  TRUSS_ASSIGN(summary, recovery::summarize_wal(fs, dir.wal, names, options, false));
+  const bool record_is_stale = recovery::salvage_without_record(summary).has_value();
+  summary.verified = {};
   if (const auto order = out.faults.empty() ? std::nullopt : chained_order(out.segments)) {
-    out = beside;
-    TRUSS_TRY(read_log(fs, dir, *order, progress, out));
+    TRUSS_ASSIGN(summary,
+                 recovery::summarize_wal(fs, dir.wal, *order, {.progress = progress}, false));
   }
+  if (out.synced) add_sync_record(fs, dir, record_is_stale, out);
   for (const SegmentFacts& segment : out.segments) {
     const auto other = segment.has_head ? std::nullopt : tool::other_file(fs, segment.path);
     if (other && other->what.starts_with("is compressed"))

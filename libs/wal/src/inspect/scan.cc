@@ -76,7 +76,7 @@ Result<std::vector<SegmentFacts>> scan(FileSystem& fs, const std::string& dir,
                                        const std::vector<wal::SegmentName>& names,
                                        const ScanSink& sink) {
   std::vector<SegmentFacts> out;
-  Sense sense;
+  Sense sense(sink.checks_raft_rules);
   bool ended_early = false;
   std::uint64_t done = 0;
   for (std::size_t i = 0; i < names.size(); ++i) {

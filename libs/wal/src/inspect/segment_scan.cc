@@ -121,6 +121,7 @@ void SegmentScan::take(const Frame& frame) {
       return take(corrected);
     }
     add_suspect(frame.record, fault);
+    fault.chained_type = frame.record.type;
     sense_.hole();
     if (frame.record.type == RecordType::kState &&
         Sense(sense_).take(frame.record, position_).empty())
@@ -200,8 +201,9 @@ Result<bool> SegmentScan::damage(const FrameOrNot& at) {
   const bool framed = at.frame.has_value();
   const std::uint32_t stored = framed ? at.frame->record.crc : 0;
   const std::uint32_t computed = framed ? crc_after(at.frame->record, crc_) : 0;
-  const bool entry = framed && at.frame->record.type == wal::RecordType::kEntry;
-  const bool known_type = framed && known(at.frame->record.type);
+  const RecordType type = framed ? at.frame->record.type : RecordType();
+  const bool entry = type == RecordType::kEntry;
+  const bool known_type = known(type);
   fault.detail = detail_of(at, computed);
   if (framed) add_suspect(at.frame->record, fault);
   const FrameOrNot shape{{}, at.why, at.end};  // the views of `at` don't outlive the next read
@@ -212,6 +214,7 @@ Result<bool> SegmentScan::damage(const FrameOrNot& at) {
   if (framed) {
     TRUSS_ASSIGN(resume, resume_behind(at.end, stored, computed));
   }
+  if (known_type && resume && !resume->damaged_is_good) fault.chained_type = type;
   // The last record of a finished segment: the next segment's head tells whether its CRC is right.
   const bool ends_segment = framed && !last_ && at.end == facts_.file_bytes;
   fault.no_entries =

@@ -38,7 +38,7 @@ std::optional<RecordType> type_by_payload(ByteView data, std::uint64_t position)
 }
 
 std::string Sense::take(const wal::Record& record, std::uint64_t position) {
-  using wal::RecordType;
+  if (!enabled_) return {};
   if (position == 0 && record.type != RecordType::kCrc)
     return "the segment does not begin with a CRC record";
   if (position == 1 && record.type != RecordType::kMetadata && !hole_)

@@ -5,8 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "truss/wal/segment.h"
-#include "truss/wal/sync_record.h"
+#include "truss/wal/summary.h"
 #include "truss/wal/wal.h"
 
 /// Reading what is left of a corrupt WAL, and replacing that WAL with an intact one.
@@ -22,8 +21,6 @@ struct Salvage {
 
   /// Describes the first corruption. Empty if the WAL is intact or only has a torn write.
   std::string corruption;
-  /// Whether the WAL ends with a torn write, or with corruption that looks like one.
-  bool torn = false;
   std::optional<Identity> identity;
   std::optional<SyncRecord> record;  ///< the sync record, if it belongs to this WAL
   raft::HardState state;
@@ -37,13 +34,9 @@ struct Salvage {
   std::vector<SegmentName> corrupt_segments;
 };
 
-/// Reads every record that its CRC proves, also beyond corrupt and unreadable blocks. Entries below
-/// `from` may be left out. Changes nothing.
-/// Errors: kNotFound if there is neither a segment nor a sync record; I/O.
-Result<Salvage> salvage(FileSystem& fs, const std::string& dir, raft::Index from);
-/// The same, with `record` in place of the directory's sync record.
-Result<Salvage> salvage(FileSystem& fs, const std::string& dir, raft::Index from,
-                        std::optional<SyncRecord> record);
+/// Returns what the verified records of `log` and the sync record prove, also beyond corrupt and
+/// unreadable blocks. `log` must have been read with ScanOptions::salvage_from. Does no I/O.
+Salvage salvage(const LogSummary& log, std::optional<SyncRecord> record);
 
 /// Whether a WAL that was read without an error may lack something that `record` describes.
 bool may_lack(const ReadResult& log, const SyncRecord& record);

@@ -62,6 +62,8 @@ struct Fault {
   /// A hard state whose only fault is its place. Early etcd 3.4 commits a snapshot before it
   /// records it.
   std::optional<raft::HardState> early_state{};
+  /// The type of the rejected record, if the next record continues from its stored CRC.
+  std::optional<RecordType> chained_type{};
 };
 
 /// How far a record can be believed.
@@ -98,6 +100,8 @@ struct ScanSink {
   std::function<void(const Fault&)> fault;
   /// After each block: bytes read so far, of all segments.
   std::function<void(std::uint64_t)> progress;
+  /// If false, only frames and CRCs are checked, as a log of another program requires.
+  bool checks_raft_rules = true;
 };
 
 /// Names of the segments of `dir` in order of sequence. A name with a sequence number that is there

@@ -20,6 +20,8 @@ std::optional<RecordType> type_by_payload(ByteView data, std::uint64_t position)
 /// shows only as a contradiction. Follows the log record by record.
 class Sense {
  public:
+  /// A disabled instance accepts every record.
+  explicit Sense(bool enabled = true) : enabled_(enabled) {}
   /// What is wrong with a record whose CRC is right, "" if nothing. If nothing, it is taken in.
   /// \param position  number of the record in its segment
   std::string take(const wal::Record& record, std::uint64_t position);
@@ -35,6 +37,7 @@ class Sense {
   std::string take_metadata(ByteView data, bool at_head);
   std::string take_snapshot(ByteView data);
 
+  bool enabled_;
   bool hole_ = true;  // a log may begin anywhere
   std::optional<std::string> metadata_;
   raft::Index last_{};

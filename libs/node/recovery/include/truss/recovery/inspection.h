@@ -54,8 +54,7 @@ Inspection inspect_directory(const Settings& config, const Services& env, Execut
 /// Whether the files name no other member, and the WAL ends as a copy of a running member can.
 bool may_be_copy_of_only_member(const WalSummary& log, const DbSummary& db, raft::NodeId self);
 /// Returns nullopt unless the WAL shows its owner and its end without the sync record.
-std::optional<wal::Salvage> salvage_without_record(FileSystem& files, const std::string& wal_dir,
-                                                   raft::Index from);
+std::optional<wal::Salvage> salvage_without_record(const WalSummary& summary);
 
 /// Returns the member's error message for a row that refuses to start.
 Error refusal_for(Case row, const Inspection& found, const Settings& config);
