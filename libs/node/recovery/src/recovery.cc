@@ -55,7 +55,7 @@ class Rehearsal {
 
   StartForecast run() {
     Inspection found = inspect();
-    out_.facts = found.facts(config_);
+    out_.opens = found.opening.has_value();
     const Result<> started = follow_table(found, config_, *this);
     if (started) return out_;
     const bool waits =
@@ -112,7 +112,7 @@ class Rehearsal {
  private:
   Inspection inspect() { return inspect_directory(config_, env_, desk_.executor(), progress_); }
   void conclude(StartForecast::Outcome outcome, std::string detail) {
-    out_ = {outcome, out_.cases, std::move(detail), {}, out_.facts};
+    out_ = {outcome, out_.cases, std::move(detail), {}, out_.opens};
   }
   void note_result(const WalRepair& repair) {
     out_.last_index = repair.kept_end().index;

@@ -28,11 +28,12 @@ bool may_hide_addition(const Fault& fault, const cluster::Member& member) {
          });
 }
 
+/// Decides the verdict in three steps. The constructor finds what is committed, covered and lost.
+/// plan_repair() finds out whether walctl can repair that. Only then does run() choose the verdict,
+/// together with the member's forecast.
 class Judge {
  public:
-  explicit Judge(const Evidence& evidence) : e_(evidence) {}
-
-  Judgement run() {
+  explicit Judge(const Evidence& evidence) : e_(evidence) {
     if (has_state()) applied_ = Index(e_.db->meta.consistent_index);
     const Start start = start_of(e_, bootstrap_of(e_));
     if (start.received_db) received_ = start.snapshot;
@@ -44,20 +45,83 @@ class Judge {
     out_.needed = std::max(out_.committed, e_.synced_through);
     find_former_members();
     sort_missing();
-    decide();
-    plan();
-    plan_members();
-    const bool rebuilt = out_.repair.kind == RepairKind::kRebuild;
-    if (out_.repair.kind != RepairKind::kRefused)
-      out_.before_3_7 = before_3_7(
-          e_, rebuilt ? out_.repair.base.index : start_of(e_, Bootstrap::kRecords).snapshot.index);
+    find_uncertainty();
     if (const auto term = term_of(applied_); has_state() && term)
       out_.applied = SnapshotMark{applied_, *term};
+  }
+
+  /// Whether nothing is corrupt or missing, and etcd starts on the files.
+  bool is_intact() const {
+    return !uncertain_ && out_.lost.empty() && out_.covered.empty() && e_.faults.empty() &&
+           out_.refusal.empty();
+  }
+
+  Judgement run() {
+    if (is_intact()) return judge_intact();
+    explain();
+    plan_repair();
+    if (out_.repair.kind == RepairKind::kRefused && member_repairs_everything())
+      return judge_repair_by_member();
+    if (out_.repair.kind != RepairKind::kRefused) plan_for_etcd();
     note_exclusions();
-    return std::move(out_);
+    return conclude(uncertain_           ? Verdict::kUnknown
+                    : !out_.lost.empty() ? Verdict::kLost
+                                         : repairable_verdict());
+  }
+
+  /// Returns the judgement of a WAL that is_intact(). `why` comes before the other reasons.
+  Judgement conclude_intact(Verdict verdict, RepairKind kind, std::vector<std::string> why) {
+    out_.why = std::move(why);
+    out_.repair.kind = kind;
+    out_.repair.last = e_.entries.last();
+    explain();
+    plan_for_etcd();
+    note_exclusions();
+    return conclude(verdict);
   }
 
  private:
+  Judgement conclude(Verdict verdict) {
+    out_.verdict = verdict;
+    return std::move(out_);
+  }
+
+  Verdict repairable_verdict() const {
+    return out_.covered.empty() ? Verdict::kSafeTrim : Verdict::kCovered;
+  }
+
+  /// Without a `snap` directory, only the member's forecast shows whether files are missing.
+  Judgement judge_intact() {
+    const bool repairs = e_.member_would(Outcome::kRepairs);
+    const bool lacks_files = !e_.has_snap_dir && (repairs || e_.member_would(Outcome::kNeedsPeers));
+    if (!lacks_files && !e_.member_would(Outcome::kRefuses))
+      return conclude_intact(Verdict::kClean, RepairKind::kNone, {});
+    const char* why = e_.has_snap_dir
+                          ? "the WAL is intact, but a Truss member cannot start on this directory"
+                          : "the WAL is intact, but member/snap and its database are missing";
+    return repairs ? conclude_intact(Verdict::kSafeTrim, RepairKind::kRecover, {why})
+                   : conclude_intact(Verdict::kUnknown, RepairKind::kRefused, {why});
+  }
+
+  /// The member's repair counts if it reaches every entry that is known to be committed or synced,
+  /// and if the corruption is of a kind that a member notices.
+  bool member_repairs_everything() const {
+    return e_.member_would(Outcome::kRepairs) && e_.member->last_index >= out_.needed &&
+           out_.mismatches.empty() && e_.packed_segment.empty() && (!e_.db_loads || e_.db_before);
+  }
+
+  Judgement judge_repair_by_member() {
+    out_.covered.insert(out_.covered.end(), out_.lost.begin(), out_.lost.end());
+    std::ranges::sort(out_.covered, {}, &IndexRange::first);
+    out_.lost.clear();
+    out_.repair.kind = RepairKind::kRecover;
+    out_.repair.last = e_.member->last_index;
+    out_.why = {"the files together hold a good copy of everything up to entry " +
+                number(out_.repair.last)};
+    if (e_.db_lost()) out_.why.push_back("the database is corrupt: " + e_.db_error);
+    return conclude(repairable_verdict());
+  }
+
   /// The db tells what was applied, and a start can use it.
   bool has_state() const { return e_.db && !e_.db_lost(); }
 
@@ -194,7 +258,8 @@ class Judge {
            (out_.lost.empty() || out_.lost.back().last.value() <= e_.db->meta.consistent_index);
   }
 
-  void decide() {
+  /// Finds the reason, if any, why the files do not show whether data is lost.
+  void find_uncertainty() {
     const bool gave_up = std::ranges::any_of(e_.faults, &Fault::gave_up);
     const bool missing = !out_.lost.empty() || !out_.covered.empty();
     if (!e_.packed_segment.empty()) {
@@ -225,19 +290,11 @@ class Judge {
       unknown(
           "the WAL cannot replace the database, because it may lack the last writes before "
           "--force-new-cluster");
-    } else if (!out_.lost.empty()) {
-      out_.verdict = Verdict::kLost;
-    } else if (!out_.covered.empty()) {
-      out_.verdict = Verdict::kCovered;
-    } else {
-      const bool starts = e_.faults.empty() && out_.refusal.empty();
-      out_.verdict = starts ? Verdict::kClean : Verdict::kSafeTrim;
     }
-    explain();
   }
 
   void unknown(std::string why) {
-    out_.verdict = Verdict::kUnknown;
+    uncertain_ = true;
     out_.why.push_back(std::move(why));
   }
 
@@ -281,27 +338,26 @@ class Judge {
     for (const IndexRange& range : out_.lost) out_.why.push_back(text(range) + ": lost");
   }
 
-  void plan() {
+  void plan_repair() {
     RepairPlan& plan = out_.repair;
-    if (out_.verdict == Verdict::kClean) {
-      plan.last = e_.entries.last();
-      return;
-    }
     plan.kind = RepairKind::kRefused;
-    if (out_.verdict != Verdict::kSafeTrim && out_.verdict != Verdict::kCovered) return;
+    if (uncertain_ || !out_.lost.empty()) return;
     if (received_.index > Index(0) && !e_.has_db) {
       plan.kind = RepairKind::kAdopt;
       plan.base = received_;
       plan.last = e_.entries.last();
       return;
     }
-    const bool only_the_end = out_.verdict == Verdict::kSafeTrim && out_.refusal.empty();
+    const bool only_the_end = out_.covered.empty() && out_.refusal.empty();
     if (!only_the_end || !plan_trim()) plan_rebuild();
   }
 
-  void plan_members() {
+  /// Adds what later releases of etcd need besides the repair.
+  void plan_for_etcd() {
     RepairPlan& plan = out_.repair;
-    if (plan.kind == RepairKind::kRefused) return;
+    const bool rebuilt = plan.kind == RepairKind::kRebuild;
+    out_.before_3_7 = before_3_7(
+        e_, rebuilt ? plan.base.index : start_of(e_, Bootstrap::kRecords).snapshot.index);
     plan.members = member_drift(e_);
     if (plan.members.empty()) return;
     out_.why.push_back("the database " + drift_text(e_, plan.members));
@@ -426,11 +482,34 @@ class Judge {
 
   const Evidence& e_;
   Judgement out_;
+  bool uncertain_ = false;
   const SnapFacts* snap_ = nullptr;  ///< the `.snap` file at `base_`, if there is one
   Index base_{};                     ///< of the snapshot that a start builds on
   Index applied_{};                  ///< by the db, or the one that a start goes over to
   SnapshotMark received_{};          ///< of that one
 };
+
+/// The member decides whether the previous database transaction is usable. Returns nullopt unless
+/// etcd would need no other repair than the same rollback.
+std::optional<Judgement> judge_before(const Evidence& evidence) {
+  if (!evidence.db_before || (evidence.member && !evidence.member->opens)) return std::nullopt;
+  Evidence before = evidence;
+  before.db = evidence.db_before;
+  before.member.reset();
+  before.db_error.clear();
+  before.db_mismatch.clear();  // found in the damaged transaction
+  Judge previous(before);
+  if (!previous.is_intact()) return std::nullopt;
+  Judgement out = previous.conclude_intact(
+      Verdict::kSafeTrim, RepairKind::kGoBack,
+      {"the last database transaction is corrupt: " + evidence.db_error,
+       "the previous transaction is intact and includes entries up to " +
+           std::to_string(evidence.db_before->meta.consistent_index) +
+           ", and the WAL has the rest; a Truss member rolls back automatically at startup, "
+           "but etcd needs walctl repair"});
+  out.refusal = refusal_of(evidence);
+  return out;
+}
 
 }  // namespace
 
@@ -443,74 +522,9 @@ int verdict_exit_code(Verdict verdict) {
   return verdict == Verdict::kClean ? 0 : 9 + static_cast<int>(verdict);
 }
 
-namespace {
-
-/// The member decides whether the previous database transaction is usable. Returns nullopt unless
-/// etcd would need no other repair than the same rollback.
-std::optional<Judgement> judge_before(const Evidence& evidence) {
-  using enum recovery::Facts::Opening;
-  if (!evidence.db_before || (evidence.member && evidence.member->facts.opening == kFails))
-    return std::nullopt;
-  Evidence before = evidence;
-  before.db = evidence.db_before;
-  before.member.reset();
-  before.db_error.clear();
-  before.db_mismatch.clear();  // found in the damaged transaction
-  Judgement out = Judge(before).run();
-  if (out.verdict != Verdict::kClean) return std::nullopt;
-  out.verdict = Verdict::kSafeTrim;
-  out.refusal = refusal_of(evidence);
-  out.repair.kind = RepairKind::kGoBack;
-  out.why.insert(
-      out.why.begin(),
-      {"the last database transaction is corrupt: " + evidence.db_error,
-       "the previous transaction is intact and includes entries up to " +
-           std::to_string(evidence.db_before->meta.consistent_index) +
-           ", and the WAL has the rest; a Truss member rolls back automatically at startup, "
-           "but etcd needs walctl repair"});
-  return out;
-}
-
-/// The rules above only say what etcd needs. Whether a Truss member can start or repair itself is
-/// taken from the recovery table. Its repair counts if it reaches every entry that is known to be
-/// committed or synced, and if the damage is of a kind that a member notices.
-void defer_to_member(const Evidence& e, Judgement& out) {
-  const bool repairs = e.member_would(Outcome::kRepairs);
-  // The rules above judge a WAL without a `snap` directory on its own.
-  const bool lacks_files = !e.has_snap_dir && (repairs || e.member_would(Outcome::kNeedsPeers));
-  if (out.verdict == Verdict::kClean && (e.member_would(Outcome::kRefuses) || lacks_files)) {
-    out.verdict = repairs ? Verdict::kSafeTrim : Verdict::kUnknown;
-    out.repair.kind = repairs ? RepairKind::kRecover : RepairKind::kRefused;
-    out.why.insert(out.why.begin(),
-                   e.has_snap_dir
-                       ? "the WAL is intact, but a Truss member cannot start on this directory"
-                       : "the WAL is intact, but member/snap and its database are missing");
-    return;
-  }
-  const bool noticed =
-      out.mismatches.empty() && e.packed_segment.empty() && (!e.db_loads || e.db_before);
-  if (out.repair.kind != RepairKind::kRefused || !repairs || !noticed ||
-      e.member->last_index < out.needed)
-    return;
-  out.covered.insert(out.covered.end(), out.lost.begin(), out.lost.end());
-  std::ranges::sort(out.covered, {}, &IndexRange::first);
-  out.lost.clear();
-  out.verdict = out.covered.empty() ? Verdict::kSafeTrim : Verdict::kCovered;
-  out.repair.kind = RepairKind::kRecover;
-  out.repair.last = e.member->last_index;
-  out.why = {"the files together hold a good copy of everything up to entry " +
-             number(out.repair.last)};
-  if (e.db_lost()) out.why.push_back("the database is corrupt: " + e.db_error);
-  out.cannot_exclude.clear();
-}
-
-}  // namespace
-
 Judgement judge(const Evidence& evidence) {
   if (auto before = judge_before(evidence)) return *std::move(before);
-  Judgement out = Judge(evidence).run();
-  defer_to_member(evidence, out);
-  return out;
+  return Judge(evidence).run();
 }
 
 }  // namespace truss::waltool

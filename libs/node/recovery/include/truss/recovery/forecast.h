@@ -28,7 +28,7 @@ struct StartForecast {
   /// With kRepairs, the last entry of the repaired directory. With Case::kNoCopy, the last entry
   /// that giving up the lost ones keeps, or 0 if a salvage of the database keeps more.
   raft::Index last_index{};
-  Facts facts{};  ///< of the directory as it is
+  bool opens = false;  ///< the member can open the files as they are
 };
 
 /// Predicts the start on an existing directory, and changes nothing. It verifies the whole database
