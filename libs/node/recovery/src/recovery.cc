@@ -3,8 +3,7 @@
 #include <algorithm>
 
 #include "renamed_files.h"
-#include "truss/recovery/forecast.h"
-#include "truss/recovery/table.h"
+#include "truss/recovery/inspection.h"
 
 namespace truss::recovery {
 namespace {
@@ -16,14 +15,16 @@ using enum StartForecast::Outcome;
 template <class Steps>
 Result<> follow_table(Inspection& found, const Settings& config, Steps& steps) {
   for (;;) {
-    const Facts facts = found.facts(config);
-    const Row& row = decide_recovery(facts);
+    const Row& row = decide_recovery(found.facts(config));
     steps.enter(row);
     switch (row.action) {
       case Action::kRefuse:
         return Unexpected(refusal_for(row.id, found, config));
-      case Action::kStart:
-        return steps.start(found);
+      case Action::kStart: {
+        TRUSS_ASSIGN(const bool started, steps.start(found));
+        if (started) return {};
+        break;
+      }
       case Action::kFinishRewrite:
         TRUSS_TRY(steps.finish_rewrite(found));
         break;
@@ -75,11 +76,11 @@ class Rehearsal {
       out_.cases.push_back(row.id);
     if (row.action != Action::kStart) out_.outcome = std::max(out_.outcome, kRepairs);
   }
-  Result<> start(const Inspection& found) {
+  Result<bool> start(const Inspection& found) {
     if (found.wal_repair) note_result(*found.wal_repair);
     if (found.marker == Facts::Marker::kBehind && out_.outcome <= kRepairs)
       conclude(kNeedsPeers, "the member has lost data earlier");
-    return {};
+    return true;
   }
   Result<> finish_rewrite(Inspection& found) {
     TRUSS_ASSIGN(auto old, wal::list_segments(files_, config_.dir().wal));
@@ -128,111 +129,135 @@ class Rehearsal {
   StartForecast out_{kStarts};
 };
 
+/// Carries out the actions of the table.
+class Recovery {
+ public:
+  Recovery(const Settings& config, const Services& env, Executor& helper, ExtensionDesk& desk,
+           const StartSteps& steps)
+      : config_(config), env_(env), helper_(helper), desk_(desk), steps_(steps) {}
+
+  Result<> run(RecoveryProgress progress) {
+    progress_ = std::move(progress);
+    Inspection found = inspect_directory(config_, env_, helper_, progress_);
+    return follow_table(found, config_, *this);
+  }
+
+  void enter(const Row& row) {
+    // The last line of a member that refuses to start gives the reason.
+    if (row.action == Action::kRefuse) return;
+    env_.logger.info("inspected the data directory", {{"case", std::string_view(row.name)}});
+  }
+
+  /// Returns false if the start has failed. `found` then includes that failure.
+  Result<bool> start(Inspection& found) {
+    TRUSS_TRY(remove_stale_record(found));
+    if (found.wal_repair) warn_of_copy(*found.wal_repair);
+    found.wal_repair.reset();  // It holds another copy of the entries.
+    Result<> started = steps_.open(*std::move(found.opening));
+    const bool loads = started && steps_.load;
+    if (loads) started = steps_.load();
+    if (started) return true;
+    progress_.start_error = started.error();
+    progress_.undecodable = loads && started.error().code == Code::kCorruption;
+    inspect_again(found);
+    return false;
+  }
+
+  Result<> finish_rewrite(Inspection& found) {
+    TRUSS_TRY(wal::finish_rewrite(env_.files, config_.dir().wal));
+    inspect_again(found);
+    return {};
+  }
+
+  void accept_rollback(Inspection& found) {
+    progress_.cluster_rolled_back = true;
+    inspect_again(found);
+  }
+
+  Result<> rewrite_wal(Inspection& found) {
+    WalRepair& repair = *found.wal_repair;
+    TRUSS_TRY(repair.ask_peers(env_, desk_, found.restored_backup));
+    if (repair.obstacle() != WalRepair::Obstacle::kNone) return {};
+    if (repair.is_copy()) warn_of_copy(repair);
+    TRUSS_TRY(repair.write(env_));
+    ++desk_.counts().wal_repairs;
+    progress_.wal_rewritten = true;
+    inspect_again(found);
+    return {};
+  }
+
+  Result<> rebuild_database(Inspection& found) {
+    TRUSS_TRY(check_start_after_repair(found));
+    TRUSS_TRY(remove_stale_record(found));
+    TRUSS_TRY(repair_database(*found.database_fault, config_, env_, desk_));
+    progress_ = {.verify_all = progress_.verify_all,
+                 .cluster_rolled_back = progress_.cluster_rolled_back,
+                 .database_repairs = progress_.database_repairs + 1};
+    inspect_again(found);
+    return {};
+  }
+
+ private:
+  void inspect_again(Inspection& found) {
+    found = {Verdict()};  // Two copies of a large WAL's entries may not fit into memory.
+    found = inspect_directory(config_, env_, helper_, progress_);
+  }
+
+  /// A repair can take the database back to an earlier state, which discards the only copy of later
+  /// writes if the WAL has lost them. Returns the refusal that would follow the repair in any case.
+  Result<> check_start_after_repair(const Inspection& found) {
+    if (found.database_fault->wal.intact) return {};
+    Rehearsal rehearsal(config_, env_, desk_, false);
+    Result<Inspection> after = rehearsal.after_database_repair(found);
+    if (!after) return {};  // The repair then succeeds with the help of peers, or changes nothing.
+    const bool peers_may_help =
+        !found.database_fault->peers.empty() && after->facts(config_).wal != Facts::Wal::kNoCopy;
+    return peers_may_help ? Result<>() : follow_table(*after, config_, rehearsal);
+  }
+
+  /// Once the database has checksums, nothing would show that the record is stale.
+  Result<> remove_stale_record(const Inspection& found) {
+    if (!found.stale_record) return {};
+    const DataDir dir = config_.dir();
+    if (found.record_is_ahead) {
+      env_.logger.warn(
+          "the WAL is older than its sync record, but another program has written the database "
+          "since; removing the record and starting on the files as they are",
+          {{"path", dir.wal}});
+    }
+    TRUSS_TRY(env_.files.remove(join_path(dir.wal, wal::kSyncRecordName)));
+    return env_.files.sync_dir(dir.wal);
+  }
+
+  void warn_of_copy(const WalRepair& repair) {
+    env_.logger.warn(
+        "the data directory is a copy or a restored backup whose WAL is older than its sync "
+        "record; "
+        "starting without the later writes",
+        {{"path", config_.dir().wal},
+         {"lost", repair.has_lost() ? repair.lost_text() : "no entries"}});
+  }
+
+  const Settings& config_;
+  const Services& env_;
+  Executor& helper_;
+  ExtensionDesk& desk_;
+  const StartSteps& steps_;
+  RecoveryProgress progress_;
+};
+
 }  // namespace
 
-Result<Verdict> Recovery::run() {
-  Inspection found = inspect_directory(config_, env_, helper_, progress_);
-  TRUSS_TRY(follow_table(found, config_, *this));
-  return std::move(found.opening);
-}
-
-bool Recovery::learn_from(const Error& error, Stage stage) {
-  progress_.start_error = error;
-  progress_.undecodable = stage == Stage::kLoading && error.code == Code::kCorruption;
-  return std::exchange(found_usable_, false);
-}
-
-void Recovery::enter(const Row& row) {
-  // The last line of a member that refuses to start gives the reason.
-  if (row.action == Action::kRefuse) return;
-  env_.logger.info("inspected the data directory", {{"case", std::string_view(row.name)}});
-}
-
-Result<> Recovery::start(const Inspection& found) {
-  TRUSS_TRY(remove_stale_record(found));
-  if (found.wal_repair) warn_of_copy(*found.wal_repair);
-  found_usable_ = true;
-  return {};
-}
-
-Result<> Recovery::finish_rewrite(Inspection& found) {
-  TRUSS_TRY(wal::finish_rewrite(env_.files, config_.dir().wal));
-  inspect_again(found);
-  return {};
-}
-
-void Recovery::accept_rollback(Inspection& found) {
-  progress_.cluster_rolled_back = true;
-  inspect_again(found);
-}
-
-Result<> Recovery::rewrite_wal(Inspection& found) {
-  WalRepair& repair = *found.wal_repair;
-  TRUSS_TRY(repair.ask_peers(env_, desk_, found.restored_backup));
-  if (repair.obstacle() != WalRepair::Obstacle::kNone) return {};
-  if (repair.is_copy()) warn_of_copy(repair);
-  TRUSS_TRY(repair.write(env_));
-  ++desk_.counts().wal_repairs;
-  progress_.wal_rewritten = true;
-  inspect_again(found);
-  return {};
-}
-
-Result<> Recovery::rebuild_database(Inspection& found) {
-  TRUSS_TRY(check_start_after_repair(found));
-  TRUSS_TRY(remove_stale_record(found));
-  TRUSS_TRY(repair_database(*found.database_fault, config_, env_, desk_));
-  progress_ = {.verify_all = progress_.verify_all,
-               .cluster_rolled_back = progress_.cluster_rolled_back,
-               .database_repairs = progress_.database_repairs + 1};
-  inspect_again(found);
-  return {};
-}
-
-void Recovery::inspect_again(Inspection& found) {
-  found = {Verdict()};  // Two copies of a large WAL's entries may not fit into memory.
-  found = inspect_directory(config_, env_, helper_, progress_);
-}
-
-/// A repair can take the database back to an earlier state, which discards the only copy of later
-/// writes if the WAL has lost them. Returns the refusal that would follow the repair in any case.
-Result<> Recovery::check_start_after_repair(const Inspection& found) {
-  if (found.database_fault->wal.intact) return {};
-  Rehearsal rehearsal(config_, env_, desk_, false);
-  Result<Inspection> after = rehearsal.after_database_repair(found);
-  if (!after) return {};  // The repair then succeeds with the help of peers, or changes nothing.
-  const bool peers_may_help =
-      !found.database_fault->peers.empty() && after->facts(config_).wal != Facts::Wal::kNoCopy;
-  return peers_may_help ? Result<>() : follow_table(*after, config_, rehearsal);
-}
-
-/// Once the database has checksums, nothing would show that the record is stale.
-Result<> Recovery::remove_stale_record(const Inspection& found) {
-  if (!found.stale_record) return {};
-  const DataDir dir = config_.dir();
-  if (found.record_is_ahead) {
-    env_.logger.warn(
-        "the WAL is older than its sync record, but another program has written the database "
-        "since; removing the record and starting on the files as they are",
-        {{"path", dir.wal}});
-  }
-  TRUSS_TRY(env_.files.remove(join_path(dir.wal, wal::kSyncRecordName)));
-  return env_.files.sync_dir(dir.wal);
-}
-
-void Recovery::warn_of_copy(const WalRepair& repair) {
-  env_.logger.warn(
-      "the data directory is a copy or a restored backup whose WAL is older than its sync record; "
-      "starting without the later writes",
-      {{"path", config_.dir().wal},
-       {"lost", repair.has_lost() ? repair.lost_text() : "no entries"}});
+Result<> recover_and_start(const Settings& config, const Services& env, Executor& helper,
+                           ExtensionDesk& desk, const StartSteps& steps) {
+  return Recovery(config, env, helper, desk, steps).run({});
 }
 
 Result<> repair_data_dir(const Settings& config, const Services& env, bool undecodable) {
   ExtensionDesk desk(env);
-  Recovery recovery(config, env, desk.executor(), desk,
-                    {.verify_all = true, .undecodable = undecodable});
-  return recovery.run().map([](const Verdict&) {});
+  const StartSteps nothing{[](const Verdict&) { return Result<>(); }};
+  return Recovery(config, env, desk.executor(), desk, nothing)
+      .run({.verify_all = true, .undecodable = undecodable});
 }
 
 StartForecast forecast_start(const Settings& config, const Services& env, bool undecodable) {

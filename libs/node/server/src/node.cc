@@ -10,7 +10,6 @@
 #include "truss/common/own_files.h"
 #include "truss/raft/codec.h"
 #include "truss/recovery/quarantine.h"
-#include "truss/recovery/recovery.h"
 #include "upkeep/wal_verifier.h"
 
 namespace truss::server {
@@ -173,7 +172,9 @@ Node::~Node() {
 Result<> Node::open() {
   SpaceMonitor::prepare(configured_, env_);
   ClusterInquiry inquiry(env_.queries, *upkeep_executor_, env_.runtime.clock(), env_.logger);
-  TRUSS_ASSIGN(Opened opened, open_or_repair(inquiry));
+  const auto load = [this](const Opened& directory) { return load_storage(directory); };
+  TRUSS_ASSIGN(Opened opened,
+               open_data_dir(configured_, inquiry, env_, *wal_allocator_, extension_desk_, load));
   log_checkpoint(opened, env_.logger);
   const auto index = loaded_index(opened);
   opened.db_root.reset();
@@ -205,25 +206,6 @@ Result<> Node::open() {
   return {};
 }
 
-/// Only loading the database verifies all of it, so a failure to load is one more fact for the
-/// recovery table.
-Result<Opened> Node::open_or_repair(ClusterInquiry& inquiry) {
-  Recovery recovery(configured_, env_.for_recovery(), *wal_allocator_, extension_desk_);
-  for (;;) {
-    Result<Opened> opened = open_data_dir(configured_, inquiry, env_, *wal_allocator_, recovery);
-    if (!opened) {
-      if (recovery.learn_from(opened.error(), Recovery::Stage::kOpening)) continue;
-      return opened;
-    }
-    const Result<> loaded = load_storage(*opened);
-    if (loaded) return opened;
-    opened->wal->close();
-    if (!recovery.learn_from(loaded.error(), Recovery::Stage::kLoading))
-      return Unexpected(loaded.error());
-    close_storage();
-  }
-}
-
 Result<> Node::load_storage(const Opened& opened) {
   member_ =
       std::make_unique<ThisMember>(configured_, env_, opened.self, opened.cluster, opened.level);
@@ -238,7 +220,11 @@ Result<> Node::load_storage(const Opened& opened) {
     member_->status.snapshot_wanted = true;
   }
   if (!opened.fetched.empty()) member_->membership.show(opened.fetched);
-  return open_store(opened);
+  Result<> loaded = open_store(opened);
+  if (loaded) return {};
+  opened.wal->close();
+  close_storage();
+  return loaded;
 }
 
 void Node::close_storage() {

@@ -65,7 +65,6 @@ class Node final : public Server {
  private:
   enum class Shutdown : std::uint8_t { kGraceful, kCrash };
 
-  Result<Opened> open_or_repair(ClusterInquiry& inquiry);
   Result<> load_storage(const Opened& opened);
   /// Undoes a load_storage() that has failed, and releases the files.
   void close_storage();

@@ -5,7 +5,7 @@
 #include "disk_tools.h"
 #include "truss/apply/db_summary.h"
 #include "truss/bolt/meta_pages.h"
-#include "truss/recovery/forecast.h"
+#include "truss/recovery/recovery.h"
 #include "truss/recovery/table.h"
 #include "truss/snap/snap_file.h"
 #include "truss/test_support/source_dir.h"

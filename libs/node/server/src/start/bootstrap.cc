@@ -319,12 +319,15 @@ Result<> heal_db(const Verdict& verdict, const DataDir& dir, FileSystem& files, 
   return {};
 }
 
-/// Lets a later start tell a loss from a copy, and from a WAL that is only in another place. A full
-/// disk must not prevent this start.
-void record_wal_origin(const Opened& opened, const Environment& env) {
+/// Syncs the WAL, and lets a later start tell a loss from a copy, and from a WAL that is only in
+/// another place. A full disk must not prevent this start.
+/// \param taken_over  another program, such as etcd, has written the database last
+void record_wal_origin(const Opened& opened, bool taken_over, const Environment& env) {
+  if (opened.wal->dirty()) opened.wal->sync();
+  opened.wal->record_syncs();
   for (const Result<>& recorded :
        {wal::mark_as_original(env.files, opened.dir.wal, env.identify_file),
-        wal::mark_takeover(env.files, opened.dir.wal, opened.taken_over),
+        wal::mark_takeover(env.files, opened.dir.wal, taken_over),
         record_wal_location(opened.dir, {opened.self, opened.cluster.value()},
                             env.for_recovery())}) {
     if (recorded) continue;
@@ -343,11 +346,12 @@ Result<wal::OpenedWal> open_wal(const DataDir& dir, const Environment& env,
   return wal::OpenedWal{std::move(writer), *std::move(verdict.log)};
 }
 
-Result<Opened> reopen(const DataDir& dir, const Config& config, ClusterInquiry& inquiry,
-                      const Environment& env, Executor& allocator, Recovery& recovery) {
+/// \param force  make this member the only one of its cluster
+Result<Opened> reopen(Verdict verdict, bool force, const Config& config, ClusterInquiry& inquiry,
+                      const Environment& env, Executor& allocator) {
+  const DataDir dir = config.dir();
   FileSystem& files = env.files;
   Logger& logger = env.logger;
-  TRUSS_ASSIGN(Verdict verdict, recovery.run());
   TRUSS_ASSIGN(const auto loss, load_lost_data(files, config));
   // This member has joined but received no entry yet, so only the cluster knows its level.
   if (!verdict.level_known && !config.new_cluster) {
@@ -363,7 +367,6 @@ Result<Opened> reopen(const DataDir& dir, const Config& config, ClusterInquiry& 
                open_wal(dir, env, wal_options(config, opened.level, allocator), verdict));
   opened.snapshot = std::move(verdict.snapshot);
   opened.wal_skipped_to = verdict.wal_skipped_to;
-  opened.taken_over = verdict.db.foreign;
   for (const std::string& finding : log.contents.report.findings) {
     logger.warn("found an anomaly in the WAL; check the directory with `walctl fsck`",
                 {{"finding", std::string_view(finding)}});
@@ -389,6 +392,13 @@ Result<Opened> reopen(const DataDir& dir, const Config& config, ClusterInquiry& 
   TRUSS_TRY(put_in_place(verdict.received_db, dir, files, logger));
   tidy(dir, from.index, files, logger);
   TRUSS_TRY(found_again(config, inquiry, opened));
+  if (force) {
+    TRUSS_TRY(force_new_cluster(config, opened, logger));
+    // The operator has chosen this member's data, and there is no leader left to catch up with.
+    opened.loss.reset();
+    TRUSS_TRY(clear_lost_data(files, config));
+  }
+  record_wal_origin(opened, verdict.db.foreign, env);
   return opened;
 }
 
@@ -402,7 +412,8 @@ Result<std::vector<Member>> initial_members(const Config& config, ClusterInquiry
 }
 
 Result<Opened> open_data_dir(const Config& config, ClusterInquiry& inquiry, const Environment& env,
-                             Executor& allocator, Recovery& recovery) {
+                             Executor& allocator, ExtensionDesk& desk,
+                             const std::function<Result<>(const Opened&)>& load) {
   const DataDir dir = config.dir();
   TRUSS_ASSIGN(const bool vacant, is_vacant(dir, env.files));
   const bool bumps = config.force_new_cluster && config.bump_revision > 0;
@@ -413,24 +424,34 @@ Result<Opened> open_data_dir(const Config& config, ClusterInquiry& inquiry, cons
                     "check --data-dir and the mounted volumes");
   }
   check_modes(dir, env.files, env.logger);
-  const auto create = config.new_cluster ? found : join;
-  TRUSS_ASSIGN(Opened opened, vacant
-                                  ? create(dir, config, inquiry, env.files, env.process, allocator)
-                                  : reopen(dir, config, inquiry, env, allocator, recovery));
-  if (!vacant && config.force_new_cluster) {
-    TRUSS_TRY(force_new_cluster(config, opened, env.logger));
-    // The operator has chosen this member's data, and there is no leader left to catch up with.
-    opened.loss.reset();
-    TRUSS_TRY(clear_lost_data(env.files, config));
+  if (vacant) {
+    const auto create = config.new_cluster ? found : join;
+    TRUSS_ASSIGN(Opened opened, create(dir, config, inquiry, env.files, env.process, allocator));
+    record_wal_origin(opened, false, env);
+    TRUSS_TRY(load(opened));
+    return opened;
   }
-  if (opened.wal->dirty()) opened.wal->sync();
-  opened.wal->record_syncs();
-  record_wal_origin(opened, env);
-  if (!bumps) return opened;
-  TRUSS_TRY(bump_forced_cluster(config, env, std::move(opened)));
-  Config recovered = config;
-  recovered.force_new_cluster = false;
-  return open_data_dir(recovered, inquiry, env, allocator, recovery);
+  const Services services = env.for_recovery();
+  // A bump replaces the database and the WAL, so the directory is opened once only for that.
+  const auto bump = [&](Verdict verdict) -> Result<> {
+    TRUSS_ASSIGN(Opened opened, reopen(std::move(verdict), true, config, inquiry, env, allocator));
+    return bump_forced_cluster(config, env, std::move(opened));
+  };
+  if (bumps) TRUSS_TRY(recover_and_start(config, services, allocator, desk, {bump}));
+
+  std::optional<Opened> result;
+  const auto open = [&](Verdict verdict) -> Result<> {
+    const bool force = config.force_new_cluster && !bumps;
+    TRUSS_ASSIGN(result, reopen(std::move(verdict), force, config, inquiry, env, allocator));
+    return {};
+  };
+  const auto load_result = [&] {
+    Result<> loaded = load(*result);
+    if (!loaded) result.reset();
+    return loaded;
+  };
+  TRUSS_TRY(recover_and_start(config, services, allocator, desk, {open, load_result}));
+  return *std::move(result);
 }
 
 }  // namespace truss::server

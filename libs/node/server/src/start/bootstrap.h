@@ -1,12 +1,14 @@
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <vector>
 
 #include "members/cluster_inquiry.h"
+#include "truss/recovery/extension_desk.h"
 #include "truss/recovery/lost_data.h"
-#include "truss/recovery/recovery.h"
+#include "truss/recovery/opening.h"
 #include "truss/server/server.h"
 #include "truss/snap/v2_store.h"
 #include "truss/wal/wal.h"
@@ -29,17 +31,19 @@ struct Opened {
   std::vector<raft::Entry> stranded{};       ///< intact entries after the lost ones
   std::optional<StartingRoot> db_root{};     ///< the newest of the db, if it was proved sound
   std::vector<Member> fetched{};  ///< of the cluster that is joined; none of them in the log yet
-  bool taken_over = false;        ///< another program, such as etcd, has written the database last
   std::optional<wal::ResumePoint> wal_skipped_to{};  ///< see Verdict
 };
 
 /// Opens an existing data directory, or makes one for a new member. A new cluster is founded in it
 /// (every initial member writes the same first entries, one AddNode a member, term 1, all
 /// committed), or, when joining, an empty log of the cluster's id, which its leader then fills.
+/// `load` loads the database of the opened directory. If it fails, it must close the database, and
+/// it runs again if a repair succeeds.
 /// Errors: one line saying what and where; nothing was changed then, unless making a new directory
 /// itself failed. Durability: directory, log and first entries are on disk.
 Result<Opened> open_data_dir(const Config& config, ClusterInquiry& inquiry, const Environment& env,
-                             Executor& allocator, Recovery& recovery);
+                             Executor& allocator, ExtensionDesk& desk,
+                             const std::function<Result<>(const Opened&)>& load);
 
 /// The members of a new cluster, ascending by id, from the names and URLs configured.
 /// Errors: kInvalidArgument if this member isn't among them, URLs repeat, or those of this member

@@ -13,7 +13,7 @@
 #include "truss/raft/snapshot_mark.h"
 #include "truss/raft/types.h"
 #include "truss/recovery/etcd_start.h"
-#include "truss/recovery/forecast.h"
+#include "truss/recovery/recovery.h"
 #include "truss/schema/summary.h"
 #include "truss/tool/file_kind.h"
 #include "truss/wal/sync_record.h"
