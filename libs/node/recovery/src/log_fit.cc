@@ -6,9 +6,11 @@
 #include "truss/apply/database_membership.h"
 #include "truss/apply/level.h"
 #include "truss/cluster/membership.h"
+#include "truss/common/check.h"
 #include "truss/recovery/database_view.h"
 #include "truss/recovery/lost_data.h"
 #include "truss/recovery/snap_files.h"
+#include "truss/recovery/wal_repair.h"
 #include "truss/snap/snapshotter.h"
 #include "truss/wal/wal.h"
 
@@ -212,9 +214,9 @@ Result<> record_snapshot(raft::SnapshotMark mark, const std::string& db_path, co
                wal::open_and_read(environment.files, environment.process, dir.wal,
                                   newest_committed_snapshot(wal), options));
   TRUSS_TRY(snapshotter.save(snapshot));
-  raft::HardState state = log.contents.hard_state;
-  if (mark.term > state.term) state = {mark.term, raft::kNoNode, state.commit};
-  state.commit = std::max(state.commit, mark.index);
+  const auto state =
+      wal::merge_states(log.contents.hard_state, {mark.term, raft::kNoNode, mark.index});
+  TRUSS_CHECK(keeps_term_and_vote(log.contents.hard_state, state));
   log.wal->save_snapshot(mark, level >= CompatLevel::k35 ? &snapshot.metadata.conf_state : nullptr);
   log.wal->append(state, {});
   log.wal->sync();

@@ -4,6 +4,7 @@
 
 #include "entry_search.h"
 #include "truss/apply/database_membership.h"
+#include "truss/common/check.h"
 #include "truss/raft/codec.h"
 #include "truss/recovery/lost_data.h"
 #include "truss/recovery/quarantine.h"
@@ -198,9 +199,8 @@ cluster::MemberIds WalRepair::members_after_replay() const {
 }
 
 raft::HardState WalRepair::hard_state() const {
-  raft::HardState state = log_.state;
-  if (base().term > state.term) state = {base().term, raft::kNoNode, state.commit};
-  state.commit = std::min(std::max(state.commit, applied_), kept_end().index);
+  raft::HardState state = wal::merge_states(log_.state, {base().term, raft::kNoNode, applied_});
+  state.commit = std::min(state.commit, kept_end().index);
   // The only voter has committed whatever it has synced.
   if (has_lost() && is_alone()) state.commit = kept_end().index;
   // The first of several bootstrap entries would make this member the only voter.
@@ -236,6 +236,14 @@ Result<> WalRepair::ask_peers(const Services& env, ExtensionDesk& desk, bool res
 }
 
 Result<> WalRepair::write(const Services& env) const {
+  TRUSS_CHECK(obstacle_ == Obstacle::kNone, why_);
+  const raft::HardState state = hard_state();
+  const bool records_loss = has_lost() && !is_alone();
+  TRUSS_CHECK(keeps_term_and_vote(log_.state, state), "a repair would lose the term or the vote");
+  TRUSS_CHECK(state.commit >= applied_, "a repair would drop an applied entry");
+  TRUSS_CHECK(
+      state.commit >= std::min(log_.state.commit, log_.last.index) || records_loss || gives_up(),
+      "a repair would drop a committed entry");
   const DataDir dir = config_->dir();
   // The new WAL drops entries that the database covers. The process that wrote the database may
   // have ended before it synced the last transaction or the file's name.
@@ -248,14 +256,14 @@ Result<> WalRepair::write(const Services& env) const {
     TRUSS_TRY(env.files.make_dir(dir.wal));
     TRUSS_TRY(env.files.sync_dir(join_path(dir.wal, "..")));
   }
-  if (has_lost() && !is_alone()) {
+  if (records_loss) {
     const raft::SnapshotMark floor = log_.end_known ? log_.last : raft::SnapshotMark();
     TRUSS_TRY(record_lost_entries(env.files, *config_, floor, stranded_));
   }
   if (snapshot_is_new_) {
     TRUSS_TRY(snap::Snapshotter(env.files, env.logger, dir.snap).save(snapshot_));
   }
-  wal::Rewrite contents{*log_.identity, {base(), std::nullopt}, kept_, hard_state()};
+  wal::Rewrite contents{*log_.identity, {base(), std::nullopt}, kept_, state};
   if (db_.meta.conf_state && !snapshot_.empty()) {
     contents.snapshot.conf_state = snapshot_.metadata.conf_state;
   }

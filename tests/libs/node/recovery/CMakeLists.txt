@@ -1,3 +1,3 @@
 truss_test(recovery
-  SOURCES table_test.cc
-  LINK recovery)
+  SOURCES table_test.cc wal_repair_test.cc
+  LINK recovery common_testing)

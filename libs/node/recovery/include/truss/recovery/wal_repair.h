@@ -13,6 +13,10 @@ namespace truss::recovery {
 
 /// The WAL that would replace a corrupt one. It consists of a snapshot that the database covers,
 /// and of the entries that are left after that snapshot.
+///
+/// write() asserts that a repair never lowers the term or changes a vote. It drops a committed
+/// entry only if gives_up() holds, or if it records the loss so that the member fetches the entry
+/// again.
 class WalRepair {
  public:
   /// What the inspection has read.
@@ -102,6 +106,11 @@ class WalRepair {
   Obstacle obstacle_ = Obstacle::kNone;
   std::string why_;
 };
+
+/// Whether a member may replace its hard state `before` with `after`.
+inline bool keeps_term_and_vote(const raft::HardState& before, const raft::HardState& after) {
+  return after.term > before.term || (after.term == before.term && after.vote == before.vote);
+}
 
 /// Says how to recover a member whose files cannot be repaired.
 std::string replace_advice(const Settings& config);
