@@ -17,25 +17,27 @@ namespace truss::tool {
 namespace {
 
 using namespace std::string_view_literals;
+constexpr auto kCompressed = OtherFile::Packing::kCompressed;
 
 struct Signature {
   std::size_t offset;
   ByteView bytes;
   const char* what;
   const char* command = nullptr;  ///< the command to suggest; the file name is appended
-  bool unpacks = false;           ///< `command` decompresses the file to standard output
+  OtherFile::Packing packing = OtherFile::Packing::kNone;
+  bool unpacks = false;  ///< `command` decompresses the file to standard output
 };
 
 constexpr Signature kSignatures[] = {
-    {0, "\x1f\x8b\x08"sv, "is compressed with gzip", "gzip -dc", true},
-    {0, "\x28\xb5\x2f\xfd"sv, "is compressed with zstd", "zstd -dc", true},
-    {0, "\3757zXZ\0"sv, "is compressed with xz", "xz -dc", true},
-    {0, "BZh"sv, "is compressed with bzip2", "bzip2 -dc", true},
-    {0, "\x04\x22\x4d\x18"sv, "is compressed with lz4", "lz4 -dc", true},
-    {4, "sNaPpY"sv, "is compressed with snappy: unpack it first"},
-    {0, "PK\3\4"sv, "is compressed with zip: unpack it first", "unzip -l"},
-    {0, "7z\xbc\xaf"sv, "is compressed with 7-Zip: unpack it first", "7z l"},
-    {257, "ustar"sv, "is a tar archive: unpack it first", "tar -tvf"},
+    {0, "\x1f\x8b\x08"sv, "is compressed with gzip", "gzip -dc", kCompressed, true},
+    {0, "\x28\xb5\x2f\xfd"sv, "is compressed with zstd", "zstd -dc", kCompressed, true},
+    {0, "\3757zXZ\0"sv, "is compressed with xz", "xz -dc", kCompressed, true},
+    {0, "BZh"sv, "is compressed with bzip2", "bzip2 -dc", kCompressed, true},
+    {0, "\x04\x22\x4d\x18"sv, "is compressed with lz4", "lz4 -dc", kCompressed, true},
+    {4, "sNaPpY"sv, "is compressed with snappy: unpack it first", nullptr, kCompressed},
+    {0, "PK\3\4"sv, "is compressed with zip: unpack it first", "unzip -l", kCompressed},
+    {0, "7z\xbc\xaf"sv, "is compressed with 7-Zip: unpack it first", "7z l", kCompressed},
+    {257, "ustar"sv, "is a tar archive: unpack it first", "tar -tvf", OtherFile::Packing::kArchive},
     {0, "Salted__"sv, "is encrypted with openssl: decrypt it first"},
     {0, "age-encryption.org/"sv, "is encrypted with age: decrypt it first"},
     {0, "TRUSSARC"sv,
@@ -84,11 +86,11 @@ std::string list_neighbours(const std::string& path) {
 }
 
 OtherFile describe_signature(const Signature& kind, const std::string& path) {
-  if (kind.command == nullptr) return {kind.what, list_neighbours(path)};
+  if (kind.command == nullptr) return {kind.what, list_neighbours(path), kind.packing};
   const std::string command = std::string(kind.command) + " " + command_line({path});
-  if (!kind.unpacks) return {kind.what, command};
+  if (!kind.unpacks) return {kind.what, command, kind.packing};
   return {std::string(kind.what) + ": unpack it first",
-          command + " > " + command_line({beside(path, ".unpacked")})};
+          command + " > " + command_line({beside(path, ".unpacked")}), kind.packing};
 }
 
 std::optional<OtherFile> by_signature(ByteView head, const std::string& path) {

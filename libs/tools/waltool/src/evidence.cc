@@ -120,7 +120,7 @@ Result<Evidence> with_log(FileSystem& fs, const DataDir& dir,
   if (out.synced) add_sync_record(fs, dir, record_is_stale, out);
   for (const SegmentFacts& segment : out.segments) {
     const auto other = segment.has_head ? std::nullopt : tool::other_file(fs, segment.path);
-    if (other && other->what.starts_with("is compressed"))
+    if (other && other->packing == tool::OtherFile::Packing::kCompressed)
       out.packed_segment = segment.path + " " + other->what;
   }
   return out;

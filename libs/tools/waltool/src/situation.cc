@@ -113,7 +113,8 @@ Situation situation_of(FileSystem& fs, const GivenPaths& given, const Evidence& 
                  e.entries.last() >= judgement.needed;
   if (e.member_ends_at(Case::kNoCopy) && e.member->last_index > raft::Index())
     s.first_lost = e.member->last_index + 1;
-  if (e.db_other && e.db_other->what.ends_with("unpack it first")) s.unpack = e.db_other->next;
+  if (e.db_other && e.db_other->packing != tool::OtherFile::Packing::kNone)
+    s.unpack = e.db_other->next;
   if (!e.packed_segment.empty()) {
     s.finding = Finding::kCompressedWal;
     s.file = as_operand(parent_path(e.segments.front().path));

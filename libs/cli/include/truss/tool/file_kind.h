@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <optional>
 #include <string>
 
@@ -11,8 +12,11 @@ namespace truss::tool {
 
 /// Describes a file that was given as a bolt file but has a format that Truss cannot read.
 struct OtherFile {
+  enum class Packing : std::uint8_t { kNone, kCompressed, kArchive };
+
   std::string what;  ///< follows the file name: `is compressed with gzip: unpack it first`
   std::string next;  ///< the command line to suggest to the user
+  Packing packing = Packing::kNone;
 };
 
 /// Identifies the format of the file at `path`. Call it only after opening the file as a bolt file
