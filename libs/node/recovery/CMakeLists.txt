@@ -25,7 +25,6 @@ truss_library(recovery
     src/table.cc
     src/unreadable_pages.cc
     src/wal_location.cc
-    src/wal_puts.cc
     src/wal_repair.cc
     src/wal_survey.cc
     src/etcd_start.cc

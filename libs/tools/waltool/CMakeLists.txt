@@ -7,7 +7,6 @@ truss_library(waltool
     src/db_comparison.cc
     src/db_facts.cc
     src/db_examination.cc
-    src/db_history.cc
     src/db_members.cc
     src/entries.cc
     src/evidence.cc

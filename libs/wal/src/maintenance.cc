@@ -9,7 +9,6 @@
 #include "truss/raft/codec.h"
 #include "truss/wal/segment.h"
 #include "truss/wal/summary.h"
-#include "whole_log.h"
 
 namespace truss::wal {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "resume_points.h"
+#include "sync_record_format.h"
 #include "truss/common/large_pages.h"
 #include "truss/raft/codec.h"
 #include "truss/wal/segment.h"

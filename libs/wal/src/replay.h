@@ -4,7 +4,7 @@
 #include <string>
 
 #include "truss/wal/log_reader.h"
-#include "truss/wal/wal.h"
+#include "truss/wal/maintenance.h"
 
 namespace truss::wal {
 
@@ -44,5 +44,10 @@ class Replay {
 
 /// Adds every record of the reader. *Errors:* as LogReader::next and Replay::add.
 Result<> replay_all(LogReader& reader, Replay& replay);
+
+/// Implements read_whole_log() for the remaining records of `reader`, whose last segment is `tail`.
+/// The replay begins with the reader's segment number `first`. Without one, there are no contents.
+Result<WholeLog> read_to_end(LogReader& reader, std::optional<std::size_t> first, File& tail,
+                             raft::SnapshotMark from, Executor* helper);
 
 }  // namespace truss::wal

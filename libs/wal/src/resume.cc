@@ -2,12 +2,11 @@
 
 #include <algorithm>
 
-#include "resume_points.h"
+#include "replay.h"
 #include "segment_files.h"
 #include "sync_record_format.h"
 #include "truss/common/coding.h"
 #include "truss/common/crc32c.h"
-#include "whole_log.h"
 
 namespace truss::wal {
 namespace {

@@ -1,6 +1,7 @@
 #pragma once
 
 #include "truss/wal/sync_record.h"
+#include "truss/wal/wal.h"
 
 namespace truss::wal {
 
@@ -20,5 +21,11 @@ static_assert(kResumePointOffset + kResumePointBytes <= kSectorBytes);
 /// of the file is ignored, because the writer never truncates a file that a misdirected write has
 /// extended.
 std::string read_sync_sector(FileSystem& fs, const std::string& path);
+
+/// Appends `point`. A full list first drops every second point, so recent points stay dense.
+void add_resume_point(std::vector<ResumePoint>& points, const ResumePoint& point);
+
+/// Returns the bytes at kResumePointOffset in the file of the sync record.
+std::string encode_resume_point(const ResumePoint& point);
 
 }  // namespace truss::wal

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "resume_points.h"
 #include "sync_record_format.h"
 
 namespace truss::wal {

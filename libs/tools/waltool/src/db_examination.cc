@@ -1,14 +1,18 @@
+#include <algorithm>
+
 #include "db_against_log.h"
-#include "db_history.h"
 #include "truss/bolt/bolt.h"
 #include "truss/bolt/freelist_page.h"
 #include "truss/bolt/live_check.h"
 #include "truss/bolt/meta_pages.h"
 #include "truss/bolt/sound_root.h"
 #include "truss/bolt/walk.h"
+#include "truss/schema/buckets.h"
+#include "truss/schema/key_value.h"
 #include "truss/schema/membership.h"
 #include "truss/schema/meta.h"
 #include "truss/schema/readable.h"
+#include "truss/schema/revision.h"
 #include "truss/tool/unlocked_files.h"
 #include "truss/waltool/evidence.h"
 #include "truss/waltool/value_check.h"
@@ -30,6 +34,35 @@ Result<> read_pages(bolt::Tx& tx, const std::function<void(double)>& progress) {
       return fail(Code::kCorruption,
                   "page " + std::to_string(id) + " is in use but is also on the freelist");
   return {};
+}
+
+std::string missing_revisions_text(std::int64_t first, std::int64_t last) {
+  const std::string from = std::to_string(first);
+  return first == last ? "revision " + from + " is missing"
+                       : "revisions " + from + " to " + std::to_string(last) + " are missing";
+}
+
+/// Reads every record in the `key` bucket, and describes the first revisions after the last
+/// compaction that have no record. A lost page write leaves such a gap in a valid tree.
+Result<std::string> check_history(bolt::Tx& tx) {
+  TRUSS_ASSIGN(const schema::Meta meta, schema::read_meta(tx));
+  TRUSS_ASSIGN(const auto bucket, tx.bucket(schema::bucket_name(schema::BucketId::kKey)));
+  std::string gap;
+  if (!bucket) return gap;
+  std::int64_t next = std::max<std::int64_t>({meta.scheduled_compact.value_or(0),
+                                              meta.finished_compact.value_or(0), 1}) +
+                      1;
+  bolt::Cursor cursor = bucket->cursor();
+  TRUSS_ASSIGN(auto pair, cursor.first());
+  while (pair) {
+    TRUSS_ASSIGN(const auto at, schema::decode_revision(pair->key));
+    TRUSS_TRY(schema::decode_key_value(pair->value));
+    if (at.revision.main > next && gap.empty())
+      gap = missing_revisions_text(next, at.revision.main - 1);
+    next = std::max(next, at.revision.main + 1);
+    TRUSS_ASSIGN(pair, cursor.next());
+  }
+  return gap;
 }
 
 Result<LogFit> check_db(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
