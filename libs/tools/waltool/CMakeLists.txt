@@ -29,7 +29,8 @@ truss_library(waltool
     src/newer_entries.cc
     src/bumped_db.cc
     src/output_path.cc
-    src/refill_survey.cc
+    src/replay_base.cc
+    src/wal_replay.cc
     src/write_totals.cc
     src/history/history.cc
     src/history/matching.cc

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "history/matching.h"
-#include "refill_survey.h"
+#include "replay_base.h"
 #include "truss/schema/key_value.h"
 
 namespace truss::waltool {

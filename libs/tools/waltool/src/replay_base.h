@@ -19,16 +19,15 @@
 namespace truss::waltool {
 
 /// A summary of one run of consecutive, readable WAL entries.
-struct LogSurvey {
+struct WalRun {
   raft::Index first{};
   raft::Index last{};
-  bool founded =
-      false;  ///< the cluster was restored from a snapshot, whose keys are not in the WAL
+  bool founded = false;    ///< the cluster began with a snapshot, whose keys are not in the WAL
   bool auth_used = false;  ///< an entry switches authentication on or off, or logs a user in
   std::vector<raft::Index> auth_changes{};  ///< the entries that may change users or roles
   /// Maps the checksum of each put to its entry's index, or to 0 if two puts are identical.
   std::unordered_map<std::uint64_t, raft::Index> puts{};
-  std::vector<raft::Index> sure{};  ///< the entries that are plain puts; each created a revision
+  std::vector<raft::Index> plain_puts{};  ///< each of these entries created a revision
 
   void add(const LogEntry& entry);
   /// Returns true if an entry in (from, to] is a plain put.
@@ -38,20 +37,19 @@ struct LogSurvey {
 };
 
 /// Links an entry to the revision that it created.
-struct Anchor {
+struct RevisionLink {
   raft::Index index{};
   std::int64_t revision = 0;
 };
 
 /// A summary of the database, with the points at which it matches one run of the WAL.
-struct DbSurvey {
+struct DbScan {
   std::uint64_t consistent_index = 0;  ///< 0 if it is lost, or if a replay must replace it
   std::int64_t newest = 0;
   std::int64_t compacted = 0;
   bool auth = false;
-  std::optional<std::int64_t>
-      first_missing;            ///< the first incomplete revision that is not compacted
-  std::vector<Anchor> anchors;  ///< newest first
+  std::optional<std::int64_t> first_missing;  ///< the first incomplete, uncompacted revision
+  std::vector<RevisionLink> links;            ///< newest first
 };
 
 using RecordVisit = std::function<Result<>(const schema::DecodedRevision&, const bolt::KeyValue&)>;
@@ -60,24 +58,24 @@ using RecordVisit = std::function<Result<>(const schema::DecodedRevision&, const
 Result<> each_record(bolt::Tx& tx, std::int64_t from, const RecordVisit& visit);
 
 /// Returns the newest runs of the entries up to `limit`, in log order. There is at least one.
-Result<std::vector<LogSurvey>> survey_log(FileSystem& fs, const DataDir& dir, raft::Index limit);
+Result<std::vector<WalRun>> find_wal_runs(FileSystem& fs, const DataDir& dir, raft::Index limit);
 
-Result<DbSurvey> survey_db(FileSystem& fs, const std::string& path, const LogSurvey& log,
-                           const SalvageLosses& losses);
+Result<DbScan> scan_db(FileSystem& fs, const std::string& path, const WalRun& log,
+                       const SalvageLosses& losses);
 
-/// Chooses where replay starts: the database is complete up to and including the returned anchor.
-std::optional<Anchor> choose_base(const LogSurvey& log, const DbSurvey& db);
+/// Chooses where replay starts: the database is complete up to and including the returned link.
+std::optional<RevisionLink> choose_base(const WalRun& log, const DbScan& db);
 
 /// Explains why choose_base() has found no base.
-std::string why_no_base(const LogSurvey& log, const DbSurvey& db);
+std::string why_no_base(const WalRun& log, const DbScan& db);
 
 /// Returns the last entry that the database has applied, or the maximum if it has lost its index.
 /// That index can come from an outdated page, so a later record counts too if a replay verifies it.
-raft::Index last_applied(const DbSurvey& db);
+raft::Index last_applied(const DbScan& db);
 
 /// Whether the users and roles in the database decide each request after `base` as they once did.
 /// `trusts_users` says that their buckets are intact and belong to this WAL.
-bool knows_permissions(const LogSurvey& log, const DbSurvey& db, const Anchor& base,
+bool knows_permissions(const WalRun& log, const DbScan& db, const RevisionLink& base,
                        bool trusts_users);
 
 }  // namespace truss::waltool

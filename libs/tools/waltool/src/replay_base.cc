@@ -1,4 +1,4 @@
-#include "refill_survey.h"
+#include "replay_base.h"
 
 #include <algorithm>
 
@@ -24,10 +24,10 @@ std::uint64_t put_sum(ByteView key, ByteView value, std::int64_t lease) {
   return std::uint64_t{crc32c(key)} << 32 | low;
 }
 
-/// Returns the anchors whose order agrees with the WAL, newest first. `found` is sorted by
+/// Returns the links whose order agrees with the WAL, newest first. `found` is sorted by
 /// revision.
-std::vector<Anchor> in_order(const std::vector<Anchor>& found) {
-  std::vector<Anchor> out;
+std::vector<RevisionLink> in_order(const std::vector<RevisionLink>& found) {
+  std::vector<RevisionLink> out;
   for (auto it = found.rbegin(); it != found.rend(); ++it)
     if (it->index > Index(0) && (out.empty() || it->index < out.back().index)) out.push_back(*it);
   return out;
@@ -35,7 +35,7 @@ std::vector<Anchor> in_order(const std::vector<Anchor>& found) {
 
 }  // namespace
 
-void LogSurvey::add(const LogEntry& entry) {
+void WalRun::add(const LogEntry& entry) {
   if (first == Index(0)) first = entry.index;
   last = entry.index;
   if (entry.type != raft::EntryType::kNormal) return;
@@ -45,7 +45,7 @@ void LogSurvey::add(const LogEntry& entry) {
     if (!fresh) it->second = Index(0);
   }
   const LoggedRequest request = decode_request(entry.data);
-  if (std::holds_alternative<mvcc::PutRequest>(request)) sure.push_back(last);
+  if (std::holds_alternative<mvcc::PutRequest>(request)) plain_puts.push_back(last);
   if (const auto* change = std::get_if<auth::Request>(&request)) {
     if (!std::holds_alternative<auth::AuthenticateRequest>(*change)) auth_changes.push_back(last);
     auth_used |= std::holds_alternative<auth::EnableRequest>(*change) ||
@@ -54,9 +54,9 @@ void LogSurvey::add(const LogEntry& entry) {
   }
 }
 
-bool LogSurvey::puts_within(Index from, Index to) const {
-  const auto next = std::ranges::upper_bound(sure, from);
-  return next != sure.end() && *next <= to;
+bool WalRun::puts_within(Index from, Index to) const {
+  const auto next = std::ranges::upper_bound(plain_puts, from);
+  return next != plain_puts.end() && *next <= to;
 }
 
 Result<> each_record(bolt::Tx& tx, std::int64_t from, const RecordVisit& visit) {
@@ -72,9 +72,9 @@ Result<> each_record(bolt::Tx& tx, std::int64_t from, const RecordVisit& visit) 
   return {};
 }
 
-Result<std::vector<LogSurvey>> survey_log(FileSystem& fs, const DataDir& dir, Index limit) {
+Result<std::vector<WalRun>> find_wal_runs(FileSystem& fs, const DataDir& dir, Index limit) {
   constexpr std::size_t kMaxRuns = 8;  // Each run can cost a copy of the database.
-  std::vector<LogSurvey> runs(1);
+  std::vector<WalRun> runs(1);
   TRUSS_TRY(each_entry(fs, dir, [&](const LogEntry& entry) {
     if (entry.index > limit) return false;
     if (runs.back().last > Index(0) && entry.index != runs.back().last + 1) runs.emplace_back();
@@ -85,18 +85,18 @@ Result<std::vector<LogSurvey>> survey_log(FileSystem& fs, const DataDir& dir, In
   return runs;
 }
 
-Result<DbSurvey> survey_db(FileSystem& fs, const std::string& path, const LogSurvey& log,
-                           const SalvageLosses& losses) {
+Result<DbScan> scan_db(FileSystem& fs, const std::string& path, const WalRun& log,
+                       const SalvageLosses& losses) {
   TRUSS_ASSIGN(const auto db, bolt::DB::open(fs, path, {.read_only = true}));
   TRUSS_ASSIGN(bolt::Tx tx, db->begin_read());
-  DbSurvey out;
+  DbScan out;
   TRUSS_ASSIGN(const schema::Meta meta, schema::read_meta(tx));
   out.consistent_index = meta.consistent_index;
   out.compacted = std::max(meta.scheduled_compact.value_or(0), meta.finished_compact.value_or(0));
   TRUSS_ASSIGN(out.auth, schema::read_auth_enabled(tx));
   TRUSS_ASSIGN(const schema::MissingHistory missing, schema::missing_history(tx));
   if (!missing.revisions.empty()) out.first_missing = missing.revisions.front().first;
-  std::vector<Anchor> found;
+  std::vector<RevisionLink> found;
   std::unordered_map<std::uint64_t, std::size_t> met;
   TRUSS_TRY(each_record(tx, 0, [&](const auto& at, const bolt::KeyValue& pair) -> Result<> {
     out.newest = at.revision.main;
@@ -110,14 +110,14 @@ Result<DbSurvey> survey_db(FileSystem& fs, const std::string& path, const LogSur
     found.push_back({fresh ? put->second : Index(0), at.revision.main});
     return {};
   }));
-  out.anchors = in_order(found);
+  out.links = in_order(found);
   for (const auto& [first, last] : losses.revisions) {
     const std::int64_t from = std::max(first, out.compacted + 1);
     if (from <= std::min(last, out.newest))
       out.first_missing = std::min(from, out.first_missing.value_or(from));
   }
   // Only the WAL can reveal that records are missing after the newest one.
-  const Index newest = out.anchors.empty() ? Index(0) : out.anchors.front().index;
+  const Index newest = out.links.empty() ? Index(0) : out.links.front().index;
   if (!out.first_missing && log.puts_within(newest, Index(out.consistent_index)))
     out.first_missing = out.newest + 1;
   // A replay from an outdated index would apply entries a second time.
@@ -126,32 +126,31 @@ Result<DbSurvey> survey_db(FileSystem& fs, const std::string& path, const LogSur
   return out;
 }
 
-std::optional<Anchor> choose_base(const LogSurvey& log, const DbSurvey& db) {
+std::optional<RevisionLink> choose_base(const WalRun& log, const DbScan& db) {
   if (!db.first_missing && db.consistent_index > 0)
-    return Anchor{Index(db.consistent_index), db.newest};
-  if (log.starts_history()) return Anchor{Index(0), 1};
-  for (const Anchor& anchor : db.anchors) {
-    const bool before_gap = !db.first_missing || anchor.revision < *db.first_missing;
-    if (before_gap && anchor.revision >= db.compacted && anchor.index + 1 >= log.first)
-      return anchor;
+    return RevisionLink{Index(db.consistent_index), db.newest};
+  if (log.starts_history()) return RevisionLink{Index(0), 1};
+  for (const RevisionLink& link : db.links) {
+    const bool before_gap = !db.first_missing || link.revision < *db.first_missing;
+    if (before_gap && link.revision >= db.compacted && link.index + 1 >= log.first) return link;
   }
   return std::nullopt;
 }
 
-std::string why_no_base(const LogSurvey& log, const DbSurvey& db) {
+std::string why_no_base(const WalRun& log, const DbScan& db) {
   const std::string gap = "revision " + std::to_string(db.first_missing.value_or(db.newest + 1));
   if (db.first_missing && *db.first_missing <= db.compacted)
     return gap + " is missing and predates the last compaction";
   return gap + " is missing and predates the first WAL entry, " + number(log.first);
 }
 
-Index last_applied(const DbSurvey& db) {
+Index last_applied(const DbScan& db) {
   if (db.consistent_index == 0) return Index(UINT64_MAX);
-  const bool verified = db.first_missing && !db.anchors.empty();
-  return std::max(Index(db.consistent_index), verified ? db.anchors.front().index : Index(0));
+  const bool verified = db.first_missing && !db.links.empty();
+  return std::max(Index(db.consistent_index), verified ? db.links.front().index : Index(0));
 }
 
-bool knows_permissions(const LogSurvey& log, const DbSurvey& db, const Anchor& base,
+bool knows_permissions(const WalRun& log, const DbScan& db, const RevisionLink& base,
                        bool trusts_users) {
   const Index applied(db.consistent_index);
   const auto change = std::ranges::upper_bound(log.auth_changes, base.index);
