@@ -8,7 +8,7 @@ truss_library(recovery
     src/fetched_records.cc
     src/inspection.cc
     src/known_peers.cc
-    src/log_fit.cc
+    src/wal_coverage.cc
     src/log_gap.cc
     src/lost_data.cc
     src/opening.cc
@@ -26,7 +26,7 @@ truss_library(recovery
     src/unreadable_pages.cc
     src/wal_location.cc
     src/wal_repair.cc
-    src/wal_survey.cc
+    src/replayable_wal.cc
     src/etcd_start.cc
     src/wal_summary.cc
   PUBLIC common raft cluster wal bolt schema snap mvcc apply datadir)

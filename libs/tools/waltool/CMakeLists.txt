@@ -1,6 +1,6 @@
 truss_library(waltool
   SOURCES
-    src/belonging.cc
+    src/history_match.cc
     src/changes.cc
     src/data_dir.cc
     src/db_against_log.cc

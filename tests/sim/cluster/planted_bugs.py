@@ -99,7 +99,7 @@ BUGS = [
         "if (responder.leader_is_truss(", "if (BUG || responder.leader_is_truss("),
     unless_bug("lease-loses-keys-at-restart", "libs/store/apply/src/applied_state.cc", "store->set_lease_links(lessor.get());", liveness=True),
     unless_bug("recovery-ignores-received-snapshot", SERVER + "start/bootstrap.cc",
-               "TRUSS_TRY(put_in_place(verdict.received_db, dir, files, logger));", faults="kill,partition,slow-disk"),
+               "TRUSS_TRY(put_in_place(plan.received_db, dir, files, logger));", faults="kill,partition,slow-disk"),
     Bug("recovery-drops-uncommitted-entries", SERVER + "node.cc", "log->append(opened.entries);",
         "auto kept = opened.entries;\n"
         "  if (BUG) std::erase_if(kept, [&](const auto& entry) { return entry.index > opened.hard_state.commit; });\n"

@@ -7,9 +7,9 @@
 #include "truss/cluster/revision_bump.h"
 #include "truss/recovery/database_view.h"
 #include "truss/recovery/known_peers.h"
-#include "truss/recovery/log_fit.h"
 #include "truss/recovery/lost_data.h"
 #include "truss/recovery/snap_files.h"
+#include "truss/recovery/wal_coverage.h"
 #include "truss/recovery/wal_location.h"
 #include "truss/snap/snapshotter.h"
 #include "truss/wal/copy.h"
@@ -98,13 +98,13 @@ class Inspector {
     if (found_.in_use || found_.rewrite_interrupted) return;
     const Result<StartingDb> db = read_starting_db(dir_, config_, env_.files);
     if (db && suspect && !progress_.start_error && !progress_.wal_rewritten) inspect_wal(*db);
-    if (db && is_usable(found_.facts(config_))) verify_for_tool(*db);
-    if (is_usable(found_.facts(config_))) return;
-    WalSurvey survey =
-        survey_wal(env_.files, dir_.wal, summary(), found_.stale_record ? std::nullopt : record_);
+    if (db && is_usable(found_.table_inputs(config_))) verify_for_tool(*db);
+    if (is_usable(found_.table_inputs(config_))) return;
+    ReplayableWal replayable = replayable_wal(env_.files, dir_.wal, summary(),
+                                              found_.stale_record ? std::nullopt : record_);
     // An intact WAL must not be rewritten to fit a database that came from somewhere else.
     if (db && !found_.opening) {
-      found_.belongs = check_database_belongs(db->summary, survey, dir_, env_.files);
+      found_.belongs = check_database_belongs(db->summary, replayable, dir_, env_.files);
     }
     // The old WAL may have the only good copy of a record, so the database is repaired first.
     if (const Result<> verified = found_.wal_repair ? verify(*db) : Result<>(); !verified) {
@@ -112,7 +112,7 @@ class Inspector {
                                   "the database is unusable too: " + verified.error().message +
                                       "; " + replace_advice(config_));
     }
-    if (progress_.database_repairs < kMaxDatabaseRepairs) inspect_database(std::move(survey));
+    if (progress_.database_repairs < kMaxDatabaseRepairs) inspect_database(std::move(replayable));
     found_.admitted = Quarantine(env_.files, env_.runtime.clock(), config_).admit();
   }
 
@@ -202,31 +202,31 @@ class Inspector {
     if (const Result<> loaded = verify(db); !loaded) found_.opening = Unexpected(loaded.error());
   }
 
-  void inspect_database(WalSurvey survey) {
-    if (!survey.identity && wal::has_wal(env_.files, dir_.wal)) {
-      survey.identity = recorded_identity(dir_, env_);
+  void inspect_database(ReplayableWal replayable) {
+    if (!replayable.identity && wal::has_wal(env_.files, dir_.wal)) {
+      replayable.identity = recorded_identity(dir_, env_);
     }
-    if (!survey.identity) return;
+    if (!replayable.identity) return;
     DatabaseFault fault;
     fault.needs_peer_state =
         found_.wal_repair && found_.wal_repair->obstacle() == WalRepair::Obstacle::kDatabaseTooOld;
-    if (fault.needs_peer_state) survey.intact = false;
-    fault.peers = known_peers(dir_, config_, env_.files, survey);
-    std::optional<DatabaseDamage> damage = find_damage(survey);
+    if (fault.needs_peer_state) replayable.intact = false;
+    fault.peers = known_peers(dir_, config_, env_.files, replayable);
+    std::optional<DatabaseDamage> damage = find_damage(replayable);
     if (!damage && fault.needs_peer_state && !fault.peers.empty()) {
       damage = DatabaseDamage{dir_.db + ": the database is too old to repair the corrupt WAL"};
     }
     if (!damage && !progress_.undecodable) return;
     if (const auto newest = read_db_summary(env_.files, dir_.db); newest && found_.belongs) {
-      found_.belongs = check_database_belongs(*newest, survey, dir_, env_.files);
+      found_.belongs = check_database_belongs(*newest, replayable, dir_, env_.files);
     }
     fault.trusts_own_file = damage.has_value();
     fault.damage = damage.value_or(DatabaseDamage{undecodable_text()});
-    fault.wal = std::move(survey);
+    fault.wal = std::move(replayable);
     found_.database_fault = std::move(fault);
   }
 
-  std::optional<DatabaseDamage> find_damage(const WalSurvey& wal) const {
+  std::optional<DatabaseDamage> find_damage(const ReplayableWal& wal) const {
     auto found = bolt::verify_file(env_.files, dir_.db);
     if (!found) {
       const Error& error = found.error();
@@ -249,7 +249,8 @@ class Inspector {
       return DatabaseDamage{root.error().message};
     }
     const std::uint64_t index = views.front()->state().index;
-    if (!wal.intact || wal.snapshots.empty() || LogFit(wal, dir_, env_.files).replays_from(index)) {
+    if (!wal.intact || wal.snapshots.empty() ||
+        WalCoverage(wal, dir_, env_.files).replays_from(index)) {
       return std::nullopt;
     }
     return DatabaseDamage{dir_.db + ": the database's consistent index " + std::to_string(index) +
@@ -267,16 +268,16 @@ class Inspector {
   std::optional<WalSummary> summary_;
 };
 
-Facts::Opening kind_of(const Result<Verdict>& opening) {
-  using enum Facts::Opening;
+TableInputs::Opening kind_of(const Result<OpenPlan>& opening) {
+  using enum TableInputs::Opening;
   if (!opening) return kFails;
   if (!opening->received_db.empty()) return kReceivedDatabase;
   if (opening->root && opening->root->older) return kPreviousTransaction;
   return opening->db_exists ? kOrdinary : kWithoutDatabase;
 }
 
-Facts::Wal kind_of(const std::optional<WalRepair>& repair) {
-  using enum Facts::Wal;
+TableInputs::Wal kind_of(const std::optional<WalRepair>& repair) {
+  using enum TableInputs::Wal;
   if (!repair) return kNeedsNoRepair;
   if (repair->obstacle() == WalRepair::Obstacle::kNone)
     return repair->has_lost() ? kLostEntries : kCovered;
@@ -300,7 +301,7 @@ std::optional<wal::Salvage> salvage_without_record(const WalSummary& summary) {
   return log.identity && log.end_known ? std::optional(std::move(log)) : std::nullopt;
 }
 
-Facts Inspection::facts(const Settings& config) const {
+TableInputs Inspection::table_inputs(const Settings& config) const {
   return {.opening = kind_of(opening),
           .wal = kind_of(wal_repair),
           .marker = marker,
@@ -328,7 +329,7 @@ Error refusal_for(Case row, const Inspection& found, const Settings& config) {
     case Case::kForeignDatabase:
       return found.belongs.error();
     case Case::kRepairLimit:
-      if (can_rewrite(found.facts(config))) return found.admitted.error();
+      if (can_rewrite(found.table_inputs(config))) return found.admitted.error();
       return {Code::kCorruption,
               found.database_fault->damage.summary + "; " + found.admitted.error().message};
     case Case::kRepairOff:
@@ -345,7 +346,7 @@ Error refusal_for(Case row, const Inspection& found, const Settings& config) {
 }
 
 Inspection usable_after(const Inspection& found, const wal::Identity& identity) {
-  Inspection after{Verdict(), found.marker};
+  Inspection after{OpenPlan(), found.marker};
   after.opening->identity = identity;
   after.opening->db_exists = true;
   return after;
@@ -361,8 +362,8 @@ Inspection inspect_directory(const Settings& config, const Services& env, Execut
   Inspection found{progress.start_error ? Unexpected(*progress.start_error)
                                         : examine(config.dir(), config, env.files, helper, extent)};
   if (const auto loss = load_lost_data(env.files, config).value_or(std::nullopt)) {
-    found.marker =
-        loss->kind == LostData::Kind::kWiped ? Facts::Marker::kWiped : Facts::Marker::kBehind;
+    found.marker = loss->kind == LostData::Kind::kWiped ? TableInputs::Marker::kWiped
+                                                        : TableInputs::Marker::kBehind;
   }
   Inspector(config, env, progress, found).run();
   return found;

@@ -67,7 +67,7 @@ void add_initial_peers(const Settings& config, std::vector<Member>& peers) {
 }  // namespace
 
 std::vector<Member> known_peers(const DataDir& dir, const Settings& config, FileSystem& files,
-                                const WalSurvey& wal) {
+                                const ReplayableWal& wal) {
   Roster roster = newest_roster(dir, files);
   for (const ConfChangeAt& entry : wal.conf_changes) {
     if (entry.index <= roster.index) continue;
@@ -91,7 +91,7 @@ std::vector<Member> known_peers(const DataDir& dir, const Settings& config, File
 }
 
 std::vector<Member> known_peers(const DataDir& dir, const Settings& config, FileSystem& files) {
-  return known_peers(dir, config, files, survey_wal(files, dir.wal));
+  return known_peers(dir, config, files, replayable_wal(files, dir.wal));
 }
 
 bool in_initial_cluster(const Settings& config, const Member& peer) {

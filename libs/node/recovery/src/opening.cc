@@ -8,8 +8,8 @@
 #include "truss/apply/v2_keys.h"
 #include "truss/bolt/bolt.h"
 #include "truss/common/mapping_faults.h"
-#include "truss/recovery/log_fit.h"
 #include "truss/recovery/received_snapshot.h"
+#include "truss/recovery/wal_coverage.h"
 #include "truss/snap/snap_file.h"
 #include "truss/snap/v2_store.h"
 #include "truss/wal/maintenance.h"
@@ -33,17 +33,16 @@ Unexpected refuse(const std::string& path, const std::string& why) {
 
 /// The database that came with `snapshot` takes the place of the present one at this start.
 Result<> take_received(const std::string& path, const raft::Snapshot& snapshot, FileSystem& files,
-                       Verdict& verdict) {
-  TRUSS_ASSIGN(verdict.db, read_db_summary(files, path));
-  if (verdict.db.meta.consistent_index < snapshot.metadata.index.value()) {
-    return refuse(path, "the database's consistent index " +
-                            std::to_string(verdict.db.meta.consistent_index) +
-                            " is older than its snapshot at index " +
-                            std::to_string(snapshot.metadata.index.value()) + "; " +
-                            kReplaceOrRecover);
+                       OpenPlan& plan) {
+  TRUSS_ASSIGN(plan.db, read_db_summary(files, path));
+  if (plan.db.meta.consistent_index < snapshot.metadata.index.value()) {
+    return refuse(
+        path, "the database's consistent index " + std::to_string(plan.db.meta.consistent_index) +
+                  " is older than its snapshot at index " +
+                  std::to_string(snapshot.metadata.index.value()) + "; " + kReplaceOrRecover);
   }
-  verdict.received_db = path;
-  verdict.db_exists = true;
+  plan.received_db = path;
+  plan.db_exists = true;
   return {};
 }
 
@@ -78,35 +77,35 @@ raft::SnapshotMark likely_snapshot(const DataDir& dir, FileSystem& files, const 
 /// Chooses the newest usable snapshot that the WAL records and that the database, or one received
 /// with the snapshot, covers.
 Result<> choose_snapshot(const DataDir& dir, FileSystem& files,
-                         std::vector<wal::SnapshotRecord> records, Verdict& verdict) {
+                         std::vector<wal::SnapshotRecord> records, OpenPlan& plan) {
   if (!exists(files, dir.snap)) return {};
   std::ranges::sort(records, [](const auto& a, const auto& b) { return a.mark > b.mark; });
   for (const wal::SnapshotRecord& record : records) {
     const raft::SnapshotMark& mark = record.mark;
     if (mark.index == raft::Index{}) continue;
     const std::string received = received_db_path(dir.snap, mark.index);
-    const bool covered = mark.index.value() <= verdict.db.meta.consistent_index;
+    const bool covered = mark.index.value() <= plan.db.meta.consistent_index;
     if (covered || exists(files, received)) {
       const DbSummary db =
-          covered ? verdict.db : read_db_summary(files, received).value_or(DbSummary());
-      TRUSS_ASSIGN(verdict.snapshot, recorded_snapshot(dir, files, record, db));
+          covered ? plan.db : read_db_summary(files, received).value_or(DbSummary());
+      TRUSS_ASSIGN(plan.snapshot, recorded_snapshot(dir, files, record, db));
     }
-    if (verdict.snapshot) {
-      return covered ? Result<>() : take_received(received, *verdict.snapshot, files, verdict);
+    if (plan.snapshot) {
+      return covered ? Result<>() : take_received(received, *plan.snapshot, files, plan);
     }
-    if (!covered) verdict.unreached = std::max(verdict.unreached, mark);
+    if (!covered) plan.unreached = std::max(plan.unreached, mark);
   }
   return {};
 }
 
 /// A log that no longer begins at entry 1 needs a snapshot that the db covers.
-Result<> check_reach(const DataDir& dir, FileSystem& files, const Verdict& verdict) {
-  if (verdict.snapshot) return {};
+Result<> check_reach(const DataDir& dir, FileSystem& files, const OpenPlan& plan) {
+  if (plan.snapshot) return {};
   TRUSS_ASSIGN(const auto segments, wal::list_segments(files, dir.wal));
   if (segments.front().first_index == raft::Index{}) return {};
   return refuse(
       dir.db,
-      "the database's consistent index " + std::to_string(verdict.db.meta.consistent_index) +
+      "the database's consistent index " + std::to_string(plan.db.meta.consistent_index) +
           " is older than every snapshot from which the WAL can be replayed (first segment " +
           segments.front().file_name() +
           "); put back the database that belongs to this directory, or restore from a snapshot");
@@ -131,19 +130,19 @@ Result<> check_entry(const DataDir& dir, const raft::Entry& entry) {
 /// Entries that the db has applied and the log has lost would be numbered a second time, and
 /// skipped.
 Result<> check_end(const DataDir& dir, const wal::ReadResult& log, raft::SnapshotMark from,
-                   const Verdict& verdict) {
+                   const OpenPlan& plan) {
   const raft::Index last = log.entries.empty() ? from.index : log.entries.back().index;
-  if (verdict.db.meta.consistent_index <= last.value()) return {};
+  if (plan.db.meta.consistent_index <= last.value()) return {};
   return refuse(dir.wal, "the log ends at entry " + std::to_string(last.value()) + ", but " +
                              dir.db + " has applied entry " +
-                             std::to_string(verdict.db.meta.consistent_index) +
+                             std::to_string(plan.db.meta.consistent_index) +
                              "; put the missing log files back, or restore from a snapshot");
 }
 
 /// A snapshot of our own lies inside the log; one received does not, and without its database the
 /// entries before it are nowhere.
-Result<> check_unreached(const DataDir& dir, const wal::ReadResult& log, const Verdict& verdict) {
-  const raft::SnapshotMark& mark = verdict.unreached;
+Result<> check_unreached(const DataDir& dir, const wal::ReadResult& log, const OpenPlan& plan) {
+  const raft::SnapshotMark& mark = plan.unreached;
   const auto covers = [&](const raft::Entry& entry) {
     return entry.index == mark.index && entry.term == mark.term;
   };
@@ -152,7 +151,7 @@ Result<> check_unreached(const DataDir& dir, const wal::ReadResult& log, const V
   }
   return refuse(
       dir.db,
-      "the database's consistent index " + std::to_string(verdict.db.meta.consistent_index) +
+      "the database's consistent index " + std::to_string(plan.db.meta.consistent_index) +
           " is older than the snapshot received at index " + std::to_string(mark.index.value()) +
           ", and " + snap::snap_file_name(mark) + " or " + snap::snap_db_file_name(mark.index) +
           " is missing or corrupt; put the files back if you have them; " + kReplaceOrRecover);
@@ -170,45 +169,45 @@ Result<> check_holes(const DataDir& dir, const Settings& config, FileSystem& fil
 
 /// Reads the WAL a second time only if the database could have come from somewhere else.
 Result<> check_origin(const DataDir& dir, FileSystem& files, const wal::ReadResult& log,
-                      const Verdict& verdict) {
-  const std::vector<Member>& members = verdict.db.membership.members;
-  const std::uint64_t applied = verdict.db.meta.consistent_index;
+                      const OpenPlan& plan) {
+  const std::vector<Member>& members = plan.db.membership.members;
+  const std::uint64_t applied = plan.db.meta.consistent_index;
   const bool unlisted =
-      !members.empty() && std::ranges::count(members, verdict.identity.node_id, &Member::id) == 0;
+      !members.empty() && std::ranges::count(members, plan.identity.node_id, &Member::id) == 0;
   const bool at_bootstrap =
-      verdict.snapshot ? verdict.start() == raft::SnapshotMark{raft::Index(applied), raft::Term{1}}
-                       : applied > 0 && applied <= log.entries.size() &&
-                             log.entries[applied - 1].term == raft::Term{1};
-  const bool lacks_index = verdict.db_exists && applied == 0;
-  if (!verdict.received_db.empty() || (!unlisted && !at_bootstrap && !lacks_index)) return {};
-  return check_database_belongs(verdict.db, survey_wal(files, dir.wal), dir, files);
+      plan.snapshot ? plan.start() == raft::SnapshotMark{raft::Index(applied), raft::Term{1}}
+                    : applied > 0 && applied <= log.entries.size() &&
+                          log.entries[applied - 1].term == raft::Term{1};
+  const bool lacks_index = plan.db_exists && applied == 0;
+  if (!plan.received_db.empty() || (!unlisted && !at_bootstrap && !lacks_index)) return {};
+  return check_database_belongs(plan.db, replayable_wal(files, dir.wal), dir, files);
 }
 
 Result<> check_log(const DataDir& dir, const Settings& config, FileSystem& files,
-                   wal::ReadResult& log, Verdict& verdict) {
+                   wal::ReadResult& log, OpenPlan& plan) {
   if (log.metadata.empty()) {
     return refuse(dir.wal,
                   "the log has no metadata record because its first file is empty or truncated; "
                   "put the original files back, or restore from a snapshot");
   }
-  TRUSS_ASSIGN(verdict.identity, wal::decode_identity(log.metadata));
-  drop_overtaken(log.entries, verdict.snapshot);
+  TRUSS_ASSIGN(plan.identity, wal::decode_identity(log.metadata));
+  drop_overtaken(log.entries, plan.snapshot);
   const auto record = wal::read_sync_record(files, dir.wal);
-  verdict.wal_in_doubt = !log.report.findings.empty() || (record && wal::may_lack(log, *record));
-  TRUSS_TRY(check_unreached(dir, log, verdict));
-  TRUSS_TRY(check_end(dir, log, verdict.start(), verdict));
-  TRUSS_TRY(check_origin(dir, files, log, verdict));
+  plan.wal_in_doubt = !log.report.findings.empty() || (record && wal::may_lack(log, *record));
+  TRUSS_TRY(check_unreached(dir, log, plan));
+  TRUSS_TRY(check_end(dir, log, plan.start(), plan));
+  TRUSS_TRY(check_origin(dir, files, log, plan));
   for (const raft::Entry& entry : log.entries) {
-    if (entry.index.value() > verdict.db.meta.consistent_index) {
+    if (entry.index.value() > plan.db.meta.consistent_index) {
       TRUSS_TRY(check_entry(dir, entry));
     }
   }
-  TRUSS_TRY(raise_level(config.compat, log.entries, dir.wal, verdict));
-  if (verdict.level < CompatLevel::k36) return {};
+  TRUSS_TRY(raise_level(config.compat, log.entries, dir.wal, plan));
+  if (plan.level < CompatLevel::k36) return {};
   return refuse_v2_keys(log.entries, dir.wal);
 }
 
-Result<> check_pieces(const DataDir& dir, FileSystem& files, Verdict& verdict) {
+Result<> check_pieces(const DataDir& dir, FileSystem& files, OpenPlan& plan) {
   if (!wal::has_wal(files, dir.wal)) {
     return refuse(dir.wal,
                   "there is no log, but " + dir.db +
@@ -220,7 +219,7 @@ Result<> check_pieces(const DataDir& dir, FileSystem& files, Verdict& verdict) {
                       "restore from a snapshot. If this member has never started successfully, you "
                       "can move the data directory aside and start the member again");
   }
-  verdict.db_exists = exists(files, dir.db);
+  plan.db_exists = exists(files, dir.db);
   return {};
 }
 
@@ -228,8 +227,8 @@ Result<> check_pieces(const DataDir& dir, FileSystem& files, Verdict& verdict) {
 /// the WAL refers to a snapshot: a restored or received database held keys that no entry has.
 /// `walctl repair` writes a WAL without such references if it can prove that the WAL is complete.
 Result<> check_rebuildable(const DataDir& dir, const std::vector<wal::SnapshotRecord>& snapshots,
-                           const Verdict& verdict) {
-  if (verdict.db_exists) return {};
+                           const OpenPlan& plan) {
+  if (plan.db_exists) return {};
   const auto is_real = [](const auto& record) { return record.mark.index > raft::Index{}; };
   if (std::none_of(snapshots.begin(), snapshots.end(), is_real)) return {};
   return refuse(dir.db, "the database is missing, but the log in " + dir.wal +
@@ -254,48 +253,48 @@ namespace {
 /// etcd 3.5 takes the cluster version from the `.snap` file, in which a restore leaves none, and it
 /// ignores the storage version. It therefore opens a freshly restored snapshot of 3.6 or 3.7.
 /// ApplyLoop::store_versions() removes both versions from the database with the first new entry.
-void forget_restored_versions(Verdict& verdict) {
-  DbSummary& db = verdict.db;
-  if (db.meta.consistent_index > verdict.snapshot->metadata.index.value()) return;
+void forget_restored_versions(OpenPlan& plan) {
+  DbSummary& db = plan.db;
+  if (db.meta.consistent_index > plan.snapshot->metadata.index.value()) return;
   if (!decide_level({}, db, "", "")) return;  // The data is from an unknown release.
   db.meta.storage_version.reset();
   db.membership.cluster_version.clear();
 }
 
-/// Looks at all but the db, whose facts `verdict` has.
+/// Looks at all but the db, whose facts `plan` has.
 Result<> examine_rest(const DataDir& dir, const Settings& config, FileSystem& files,
-                      Executor& helper, Verdict& verdict) {
-  const raft::SnapshotMark likely = likely_snapshot(dir, files, verdict.db);
+                      Executor& helper, OpenPlan& plan) {
+  const raft::SnapshotMark likely = likely_snapshot(dir, files, plan.db);
   Executor* const reader = config.processors > 1 ? &helper : nullptr;
   TRUSS_ASSIGN(wal::WholeLog whole,
-               verdict.wal_skipped_to
-                   ? wal::read_log_after(files, dir.wal, *verdict.wal_skipped_to, likely,
+               plan.wal_skipped_to
+                   ? wal::read_log_after(files, dir.wal, *plan.wal_skipped_to, likely,
                                          config.wal_min_skipped_bytes, reader)
                    : wal::read_whole_log(files, dir.wal, likely, reader));
-  TRUSS_TRY(choose_snapshot(dir, files, whole.snapshots, verdict));
-  TRUSS_TRY(check_rebuildable(dir, whole.snapshots, verdict));
-  TRUSS_TRY(check_reach(dir, files, verdict));
+  TRUSS_TRY(choose_snapshot(dir, files, whole.snapshots, plan));
+  TRUSS_TRY(check_rebuildable(dir, whole.snapshots, plan));
+  TRUSS_TRY(check_reach(dir, files, plan));
   std::string version;
-  if (verdict.snapshot && !verdict.snapshot->data.empty()) {
-    TRUSS_ASSIGN(const auto document, snap::parse_v2_store(verdict.snapshot->data.view()));
+  if (plan.snapshot && !plan.snapshot->data.empty()) {
+    TRUSS_ASSIGN(const auto document, snap::parse_v2_store(plan.snapshot->data.view()));
     version = document.version;
-    if (version.empty() && config.compat == CompatLevel::k35) forget_restored_versions(verdict);
+    if (version.empty() && config.compat == CompatLevel::k35) forget_restored_versions(plan);
   }
-  TRUSS_ASSIGN(verdict.level, decide_level(config.compat, verdict.db, version,
-                                           verdict.db_exists ? dir.db : dir.wal));
-  verdict.level_known = config.compat || verdict.db.meta.storage_version || !version.empty() ||
-                        !verdict.db.membership.cluster_version.empty();
-  if (whole.contents && verdict.start() == likely) {
-    TRUSS_TRY(check_log(dir, config, files, *whole.contents, verdict));
-    if (!verdict.wal_in_doubt) verdict.log = std::move(whole.contents);
+  TRUSS_ASSIGN(plan.level,
+               decide_level(config.compat, plan.db, version, plan.db_exists ? dir.db : dir.wal));
+  plan.level_known = config.compat || plan.db.meta.storage_version || !version.empty() ||
+                     !plan.db.membership.cluster_version.empty();
+  if (whole.contents && plan.start() == likely) {
+    TRUSS_TRY(check_log(dir, config, files, *whole.contents, plan));
+    if (!plan.wal_in_doubt) plan.log = std::move(whole.contents);
     return {};
   }
-  if (verdict.wal_skipped_to) return {};
+  if (plan.wal_skipped_to) return {};
   whole.contents.reset();
-  const wal::ReadLimits limits = read_limits(config, verdict.level, helper);
+  const wal::ReadLimits limits = read_limits(config, plan.level, helper);
   TRUSS_TRY(check_holes(dir, config, files, limits));
-  TRUSS_ASSIGN(wal::ReadResult log, wal::read_log(files, dir.wal, verdict.start(), limits));
-  return check_log(dir, config, files, log, verdict);
+  TRUSS_ASSIGN(wal::ReadResult log, wal::read_log(files, dir.wal, plan.start(), limits));
+  return check_log(dir, config, files, log, plan);
 }
 
 /// Reads a small database into the page cache. One sequential pass takes fewer operations than the
@@ -320,47 +319,47 @@ Result<StartingRoot> find_starting_root(const DataDir& dir, const Settings& conf
   return StartingRoot{std::move(root), checkpoint};
 }
 
-Result<Verdict> examine_from(std::uint64_t txid, Verdict verdict, const DataDir& dir,
-                             const Settings& config, FileSystem& files, Executor& helper) {
-  TRUSS_ASSIGN(verdict.db, read_db_summary(files, dir.db, txid));
-  TRUSS_TRY(examine_rest(dir, config, files, helper, verdict));
-  return verdict;
+Result<OpenPlan> examine_from(std::uint64_t txid, OpenPlan plan, const DataDir& dir,
+                              const Settings& config, FileSystem& files, Executor& helper) {
+  TRUSS_ASSIGN(plan.db, read_db_summary(files, dir.db, txid));
+  TRUSS_TRY(examine_rest(dir, config, files, helper, plan));
+  return plan;
 }
 
 /// Reads the WAL from its resume point. Returns nullopt unless the directory needs no recovery, so
 /// that every refusal and repair rests on the whole WAL.
-std::optional<Verdict> examine_needed(Verdict verdict, const DataDir& dir, const Settings& config,
-                                      FileSystem& files, Executor& helper) {
-  const bolt::Meta meta = verdict.root->meta;
-  verdict.wal_skipped_to = wal::read_resume_point(files, dir.wal);
-  if (!verdict.wal_skipped_to || !verdict.root->damage.empty() || !meta.root_checksum) {
+std::optional<OpenPlan> examine_needed(OpenPlan plan, const DataDir& dir, const Settings& config,
+                                       FileSystem& files, Executor& helper) {
+  const bolt::Meta meta = plan.root->meta;
+  plan.wal_skipped_to = wal::read_resume_point(files, dir.wal);
+  if (!plan.wal_skipped_to || !plan.root->damage.empty() || !meta.root_checksum) {
     return std::nullopt;
   }
-  auto found = examine_from(meta.txid, std::move(verdict), dir, config, files, helper);
+  auto found = examine_from(meta.txid, std::move(plan), dir, config, files, helper);
   if (!found || !found->log) return std::nullopt;
   return *std::move(found);
 }
 
 }  // namespace
 
-Result<Verdict> examine(const DataDir& dir, const Settings& config, FileSystem& files,
-                        Executor& helper, WalExtent extent) {
-  Verdict verdict;
-  TRUSS_TRY(check_pieces(dir, files, verdict));
-  if (!verdict.db_exists) {
-    TRUSS_TRY(examine_rest(dir, config, files, helper, verdict));
-    return verdict;
+Result<OpenPlan> examine(const DataDir& dir, const Settings& config, FileSystem& files,
+                         Executor& helper, WalExtent extent) {
+  OpenPlan plan;
+  TRUSS_TRY(check_pieces(dir, files, plan));
+  if (!plan.db_exists) {
+    TRUSS_TRY(examine_rest(dir, config, files, helper, plan));
+    return plan;
   }
   auto root = find_starting_root(dir, config, files);
   if (!root) return Unexpected(explain_lock(dir.db, std::move(root).error()));
-  Verdict plain = verdict;
-  verdict.root = *std::move(root);
+  OpenPlan plain = plan;
+  plan.root = *std::move(root);
   if (extent == WalExtent::kNeeded) {
-    if (auto usual = examine_needed(verdict, dir, config, files, helper)) return *std::move(usual);
+    if (auto usual = examine_needed(plan, dir, config, files, helper)) return *std::move(usual);
   }
-  const std::uint64_t txid = verdict.root->meta.txid;
-  const bool older = verdict.root->older;
-  auto found = examine_from(txid, std::move(verdict), dir, config, files, helper);
+  const std::uint64_t txid = plan.root->meta.txid;
+  const bool older = plan.root->older;
+  auto found = examine_from(txid, std::move(plan), dir, config, files, helper);
   if (found || !older) return found;
   // The log doesn't go back so far, or lacks something else.
   auto newest = examine_from(0, std::move(plain), dir, config, files, helper);

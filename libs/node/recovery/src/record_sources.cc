@@ -64,7 +64,7 @@ RecordSource local_source(ExtensionDesk& desk, std::string name,
           }};
 }
 
-RecordSource bridged_by_wal(RecordSource source, std::function<const WalSurvey&()> wal) {
+RecordSource bridged_by_wal(RecordSource source, std::function<const ReplayableWal&()> wal) {
   source.read = [read = std::move(source.read), own = source.state, wal = std::move(wal)](
                     RecordQuery query, RecordSource::Done done) {
     const auto [older, newer] = std::minmax(

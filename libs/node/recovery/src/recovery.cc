@@ -15,7 +15,7 @@ using enum StartForecast::Outcome;
 template <class Steps>
 Result<> follow_table(Inspection& found, const Settings& config, Steps& steps) {
   for (;;) {
-    const Row& row = decide_recovery(found.facts(config));
+    const Row& row = decide_recovery(found.table_inputs(config));
     steps.enter(row);
     switch (row.action) {
       case Action::kRefuse:
@@ -78,7 +78,7 @@ class Rehearsal {
   }
   Result<bool> start(const Inspection& found) {
     if (found.wal_repair) note_result(*found.wal_repair);
-    if (found.marker == Facts::Marker::kBehind && out_.outcome <= kRepairs)
+    if (found.marker == TableInputs::Marker::kBehind && out_.outcome <= kRepairs)
       conclude(kNeedsPeers, "the member has lost data earlier");
     return true;
   }
@@ -199,7 +199,7 @@ class Recovery {
 
  private:
   void inspect_again(Inspection& found) {
-    found = {Verdict()};  // Two copies of a large WAL's entries may not fit into memory.
+    found = {OpenPlan()};  // Two copies of a large WAL's entries may not fit into memory.
     found = inspect_directory(config_, env_, helper_, progress_);
   }
 
@@ -210,8 +210,8 @@ class Recovery {
     Rehearsal rehearsal(config_, env_, desk_, false);
     Result<Inspection> after = rehearsal.after_database_repair(found);
     if (!after) return {};  // The repair then succeeds with the help of peers, or changes nothing.
-    const bool peers_may_help =
-        !found.database_fault->peers.empty() && after->facts(config_).wal != Facts::Wal::kNoCopy;
+    const bool peers_may_help = !found.database_fault->peers.empty() &&
+                                after->table_inputs(config_).wal != TableInputs::Wal::kNoCopy;
     return peers_may_help ? Result<>() : follow_table(*after, config_, rehearsal);
   }
 
@@ -255,7 +255,7 @@ Result<> recover_and_start(const Settings& config, const Services& env, Executor
 
 Result<> repair_data_dir(const Settings& config, const Services& env, bool undecodable) {
   ExtensionDesk desk(env);
-  const StartSteps nothing{[](const Verdict&) { return Result<>(); }};
+  const StartSteps nothing{[](const OpenPlan&) { return Result<>(); }};
   return Recovery(config, env, desk.executor(), desk, nothing)
       .run({.verify_all = true, .undecodable = undecodable});
 }

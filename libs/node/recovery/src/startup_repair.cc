@@ -8,10 +8,10 @@
 #include "truss/common/space_claims.h"
 #include "truss/recovery/database_rebuild.h"
 #include "truss/recovery/fetched_records.h"
-#include "truss/recovery/log_fit.h"
 #include "truss/recovery/received_snapshot.h"
 #include "truss/recovery/record_matching.h"
 #include "truss/recovery/unreadable_pages.h"
+#include "truss/recovery/wal_coverage.h"
 
 namespace truss::recovery {
 namespace {
@@ -31,7 +31,7 @@ class StartupRepair {
         fault_(fault),
         wal_(fault.wal),
         damage_(fault.damage),
-        fit_(wal_, dir_, env_.files),
+        coverage_(wal_, dir_, env_.files),
         quarantine_(env_.files, env_.runtime.clock(), config),
         fetched_(env_.files, dir_.snap,
                  env_.free_bytes ? env_.free_bytes(dir_.snap) : std::nullopt) {}
@@ -131,10 +131,11 @@ class StartupRepair {
     }
     const std::size_t own = sources_.size();
     add_received_files();
-    std::ranges::copy_if(offered, std::back_inserter(sources_),
-                         [this](const auto& source) { return !fit_.contradicts(source.state); });
+    std::ranges::copy_if(offered, std::back_inserter(sources_), [this](const auto& source) {
+      return !coverage_.contradicts(source.state);
+    });
     for (RecordSource& source : sources_) {
-      source = bridged_by_wal(std::move(source), [this]() -> const WalSurvey& { return wal_; });
+      source = bridged_by_wal(std::move(source), [this]() -> const ReplayableWal& { return wal_; });
     }
     return own;
   }
@@ -146,7 +147,7 @@ class StartupRepair {
     if (fault_.needs_peer_state) return adopt_newer_state(own);
     for (std::size_t i = 0; i < own; ++i) {
       const DatabaseState& state = sources_[i].state;
-      if ((!wal_.intact || fit_.replays_from(state.index)) && attempt(state, {})) return true;
+      if ((!wal_.intact || coverage_.replays_from(state.index)) && attempt(state, {})) return true;
     }
     // A member deletes its database if a smaller one does not fit beside it. A replay of the WAL
     // would fill the disk again.
@@ -203,8 +204,8 @@ class StartupRepair {
     if (!wal_.intact && state.term != 0) {
       return attempt(state, raft::SnapshotMark{raft::Index(state.index), raft::Term(state.term)});
     }
-    if (!wal_.intact || fit_.fits(state)) return attempt(state, std::nullopt);
-    const auto snapshot = fit_.snapshot_for(state);
+    if (!wal_.intact || coverage_.fits(state)) return attempt(state, std::nullopt);
+    const auto snapshot = coverage_.snapshot_for(state);
     return snapshot && attempt(state, snapshot);
   }
 
@@ -292,9 +293,9 @@ class StartupRepair {
   ExtensionDesk& desk_;
   const DataDir dir_;
   const DatabaseFault& fault_;
-  const WalSurvey& wal_;
+  const ReplayableWal& wal_;
   const DatabaseDamage& damage_;
-  const LogFit fit_;
+  const WalCoverage coverage_;
   Quarantine quarantine_;
   FetchedRecords fetched_;
   std::optional<DatabaseState> rehearsed_;  ///< set if nothing may be written

@@ -9,7 +9,7 @@
 #include "number.h"
 #include "truss/schema/buckets.h"
 #include "truss/schema/meta.h"
-#include "truss/waltool/belonging.h"
+#include "truss/waltool/history_match.h"
 
 namespace truss::waltool {
 namespace {
@@ -108,14 +108,14 @@ struct LogComparison {
   const NewestWrites& db;
   const raft::Index applied;
 
-  Result<LogFit> run() const {
+  Result<DbComparison> run() const {
     const raft::Index floor = superseded_through(evidence);
     if (applied <= founded_through(evidence)) return as_restored();
-    if (applied <= floor) return LogFit();
+    if (applied <= floor) return DbComparison();
     const raft::Index near(applied.value() - std::min(applied.value(), kCompared));
     TRUSS_ASSIGN(LoggedChanges log,
                  read_changes(fs, dir, tx, applied, std::max(floor, near), applied));
-    if (log.through != applied) return LogFit();  // a corrupt WAL is reported separately
+    if (log.through != applied) return DbComparison();  // a corrupt WAL is reported separately
     const bool more = log.after > floor && log.after >= evidence.entries.first();
     if (more && !db.writes.empty() && Alignment(log.changes, db, false).most() == 0) {
       TRUSS_ASSIGN(LoggedChanges all, read_changes(fs, dir, tx, raft::Index(1), floor, applied));
@@ -133,18 +133,19 @@ struct LogComparison {
 
   /// Checks a database that has applied no entry since it was restored. Such a database must not
   /// contain the writes of later entries.
-  Result<LogFit> as_restored() const {
-    if (evidence.state.commit <= applied) return LogFit();
+  Result<DbComparison> as_restored() const {
+    if (evidence.state.commit <= applied) return DbComparison();
     TRUSS_ASSIGN(const LoggedChanges later,
                  read_changes(fs, dir, tx, applied, applied, evidence.state.commit));
     const auto made = std::span(db.writes).first(Alignment(later.changes, db, true).most());
     // Matching deletes prove nothing, because any lease revocation could explain them.
     if (!std::ranges::all_of(made, &StoredWrite::tombstone))
-      return LogFit{
+      return DbComparison{
           "the database is freshly restored but already contains the writes of the entries after " +
           number(applied) + ", so the member would apply them a second time"};
-    if (later.changes.empty() || has_served()) return LogFit{.unproved = !later.changes.empty()};
-    return LogFit{
+    if (later.changes.empty() || has_served())
+      return DbComparison{.unproved = !later.changes.empty()};
+    return DbComparison{
         .mismatch =
             "the database is freshly restored but the WAL already has writes. The member would "
             "apply "
@@ -160,7 +161,7 @@ struct LogComparison {
            db.revision - 1 <= static_cast<std::int64_t>(log.changes.size());
   }
 
-  Result<LogFit> check_changes(const LoggedChanges& log) const {
+  Result<DbComparison> check_changes(const LoggedChanges& log) const {
     const std::string revision = "revision " + std::to_string(db.revision);
     const Alignment found(log.changes, db, false);
     if (found.made.empty()) {
@@ -168,29 +169,30 @@ struct LogComparison {
                                 " but does not contain the value that the entry wrote";
       const Alignment earlier(log.changes, db, true);
       if (db.revision > 1 && (earlier.most() == 0 || !accounts_for_all(log, earlier)))
-        return LogFit{lacks + ", and the database contains other writes instead"};
-      return LogFit{.missing = lacks + ": the changes after " + revision + " are missing"};
+        return DbComparison{lacks + ", and the database contains other writes instead"};
+      return DbComparison{.missing = lacks + ": the changes after " + revision + " are missing"};
     }
     if (!accounts_for_all(log, found))
-      return LogFit{"the database is at " + revision + " after entry " + number(applied) +
-                    ", which the WAL's entries cannot have produced; a restored database may have "
-                    "been combined with an old WAL"};
-    if (found.most() > 0 || db.writes.empty()) return LogFit();
+      return DbComparison{
+          "the database is at " + revision + " after entry " + number(applied) +
+          ", which the WAL's entries cannot have produced; a restored database may have "
+          "been combined with an old WAL"};
+    if (found.most() > 0 || db.writes.empty()) return DbComparison();
     TRUSS_ASSIGN(const LoggedChange* contradiction, contradicting_guard(keys, log.changes));
-    if (contradiction == nullptr) return LogFit{.unproved = !log.changes.empty()};
-    return LogFit{"no WAL entry created the database's " + revision + ", and entry " +
-                  number(contradiction->index) +
-                  " was applied to data that differs from the data in this database"};
+    if (contradiction == nullptr) return DbComparison{.unproved = !log.changes.empty()};
+    return DbComparison{"no WAL entry created the database's " + revision + ", and entry " +
+                        number(contradiction->index) +
+                        " was applied to data that differs from the data in this database"};
   }
 };
 
 }  // namespace
 
-Result<LogFit> compare_with_log(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
-                                bolt::Tx& tx) {
+Result<DbComparison> compare_with_log(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
+                                      bolt::Tx& tx) {
   TRUSS_ASSIGN(const schema::Meta meta, schema::read_meta(tx));
   TRUSS_ASSIGN(const auto keys, tx.bucket(schema::bucket_name(schema::BucketId::kKey)));
-  if (!keys || meta.consistent_index == 0) return LogFit();
+  if (!keys || meta.consistent_index == 0) return DbComparison();
   TRUSS_ASSIGN(const NewestWrites db, newest_writes(*keys, meta));
   return LogComparison{fs, dir, evidence, tx, *keys, db, raft::Index(meta.consistent_index)}.run();
 }

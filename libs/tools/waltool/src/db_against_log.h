@@ -9,7 +9,7 @@ namespace truss::waltool {
 
 /// The result of comparing a database with its WAL. See `db_mismatch` and `db_unproved` in
 /// Evidence.
-struct LogFit {
+struct DbComparison {
   std::string mismatch{};
   bool unproved = false;
   std::string missing{};  ///< describes revisions that the database should have, but lacks
@@ -19,7 +19,7 @@ struct LogFit {
 /// reads only the segment that holds those entries. Reads the whole WAL if none of them created
 /// the newest revision.
 /// *Errors:* kCorruption; I/O.
-Result<LogFit> compare_with_log(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
-                                bolt::Tx& tx);
+Result<DbComparison> compare_with_log(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
+                                      bolt::Tx& tx);
 
 }  // namespace truss::waltool

@@ -65,8 +65,8 @@ Result<std::string> check_history(bolt::Tx& tx) {
   return gap;
 }
 
-Result<LogFit> check_db(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
-                        const std::function<void(double)>& progress) {
+Result<DbComparison> check_db(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
+                              const std::function<void(double)>& progress) {
   TRUSS_ASSIGN(const auto db, bolt::DB::open(fs, dir.db, {.read_only = true, .low_memory = true}));
   TRUSS_ASSIGN(auto tx, db->begin_read());
   TRUSS_TRY(read_pages(tx, progress));
@@ -74,7 +74,7 @@ Result<LogFit> check_db(FileSystem& fs, const DataDir& dir, const Evidence& evid
   TRUSS_TRY(schema::read_leases(tx));
   TRUSS_TRY(schema::read_alarms(tx));
   TRUSS_TRY(schema::read_membership(tx));
-  if (!gap.empty()) return LogFit{.missing = gap};
+  if (!gap.empty()) return DbComparison{.missing = gap};
   return compare_with_log(fs, dir, evidence, tx);
 }
 

@@ -4,7 +4,7 @@
 #include <set>
 
 #include "truss/cluster/member_json.h"
-#include "truss/waltool/belonging.h"
+#include "truss/waltool/history_match.h"
 
 namespace truss::waltool {
 namespace {

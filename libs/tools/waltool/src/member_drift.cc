@@ -8,7 +8,7 @@
 #include "truss/schema/membership.h"
 #include "truss/schema/meta.h"
 #include "truss/tool/json_writer.h"
-#include "truss/waltool/belonging.h"
+#include "truss/waltool/history_match.h"
 #include "truss/waltool/repair.h"
 #include "truss/waltool/start.h"
 

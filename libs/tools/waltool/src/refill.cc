@@ -5,7 +5,7 @@
 #include "affected_keys.h"
 #include "number.h"
 #include "truss/bolt/bolt.h"
-#include "truss/waltool/belonging.h"
+#include "truss/waltool/history_match.h"
 #include "truss/waltool/value_check.h"
 #include "wal_replay.h"
 

@@ -1,7 +1,7 @@
 #include "truss/waltool/start.h"
 
 #include "number.h"
-#include "truss/waltool/belonging.h"
+#include "truss/waltool/history_match.h"
 #include "truss/waltool/member_drift.h"
 
 namespace truss::waltool {

@@ -15,7 +15,7 @@
 #include "truss/schema/key_value.h"
 #include "truss/schema/meta.h"
 #include "truss/schema/records.h"
-#include "truss/waltool/belonging.h"
+#include "truss/waltool/history_match.h"
 #include "truss/waltool/operation.h"
 #include "truss/waltool/repair.h"
 

@@ -162,7 +162,7 @@ TEST_CASE_FIXTURE(StoppedMember, "a failed start is not repeated unless a repair
   ExtensionDesk desk(env);
   int opens = 0;
   Result<> loaded;
-  const StartSteps steps{[&](const Verdict& plan) {
+  const StartSteps steps{[&](const OpenPlan& plan) {
                            CHECK(plan.identity == kOwner);
                            ++opens;
                            return Result<>();

@@ -4,7 +4,7 @@
 #include "disk_tools.h"
 #include "truss/recovery/fetched_records.h"
 #include "truss/recovery/lost_data.h"
-#include "truss/recovery/wal_survey.h"
+#include "truss/recovery/replayable_wal.h"
 #include "truss/schema/revision.h"
 #include "truss/wal/maintenance.h"
 #include "truss/wal/segment.h"
@@ -30,9 +30,9 @@ TEST_CASE("database repair: a starting member repairs any part of its file from 
   }
   SUBCASE("a missing file") { REQUIRE(lab.disk(name).remove(kDb)); }
   lab.write_padding(5);
-  const auto before = survey_wal(lab.disk(name), "/data/member/wal").hard_state;
+  const auto before = replayable_wal(lab.disk(name), "/data/member/wal").hard_state;
   lab.restart(name);
-  const auto after = survey_wal(lab.disk(name), "/data/member/wal").hard_state;
+  const auto after = replayable_wal(lab.disk(name), "/data/member/wal").hard_state;
   CHECK(after.term == before.term);
   CHECK(after.vote == before.vote);
   CHECK(lab.counters(name).database_repairs == 1);
@@ -142,7 +142,7 @@ TEST_CASE("database repair: the WAL also has a record of the wrong type") {
       lab.write_padding(10);
       REQUIRE(lab.disk(name).remove(kDb));
       REQUIRE(change_record_type(lab.disk(name), number, flipped_bits));
-      CHECK_FALSE(survey_wal(lab.disk(name), "/data/member/wal").intact);
+      CHECK_FALSE(replayable_wal(lab.disk(name), "/data/member/wal").intact);
       lab.restart(name);
       lab.check_intact();
     }
@@ -170,10 +170,10 @@ TEST_CASE("WAL survey: an unusual order is intact, and a wrong type hides no lat
   log->save_snapshot({Index(50), Term(1)}, nullptr);
   append(51, raft::EntryType::kNormal);
   log->close();
-  CHECK(survey_wal(disk, dir).intact);
+  CHECK(replayable_wal(disk, dir).intact);
   REQUIRE(change_record_type(disk, 3, 1));
-  CHECK_FALSE(survey_wal(disk, dir).intact);
-  CHECK(survey_wal(disk, dir).last == Index(51));
+  CHECK_FALSE(replayable_wal(disk, dir).intact);
+  CHECK(replayable_wal(disk, dir).last == Index(51));
 }
 
 TEST_CASE("database repair: an attempt that cannot record its snapshot leaves no database behind") {

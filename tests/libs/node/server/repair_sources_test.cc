@@ -4,8 +4,8 @@
 #include "truss/bolt/intact_reader.h"
 #include "truss/bolt/meta_pages.h"
 #include "truss/recovery/database_protocol.h"
-#include "truss/recovery/log_fit.h"
 #include "truss/recovery/received_snapshot.h"
+#include "truss/recovery/wal_coverage.h"
 #include "truss/snap/v2_store.h"
 
 /// Corrupt records are never passed on or accepted.
@@ -105,11 +105,11 @@ TEST_CASE("database repair: a state just before the oldest WAL segment is not us
   const std::string name = lab.follower();
   lab.stop(name);
   const DataDir dir = lab.config(name).dir();
-  const WalSurvey survey = survey_wal(lab.disk(name), dir.wal);
+  const ReplayableWal survey = replayable_wal(lab.disk(name), dir.wal);
   const auto segments = wal::list_segments(lab.disk(name), dir.wal).value();
   const raft::Index first = segments.front().first_index;
   REQUIRE(survey.first == first);
-  const LogFit fit(survey, dir, lab.disk(name));
+  const WalCoverage fit(survey, dir, lab.disk(name));
   for (const raft::Index index : {first - 1, first}) {
     DatabaseState state;
     state.index = index.value();

@@ -104,9 +104,9 @@ void OnlineRepair::rebuild(Result<std::shared_ptr<DatabaseView>> view, PeerOffer
   TRUSS_CHECK(executor_.is_current());
   if (!view) member_.restart_if_alone(view.error().message);
   if (!view) return give_up("the state of the database is unknown: " + view.error().message);
-  const auto wal = [this,
-                    survey = std::make_shared<std::optional<WalSurvey>>()]() -> const WalSurvey& {
-    if (!*survey) *survey = survey_wal(member_.env.files, member_.dir.wal);
+  const auto wal =
+      [this, survey = std::make_shared<std::optional<ReplayableWal>>()]() -> const ReplayableWal& {
+    if (!*survey) *survey = replayable_wal(member_.env.files, member_.dir.wal);
     return **survey;
   };
   for (RecordSource& source : offers.sources) source = bridged_by_wal(std::move(source), wal);

@@ -295,11 +295,11 @@ Result<> put_in_place(const std::string& received, const DataDir& dir, FileSyste
 }
 
 /// A db whose newest commit didn't reach the disk whole goes back to the one before it.
-Result<> heal_db(const Verdict& verdict, const DataDir& dir, FileSystem& files, Logger& logger,
+Result<> heal_db(const OpenPlan& plan, const DataDir& dir, FileSystem& files, Logger& logger,
                  Quarantine quarantine) {
-  if (!verdict.root || verdict.root->damage.empty() || !verdict.received_db.empty()) return {};
-  const std::string_view damage = verdict.root->damage;
-  if (!verdict.root->older) {
+  if (!plan.root || plan.root->damage.empty() || !plan.received_db.empty()) return {};
+  const std::string_view damage = plan.root->damage;
+  if (!plan.root->older) {
     logger.warn(
         "the database's last transaction is corrupt and no earlier transaction is usable; starting "
         "with the corrupt database (see docs/guides/repair.md)",
@@ -307,14 +307,14 @@ Result<> heal_db(const Verdict& verdict, const DataDir& dir, FileSystem& files, 
     return {};
   }
   const std::string aside = dir.db + ".broken";
-  TRUSS_TRY(bolt::go_back_to(*verdict.root, files, dir.db, aside));
+  TRUSS_TRY(bolt::go_back_to(*plan.root, files, dir.db, aside));
   quarantine.note_rollback();
   logger.warn(
       "the database's last transaction was corrupt; rolled back to the previous transaction and "
       "will recover the rest from the WAL",
       {{"path", std::string_view(dir.db)},
        {"error", damage},
-       {"consistent-index", verdict.db.meta.consistent_index},
+       {"consistent-index", plan.db.meta.consistent_index},
        {"set-aside", std::string_view(aside)}});
   return {};
 }
@@ -338,35 +338,35 @@ void record_wal_origin(const Opened& opened, bool taken_over, const Environment&
 
 /// Locks the WAL, and reads it unless the inspection has kept its contents.
 Result<wal::OpenedWal> open_wal(const DataDir& dir, const Environment& env,
-                                const wal::Options& options, Verdict& verdict) {
-  const raft::SnapshotMark from = verdict.start();
-  if (!verdict.log) return wal::open_and_read(env.files, env.process, dir.wal, from, options);
+                                const wal::Options& options, OpenPlan& plan) {
+  const raft::SnapshotMark from = plan.start();
+  if (!plan.log) return wal::open_and_read(env.files, env.process, dir.wal, from, options);
   TRUSS_ASSIGN(auto writer, wal::Wal::open(env.files, env.process, dir.wal, from, options));
-  TRUSS_TRY(writer->resume_after(*verdict.log));
-  return wal::OpenedWal{std::move(writer), *std::move(verdict.log)};
+  TRUSS_TRY(writer->resume_after(*plan.log));
+  return wal::OpenedWal{std::move(writer), *std::move(plan.log)};
 }
 
 /// \param force  make this member the only one of its cluster
-Result<Opened> reopen(Verdict verdict, bool force, const Config& config, ClusterInquiry& inquiry,
+Result<Opened> reopen(OpenPlan plan, bool force, const Config& config, ClusterInquiry& inquiry,
                       const Environment& env, Executor& allocator) {
   const DataDir dir = config.dir();
   FileSystem& files = env.files;
   Logger& logger = env.logger;
   TRUSS_ASSIGN(const auto loss, load_lost_data(files, config));
   // This member has joined but received no entry yet, so only the cluster knows its level.
-  if (!verdict.level_known && !config.new_cluster) {
-    verdict.level = ask_level(config, inquiry).value_or(verdict.level);
+  if (!plan.level_known && !config.new_cluster) {
+    plan.level = ask_level(config, inquiry).value_or(plan.level);
   }
-  Opened opened{.dir = dir, .level = verdict.level};
+  Opened opened{.dir = dir, .level = plan.level};
   opened.loss = loss;
   if (loss && loss->is_exact()) opened.stranded = load_stranded_entries(files, config, loss->floor);
-  opened.self = verdict.identity.node_id;
-  opened.cluster = ClusterId(verdict.identity.cluster_id);
-  const raft::SnapshotMark from = verdict.start();
+  opened.self = plan.identity.node_id;
+  opened.cluster = ClusterId(plan.identity.cluster_id);
+  const raft::SnapshotMark from = plan.start();
   TRUSS_ASSIGN(wal::OpenedWal log,
-               open_wal(dir, env, wal_options(config, opened.level, allocator), verdict));
-  opened.snapshot = std::move(verdict.snapshot);
-  opened.wal_skipped_to = verdict.wal_skipped_to;
+               open_wal(dir, env, wal_options(config, opened.level, allocator), plan));
+  opened.snapshot = std::move(plan.snapshot);
+  opened.wal_skipped_to = plan.wal_skipped_to;
   for (const std::string& finding : log.contents.report.findings) {
     logger.warn("found an anomaly in the WAL; check the directory with `walctl fsck`",
                 {{"finding", std::string_view(finding)}});
@@ -376,20 +376,20 @@ Result<Opened> reopen(Verdict verdict, bool force, const Config& config, Cluster
   opened.hard_state = log.contents.hard_state;
   opened.entries = std::move(log.contents.entries);
   drop_overtaken(opened.entries, opened.snapshot);
-  raise_commit(verdict.db.meta.consistent_index, opened.hard_state, logger);
-  TRUSS_TRY(load_membership(verdict.db, opened, logger));
-  if (!verdict.db_exists && !opened.entries.empty()) {
+  raise_commit(plan.db.meta.consistent_index, opened.hard_state, logger);
+  TRUSS_TRY(load_membership(plan.db, opened, logger));
+  if (!plan.db_exists && !opened.entries.empty()) {
     logger.warn("the database is missing; rebuilding it from the WAL",
                 {{"path", std::string_view(dir.db)}});
   }
   TRUSS_TRY(make_durable_dirs(files, dir.snap));
-  TRUSS_TRY(heal_db(verdict, dir, files, logger, {files, env.runtime.clock(), config}));
-  if (verdict.root && !verdict.root->older && verdict.received_db.empty()) {
-    opened.db_root = std::move(verdict.root);
+  TRUSS_TRY(heal_db(plan, dir, files, logger, {files, env.runtime.clock(), config}));
+  if (plan.root && !plan.root->older && plan.received_db.empty()) {
+    opened.db_root = std::move(plan.root);
   }
-  TRUSS_CHECK(verdict.db.meta.consistent_index <= opened.hard_state.commit.value(),
+  TRUSS_CHECK(plan.db.meta.consistent_index <= opened.hard_state.commit.value(),
               "an applied entry would not count as committed");
-  TRUSS_TRY(put_in_place(verdict.received_db, dir, files, logger));
+  TRUSS_TRY(put_in_place(plan.received_db, dir, files, logger));
   tidy(dir, from.index, files, logger);
   TRUSS_TRY(found_again(config, inquiry, opened));
   if (force) {
@@ -398,7 +398,7 @@ Result<Opened> reopen(Verdict verdict, bool force, const Config& config, Cluster
     opened.loss.reset();
     TRUSS_TRY(clear_lost_data(files, config));
   }
-  record_wal_origin(opened, verdict.db.foreign, env);
+  record_wal_origin(opened, plan.db.foreign, env);
   return opened;
 }
 
@@ -433,16 +433,16 @@ Result<Opened> open_data_dir(const Config& config, ClusterInquiry& inquiry, cons
   }
   const Services services = env.for_recovery();
   // A bump replaces the database and the WAL, so the directory is opened once only for that.
-  const auto bump = [&](Verdict verdict) -> Result<> {
-    TRUSS_ASSIGN(Opened opened, reopen(std::move(verdict), true, config, inquiry, env, allocator));
+  const auto bump = [&](OpenPlan plan) -> Result<> {
+    TRUSS_ASSIGN(Opened opened, reopen(std::move(plan), true, config, inquiry, env, allocator));
     return bump_forced_cluster(config, env, std::move(opened));
   };
   if (bumps) TRUSS_TRY(recover_and_start(config, services, allocator, desk, {bump}));
 
   std::optional<Opened> result;
-  const auto open = [&](Verdict verdict) -> Result<> {
+  const auto open = [&](OpenPlan plan) -> Result<> {
     const bool force = config.force_new_cluster && !bumps;
-    TRUSS_ASSIGN(result, reopen(std::move(verdict), force, config, inquiry, env, allocator));
+    TRUSS_ASSIGN(result, reopen(std::move(plan), force, config, inquiry, env, allocator));
     return {};
   };
   const auto load_result = [&] {

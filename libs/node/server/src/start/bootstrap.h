@@ -31,7 +31,7 @@ struct Opened {
   std::vector<raft::Entry> stranded{};       ///< intact entries after the lost ones
   std::optional<StartingRoot> db_root{};     ///< the newest of the db, if it was proved sound
   std::vector<Member> fetched{};  ///< of the cluster that is joined; none of them in the log yet
-  std::optional<wal::ResumePoint> wal_skipped_to{};  ///< see Verdict
+  std::optional<wal::ResumePoint> wal_skipped_to{};  ///< see OpenPlan
 };
 
 /// Opens an existing data directory, or makes one for a new member. A new cluster is founded in it

@@ -9,8 +9,8 @@
 #include "truss/schema/meta.h"
 #include "truss/tool/unlocked_files.h"
 #include "truss/wal/frame.h"
-#include "truss/waltool/belonging.h"
 #include "truss/waltool/evidence.h"
+#include "truss/waltool/history_match.h"
 
 namespace truss::waltool::history {
 namespace {

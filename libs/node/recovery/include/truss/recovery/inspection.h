@@ -25,10 +25,10 @@ struct RecoveryProgress {
 /// What a data directory holds, and the plans for its repair.
 struct Inspection {
   /// Returns the values by which the table decides. Does no I/O.
-  Facts facts(const Settings& config) const;
+  TableInputs table_inputs(const Settings& config) const;
 
-  Result<Verdict> opening;  ///< how to open the files as they are, or why that is impossible
-  Facts::Marker marker = Facts::Marker::kNone;
+  Result<OpenPlan> opening;  ///< how to open the files as they are, or why that is impossible
+  TableInputs::Marker marker = TableInputs::Marker::kNone;
 
   // The remaining facts are gathered only if the directory cannot be opened or its WAL is in doubt.
   bool in_use = false;

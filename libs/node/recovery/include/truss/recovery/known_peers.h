@@ -2,8 +2,8 @@
 
 #include <vector>
 
+#include "truss/recovery/replayable_wal.h"
 #include "truss/recovery/settings.h"
-#include "truss/recovery/wal_survey.h"
 
 namespace truss::recovery {
 
@@ -11,7 +11,7 @@ namespace truss::recovery {
 /// come from the newest readable snapshot and the WAL. If those are incomplete, the database and
 /// `--initial-cluster` add to them; a member known only from that flag has the ID 0.
 std::vector<Member> known_peers(const DataDir& dir, const Settings& config, FileSystem& files,
-                                const WalSurvey& wal);
+                                const ReplayableWal& wal);
 std::vector<Member> known_peers(const DataDir& dir, const Settings& config, FileSystem& files);
 
 /// Whether `--initial-cluster` lists these peer URLs, so that they are known without any file.

@@ -21,7 +21,7 @@ struct StartingRoot : bolt::SoundRoot {
 };
 
 /// A data directory found fit to start on, and not changed yet.
-struct Verdict : DirectoryLevel {
+struct OpenPlan : DirectoryLevel {
   /// The mark after which the WAL is replayed.
   raft::SnapshotMark start() const {
     if (!snapshot) return {};
@@ -58,8 +58,8 @@ enum class WalExtent : std::uint8_t { kNeeded, kAll };
 /// older one if the newest is damaged and the log goes back so far. And the snapshot to start from:
 /// the newest readable one that the log knows and the db, or one received with it, covers. Errors:
 /// one line with file, place and what to do.
-Result<Verdict> examine(const DataDir& dir, const Settings& config, FileSystem& files,
-                        Executor& helper, WalExtent extent);
+Result<OpenPlan> examine(const DataDir& dir, const Settings& config, FileSystem& files,
+                         Executor& helper, WalExtent extent);
 
 /// Whether the member keeps a checkpoint. The initial corruption check reads all values anyway.
 inline bool uses_checkpoint(const Settings& config) { return !config.initial_corrupt_check; }

@@ -7,7 +7,7 @@
 
 #include "truss/recovery/database_view.h"
 #include "truss/recovery/extension_desk.h"
-#include "truss/recovery/wal_survey.h"
+#include "truss/recovery/replayable_wal.h"
 
 namespace truss::recovery {
 
@@ -26,7 +26,7 @@ RecordSource local_source(ExtensionDesk& desk, std::string name,
 
 /// Lets `source` also supply the buckets that no entry changes between its state and the target.
 /// `wal` is called only if such a bucket is requested.
-RecordSource bridged_by_wal(RecordSource source, std::function<const WalSurvey&()> wal);
+RecordSource bridged_by_wal(RecordSource source, std::function<const ReplayableWal&()> wal);
 
 /// The peers that a member asks for records.
 struct RepairPeers {

@@ -15,13 +15,13 @@
 namespace truss::recovery {
 
 class ExtensionDesk;
-struct Verdict;
+struct OpenPlan;
 
 /// How the caller starts on a directory that seems usable. Only loading the database verifies all
 /// of it, so a failure is one more input for the table, and both steps can run again after a
 /// repair. A step that fails must leave the files closed.
 struct StartSteps {
-  std::function<Result<>(Verdict)> open;
+  std::function<Result<>(OpenPlan)> open;
   std::function<Result<>()> load{};  ///< optional; kCorruption means that records are undecodable
 };
 

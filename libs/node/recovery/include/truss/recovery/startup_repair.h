@@ -5,14 +5,14 @@
 #include "truss/recovery/corrupt_pages.h"
 #include "truss/recovery/database_protocol.h"
 #include "truss/recovery/extension_desk.h"
-#include "truss/recovery/wal_survey.h"
+#include "truss/recovery/replayable_wal.h"
 
 namespace truss::recovery {
 
 /// A database that is corrupt, unreadable, missing or too old for the WAL, and the means of repair.
 struct DatabaseFault {
   DatabaseDamage damage;
-  WalSurvey wal;  ///< it has an identity
+  ReplayableWal wal;  ///< it has an identity
   std::vector<Member> peers;
   bool trusts_own_file = true;    ///< false if records with valid checksums cannot be decoded
   bool needs_peer_state = false;  ///< the member's own state cannot repair its corrupt WAL

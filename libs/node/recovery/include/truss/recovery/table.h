@@ -9,7 +9,7 @@
 namespace truss::recovery {
 
 /// Everything on which the choice depends.
-struct Facts {
+struct TableInputs {
   /// How the files can be opened as they are.
   enum class Opening : std::uint8_t {
     kFails,
@@ -85,19 +85,19 @@ struct Row {
   const char* condition;
   const char* response;
   Action action;
-  bool (*applies)(const Facts& facts);
+  bool (*applies)(const TableInputs& inputs);
 };
 
 std::span<const Row> recovery_table();
 inline const char* name_of(Case id) { return recovery_table()[static_cast<std::size_t>(id)].name; }
 
 /// Returns the first row that applies.
-const Row& decide_recovery(const Facts& facts);
+const Row& decide_recovery(const TableInputs& inputs);
 
 /// Whether the member can use the files without a repair.
-bool is_usable(const Facts& facts);
+bool is_usable(const TableInputs& inputs);
 /// Whether a new WAL is needed, allowed and possible.
-bool can_rewrite(const Facts& facts);
+bool can_rewrite(const TableInputs& inputs);
 
 /// Returns the table as docs/reference/recovery-table.md shows it.
 std::string recovery_table_markdown();

@@ -1,4 +1,4 @@
-#include "truss/recovery/wal_survey.h"
+#include "truss/recovery/replayable_wal.h"
 
 #include <algorithm>
 
@@ -17,24 +17,25 @@ Subject subject_of(schema::BucketId bucket) {
 }
 
 /// Finds the last entries that follow each other without a gap.
-void find_last_entries(const wal::EntryRuns& entries, WalSurvey& survey) {
+void find_last_entries(const wal::EntryRuns& entries, ReplayableWal& replayable) {
   for (const wal::EntryRuns::Run& run : entries.runs()) {
     if (run.kind != wal::EntryKind::kGood) continue;
-    if (survey.terms.empty() || run.range.first != survey.last + 1) {
-      survey.terms.clear();
-      survey.first = run.range.first;
+    if (replayable.terms.empty() || run.range.first != replayable.last + 1) {
+      replayable.terms.clear();
+      replayable.first = run.range.first;
     }
-    survey.last = run.range.last;
-    survey.terms[run.range.first] = run.term;
+    replayable.last = run.range.last;
+    replayable.terms[run.range.first] = run.term;
   }
 }
 
-bool lacks_synced(const WalSurvey& survey, const wal::SyncRecord& synced) {
-  raft::SnapshotMark last{survey.last, survey.term_of(survey.last).value_or(raft::Term())};
-  for (const raft::SnapshotMark& mark : survey.snapshots) {
+bool lacks_synced(const ReplayableWal& replayable, const wal::SyncRecord& synced) {
+  raft::SnapshotMark last{replayable.last,
+                          replayable.term_of(replayable.last).value_or(raft::Term())};
+  for (const raft::SnapshotMark& mark : replayable.snapshots) {
     if (wal::is_behind(last, mark)) last = mark;
   }
-  const raft::HardState& state = survey.hard_state;
+  const raft::HardState& state = replayable.hard_state;
   const bool lost_vote = synced.state.vote != raft::kNoNode && synced.state.vote != state.vote;
   return wal::is_behind(last, synced.log.last()) || synced.state.term > state.term ||
          (synced.state.term == state.term && lost_vote);
@@ -50,12 +51,12 @@ bool reads_to_its_end(const WalSummary& summary) {
 
 }  // namespace
 
-std::optional<raft::Term> WalSurvey::term_of(raft::Index index) const {
+std::optional<raft::Term> ReplayableWal::term_of(raft::Index index) const {
   if (terms.empty() || index < first || index > last) return std::nullopt;
   return std::prev(terms.upper_bound(index))->second;
 }
 
-bool WalSurvey::is_complete() const {
+bool ReplayableWal::is_complete() const {
   if (!intact || !has_first_segment || first > raft::Index(1)) return false;
   return std::ranges::all_of(snapshots, [this](const raft::SnapshotMark& mark) {
     const bool restored = cluster::has_only_changes_through(conf_changes, mark.index);
@@ -63,8 +64,8 @@ bool WalSurvey::is_complete() const {
   });
 }
 
-bool WalSurvey::leaves_unchanged(schema::BucketId bucket, raft::Index older,
-                                 raft::SnapshotMark newer) const {
+bool ReplayableWal::leaves_unchanged(schema::BucketId bucket, raft::Index older,
+                                     raft::SnapshotMark newer) const {
   const auto term = term_of(newer.index);
   if (bucket == schema::BucketId::kMeta || !term || first > older + 1) return false;
   if (newer.term == raft::Term() ? newer.index > hard_state.commit : newer.term != *term)
@@ -78,32 +79,35 @@ bool WalSurvey::leaves_unchanged(schema::BucketId bucket, raft::Index older,
                       [bucket](const auto& entry) { return entry.second == subject_of(bucket); });
 }
 
-WalSurvey survey_wal(FileSystem& files, const std::string& wal_dir) {
+ReplayableWal replayable_wal(FileSystem& files, const std::string& wal_dir) {
   const auto synced = wal::read_sync_record(files, wal_dir);
-  return survey_wal(files, wal_dir, summarize_wal(files, wal_dir).value_or(WalSummary()), synced);
+  return replayable_wal(files, wal_dir, summarize_wal(files, wal_dir).value_or(WalSummary()),
+                        synced);
 }
 
-WalSurvey survey_wal(FileSystem& files, const std::string& wal_dir, const WalSummary& summary,
-                     const std::optional<wal::SyncRecord>& synced) {
+ReplayableWal replayable_wal(FileSystem& files, const std::string& wal_dir,
+                             const WalSummary& summary,
+                             const std::optional<wal::SyncRecord>& synced) {
   const wal::LogOutline& log = summary.readable;
-  WalSurvey survey;
-  survey.identity = log.identity;
-  survey.hard_state = log.last_state;
-  survey.conf_changes = log.conf_changes;
-  survey.subjects = summary.subjects;
-  std::ranges::copy_if(log.marks, std::back_inserter(survey.snapshots),
+  ReplayableWal replayable;
+  replayable.identity = log.identity;
+  replayable.hard_state = log.last_state;
+  replayable.conf_changes = log.conf_changes;
+  replayable.subjects = summary.subjects;
+  std::ranges::copy_if(log.marks, std::back_inserter(replayable.snapshots),
                        [](raft::SnapshotMark mark) { return mark.index > raft::Index(); });
-  find_last_entries(log.entries, survey);
+  find_last_entries(log.entries, replayable);
   if (const auto names = wal::inspect::segments_of(files, wal_dir)) {
-    survey.has_first_segment = names->front().sequence == 0;
-    survey.oldest_start = names->front().first_index;
+    replayable.has_first_segment = names->front().sequence == 0;
+    replayable.oldest_start = names->front().first_index;
   }
-  survey.intact = survey.identity && reads_to_its_end(summary) &&
-                  !(synced && synced->identity == survey.identity && lacks_synced(survey, *synced));
+  replayable.intact =
+      replayable.identity && reads_to_its_end(summary) &&
+      !(synced && synced->identity == replayable.identity && lacks_synced(replayable, *synced));
   // The start of the oldest segment is corrupt. A repair of the database needs the IDs.
-  if (!survey.identity && synced && wal::has_wal(files, wal_dir))
-    survey.identity = synced->identity;
-  return survey;
+  if (!replayable.identity && synced && wal::has_wal(files, wal_dir))
+    replayable.identity = synced->identity;
+  return replayable;
 }
 
 }  // namespace truss::recovery

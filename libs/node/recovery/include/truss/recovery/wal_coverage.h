@@ -4,16 +4,16 @@
 
 #include "truss/apply/db_summary.h"
 #include "truss/recovery/database_protocol.h"
+#include "truss/recovery/replayable_wal.h"
 #include "truss/recovery/settings.h"
-#include "truss/recovery/wal_survey.h"
 
 namespace truss::recovery {
 
 /// Decides which states of the database a member can start from, given its WAL and `.snap` files.
-class LogFit {
+class WalCoverage {
  public:
   /// `wal` is borrowed.
-  LogFit(const WalSurvey& wal, const DataDir& dir, FileSystem& files);
+  WalCoverage(const ReplayableWal& wal, const DataDir& dir, FileSystem& files);
 
   /// Whether the WAL holds all entries after a snapshot that a database at `index` covers.
   bool replays_from(std::uint64_t index) const;
@@ -28,7 +28,7 @@ class LogFit {
  private:
   bool has_entries_after(raft::Index index) const;
 
-  const WalSurvey& wal_;
+  const ReplayableWal& wal_;
   std::vector<raft::Index> starts_;  ///< the snapshots whose `.snap` files are intact
   raft::Index superseded_;           ///< the newest snapshot that has no entry in the WAL
 };
@@ -36,7 +36,7 @@ class LogFit {
 /// Checks that `db`, a state of the file `dir.db`, can have resulted from the WAL.
 /// Errors: kFailedPrecondition if the database comes from another cluster or from a
 /// restore that the WAL does not record.
-Result<> check_database_belongs(const DbSummary& db, const WalSurvey& wal, const DataDir& dir,
+Result<> check_database_belongs(const DbSummary& db, const ReplayableWal& wal, const DataDir& dir,
                                 FileSystem& files);
 
 /// Writes a `.snap` file for the database at `db_path`, and records the snapshot in the WAL. The
@@ -44,7 +44,8 @@ Result<> check_database_belongs(const DbSummary& db, const WalSurvey& wal, const
 /// which needs the `.snap` file only if the database does not store its term, as at level 3.4.
 /// Errors: kFailedPrecondition if the database does not know this member; I/O.
 /// Durability: everything is on disk when the function returns.
-Result<> record_snapshot(raft::SnapshotMark mark, const std::string& db_path, const WalSurvey& wal,
-                         const Settings& config, const Services& environment);
+Result<> record_snapshot(raft::SnapshotMark mark, const std::string& db_path,
+                         const ReplayableWal& wal, const Settings& config,
+                         const Services& environment);
 
 }  // namespace truss::recovery

@@ -1,4 +1,4 @@
-#include "truss/recovery/log_fit.h"
+#include "truss/recovery/wal_coverage.h"
 
 #include <algorithm>
 #include <set>
@@ -33,7 +33,7 @@ Result<raft::Snapshot> snapshot_of(raft::SnapshotMark mark, const DbSummary& db,
   return make_snapshot(mark, document);
 }
 
-raft::SnapshotMark newest_committed_snapshot(const WalSurvey& wal) {
+raft::SnapshotMark newest_committed_snapshot(const ReplayableWal& wal) {
   raft::SnapshotMark newest;
   for (const raft::SnapshotMark& mark : wal.snapshots) {
     if (mark.index <= wal.hard_state.commit && mark.index > newest.index) newest = mark;
@@ -42,7 +42,7 @@ raft::SnapshotMark newest_committed_snapshot(const WalSurvey& wal) {
 }
 
 /// Returns the IDs of all members that the WAL and its `.snap` files mention.
-std::set<raft::NodeId> ids_in_wal(const WalSurvey& wal, const DataDir& dir, FileSystem& files) {
+std::set<raft::NodeId> ids_in_wal(const ReplayableWal& wal, const DataDir& dir, FileSystem& files) {
   std::set<raft::NodeId> ids{wal.identity->node_id};
   for (const ConfChangeAt& at : wal.conf_changes) ids.insert(at.change.node_id);
   for (const raft::SnapshotMark& mark : wal.snapshots) {
@@ -55,7 +55,7 @@ std::set<raft::NodeId> ids_in_wal(const WalSurvey& wal, const DataDir& dir, File
   return ids;
 }
 
-bool lists_only_strangers(const DbSummary& db, const WalSurvey& wal, const DataDir& dir,
+bool lists_only_strangers(const DbSummary& db, const ReplayableWal& wal, const DataDir& dir,
                           FileSystem& files) {
   // A restore by etcd 3.4 leaves the members of the old cluster in the database.
   const auto just_restored = [&](const raft::SnapshotMark& mark) {
@@ -70,7 +70,7 @@ bool lists_only_strangers(const DbSummary& db, const WalSurvey& wal, const DataD
 }
 
 /// Whether the database has keys, although it has applied nothing but membership changes.
-bool has_unexplained_keys(std::uint64_t index, const WalSurvey& wal, const DataDir& dir,
+bool has_unexplained_keys(std::uint64_t index, const ReplayableWal& wal, const DataDir& dir,
                           FileSystem& files) {
   if (index > 0 && !cluster::has_only_changes_through(wal.conf_changes, raft::Index(index)))
     return false;
@@ -82,7 +82,7 @@ bool has_unexplained_keys(std::uint64_t index, const WalSurvey& wal, const DataD
 
 /// Whether the database is as a restore leaves it, and the WAL goes on without that restore's
 /// snapshot record. This also holds for a WAL that is corrupt or has lost its first entries.
-bool is_restored_without_wal(const DbSummary& db, const WalSurvey& wal, const DataDir& dir,
+bool is_restored_without_wal(const DbSummary& db, const ReplayableWal& wal, const DataDir& dir,
                              FileSystem& files) {
   const raft::Index index(db.meta.consistent_index);
   if (index == raft::Index() || index.value() != db.membership.members.size() || db.meta.term > 1 ||
@@ -101,7 +101,7 @@ bool is_restored_without_wal(const DbSummary& db, const WalSurvey& wal, const Da
 
 /// Whether the WAL that a restore wrote for this database lies unused in the data directory, while
 /// `wal` has later writes. That also recognizes the WAL of an earlier restore.
-bool ignores_restored_wal(const DbSummary& db, const WalSurvey& wal, const DataDir& dir,
+bool ignores_restored_wal(const DbSummary& db, const ReplayableWal& wal, const DataDir& dir,
                           FileSystem& files) {
   const raft::Index index(db.meta.consistent_index);
   if (!dir.has_separate_wal() || exists(files, dir.wal_location()) ||
@@ -112,14 +112,15 @@ bool ignores_restored_wal(const DbSummary& db, const WalSurvey& wal, const DataD
   const bool has_writes =
       wal.first != raft::Index(1) || wal.last.value() >= wal.subjects.size() + wal.terms.size();
   if (!has_writes) return false;
-  const WalSurvey restored = survey_wal(files, dir.default_wal());
+  const ReplayableWal restored = replayable_wal(files, dir.default_wal());
   return restored.last == index &&
          restored.snapshots == std::vector{raft::SnapshotMark{index, raft::Term(1)}};
 }
 
 }  // namespace
 
-LogFit::LogFit(const WalSurvey& wal, const DataDir& dir, FileSystem& files) : wal_(wal) {
+WalCoverage::WalCoverage(const ReplayableWal& wal, const DataDir& dir, FileSystem& files)
+    : wal_(wal) {
   if (wal.is_complete()) starts_.emplace_back();
   // From 3.6 on, the database has the membership, so a snapshot record needs no `.snap` file.
   const auto db = read_db_summary(files, dir.db);
@@ -131,32 +132,32 @@ LogFit::LogFit(const WalSurvey& wal, const DataDir& dir, FileSystem& files) : wa
   }
 }
 
-bool LogFit::has_entries_after(raft::Index index) const {
+bool WalCoverage::has_entries_after(raft::Index index) const {
   return index >= std::max(superseded_, wal_.oldest_start) &&
          (wal_.first <= index + 1 || wal_.last <= index);
 }
 
-bool LogFit::replays_from(std::uint64_t index) const {
+bool WalCoverage::replays_from(std::uint64_t index) const {
   return std::ranges::any_of(starts_, [&](raft::Index start) {
     return start.value() <= index && has_entries_after(start);
   });
 }
 
-bool LogFit::contradicts(const DatabaseState& state) const {
+bool WalCoverage::contradicts(const DatabaseState& state) const {
   const raft::Index index(state.index);
   const auto term = wal_.term_of(index);
   return term && state.term != 0 && term->value() != state.term && index > superseded_ &&
          index <= wal_.hard_state.commit;
 }
 
-bool LogFit::fits(const DatabaseState& state) const {
+bool WalCoverage::fits(const DatabaseState& state) const {
   const raft::Index index(state.index);
   const bool committed =
       index <= wal_.hard_state.commit && index <= std::max(wal_.last, superseded_);
   return replays_from(state.index) && (committed || wal_.term_of(index) == raft::Term(state.term));
 }
 
-std::optional<raft::SnapshotMark> LogFit::snapshot_for(const DatabaseState& state) const {
+std::optional<raft::SnapshotMark> WalCoverage::snapshot_for(const DatabaseState& state) const {
   const raft::Index index(state.index);
   const auto own = wal_.term_of(index);
   raft::Term term(state.term);
@@ -167,7 +168,7 @@ std::optional<raft::SnapshotMark> LogFit::snapshot_for(const DatabaseState& stat
   return raft::SnapshotMark{index, term};
 }
 
-Result<> check_database_belongs(const DbSummary& db, const WalSurvey& wal, const DataDir& dir,
+Result<> check_database_belongs(const DbSummary& db, const ReplayableWal& wal, const DataDir& dir,
                                 FileSystem& files) {
   const bool foreign = wal.intact && lists_only_strangers(db, wal, dir, files);
   if (!foreign && !has_unexplained_keys(db.meta.consistent_index, wal, dir, files) &&
@@ -195,8 +196,9 @@ Result<> check_database_belongs(const DbSummary& db, const WalSurvey& wal, const
           "docs/guides/disaster-recovery.md");
 }
 
-Result<> record_snapshot(raft::SnapshotMark mark, const std::string& db_path, const WalSurvey& wal,
-                         const Settings& config, const Services& environment) {
+Result<> record_snapshot(raft::SnapshotMark mark, const std::string& db_path,
+                         const ReplayableWal& wal, const Settings& config,
+                         const Services& environment) {
   const DataDir dir = config.dir();
   TRUSS_ASSIGN(const DbSummary db, read_db_summary(environment.files, db_path));
   if (!wal.intact && db.meta.term != 0) return {};

@@ -15,7 +15,7 @@
 namespace truss::recovery {
 
 /// The part of a WalSummary that a member can replay, from its oldest segment to the first fault.
-struct WalSurvey {
+struct ReplayableWal {
   std::optional<wal::Identity> identity;
   bool intact = false;  ///< nothing that is known to have been synced is missing
   bool has_first_segment = false;
@@ -39,10 +39,11 @@ struct WalSurvey {
   bool leaves_unchanged(schema::BucketId bucket, raft::Index older, raft::SnapshotMark newer) const;
 };
 
-/// Changes nothing. An unreadable WAL yields an empty survey.
-WalSurvey survey_wal(FileSystem& files, const std::string& wal_dir);
+/// Changes nothing. An unreadable WAL yields an empty result.
+ReplayableWal replayable_wal(FileSystem& files, const std::string& wal_dir);
 /// The same from the WAL's summary, with `synced` in place of the directory's sync record.
-WalSurvey survey_wal(FileSystem& files, const std::string& wal_dir, const WalSummary& summary,
-                     const std::optional<wal::SyncRecord>& synced);
+ReplayableWal replayable_wal(FileSystem& files, const std::string& wal_dir,
+                             const WalSummary& summary,
+                             const std::optional<wal::SyncRecord>& synced);
 
 }  // namespace truss::recovery

@@ -1,4 +1,4 @@
-#include "truss/waltool/belonging.h"
+#include "truss/waltool/history_match.h"
 
 #include <algorithm>
 #include <optional>
