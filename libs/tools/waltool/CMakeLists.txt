@@ -27,7 +27,6 @@ truss_library(waltool
     src/survey.cc
     src/undo_file.cc
     src/newer_entries.cc
-    src/bumped_db.cc
     src/output_path.cc
     src/replay_base.cc
     src/wal_replay.cc
@@ -35,7 +34,6 @@ truss_library(waltool
     src/history/history.cc
     src/history/matching.cc
     src/history/read_history.cc
-    src/affected_keys.cc
     src/value_check.cc
     src/advice.cc
     src/known_members.cc

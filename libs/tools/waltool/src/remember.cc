@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <optional>
 
-#include "bumped_db.h"
 #include "db_members.h"
 #include "number.h"
 #include "truss/bolt/bolt.h"
@@ -21,6 +20,24 @@
 
 namespace truss::waltool {
 namespace {
+
+/// Copies the member's database to `path`, applies the WAL entries up to `plan.last` to the copy,
+/// and raises its revision by `plan.bump_revision`. Returns the new revision.
+/// *Errors:* kCorruption if the WAL no longer matches `evidence`; those of apply::apply_offline()
+/// and apply::bump_database(). *Durability:* the copy's contents are on disk, but not its name.
+Result<std::int64_t> write_bumped_db(FileSystem& fs, Process& process, const DataDir& dir,
+                                     const Evidence& evidence, const RememberPlan& plan,
+                                     const std::string& path) {
+  const IndexRange unapplied{raft::Index(evidence.db->meta.consistent_index + 1), plan.last};
+  if (const Result<> copied = copy_and_sync(fs, dir.db, path); !copied)
+    return fail("--bump-revision needs a copy of the database", copied.error());
+  ThreadRuntime runtime;
+  NullLogger logger;
+  const apply::OfflineDatabase db{runtime, fs, process, logger, path};
+  if (unapplied.first <= unapplied.last)
+    TRUSS_TRY(apply::apply_offline(db, entry_source(fs, dir, evidence, unapplied)));
+  return apply::bump_database(db, plan.bump_revision);
+}
 
 std::vector<std::string> undo_command(const DataDir& dir) {
   std::vector<std::string> out = {"walctl", "reset-members", "--undo", dir.remember_undo(),
