@@ -21,6 +21,7 @@ truss_library(waltool
     src/refill.cc
     src/remember.cc
     src/repair.cc
+    src/repair_plan.cc
     src/revisions.cc
     src/snap_facts.cc
     src/start.cc

@@ -4,6 +4,7 @@
 #include <array>
 
 #include "number.h"
+#include "repair_plan.h"
 #include "truss/waltool/start.h"
 
 namespace truss::waltool {
@@ -11,7 +12,6 @@ namespace {
 
 using raft::Index;
 using raft::SnapshotMark;
-using raft::Term;
 
 std::string text(const IndexRange& range) {
   return range.first == range.last ? "entry " + number(range.first)
@@ -29,25 +29,20 @@ bool may_hide_addition(const Fault& fault, const cluster::Member& member) {
 }
 
 /// Decides the verdict in three steps. The constructor finds what is committed, covered and lost.
-/// plan_repair() finds out whether walctl can repair that. Only then does run() choose the verdict,
-/// together with the member's forecast.
+/// plan_own_repair() finds out whether walctl can repair that. Only then does run() choose the
+/// verdict, together with the member's forecast.
 class Judge {
  public:
-  explicit Judge(const Evidence& evidence) : e_(evidence) {
-    if (has_state()) applied_ = Index(e_.db->meta.consistent_index);
-    const Start start = start_of(e_, bootstrap_of(e_));
-    if (start.received_db) received_ = start.snapshot;
-    applied_ = std::max(applied_, received_.index);
+  explicit Judge(const Evidence& evidence) : e_(evidence), from_(evidence) {
     out_.refusal = refusal_of(e_);
     out_.mismatches = mismatches_of(e_);
-    choose_snapshot();
     find_committed();
     out_.needed = std::max(out_.committed, e_.synced_through);
     find_former_members();
     sort_missing();
     find_uncertainty();
-    if (const auto term = term_of(applied_); has_state() && term)
-      out_.applied = SnapshotMark{applied_, *term};
+    if (const auto term = term_of_applied(e_, from_); from_.has_state && term)
+      out_.applied = SnapshotMark{from_.applied, *term};
   }
 
   /// Whether nothing is corrupt or missing, and etcd starts on the files.
@@ -59,7 +54,7 @@ class Judge {
   Judgement run() {
     if (is_intact()) return judge_intact();
     explain();
-    plan_repair();
+    plan_own_repair();
     if (out_.repair.kind == RepairKind::kRefused && member_repairs_everything())
       return judge_repair_by_member();
     if (out_.repair.kind != RepairKind::kRefused) plan_for_etcd();
@@ -122,24 +117,6 @@ class Judge {
     return conclude(repairable_verdict());
   }
 
-  /// The db tells what was applied, and a start can use it.
-  bool has_state() const { return e_.db && !e_.db_lost(); }
-
-  /// The newest snapshot that a start could build on.
-  void choose_snapshot() {
-    for (const SnapFacts& snap : e_.snaps) {
-      if (!snap.readable || snap.bare || snap.mark.index > applied_) continue;
-      snap_ = &snap;
-      base_ = snap.mark.index;
-      break;
-    }
-    if (bootstrap_of(e_) != Bootstrap::kRecords) return;
-    for (const SnapshotMark& mark : e_.marks)
-      if (mark.index <= applied_) base_ = std::max(base_, mark.index);
-    if (snap_ && snap_->mark.index < base_) snap_ = nullptr;
-  }
-
-  Index snapshot_index() const { return base_; }
   /// Last entry that the log need not have, its first segment beginning behind it.
   Index purged() const { return std::max(e_.segments.front().name.first_index, Index(1)) - 1; }
 
@@ -157,9 +134,9 @@ class Judge {
         e_.faults.empty() || (e_.synced && e_.synced->log.last_index <= e_.entries.last());
     const bool ignored =
         e_.member && e_.member->outcome <= Outcome::kRepairs &&
-        snap.mark.index > std::max({e_.entries.last(), e_.state.commit, applied_}) &&
+        snap.mark.index > std::max({e_.entries.last(), e_.state.commit, from_.applied}) &&
         std::ranges::count(e_.marks, snap.mark) == 0;
-    if (!ignored || !end_known || !has_state() || !out_.mismatches.empty()) return {};
+    if (!ignored || !end_known || !from_.has_state || !out_.mismatches.empty()) return {};
     return "it is newer than the WAL and the database, as after a rollback to a backup, so the "
            "member ignores it";
   }
@@ -174,9 +151,10 @@ class Judge {
 
   /// Members by the snapshot and the readable changes behind it, as of the db.
   MemberIds expected_members() const {
-    MemberIds out = snap_ ? snap_->members : MemberIds();
+    MemberIds out = from_.snap ? from_.snap->members : MemberIds();
     for (const auto& [index, change] : e_.conf_changes) {
-      if (index > snapshot_index() && index <= applied_) cluster::replay_change(change, out);
+      if (index > from_.snapshot_index && index <= from_.applied)
+        cluster::replay_change(change, out);
     }
     return out;
   }
@@ -184,7 +162,7 @@ class Judge {
   /// Returns the members that only the database lists. A restore by etcd 3.4 leaves those of the
   /// old cluster there, and a repair that adopted them would lose the quorum.
   MemberIds unconfirmed_members() const {
-    if (!has_state() || !snap_ || !e_.db->foreign || e_.db->meta.conf_state) return {};
+    if (!from_.has_state || !from_.snap || !e_.db->foreign || e_.db->meta.conf_state) return {};
     MemberIds listed = member_ids(e_.db->membership.members);
     for (const auto& [id, learner] : expected_members()) listed.erase(id);
     return listed;
@@ -192,8 +170,8 @@ class Judge {
 
   /// An unconfirmed member is a former one if no unreadable entry can have added it.
   void find_former_members() {
-    if (snapshot_index() < std::max(purged(), superseded_through(e_)) ||
-        e_.entries.last() < applied_)
+    if (from_.snapshot_index < std::max(purged(), superseded_through(e_)) ||
+        e_.entries.last() < from_.applied)
       return;
     for (const auto& listed : unconfirmed_members()) {
       const auto hides = [&](const Fault& f) {
@@ -206,7 +184,7 @@ class Judge {
   /// The db has the members as of what it has applied: from 3.5 on always; before, it may lack some
   /// after a restore.
   bool knows_members() const {
-    if (!has_state() || e_.db->membership.members.empty()) return false;
+    if (!from_.has_state || e_.db->membership.members.empty()) return false;
     if (e_.db->meta.conf_state) return true;
     if (!out_.former_members.empty()) return false;
     if (founded_through(e_) > Index(0) && !unconfirmed_members().empty()) return false;
@@ -219,13 +197,14 @@ class Judge {
   void sort_missing() {
     Index low = purged();
     // Without the snapshot that the purged entries were in, they are missing too.
-    if (e_.has_snap_dir) low = std::min(low, snapshot_index());
+    if (e_.has_snap_dir) low = std::min(low, from_.snapshot_index);
     if (out_.needed <= low) return;
     // A bare log can't tell what became of the snapshots it names.
-    const Index brought = e_.has_snap_dir ? std::min(snapshot_index(), applied_) : out_.needed;
+    const Index brought =
+        e_.has_snap_dir ? std::min(from_.snapshot_index, from_.applied) : out_.needed;
     const bool members_known = knows_members();
     const Index founded = founded_through(e_);
-    if (e_.has_snap_dir && applied_ == Index(0) && founded > Index(0)) {
+    if (e_.has_snap_dir && from_.applied == Index(0) && founded > Index(0)) {
       out_.lost.push_back({Index(1), founded});
       out_.why.emplace_back(
           "the cluster was restored from a snapshot, and the keys of that snapshot were stored "
@@ -237,14 +216,14 @@ class Judge {
 
   void split(const IndexRange& range, bool members_known) {
     // Up to here the db has the effects of entries, whatever they were.
-    const Index through =
-        std::min(range.last, members_known ? applied_ : std::min(applied_, snapshot_index()));
+    const Index through = std::min(
+        range.last, members_known ? from_.applied : std::min(from_.applied, from_.snapshot_index));
     if (through >= range.first) out_.covered.push_back({range.first, through});
     if (through >= range.last) return;
     const IndexRange lost{std::max(range.first, through + 1), range.last};
     out_.lost.push_back(lost);
-    if (lost.first <= applied_ && has_state() && !members_known) {
-      out_.why.push_back(text({lost.first, std::min(lost.last, applied_)}) +
+    if (lost.first <= from_.applied && from_.has_state && !members_known) {
+      out_.why.push_back(text({lost.first, std::min(lost.last, from_.applied)}) +
                          ": the database contains these changes, but the cluster membership cannot "
                          "be recovered, because the database's member list may be wrong and no "
                          ".snap file covers these entries");
@@ -334,22 +313,22 @@ class Judge {
       out_.why.push_back(text(range) +
                          ": these changes are missing from the WAL but present in the database, "
                          "which has applied entries up to " +
-                         number(applied_));
+                         number(from_.applied));
     for (const IndexRange& range : out_.lost) out_.why.push_back(text(range) + ": lost");
   }
 
-  void plan_repair() {
+  void plan_own_repair() {
     RepairPlan& plan = out_.repair;
     plan.kind = RepairKind::kRefused;
     if (uncertain_ || !out_.lost.empty()) return;
-    if (received_.index > Index(0) && !e_.has_db) {
-      plan.kind = RepairKind::kAdopt;
-      plan.base = received_;
-      plan.last = e_.entries.last();
-      return;
-    }
-    const bool only_the_end = out_.covered.empty() && out_.refusal.empty();
-    if (!only_the_end || !plan_trim()) plan_rebuild();
+    plan = plan_repair(e_, from_, out_);
+    if (plan.kind == RepairKind::kRefused && e_.identity)
+      out_.why.push_back("cannot repair: a new WAL would have to start after entry " +
+                         number(from_.applied) + ", but the term of that entry is unknown");
+    if (plan.kind != RepairKind::kRebuild) return;
+    for (const SnapFacts& snap : e_.snaps)
+      if (!objection_to(snap).empty()) plan.aside.push_back(snap.name);
+    if (e_.has_db && !from_.has_state) plan.aside.emplace_back("db");
   }
 
   /// Adds what later releases of etcd need besides the repair.
@@ -362,90 +341,6 @@ class Judge {
     if (plan.members.empty()) return;
     out_.why.push_back("the database " + drift_text(e_, plan.members));
     if (plan.kind == RepairKind::kNone) plan.kind = RepairKind::kMembers;
-  }
-
-  bool plan_trim() {
-    // Only a new WAL can keep the term and the vote of the sync record.
-    if (e_.faults.size() != 1 || e_.ends_before_sync) return false;
-    const Fault& fault = e_.faults.front();
-    if (fault.segment + 1 != e_.segments.size() || fault.resumed) return false;
-    out_.repair.kind = RepairKind::kTrim;
-    out_.repair.trim_offset = fault.begin;
-    out_.repair.last = e_.entries.last();
-    return true;
-  }
-
-  void plan_rebuild() {
-    if (!e_.identity) return;  // a new log would lose another program's metadata
-    RepairPlan& plan = out_.repair;
-    const auto base = rebuild_base();
-    if (!base) {
-      out_.why.push_back("cannot repair: a new WAL would have to start after entry " +
-                         number(applied_) + ", but the term of that entry is unknown");
-      return;
-    }
-    plan.kind = RepairKind::kRebuild;
-    plan.base = *base;
-    plan.new_snapshot = base->index > Index(0) && !has_snap(*base);
-    plan.last = e_.entries.good_through(base->index);
-    for (const SnapFacts& snap : e_.snaps)
-      if (!objection_to(snap).empty()) plan.aside.push_back(snap.name);
-    if (e_.has_db && !has_state()) plan.aside.emplace_back("db");
-    const Index end = e_.entries.last();
-    if (end > plan.last) {
-      for (const auto& run : e_.entries.runs()) {
-        if (run.kind == EntryKind::kGood && run.range.last > plan.last)
-          plan.given_up.push_back({std::max(run.range.first, plan.last + 1), run.range.last});
-      }
-    }
-  }
-
-  bool has_snap(const SnapshotMark& mark) const {
-    return std::ranges::any_of(
-        e_.snaps, [&](const SnapFacts& s) { return s.readable && !s.bare && s.mark == mark; });
-  }
-
-  /// The newest place from which every needed entry is there.
-  std::optional<SnapshotMark> rebuild_base() const {
-    const auto whole_from = [&](Index from) {
-      return from >= out_.needed || e_.entries.not_good({from + 1, out_.needed}).empty();
-    };
-    if (snap_ && whole_from(snapshot_index())) return snap_->mark;
-    // A log from 0 on would no longer tell that the cluster began with a snapshot's keys.
-    if (base_ == Index(0) && !snap_ && (!has_state() || founded_through(e_) == Index(0)) &&
-        whole_from(Index(0)))
-      return SnapshotMark{};
-    if (!e_.has_snap_dir) {
-      for (auto it = e_.marks.rbegin(); it != e_.marks.rend(); ++it)
-        if (whole_from(it->index)) return *it;
-      return std::nullopt;
-    }
-    if (!whole_from(applied_)) return std::nullopt;
-    const auto term = term_of(applied_);
-    return term ? std::optional(SnapshotMark{applied_, *term}) : std::nullopt;
-  }
-
-  std::optional<Term> term_of(Index index) const {
-    const auto* run = e_.entries.find(index);
-    if (run && (run->kind == EntryKind::kGood || run->kind == EntryKind::kUnverified))
-      return run->term;
-    for (const SnapshotMark& mark : e_.marks)
-      if (mark.index == index) return mark.term;
-    if (e_.db && e_.db->meta.term != 0 && applied_ == index) return Term(e_.db->meta.term);
-    // Terms never go back: between two entries of one term lies no other.
-    const EntryRuns::Run* before = nullptr;
-    const EntryRuns::Run* after = nullptr;
-    for (const auto& other : e_.entries.runs()) {
-      if (other.kind != EntryKind::kGood) continue;
-      if (other.range.last < index) before = &other;
-      if (other.range.first > index && !after) after = &other;
-    }
-    if (before && after && before->term == after->term) return before->term;
-    // The lost end of the WAL may have begun a term, and no leader could append to a wrong one.
-    const bool bounded = index <= std::max(e_.state.commit, e_.synced_through);
-    if (!bounded && e_.member_would(Outcome::kNeedsPeers)) return std::nullopt;
-    if (before && !after && before->term == e_.state.term) return before->term;
-    return std::nullopt;
   }
 
   void note_exclusions() {
@@ -481,12 +376,9 @@ class Judge {
   }
 
   const Evidence& e_;
+  const StartingPoint from_;
   Judgement out_;
   bool uncertain_ = false;
-  const SnapFacts* snap_ = nullptr;  ///< the `.snap` file at `base_`, if there is one
-  Index base_{};                     ///< of the snapshot that a start builds on
-  Index applied_{};                  ///< by the db, or the one that a start goes over to
-  SnapshotMark received_{};          ///< of that one
 };
 
 /// The member decides whether the previous database transaction is usable. Returns nullopt unless

@@ -1,0 +1,26 @@
+#pragma once
+
+#include "truss/waltool/judge.h"
+
+/// Plans walctl's own repairs, for judge(). These functions do no I/O.
+namespace truss::waltool {
+
+/// The database state and the newest snapshot on which a start can build.
+struct StartingPoint {
+  explicit StartingPoint(const Evidence& e);
+
+  bool has_state = false;         ///< the database shows what was applied, and a start can use it
+  raft::SnapshotMark received{};  ///< the snapshot whose received database a start switches to
+  raft::Index applied{};          ///< by either database
+  raft::Index snapshot_index{};
+  const SnapFacts* snap = nullptr;  ///< the `.snap` file at `snapshot_index`, if there is one
+};
+
+/// Returns the term of the last applied entry, if the files show it.
+std::optional<raft::Term> term_of_applied(const Evidence& e, const StartingPoint& from);
+
+/// Plans the repair of the WAL if `found` has no lost entries. The plan is kRefused if a new WAL is
+/// needed, but its owner or the term of its first snapshot is unknown.
+RepairPlan plan_repair(const Evidence& e, const StartingPoint& from, const Judgement& found);
+
+}  // namespace truss::waltool
