@@ -87,6 +87,11 @@ void set_first_setting(std::span<char> frame, std::uint32_t value) {
     frame[kValueOffset + i] = static_cast<char>(value >> (24 - 8 * i));
 }
 
+/// Before 1.65, nghttp2 lets streams take turns. Since then, it sends all data of the oldest stream
+/// first, unless the streams are incremental in the sense of RFC 9218. Only a server can mark them
+/// so, and only after it has disabled the priorities of RFC 7540 in its settings.
+bool needs_incremental_streams() { return nghttp2_version(0x014100) != nullptr; }
+
 }  // namespace
 
 struct Http2Session::Native final : LongHeaders::Sink {
@@ -134,6 +139,8 @@ struct Http2Session::Callbacks {
       fresh->stream_id_ = id;
       nghttp2_session_set_stream_user_data(session, id, fresh);
       me.link(*fresh);
+      const nghttp2_extpri incremental{.urgency = NGHTTP2_EXTPRI_DEFAULT_URGENCY, .inc = 1};
+      (void)nghttp2_session_change_extpri_stream_priority(session, id, &incremental, 1);
     }
     const Http2Stream* s = stream(session, id);
     const bool trailers = s != nullptr && s->headers_done_;
@@ -383,6 +390,8 @@ Http2Session::Http2Session(const Http2Options& options, Http2Handler& handler)
   }
   settings[count++] = {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, options.stream_window_bytes};
   settings[count++] = {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, options.max_header_list_bytes};
+  if (options.server && needs_incremental_streams())
+    settings[count++] = {NGHTTP2_SETTINGS_NO_RFC7540_PRIORITIES, 1};
   TRUSS_CHECK(nghttp2_submit_settings(native_->session, 0, settings.data(), count) == 0);
   const auto window = static_cast<std::int32_t>(
       std::min<std::uint32_t>(options.connection_window_bytes, kMaxWindow));
