@@ -58,6 +58,17 @@ TEST_CASE("stream errors reset that stream and no other") {
   }
 }
 
+TEST_CASE("any amount of data may cross the reset of its stream") {
+  EchoSession server;
+  const std::string rejected = frame(kHeaders, kEndHeaders, 1, request_fields() + field("A", "x"));
+  REQUIRE(server.take(kStart + rejected).resets.count(1) == 1);
+  std::string late;
+  for (int i = 0; i < 5'000; ++i) late += frame(kData, 0, 1, "x");
+  const Outcome got = server.take(late + call(3, message("fine")));
+  CHECK_FALSE(got.goaway);
+  CHECK(got.status.count(3) == 1);
+}
+
 TEST_CASE("connection errors say goodbye with their code") {
   struct Row {
     std::string what;

@@ -13,6 +13,10 @@
 #include "io/block_pool.h"
 #include "truss/common/check.h"
 
+/// This function is null before nghttp2 1.67.
+extern "C" [[gnu::weak]] void nghttp2_option_set_glitch_rate_limit(nghttp2_option*, std::uint64_t,
+                                                                   std::uint64_t);
+
 namespace truss::net {
 namespace {
 
@@ -352,6 +356,9 @@ struct Http2Session::Callbacks {
     nghttp2_option_set_no_closed_streams(out, 1);
     nghttp2_option_set_no_http_messaging(out, 1);  // HeaderRules are as lenient as grpc-go
     nghttp2_option_set_stream_reset_rate_limit(out, kResetBurst, kResetRate);
+    // Data that crosses the reset of its stream counts as a glitch, but is routine in gRPC.
+    if (nghttp2_option_set_glitch_rate_limit != nullptr)
+      nghttp2_option_set_glitch_rate_limit(out, kResetBurst, kResetRate);
     nghttp2_option_set_peer_max_concurrent_streams(out, 100);
     return out;
   }
