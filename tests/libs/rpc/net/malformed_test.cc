@@ -43,10 +43,6 @@ TEST_CASE("stream errors reset that stream and no other") {
        NGHTTP2_PROTOCOL_ERROR},
       {"value with a line break", headers(request_fields() + field("x", "a\r\nb")),
        NGHTTP2_PROTOCOL_ERROR},
-      {"window overflow",
-       frame(kHeaders, kEndHeaders, 1, request_fields()) +
-           frame(kWindowUpdate, 0, 1, big_endian(0x7fffffff, 4)),
-       NGHTTP2_FLOW_CONTROL_ERROR},
   };
   for (const Row& row : rows) {
     CAPTURE(row.what);
@@ -56,6 +52,21 @@ TEST_CASE("stream errors reset that stream and no other") {
     CHECK(got.status.at(3) == "0 ");
     CHECK_FALSE(got.goaway);
   }
+}
+
+TEST_CASE("the overflow of a stream's window is a flow control error") {
+  const Outcome got =
+      serve(kStart + frame(kHeaders, kEndHeaders, 1, request_fields()) +
+            frame(kWindowUpdate, 0, 1, big_endian(0x7fffffff, 4)) + call(3, message("fine")));
+  const std::uint32_t code = NGHTTP2_FLOW_CONTROL_ERROR;
+  // Since 1.67, nghttp2 treats it as a connection error, which RFC 9113 section 5.4.1 permits.
+  if (nghttp2_version(0x014300) != nullptr) {
+    CHECK(got.goaway == code);
+    return;
+  }
+  CHECK(got.resets.at(1) == code);
+  CHECK(got.status.at(3) == "0 ");
+  CHECK_FALSE(got.goaway);
 }
 
 TEST_CASE("any amount of data may cross the reset of its stream") {
