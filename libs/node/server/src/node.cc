@@ -6,6 +6,7 @@
 
 #include "consensus/restored_data.h"
 #include "start/initial_check.h"
+#include "truss/apply/quota.h"
 #include "truss/common/await.h"
 #include "truss/common/own_files.h"
 #include "truss/raft/codec.h"
@@ -15,7 +16,6 @@
 namespace truss::server {
 namespace {
 
-constexpr std::uint64_t kInitialMapBytes = std::uint64_t{10} << 30;
 constexpr std::uint64_t kMaxReloadedBytes = 4 << 20;
 constexpr std::uint64_t kPagesMovedByCommit = 64;
 constexpr std::int64_t kExpiriesPerSecond = 20'000;  // well below what LeaseClock revokes
@@ -25,6 +25,15 @@ std::uint64_t small_batch_bytes(const Config& config) {
   constexpr std::int64_t kMost = 512 << 10;
   const std::int64_t quota = config.quota_backend_bytes;
   return static_cast<std::uint64_t>(quota > 0 ? std::min(kMost, quota / 256) : kMost);
+}
+
+/// Returns the quota plus a tenth, as in etcd. The mapping grows if the file does not fit into it.
+std::uint64_t initial_map_bytes(const Config& config) {
+  constexpr std::uint64_t kMinBytes = 32 << 20;  // bolt grows a smaller file in smaller steps
+  if (config.backend_initial_mmap_bytes != 0) return config.backend_initial_mmap_bytes;
+  const auto quota = static_cast<std::uint64_t>(
+      config.quota_backend_bytes > 0 ? config.quota_backend_bytes : apply::Quota::kDefaultBytes);
+  return std::max(kMinBytes, quota + quota / 10);
 }
 
 mvcc::BackendOptions backend_options(const ThisMember& member) {
@@ -46,12 +55,7 @@ mvcc::BackendOptions backend_options(const ThisMember& member) {
                                    const bolt::Corruption&) { (void)files.remove(marker); };
   options.on_corrupt_commit = [&member](std::string_view why) { member.restart_if_alone(why); };
   options.bolt.walk_threads = config.processors;
-  options.bolt.initial_mmap_size = config.backend_initial_mmap_bytes;
-  if (options.bolt.initial_mmap_size == 0) {
-    const auto quota =
-        static_cast<std::uint64_t>(std::max<std::int64_t>(config.quota_backend_bytes, 0));
-    options.bolt.initial_mmap_size = std::max(kInitialMapBytes, quota + quota / 10);
-  }
+  options.bolt.initial_mmap_size = initial_map_bytes(config);
   options.bolt.no_sync = config.unsafe_no_fsync;
   options.bolt.defragment_pages = config.auto_defrag_bytes > 0 ? kPagesMovedByCommit : 0;
   options.bolt.defragment_free_bytes = config.auto_defrag_bytes;

@@ -51,7 +51,7 @@ struct Config : recovery::Settings {
   bool backend_freelist_map = true;       ///< `--backend-bbolt-freelist-type`: map, otherwise array
   std::uint64_t scrub_bytes_per_second = 2 << 20;  ///< 0: no background verification
   std::uint64_t checkpoint_min_bytes = 64 << 20;   ///< a smaller database gets no checkpoint
-  std::uint64_t backend_initial_mmap_bytes = 0;    ///< 0: 10 GiB, or quota and a tenth if larger
+  std::uint64_t backend_initial_mmap_bytes = 0;    ///< 0: the quota plus a tenth
   /// Makes the db smaller by itself when so many bytes, and a fifth of it, are free; 0: never.
   std::uint64_t auto_defrag_bytes = 16 << 20;
 
