@@ -3,7 +3,10 @@
 #include <unistd.h>
 
 #include <chrono>
+#include <cstdlib>
 #include <fstream>
+#include <sstream>
+#include <string_view>
 
 namespace truss {
 namespace {
@@ -11,6 +14,20 @@ namespace {
 constexpr Duration kSampleInterval = std::chrono::milliseconds(100);
 
 std::uint64_t less(std::uint64_t a, std::uint64_t b) { return a > b ? a - b : 0; }
+
+/// Adds up the values, in KiB, that follow each occurrence of `label`. Returns bytes.
+std::uint64_t sum_of_field(const std::string& text, std::string_view label) {
+  std::uint64_t kib = 0;
+  for (auto at = text.find(label); at != std::string::npos; at = text.find(label, at + 1))
+    kib += std::strtoull(text.c_str() + at + label.size(), nullptr, 10);
+  return kib << 10;
+}
+
+std::string read_proc_file(const char* path) {
+  std::ostringstream text;
+  text << std::ifstream(path).rdbuf();
+  return text.str();
+}
 
 }  // namespace
 
@@ -28,13 +45,30 @@ void MemoryCeiling::look() {
   rest_.store(less(held_(), shared_bytes_in_use()), std::memory_order_relaxed);
 }
 
-std::uint64_t anonymous_memory() {
-  std::ifstream in("/proc/self/statm");
+std::uint64_t MemoryMeter::anonymous_bytes() {
+  std::istringstream statm(read_("/proc/self/statm"));
   std::uint64_t size = 0;
   std::uint64_t resident = 0;
   std::uint64_t shared = 0;
-  in >> size >> resident >> shared;
-  return in ? less(resident, shared) * static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE)) : 0;
+  if (!(statm >> size >> resident >> shared)) return 0;
+  if (shared == 0) return sandboxed_bytes();  // On Linux, the program's own code is shared.
+  return less(resident, shared) * static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
+}
+
+std::uint64_t MemoryMeter::sandboxed_bytes() {
+  const std::uint64_t sandbox = sum_of_field(read_("/proc/meminfo"), "\nAnonPages:");
+  const std::lock_guard lock(mutex_);
+  if (const MonoTime now = clock_.now(); now >= next_comparison_) {
+    next_comparison_ = now + std::chrono::seconds(1);
+    foreign_bytes_ = less(sandbox, sum_of_field(read_("/proc/self/smaps"), "\nAnonymous:"));
+  }
+  return less(sandbox, foreign_bytes_);
+}
+
+std::uint64_t anonymous_memory() {
+  static SystemClock clock;
+  static MemoryMeter meter(clock, read_proc_file);
+  return meter.anonymous_bytes();
 }
 
 }  // namespace truss
