@@ -73,6 +73,7 @@ truss_library(net
     src/tls/certificate_policies.cc
     src/tls/name_constraints.cc
     src/tls/sent_chain.cc
+    src/io/client_memory.cc
   PUBLIC common
   PRIVATE truss_asio truss_boost PkgConfig::cares PkgConfig::isal PkgConfig::nghttp2 OpenSSL::SSL
     absl::btree absl::flat_hash_map absl::flat_hash_set absl::inlined_vector absl::strings)

@@ -86,6 +86,9 @@ struct Worker {
   const std::shared_ptr<BusyConnections> busy = std::make_shared<BusyConnections>(thread.impl());
 };
 
+/// An estimate of the memory of an idle connection.
+constexpr std::size_t kIdleConnectionBytes = 32 << 10;
+
 struct Port {
   ListenAddress asked;
   std::shared_ptr<Listener> listener;  ///< first worker's thread
@@ -106,7 +109,7 @@ struct Server::Impl {
   void provide_workers(std::size_t count);
   void accepted(Socket socket, const Asked& port);
   void adopt(Worker& worker, SocketPtr socket, const Asked& port,
-             std::unique_ptr<ByteStream> stream);
+             std::unique_ptr<ByteStream> stream, std::shared_ptr<ClientMemory::Account> memory);
   /// What a port with TLS makes sure of before a client's first byte.
   void guard(ConnectionHooks& hooks, const Asked& port, const std::string& peer);
   ConnectionHooks::Choice choose(Worker& worker, Protocols protocols, RemoteEnd remote,
@@ -181,17 +184,21 @@ void Server::Impl::accepted(Socket socket, const Asked& port) {
                      "raise the limit (ulimit -n, LimitNOFILE=)"});
     return;
   }
+  auto memory = std::make_shared<ClientMemory::Account>(
+      table.client_memory(), ClientMemory::Kind::kConnections, peer_name(socket));
+  if (!memory->grow_to(kIdleConnectionBytes)) return;
   Worker& worker = *workers[next_worker++ % workers.size()];
   std::error_code error;
   SocketPtr moved = move_to_loop(std::move(socket), worker.thread.impl().executor(), error);
   if (error) return rejections->add(port->rejection, "?", {go_error(error)});
   connection_count.fetch_add(1);
   std::unique_ptr<ByteStream> stream = open_stream(*moved, *port);
-  if (worker.thread.is_current()) return adopt(worker, std::move(moved), port, std::move(stream));
-  worker.thread.post(
-      [this, &worker, port, moved = std::move(moved), stream = std::move(stream)]() mutable {
-        adopt(worker, std::move(moved), port, std::move(stream));
-      });
+  if (worker.thread.is_current())
+    return adopt(worker, std::move(moved), port, std::move(stream), std::move(memory));
+  worker.thread.post([this, &worker, port, memory, moved = std::move(moved),
+                      stream = std::move(stream)]() mutable {
+    adopt(worker, std::move(moved), port, std::move(stream), std::move(memory));
+  });
 }
 
 void Server::Impl::guard(ConnectionHooks& hooks, const Asked& port, const std::string& peer) {
@@ -209,7 +216,8 @@ void Server::Impl::guard(ConnectionHooks& hooks, const Asked& port, const std::s
 }
 
 void Server::Impl::adopt(Worker& worker, SocketPtr socket, const Asked& port,
-                         std::unique_ptr<ByteStream> stream) {
+                         std::unique_ptr<ByteStream> stream,
+                         std::shared_ptr<ClientMemory::Account> memory) {
   ConnectionHooks hooks;
   hooks.busy = worker.busy;
   hooks.first_byte_timeout = options.handshake_timeout;
@@ -228,7 +236,10 @@ void Server::Impl::adopt(Worker& worker, SocketPtr socket, const Asked& port,
   };
   auto connection =
       std::make_shared<Connection>(worker.thread.impl(), std::move(socket), std::move(stream));
-  hooks.closed = [this, &worker, weak = std::weak_ptr(connection)] { forget(worker, weak.lock()); };
+  hooks.closed = [this, &worker, weak = std::weak_ptr(connection), account = std::move(memory)] {
+    account->shrink_to(0);
+    forget(worker, weak.lock());
+  };
   connection->set_hooks(std::move(hooks));
   worker.connections.insert(connection);
   if (!port->keeps_clients) {
@@ -323,6 +334,11 @@ void Server::add_http(HttpRoute route) {
 void Server::set_grpc_dialect(GrpcDialect dialect) { impl_->options.grpc_dialect = dialect; }
 
 void Server::set_redirect_status(int status) { impl_->table.set_redirect_status(status); }
+
+void Server::set_client_memory(std::shared_ptr<ClientMemory> memory) {
+  TRUSS_CHECK(!impl_->started);
+  impl_->table.set_client_memory(std::move(memory));
+}
 
 void Server::set_http_filter(HttpFilter filter) {
   TRUSS_CHECK(!impl_->started);

@@ -24,6 +24,7 @@ truss_test(net
     redirect_test.cc
     tls_stream_test.cc
     websocket_test.cc
+    client_memory_test.cc
   LINK net truss_asio truss_test_support PkgConfig::nghttp2 OpenSSL::SSL ${packages})
 target_include_directories(tests-net PRIVATE ${PROJECT_SOURCE_DIR}/libs/rpc/net/src)
 

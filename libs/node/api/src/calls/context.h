@@ -14,6 +14,7 @@
 #include "truss/common/executor.h"
 #include "truss/common/log.h"
 #include "truss/common/memory_ceiling.h"
+#include "truss/net/client_memory.h"
 #include "truss/server/errors.h"
 #include "truss/server/server.h"
 
@@ -40,8 +41,9 @@ struct Context {
   MemoryCeiling& memory;
   MemoryGate& memory_gate;
   ReadAdmission& read_admission;
-  std::atomic<bool> stopping{false};          ///< long work that nobody began is refused
-  std::atomic<std::size_t> watch_streams{0};  ///< that are open
+  std::shared_ptr<net::ClientMemory> client_memory;  ///< null without a memory limit
+  std::atomic<bool> stopping{false};                 ///< long work that nobody began is refused
+  std::atomic<std::size_t> watch_streams{0};         ///< that are open
   ClientQuota waiting_requests{kMaxWaitingRequestBytes};
 
   /// How much may wait unsent for one client, by what a stream usually lets wait.

@@ -117,13 +117,19 @@ class CountingPort final : public StreamPort {
 // Scans incoming messages and counts on behalf of a service's own handler.
 class CheckedStream final : public net::StreamHandler {
  public:
-  CheckedStream(const Method& method, std::shared_ptr<CountingPort> port,
+  CheckedStream(const Context& context, const CallInfo& info, std::shared_ptr<CountingPort> port,
                 std::shared_ptr<net::StreamHandler> inner)
-      : method_(method), port_(std::move(port)), inner_(std::move(inner)) {}
+      : method_(*info.method),
+        port_(std::move(port)),
+        inner_(std::move(inner)),
+        memory_(context.client_memory, net::ClientMemory::Kind::kStreams, info.caller.address) {}
 
   void on_message(SharedBytes message) override {
     const std::size_t bytes = message.size();
     method_.counters.count_received(bytes);
+    // A call with a single request, such as Lock, keeps it and a decoded copy until the call ends.
+    if (!method_.client_streaming && !memory_.grow_to(2 * bytes))
+      return port_->finish(memory_.rejection());
     auto canonical = canonical_request(method_, std::move(message));
     port_->record().received(canonical.value_or(SharedBytes()), bytes);
     if (canonical) return inner_->on_message(*std::move(canonical));
@@ -146,6 +152,7 @@ class CheckedStream final : public net::StreamHandler {
   const Method& method_;
   std::shared_ptr<CountingPort> port_;
   std::shared_ptr<net::StreamHandler> inner_;
+  net::ClientMemory::Account memory_;
 };
 
 }  // namespace
@@ -333,7 +340,7 @@ std::shared_ptr<net::StreamHandler> Dispatcher::open(const Method& method, CallI
   charge_to_client(context_, info);
   auto inner = method.stream(info, counting);
   if (inner == nullptr) return nullptr;
-  return std::make_shared<CheckedStream>(method, counting, std::move(inner));
+  return std::make_shared<CheckedStream>(context_, info, counting, std::move(inner));
 }
 
 std::map<std::pair<std::string, std::string>, std::uint64_t> Dispatcher::client_requests() const {

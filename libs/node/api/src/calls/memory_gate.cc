@@ -45,6 +45,30 @@ std::uint64_t MemoryGate::refresh_limit() {
   return limit();
 }
 
+std::uint64_t MemoryGate::hard_limit() {
+  const std::lock_guard lock(mutex_);
+  follow_hard_limit(p_.clock.now());
+  return hard_limit_;
+}
+
+std::uint64_t MemoryGate::free_after(std::size_t bytes) {
+  const std::lock_guard lock(mutex_);
+  refresh(bytes);
+  // Near the limit, what the allocator still holds of an earlier burst must not reject a client.
+  if (const MonoTime now = p_.clock.now(); in_use() > hard_limit_ / 4 * 3 && now >= next_release_) {
+    next_release_ = now + kGateSampleInterval;
+    release_freed_memory();
+    sample(now);
+  }
+  unsampled_bytes_ += bytes;
+  return usable_bytes() - std::min(usable_bytes(), in_use());
+}
+
+void MemoryGate::count_rejection() {
+  const std::lock_guard lock(mutex_);
+  ++counts_.rejected;
+}
+
 Result<> MemoryGate::admit_write(std::size_t bytes) {
   if (!is_set() || bytes <= kAlwaysAllowedBytes) return {};
   const std::lock_guard lock(mutex_);
@@ -142,8 +166,10 @@ void MemoryGate::forget_response(const Call& call) {
 }
 
 /// The last sixteenth is for allocations that do not ask.
+std::uint64_t MemoryGate::usable_bytes() const { return hard_limit_ - hard_limit_ / 16; }
+
 bool MemoryGate::below_hard_limit(std::uint64_t total) const {
-  return hard_limit_ == 0 || total <= hard_limit_ - hard_limit_ / 16;
+  return hard_limit_ == 0 || total <= usable_bytes();
 }
 
 /// `waiter` is null for a read that has just arrived.

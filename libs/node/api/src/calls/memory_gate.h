@@ -55,6 +55,13 @@ class MemoryGate {
   std::uint64_t limit() const { return limit_.load(std::memory_order_relaxed); }
   /// Checks whether the container was resized, and returns the limit.
   std::uint64_t refresh_limit();
+  /// Returns the bytes above which requests are rejected, or 0 if they never are.
+  std::uint64_t hard_limit();
+  /// Counts `bytes` as allocated, and returns how many remain below the hard limit, which must be
+  /// set.
+  std::uint64_t free_after(std::size_t bytes);
+  /// Counts a request that the caller has rejected for lack of memory.
+  void count_rejection();
   /// Checks that a write of `bytes` fits. Errors: kResourceExhausted.
   Result<> admit_write(std::size_t bytes);
   /// Returns `encode()`, a response of `bytes`, if it fits now. Returns nullopt if the caller must
@@ -89,6 +96,7 @@ class MemoryGate {
   void follow_hard_limit(MonoTime now);
   void forget_response(const Call& call);
   std::uint64_t in_use() const { return sampled_bytes_ + unsampled_bytes_ + encoding_bytes_; }
+  std::uint64_t usable_bytes() const;
   bool below_hard_limit(std::uint64_t total) const;
   bool may_respond(std::size_t bytes, const Waiter* waiter, MonoTime now) const;
   std::optional<Result<>> decide(Waiter& waiter, MonoTime now);
@@ -102,6 +110,7 @@ class MemoryGate {
   std::uint64_t hard_limit_ = p_.limit;
   MonoTime next_limit_check_{};
   MonoTime next_sample_{};
+  MonoTime next_release_{};  ///< of freed memory by free_after()
   std::uint64_t sampled_bytes_ = 0;
   std::uint64_t unsampled_bytes_ = 0;  ///< admitted since the last sample
   std::uint64_t encoding_bytes_ = 0;   ///< admitted, but perhaps not allocated yet

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "calls/guard.h"
+#include "truss/common/log_rate_limit.h"
 
 namespace truss::api {
 namespace {
@@ -20,6 +21,29 @@ ReadPool::Options large_read_pool(const Options& options) {
   const bool is_parallel = options.client_fairness || options.memory_limit == 0;
   const std::size_t threads = is_parallel ? options.read_threads : 1;
   return {.threads = threads, .cpus = threads};
+}
+
+std::shared_ptr<net::ClientMemory> make_client_memory(MemoryGate& gate, Clock& clock,
+                                                      Logger& logger) {
+  if (!gate.is_set()) return nullptr;
+  const auto on_reject = [&gate, &clock, &logger, rate = std::make_shared<LogRateLimit>()](
+                             std::string_view kind, std::string_view address,
+                             const net::ClientMemory::Holdings& holdings) {
+    gate.count_rejection();
+    const auto suppressed = rate->admit(clock.now());
+    if (!suppressed) return;
+    logger.warn(
+        "rejected a client that holds too much memory; fix its leak, or raise the memory limit",
+        {{"remote-addr", address},
+         {"too-many", kind},
+         {"held-bytes", holdings.host},
+         {"memory-limit", gate.hard_limit()},
+         {"suppressed", *suppressed}});
+  };
+  return std::make_shared<net::ClientMemory>(net::ClientMemory::Dependencies{
+      .limit = [&gate] { return gate.hard_limit(); },
+      .free_after = [&gate](std::size_t bytes) { return gate.free_after(bytes); },
+      .on_reject = on_reject});
 }
 
 }  // namespace
@@ -58,7 +82,8 @@ Services::Services(server::Server& server, Runtime& runtime, Logger& logger, Opt
               tracer.get(),
               memory,
               memory_gate,
-              read_admission},
+              read_admission,
+              make_client_memory(memory_gate, runtime.clock(), logger)},
       watch(context, runtime) {
   kv.register_methods(methods);
   watch.register_methods(methods);

@@ -1,5 +1,7 @@
 #include "services/watch_service.h"
 
+#include <absl/container/flat_hash_map.h>
+
 #include <algorithm>
 #include <deque>
 #include <functional>
@@ -78,6 +80,40 @@ std::size_t watch_burst_limit(const Context& context) {
   if (context.memory.is_short()) return 0;
   return std::min<std::size_t>(context.memory_gate.limit() / 4, kMaxBurstBytes);
 }
+
+// Charges the watches of one stream to its client.
+class WatchMemory {
+ public:
+  WatchMemory(const Context& context, const CallInfo& info)
+      : account_(context.client_memory, net::ClientMemory::Kind::kWatches, info.caller.address),
+        is_limited_(context.client_memory != nullptr) {}
+
+  // Makes room for a watch. The caller must then call add().
+  Result<> reserve(const mvcc::WatchRequest& request) {
+    if (account_.grow_to(total_ + bytes_of(request))) return {};
+    return Unexpected(account_.rejection());
+  }
+  // `id` is kNoWatch if the store has rejected the watch.
+  void add(std::int64_t id, const mvcc::WatchRequest& request) {
+    if (is_limited_ && id != kNoWatch) total_ += bytes_[id] = bytes_of(request);
+    account_.shrink_to(total_);
+  }
+  void remove(std::int64_t id) {
+    if (const auto node = bytes_.extract(id)) total_ -= node.mapped();
+    account_.shrink_to(total_);
+  }
+
+ private:
+  // The hub keeps the keys in the watch's broadcast, in its group and in the index of groups.
+  static std::size_t bytes_of(const mvcc::WatchRequest& request) {
+    return 768 + 3 * (request.key.size() + request.range_end.size());
+  }
+
+  net::ClientMemory::Account account_;
+  const bool is_limited_;
+  absl::flat_hash_map<std::int64_t, std::size_t> bytes_;  // by watch ID
+  std::size_t total_ = 0;
+};
 
 // One client stream and its watches.
 //
@@ -299,7 +335,9 @@ class WatchSession final : public net::StreamHandler,
       if (filter == WatchCreateRequest::NOPUT) request.no_put = true;
       if (filter == WatchCreateRequest::NODELETE) request.no_delete = true;
     }
+    if (auto status = memory_.reserve(request); !status) return refuse(status_text(status.error()));
     const std::int64_t id = watches_->create(request);
+    memory_.add(id, request);
     if (id != kNoWatch && r.progress_notify()) progress_[id] = true;
   }
 
@@ -342,7 +380,9 @@ class WatchSession final : public net::StreamHandler,
   }
 
   void cancel(std::int64_t id) {
-    if (watches_->cancel(id)) progress_.erase(id);
+    if (!watches_->cancel(id)) return;
+    progress_.erase(id);
+    memory_.remove(id);
   }
 
   // Only from 3.7 on, which tells of it.
@@ -501,6 +541,7 @@ class WatchSession final : public net::StreamHandler,
   std::optional<WatchCreateRequest> identifying_;  // its user is not known yet
   std::shared_ptr<mvcc::WatchQueue> queue_;
   std::unique_ptr<mvcc::WatchStream> watches_;
+  WatchMemory memory_{context_, info_};
   std::optional<mvcc::WatchResponse> sending_;  // taken, and not yet sent to all its watches
   std::optional<mvcc::WatchResponse> rest_;     // the revisions that were split off `sending_`
   std::optional<WatchFrame> frame_;             // of their messages, once several were alike

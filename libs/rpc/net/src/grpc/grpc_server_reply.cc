@@ -34,6 +34,11 @@ void GrpcServerSession::answer(CallState& call, Command& command) {
   const bool succeeds = command.extra == nullptr || command.extra->status.code == Code::kOk;
   if (call.method->unary && succeeds) {
     if (!reply_room(call, command.bytes.size())) return fail_call(call, no_reply_room());
+    // A smaller response is part of its call's estimate. The handler must limit larger ones.
+    const std::size_t size = command.bytes.size();
+    if (size > kOpenCallBytes && size <= kLeadingReplyBytes &&
+        !call_memory_.grow_to(call_bytes() + size))
+      return fail_call(call, call_memory_.rejection());
     if (command.bytes.size() > options_.max_send_message_bytes) {
       return fail_call(call, too_large(command.bytes.size()));
     }
@@ -80,8 +85,10 @@ void GrpcServerSession::weigh(CallState& call) {
   const std::size_t now =
       out.empty() ? 0 : out.size_bytes() + kReplyOverhead + (out.entries() - 1) * kEntryOverhead;
   queued_reply_bytes_ += now - call.charged_bytes;
-  leading_reply_bytes_ +=
+  const std::size_t change =
       std::min(now, kLeadingReplyBytes) - std::min(call.charged_bytes, kLeadingReplyBytes);
+  leading_reply_bytes_ += change;
+  if (call.method == nullptr || !call.method->stream) unary_reply_bytes_ += change;
   call.charged_bytes = now;
 }
 

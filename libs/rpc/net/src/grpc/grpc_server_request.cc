@@ -140,6 +140,10 @@ void GrpcServerSession::open_web(CallState& call) {
     static constexpr std::array<HeaderField, 1> kTooLarge = {{{":status", "431", true}}};
     return http2_.respond(call, kTooLarge, true);
   }
+  if (!call_memory_.grow_to(call_bytes())) {
+    static constexpr std::array<HeaderField, 1> kTooMany = {{{":status", "429", true}}};
+    return http2_.respond(call, kTooMany, true);
+  }
   HttpRequest request;
   request.method = call.head.is_post ? "POST" : call.head.verb;
   request.peer = remote_->address;
@@ -208,9 +212,14 @@ void GrpcServerSession::route(CallState& call) {
     call.cancelled.store(true, std::memory_order_relaxed);
     return refuse(call, deadline_error());
   }
+  const bool is_stream = static_cast<bool>(call.method->stream);
+  ClientMemory::Account& memory = is_stream ? stream_memory_ : call_memory_;
+  if (!memory.grow_to(is_stream ? (open_streams_ + 1) * kOpenStreamBytes : call_bytes()))
+    return fail_call(call, memory.rejection());
   if (call.deadline) deadlines_.emplace(DeadlineKey(*call.deadline, call.stream_id()), &call);
-  if (call.method->stream) {
+  if (is_stream) {
     call.handler = call.method->stream(CallContext(call.self), ServerStream(call.self));
+    if (call.handler != nullptr) ++open_streams_;
   }
 }
 

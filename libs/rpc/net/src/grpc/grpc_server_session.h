@@ -124,6 +124,16 @@ class GrpcServerSession final : public Session, private Http2Handler, private Ht
   void interrupt_calls(const Dismissal& dismissal, bool grace_is_over);
   void dismiss_call(CallState& call);
 
+  /// Estimates of the memory of any open call, and of what the handler of a stream adds.
+  static constexpr std::size_t kOpenCallBytes = 2 << 10;
+  static constexpr std::size_t kOpenStreamBytes = 8 << 10;
+  /// A connection can always have 31 calls and 7 streams open, because they fit into one step.
+  static constexpr std::size_t kMemoryStepBytes = 64 << 10;
+  /// Returns the memory of the calls that are not gRPC streams, with their unsent responses.
+  std::size_t call_bytes() const {
+    return (http2_.stream_count() - open_streams_) * kOpenCallBytes + unary_reply_bytes_;
+  }
+
   using DeadlineKey = std::pair<MonoTime, std::int32_t>;
 
   const ServiceTable& table_;
@@ -141,7 +151,13 @@ class GrpcServerSession final : public Session, private Http2Handler, private Ht
   std::size_t header_share_ = 0;         ///< of `account_`, for an incomplete header field
   std::size_t queued_reply_bytes_ = 0;   ///< sum of CallState::charged_bytes
   std::size_t leading_reply_bytes_ = 0;  ///< the same, but at most 64 KiB of each call
-  MonoTime now_;                         ///< of the latest receive()
+  std::size_t unary_reply_bytes_ = 0;    ///< the part of the latter that is not of gRPC streams
+  std::size_t open_streams_ = 0;         ///< the calls that have a StreamHandler
+  ClientMemory::Account call_memory_{table_.client_memory(), ClientMemory::Kind::kCalls,
+                                     remote_->address, kMemoryStepBytes};
+  ClientMemory::Account stream_memory_{table_.client_memory(), ClientMemory::Kind::kStreams,
+                                       remote_->address, kMemoryStepBytes};
+  MonoTime now_;  ///< of the latest receive()
   std::optional<MonoTime> handshake_deadline_;
   std::optional<MonoTime> ping_sent_;
   bool draining_ = false;

@@ -19,6 +19,8 @@
 
 namespace truss::net {
 
+class ClientMemory;
+
 /// What a listener takes. kBoth tells HTTP/2 from HTTP/1.x by the first bytes, and there gRPC from
 /// plain HTTP by each request. kHttpOnly takes HTTP/2 where TLS agreed on it.
 enum class Protocols : std::uint8_t { kBoth, kGrpcOnly, kHttpOnly };
@@ -139,6 +141,9 @@ class Server {
   void add_stream(std::string path, StreamFactory factory);
   void add_http(HttpRoute route);
   void set_http_filter(HttpFilter filter);
+  /// Charges connections and HTTP/2 streams to their clients, and rejects those that `memory` does
+  /// not accept. Call it before start().
+  void set_client_memory(std::shared_ptr<ClientMemory> memory);
   /// Instead of ServerOptions::grpc_dialect, for who learns it late. Before start().
   void set_grpc_dialect(GrpcDialect dialect);
   /// Status that sends `/a//b` to `/a/b` and `/tree` to `/tree/`: 301 (default) or 307. Before
