@@ -72,6 +72,19 @@ TEST_CASE_FIXTURE(PoolLab, "read pool: stalls are expected until enough reads we
   CHECK_FALSE(pool.expects_stalls());
 }
 
+TEST_CASE_FIXTURE(PoolLab, "read pool: a read that takes about its estimated time is no stall") {
+  const Duration cost = kPatience * 3 / 2;
+  const auto add_read = [&](Duration takes) {
+    pool.add([this, takes] { world.run_for(takes); }, cost);
+    add_cached();
+    world.run_for(std::chrono::seconds(1));
+  };
+  add_read(2 * cost);
+  CHECK_FALSE(pool.expects_stalls());
+  add_read(2 * cost + 2 * kPatience);
+  CHECK(pool.expects_stalls());
+}
+
 TEST_CASE_FIXTURE(PoolLab, "read pool: stopping runs the queued reads, and drops later ones") {
   pool.note_duration(kPatience);
   for (int i = 0; i < 3; ++i) add_cached();

@@ -74,7 +74,7 @@ class ReadAdmission {
   /// an event loop.
   bool expects_stalls() const { return executors_.short_reads.expects_stalls(); }
   /// Runs `task` in the pool for `cost`, without admission.
-  void post(Duration cost, Task task) { pool_of(cost).add(std::move(task)); }
+  void post(Duration cost, Task task) { pool_of(cost).add(std::move(task), cost); }
   /// Calls `read` in the pool for `cost` once it is admitted. `bytes` is the size of the request,
   /// which stays in memory while the read waits.
   void run(const server::Requester& requester, Duration cost, std::size_t bytes, Read read,

@@ -14,11 +14,12 @@ ReadPool::ReadPool(Runtime& runtime, const std::string& name, Options options)
   }
 }
 
-void ReadPool::add(Task read) {
+void ReadPool::add(Task read, Duration cost) {
   std::unique_lock lock(mutex_);
   if (stopping_) return;
   const MonoTime now = clock_.now();
-  queue_.push_back({std::move(read), now});
+  const bool detects_stalls = options_.patience > Duration::zero();
+  queue_.push_back({std::move(read), now, detects_stalls ? 2 * cost : Duration{}});
   if (active_ > 0) return attend_to_queue(now);
   activate(runners_.front(), now);
   lock.unlock();
@@ -41,7 +42,8 @@ void ReadPool::attend_to_queue(MonoTime now) {
   for (const Runner& runner : runners_) {
     if (runner.state == Runner::State::kIdle || now - runner.since < options_.patience) continue;
     ++stalled;
-    if (runner.state == Runner::State::kReading) expect_stalls();
+    if (runner.state == Runner::State::kReading)
+      note_duration(now - runner.since - runner.allowance);
   }
   const bool is_long = now - queue_.front().since >= options_.patience;
   const std::size_t moving = std::max(stalled, is_long ? options_.cpus : 1);
@@ -75,6 +77,7 @@ void ReadPool::run(Runner& runner) {
   MonoTime now = clock_.now();
   for (std::size_t left = queue_.size(); !queue_.empty();) {
     Task read = std::move(queue_.front().read);
+    runner.allowance = queue_.front().allowance;
     queue_.pop_front();
     runner.state = Runner::State::kReading;
     runner.since = now;
@@ -83,7 +86,7 @@ void ReadPool::run(Runner& runner) {
     lock.lock();
     now = clock_.now();
     if (expects_stalls()) stalls_expected_.fetch_sub(1, std::memory_order_relaxed);
-    note_duration(now - runner.since);
+    note_duration(now - runner.since - runner.allowance);
     if (!stopping_ && (--left == 0 || expects_stalls())) break;
   }
   runner.state = Runner::State::kIdle;

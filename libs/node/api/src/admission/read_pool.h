@@ -23,6 +23,8 @@ namespace truss::api {
 /// - kReading: it takes reads from the queue and runs them.
 ///
 /// A runner is stalled if its wake-up or its current read has taken Options::patience or longer.
+/// A read is presumed to wait for the disk only if it also takes that much longer than twice its
+/// estimated cost.
 ///
 /// Invariants:
 /// - Reads leave the queue in arrival order, and may finish in any order.
@@ -57,8 +59,9 @@ class ReadPool {
   ReadPool(const ReadPool&) = delete;
   ReadPool& operator=(const ReadPool&) = delete;
 
-  /// Queues a read. After stop(), the read is dropped.
-  void add(Task read);
+  /// Queues a read that is estimated to take `cost` if its data is cached. After stop(), the read
+  /// is dropped.
+  void add(Task read, Duration cost = {});
   /// Returns the executor of the last runner, which the pool needs least often. It serves similar
   /// work that must run in order.
   Executor& serial_executor() const { return *runners_.back().executor; }
@@ -76,12 +79,14 @@ class ReadPool {
   struct Waiting {
     Task read;
     MonoTime since;
+    Duration allowance;  ///< the running time that is no sign of a wait for the disk
   };
   struct Runner {
     enum class State { kIdle, kWoken, kReading };
     std::unique_ptr<Executor> executor;
     State state = State::kIdle;
-    MonoTime since{};  ///< when it was woken, or began its present read
+    MonoTime since{};      ///< when it was woken, or began its present read
+    Duration allowance{};  ///< of its present read
   };
 
   void expect_stalls() { stalls_expected_.store(kReadsAfterStall, std::memory_order_relaxed); }
