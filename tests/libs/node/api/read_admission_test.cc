@@ -89,6 +89,18 @@ TEST_CASE("admission: large reads run on several threads, in fair order") {
   CHECK(api.responses.size() == 23);
 }
 
+TEST_CASE_FIXTURE(LargeReads, "admission: a backlog of small reads waits in fair order") {
+  constexpr std::size_t kReads = 2 * ReadAdmission::kMaxQueuedSmallReads;
+  services->read_admission.note_small_read(std::chrono::seconds(1));  // No read runs inline now.
+  for (std::size_t i = 0; i < kReads; ++i) get("small", "10.0.0.1:1");
+  get("small", "10.0.0.2:1");
+  const std::size_t queued = services->short_reads.queued();
+  CHECK(queued <= ReadAdmission::kMaxQueuedSmallReads + 1'500);
+  REQUIRE(world.run_until([&] { return responses.size() > kReads; }, std::chrono::minutes(1)));
+  CHECK(std::ranges::find(responses, "10.0.0.2:1") - responses.begin() < 6'000);
+  CHECK(services->read_admission.may_skip_admission(ReadAdmission::kSmallRead));
+}
+
 TEST_CASE("admission: the memory limit bounds the large reads that run at once") {
   Options options;
   options.read_threads = 8;

@@ -9,6 +9,8 @@ namespace {
 
 /// Small reads wait for at most about this much work on each CPU.
 constexpr Duration kShortReadsBudget = std::chrono::milliseconds(1);
+/// This bounds the number of reads that fit into a budget.
+constexpr Duration kMinAdmittedCost = std::chrono::microseconds(1);
 /// Every scan exceeds this budget, so one runs at a time.
 constexpr Duration kOneReadBudget = std::chrono::nanoseconds(1);
 /// All scans read the same database, so they have the same cost.
@@ -62,10 +64,13 @@ void ReadAdmission::run(const server::Requester& requester, Duration cost, std::
     const std::lock_guard lock(mutex_);
     forget_response(requester);
   }
+  cost = std::max(cost, kMinAdmittedCost);
+  if (cost <= kSmallRead) ++waiting_small_reads_;
   using Turn = Result<server::AdmissionQueue::Ticket>;
   queue_of(server::cost_class(cost))
       .admit(requester, cost, bytes,
              [this, cost, placement, read = std::move(read)](Turn turn) mutable {
+               if (cost <= kSmallRead) --waiting_small_reads_;
                const Duration work = turn ? cost : Duration{};
                place(work, placement,
                      [this, read = std::move(read), ticket = std::move(turn)]() mutable {

@@ -3,6 +3,7 @@
 #include <absl/functional/any_invocable.h>
 
 #include <array>
+#include <atomic>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -42,6 +43,8 @@ class ReadAdmission {
  public:
   /// A read of at most this cost needs no admission, because receiving its request costs as much.
   static constexpr Duration kSmallRead = std::chrono::microseconds(50);
+  /// Small reads need admission too while their pool has this many reads queued.
+  static constexpr std::size_t kMaxQueuedSmallReads = 4096;
   /// Responses of at most this size are not tracked.
   static constexpr std::size_t kSmallResponseBytes = 64 << 10;
   /// Bounds the memory for a connection whose client does not receive its responses. A read waits
@@ -73,6 +76,12 @@ class ReadAdmission {
   /// Whether small reads have recently waited for the disk. While that holds, they must not run on
   /// an event loop.
   bool expects_stalls() const { return executors_.short_reads.expects_stalls(); }
+  /// Whether a read of `cost` may use post() instead of run(). It may not overtake the small reads
+  /// that are waiting for admission.
+  bool may_skip_admission(Duration cost) const {
+    return cost <= kSmallRead && executors_.short_reads.queued() < kMaxQueuedSmallReads &&
+           waiting_small_reads_.load(std::memory_order_relaxed) == 0;
+  }
   /// Runs `task` in the pool for `cost`, without admission.
   void post(Duration cost, Task task) { pool_of(cost).add(std::move(task), cost); }
   /// Calls `read` in the pool for `cost` once it is admitted. `bytes` is the size of the request,
@@ -112,6 +121,7 @@ class ReadAdmission {
   std::array<server::AdmissionQueue, 3> queues_;
   /// The server may destroy the callback of a scan, which holds a ticket, after this object.
   const std::shared_ptr<server::AdmissionQueue> scans_;
+  std::atomic<std::size_t> waiting_small_reads_{0};
 
   std::mutex mutex_;  // guards the fields below
   std::map<Connection, Unsent> unsent_;

@@ -20,6 +20,7 @@ void ReadPool::add(Task read, Duration cost) {
   const MonoTime now = clock_.now();
   const bool detects_stalls = options_.patience > Duration::zero();
   queue_.push_back({std::move(read), now, detects_stalls ? 2 * cost : Duration{}});
+  queued_.store(queue_.size(), std::memory_order_relaxed);
   if (active_ > 0) return attend_to_queue(now);
   activate(runners_.front(), now);
   lock.unlock();
@@ -79,6 +80,7 @@ void ReadPool::run(Runner& runner) {
     Task read = std::move(queue_.front().read);
     runner.allowance = queue_.front().allowance;
     queue_.pop_front();
+    queued_.store(queue_.size(), std::memory_order_relaxed);
     runner.state = Runner::State::kReading;
     runner.since = now;
     lock.unlock();

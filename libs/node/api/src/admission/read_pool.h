@@ -31,8 +31,7 @@ namespace truss::api {
 /// - At most Options::threads reads run at a time.
 /// - Until stop(), at least one runner is not idle while the queue holds a read.
 ///
-/// The queue has no size limit of its own. ReadAdmission limits the larger reads before they
-/// arrive.
+/// The pool never rejects a read. ReadAdmission bounds the queue, by holding reads back.
 ///
 /// Executor: any thread may call add(). Reads run on the pool's executors, without its lock.
 class ReadPool {
@@ -62,6 +61,8 @@ class ReadPool {
   /// Queues a read that is estimated to take `cost` if its data is cached. After stop(), the read
   /// is dropped.
   void add(Task read, Duration cost = {});
+  /// Returns the number of reads that have not started, without taking the lock.
+  std::size_t queued() const { return queued_.load(std::memory_order_relaxed); }
   /// Returns the executor of the last runner, which the pool needs least often. It serves similar
   /// work that must run in order.
   Executor& serial_executor() const { return *runners_.back().executor; }
@@ -102,6 +103,7 @@ class ReadPool {
   Clock& clock_;
   const Options options_;
   std::atomic<int> stalls_expected_{0};
+  std::atomic<std::size_t> queued_{0};  ///< the size of `queue_`
 
   std::mutex mutex_;  // guards the fields below, except the runners' executors
   std::vector<Runner> runners_;

@@ -177,7 +177,7 @@ void KvService::when_readable(ReadOptions options, const CallInfo& info, Done do
 template <class Read>
 void KvService::admit_read(std::unique_ptr<PendingRead<Read>> pending) {
   const Duration cost = pending->cost;
-  if (cost <= ReadAdmission::kSmallRead) {
+  if (context_.read_admission.may_skip_admission(cost)) {
     return context_.read_admission.post(cost, [this, pending = std::move(pending)]() mutable {
       resume_read(std::move(pending), false);
     });
