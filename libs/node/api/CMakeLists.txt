@@ -66,5 +66,6 @@ truss_library(api
     src/admission/read_pool.cc
     src/services/drain_round.cc
     src/codec/txn_limit.cc
+    src/services/watch_sender.cc
   PUBLIC server net absl::flat_hash_map absl::hash
   PRIVATE proto mvcc OpenSSL::Crypto)

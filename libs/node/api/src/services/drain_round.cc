@@ -40,7 +40,9 @@ void DrainRound::run() {
     arrived_.swap(added_);
   }
   if (turns_.empty() && arrived_.size() <= kFewStreams) {
-    for (const Turn& turn : arrived_) run_turn(turn);
+    for (const Turn& turn : arrived_) {
+      if (const auto stream = turn.handle.stream.lock()) stream->drain(*this);
+    }
   } else {
     run_fairly();
   }
@@ -62,13 +64,9 @@ void DrainRound::run_fairly() {
   }
   for (std::size_t spent = 0; spent < kRoundTaskBytes && !turns_.empty();) {
     const Turn turn = turns_.pop();
-    run_turn(turn);
+    if (const auto stream = turn.handle.stream.lock()) stream->drain(*this);
     spent += slice_cost(turn.bytes);
   }
-}
-
-void DrainRound::run_turn(const Turn& turn) {
-  if (const auto stream = turn.handle.stream.lock()) stream->drain(*this);
 }
 
 WatchFrame DrainRound::frame_of(const Header& header, const mvcc::WatchResponse& response) {

@@ -64,7 +64,6 @@ class DrainRound {
 
   void run();
   void run_fairly();
-  void run_turn(const Turn& turn);
 
   Executor& executor_;
   std::vector<Turn> arrived_;

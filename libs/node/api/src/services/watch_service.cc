@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <deque>
 #include <functional>
-#include <map>
 #include <mutex>
 #include <optional>
 #include <thread>
@@ -13,6 +12,7 @@
 
 #include "calls/permit.h"
 #include "codec/proto_bytes.h"
+#include "services/watch_sender.h"
 #include "truss/mvcc/burst_budget.h"
 #include "truss/mvcc/store.h"
 #include "truss/mvcc/watch.h"
@@ -24,27 +24,12 @@ namespace {
 using etcdserverpb::WatchCreateRequest;
 using etcdserverpb::WatchRequest;
 
-constexpr std::int64_t kNoWatch = -1;
-constexpr std::size_t kGrpcOverheadBytes = 512 * 1024;
-constexpr std::size_t kSendHighWater = 1u << 20;
-/// All streams divide these among themselves: the bytes of encoded responses that are not sent yet,
-/// and the bytes of queued events if there is no memory limit.
-constexpr std::size_t kAllUnsentWatchBytes = 32 << 20;
+/// All streams divide this many bytes of queued events among themselves, if there is no memory
+/// limit.
 constexpr std::size_t kAllQueuedWatchBytes = 256 << 20;
 constexpr std::size_t kMinWatchShare = 256 << 10;
-/// Streams share the encoding of a single event of this size. A smaller one is cheaper to repeat.
-constexpr std::size_t kMinSharedEventBytes = 1 << 10;
 constexpr std::size_t kMaxBurstBytes = 1u << 30;
-/// Events of this size stay below 4 MiB as JSON.
-constexpr std::size_t kMaxJsonEventBytes = 2u << 20;
-/// A response with events of this size, or with so many previous values to look up, takes too long
-/// for a slice. It is sent from a separate executor.
-constexpr std::size_t kLargeWatchResponseBytes = 512 << 10;
-constexpr std::size_t kManyPreviousValues = 64;
-/// The gateway converts each message to JSON, so a byte costs about this many times as much.
-constexpr std::size_t kJsonCostFactor = 32;
 constexpr std::size_t kWatchRequestsPerSlice = 32;
-constexpr std::size_t kWatchResponsesPerSlice = 128;
 /// A stream with so many unhandled requests or bytes is not read.
 constexpr std::size_t kMaxWaitingWatchRequests = 1024;
 constexpr std::size_t kMaxWaitingWatchBytes = 1 << 20;
@@ -61,17 +46,13 @@ std::string status_text(const Error& error) {
   return "rpc error: code = " + std::string(code_name(error.code)) + " desc = " + error.message;
 }
 
-std::size_t share_of_stream(const Context& context, std::size_t total) {
-  return total / std::max<std::size_t>(context.watch_streams, 1);
-}
-
 // Returns how many bytes of events a stream may queue. Streams that catch up at the same time fill
 // the memory faster than it is sampled, so they divide a fixed part of the limit among themselves.
 std::size_t watch_queue_room(const Context& context) {
   const std::size_t room = context.unsent_limit(mvcc::WatchQueue::kRoom);
   const MemoryGate& gate = context.memory_gate;
   const std::size_t total = gate.is_set() ? gate.limit() / 32 : kAllQueuedWatchBytes;
-  return std::min(room, std::max(share_of_stream(context, total), kMinWatchShare));
+  return std::min(room, std::max(watch_stream_share(context, total), kMinWatchShare));
 }
 
 // Returns how many bytes of events all streams together may queue beyond their own room.
@@ -115,7 +96,10 @@ class WatchMemory {
   std::size_t total_ = 0;
 };
 
-// One client stream and its watches.
+// One client stream. It handles the client's requests, and decides when progress is reported.
+//
+// The path of an event: WatchHub offers it to `queue_`, which calls notify(). A DrainRound then
+// calls drain(), where `sender_` encodes the event and passes it to the connection.
 //
 // The callbacks note what has happened in `inbox_` and queue a slice in one of the two rounds. Only
 // one slice is queued or running at a time, and it owns the rest of the state.
@@ -171,8 +155,8 @@ class WatchSession final : public net::StreamHandler,
     const bool more_progress = !closed_ && report_progress();
     const bool more_output = !closed_ && send_responses(round, is_large_round);
     if (is_large_round) std::this_thread::yield();  // writers first
-    if (more_output && sending_ && is_large(*sending_))
-      return large_round_.add(handle(), sending_->event_bytes);
+    if (more_output && sender_.has_large_response())
+      return large_round_.add(handle(), sender_.response_bytes());
     const bool has_room = !closed_ && has_room_for_responses();
     end_slice(more_output || (has_room && (more_requests || more_progress)));
   }
@@ -198,7 +182,7 @@ class WatchSession final : public net::StreamHandler,
       inbox_.woken = std::max(bytes, inbox_.woken.value_or(0));
       if (std::exchange(inbox_.has_slice, true)) return;
     }
-    round_.add(handle(), cost_of(bytes));
+    round_.add(handle(), sender_.cost_of(bytes));
   }
 
   void read_inbox() {
@@ -223,15 +207,12 @@ class WatchSession final : public net::StreamHandler,
     std::unique_lock lock(mutex_);
     inbox_.has_slice = has_more || inbox_.woken;
     if (!inbox_.has_slice) return;
-    const std::size_t cost = has_more ? DrainRound::kSliceBytes : cost_of(*inbox_.woken);
+    const std::size_t cost = has_more ? DrainRound::kSliceBytes : sender_.cost_of(*inbox_.woken);
     lock.unlock();
     round_.add(handle(), cost);
   }
 
   DrainRound::Handle handle() { return {weak_from_this(), client_, connection_}; }
-  std::size_t cost_of(std::size_t bytes) const {
-    return info_.from_gateway ? bytes * kJsonCostFactor : bytes;
-  }
   bool has_room_for_responses() const { return queue_->size() < kMaxQueuedWatchResponses; }
 
   // Returns whether requests may be left. They wait while a user is being found out.
@@ -257,37 +238,15 @@ class WatchSession final : public net::StreamHandler,
     return message;
   }
 
-  // Returns whether more may be sent right away. If the connection is full, on_writable comes.
+  // Returns whether more can be sent right away. A corrupt history ends the stream with
+  // Unavailable, because clients then resume their watches elsewhere, whereas they give up a
+  // canceled watch.
   bool send_responses(DrainRound& round, bool is_large_round) {
-    std::size_t cost = 0;
-    for (std::size_t left = kWatchResponsesPerSlice; port_->queued_bytes() < send_limit(); --left) {
-      if (!sending_ && !next_response()) return false;
-      if (left == 0 || cost >= DrainRound::kSliceBytes) return true;
-      if (is_large(*sending_) && !is_large_round) return true;
-      if (sent_ == 0 && !complete_response()) return false;
-      const std::size_t sent_before = sent_;
-      is_worth_sharing(*sending_) && !splits(*sending_) ? send_alike(round) : send_one();
-      cost += cost_of(sending_->event_bytes) * (sent_ - sent_before);
-      if (sent_ <= sending_->others.size()) continue;
-      note_sent(*sending_);
-      sending_.reset();
-      frame_.reset();
-    }
+    const Result<bool> has_more = sender_.send(*queue_, *watches_, round, is_large_round);
+    if (has_more) return *has_more;
+    port_->finish({Code::kUnavailable, has_more.error().message});
+    close();
     return false;
-  }
-
-  bool is_worth_sharing(const mvcc::WatchResponse& response) const {
-    return !response.others.empty() || response.events.size() > 1 ||
-           (response.event_bytes >= kMinSharedEventBytes && !info_.from_gateway);
-  }
-
-  // Whether sending the response to its next watch is too much work for a slice.
-  bool is_large(const mvcc::WatchResponse& response) const {
-    if (frame_ && !info_.from_gateway) return false;
-    if (cost_of(response.event_bytes) >= kLargeWatchResponseBytes) return true;
-    const auto lacks_previous = [](const mvcc::Event& e) { return !e.prev_kv && !e.is_create(); };
-    return sent_ == 0 && response.prev_kv && response.events.size() > kManyPreviousValues &&
-           std::any_of(response.events.begin(), response.events.end(), lacks_previous);
   }
 
   void take(const WatchRequest& request) {
@@ -338,7 +297,7 @@ class WatchSession final : public net::StreamHandler,
     if (auto status = memory_.reserve(request); !status) return refuse(status_text(status.error()));
     const std::int64_t id = watches_->create(request);
     memory_.add(id, request);
-    if (id != kNoWatch && r.progress_notify()) progress_[id] = true;
+    if (id != kNoWatch && r.progress_notify()) progress_.is_quiet[id] = true;
   }
 
   void report_progress_now() {
@@ -362,8 +321,8 @@ class WatchSession final : public net::StreamHandler,
   // The hub queues a report behind all events up to its revision, and only if no watch of the
   // stream is behind. Reports must not fill the queue of a client that is not reading.
   void follow_up_progress() {
-    const bool is_new = context_.server.store().current_revision() > reported_revision_;
-    if (is_new && port_->queued_bytes() < send_limit()) report_progress_now();
+    const bool is_new = context_.server.store().current_revision() > progress_.reported_revision;
+    if (is_new && sender_.has_room()) report_progress_now();
     const MonoTime now = context_.clock.now();
     now < follow_up_until_ ? schedule_follow_up(now) : follow_up_until_.reset();
   }
@@ -381,114 +340,8 @@ class WatchSession final : public net::StreamHandler,
 
   void cancel(std::int64_t id) {
     if (!watches_->cancel(id)) return;
-    progress_.erase(id);
+    progress_.is_quiet.erase(id);
     memory_.remove(id);
-  }
-
-  // Only from 3.7 on, which tells of it.
-  void note_sent(const mvcc::WatchResponse& response) {
-    if (context_.level() < server::CompatLevel::k37) return;
-    const Duration took = context_.clock.now() - taken_at_;
-    Observed::WatchSends& sends = context_.observed.watch_sends;
-    if (response.created || response.canceled) return sends.controls.add(took);
-    if (response.events.empty()) return sends.progress.add(took);
-    sends.events.add(took);
-    sends.each_event.add(took / static_cast<std::int64_t>(response.events.size()));
-  }
-
-  // Gets the oldest response ready to be sent to its watches.
-  bool next_response() {
-    sending_ = rest_ ? std::exchange(rest_, std::nullopt) : queue_->take();
-    if (!sending_) return false;
-    if (context_.level() >= server::CompatLevel::k37) taken_at_ = context_.clock.now();
-    if (sending_->watch_id == kNoWatch && !sending_->created)
-      reported_revision_ = sending_->revision;
-    sent_ = 0;
-    return !sending_->corrupt || fail_over(sending_->cancel_reason);
-  }
-
-  // Adds the previous values, and leaves the revisions that make the response too large for later.
-  bool complete_response() {
-    auto rest = watches_->fill_and_split(
-        *sending_, info_.from_gateway ? kMaxJsonEventBytes : mvcc::WatchQueue::kMaxResponseBytes);
-    if (!rest) return fail_over(rest.error().message);
-    rest_ = *std::move(rest);
-    return true;
-  }
-
-  // Ends the stream because this member's history is corrupt. Clients resume their watches after
-  // Unavailable, whereas they give up a canceled watch. Returns false.
-  bool fail_over(std::string why) {
-    port_->finish({Code::kUnavailable, std::move(why)});
-    close();
-    return false;
-  }
-
-  // Names the next watch of the response.
-  std::int64_t next_watch() {
-    const mvcc::WatchResponse& response = *sending_;
-    const std::int64_t id = sent_ == 0 ? response.watch_id : response.others[sent_ - 1];
-    ++sent_;
-    if (progress_.empty()) return id;
-    if (response.canceled) progress_.erase(id);
-    const auto it = progress_.find(id);
-    if (it != progress_.end() && !response.events.empty()) it->second = false;
-    return id;
-  }
-
-  // Sends the response to the next of its watches.
-  void send_one() {
-    mvcc::WatchResponse& response = *sending_;
-    response.watch_id = next_watch();
-    if (splits(response)) return send_fragments(response);
-    port_->send(encode_watch(context_.header(), response, 0, response.events.size(), false));
-  }
-
-  // ... to as many of them as there is room for, one at least.
-  void send_alike(DrainRound& round) {
-    if (!frame_) frame_ = round.frame_of(context_.header(), *sending_);
-    const std::size_t each = frame_->head.size() + frame_->tail.size();
-    const std::size_t limit = send_limit();
-    const std::size_t queued = std::min(port_->queued_bytes(), limit);
-    const std::size_t room = info_.from_gateway ? 0 : limit - queued;
-    const std::size_t end = sent_ + std::max<std::size_t>(1, room / each);
-    net::MessageSeries::Marks ids;
-    while (sent_ <= sending_->others.size() && sent_ < end) add_watch_id(ids, next_watch());
-    port_->send_series({frame_->head, ids, frame_->tail});
-  }
-
-  std::size_t send_limit() const {
-    const std::size_t share = share_of_stream(context_, kAllUnsentWatchBytes);
-    return context_.unsent_limit(std::clamp(share, kUnsentWhenShort, kSendHighWater));
-  }
-  std::size_t fragment_limit() const {
-    return context_.server.config().max_request_bytes + kGrpcOverheadBytes;
-  }
-  bool splits(const mvcc::WatchResponse& response) const {
-    return response.fragment && response.events.size() > 1 &&
-           watch_size(context_.header(), response) >= fragment_limit();
-  }
-
-  // Pieces below the limit, each of one event at least; all but the last say `fragment`.
-  void send_fragments(const mvcc::WatchResponse& response) {
-    const Header header = context_.header();
-    const std::size_t limit = fragment_limit();
-    mvcc::WatchResponse empty = response;
-    empty.events = {};
-    const std::size_t base = watch_size(header, empty) + 2;  // and the fragment flag
-    std::size_t first = 0;
-    while (first < response.events.size()) {
-      std::size_t last = first + 1;
-      std::size_t size = base + event_size(response.events[first]);
-      while (last < response.events.size()) {
-        size += event_size(response.events[last]);
-        if (size >= limit) break;
-        ++last;
-      }
-      const bool more = last < response.events.size();
-      port_->send(encode_watch(header, response, first, last, more));
-      first = last;
-    }
   }
 
   // Every interval: watches that were quiet since the last one get an empty response.
@@ -504,8 +357,8 @@ class WatchSession final : public net::StreamHandler,
   // Returns whether watches are left for the next slice.
   bool report_progress() {
     if (!progress_from_) return false;
-    auto it = progress_.lower_bound(*progress_from_);
-    for (std::size_t left = kWatchRequestsPerSlice; it != progress_.end(); ++it, --left) {
+    auto it = progress_.is_quiet.lower_bound(*progress_from_);
+    for (std::size_t left = kWatchRequestsPerSlice; it != progress_.is_quiet.end(); ++it, --left) {
       progress_from_ = it->first;
       if (left == 0) return true;
       if (std::exchange(it->second, true)) watches_->request_progress(it->first);
@@ -542,15 +395,10 @@ class WatchSession final : public net::StreamHandler,
   std::shared_ptr<mvcc::WatchQueue> queue_;
   std::unique_ptr<mvcc::WatchStream> watches_;
   WatchMemory memory_{context_, info_};
-  std::optional<mvcc::WatchResponse> sending_;  // taken, and not yet sent to all its watches
-  std::optional<mvcc::WatchResponse> rest_;     // the revisions that were split off `sending_`
-  std::optional<WatchFrame> frame_;             // of their messages, once several were alike
-  std::size_t sent_ = 0;                        // how many of its watches have it
-  MonoTime taken_at_{};
-  std::map<std::int64_t, bool> progress_;  // watches with progress_notify: quiet since last time
+  WatchProgress progress_;
+  WatchSender sender_{context_, *port_, info_.from_gateway, progress_};
   std::optional<std::int64_t> progress_from_;  // the ID at which the periodic report continues
   std::optional<MonoTime> follow_up_until_;    // set while a follow-up report is scheduled or due
-  std::int64_t reported_revision_ = 0;         // by the last progress report for the whole stream
   bool closed_ = false;
 };
 
