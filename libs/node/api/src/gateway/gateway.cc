@@ -2,16 +2,16 @@
 
 #include <algorithm>
 #include <array>
+#include <functional>
+#include <utility>
 
 #include "admission/request_cost.h"
-#include "calls/message_limit.h"
 #include "codec/http_text.h"
 #include "gateway/gateway_json.h"
 #include "gateway/gateway_socket.h"
 #include "gateway/gateway_stream.h"
 #include "gateway/gateway_timeout.h"
 #include "gateway/large_response.h"
-#include "gateway/single_call.h"
 
 namespace truss::api {
 namespace {
@@ -151,6 +151,25 @@ void refuse_path(net::HttpReply& reply, CompatLevel level) {
   if (dialect_of(level) == JsonDialect::kV1) return http_error(reply, 404, "Not Found");
   reply_error(reply, {Code::kNotFound, "Not Found"}, level, false);
 }
+
+/// Returns the size of the largest message that a client may send.
+std::size_t max_message_bytes(const Context& context) {
+  constexpr std::size_t kFraming = 512u << 10;
+  return context.server.config().max_request_bytes + kFraming;
+}
+
+/// Adapts a unary method to the stream handler interface, for calls over a WebSocket. The client's
+/// first message is the request.
+class SingleCall final : public net::StreamHandler {
+ public:
+  explicit SingleCall(std::function<void(SharedBytes)> call) : call_(std::move(call)) {}
+  void on_message(SharedBytes request) override {
+    if (const auto call = std::exchange(call_, nullptr)) call(std::move(request));
+  }
+
+ private:
+  std::function<void(SharedBytes)> call_;
+};
 
 }  // namespace
 
