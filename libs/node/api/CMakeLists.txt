@@ -4,7 +4,7 @@ truss_library(api
     src/services/auth_service.cc
     src/services/campaign_call.cc
     src/services/cluster_service.cc
-    src/calls/dismissal.cc
+    src/calls/drain_policy.cc
     src/calls/dispatcher.cc
     src/services/election_service.cc
     src/gateway/gateway.cc

@@ -15,7 +15,7 @@ truss_library(net
     src/io/either_stream.cc
     src/grpc/grpc_client_session.cc
     src/grpc/grpc_frame.cc
-    src/grpc/grpc_server_dismissal.cc
+    src/grpc/grpc_server_drain.cc
     src/grpc/grpc_server_reply.cc
     src/grpc/grpc_server_request.cc
     src/grpc/grpc_server_session.cc

@@ -3,7 +3,7 @@
 #include <mutex>
 
 #include "calls/api_errors.h"
-#include "calls/dismissal.h"
+#include "calls/drain_policy.h"
 #include "codec/txn_limit.h"
 #include "endpoints/http_endpoints.h"
 #include "gateway/gateway.h"
@@ -55,11 +55,11 @@ class ClientAdmission {
 
  private:
   void apply() {
-    services_.health.set_dismissing(away_);
-    if (!away_) return net_.set_dismissal(nullptr);
-    auto dismissal = std::make_shared<net::Dismissal>(make_dismissal(services_.context));
-    if (!ready_) dismissal->spares_loopback = false;
-    net_.set_dismissal(std::move(dismissal));
+    services_.health.set_draining(away_);
+    if (!away_) return net_.set_drain_policy(nullptr);
+    auto drain_policy = std::make_shared<net::DrainPolicy>(make_drain_policy(services_.context));
+    if (!ready_) drain_policy->spares_loopback = false;
+    net_.set_drain_policy(std::move(drain_policy));
   }
 
   Services& services_;

@@ -67,9 +67,10 @@ WebRequests web_requests(Protocols served, bool secure) {
   return secure ? WebRequests::kAll : WebRequests::kOfRoutes;
 }
 
-std::shared_ptr<const Dismissal> unless_spared(const std::shared_ptr<const Dismissal>& dismissal,
-                                               bool on_loopback) {
-  return dismissal != nullptr && dismissal->spares_loopback && on_loopback ? nullptr : dismissal;
+std::shared_ptr<const DrainPolicy> unless_spared(
+    const std::shared_ptr<const DrainPolicy>& drain_policy, bool on_loopback) {
+  return drain_policy != nullptr && drain_policy->spares_loopback && on_loopback ? nullptr
+                                                                                 : drain_policy;
 }
 
 /// One net thread and the connections that live on it.
@@ -78,9 +79,9 @@ struct Worker {
       : own(std::make_unique<IoThread>(name, clock, turns)), thread(*own) {}
   explicit Worker(IoThread& shared) : thread(shared) {}
   absl::flat_hash_set<std::shared_ptr<Connection>> connections;  ///< net thread only
-  /// Net thread only. The value says whether Dismissal::spares_loopback applies.
-  absl::flat_hash_map<Connection*, bool> dismissible;
-  std::shared_ptr<const Dismissal> dismissal;  ///< net thread only
+  /// Net thread only. The value says whether DrainPolicy::spares_loopback applies.
+  absl::flat_hash_map<Connection*, bool> drainable;
+  std::shared_ptr<const DrainPolicy> drain_policy;  ///< net thread only
   std::unique_ptr<IoThread> own;  ///< null: somebody else's; joined before the rest goes
   IoThread& thread;
   const std::shared_ptr<BusyConnections> busy = std::make_shared<BusyConnections>(thread.impl());
@@ -115,8 +116,8 @@ struct Server::Impl {
   ConnectionHooks::Choice choose(Worker& worker, Protocols protocols, RemoteEnd remote,
                                  Sniffed spoken, SessionOwner& owner);
   void forget(Worker& worker, const std::shared_ptr<Connection>& connection);
-  /// The caller holds `dismissal_mutex`.
-  void spread_dismissal();
+  /// The caller holds `drain_policy_mutex`.
+  void spread_drain_policy();
   void stop_listening();
   void close_connections();
   /// Applies `step` to every connection, and then waits at most `limit` until all have closed.
@@ -140,8 +141,8 @@ struct Server::Impl {
   bool started = false;
   bool stopped = false;
 
-  std::mutex dismissal_mutex;  // guards the next two
-  std::shared_ptr<const Dismissal> dismissal;
+  std::mutex drain_policy_mutex;  // guards the next two
+  std::shared_ptr<const DrainPolicy> drain_policy;
   bool workers_run = false;
 
   std::atomic<std::size_t> connection_count{0};
@@ -243,8 +244,8 @@ void Server::Impl::adopt(Worker& worker, SocketPtr socket, const Asked& port,
   connection->set_hooks(std::move(hooks));
   worker.connections.insert(connection);
   if (!port->keeps_clients) {
-    worker.dismissible.emplace(connection.get(), on_loopback);
-    connection->set_dismissal(unless_spared(worker.dismissal, on_loopback));
+    worker.drainable.emplace(connection.get(), on_loopback);
+    connection->set_drain_policy(unless_spared(worker.drain_policy, on_loopback));
   }
   connection->start(nullptr);
 }
@@ -266,19 +267,19 @@ ConnectionHooks::Choice Server::Impl::choose(Worker& worker, Protocols protocols
 }
 
 void Server::Impl::forget(Worker& worker, const std::shared_ptr<Connection>& connection) {
-  worker.dismissible.erase(connection.get());
+  worker.drainable.erase(connection.get());
   worker.connections.erase(connection);
   if (connection_count.fetch_sub(1) != 1) return;
   const std::lock_guard lock(idle_mutex);
   idle.notify_all();
 }
 
-void Server::Impl::spread_dismissal() {
+void Server::Impl::spread_drain_policy() {
   for (const auto& worker : workers) {
-    worker->thread.post([&one = *worker, current = dismissal] {
-      one.dismissal = current;
-      for (const auto& [connection, on_loopback] : one.dismissible) {
-        connection->set_dismissal(unless_spared(current, on_loopback));
+    worker->thread.post([&one = *worker, current = drain_policy] {
+      one.drain_policy = current;
+      for (const auto& [connection, on_loopback] : one.drainable) {
+        connection->set_drain_policy(unless_spared(current, on_loopback));
       }
     });
   }
@@ -367,9 +368,9 @@ void Server::start() {
   impl.started = true;
   impl.provide_workers(std::max<std::size_t>(impl.options.io_threads, 1));
   {
-    const std::lock_guard lock(impl.dismissal_mutex);
+    const std::lock_guard lock(impl.drain_policy_mutex);
     impl.workers_run = true;
-    if (impl.dismissal != nullptr) impl.spread_dismissal();
+    if (impl.drain_policy != nullptr) impl.spread_drain_policy();
   }
   impl.rejections =
       std::make_shared<RejectionLog>(impl.workers.front()->thread.impl(), impl.logger);
@@ -382,10 +383,10 @@ void Server::start() {
   });
 }
 
-void Server::set_dismissal(std::shared_ptr<const Dismissal> dismissal) {
-  const std::lock_guard lock(impl_->dismissal_mutex);
-  impl_->dismissal = std::move(dismissal);
-  if (impl_->workers_run) impl_->spread_dismissal();
+void Server::set_drain_policy(std::shared_ptr<const DrainPolicy> drain_policy) {
+  const std::lock_guard lock(impl_->drain_policy_mutex);
+  impl_->drain_policy = std::move(drain_policy);
+  if (impl_->workers_run) impl_->spread_drain_policy();
 }
 
 void Server::Impl::drain(Duration limit, const std::function<void(Connection&)>& step) {
@@ -408,7 +409,7 @@ void Server::shutdown(Duration patience, Duration limit,
   impl.stop_listening();
   impl.drain(patience, &Connection::begin_shutdown);
   if (is_open_ended) {
-    Dismissal last;
+    DrainPolicy last;
     last.covers = is_open_ended;
     last.interruption = "the server is stopping";
     impl.drain(limit, [&](Connection& connection) { connection.finish_shutdown(last); });
@@ -420,7 +421,7 @@ void Server::stop() {
   Impl& impl = *impl_;
   if (std::exchange(impl.stopped, true)) return;
   {
-    const std::lock_guard lock(impl.dismissal_mutex);
+    const std::lock_guard lock(impl.drain_policy_mutex);
     impl.workers_run = false;
   }
   impl.stop_listening();

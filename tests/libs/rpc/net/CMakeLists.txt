@@ -4,7 +4,7 @@ truss_test(net
   SOURCES
     block_pool_test.cc
     chain_check_test.cc
-    dismissal_test.cc
+    drain_test.cc
     grpc_frame_test.cc
     grpc_session_life_test.cc
     grpc_session_reply_room_test.cc

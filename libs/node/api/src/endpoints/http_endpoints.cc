@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "admission/request_cost.h"
-#include "calls/dismissal.h"
+#include "calls/drain_policy.h"
 #include "codec/http_text.h"
 #include "endpoints/browser_rules.h"
 #include "endpoints/probes.h"
@@ -151,7 +151,7 @@ bool HttpEndpoints::filter(const net::HttpRequest& request, net::HttpReply& repl
     extra.emplace_back("Access-Control-Allow-Methods", "POST, GET, OPTIONS, PUT, DELETE");
     extra.emplace_back("Access-Control-Allow-Origin", origin);
   }
-  if (request.dismissed) {
+  if (request.drained) {
     // Some gateway clients try another member only after a connection error, not after a 503.
     reply.abort();
     return true;

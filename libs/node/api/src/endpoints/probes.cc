@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "calls/dismissal.h"
+#include "calls/drain_policy.h"
 #include "codec/http_text.h"
 #include "truss/mvcc/store.h"
 

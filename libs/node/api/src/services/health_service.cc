@@ -53,12 +53,12 @@ void HealthService::add(const std::shared_ptr<Watch>& watch) {
     watches_.reserve(2 * watches_.size());  // This keeps the time of a call constant on average.
   }
   watches_.push_back(watch);
-  watch->tell(serving_ && !dismissing_);
+  watch->tell(serving_ && !draining_);
 }
 
 bool HealthService::serving() {
   const std::lock_guard lock(mutex_);
-  return serving_ && !dismissing_;
+  return serving_ && !draining_;
 }
 
 void HealthService::set_serving(bool serving) {
@@ -67,14 +67,14 @@ void HealthService::set_serving(bool serving) {
   tell_watchers();
 }
 
-void HealthService::set_dismissing(bool dismissing) {
+void HealthService::set_draining(bool draining) {
   const std::lock_guard lock(mutex_);
-  if (std::exchange(dismissing_, dismissing) != dismissing) tell_watchers();
+  if (std::exchange(draining_, draining) != draining) tell_watchers();
 }
 
 void HealthService::tell_watchers() {
   for (const auto& weak : watches_) {
-    if (const auto watch = weak.lock()) watch->tell(serving_ && !dismissing_);
+    if (const auto watch = weak.lock()) watch->tell(serving_ && !draining_);
   }
 }
 

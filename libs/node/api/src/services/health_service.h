@@ -15,7 +15,7 @@ class HealthService {
   /// Sets the serving status and notifies all watchers.
   void set_serving(bool serving);
   /// While the member turns clients away, the status is NOT_SERVING regardless of set_serving().
-  void set_dismissing(bool dismissing);
+  void set_draining(bool draining);
 
  private:
   class Watch;
@@ -26,7 +26,7 @@ class HealthService {
 
   std::mutex mutex_;  ///< guards the fields below
   bool serving_ = true;
-  bool dismissing_ = false;
+  bool draining_ = false;
   std::vector<std::weak_ptr<Watch>> watches_;
 };
 

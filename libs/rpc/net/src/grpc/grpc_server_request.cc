@@ -163,7 +163,7 @@ void GrpcServerSession::open_web(CallState& call) {
     request.headers.emplace_back("content-type", call.head.content_type);
   }
   split_target(request);
-  request.dismissed = is_dismissed(request.path);
+  request.drained = is_drained(request.path);
   Http2ExchangeOwner& home = *this;
   call.web = std::make_unique<Http2Exchange>(
       Http2Exchange::Place{table_, options_, clock_, mailbox_}, home, call, std::move(request));
@@ -198,7 +198,7 @@ void GrpcServerSession::route(CallState& call) {
   if (call.method == nullptr) {
     return refuse(call, unknown_method(call));
   }
-  if (is_dismissed(call.path())) return dismiss_call(call);
+  if (is_drained(call.path())) return reject_drained_call(call);
   if (encoding == "gzip" && !old_dialect()) {
     call.deframer.accept_gzip();
     call.packs = true;

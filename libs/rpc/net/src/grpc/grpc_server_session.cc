@@ -144,7 +144,7 @@ void GrpcServerSession::on_time(MonoTime now) {
   }
   expire_deadlines(now);
   check_keepalive(now);
-  check_dismissal(now);
+  check_drain(now);
 }
 
 void GrpcServerSession::expire_deadlines(MonoTime now) {

@@ -49,11 +49,11 @@ class GrpcServerSession final : public Session, private Http2Handler, private Ht
   std::optional<MonoTime> next_time() const override;
   void on_time(MonoTime now) override;
   void begin_shutdown() override;
-  void finish_shutdown(const Dismissal& open_ended) override;
+  void finish_shutdown(const DrainPolicy& open_ended) override;
   bool ends_with_response() const override {
     return draining_ && has_had_request_ && http2_.stream_count() == 0 && !ping_sent_;
   }
-  void set_dismissal(std::shared_ptr<const Dismissal> dismissal) override;
+  void set_drain_policy(std::shared_ptr<const DrainPolicy> drain_policy) override;
   void lost(const Error& why) override;
 
   /// Carries out a command of a call's handler.
@@ -117,12 +117,12 @@ class GrpcServerSession final : public Session, private Http2Handler, private Ht
   Error no_reply_room() const;
   Error too_large(std::size_t message_bytes) const;
 
-  bool is_dismissed(std::string_view path) const {
-    return dismissal_ != nullptr && dismissal_->covers(path);
+  bool is_drained(std::string_view path) const {
+    return drain_policy_ != nullptr && drain_policy_->covers(path);
   }
-  void check_dismissal(MonoTime now);
-  void interrupt_calls(const Dismissal& dismissal, bool grace_is_over);
-  void dismiss_call(CallState& call);
+  void check_drain(MonoTime now);
+  void interrupt_calls(const DrainPolicy& drain_policy, bool grace_is_over);
+  void reject_drained_call(CallState& call);
 
   /// Estimates of the memory of any open call, and of what the handler of a stream adds.
   static constexpr std::size_t kOpenCallBytes = 2 << 10;
@@ -162,7 +162,7 @@ class GrpcServerSession final : public Session, private Http2Handler, private Ht
   std::optional<MonoTime> ping_sent_;
   bool draining_ = false;
 
-  std::shared_ptr<const Dismissal> dismissal_;
+  std::shared_ptr<const DrainPolicy> drain_policy_;
   std::optional<MonoTime> silent_until_;  ///< nothing is sent until a request comes, by this time
   std::optional<MonoTime> grace_ends_;
   bool has_had_request_ = false;

@@ -160,7 +160,7 @@ void Http1ServerSession::dispatch() {
   if (const auto end = request_done_ ? owner_.input_end() : std::nullopt) {
     if (has_given_up(*end)) current_->closed.store(true);
   }
-  request_.dismissed = dismissal_ != nullptr && dismissal_->covers(request_.path);
+  request_.drained = drain_policy_ != nullptr && drain_policy_->covers(request_.path);
   net::dispatch(table_, target_, std::move(request_), HttpReply(current_), current_->extra_headers);
 }
 
@@ -335,7 +335,7 @@ std::optional<MonoTime> Http1ServerSession::next_time() const {
 void Http1ServerSession::on_time(MonoTime now) {
   if (grace_ends_ && now >= *grace_ends_) {
     grace_ends_.reset();
-    interrupt(*dismissal_, true);
+    interrupt(*drain_policy_, true);
   }
   const std::optional<MonoTime> next = input_deadline();
   if (!next || now < *next) return;
@@ -372,17 +372,17 @@ void Http1ServerSession::begin_shutdown() {
   if (current_ == nullptr && !parser_.mid_message()) closing_ = true;
 }
 
-void Http1ServerSession::set_dismissal(std::shared_ptr<const Dismissal> dismissal) {
-  dismissal_ = std::move(dismissal);
+void Http1ServerSession::set_drain_policy(std::shared_ptr<const DrainPolicy> drain_policy) {
+  drain_policy_ = std::move(drain_policy);
   grace_ends_.reset();
-  if (dismissal_ == nullptr || current_ == nullptr) return;
-  grace_ends_ = clock_.now() + dismissal_->grace;
-  interrupt(*dismissal_, false);
+  if (drain_policy_ == nullptr || current_ == nullptr) return;
+  grace_ends_ = clock_.now() + drain_policy_->grace;
+  interrupt(*drain_policy_, false);
 }
 
-void Http1ServerSession::interrupt(const Dismissal& dismissal, bool grace_is_over) {
-  if (current_ == nullptr || !target_.is_interrupted_by(dismissal, grace_is_over)) return;
-  const Error why{Code::kUnavailable, dismissal.interruption};
+void Http1ServerSession::interrupt(const DrainPolicy& drain_policy, bool grace_is_over) {
+  if (current_ == nullptr || !target_.is_interrupted_by(drain_policy, grace_is_over)) return;
+  const Error why{Code::kUnavailable, drain_policy.interruption};
   keep_alive_ = false;
   if (current_->interrupt(why)) return;
   lost(why);

@@ -36,9 +36,9 @@ class Http1ServerSession final : public Session, public HttpCarrier, private Htt
   std::optional<MonoTime> next_time() const override;
   void on_time(MonoTime now) override;
   void begin_shutdown() override;
-  void finish_shutdown(const Dismissal& open_ended) override { interrupt(open_ended, true); }
+  void finish_shutdown(const DrainPolicy& open_ended) override { interrupt(open_ended, true); }
   bool ends_with_response() const override { return answer_done_ || shutting_down_; }
-  void set_dismissal(std::shared_ptr<const Dismissal> dismissal) override;
+  void set_drain_policy(std::shared_ptr<const DrainPolicy> drain_policy) override;
   void lost(const Error& why) override;
 
  private:
@@ -76,7 +76,7 @@ class Http1ServerSession final : public Session, public HttpCarrier, private Htt
   void complete_answer();
   void continue_after_answer();
   void next_request();
-  void interrupt(const Dismissal& dismissal, bool grace_is_over);
+  void interrupt(const DrainPolicy& drain_policy, bool grace_is_over);
 
   const ServiceTable& table_;
   const ServerOptions& options_;
@@ -97,7 +97,7 @@ class Http1ServerSession final : public Session, public HttpCarrier, private Htt
   std::size_t in_flight_ = 0;  ///< bytes that pull() gave and the kernel has not taken
   std::size_t counted_ = 0;    ///< bytes of both that current_->queued counts
   std::optional<MonoTime> read_deadline_;
-  std::shared_ptr<const Dismissal> dismissal_;
+  std::shared_ptr<const DrainPolicy> drain_policy_;
   std::optional<MonoTime> grace_ends_;
   MonoTime last_heard_;  ///< or when the wait for the next bytes began
   bool has_had_request_ = false;

@@ -4,7 +4,7 @@
 
 #include "http/service_table.h"
 #include "truss/common/clock.h"
-#include "truss/net/dismissal.h"
+#include "truss/net/drain_policy.h"
 #include "truss/net/http.h"
 
 namespace truss::net {
@@ -16,10 +16,10 @@ struct HttpTarget {
 
   std::size_t max_body_bytes() const { return route != nullptr ? route->max_body_bytes : 0; }
   bool streams_body() const { return route != nullptr && route->stream_body; }
-  /// Whether `dismissal` cuts off a request to this target that has already begun.
-  bool is_interrupted_by(const Dismissal& dismissal, bool grace_is_over) const {
+  /// Whether `drain_policy` cuts off a request to this target that has already begun.
+  bool is_interrupted_by(const DrainPolicy& drain_policy, bool grace_is_over) const {
     return route != nullptr && (grace_is_over || route->stream_body) &&
-           dismissal.covers(route->path);
+           drain_policy.covers(route->path);
   }
 };
 

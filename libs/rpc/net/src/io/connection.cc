@@ -265,7 +265,7 @@ void Connection::choose() {
   own_deadline_.reset();
   session_ = std::move(choice.session);
   if (session_ == nullptr) return close({Code::kCanceled, "unknown protocol"});
-  if (dismissal_ != nullptr) session_->set_dismissal(dismissal_);
+  if (drain_policy_ != nullptr) session_->set_drain_policy(drain_policy_);
   std::string start;
   start.swap(start_);
   take(start);
@@ -439,7 +439,7 @@ void Connection::linger() {
   update_timer();
 }
 
-void Connection::finish_shutdown(const Dismissal& open_ended) {
+void Connection::finish_shutdown(const DrainPolicy& open_ended) {
   stopping_ = true;
   if (lingering_) return linger();
   begin_shutdown();
@@ -452,11 +452,11 @@ void Connection::begin_shutdown() {
   session_changed();
 }
 
-void Connection::set_dismissal(std::shared_ptr<const Dismissal> dismissal) {
-  if (dismissal == dismissal_) return;
-  dismissal_ = std::move(dismissal);
+void Connection::set_drain_policy(std::shared_ptr<const DrainPolicy> drain_policy) {
+  if (drain_policy == drain_policy_) return;
+  drain_policy_ = std::move(drain_policy);
   if (session_ == nullptr || lingering_) return;
-  session_->set_dismissal(dismissal_);
+  session_->set_drain_policy(drain_policy_);
   session_changed();
 }
 

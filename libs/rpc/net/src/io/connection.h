@@ -67,9 +67,9 @@ class Connection final : public Flushable,
   void start(std::unique_ptr<Session> session);
   void begin_shutdown();
   /// See Session::finish_shutdown(). From now on, the connection does not wait for the peer's end.
-  void finish_shutdown(const Dismissal& open_ended);
-  /// Passes `dismissal` to the session, now or when the session has been chosen.
-  void set_dismissal(std::shared_ptr<const Dismissal> dismissal);
+  void finish_shutdown(const DrainPolicy& open_ended);
+  /// Passes `drain_policy` to the session, now or when the session has been chosen.
+  void set_drain_policy(std::shared_ptr<const DrainPolicy> drain_policy);
   /// Closes at once; every call ends with `why`.
   void close(const Error& why);
 
@@ -122,7 +122,7 @@ class Connection final : public Flushable,
   std::unique_ptr<ByteStream> stream_;
   ConnectionHooks hooks_;
   std::unique_ptr<Session> session_;
-  std::shared_ptr<const Dismissal> dismissal_;
+  std::shared_ptr<const DrainPolicy> drain_policy_;
   std::string start_;    ///< bytes before the protocol is known
   std::string pending_;  ///< output that the socket did not take yet, from pending_from_ on
   std::size_t pending_from_ = 0;

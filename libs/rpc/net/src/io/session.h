@@ -8,7 +8,7 @@
 #include "truss/common/bytes.h"
 #include "truss/common/clock.h"
 #include "truss/common/error.h"
-#include "truss/net/dismissal.h"
+#include "truss/net/drain_policy.h"
 
 namespace truss::net {
 
@@ -65,12 +65,12 @@ class Session {
   /// Starts a graceful end: finished() turns true when the running calls are done.
   virtual void begin_shutdown() = 0;
   /// Follows begin_shutdown(): takes no further calls, and ends those that the argument covers.
-  virtual void finish_shutdown(const Dismissal& /*open_ended*/) {}
+  virtual void finish_shutdown(const DrainPolicy& /*open_ended*/) {}
   /// Whether the last output of a finished session may hold a response. The peer may then read it
   /// as slowly as any other response.
   virtual bool ends_with_response() const { return false; }
   /// Sends the client to another server, or stops doing so if the argument is null.
-  virtual void set_dismissal(std::shared_ptr<const Dismissal> /*dismissal*/) {}
+  virtual void set_drain_policy(std::shared_ptr<const DrainPolicy> /*drain_policy*/) {}
   /// The connection is gone: ends every call with `why`. Idempotent; nothing else may be
   /// called after it.
   virtual void lost(const Error& why) = 0;

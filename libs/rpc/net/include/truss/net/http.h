@@ -32,7 +32,7 @@ struct HttpRequest {
   std::optional<std::string> common_name;
   std::string certificate_name;   ///< see CallContext::certificate_name()
   bool secure = false;            ///< it came by TLS
-  bool dismissed = false;         ///< the server turns such requests away now; see Dismissal
+  bool drained = false;           ///< the server turns such requests away now; see DrainPolicy
   bool opens_connection = false;  ///< it is the first request on its connection
 
   /// First value of a header field, empty if absent; `name` in lower case.
@@ -92,9 +92,9 @@ class HttpReply {
   /// connection ends with the answer. Must be called inside the handler; without it the connection
   /// is cut.
   void on_stall(std::function<void()> stalled);
-  /// Calls `interrupted` on the net thread, once, when a shutdown or a Dismissal ends the request.
-  /// The handler must then complete its response. Must be called inside the handler; without it the
-  /// response is cut off.
+  /// Calls `interrupted` on the net thread, once, when a shutdown or a DrainPolicy ends the
+  /// request. The handler must then complete its response. Must be called inside the handler;
+  /// without it the response is cut off.
   void on_interrupt(std::function<void(const Error& why)> interrupted);
   /// Stops or resumes the reading of a streamed body, e.g. while a piece is being written to disk
   /// by another thread. After pause_body(true) on the net thread pieces of what was already read

@@ -12,7 +12,7 @@
 #include "truss/common/error.h"
 #include "truss/common/log.h"
 #include "truss/net/call.h"
-#include "truss/net/dismissal.h"
+#include "truss/net/drain_policy.h"
 #include "truss/net/http.h"
 #include "truss/net/io_thread.h"
 #include "truss/net/tls.h"
@@ -48,7 +48,7 @@ struct ListenAddress {
   bool plain_too = false;  ///< with `tls`: serve clients that don't speak TLS as well
   /// Let other processes that say so as well listen there, too; the kernel shares the clients out.
   bool shares_port = false;
-  bool keeps_clients = false;  ///< Server::set_dismissal() does not affect this address
+  bool keeps_clients = false;  ///< Server::set_drain_policy() does not affect this address
 };
 
 /// A value for ServerOptions::unsent_kernel_bytes on connections with many streams. A small message
@@ -160,9 +160,9 @@ class Server {
   /// Starts the net threads and accepts.
   void start();
 
-  /// Sends clients to other servers from now on, or accepts them again if `dismissal` is null.
+  /// Sends clients to other servers from now on, or accepts them again if `drain_policy` is null.
   /// Thread: any, also before start() and after stop(). It does not wait for the net threads.
-  void set_dismissal(std::shared_ptr<const Dismissal> dismissal);
+  void set_drain_policy(std::shared_ptr<const DrainPolicy> drain_policy);
 
   /// Graceful end: stops accepting, sends GOAWAY, lets calls finish for at most `patience`, then
   /// stop(). Streams that stay open are ended with UNAVAILABLE after `patience`.

@@ -1,4 +1,4 @@
-#include "calls/dismissal.h"
+#include "calls/drain_policy.h"
 
 #include <algorithm>
 #include <array>
@@ -20,7 +20,7 @@ bool advertises_loopback(const server::Config& config) {
 
 }  // namespace
 
-bool is_dismissed_path(std::string_view path) {
+bool is_drained_path(std::string_view path) {
   // The prefix `/v3` covers the gateway and the gRPC packages v3lockpb and v3electionpb.
   static constexpr std::array<std::string_view, 2> kApi = {"/etcdserverpb.", "/v3"};
   static constexpr std::array<std::string_view, 3> kMaintenance = {
@@ -34,14 +34,14 @@ std::string not_serving_text(const server::ServingStatus& status) {
 }
 
 /// The messages name only the kind of fault, because the client has not been authenticated.
-net::Dismissal make_dismissal(const Context& context) {
+net::DrainPolicy make_drain_policy(const Context& context) {
   const server::ServingStatus status = context.server.maintenance().status().serving;
   const std::string cause =
       status.faults.empty() ? "catching up" : describe(server::ActiveFault{status.faults[0].fault});
   const bool late = server::is_merely_late(status);
   // Renewals need neither the disk nor the log, so a late member keeps its clients' leases alive.
   const auto covers = [late](std::string_view path) {
-    return is_dismissed_path(path) && !(late && path == "/etcdserverpb.Lease/LeaseKeepAlive");
+    return is_drained_path(path) && !(late && path == "/etcdserverpb.Lease/LeaseKeepAlive");
   };
   return {.covers = covers,
           .refusal = std::string(kNotServing) + ": " + cause + "; use another member",

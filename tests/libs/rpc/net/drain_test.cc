@@ -1,8 +1,7 @@
 // How sessions send their clients to other servers, without sockets.
-#include "truss/net/dismissal.h"
-
 #include "grpc_session_support.h"
 #include "http1_session_support.h"
+#include "truss/net/drain_policy.h"
 
 namespace truss::net {
 namespace {
@@ -10,14 +9,14 @@ namespace {
 using namespace std::chrono_literals;
 using namespace testing;  // NOLINT: one file
 
-constexpr Duration kDismissalGrace = 500ms;
+constexpr Duration kDrainGrace = 500ms;
 
 /// Covers every path except that of the echo method and the subtree `/tree/`.
-std::shared_ptr<const Dismissal> test_dismissal() {
+std::shared_ptr<const DrainPolicy> test_drain_policy() {
   const auto covers = [](std::string_view path) {
     return path != kEcho && !path.starts_with("/tree/");
   };
-  return std::make_shared<Dismissal>(Dismissal{covers, "refused", "interrupted", kDismissalGrace});
+  return std::make_shared<DrainPolicy>(DrainPolicy{covers, "refused", "interrupted", kDrainGrace});
 }
 
 /// Advances the clock to the time that the session has asked to be woken at.
@@ -26,14 +25,14 @@ void run_next_timer(Session& session, ManualClock& clock) {
   session.on_time(clock.now());
 }
 
-TEST_CASE("dismissal: streams end at once, and unary calls after the grace period") {
+TEST_CASE("drain: streams end at once, and unary calls after the grace period") {
   Echo net;
   const Answer& stream = net.client.call(kStream, "x", {}, false);
   const Answer& quick = net.client.call(kHold, "x");
   const Answer& stuck = net.client.call(kHold, "x");
   net.pump();
   const MonoTime began = net.clock.now();
-  net.session().set_dismissal(test_dismissal());
+  net.session().set_drain_policy(test_drain_policy());
   net.pump();
   CHECK(net.client.goaway == Http2Code::kNoError);
   CHECK(stream.status() == "14 interrupted");
@@ -46,26 +45,26 @@ TEST_CASE("dismissal: streams end at once, and unary calls after the grace perio
 
   run_next_timer(net.session(), net.clock);
   net.pump();
-  CHECK(net.clock.now() == began + kDismissalGrace);
+  CHECK(net.clock.now() == began + kDrainGrace);
   CHECK(stuck.status() == "14 interrupted");
   CHECK(net.session().finished());
 }
 
-TEST_CASE("dismissal: a call that crosses the GOAWAY is refused, so that it can be retried") {
+TEST_CASE("drain: a call that crosses the GOAWAY is refused, so that it can be retried") {
   Echo net;
   net.pump();
   const Answer& crossing = net.client.call(kHold, "x");
   const Answer& uncovered = net.client.call(kEcho, "x");
-  net.session().set_dismissal(test_dismissal());
+  net.session().set_drain_policy(test_drain_policy());
   net.pump();
   CHECK(crossing.closed == Http2Code::kRefusedStream);
   CHECK(net.held.empty());
   CHECK(uncovered.data == framed("x"));
 }
 
-TEST_CASE("dismissal: a client that waits for SETTINGS gets none") {
+TEST_CASE("drain: a client that waits for SETTINGS gets none") {
   Echo net;
-  net.session().set_dismissal(test_dismissal());
+  net.session().set_drain_policy(test_drain_policy());
   std::string bytes;
   net.client.session.pull(bytes, 1U << 20);
   REQUIRE(net.session().receive(bytes));
@@ -80,7 +79,7 @@ TEST_CASE("dismissal: a client that waits for SETTINGS gets none") {
     CHECK(net.session().finished());
   }
   SUBCASE("until the server accepts clients again") {
-    net.session().set_dismissal(nullptr);
+    net.session().set_drain_policy(nullptr);
     net.session().pull(heard, 1U << 20);
     CHECK_FALSE(heard.empty());
     net.clock.advance(1s);
@@ -89,9 +88,9 @@ TEST_CASE("dismissal: a client that waits for SETTINGS gets none") {
   }
 }
 
-TEST_CASE("dismissal: a client that does not wait for SETTINGS is served or told why not") {
+TEST_CASE("drain: a client that does not wait for SETTINGS is served or told why not") {
   Echo net;
-  net.session().set_dismissal(test_dismissal());
+  net.session().set_drain_policy(test_drain_policy());
   const Answer& uncovered = net.client.call(kEcho, "x");
   net.pump();
   CHECK(uncovered.data == framed("x"));
@@ -104,34 +103,34 @@ TEST_CASE("dismissal: a client that does not wait for SETTINGS is served or told
   CHECK(net.client.goaway == Http2Code::kNoError);
 }
 
-TEST_CASE("dismissal: an HTTP/1.1 stream is cut off at once") {
+TEST_CASE("drain: an HTTP/1.1 stream is cut off at once") {
   Web web;
   web.say("POST /body HTTP/1.1\r\nHost: h\r\nContent-Length: 9\r\n\r\nx");
-  web.server().set_dismissal(test_dismissal());
+  web.server().set_drain_policy(test_drain_policy());
   CHECK(web.server().finished());
 }
 
-TEST_CASE("dismissal: an HTTP/1.1 request is cut off after the grace period") {
+TEST_CASE("drain: an HTTP/1.1 request is cut off after the grace period") {
   Web web;
   web.say("GET /hold HTTP/1.1\r\nHost: h\r\n\r\n");
-  web.server().set_dismissal(test_dismissal());
+  web.server().set_drain_policy(test_drain_policy());
   CHECK_FALSE(web.server().finished());
   run_next_timer(web.server(), web.clock);
   CHECK(web.gone == 1);
   CHECK(web.server().finished());
 }
 
-TEST_CASE("dismissal: new HTTP/1.1 requests for covered paths are marked while it lasts") {
+TEST_CASE("drain: new HTTP/1.1 requests for covered paths are marked while it lasts") {
   Web web;
   std::vector<bool> marks;
   web.table.set_filter([&marks](const HttpRequest& request, HttpReply&, Metadata&) {
-    marks.push_back(request.dismissed);
+    marks.push_back(request.drained);
     return false;
   });
-  web.server().set_dismissal(test_dismissal());
+  web.server().set_drain_policy(test_drain_policy());
   web.say("GET /whole HTTP/1.1\r\nHost: h\r\n\r\n");
   web.say("GET /tree/a HTTP/1.1\r\nHost: h\r\n\r\n");
-  web.server().set_dismissal(nullptr);
+  web.server().set_drain_policy(nullptr);
   web.say("GET /whole HTTP/1.1\r\nHost: h\r\n\r\n");
   CHECK(marks == std::vector{true, false, false});
 }

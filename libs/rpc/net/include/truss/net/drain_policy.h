@@ -8,7 +8,8 @@
 
 namespace truss::net {
 
-/// How a server sends its clients to other servers while it keeps its ports open for monitoring.
+/// How a server drains: it sends its clients to other servers, but keeps its ports open for
+/// monitoring.
 ///
 /// - Open HTTP/2 connections get a graceful GOAWAY. Calls that were already on the wire are refused
 ///   with REFUSED_STREAM, which gRPC clients retry elsewhere.
@@ -17,8 +18,8 @@ namespace truss::net {
 /// - A new HTTP/2 connection gets the server's SETTINGS frame only after its first request. gRPC
 ///   clients wait for that frame before they use a connection, so they never use this one. Other
 ///   HTTP/2 clients do not wait. A connection without a request is soon closed.
-/// - New HTTP requests reach their handlers with `HttpRequest::dismissed` set.
-struct Dismissal {
+/// - New HTTP requests reach their handlers with `HttpRequest::drained` set.
+struct DrainPolicy {
   /// Whether requests for this gRPC method or HTTP path are turned away. Others are served.
   std::function<bool(std::string_view path)> covers;
   /// The status message of the calls that are turned away before they began.

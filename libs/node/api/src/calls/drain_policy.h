@@ -4,18 +4,18 @@
 #include <string_view>
 
 #include "calls/context.h"
-#include "truss/net/dismissal.h"
+#include "truss/net/drain_policy.h"
 
 /// What clients are told while the member is in ServingState::kNotServing.
 namespace truss::api {
 
 /// Whether a member that is not serving turns away requests for this gRPC method or HTTP path. It
 /// still serves maintenance calls, health checks, metrics and the status page.
-bool is_dismissed_path(std::string_view path);
+bool is_drained_path(std::string_view path);
 
 /// One line that says that the member is not serving, and why.
 std::string not_serving_text(const server::ServingStatus& status);
 
-net::Dismissal make_dismissal(const Context& context);
+net::DrainPolicy make_drain_policy(const Context& context);
 
 }  // namespace truss::api
