@@ -212,7 +212,7 @@ Result<> Member::start_server() {
                server::Server::start(
                    options.server, {runtime, data_files, random, logger, process, peers, queries,
                                     *tokens, &data_files, free_bytes_in, &early_peer_port, download,
-                                    discard_database, identify_file, restart}));
+                                    discard_database, identify_file, restart, &logger}));
   for (const std::string& dir : {paths.member, paths.snap, paths.wal}) pinned_directories.pin(dir);
   warn_if_open(files, options.server.data_dir, logger);
   warn_if_open(files, options.server.wal_dir, logger);

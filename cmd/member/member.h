@@ -27,6 +27,7 @@
 #include "truss/peer/queries.h"
 #include "truss/peer/transport.h"
 #include "truss/rejoin/rejoin.h"
+#include "truss/server/naming_logger.h"
 #include "truss/server/server.h"
 #include "truss/ui/ui.h"
 
@@ -40,7 +41,7 @@ struct Member {
   ~Member();
 
   Options options;
-  Logger& logger;
+  server::NamingLogger logger;
   ThreadRuntime runtime;
   PosixFileSystem files;
   disk::GradualRemoval gradual_removal{files, runtime};

@@ -179,6 +179,7 @@ Result<> Node::open() {
   const auto load = [this](const Opened& directory) { return load_storage(directory); };
   TRUSS_ASSIGN(Opened opened,
                open_data_dir(configured_, inquiry, env_, *wal_allocator_, extension_desk_, load));
+  member_->membership_log.start(opened.fresh, opened.membership.members, opened.fetched);
   log_checkpoint(opened, env_.logger);
   const auto index = loaded_index(opened);
   opened.db_root.reset();

@@ -300,6 +300,7 @@ bool ApplyLoop::apply_request(const LogRequest& request, bool fresh) {
                  {{"prev-cluster-version", before}, {"new-cluster-version", version}});
     lowered_ = true;
   }
+  if (attributes_set_by(request)) log_members(fresh);
   if (const auto* set = std::get_if<DowngradeInfoSet>(&request.op);
       set && fresh && set->info.enabled) {
     logger_.info("cluster downgrade enabled", {{"target-version", set->info.target_version},
@@ -415,6 +416,7 @@ void ApplyLoop::apply_conf_change(const raft::Entry& entry, bool fresh) {
     conf_responses_.emplace_back(id, Unexpected(allowed.error()));
     return;
   }
+  log_members(fresh);
   if (context.is_promote && !cluster_.attached()) promoted_before_.insert(change.node_id);
   context.member.id = change.node_id;
   if (!context.is_promote) note_peer(change, context.member);
@@ -426,6 +428,13 @@ void ApplyLoop::apply_conf_change(const raft::Entry& entry, bool fresh) {
   ApplyResponse response{p_.store.current_revision(),
                          MembersResult{*membership_.members(), context.member}};
   conf_responses_.emplace_back(id, std::move(response));
+}
+
+/// Logs how the current entry has changed the member list.
+void ApplyLoop::log_members(bool fresh) {
+  using enum MembershipLog::Source;
+  member_.membership_log.record(*membership_.members(), applied_ + 1,
+                                fresh ? kEntry : kReplayedEntry);
 }
 
 /// Notifies the transport that a peer was added or removed, or that its URLs changed.

@@ -127,6 +127,7 @@ class ApplyLoop final : public StateMachine {
   void report_skipped_revisions(std::int64_t first);
   Result<> load_installed(const raft::Snapshot& snapshot);
 
+  void log_members(bool fresh);
   void check_version(const std::string& version);
   /// Ends the process, because this member cannot reach the same state as the others.
   [[noreturn]] void diverged(const raft::Entry& entry, const std::string& why) const;

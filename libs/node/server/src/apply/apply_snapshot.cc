@@ -144,6 +144,7 @@ void ApplyLoop::finish_install(const raft::Snapshot& snapshot) {
   status_.applying_snapshot = false;
   logger_.info("applied snapshot", {{"current-applied-index", applied_.value()},
                                     {"revision", p_.store.current_revision()}});
+  member_.membership_log.record(*membership_.members(), applied_, MembershipLog::Source::kSnapshot);
   replace_peers(*before);
   p_.snapshots.installed(applied_);
   p_.listener.snapshot_installed();

@@ -6,6 +6,7 @@
 
 #include "members/health.h"
 #include "members/live_status.h"
+#include "members/membership_log.h"
 #include "requests/request_id.h"
 #include "truss/apply/membership.h"
 #include "truss/server/config.h"
@@ -25,8 +26,8 @@ namespace truss::server {
 /// - Each field of `status` is updated separately, so two fields may describe different moments.
 ///
 /// Executor: none. Any thread may use `request_ids`, `status`, `health` and the functions below.
-/// After startup, only the apply executor changes `membership`; see that class for the functions
-/// that other threads may call.
+/// After startup, only the apply executor uses `membership_log` and changes `membership`; see that
+/// class for the functions that other threads may call.
 struct ThisMember {
   /// If more heartbeat intervals than this pass between two raft ticks, the process was suspended.
   static constexpr int kTicksOfGap = 3;
@@ -62,6 +63,7 @@ struct ThisMember {
   LiveStatus status;
   Health health;
   Membership membership;
+  MembershipLog membership_log{env.logger, env.names, id, config.name, cluster};
   std::atomic<bool> stopping{false};  ///< once set, new requests are rejected
 };
 

@@ -24,6 +24,7 @@
 namespace truss::server {
 
 class DiskReserve;
+class NamingLogger;
 
 /// Everything outside that a member touches. All must outlive it.
 struct Environment {
@@ -50,6 +51,8 @@ struct Environment {
   IdentifyFile identify_file = nullptr;
   /// Starts the member again in this process, as after a crash. Returns only if it cannot.
   std::function<void(std::string_view why)> restart = nullptr;
+  /// Is told the members' names. It is usually the same object as `logger`. May be null.
+  NamingLogger* names = nullptr;
 
   recovery::Services for_recovery() const {
     return {runtime,           files,        logger, process, queries, free_bytes, extension_port,
