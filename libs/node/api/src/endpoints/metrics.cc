@@ -71,6 +71,12 @@ void add_consensus(MetricsText& out, const server::Status& s, const server::Coun
   out.counter("etcd_server_learner_promote_successes",
               "The total number of successful learner promotions while this member is leader.",
               num(c.learners_promoted));
+  for (const auto& [reason, count] : c.promotion_failures) {
+    out.counter("etcd_server_learner_promote_failures",
+                "The total number of failed learner promotions (likely learner not ready) while "
+                "this member is leader.",
+                num(count), {{"Reason", reason}});
+  }
   out.counter("etcd_server_heartbeat_send_failures_total",
               "The total number of leader heartbeat send failures (likely overloaded from slow "
               "disk).",

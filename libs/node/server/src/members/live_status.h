@@ -4,6 +4,7 @@
 #include <cstdint>
 
 #include "members/pending_revocations.h"
+#include "members/promotion_failures.h"
 #include "members/stall_record.h"
 #include "truss/common/clock.h"
 #include "truss/common/duration_counts.h"
@@ -56,6 +57,7 @@ struct LiveStatus {
   std::atomic<std::uint64_t> late_heartbeats{0};
   std::atomic<std::uint64_t> messages_lost{0};
   std::atomic<std::uint64_t> promotions{0};  ///< learners promoted while leading
+  PromotionFailures promotion_failures;
   std::atomic<bool> applying_snapshot{false};
   std::atomic<std::uint64_t> slow_applies{0};
   std::atomic<std::uint64_t> leases_expired{0};

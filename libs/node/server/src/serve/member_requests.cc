@@ -99,7 +99,13 @@ void MemberRequests::promote(raft::NodeId id, ApplyCallback done, const Requeste
   using Ask = LeaderRequest<ApplyResponse>;
   Ask::Question question;
   question.here = [this, id, requester](Ask::Callback answer) {
-    promote_here(id, std::move(answer), requester);
+    promote_here(
+        id,
+        [this, id, answer = std::move(answer)](Result<ApplyResponse> result) mutable {
+          if (!result) note_failed_promotion(id, result.error());
+          answer(std::move(result));
+        },
+        requester);
   };
   question.there = [this, id](const std::string& url, Duration timeout, Ask::Callback answer) {
     member_.env.queries.promote(
@@ -119,6 +125,18 @@ void MemberRequests::promote(raft::NodeId id, ApplyCallback done, const Requeste
   question.final_there = promote_verdict;
   question.requester = requester;
   Ask::begin(member_, p_.executor, std::move(question), std::move(done));
+}
+
+/// As in etcd, a request that only has to go to another leader has not failed.
+void MemberRequests::note_failed_promotion(raft::NodeId id, const Error& error) {
+  if (error == errors::not_leader()) return;
+  member_.status.promotion_failures.add(error.message);
+  const auto suppressed = promotion_lines_.admit(member_.clock().now());
+  if (!suppressed) return;
+  member_.logger().warn(
+      error == errors::learner_not_ready() ? "rejecting promote learner: learner is not ready"
+                                           : "failed to promote a member",
+      {{"member-id", id_text(id)}, {"error", error.message}, {"suppressed", *suppressed}});
 }
 
 /// Does a linearizable read first if entries are unapplied, because one of them may add the
@@ -176,7 +194,17 @@ void MemberRequests::move_leader(raft::NodeId target, DoneCallback done) {
   if (member == nullptr || member->is_learner) {
     return done(Unexpected(errors::bad_leader_transferee()));
   }
-  p_.raft.transfer_leader(target, std::move(done));
+  member_.logger().info("leadership transfer starting",
+                        {{"transferee-member-id", id_text(target)},
+                         {"reason", std::string_view("a client requested the transfer")}});
+  p_.raft.transfer_leader(target, [this, target, done = std::move(done)](Result<> result) mutable {
+    if (!result) {
+      member_.logger().warn(
+          "leadership transfer failed",
+          {{"error", result.error().message}, {"transferee-member-id", id_text(target)}});
+    }
+    done(std::move(result));
+  });
 }
 
 }  // namespace truss::server

@@ -6,6 +6,7 @@
 #include "members/newcomer_check.h"
 #include "members/reconfiguration.h"
 #include "serve/proposer.h"
+#include "truss/common/log_rate_limit.h"
 
 namespace truss::server {
 
@@ -34,11 +35,13 @@ class MemberRequests final : public Cluster {
   void propose_add(std::vector<std::string> peer_urls, bool learner, ApplyCallback done,
                    const Requester& requester);
   void promote_here(raft::NodeId id, ApplyCallback done, const Requester& requester);
+  void note_failed_promotion(raft::NodeId id, const Error& error);
   Result<> check_learner(raft::NodeId id);
 
   const Parts p_;
   ThisMember& member_;
   NewcomerCheck newcomers_{member_};
+  LogRateLimit promotion_lines_;
 };
 
 }  // namespace truss::server

@@ -92,6 +92,7 @@ Counters MaintenanceRequests::counters() const {
   c.messages_lost = member_.status.messages_lost;
   c.raft_queued_bytes = member_.status.raft_queued_bytes;
   c.learners_promoted = member_.status.promotions;
+  c.promotion_failures = member_.status.promotion_failures.counts();
   c.membership_writes = member_.membership.writes();
   c.applying_snapshot = member_.status.applying_snapshot;
   c.snap_encoding_durations = member_.status.snap_metrics.encodings.sample();

@@ -3,6 +3,7 @@
 #include <absl/functional/any_invocable.h>
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -79,6 +80,8 @@ struct Counters {
   std::uint64_t messages_lost = 0;      ///< peer messages dropped because the raft queue was full
   std::uint64_t learners_promoted = 0;  ///< promotions made while this member was the leader
   std::uint64_t raft_queued_bytes = 0;  ///< the raft log in memory, synced or not
+  /// Promotions that failed while this member was the leader, by the text of their error.
+  std::map<std::string, std::uint64_t> promotion_failures;
   MembershipWrites membership_writes;
   bool applying_snapshot = false;
   bool defragmenting = false;
