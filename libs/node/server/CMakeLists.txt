@@ -76,6 +76,8 @@ truss_library(server
     src/members/removal.cc
     src/members/naming_logger.cc
     src/members/membership_log.cc
+    src/members/leader_log.cc
+    src/members/delay_log.cc
     src/serve/defragmenter.cc
   PUBLIC recovery common raft cluster mvcc lease auth apply datadir
   PRIVATE wal snap bolt schema absl::flat_hash_map)

@@ -50,6 +50,7 @@ struct LiveStatus {
   PendingRevocations revocations;
 
   std::atomic<std::uint64_t> leader_changes{0};
+  std::atomic<std::uint64_t> unplanned_leader_changes{0};  ///< see Counters
   std::atomic<std::uint64_t> proposals_applied{0};
   std::atomic<std::uint64_t> proposals_failed{0};
   std::atomic<std::uint64_t> reads_failed{0};

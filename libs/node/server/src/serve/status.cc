@@ -80,6 +80,7 @@ Counters MaintenanceRequests::counters() const {
   c.proposals_pending = p_.waiters.size();
   c.proposals_failed = member_.status.proposals_failed;
   c.leader_changes = member_.status.leader_changes;
+  c.unplanned_leader_changes = member_.status.unplanned_leader_changes;
   c.read_indexes_failed = member_.status.reads_failed;
   c.slow_applies = member_.status.slow_applies;
   c.leases_expired = member_.status.leases_expired;

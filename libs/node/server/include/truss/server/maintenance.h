@@ -70,6 +70,8 @@ struct Counters {
   std::uint64_t proposals_pending = 0;
   std::uint64_t proposals_failed = 0;
   std::uint64_t leader_changes = 0;
+  /// The changes after a leader was lost. Transfers and the first leader are not among them.
+  std::uint64_t unplanned_leader_changes = 0;
   std::uint64_t read_indexes_failed = 0;
   std::uint64_t slow_applies = 0;
   std::uint64_t leases_expired = 0;
