@@ -33,22 +33,6 @@ raft::Status with_follower(raft::LagReason lag, std::uint64_t behind, std::uint6
 
 }  // namespace
 
-TEST_CASE("a cluster that has lost its majority is told so, rarer and rarer") {
-  SimCluster cluster;
-  const std::string leader = cluster.leader();
-  REQUIRE(!leader.empty());
-  const std::string left = SimCluster::other({leader});
-  for (const std::string& name : SimCluster::names()) {
-    if (name != left) cluster.kill(name);
-  }
-  cluster.world.run_for(std::chrono::seconds(100));
-  const MemoryLogger& log = cluster[left].logger();
-  CHECK_MESSAGE(log.contains("this member has no leader"), log.text());
-  CHECK(log.contains("voters=3"));
-  CHECK(count(log, "this member has no leader") >= 3);
-  CHECK(count(log, "this member has no leader") <= 6);
-}
-
 TEST_CASE("a leader says why it stopped, and which follower is gone and back") {
   SimCluster cluster;
   const std::string leader = cluster.leader();

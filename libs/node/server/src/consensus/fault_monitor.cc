@@ -58,13 +58,12 @@ void FaultMonitor::observe(const raft::Message& message) {
   if (message.type == kReadIndexResp) cluster_commit_ = message.index;
 }
 
-void FaultMonitor::record_sent_heartbeat(raft::NodeId peer) {
+std::optional<Duration> FaultMonitor::record_sent_heartbeat(raft::NodeId peer) {
   const MonoTime now = raft_.now();
-  const auto [last, is_first] = heartbeats_.try_emplace(peer, now);
-  if (!is_first && now - last->second > 2 * raft_.member.config.heartbeat_interval) {
-    raft_.member.status.late_heartbeats.fetch_add(1, std::memory_order_relaxed);
-  }
-  last->second = now;
+  const Duration gap = now - std::exchange(heartbeats_.try_emplace(peer, now).first->second, now);
+  if (gap <= 2 * raft_.member.config.heartbeat_interval) return std::nullopt;
+  raft_.member.status.late_heartbeats.fetch_add(1, std::memory_order_relaxed);
+  return gap;
 }
 
 }  // namespace truss::server

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <map>
+#include <optional>
 
 #include "consensus/fault_detector.h"
 #include "consensus/handover.h"
@@ -24,8 +25,9 @@ class FaultMonitor {
   /// Call this with each inbound message before raft sees it.
   void observe(const raft::Message& message);
   void record_leader_contact() { leader_silent_for_ = 0; }
-  /// Counts a heartbeat to `peer` that leaves more than an interval late.
-  void record_sent_heartbeat(raft::NodeId peer);
+  /// Counts a heartbeat to `peer` that leaves more than an interval late, and returns the time
+  /// since the previous one. Returns nullopt for a punctual heartbeat.
+  std::optional<Duration> record_sent_heartbeat(raft::NodeId peer);
   void forget_sent_heartbeats() { heartbeats_.clear(); }
   /// Keeps a member that is about to stop from campaigning.
   void record_stop() {

@@ -100,7 +100,9 @@ bool PlannedStop::transfer() {
   }
   target_ = successors_.front();
   successors_.erase(successors_.begin());
-  logger.info("leadership transfer starting", {{"transferee-member-id", id_text(target_)}});
+  logger.info("leadership transfer starting",
+              {{"transferee-member-id", id_text(target_)},
+               {"reason", std::string_view("this member is stopping")}});
   attempt_began_ = raft_.now();
   raft_.node->transfer_leader(target_);
   return true;

@@ -93,7 +93,7 @@ void RaftLoop::tick() {
   policies_.after_tick(now);
   hand_out();
   sync_commit_index();
-  if (policies_.explainer.due(now)) policies_.explainer.look(raft_.node->status(), now);
+  policies_.log_state(now);
   // A late tick is not repeated, because time in which this member did not run must not count.
   next_tick_ = std::max(next_tick_ + raft_.member.config.heartbeat_interval, now);
   raft_.executor.post_at(next_tick_, [this] { tick(); });

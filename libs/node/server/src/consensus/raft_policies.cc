@@ -29,6 +29,8 @@ RaftPolicies::RaftPolicies(RaftContext& raft, Dependencies dependencies)
       sole_member(raft),
       explainer(raft.member.logger(), raft.member.config.election_timeout,
                 raft.member.config.election_ticks()),
+      leader_log(raft.member, raft.member.status),
+      delay_log(raft.member),
       raft_(raft) {}
 
 // --- Messages --------------------------------------------------------------------------------
@@ -43,6 +45,7 @@ bool RaftPolicies::admit_inbound(raft::Message& message) {
   //    disk space still shows that its sender is alive.
   faults.observe(message);
   planned_stop.observe(message);
+  leader_log.on_message(message);
   if (message.type == kHeartbeat) record_heartbeat(message);
   if (message.type == kHeartbeatResp) read_quorum.record_response(message);
   // Only the vote request of a leadership transfer has a context.
@@ -71,7 +74,9 @@ bool RaftPolicies::admit_outbound(raft::Message& message) {
   if (message.type == kHeartbeat) {
     mark_heartbeat(message);
     if (!read_quorum.admit(message)) return false;
-    faults.record_sent_heartbeat(message.to);
+    if (const auto gap = faults.record_sent_heartbeat(message.to)) {
+      delay_log.on_late_heartbeat(message.to, *gap, raft_.now());
+    }
   }
   if (message.type == kTimeoutNow) {
     leases.note_transfer(message.term);
@@ -176,6 +181,14 @@ void RaftPolicies::after_tick(MonoTime now) {
   retention.compact(*raft_.node, raft_.applied);
 }
 
+void RaftPolicies::log_state(MonoTime now) {
+  if (!explainer.due(now)) return;
+  const raft::Status status = raft_.node->status();
+  delay_log.check(now);
+  leader_log.check(status, now);
+  explainer.look(status, now);
+}
+
 void RaftPolicies::before_output() {
   raft_.node->allow_early_apply(lost_data.may().apply_early && !backlog.unsynced().over_limit());
 }
@@ -188,12 +201,9 @@ void RaftPolicies::after_output() {
 }
 
 void RaftPolicies::on_role_change(const raft::SoftState& previous) {
-  const bool was_leader = previous.role == raft::Role::kLeader;
   const raft::NodeId leader = raft_.soft.leader;
-  if (was_leader && !raft_.is_leader()) explainer.stopped_leading(raft_.node->basic_status());
+  leader_log.on_status(raft_.node->basic_status(), raft_.now());
   if (leader != raft::kNoNode && leader != previous.leader) {
-    raft_.member.logger().info(
-        "elected leader", {{"leader", id_text(leader)}, {"term", raft_.member.status.term.load()}});
     proposals.record_new_leader();
     if (leader == raft_.member.id) forwarded.elected(raft_.now(), raft_.term());
     // That iteration also proposes the waiting local proposals.

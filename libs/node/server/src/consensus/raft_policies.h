@@ -20,6 +20,8 @@
 #include "consensus/sole_member.h"
 #include "consensus/space_gate.h"
 #include "consensus/wal_thread.h"
+#include "members/delay_log.h"
+#include "members/leader_log.h"
 
 namespace truss::server {
 
@@ -58,6 +60,8 @@ class RaftPolicies {
   /// `lateness` is how long after its scheduled time the tick runs.
   void before_tick(MonoTime now, Duration lateness);
   void after_tick(MonoTime now);
+  /// Logs what has lasted, at most once per election timeout.
+  void log_state(MonoTime now);
   void before_output();
   void after_output();
   /// The role or the leader has changed. `previous` holds the earlier ones.
@@ -88,6 +92,8 @@ class RaftPolicies {
   PlannedStop planned_stop;
   SoleMember sole_member;
   Explainer explainer;
+  LeaderLog leader_log;
+  DelayLog delay_log;
 
  private:
   void record_heartbeat(const raft::Message& heartbeat);
