@@ -129,7 +129,7 @@ Sample Collector::sample() const {
              .writes = counters.proposals_applied,
              .reads = store.ranges,
              .file_bytes = static_cast<std::uint64_t>(server_.maintenance().status().db_size_bytes),
-             .leader_changes = counters.leader_changes,
+             .leader_changes = counters.unplanned_leader_changes,
              .late_heartbeats = counters.late_heartbeats,
              .slow_applies = counters.slow_applies,
              .leases_expired = counters.leases_expired,
