@@ -221,17 +221,19 @@ void Core::reset(Term term) {
 void Core::become_follower(Term term, NodeId leader, StepDownReason why) {
   if (leading() != nullptr) stepped_down_ = why;
   if (leader != kNoNode) stood_soon_ = 0;
+  if (leader != kNoNode || this->leader() != kNoNode) campaigns_ = 0;
   reset(term);
   role_ = Follower{leader};
-  logger_.info(
-      "became follower",
+  logger_.log(
+      campaign_level(), "became follower",
       {{"raft-id", node_text(id())}, {"term", term_.value()}, {"leader", node_text(leader)}});
 }
 
 void Core::become_pre_candidate() {
   // No reset: term, vote, timers and progress stay, as nothing has happened yet.
   role_ = PreCandidate{};
-  logger_.info("became pre-candidate", {{"raft-id", node_text(id())}, {"term", term_.value()}});
+  logger_.log(campaign_level(), "became pre-candidate",
+              {{"raft-id", node_text(id())}, {"term", term_.value()}});
 }
 
 void Core::become_candidate() {
@@ -239,7 +241,8 @@ void Core::become_candidate() {
   reset(term_ + 1);
   vote_ = id();
   role_ = Candidate{};
-  logger_.info("became candidate", {{"raft-id", node_text(id())}, {"term", term_.value()}});
+  logger_.log(config_.pre_vote ? LogLevel::kInfo : campaign_level(), "became candidate",
+              {{"raft-id", node_text(id())}, {"term", term_.value()}});
 }
 
 void Core::become_leader() {
@@ -251,7 +254,10 @@ void Core::become_leader() {
   leader.pending_conf_index = log_.last_index();
   Entry empty;
   append(leader, std::span(&empty, 1));
-  logger_.info("became leader", {{"raft-id", node_text(id())}, {"term", term_.value()}});
+  logger_.info("became leader", {{"raft-id", node_text(id())},
+                                 {"term", term_.value()},
+                                 {"etcd-message", node_text(id()) + " became leader at term " +
+                                                      std::to_string(term_.value())}});
 }
 
 Message& Core::emit(MessageType type, NodeId to) {

@@ -108,6 +108,8 @@ class Core {
   bool lease_shields() const;
   NoLeaderReason standing_bar() const;
   void campaign_if_allowed(Campaign kind);
+  /// A node without a quorum campaigns forever, so only its first campaign is logged as news.
+  LogLevel campaign_level() const { return campaigns_ > 1 ? LogLevel::kDebug : LogLevel::kInfo; }
   void campaign(Campaign kind);
   void request_vote(NodeId voter);
   void on_vote_request(const Message& m);
@@ -193,6 +195,7 @@ class Core {
   std::uint64_t randomized_timeout_ = 0;
   std::uint64_t stand_in_ = 0;    // ticks until it stands again; 0: only when timed out
   std::uint64_t stood_soon_ = 0;  // times since a leader was known
+  std::uint64_t campaigns_ = 0;   // since a leader was known; only the log depends on it
   Campaign campaign_ = Campaign::kVote;
   std::vector<ReadRequest> parked_reads_;     // until the first commit of a term
   std::vector<ReadQueue::Waiting> released_;  // reused

@@ -34,7 +34,9 @@ void Core::campaign_if_allowed(Campaign kind) {
     logger_.warn("cannot campaign", {{"raft-id", node_text(id())}, {"reason", reason(bar)}});
     return;
   }
-  logger_.info("starts an election", {{"raft-id", node_text(id())}, {"term", term_.value()}});
+  campaigns_ = leader() != kNoNode ? 1 : campaigns_ + 1;
+  logger_.log(campaign_level(), "starts an election",
+              {{"raft-id", node_text(id())}, {"term", term_.value()}});
   campaign(kind);
 }
 
@@ -109,10 +111,12 @@ StepResult Core::on_message_as_candidate(Tally& votes, MessageType awaited, Mess
 
 void Core::on_vote(Tally& votes, const Message& m) {
   votes.record(m.from, !m.reject);
-  logger_.info("received a vote", {{"raft-id", node_text(id())},
-                                   {"from", node_text(m.from)},
-                                   {"granted", !m.reject},
-                                   {"term", term_.value()}});
+  logger_.log(m.from == id() ? LogLevel::kDebug : campaign_level(), "received a vote",
+              {{"raft-id", node_text(id())},
+               {"from", node_text(m.from)},
+               {"granted", !m.reject},
+               {"pre-vote", m.type == MessageType::kPreVoteResp},
+               {"term", term_.value()}});
   switch (tracker_.result(votes)) {
     case VoteResult::kPending:
       if (m.reject) note_refusal();

@@ -182,7 +182,13 @@ void Core::check_quorum() {
 }
 
 void Core::lose_quorum() {
-  logger_.warn("stepped down: quorum is not active", {{"raft-id", node_text(id())}});
+  std::vector<std::string> silent;
+  for (const Progress& peer : tracker_.peers()) {
+    if (!peer.learner && peer.silent_ticks > config_.election_tick / 2)
+      silent.push_back(node_text(peer.id));
+  }
+  logger_.warn("stepped down: quorum is not active",
+               {{"raft-id", node_text(id())}, {"missing-member-ids", silent}});
   become_follower(term_, kNoNode, StepDownReason::kNoQuorum);
 }
 

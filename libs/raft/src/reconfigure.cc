@@ -16,11 +16,18 @@ Result<ConfState> Core::reconfigure(const ConfChangeV2& change) {
 ConfState Core::switch_to(Membership next) {
   tracker_.switch_to(std::move(next));
   ConfState config = tracker_.config();
+  const auto ids_of = [](const auto& nodes) {
+    std::vector<std::string> ids;
+    for (const NodeId node : nodes) ids.push_back(node_text(node));
+    return ids;
+  };
   logger_.info("switched configuration",
                {{"raft-id", node_text(id())},
                 {"voters", static_cast<std::uint64_t>(config.voters.size())},
                 {"learners", static_cast<std::uint64_t>(config.learners.size())},
-                {"joint", tracker_.membership().joint()}});
+                {"joint", tracker_.membership().joint()},
+                {"voter-ids", ids_of(config.voters)},
+                {"learner-ids", ids_of(config.learners)}});
   Leader* leader = leading();
   if (leader == nullptr) return config;
 
