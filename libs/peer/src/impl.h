@@ -11,6 +11,7 @@
 #include "context.h"
 #include "peer.h"
 #include "pipeline.h"
+#include "truss/common/log_rate_limit.h"
 #include "truss/net/http.h"
 #include "truss/peer/transport.h"
 
@@ -42,6 +43,7 @@ struct Transport::Impl : std::enable_shared_from_this<Transport::Impl> {
   }
 
   void send(std::vector<raft::Message> messages);
+  void log_dropped(raft::NodeId to, raft::MessageType type);
   void add_peer(raft::NodeId id, std::vector<std::string> peer_urls);
   void remove_peer(raft::NodeId id);
   void add_remote(raft::NodeId id, std::vector<std::string> peer_urls);
@@ -62,6 +64,7 @@ struct Transport::Impl : std::enable_shared_from_this<Transport::Impl> {
   absl::flat_hash_map<raft::NodeId, std::shared_ptr<Peer>> peers;
   absl::flat_hash_map<raft::NodeId, std::shared_ptr<Pipeline>> remotes;
   std::vector<Peer*> touched;  ///< scratch of send()
+  LogRateLimit dropped_lines;
 
   // Thread: any.
   std::atomic<std::size_t> waiting_messages{0};  ///< posted, not yet taken by the thread

@@ -10,6 +10,7 @@ namespace {
 
 constexpr Duration kWatchHealthy = std::chrono::seconds(30);
 constexpr Duration kWatchUnhealthy = std::chrono::seconds(5);
+constexpr Duration kUnhealthyReminder = std::chrono::minutes(5);
 constexpr Duration kMaxClockDifference = std::chrono::seconds(1);
 /// A slow link must get below half of this time to count as fast again.
 constexpr Duration kSlowRoundTrip = std::chrono::milliseconds(500);
@@ -71,8 +72,10 @@ void Prober::answered(MonoTime sent, const Result<net::HttpResponse>& answer) {
 }
 
 /// Only one of a peer's two probers reports, so that the log names the link once.
+bool Prober::reports() const { return std::string_view(channel_) == "ROUND_TRIPPER_RAFT_MESSAGE"; }
+
 void Prober::note_round_trip(Duration round_trip) {
-  if (std::string_view(channel_) != "ROUND_TRIPPER_RAFT_MESSAGE") return;
+  if (!reports()) return;
   const bool slow = round_trip >= (slow_ ? kSlowRoundTrip / 2 : kSlowRoundTrip);
   contrary_ = slow == slow_ ? 0 : contrary_ + 1;
   if (contrary_ < kProbesToConfirm) return;
@@ -88,12 +91,20 @@ void Prober::note_round_trip(Duration round_trip) {
 
 void Prober::watch() {
   const std::string rtt = duration_text(status_.smoothed_rtt());
+  if (status_.healthy()) next_unhealthy_line_ = {};
   if (!status_.healthy()) {
-    context_->logger.warn("prober detected unhealthy status",
-                          {{"round-tripper-name", channel_},
-                           {"remote-peer-id", id_text(peer_.value())},
-                           {"rtt", rtt},
-                           {"error", status_.last_error()}});
+    // The last probe may be older than the peer's return.
+    const MonoTime active = activity_->since();
+    const bool just_returned =
+        active != MonoTime{} && context_->now() - active < 2 * context_->options.probe_interval;
+    const bool is_news = reports() && !just_returned && context_->now() >= next_unhealthy_line_;
+    if (is_news) next_unhealthy_line_ = context_->now() + kUnhealthyReminder;
+    context_->logger.log(is_news ? LogLevel::kWarn : LogLevel::kDebug,
+                         "prober detected unhealthy status",
+                         {{"round-tripper-name", channel_},
+                          {"remote-peer-id", id_text(peer_.value())},
+                          {"rtt", rtt},
+                          {"error", status_.last_error()}});
   } else if (status_.clock_difference() > kMaxClockDifference) {
     context_->logger.warn("prober found high clock drift",
                           {{"round-tripper-name", channel_},

@@ -1,6 +1,7 @@
 #include "stream_reader.h"
 
 #include <algorithm>
+#include <cerrno>
 
 #include "repairing_reason.h"
 #include "truss/peer/request_header.h"
@@ -182,7 +183,10 @@ void StreamReader::ended(Stream& stream, const Result<void>& how) {
     if (stream.status() != 200 || how.error().code == Code::kDeadlineExceeded)
       urls_->failed(stream.url());
     activity_->failed(reader_kind(kind_), how.error().message);
-    log_change("lost: " + how.error().message);
+    const int sys_errno = how.error().sys_errno;
+    log_change("lost: " + how.error().message, sys_errno == ECONNREFUSED ||
+                                                   sys_errno == ECONNRESET || sys_errno == EPIPE ||
+                                                   how.error().code == Code::kDeadlineExceeded);
   } else {
     log_change("closed by the peer");
   }
@@ -212,18 +216,30 @@ void StreamReader::refused(int status, std::string_view body) {
   if (status == 404) why = "peer failed to find local node";
   if (status == 410) why = "the member has been permanently removed from the cluster";
   activity_->failed(reader_kind(kind_), why);
-  log_change("refused: " + why);
+  log_change("refused: " + why, status == 503 && body != kRepairingReason);
   if (status == 410) context_->report_removed();
 }
 
-/// Dials repeat ten times a second: only what is new goes to the log.
-void StreamReader::log_change(std::string what) {
+/// Dials repeat ten times a second: only what is new goes to the log. A peer's two streams share
+/// their fate, so one of them is logged at the debug level.
+void StreamReader::log_change(std::string what, bool is_down) {
   if (what == last_log_) return;
-  context_->logger.log(what == "established" ? LogLevel::kInfo : LogLevel::kWarn,
-                       "stream from remote peer",
-                       {{"stream-reader-type", reader_kind(kind_)},
-                        {"remote-peer-id", id_text(peer_.value())},
-                        {"state", what}});
+  const bool was_established = last_log_ == "established";
+  const bool follows_failure = !was_established && !last_log_.empty();
+  const bool is_news = kind_ == StreamKind::kMessage && !(is_down && follows_failure);
+  const LogLevel level = what == "established" ? LogLevel::kInfo : LogLevel::kWarn;
+  const std::string id = id_text(peer_.value());
+  std::vector<LogField> fields = {{"stream-reader-type", std::string_view(reader_kind(kind_))},
+                                  {"remote-peer-id", id},
+                                  {"state", what}};
+  if (was_established) {
+    fields.push_back(
+        {"etcd-message", std::string_view("lost TCP streaming connection with remote peer")});
+  }
+  if (const LogLevel chosen = is_news ? level : LogLevel::kDebug;
+      context_->logger.enabled(chosen)) {
+    context_->logger.write(chosen, "stream from remote peer", fields, LogCaller::here());
+  }
   last_log_ = std::move(what);
 }
 

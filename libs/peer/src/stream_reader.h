@@ -40,7 +40,8 @@ class StreamReader final : public std::enable_shared_from_this<StreamReader> {
   void refused(int status, std::string_view body);
   void ended(Stream& stream, const Result<void>& how);
   void look_for_crash(const Stream& stream, const Result<void>& how);
-  void log_change(std::string what);
+  /// `is_down`: the failure only says that the peer's process is not there.
+  void log_change(std::string what, bool is_down = false);
 
   std::shared_ptr<Context> context_;
   const raft::NodeId peer_;

@@ -9,6 +9,7 @@
 #include "truss/common/check.h"
 #include "truss/peer/request_header.h"
 #include "truss/peer/text.h"
+#include "truss/raft/text.h"
 
 namespace truss::peer {
 namespace {
@@ -76,7 +77,10 @@ void Transport::Impl::send(std::vector<raft::Message> messages) {
       if (std::find(touched.begin(), touched.end(), &peer) == touched.end()) {
         touched.push_back(&peer);
       }
+      const raft::MessageType type = message.type;
       if (peer.push(std::move(message))) continue;
+      // For a peer that is down, the log already gives the reason.
+      if (peer.activity()->since() != MonoTime{}) log_dropped(to, type);
       count(peer.counts().sent_failures);
       context->report_unreachable(to);
     } else if (const auto remote = remotes.find(to); remote != remotes.end()) {
@@ -86,6 +90,15 @@ void Transport::Impl::send(std::vector<raft::Message> messages) {
   }
   for (Peer* peer : touched) peer->flush();
   touched.clear();
+}
+
+void Transport::Impl::log_dropped(raft::NodeId to, raft::MessageType type) {
+  const auto suppressed = dropped_lines.admit(context->now());
+  if (!suppressed) return;
+  context->logger.warn("dropped internal Raft message since sending buffer is full",
+                       {{"message-type", raft::to_text(type)},
+                        {"remote-peer-id", id_text(to.value())},
+                        {"suppressed", *suppressed}});
 }
 
 void Transport::Impl::add_peer(raft::NodeId id, std::vector<std::string> peer_urls) {
