@@ -2,11 +2,32 @@
 
 #include <absl/container/inlined_vector.h>
 
+#include <algorithm>
+
 #include "truss/apply/rejections.h"
 #include "truss/mvcc/txn.h"
 
 namespace truss::apply {
 namespace {
+
+std::string_view alarm_type_text(AlarmType type) {
+  if (type == AlarmType::kNoSpace) return "NOSPACE";
+  return type == AlarmType::kCorrupt ? "CORRUPT" : "UNKNOWN";
+}
+
+/// `error` is what the rejected clients get, and what operators search the log for.
+void log_raised_alarm(Logger& logger, const AlarmRequest& request, std::int64_t quota_bytes) {
+  const std::string_view type = alarm_type_text(request.alarm.alarm);
+  const std::string from = id_text(request.alarm.member);
+  if (request.alarm.alarm != AlarmType::kNoSpace) {
+    return logger.warn("alarm raised", {{"alarm", type}, {"from", from}});
+  }
+  logger.warn("alarm raised", {{"alarm", type},
+                               {"from", from},
+                               {"quota-size-bytes", quota_bytes},
+                               {"disk-full", request.disk_full},
+                               {"error", rejections::no_space().message}});
+}
 
 template <class Part>
 Applier::Answer answer_at(std::int64_t revision, Part part) {
@@ -159,11 +180,19 @@ Applier::Answer Applier::execute(const AlarmRequest& request) {
     case AlarmAction::kGet:
       result.alarms = p_.alarms.list(request.alarm.alarm);
       break;
-    case AlarmAction::kActivate:
+    case AlarmAction::kActivate: {
+      const bool is_new = std::ranges::count(p_.alarms.list(), request.alarm) == 0;
       result.alarms = p_.alarms.activate(request.alarm, request.disk_full);
+      if (is_new && !result.alarms.empty())
+        log_raised_alarm(p_.logger, request, p_.quota.limit_bytes());
       break;
+    }
     case AlarmAction::kDeactivate:
       result.alarms = p_.alarms.deactivate(request.alarm);
+      if (!result.alarms.empty()) {
+        p_.logger.warn("alarm disarmed", {{"alarm", alarm_type_text(request.alarm.alarm)},
+                                          {"from", id_text(request.alarm.member)}});
+      }
       break;
   }
   return answer_at(p_.store.current_revision(), std::move(result));

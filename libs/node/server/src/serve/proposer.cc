@@ -142,8 +142,9 @@ bool Proposer::has_space(Op op, ByteView body) const {
 
 void Proposer::raise_no_space(Task done) {
   if (p_.alarms.active(AlarmType::kNoSpace) || raising_no_space_.exchange(true)) return done();
-  member_.logger().warn("alarm raised", {{"alarm", std::string_view("NOSPACE")},
-                                         {"quota-size-bytes", p_.quota.limit_bytes()}});
+  member_.logger().warn(
+      "message exceeded backend quota; raising alarm",
+      {{"alarm", std::string_view("NOSPACE")}, {"quota-size-bytes", p_.quota.limit_bytes()}});
   const std::string body =
       encode_body(AlarmRequest{AlarmAction::kActivate, {member_.id, AlarmType::kNoSpace}});
   propose(Op::kAlarm, body, [this, done = std::move(done)](const Result<ApplyResponse>&) mutable {
