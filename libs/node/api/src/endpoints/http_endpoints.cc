@@ -195,7 +195,8 @@ void HttpEndpoints::add_metrics_routes(net::Server& net) {
                 }});
   for (const char* path : {"/livez", "/livez/", "/readyz", "/readyz/"}) {
     net.add_http({.path = path, .handler = [this](net::HttpRequest r, net::HttpReply reply) {
-                    if (allow_method(r, reply, "GET")) run_probe(context_, r, std::move(reply));
+                    if (allow_method(r, reply, "GET"))
+                      run_probe(context_, health_log_, r, std::move(reply));
                   }});
   }
 }
@@ -265,6 +266,7 @@ void HttpEndpoints::health(const net::HttpRequest& request, net::HttpReply reply
 
 void HttpEndpoints::answer_health(net::HttpReply& reply, const std::string& reason) {
   ++(reason.empty() ? health_.successes : health_.failures);
+  if (!reason.empty()) health_log_.health_failed(reason);
   const std::string body = json_object([&](JsonWriter& json) {
     json.field("health", reason.empty() ? "true" : "false");
     if (context_.level() > CompatLevel::k34) json.field("reason", reason);

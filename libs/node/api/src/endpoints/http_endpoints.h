@@ -2,6 +2,7 @@
 
 #include "calls/context.h"
 #include "calls/dispatcher.h"
+#include "endpoints/health_log.h"
 #include "endpoints/metrics.h"
 #include "truss/net/server.h"
 
@@ -35,6 +36,7 @@ class HttpEndpoints {
   Context& context_;
   Dispatcher& dispatcher_;
   HealthCounters health_;
+  HealthLog health_log_{context_.logger, context_.clock};
 };
 
 }  // namespace truss::api

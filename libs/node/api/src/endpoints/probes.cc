@@ -38,8 +38,9 @@ Verdict non_learner(const Context& context) {
 // One request: its checks in order, at most one of them waiting for the cluster.
 class Probe : public std::enable_shared_from_this<Probe> {
  public:
-  Probe(Context& context, const net::HttpRequest& request, net::HttpReply reply)
+  Probe(Context& context, HealthLog& log, const net::HttpRequest& request, net::HttpReply reply)
       : context_(context),
+        log_(log),
         reply_(std::move(reply)),
         excluded_(request.query_values("exclude")),
         verbose_(request.query.find("verbose") != std::string::npos),
@@ -113,11 +114,13 @@ class Probe : public std::enable_shared_from_this<Probe> {
   }
 
   void answer() {
+    if (failed_) log_.probe_failed("/" + type_, lines_);
     if (failed_) return http_error(reply_, 503, lines_);
     http_error(reply_, 200, (verbose_ ? lines_ : "") + "ok");
   }
 
   Context& context_;
+  HealthLog& log_;
   net::HttpReply reply_;
   std::vector<std::string> excluded_;
   bool verbose_;
@@ -131,8 +134,9 @@ class Probe : public std::enable_shared_from_this<Probe> {
 
 }  // namespace
 
-void run_probe(Context& context, const net::HttpRequest& request, net::HttpReply reply) {
-  std::make_shared<Probe>(context, request, std::move(reply))->run();
+void run_probe(Context& context, HealthLog& log, const net::HttpRequest& request,
+               net::HttpReply reply) {
+  std::make_shared<Probe>(context, log, request, std::move(reply))->run();
 }
 
 }  // namespace truss::api
