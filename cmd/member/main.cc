@@ -143,6 +143,7 @@ int run(const member::DiscoveryOptions& discovery, member::Options options, bool
   logger.info("received signal; shutting down",
               {{"signal", signal == 2 ? "interrupt" : "terminated"}});
   started->reset();
+  logger.info("closed etcd server", {{"name", options.server.name}});
   member::die_of(signal);
 }
 

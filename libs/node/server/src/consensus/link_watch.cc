@@ -45,7 +45,9 @@ void LinkWatch::tick(const raft::RawNode& node, const FaultDetector& faults) {
   round_trip_ = stalled_ = 0;
   broken_ = false;
   if (last.bytes > 0 && last.age >= election_ticks_ - 1) {
-    return report(Condition::kFailing, last.age, *last.silent.begin(), "large packets are lost");
+    // A peer that stopped just after the probe was sent looks like a link that drops the probe.
+    return report(Condition::kFailing, last.age, *last.silent.begin(),
+                  "the member has stopped responding, or its link drops large packets");
   }
   const Ticks missing_entries = faults.missing_entries_for();
   if (missing_entries < 2 * election_ticks_) return member_.health.clear(Fault::kSlowLink);

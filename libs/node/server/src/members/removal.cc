@@ -12,8 +12,10 @@ constexpr int kTimeoutsForLastVoter = 10;
 }  // namespace
 
 void Removal::leave(std::string_view why, Duration after) {
-  member_.logger().warn("this member was permanently removed from the cluster; stopping",
-                        {{"local-member-id", id_text(member_.id)}, {"reason", why}});
+  if (!logged_.exchange(true)) {
+    member_.logger().warn("this member was permanently removed from the cluster; stopping",
+                          {{"local-member-id", id_text(member_.id)}, {"reason", why}});
+  }
   executor_.post_at(member_.clock().now() + after, [this] {
     if (std::exchange(leaving_, true)) return;
     await_last_voter(member_.clock().now() +

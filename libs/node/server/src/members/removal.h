@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <string_view>
 #include <utility>
 
@@ -27,6 +28,7 @@ class Removal {
   const ThisMember& member_;
   Executor& executor_;
   Notification removed_;
+  std::atomic<bool> logged_{false};
   bool leaving_ = false;  ///< used only on the executor
 };
 
