@@ -6,6 +6,7 @@
 #include <sstream>
 
 #include "top_view.h"
+#include "truss/client/error_kind.h"
 #include "truss/cluster/member.h"
 #include "truss/common/field_reader.h"
 #include "truss/tool/next.h"
@@ -33,7 +34,7 @@ Result<top::Report> decode_report(const SharedBytes& response) {
 
 bool lacks_credentials(const Error& error) {
   return error.code == Code::kUnauthenticated || error.code == Code::kPermissionDenied ||
-         error.message.ends_with("user name is empty");
+         client::kind_of(error) == client::ErrorKind::kNoUser;
 }
 
 /// Whether another member may succeed. All members reject the same credentials and TLS files.

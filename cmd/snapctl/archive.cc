@@ -10,6 +10,7 @@
 #include "archive_monitor.h"
 #include "archive_options.h"
 #include "truss/archive/archiver.h"
+#include "truss/client/error_kind.h"
 #include "truss/common/random.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/report.h"
@@ -100,8 +101,8 @@ Result<> run_archive(const Session& session, const ArchiveArguments& args, tool:
   }
   const SystemdNotifier notifier(host, monitor);
   auto ended = archive::run_archiver(host, *store, options, monitor);
-  if (!ended && (ended.error().message.ends_with(": user name is empty") ||
-                 ended.error().message.ends_with(": permission denied"))) {
+  if (client::failed_with(ended, client::ErrorKind::kNoUser) ||
+      client::failed_with(ended, client::ErrorKind::kPermissionDenied)) {
     ended.error().message += "; the archiver needs a --user with the role root";
   }
   return ended;

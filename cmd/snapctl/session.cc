@@ -5,6 +5,7 @@
 #include <cstdio>
 #include <ostream>
 
+#include "truss/client/error_kind.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/lock_holder.h"
 #include "truss/tool/next.h"
@@ -24,7 +25,7 @@ Error about_file(FileSystem& files, Error error, const std::string& path) {
 }
 
 int report(tool::Console& console, const Error& error) {
-  if (!error.message.ends_with("user name is empty"))
+  if (client::kind_of(error) != client::ErrorKind::kNoUser)
     return tool::report_error(console, "snapctl", error);
   Error advised = error;
   advised.message += "; the cluster requires authentication, so give --user, or --cert and --key";

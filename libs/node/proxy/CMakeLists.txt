@@ -25,4 +25,4 @@ truss_library(proxy
     src/watch_terms.cc
     src/watch_backlog.cc
   PUBLIC common net
-  PRIVATE json api mvcc proto absl::flat_hash_map)
+  PRIVATE json api client mvcc proto absl::flat_hash_map)

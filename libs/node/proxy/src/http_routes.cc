@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "messages.h"
+#include "truss/client/error_kind.h"
 #include "truss/common/json_writer.h"
 #include "truss/common/text.h"
 #include "truss/proto/rpc.pb.h"
@@ -110,7 +111,7 @@ void HttpRoutes::check_read(const Verdict& verdict) {
                  [this, timer, settle](const Result<SharedBytes>& answer) {
                    thread_.cancel(timer);
                    const bool healthy = answer || answer.error().code == Code::kPermissionDenied ||
-                                        answer.error().message == "etcdserver: user name is empty";
+                                        client::failed_with(answer, client::ErrorKind::kNoUser);
                    settle(healthy ? "" : "GET ERROR:" + answer.error().message);
                  });
 }

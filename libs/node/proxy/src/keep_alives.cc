@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "messages.h"
+#include "truss/client/error_kind.h"
 
 namespace truss::proxy {
 namespace {
@@ -73,7 +74,7 @@ class KeepAlives::UpstreamStream final
     // A rejected renewal ends the stream, but concerns only the client that sent it.
     const bool rejected = status.code == Code::kPermissionDenied && !waiting_.empty();
     if (rejected) complete_oldest(Unexpected(status));
-    const bool broke = is_transport_error(status) && ++attempts_ < kAttempts;
+    const bool broke = client::is_transport_error(status) && ++attempts_ < kAttempts;
     const bool misdirected =
         is_learner_refusal(status) && owner_.upstream_.may_find_voter(++refusals_);
     if (!waiting_.empty() && (rejected || broke || misdirected)) return open();

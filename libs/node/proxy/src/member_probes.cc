@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "truss/client/error_kind.h"
 #include "truss/proto/health.pb.h"
 
 namespace truss::proxy {
@@ -19,15 +20,11 @@ bool says_not_serving(const SharedBytes& answer) {
 
 /// Whether the member responded to a probe. An error from the member is a response too.
 bool responded(const Result<SharedBytes>& response) {
-  return response || (!is_transport_error(response.error()) &&
+  return response || (!client::is_transport_error(response.error()) &&
                       response.error().code != Code::kDeadlineExceeded);
 }
 
 }  // namespace
-
-bool is_transport_error(const Error& error) {
-  return error.code == Code::kUnavailable && !error.message.starts_with("etcdserver: ");
-}
 
 void release_later(net::IoThread& thread, std::shared_ptr<void> owner) {
   // The thread destroys tasks in batches, so the task itself must drop the reference.

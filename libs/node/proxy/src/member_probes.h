@@ -20,9 +20,6 @@ using Link = std::shared_ptr<net::Channel>;
 /// not be closed in its own callback.
 void release_later(net::IoThread& thread, std::shared_ptr<void> owner);
 
-/// Whether the connection failed, or may have failed.
-bool is_transport_error(const Error& error);
-
 /// Finds a member that responds. It probes the candidates in order, and does not wait for one that
 /// is slow. A member that reports that it is not serving is chosen only if no other member serves.
 ///

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "messages.h"
+#include "truss/client/error_kind.h"
 #include "truss/proto/rpc.pb.h"
 #include "upstream_watch_stream.h"
 
@@ -29,7 +30,7 @@ bool is_final(const Error& why) {
       return true;
     default:
       // Sent only to clients that require a leader.
-      return why.message == "etcdserver: no leader";
+      return client::kind_of(why) == client::ErrorKind::kNoLeader;
   }
 }
 

@@ -6,6 +6,7 @@
 
 #include "truss/api/forwarded_for.h"
 #include "truss/api/not_serving.h"
+#include "truss/client/error_kind.h"
 
 namespace truss::proxy {
 namespace {
@@ -18,8 +19,8 @@ constexpr int kVoterSearchRounds = 3;
 
 /// Whether the member may be cut off from the leader, which another member might reach.
 bool suggests_isolation(const Error& error) {
-  return error.message == "etcdserver: no leader" ||
-         error.message == "etcdserver: request timed out";
+  const client::ErrorKind kind = client::kind_of(error);
+  return kind == client::ErrorKind::kNoLeader || kind == client::ErrorKind::kTimedOut;
 }
 
 /// Whether the member has certainly not executed the request.
@@ -35,7 +36,7 @@ auto has_address(const std::string& address) {
 }  // namespace
 
 bool is_learner_refusal(const Error& error) {
-  return error.message == "etcdserver: rpc not supported for learner";
+  return client::kind_of(error) == client::ErrorKind::kUnsupportedByLearner;
 }
 
 net::Metadata forwarded_metadata(const net::CallContext& call) {
@@ -145,7 +146,7 @@ void Upstream::answered(const std::shared_ptr<Call>& call, int attempts, std::ui
   if (answer || stopped_) return done(std::move(answer));
   const Error& error = answer.error();
   note_end(error, selection);
-  const bool again = never_began(error) || (call->repeatable && is_transport_error(error));
+  const bool again = never_began(error) || (call->repeatable && client::is_transport_error(error));
   if (again && attempts < static_cast<int>(endpoints_.size())) {
     return send(call, attempts + 1, std::move(done));
   }
@@ -168,7 +169,7 @@ bool Upstream::may_find_voter(int refusals) const {
 
 void Upstream::note_end(const Error& status, std::uint64_t selection) {
   if (!reachable_) return;
-  if (is_transport_error(status)) return connect(candidates());
+  if (client::is_transport_error(status)) return connect(candidates());
   if (endpoints_.size() == 1) return;
   // Waiting does not help with a learner, but a late refusal says nothing about the next member.
   if (is_learner_refusal(status) && selection == selection_) return switch_member();

@@ -5,11 +5,11 @@
 #include <future>
 #include <utility>
 
+#include "truss/client/error_kind.h"
 #include "truss/cluster/revision_bump.h"
 #include "truss/common/await.h"
 #include "truss/common/own_files.h"
 #include "truss/recovery/lost_data.h"
-#include "truss/server/errors.h"
 
 namespace truss::rejoin {
 namespace {
@@ -30,12 +30,11 @@ cluster::ClusterId bootstrap_cluster_id(const server::Config& config) {
 /// Whether a retry may succeed. The causes are an election, peers that have been connected for less
 /// than five seconds, an outdated member list, and another member that is joining.
 bool is_transient(const Error& error) {
+  using enum client::ErrorKind;
+  const client::ErrorKind kind = client::kind_of(error);
   return error.code == Code::kUnavailable || error.code == Code::kDeadlineExceeded ||
-         error.message == server::errors::member_not_found().message ||
-         error.message == server::errors::member_not_enough_started().message ||
-         error.message == server::errors::too_many_learners().message ||
-         error.message.ends_with("rpc not supported for learner") ||
-         error.message.ends_with("Peer URLs already exists");
+         kind == kMemberNotFound || kind == kTooFewStartedMembers || kind == kTooManyLearners ||
+         kind == kUnsupportedByLearner || kind == kPeerUrlsExist;
 }
 
 /// Sends a query to each URL concurrently, and returns the responses that arrive.
@@ -376,8 +375,7 @@ Result<> Rejoin::replace_identity(MembershipClient& client) {
 /// which needs no larger quorum than the cluster needed with the old identity.
 Result<> Rejoin::add_identity(MembershipClient& client) {
   const Result<> added = client.add(own_urls(), true);
-  const bool no_slot =
-      !added && added.error().message == server::errors::too_many_learners().message;
+  const bool no_slot = client::failed_with(added, client::ErrorKind::kTooManyLearners);
   if (!no_slot || !was_voter()) return added;
   env_.logger.info("the cluster has no free learner slot; rejoining as a voting member");
   return client.add(own_urls(), false);
@@ -450,9 +448,7 @@ Result<> Rejoin::watch_bootstrap(server::Server& self) {
 void Rejoin::promote(const server::Server& self) {
   const auto promotion = [&](MembershipClient& client) {
     const Result<> done = client.promote(self.member_id().value());
-    const bool votes =
-        !done && done.error().message == server::errors::member_not_learner().message;
-    return votes ? Result<>() : done;
+    return client::failed_with(done, client::ErrorKind::kMemberNotLearner) ? Result<>() : done;
   };
   (void)env_.files.remove(dir_.rejoin_as_learner());
   if (!was_voter()) return;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "truss/client/endpoint.h"
+#include "truss/client/error_kind.h"
 #include "truss/common/check.h"
 #include "truss/common/field_reader.h"
 #include "truss/net/io_thread.h"
@@ -59,14 +60,6 @@ KeyValue key_value(const mvccpb::KeyValue& kv) {
 }
 
 std::string text(ByteView bytes) { return std::string(bytes); }
-
-/// The token was forgotten (restart), ran out, or is older than a change of users or roles. Such a
-/// call was refused before it did anything. Some services say `auth:` instead of `etcdserver:`.
-bool wants_new_token(const Error& error) {
-  return error.message.ends_with(": invalid auth token") ||
-         error.message.ends_with(": revision of auth store is old") ||
-         error.message.ends_with(": user name is empty");
-}
 
 /// A SnapshotResponse whose blob stays where it came: the usual decoding would copy it.
 Result<Client::SnapshotPiece> snapshot_piece(ByteView message) {
@@ -155,7 +148,10 @@ struct Client::Impl {
   template <class Work>
   auto logged_in(Work work) -> decltype(work()) {
     auto done = work();
-    if (done || user.empty() || !wants_new_token(done.error())) return done;
+    // A call that fails for these reasons has had no effect.
+    const bool needs_token =
+        failed_with(done, ErrorKind::kStaleToken) || failed_with(done, ErrorKind::kNoUser);
+    if (!needs_token || user.empty()) return done;
     TRUSS_TRY(log_in());
     return work();
   }
@@ -171,7 +167,7 @@ struct Client::Impl {
     request.set_password(password);
     const auto answer =
         call_once<pb::AuthenticateResponse>("/etcdserverpb.Auth/Authenticate", request, {});
-    if (!answer && answer.error().message != "etcdserver: authentication is not enabled") {
+    if (!answer && kind_of(answer.error()) != ErrorKind::kAuthNotEnabled) {
       return Unexpected(answer.error());
     }
     const std::lock_guard lock(mutex);

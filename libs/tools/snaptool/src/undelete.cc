@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "object_plan.h"
+#include "truss/client/error_kind.h"
 #include "truss/snaptool/diff.h"
 
 namespace truss::snaptool {
@@ -77,12 +78,6 @@ Result<Survey> survey_keys(const UndeleteSource& from, Client& to, const Undelet
   };
   TRUSS_ASSIGN(out.compared, for_each_difference(from, to, options.range, add));
   return out;
-}
-
-/// Whether the member rejected a request for its size or its number of operations.
-bool exceeds_limit(const Error& error) {
-  const auto says = [&](const char* text) { return error.message.find(text) != std::string::npos; };
-  return says("request is too large") || says("too many operations") || says("larger than max");
 }
 
 class Undeleter {
@@ -191,9 +186,11 @@ class Undeleter {
   /// Halves a batch until its guards hold and it fits the member's limits, which may be lowered.
   Result<> write_batch(std::span<const Write> batch) {
     auto done = commit(batch);
-    if (!done && exceeds_limit(done.error()) && batch.size() == 1 && options_.unguarded)
+    if (client::failed_with(done, client::ErrorKind::kTooLarge) && batch.size() == 1 &&
+        options_.unguarded)
       done = put_unguarded(batch.front().put);
-    if (!done && !exceeds_limit(done.error())) return Unexpected(done.error());
+    if (!done && !client::failed_with(done, client::ErrorKind::kTooLarge))
+      return Unexpected(done.error());
     if (batch.size() > 1 && !done.value_or(false)) {
       TRUSS_TRY(write_batch(batch.first(batch.size() / 2)));
       return write_batch(batch.subspan(batch.size() / 2));

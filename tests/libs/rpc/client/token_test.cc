@@ -6,6 +6,7 @@
 #include <string>
 
 #include "truss/client/client.h"
+#include "truss/client/error_kind.h"
 #include "truss/common/coding.h"
 #include "truss/common/log.h"
 #include "truss/net/server.h"
@@ -88,3 +89,22 @@ TEST_CASE("a member without authentication takes everybody; a wrong password nob
 
 }  // namespace
 }  // namespace truss::client
+
+TEST_CASE("an error keeps its kind under any context, and similar texts have no kind") {
+  using truss::Code;
+  using truss::client::kind_of;
+  using enum truss::client::ErrorKind;
+  CHECK(kind_of({Code::kInvalidArgument, "etcdserver: user name is empty"}) == kNoUser);
+  CHECK(kind_of({Code::kUnknown, "host:2379: auth: user name is empty"}) == kNoUser);
+  CHECK(kind_of({Code::kOutOfRange, "etcdserver: mvcc: required revision has been compacted"}) ==
+        kCompacted);
+  CHECK(kind_of({Code::kResourceExhausted, "grpc: received message larger than max (9 vs. 8)"}) ==
+        kTooLarge);
+  for (const char* message :
+       {"", "no such file: user name is empty", "dial unix:s: connect: permission denied",
+        "etcdserver: request timed out, possibly due to connection lost",
+        "etcdserver: can only promote a learner member which is in sync with leader"}) {
+    CAPTURE(message);
+    CHECK(kind_of({Code::kUnknown, message}) == kOther);
+  }
+}

@@ -4,17 +4,18 @@
 #include <cstdio>
 #include <deque>
 
+#include "truss/client/error_kind.h"
 #include "write/inbox.h"
 
 namespace truss::archive {
 namespace {
 
+using client::ErrorKind;
+
 /// This key is read only for the response header, so it need not exist.
 constexpr ByteView kProbeKey("\0", 1);
 
 constexpr std::size_t kLeaseRequestsInFlight = 128;
-
-bool is_compacted(const Error& error) { return error.message.ends_with("has been compacted"); }
 
 /// The responses that list leases, users, roles or permissions have their list in the same field.
 constexpr auto kListResponseLayout = [](auto& items, auto& field) { field(2, items); };
@@ -118,16 +119,15 @@ Result<Position> Source::revision() {
 
 Result<bool> Source::has(std::int64_t revision) {
   const auto read = member_->range(kProbeKey, {}, 0, revision);
-  if (read || is_compacted(read.error())) return read.has_value();
+  if (read || client::failed_with(read, ErrorKind::kCompacted)) return read.has_value();
   return Unexpected(read.error());
 }
 
 Result<bool> Source::confirm(const Checkpoint& checkpoint) {
   auto read = member_->range(checkpoint.key, {}, 0, checkpoint.revision);
-  if (!read && read.error().message.ends_with("is a future revision"))
-    return differs_at(checkpoint.revision);
+  if (client::failed_with(read, ErrorKind::kFutureRevision)) return differs_at(checkpoint.revision);
   // After a compaction, the key's current state is evidence only if it has not changed since.
-  const bool compacted = !read && is_compacted(read.error());
+  const bool compacted = client::failed_with(read, ErrorKind::kCompacted);
   if (compacted) read = member_->range(checkpoint.key, {});
   if (!read) return Unexpected(read.error());
   std::string digest;
@@ -216,7 +216,7 @@ Result<Source::Access> Source::access() {
   const auto anonymous = member_->call("/etcdserverpb.KV/Range", request_naming(kProbeKey),
                                        client::Client::Token::kLeftOut);
   const bool rejected = !anonymous && (anonymous.error().code == Code::kPermissionDenied ||
-                                       anonymous.error().message.ends_with("user name is empty"));
+                                       client::kind_of(anonymous.error()) == ErrorKind::kNoUser);
   if (!anonymous && !rejected) return Unexpected(anonymous.error());
   std::string out = rejected ? "on" : "off";
   TRUSS_TRY(describe_each("/etcdserverpb.Auth/UserList", "/etcdserverpb.Auth/UserGet", out));
@@ -233,7 +233,7 @@ Result<> Source::describe_each(std::string_view list_path, std::string_view get_
   for (const ByteView name : names) {
     out += request_naming(name);
     const auto response = member_->call(get_path, request_naming(name));
-    if (!response && response.error().message.ends_with("name not found"))
+    if (client::failed_with(response, ErrorKind::kUserOrRoleNotFound))
       continue;  // It was just deleted.
     if (!response) return Unexpected(response.error());
     TRUSS_ASSIGN(const auto grants, items_in(response->view()));
