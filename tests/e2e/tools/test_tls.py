@@ -93,7 +93,8 @@ def test_peerbench_connects(server):
 
 CLIENT = "--cert=client.pem --key=client.key"
 REFUSALS = {
-    "no-ca": ("good", f"https://{{tls}} {CLIENT}", "the certificate of CN=good is signed by an untrusted CA: CN=ca"),
+    "no-ca": ("good", f"https://{{tls}} {CLIENT}",
+              "the certificate of CN=good is signed by an untrusted CA: CN=ca; give the cluster's CA with --cacert"),
     "wrong-ca": ("good", f"https://{{tls}} --cacert=stranger.pem {CLIENT}", "is signed by an untrusted CA: CN=ca"),
     "no-client-certificate": ("good", "https://{tls} --cacert=ca.pem", "requires a client certificate"),
     "untrusted-client": ("good", "https://{tls} --cacert=ca.pem --cert=intruder.pem --key=intruder.key", "rejected the client certificate"),

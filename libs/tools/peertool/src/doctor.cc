@@ -13,6 +13,7 @@
 #include "timeouts.h"
 #include "truss/common/join.h"
 #include "truss/common/log_text.h"
+#include "truss/net/connection_failure.h"
 #include "truss/tool/next.h"
 #include "truss/tool/report.h"
 #include "words.h"
@@ -107,12 +108,13 @@ std::string limit_text(const Measure& m) {
 }
 
 /// The check's limit is that of the measure that is worst.
-Check judge(std::string name, std::vector<Measure> measures, const std::string& advice) {
+Check judge(CheckKind kind, std::string url, std::string name, std::vector<Measure> measures,
+            const std::string& advice) {
   const auto severity = [](const Measure& m) {
     return std::max(m.value / m.warn, m.value > m.fail ? 2.0 : 0.0);
   };
   const auto rank = [&](const Measure& m) { return std::pair(m.value > m.fail, severity(m)); };
-  Check out{.name = std::move(name)};
+  Check out{.kind = kind, .url = std::move(url), .name = std::move(name)};
   const Measure* worst = &measures.front();
   for (const Measure& m : measures) {
     if (rank(m) > rank(*worst)) worst = &m;
@@ -133,49 +135,50 @@ constexpr const char* kDiskAdvice =
 
 Check judge_disk(const DiskFindings& disk) {
   Check out =
-      judge("disk", {measure_of("fdatasync p99", us(disk.syncs.quantile(0.99)), "us", kSync)},
-            kDiskAdvice);
+      judge(CheckKind::kLocalDisk, "", "disk",
+            {measure_of("fdatasync p99", us(disk.syncs.quantile(0.99)), "us", kSync)}, kDiskAdvice);
   out.value += ", p50 " + time_text(us(disk.syncs.quantile(0.5))) + ", longest " +
                time_text(us(static_cast<double>(disk.syncs.greatest()))) + ", on " +
                disk.file_system + ", " + binary_size_text(disk.free_bytes) + " free";
   return out;
 }
 
+using net::ConnectionFailure;
+
+bool failed_with(const PeerFindings& peer, ConnectionFailure failure) {
+  return net::connection_failure_of(peer.error) == failure;
+}
+
 /// The peer was reached, and no handshake went through.
 bool fails_at_tls(const PeerFindings& peer) {
-  const auto says = [&](const char* part) { return peer.error.find(part) != std::string::npos; };
   if (!peer.round_trips.empty() || peer.handshake_stalls) return false;
   // A port that speaks TLS hangs up on plain HTTP.
   return peer.url.starts_with("http://")
-             ? says("unexpected EOF")
-             : says("certificate") || says("tls: ") || says("without TLS");
-}
-
-bool lacks_tls(const std::string& error) {
-  return error.find("does not look like a TLS handshake") != std::string::npos ||
-         error.ends_with("without TLS");
+             ? failed_with(peer, ConnectionFailure::kClosed)
+             : net::is_tls_failure(net::connection_failure_of(peer.error));
 }
 
 Check judge_tls(const PeerFindings& peer) {
   const char* advice =
-      lacks_tls(peer.error)
+      failed_with(peer, ConnectionFailure::kServerWithoutTls)
           ? "use an http:// URL; "
           : "the peer is reachable, but the TLS handshake failed: use an https:// URL, give the "
             "CA certificate with --cacert, and give a client certificate that the peer trusts "
             "with --cert and --key; ";
-  return judge("tls " + peer.url, {measure_of("handshakes failed", 100, "%", kLossPercent)},
-               advice + peer.error);
+  return judge(CheckKind::kTls, peer.url, "tls " + peer.url,
+               {measure_of("handshakes failed", 100, "%", kLossPercent)},
+               advice + peer.error.message);
 }
 
 /// The same command with what the handshake lacked; the files are for the user to name.
 std::vector<std::string> with_certificates(const std::string& url, const Findings& findings) {
-  const std::string& error = std::ranges::find(findings.peers, url, &PeerFindings::url)->error;
+  const PeerFindings& peer = *std::ranges::find(findings.peers, url, &PeerFindings::url);
   const std::string address = url.substr(url.find("://"));
-  if (lacks_tls(error)) return {"peerbench", "doctor", "--peers", "http" + address};
+  if (failed_with(peer, ConnectionFailure::kServerWithoutTls))
+    return {"peerbench", "doctor", "--peers", "http" + address};
   std::vector<std::string> out = {"peerbench", "doctor", "--peers", "https" + address};
   if (url.starts_with("http://") && tool::was_given("--cacert")) return with_tls_flags(out);
-  if (error.find("remote error") == std::string::npos &&
-      error.find("client certificate") == std::string::npos) {
+  if (!failed_with(peer, ConnectionFailure::kClientCertificate)) {
     out.insert(out.end(), {"--cacert", "CA.pem"});
     return tool::with_typed(out, "--cert,--key");
   }
@@ -185,9 +188,9 @@ std::vector<std::string> with_certificates(const std::string& url, const Finding
 
 /// Returns advice if the host responded but no member did, and otherwise an empty string.
 std::string wrong_port_advice(const PeerFindings& peer) {
-  if (peer.error.ends_with("connection refused"))
+  if (failed_with(peer, ConnectionFailure::kRefused))
     return "nothing listens on this port: check the URL, the firewall, and that the member runs";
-  if (peer.error.ends_with("peer URL"))
+  if (peer.error.code == Code::kNotFound)
     return "use the member's peer port, which is 2380 by default";
   return "";
 }
@@ -207,7 +210,7 @@ Check judge_network(const PeerFindings& peer) {
   measures.insert(measures.end(), path.measures.begin(), path.measures.end());
   if (!peer.round_trips.empty())
     measures.push_back(measure_of("round trip p50", p50, "us", kUsualRoundTrip));
-  Check out = judge("network " + peer.url, std::move(measures),
+  Check out = judge(CheckKind::kNetwork, peer.url, "network " + peer.url, std::move(measures),
                     "heartbeats and appends use this link: check it for packet loss, saturation or "
                     "long distance");
   if (out.verdict == Verdict::kWarn && p99 - p50 <= kJitter.warn)
@@ -215,7 +218,8 @@ Check judge_network(const PeerFindings& peer) {
         "no fault was found, but every write waits for its round trip: use the recommended "
         "timeouts";
   if (std::string advice = wrong_port_advice(peer); !advice.empty()) out.advice = std::move(advice);
-  if (!peer.error.empty()) out.advice += (out.advice.empty() ? "" : "; ") + peer.error;
+  if (!peer.error.message.empty())
+    out.advice += (out.advice.empty() ? "" : "; ") + peer.error.message;
   if (!path.advice.empty()) out.advice = join_words(path.advice, "; ");
   out.faults = std::move(path.faults);
   if (!path.bursts.empty()) {
@@ -235,14 +239,14 @@ Check judge_network(const PeerFindings& peer) {
 }
 
 Check judge_clock(const PeerFindings& peer) {
-  return judge("clock " + peer.url,
+  return judge(CheckKind::kClock, peer.url, "clock " + peer.url,
                {measure_of("difference", std::abs(us(*peer.clock_ahead)), "us", kClock)},
                "synchronize both machines' clocks with NTP");
 }
 
 Check judge_processor(const ProcessorFindings& processor) {
   return judge(
-      "processor",
+      CheckKind::kProcessor, "", "processor",
       {measure_of("wanted and not got", processor.stolen * 100, "%", kStolenPercent),
        measure_of("wake-up p99", us(processor.wake_up.quantile(0.99)), "us", kWakeUp),
        measure_of("taken by the host", processor.hypervisor * 100, "%", kHypervisorPercent)},
@@ -257,7 +261,7 @@ void judge_member(const MemberFindings& member, Diagnosis& out) {
   };
   const double seconds = std::max(member.seconds, 1e-3);
   if (member.sync.count > 0) {
-    add(judge("disk of " + member.name,
+    add(judge(CheckKind::kMemberDisk, member.url, "disk of " + member.name,
               {measure_of("WAL sync p99", member.sync.p99_ms * kMs, "us", kSync)}, kDiskAdvice),
         member.sync);
   }
@@ -271,11 +275,11 @@ void judge_member(const MemberFindings& member, Diagnosis& out) {
   if (member.commit.count > 0) {
     apply.push_back(measure_of("backend commit p99", member.commit.p99_ms * kMs, "us", kCommit));
   }
-  add(judge("apply of " + member.name, std::move(apply),
+  add(judge(CheckKind::kApply, member.url, "apply of " + member.name, std::move(apply),
             "committed entries are applied slowly: check for large range requests or transactions, "
             "a large database, or a slow database disk"),
       member.commit);
-  add(judge("channels of " + member.name,
+  add(judge(CheckKind::kChannels, member.url, "channels of " + member.name,
             {measure_of("dropped", member.dropped / seconds, "/s", kDroppedPerSecond),
              measure_of("late heartbeats", member.late_heartbeats / seconds, "/s",
                         kLateHeartbeatsPerSecond),
@@ -317,34 +321,32 @@ void judge_cluster(const Findings& findings, Diagnosis& out) {
                                        "reconnect a majority of the voting members"));
 }
 
-bool concerns_cluster(const std::string& name) { return name == "membership" || name == "quorum"; }
-
 bool is_cause(const Check& check) {
-  return check.name == "processor" || check.name.starts_with("disk") ||
-         check.name.starts_with("network ");
+  return check.kind == CheckKind::kProcessor || check.kind == CheckKind::kLocalDisk ||
+         check.kind == CheckKind::kMemberDisk || check.kind == CheckKind::kNetwork;
 }
 
 /// The worst cause. Apply and channels suffer from those, so they are named only if none is found;
 /// clocks hold nothing back, nor do certificates that this command lacks.
-std::string bottleneck_of(const std::vector<Check>& checks) {
+const Check* bottleneck_of(const std::vector<Check>& checks) {
   const Check* cause = nullptr;
   const Check* sufferer = nullptr;
   const Check* processor = nullptr;
   for (const Check& check : checks) {
-    if (concerns_cluster(check.name)) return check.name;
-    if (check.name == "processor") processor = &check;
-    if (check.severity <= 1 || check.name.starts_with("clock ") || check.name.starts_with("tls "))
+    if (check.kind == CheckKind::kCluster) return &check;
+    if (check.kind == CheckKind::kProcessor) processor = &check;
+    if (check.severity <= 1 || check.kind == CheckKind::kClock || check.kind == CheckKind::kTls)
       continue;
     const Check*& worst = is_cause(check) ? cause : sufferer;
     if (worst == nullptr || check.severity > worst->severity) worst = &check;
   }
-  if (cause == nullptr) return sufferer == nullptr ? "none" : sufferer->name;
+  if (cause == nullptr) return sufferer;
   const bool starved = processor != nullptr && processor->verdict != Verdict::kPass;
   const Measure& first = cause->measures.front();
   const bool only_slow = cause->faults.empty() && !(first.name == "lost" && first.value > 0);
   if (starved && only_slow && cause->severity < processor->severity * kStarvedFactor)
-    return processor->name;
-  return cause->name;
+    return processor;
+  return cause;
 }
 
 void set_intervals(const Findings& findings, Diagnosis& out) {
@@ -424,7 +426,8 @@ Diagnosis diagnose(const Findings& findings) {
     if (member.error.empty()) judge_member(member, out);
   }
   out.notes = left_out(findings);
-  out.bottleneck = bottleneck_of(out.checks);
+  const Check* const bottleneck = bottleneck_of(out.checks);
+  out.bottleneck = bottleneck == nullptr ? "none" : bottleneck->name;
   set_intervals(findings, out);
   return out;
 }
@@ -438,13 +441,13 @@ Verdict worst(const Diagnosis& diagnosis) {
 namespace {
 
 /// What the next look is at: the bottleneck, or the worst check if nothing holds the cluster back.
-std::string subject_of(const Diagnosis& diagnosis) {
+const Check* subject_of(const Diagnosis& diagnosis) {
   for (const Check& check : diagnosis.checks)
-    if (check.name.starts_with("tls ")) return check.name;  // before all: it keeps the rest unknown
-  if (diagnosis.bottleneck != "none") return diagnosis.bottleneck;
+    if (check.kind == CheckKind::kTls) return &check;  // before all: it keeps the rest unknown
+  if (const Check* const bottleneck = bottleneck_of(diagnosis.checks)) return bottleneck;
   const auto worst_first = [](const Check& a, const Check& b) { return a.severity < b.severity; };
   const auto worst = std::ranges::max_element(diagnosis.checks, worst_first);
-  return worst == diagnosis.checks.end() || worst->severity <= 1 ? "" : worst->name;
+  return worst == diagnosis.checks.end() || worst->severity <= 1 ? nullptr : &*worst;
 }
 
 std::vector<std::string> look_at_link(const std::string& url, const Findings& findings) {
@@ -467,33 +470,29 @@ std::vector<std::string> look_at_cluster(const Findings& findings) {
       {"etcdctl", "endpoint", "status", "-w", "table", "--endpoints", join_words(urls, ",")});
 }
 
-std::vector<std::string> look_at_member(const std::string& what, const Findings& findings) {
-  for (const MemberFindings& member : findings.members) {
-    if (what.ends_with(" of " + member.name))
-      return with_tls_flags({"peerbench", "channels", "--target", member.url});
-  }
-  return {};
-}
-
 }  // namespace
 
 std::string next_after(const Diagnosis& diagnosis, const Findings& findings,
                        const std::string& data_dir) {
-  const std::string what = subject_of(diagnosis);
-  if (what.empty()) return {};
-  if (concerns_cluster(what)) return tool::command_line(look_at_cluster(findings));
-  if (what == "processor")
-    return tool::command_line({"ps", "-eo", "pcpu,pid,args", "--sort=-pcpu"});
-  if (what.starts_with("clock ")) return "timedatectl";
-  if (what.starts_with("tls "))
-    return tool::command_line(with_certificates(what.substr(4), findings));
-  if (what.starts_with("network "))
-    return tool::command_line(look_at_link(what.substr(8), findings));
-  const bool ours = what == "disk" || findings.members.empty();
-  if (ours && data_dir.empty()) return "df -h";
-  return tool::command_line(
-      ours ? std::vector<std::string>{"walctl", "top", "--duration", "5s", data_dir}
-           : look_at_member(what, findings));
+  const Check* const check = subject_of(diagnosis);
+  if (check == nullptr) return {};
+  switch (check->kind) {
+    case CheckKind::kCluster:
+      return tool::command_line(look_at_cluster(findings));
+    case CheckKind::kProcessor:
+      return "ps -eo pcpu,pid,args --sort=-pcpu";
+    case CheckKind::kLocalDisk:
+      if (data_dir.empty()) return "df -h";
+      return tool::command_line({"walctl", "top", "--duration", "5s", data_dir});
+    case CheckKind::kNetwork:
+      return tool::command_line(look_at_link(check->url, findings));
+    case CheckKind::kTls:
+      return tool::command_line(with_certificates(check->url, findings));
+    case CheckKind::kClock:
+      return "timedatectl";
+    default:
+      return tool::command_line(with_tls_flags({"peerbench", "channels", "--target", check->url}));
+  }
 }
 
 std::string render(const Diagnosis& diagnosis, tool::Format format) {
@@ -509,7 +508,7 @@ std::string render(const Diagnosis& diagnosis, tool::Format format) {
     if (!c.advice.empty()) out += c.name + ": " + c.advice + "\n";
   }
   for (const std::string& note : diagnosis.notes) out += note + "\n";
-  const auto reached = [](const Check& c) { return c.name.starts_with("clock "); };
+  const auto reached = [](const Check& c) { return c.kind == CheckKind::kClock; };
   if (std::ranges::any_of(diagnosis.checks, reached)) {
     out +=
         "to measure a link's sustained bandwidth, run `peerbench serve` on the peer's host and "

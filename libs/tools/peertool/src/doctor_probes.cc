@@ -260,16 +260,16 @@ class PeerProbe {
   }
   bool take(MonoTime sent, const Result<net::HttpResponse>& got) {
     const MonoTime now = clock_.now();
-    if (!got || got->status != 200) {
-      findings_.error = got ? "the server responded with HTTP status " +
-                                  std::to_string(got->status) + ": check that this is a peer URL"
-                            : got.error().message;
+    if (!got) {
+      findings_.error = got.error();
       return false;
     }
     const auto answer = peer::parse_probe_json(got->body);
-    if (!answer || !answer->ok) {
-      findings_.error =
-          "the response is not a member's probe response: check that this is a peer URL";
+    if (got->status != 200 || !answer || !answer->ok) {
+      const std::string what = got->status == 200 ? "the response is not a member's probe response"
+                                                  : "the server responded with HTTP status " +
+                                                        std::to_string(got->status);
+      findings_.error = {Code::kNotFound, what + ": check that this is a peer URL"};
       return false;
     }
     const Duration half = (now - sent) / 2;

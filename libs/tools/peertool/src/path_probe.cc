@@ -6,6 +6,7 @@
 #include "drive.h"
 #include "getter.h"
 #include "path_verdict.h"
+#include "truss/net/connection_failure.h"
 
 namespace truss::peertool {
 namespace {
@@ -55,7 +56,7 @@ class PathProbe {
     } else if (result.error().code == Code::kUnimplemented) {
       over_ = true;
     } else {
-      out_.error = result.error().message;
+      out_.error = result.error();
       ++out_.failed;
       over_ = ++failures_ > 2 * kTimeoutsInARow || result.error().code == Code::kCanceled;
     }
@@ -216,9 +217,9 @@ class MemberPath final : public ProbedPath {
     const auto response = getter_.fetch(std::move(call));
     const Duration delay = start - std::exchange(ended_, clock_.now());
     if (!response) {
-      std::string message = response.error().message;
-      std::erase(message, '&');
-      return fail(response.error().code, message);
+      Error error = response.error();
+      std::erase(error.message, '&');
+      return Unexpected(error);
     }
     if (response->status >= 400)
       return fail(Code::kUnimplemented, "a proxy rejects padded requests");
@@ -269,7 +270,7 @@ bool handshake_stalls(Runtime& runtime, const std::string& url,
       getter.fetch(getter.call("http" + url.substr(url.find(':')) + "/raft/probing"));
   const bool rejected = plain ? plain->status != 200
                               : (plain.error().code != Code::kDeadlineExceeded &&
-                                 plain.error().message.find("dial") == std::string::npos);
+                                 !net::is_dial_failure(net::connection_failure_of(plain.error())));
   return rejected && stalls();
 }
 

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "truss/client/endpoint.h"
+#include "truss/net/connection_failure.h"
 
 namespace truss::snaptool {
 
@@ -100,6 +101,7 @@ Result<Member> connect(FileSystem& files, Clock& clock, const Endpoint& endpoint
   std::shared_ptr<const net::TlsContext> tls;
   Member fallback;
   std::string failures;
+  bool untrusted = false;
   for (const std::string& address : parts(endpoint.address)) {
     const bool secure = wants_tls(endpoint, address);
     if (secure && tls == nullptr) {
@@ -110,10 +112,12 @@ Result<Member> connect(FileSystem& files, Clock& clock, const Endpoint& endpoint
     if (reached && fallback == nullptr) fallback = std::move(reached->member);
     if (reached) continue;
     if (!unreachable(reached.error())) return Unexpected(reached.error());
+    untrusted |=
+        net::connection_failure_of(reached.error()) == net::ConnectionFailure::kUntrustedServer;
     failures += (failures.empty() ? "" : "; ") + reached.error().message;
   }
   if (fallback != nullptr) return fallback;
-  if (endpoint.tls.ca_file.empty() && failures.find("unknown authority") != std::string::npos)
+  if (untrusted && endpoint.tls.ca_file.empty())
     failures += "; give the cluster's CA with --cacert";
   return fail(Code::kDeadlineExceeded, failures.empty() ? "no endpoint was given" : failures);
 }

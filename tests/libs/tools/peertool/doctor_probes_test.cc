@@ -91,7 +91,7 @@ TEST_CASE("round trips and clocks of peers; one that isn't there is lost") {
   CHECK(std::chrono::abs(*found[0].clock_ahead) < 300ms);  // half of what an answer may take
   CHECK(found[1].round_trips.quantile(0.5) / 1e6 > 19.5);
   CHECK(found[2].failed == found[2].sent);
-  CHECK_FALSE(found[2].error.empty());
+  CHECK_FALSE(found[2].error.message.empty());
   CHECK_FALSE(found[2].clock_ahead.has_value());
 }
 

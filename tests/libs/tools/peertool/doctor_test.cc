@@ -126,7 +126,8 @@ TEST_CASE("clocks apart are told by peer") {
 
 TEST_CASE("a peer that never answers fails, and its clock is not judged") {
   Findings findings = good();
-  findings.peers[0] = {.url = "http://b:2380", .sent = 100, .failed = 100, .error = "refused"};
+  findings.peers[0] = {
+      .url = "http://b:2380", .sent = 100, .failed = 100, .error = {.message = "refused"}};
   const Diagnosis found = diagnose(findings);
   CHECK(check_of(found, "network http://b:2380").verdict == Verdict::kFail);
   CHECK(check_of(found, "network http://b:2380").advice.find("refused") != std::string::npos);
@@ -191,10 +192,11 @@ TEST_CASE("a verdict that isn't good names the command that looks closer") {
 
 TEST_CASE("a handshake that fails is no fault of the network") {
   Findings findings = good();
-  findings.peers[0] = {.url = "https://a:2380",
-                       .sent = 200,
-                       .failed = 200,
-                       .error = "the certificate of O=etcd is signed by an authority unknown here"};
+  findings.peers[0] = {
+      .url = "https://a:2380",
+      .sent = 200,
+      .failed = 200,
+      .error = {.message = "the certificate of O=etcd is signed by an untrusted CA: O=x"}};
   const Diagnosis found = diagnose(findings);
   CHECK(found.bottleneck == "none");
   CHECK(worst(found) == Verdict::kFail);
@@ -264,16 +266,24 @@ TEST_CASE("doctor: outbound loss is not reported as low inbound bandwidth") {
 }
 
 TEST_CASE("doctor: the advice for a wrong URL concerns the URL") {
-  const auto advice = [](const std::string& error) {
+  const auto advice = [](const Error& error) {
     Findings findings = good();
     findings.peers[0] = {.url = "https://a:2380", .sent = 9, .failed = 9, .error = error};
     const Diagnosis found = diagnose(findings);
     return found.checks[1].advice + "\n" + next_after(found, findings, "");
   };
-  CHECK(advice("connect: connection refused").starts_with("nothing listens"));
-  CHECK(advice("check that this is a peer URL").ends_with("\netcdctl member list"));
-  CHECK(advice("the remote side responded without TLS").starts_with("use an http:// URL"));
-  CHECK(advice("the server requires a client certificate").ends_with("--key PEER-KEY.pem"));
+  CHECK(advice({Code::kUnavailable, "connect: connection refused", ECONNREFUSED})
+            .starts_with("nothing listens"));
+  CHECK(advice({Code::kNotFound, "check that this is a peer URL"})
+            .ends_with("\netcdctl member list"));
+  CHECK(advice({.message = "the remote side responded without TLS"})
+            .starts_with("use an http:// URL"));
+  CHECK(advice({.message = "the server requires a client certificate"})
+            .ends_with("--key PEER-KEY.pem"));
+  // A host name does not change the advice.
+  CHECK(
+      advice({.message = "GET https://certificates:2380/: dial tcp certificates:2380: i/o timeout"})
+          .ends_with("\nping -c 4 a"));
 }
 
 TEST_CASE("doctor: bursts that the link did not slow down are not shown as a bandwidth") {

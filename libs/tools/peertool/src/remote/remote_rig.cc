@@ -7,6 +7,7 @@
 #include "path_probe.h"
 #include "truss/common/random.h"
 #include "truss/common/url.h"
+#include "truss/net/connection_failure.h"
 #include "truss/peer/text.h"
 #include "truss/tool/next.h"
 
@@ -27,11 +28,11 @@ peer::Options dialing_options(const RemoteOptions& options) {
 }
 
 const char* connection_advice(const Error& error, bool tls) {
-  const auto says = [&](const char* part) { return error.message.find(part) != std::string::npos; };
-  if (says("does not look like a TLS handshake") || says("without TLS"))
-    return "use an http:// URL";
-  if (says("certificate") || says("tls: ")) return "check --cacert, --cert and --key on both hosts";
-  if (says("EOF") || says("reset by peer"))
+  using net::ConnectionFailure;
+  const ConnectionFailure failure = net::connection_failure_of(error);
+  if (failure == ConnectionFailure::kServerWithoutTls) return "use an http:// URL";
+  if (net::is_tls_failure(failure)) return "check --cacert, --cert and --key on both hosts";
+  if (failure == ConnectionFailure::kClosed || failure == ConnectionFailure::kReset)
     return tls ? "check that the listener uses https://, and that it trusts --cert"
                : "if the listener uses TLS, use an https:// URL, with --cacert, --cert and --key";
   return "start `peerbench serve` on that host, and open its port in the firewall";

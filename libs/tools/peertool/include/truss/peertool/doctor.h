@@ -52,7 +52,7 @@ struct PeerFindings {
   std::uint64_t failed = 0;
   std::optional<Duration> clock_ahead{};  ///< its clock minus ours, from the quickest probe
   Duration clock_error{};                 ///< half that probe's round trip
-  std::string error{};                    ///< of the last failure
+  Error error{};  ///< the last failure; kNotFound if the server is not a peer port
   PathFindings outbound{};
   PathFindings inbound{};
   bool handshake_stalls = false;  ///< the port responds to small packets, but TLS never completes
@@ -110,7 +110,21 @@ struct Measure {
   double fail = 0;
 };
 
+enum class CheckKind : std::uint8_t {
+  kCluster,
+  kProcessor,
+  kLocalDisk,
+  kNetwork,
+  kTls,
+  kClock,
+  kMemberDisk,
+  kApply,
+  kChannels,
+};
+
 struct Check {
+  CheckKind kind = CheckKind::kCluster;
+  std::string url{};  ///< of the peer or the member that was checked, if any
   /// `disk`, `network URL`, `clock URL`, `processor`; of each member that shows its metrics
   /// `disk of NAME`, `apply of NAME`, `channels of NAME`. `membership` and `quorum` appear only if
   /// they fail.
