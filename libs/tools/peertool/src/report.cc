@@ -5,6 +5,7 @@
 #include <cereal/archives/json.hpp>
 #include <cereal/types/string.hpp>
 #include <cereal/types/vector.hpp>
+#include <cstdlib>
 #include <sstream>
 
 #include "field_loader.h"
@@ -59,23 +60,27 @@ void serialize(Archive& archive, ChannelReport& c) {
           cereal::make_nvp("head_of_line", c.head_of_line),
           cereal::make_nvp("generator_lag", c.generator_lag));
   if (Archive::is_saving::value && c.direction.empty()) return;
+  std::string limit = c.limit.name();
   added_fields(archive, cereal::make_nvp("direction", c.direction),
                cereal::make_nvp("payload_bytes", c.payload_bytes),
                cereal::make_nvp("latency", c.latency), cereal::make_nvp("packets", c.packets),
                cereal::make_nvp("retransmitted", c.retransmitted),
-               cereal::make_nvp("limit", c.limit));
+               cereal::make_nvp("limit", limit));
+  c.limit = RateLimit::named(limit);
 }
 
 template <class Archive>
 void serialize(Archive& archive, DirectionReport& d) {
+  std::string limit = d.bulk_limit.name();
   archive(cereal::make_nvp("direction", d.direction), cereal::make_nvp("idle", d.idle),
           cereal::make_nvp("during_snapshot", d.during_snapshot),
           cereal::make_nvp("gap_max_ms", d.gap_max_ms),
           cereal::make_nvp("bulk_mb_per_second", d.bulk_mb_per_second),
-          cereal::make_nvp("bulk_limit", d.bulk_limit),
+          cereal::make_nvp("bulk_limit", limit),
           cereal::make_nvp("transfer_seconds", d.transfer_seconds),
           cereal::make_nvp("write_bytes", d.write_bytes),
           cereal::make_nvp("writes_per_second", d.writes_per_second));
+  d.bulk_limit = RateLimit::named(limit);
 }
 
 template <class Archive>
@@ -144,6 +149,19 @@ Range in_microseconds(const measure::Interval& interval) {
 }
 
 }  // namespace
+
+std::string RateLimit::name() const {
+  constexpr std::array kNames = {
+      "",         "link",     "--snapshot-rate", "sender CPU",  "receiver CPU",   " in flight",
+      "tcp_rmem", "tcp_wmem", "headers",         "TCP backoff", "short transfer", "unknown"};
+  return (kind == kInFlight ? std::to_string(in_flight) : "") + kNames.at(kind);
+}
+
+RateLimit RateLimit::named(const std::string& name) {
+  RateLimit out{kNotMeasured, std::strtoull(name.c_str(), nullptr, 10)};
+  while (out.kind != kUnknown && out.name() != name) out.kind = static_cast<Kind>(out.kind + 1);
+  return out;
+}
 
 std::string verdict_name(HeartbeatVerdict verdict) {
   constexpr std::array kNames = {"unknown", "unaffected", "delayed", "at risk"};

@@ -21,6 +21,11 @@ TEST_CASE("link: a control record with a size out of range is rejected") {
 }
 
 TEST_CASE("link: the limit of a channel is named") {
+  const auto name_limit = [](const FullLoad& load) {
+    const std::string name = find_limit(load).name();
+    CHECK(RateLimit::named(name).name() == name);
+    return name;
+  };
   CHECK(name_limit({.channel = "msgapp", .in_flight = 300, .max_in_flight = 2048}) == "link");
   CHECK(name_limit({.channel = "msgapp", .in_flight = 2000, .max_in_flight = 2048}) ==
         "2048 in flight");
@@ -47,38 +52,38 @@ TEST_CASE("link: a row far below the fastest of its direction is not limited by 
                          .direction = direction,
                          .packets = 1000,
                          .retransmitted = lost,
-                         .limit = "link"};
+                         .limit = {RateLimit::kLink}};
   };
   std::vector rows = {row("snapshot", "inbound", 6, 20), row("message", "inbound", 3, 0),
                       row("msgapp", "inbound", 10, 20), row("msgapp", "outbound", 100, 0)};
   DirectionReport way{.direction = "inbound"};
   revise_limits(rows, way);
-  CHECK(way.bulk_limit == "TCP backoff");
-  CHECK(rows[1].limit == "unknown");
-  CHECK(rows[2].limit == "link");
+  CHECK(way.bulk_limit.name() == "TCP backoff");
+  CHECK(rows[1].limit.name() == "unknown");
+  CHECK(rows[2].limit.name() == "link");
 }
 
 TEST_CASE("link: small messages that fill the link with their headers are limited by those") {
   std::vector<ChannelReport> rows = {
-      {.channel = "snapshot", .most_mb_per_second = 2.4, .limit = "link"},
+      {.channel = "snapshot", .most_mb_per_second = 2.4, .limit = {RateLimit::kLink}},
       {.channel = "msgapp",
        .most_messages_per_second = 6500,
        .most_mb_per_second = 1.85,
-       .limit = "link"}};
+       .limit = {RateLimit::kLink}}};
   DirectionReport way;
   revise_limits(rows, way);
-  CHECK(rows[1].limit == "headers");
+  CHECK(rows[1].limit.name() == "headers");
 }
 
 TEST_CASE("link: no row exceeds the sustained rate, if the snapshot showed that rate") {
-  const auto capped = [](const char* bulk_limit) {
+  const auto capped = [](RateLimit::Kind kind) {
     ChannelReport row{.most_messages_per_second = 300, .most_mb_per_second = 3};
-    cap_at_sustained_rate({.bulk_mb_per_second = 1, .bulk_limit = bulk_limit}, row);
+    cap_at_sustained_rate({.bulk_mb_per_second = 1, .bulk_limit = {kind}}, row);
     return row.most_messages_per_second;
   };
-  CHECK(capped("link") == doctest::Approx(100));
-  CHECK(capped("--snapshot-rate") == 300);
-  CHECK(capped(kShortTransfer) == 300);
+  CHECK(capped(RateLimit::kLink) == doctest::Approx(100));
+  CHECK(capped(RateLimit::kSnapshotRate) == 300);
+  CHECK(capped(RateLimit::kShortTransfer) == 300);
 }
 
 TEST_CASE("link: the last snapshot does not profit from a rate limiter's allowance") {

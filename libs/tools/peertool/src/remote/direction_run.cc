@@ -217,7 +217,8 @@ Result<Transfer> DirectionRun::measure_snapshot(std::uint64_t bytes, ChannelRepo
   row.latency = figures_of({transfer.took});
   row.most_mb_per_second = static_cast<double>(bytes) / in_seconds(transfer.took) / 1e6;
   TRUSS_TRY(account(before, 0, row));
-  if (transfer.took < std::max<Duration>(40 * round_trip_, 100ms)) row.limit = kShortTransfer;
+  if (transfer.took < std::max<Duration>(40 * round_trip_, 100ms))
+    row.limit = {RateLimit::kShortTransfer};
   return transfer;
 }
 
@@ -289,7 +290,7 @@ Result<> DirectionRun::account(const RemoteRig::Usage& before, std::size_t max_i
   row.packets = grown(control::kPackets);
   row.retransmitted = grown(control::kRetransmitted);
   row.dropped = grown(control::kDropped);
-  row.limit = name_limit(
+  row.limit = find_limit(
       {.channel = row.channel,
        .bytes_per_second = row.most_mb_per_second * 1e6,
        .in_flight = row.most_messages_per_second * in_seconds(round_trip_),

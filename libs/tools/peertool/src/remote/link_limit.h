@@ -4,12 +4,8 @@
 #include <string>
 
 #include "truss/peertool/report.h"
-#include "words.h"
 
 namespace truss::peertool {
-
-/// The limit of a snapshot that ended too soon to show a sustained rate.
-inline constexpr const char* kShortTransfer = "short transfer";
 
 /// What was observed while a channel ran at its highest rate. Shares are of the elapsed time.
 struct FullLoad {
@@ -24,28 +20,30 @@ struct FullLoad {
   double receiver_cpu = 0;
 };
 
-/// Names what held a channel back. Returns `link` if nothing on the two hosts did.
-inline std::string name_limit(const FullLoad& load) {
+/// Returns what held a channel back, or kLink if nothing on the two hosts did.
+inline RateLimit find_limit(const FullLoad& load) {
   constexpr double kNearly = 0.8;
   constexpr double kOften = 0.25;
   if (load.channel == "snapshot" && load.snapshot_rate > 0 &&
       load.bytes_per_second > kNearly * load.snapshot_rate)
-    return "--snapshot-rate";
-  if (load.sender_cpu > kNearly) return "sender CPU";
-  if (load.receiver_cpu > kNearly) return "receiver CPU";
+    return {RateLimit::kSnapshotRate};
+  if (load.sender_cpu > kNearly) return {RateLimit::kSenderCpu};
+  if (load.receiver_cpu > kNearly) return {RateLimit::kReceiverCpu};
   // A POST waits for its response, so its worker is idle for a round trip each time.
   const double full =
       (load.channel == "pipeline" ? 0.5 : kNearly) * static_cast<double>(load.max_in_flight);
   if (load.max_in_flight > 0 && load.in_flight > full)
-    return text("%zu in flight", load.max_in_flight);
-  if (load.window_limited > kOften) return "tcp_rmem";
-  if (load.buffer_limited > kOften) return "tcp_wmem";
-  return "link";
+    return {RateLimit::kInFlight, load.max_in_flight};
+  if (load.window_limited > kOften) return {RateLimit::kReceiveBuffer};
+  if (load.buffer_limited > kOften) return {RateLimit::kSendBuffer};
+  return {RateLimit::kLink};
 }
 
 /// Whether the network limited a snapshot that lasted long enough to exhaust a burst allowance.
 inline bool shows_sustained_rate(const DirectionReport& way) {
-  return way.bulk_limit == "link" || way.bulk_limit.starts_with("tcp_");
+  const RateLimit::Kind kind = way.bulk_limit.kind;
+  return kind == RateLimit::kLink || kind == RateLimit::kReceiveBuffer ||
+         kind == RateLimit::kSendBuffer;
 }
 
 /// A row is measured briefly and after a pause, so a rate limiter may let it exceed the link's
@@ -65,13 +63,13 @@ inline void revise_limits(std::vector<ChannelReport>& rows, DirectionReport& way
   }
   for (ChannelReport& row : rows) {
     if (row.direction != way.direction) continue;
-    if (row.limit == "link" && row.most_mb_per_second < 0.8 * best) {
+    if (row.limit.kind == RateLimit::kLink && row.most_mb_per_second < 0.8 * best) {
       // A small message travels in a packet of its own, and a POST also has HTTP headers.
       const double header_bytes = row.channel == "pipeline" ? 400 : 66;
       const double headers = row.most_messages_per_second * header_bytes / 1e6;
-      row.limit = row.most_mb_per_second + headers >= 0.8 * best ? "headers"
-                  : row.retransmitted * 200 > row.packets        ? "TCP backoff"
-                                                                 : "unknown";
+      row.limit.kind = row.most_mb_per_second + headers >= 0.8 * best ? RateLimit::kHeaders
+                       : row.retransmitted * 200 > row.packets        ? RateLimit::kTcpBackoff
+                                                                      : RateLimit::kUnknown;
     }
     if (row.channel == "snapshot") way.bulk_limit = row.limit;
   }

@@ -45,7 +45,7 @@ std::string direction_table(const Report& report, const std::string& direction,
                rate_cell(8 * (saturated ? row.most_mb_per_second : row.mb_per_second)),
                time_cell(row.latency, row.latency.p50_us),
                row.latency.count > 1 ? time_text(row.latency.p99_us) : "-", retransmitted_cell(row),
-               saturated ? row.limit : "-"});
+               saturated ? row.limit.name() : "-"});
   }
   return (table.rows() > 0 ? table.render(format) : "") + untested + "\n";
 }
@@ -68,11 +68,11 @@ std::string throughput_line(const ChannelReport& snapshot) {
   const auto count = static_cast<double>(snapshot.sent);
   const std::string sent = binary_size_text(snapshot.payload_bytes * snapshot.sent) + " in " +
                            seconds_text(count / snapshot.messages_per_second);
-  if (snapshot.limit == kShortTransfer)
+  if (snapshot.limit.kind == RateLimit::kShortTransfer)
     return snapshot.direction + ": " + sent +
            ", which is too short to show the sustained throughput\n";
   return snapshot.direction + ": " + rate_cell(8 * snapshot.mb_per_second) + " Mbit/s (" + sent +
-         "; limited by: " + snapshot.limit + ")\n";
+         "; limited by: " + snapshot.limit.name() + ")\n";
 }
 
 }  // namespace

@@ -60,6 +60,30 @@ Series series(std::string name, std::string what, std::span<const measure::Histo
               const measure::Histogram* closed_loop);
 std::vector<measure::Histogram> histograms(const Series& series);
 
+/// What kept the rate of a channel from being higher.
+struct RateLimit {
+  enum Kind : std::uint8_t {
+    kNotMeasured,
+    kLink,
+    kSnapshotRate,
+    kSenderCpu,
+    kReceiverCpu,
+    kInFlight,
+    kReceiveBuffer,
+    kSendBuffer,
+    kHeaders,
+    kTcpBackoff,
+    kShortTransfer,  ///< A snapshot ended too soon to show a sustained rate.
+    kUnknown,
+  };
+  Kind kind = kNotMeasured;
+  std::uint64_t in_flight = 0;  ///< the number of messages, for kInFlight
+
+  /// Returns the form that reports use, such as `link` or `4 in flight`.
+  std::string name() const;
+  static RateLimit named(const std::string& name);
+};
+
 /// One channel as it was driven, or why it was not.
 struct ChannelReport {
   std::string channel{};  ///< `message`, `msgapp`, `pipeline`, `snapshot`
@@ -84,7 +108,7 @@ struct ChannelReport {
   Figures latency{};
   std::uint64_t packets = 0;  ///< the TCP packets that were sent at the highest rate
   std::uint64_t retransmitted = 0;
-  std::string limit{};  ///< what kept the rate from being higher, such as `link` or `4 in flight`
+  RateLimit limit{};
 };
 
 /// Returns a name such as `outbound msgapp 256 B`, or only the channel if there is no direction.
@@ -97,7 +121,7 @@ struct DirectionReport {
   Figures during_snapshot{};
   double gap_max_ms = 0;
   double bulk_mb_per_second = 0;
-  std::string bulk_limit{};
+  RateLimit bulk_limit{};
   double transfer_seconds = 0;
   std::uint64_t write_bytes = 0;
   double writes_per_second = 0;
