@@ -33,7 +33,7 @@ S3Bucket::S3Bucket(Host host, std::unique_ptr<Http> http, S3Config config, Retry
       credentials_(host_, *http_),
       signing_{config_.region} {}
 
-Result<HttpResponse> S3Bucket::send(const S3Call& call) {
+S3Result S3Bucket::send(const S3Call& call) {
   const HttpRequest request = with_checksums(call.request);
   const Duration period = std::max(retries_.keep_trying_for, call.min_retry_period);
   const MonoTime start = host_.clock.now();
@@ -43,8 +43,9 @@ Result<HttpResponse> S3Bucket::send(const S3Call& call) {
     auto response = attempt(call, request, corrected);
     if (response) return response;
     if (corrected && ++corrections <= kMaxS3Corrections) continue;
-    const Unexpected failure =
-        fail(request.method + " s3://" + config_.bucket + "/" + call.key, response.error());
+    S3Result failure = response;
+    failure.error().message.insert(
+        0, request.method + " s3://" + config_.bucket + "/" + call.key + ": ");
     if (response.error().code != Code::kDeadlineExceeded) return failure;
     if (++attempts >= kMinS3Attempts) {
       // A server that has never responded is more likely misconfigured than overloaded.
@@ -61,8 +62,7 @@ Result<HttpResponse> S3Bucket::send(const S3Call& call) {
   }
 }
 
-Result<HttpResponse> S3Bucket::attempt(const S3Call& call, const HttpRequest& request,
-                                       bool& corrected) {
+S3Result S3Bucket::attempt(const S3Call& call, const HttpRequest& request, bool& corrected) {
   TRUSS_ASSIGN(const AwsCredentials credentials, credentials_.get());
   const Signing signing = [&] {
     const std::lock_guard lock(mutex_);
@@ -86,7 +86,7 @@ Result<HttpResponse> S3Bucket::attempt(const S3Call& call, const HttpRequest& re
   // The agent that renews the credentials may only be late.
   if (error->code == "ExpiredToken" && credentials_.renewable())
     failure.code = Code::kDeadlineExceeded;
-  return Unexpected(std::move(failure));
+  return tl::make_unexpected(S3Failure(std::move(failure), error->status));
 }
 
 bool S3Bucket::correct(const S3Error& error, const Signing& used,

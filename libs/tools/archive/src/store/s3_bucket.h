@@ -37,6 +37,13 @@ struct S3Call {
   Duration min_retry_period{};  ///< Extends RetryPolicy::keep_trying_for.
 };
 
+/// An error with the HTTP status of the response that reported it, or 0 if none did.
+struct S3Failure : Error {
+  S3Failure(Error error, long http_status = 0) : Error(std::move(error)), status(http_status) {}
+  long status;
+};
+using S3Result = tl::expected<HttpResponse, S3Failure>;
+
 /// Sends signed requests to one bucket. It retries transient errors, follows the bucket to its
 /// region, renews rejected credentials, and signs with the server's time if the local clock is
 /// wrong. *Thread:* any.
@@ -48,7 +55,7 @@ class S3Bucket {
   /// Returns whether the policy's `stop` asks to cancel long operations.
   bool stopping() const { return retries_.stop && retries_.stop(); }
   /// *Errors:* those of S3Error::to_error(); kDeadlineExceeded after the last attempt.
-  Result<HttpResponse> send(const S3Call& call);
+  S3Result send(const S3Call& call);
 
  private:
   /// The inputs of a signature that a response can correct.
@@ -58,7 +65,7 @@ class S3Bucket {
   };
 
   /// Sets `corrected` if the response revealed a mistake that the next attempt will not repeat.
-  Result<HttpResponse> attempt(const S3Call& call, const HttpRequest& request, bool& corrected);
+  S3Result attempt(const S3Call& call, const HttpRequest& request, bool& corrected);
   bool correct(const S3Error& error, const Signing& used, const AwsCredentials& credentials);
   /// Returns false if the policy's `stop` interrupted the pause.
   bool pause(Duration time) const;

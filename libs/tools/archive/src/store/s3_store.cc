@@ -21,10 +21,9 @@ Unexpected incomplete_response(const std::string& missing) {
 enum class Conditions : std::uint8_t { kUntested, kHonored, kIgnored, kRejected };
 
 /// Servers without conditional writes respond to one with status 501 or 400.
-bool may_reject_condition(const Error& error) {
+bool may_reject_condition(const S3Failure& error) {
   return error.code == Code::kUnimplemented ||
-         (error.code == Code::kInvalidArgument &&
-          error.message.find(": status 400") != std::string::npos);
+         (error.code == Code::kInvalidArgument && error.status == 400);
 }
 
 class S3Store final : public Store {
@@ -94,7 +93,7 @@ class S3Store final : public Store {
   /// Sends a request that creates an object, unless the object exists. If the server may not honor
   /// conditions, a read comes first. That narrows the race with another writer but does not close
   /// it.
-  Result<HttpResponse> send_if_absent(const S3Call& call) {
+  S3Result send_if_absent(const S3Call& call) {
     if (conditions_ != Conditions::kHonored) {
       TRUSS_ASSIGN(const bool found, has(call.key));
       if (found) return already_exists(call.key);

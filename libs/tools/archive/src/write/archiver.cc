@@ -112,8 +112,8 @@ class Archiver {
   }
 
   static bool is_permanent(const Error& error) {
-    return needs_operator(error) || (error.code == Code::kFailedPrecondition &&
-                                     error.message.find("--new-timeline") != std::string::npos);
+    return needs_operator(error) ||
+           (error.sys_errno == kOtherClusterErrno && error.code == Code::kFailedPrecondition);
   }
 
   /// Ends a round that used `address`. The next round begins with the endpoint after it.

@@ -15,7 +15,8 @@ Unexpected Succession::not_this_cluster(const Connection& connection,
                   context_.store.address() + ": " + reason + " (" + connection.obstacle +
                   "); check --endpoints and --to, or pass --new-timeline " +
                   std::to_string(end_.next_timeline()) +
-                  " to store this cluster's backups in that archive anyway");
+                  " to store this cluster's backups in that archive anyway",
+              kOtherClusterErrno);
 }
 
 Result<> Succession::admit(const Connection& connection, Snapshot& snapshot) {

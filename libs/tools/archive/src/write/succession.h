@@ -1,10 +1,14 @@
 #pragma once
 
+#include <cerrno>
 #include <string>
 
 #include "write/connection.h"
 
 namespace truss::archive {
+
+/// The `sys_errno` of Succession::not_this_cluster(). A member can return the same code.
+inline constexpr int kOtherClusterErrno = EXDEV;
 
 /// The steps by which a new timeline succeeds the archive's last one.
 /// All arguments are borrowed. *Thread:* the archiver's.
