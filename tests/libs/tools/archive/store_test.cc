@@ -251,6 +251,18 @@ TEST_CASE_FIXTURE(Scripted, "the test of conditional writes tells servers apart"
   }
 }
 
+TEST_CASE_FIXTURE(Scripted, "the parts of a large object are large enough for 10,000 to suffice") {
+  use_fixed_keys();
+  constexpr std::uint64_t kObjectBytes = std::uint64_t{60} << 30;
+  const auto store = open().value();
+  const auto upload = store->create("t/1").value();
+  upload->expect_size(kObjectBytes);
+  responses = {{200, "<R><UploadId>1</UploadId></R>"}};
+  REQUIRE(upload->append(std::string(9 << 20, 'x')));
+  REQUIRE(requests.size() == 2);
+  CHECK(requests.back().body.size() * 10'000 >= kObjectBytes + kObjectBytes / 4);
+}
+
 TEST_CASE("a mistyped URL is not a directory") {
   testing::SimFileSystem disk;
   FakeClock clock;

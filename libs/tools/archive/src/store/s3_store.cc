@@ -7,8 +7,10 @@
 namespace truss::archive {
 namespace {
 
-/// S3 accepts 10,000 parts of at least 5 MiB, which limits an object to 48 GiB.
-constexpr std::size_t kS3PartBytes = 5 << 20;
+/// S3 accepts up to 10,000 parts of at least 5 MiB. Some servers also require equal parts, so their
+/// size is chosen in advance, with a margin.
+constexpr std::uint64_t kMinPartBytes = 5 << 20;
+constexpr std::uint64_t kPlannedParts = 8'000;
 /// A part that fails restarts the whole upload, so a part is retried longer than other requests.
 constexpr Duration kPartRetryPeriod = std::chrono::minutes(2);
 
@@ -187,11 +189,15 @@ class S3Upload final : public Upload {
     if (!upload_query_.empty()) (void)bucket_.send({key_, upload_query_, {.method = "DELETE"}});
   }
 
+  void expect_size(std::uint64_t bytes) override {
+    part_bytes_ = std::max(kMinPartBytes, bytes / kPlannedParts + 1);
+  }
+
   Result<> append(ByteView bytes) override {
-    if (!part_.empty()) part_.reserve(kS3PartBytes);  // Doubling the capacity would waste memory.
+    if (!part_.empty()) part_.reserve(part_bytes_);  // Doubling the capacity would waste memory.
     while (!bytes.empty()) {
-      if (part_.size() == kS3PartBytes) TRUSS_TRY(send_part());
-      const ByteView fits = bytes.substr(0, kS3PartBytes - part_.size());
+      if (part_.size() == part_bytes_) TRUSS_TRY(send_part());
+      const ByteView fits = bytes.substr(0, part_bytes_ - part_.size());
       part_ += fits;
       bytes.remove_prefix(fits.size());
     }
@@ -277,6 +283,7 @@ class S3Upload final : public Upload {
   S3Store& store_;
   S3Bucket& bucket_;
   const std::string key_;
+  std::uint64_t part_bytes_ = kMinPartBytes;
   std::string part_;
   std::string upload_query_;  ///< Not empty while a multipart upload is open on the server.
   std::vector<std::string> etags_;

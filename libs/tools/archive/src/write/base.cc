@@ -85,6 +85,7 @@ Result<std::uint64_t> store_base(Store& store, bolt::DB& db, const Head& head, c
                                  const std::function<Result<>()>& before_commit) {
   TRUSS_ASSIGN(bolt::Tx tx, db.begin_read());
   TRUSS_ASSIGN(const auto upload, store.create(head.id.name()));
+  upload->expect_size(tx.size_bytes());
   TRUSS_ASSIGN(const std::uint64_t size, BaseWriter(*upload, tx, stop).write(head, key));
   if (before_commit) TRUSS_TRY(before_commit());
   TRUSS_TRY(upload->commit());

@@ -17,6 +17,9 @@ namespace truss::archive {
 class Upload {
  public:
   virtual ~Upload() = default;
+  /// Announces the approximate size of a large object, before the first append(). The object may
+  /// be smaller, or up to a quarter larger.
+  virtual void expect_size(std::uint64_t /*bytes*/) {}
   virtual Result<> append(ByteView bytes) = 0;
   /// Publishes the object under its name. *Errors:* kAlreadyExists. After any other error, the
   /// object may or may not exist. *Durability:* the object is stored when this returns.
