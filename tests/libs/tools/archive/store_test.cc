@@ -115,6 +115,14 @@ TEST_CASE_FIXTURE(Scripted, "credentials come from where the AWS tools find them
     variables["AWS_EC2_METADATA_DISABLED"] = "";
     responses = {{200, "session"}, {200, "role"}, {200, json}};
   }
+  SUBCASE("a machine's role, from a service without tokens") {
+    variables["AWS_EC2_METADATA_SERVICE_ENDPOINT"] = "http://machine.invalid";
+    variables["AWS_EC2_METADATA_DISABLED"] = "";
+    variables["AWS_EC2_METADATA_V1_DISABLED"] = "true";
+    responses = {{405}, {405}, {200, "role"}, {200, json}};
+    CHECK(fails(put(), Code::kUnauthenticated, "405"));
+    variables["AWS_EC2_METADATA_V1_DISABLED"] = "";
+  }
   REQUIRE(put());
   const HttpRequest& sent = requests.back();
   CHECK(sent.url == "http://store.invalid/bucket/etcd/t/1");

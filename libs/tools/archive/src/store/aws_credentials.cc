@@ -120,12 +120,18 @@ Result<AwsCredentials> AwsCredentialChain::of_instance() {
                       .headers = {"X-aws-ec2-metadata-token-ttl-seconds: 60"},
                       .idle_timeout = kLocalTimeout,
                       .direct = true};
-  TRUSS_ASSIGN(const std::string token, fetch(request));
+  // As in the AWS tools, IMDSv1 is the fallback. Some services lack tokens, and a hop limit of 1
+  // keeps the token from reaching a container.
+  const auto token = fetch(request);
+  if (!token && absl::AsciiStrToLower(host_.variable("AWS_EC2_METADATA_V1_DISABLED")) == "true")
+    return Unexpected(token.error());
   request.method = "GET";
-  request.headers = {"X-aws-ec2-metadata-token: " + token};
+  request.headers.clear();
+  if (token) request.headers = {"X-aws-ec2-metadata-token: " + *token};
   request.url = service + "/latest/meta-data/iam/security-credentials/";
-  TRUSS_ASSIGN(const std::string role, fetch(request));
-  request.url += role.substr(0, role.find('\n'));
+  const auto role = fetch(request);
+  if (!role) return Unexpected(token ? role.error() : token.error());
+  request.url += role->substr(0, role->find('\n'));
   return fetch(request).map(credentials_in_json);
 }
 
