@@ -79,11 +79,19 @@ std::vector<std::string> unshielded(std::vector<std::string> words) {
   return words;
 }
 
+/// Newer releases of CLI11 check for missing arguments before they store any value, which would
+/// hide --help. This function restores the earlier order for the options that are added later.
+void store_values_first(auto& defaults) {
+  if constexpr (requires { defaults.get_callback_priority(); })
+    defaults.callback_priority(decltype(defaults.get_callback_priority())::PreRequirementsCheck);
+}
+
 // Gives CLI11 the description, which stays the only one: its own help is not used.
 class Parser {
  public:
   explicit Parser(const Command& root) : root_(root) {
     app_.set_help_flag();
+    store_values_first(*app_.option_defaults());
     add(app_, root, "", {});
     app_.add_flag("--version", version_);
   }
@@ -192,7 +200,7 @@ class Parser {
   bool takes_value(const std::string& word) const {
     for (const auto& node : nodes_) {
       for (const Option& option : node->what.command->options())
-        if (std::ranges::count(option.long_names(), word) > 0) return !is_flag(option);
+        if (std::ranges::count(split(option.names, ','), word) > 0) return !is_flag(option);
     }
     return false;
   }
@@ -214,14 +222,26 @@ class Parser {
     return found;
   }
 
+  /// Shields the value in a word such as `--key=[a,b]` or `-k[a,b]`.
+  std::string with_shielded_value(std::string word) const {
+    const std::size_t name_end = word.starts_with("--") ? word.find('=') : 2;
+    if (name_end >= word.size() || !takes_value(word.substr(0, name_end))) return word;
+    const std::size_t value = name_end + (word.starts_with("--") ? 1 : 0);
+    if (needs_shield(word.substr(value))) word.insert(value, 1, kShield);
+    return word;
+  }
+
   std::vector<std::string> shielded(const std::vector<std::string>& words) const {
     std::vector<std::string> out;
     bool options_ended = false;
     for (const std::string& word : words) {
-      if (word == "--" && !options_ended && (out.empty() || !takes_value(out.back()))) {
+      const bool is_value = !out.empty() && takes_value(out.back());
+      if (options_ended || needs_shield(word)) {
+        out.push_back(kShield + word);
+      } else if (word == "--" && !is_value) {
         options_ended = true;
       } else {
-        out.push_back(options_ended || needs_shield(word) ? kShield + word : word);
+        out.push_back(is_value ? word : with_shielded_value(word));
       }
     }
     return out;
@@ -325,7 +345,9 @@ class Parser {
     find_chosen();
     const auto extra = unshielded(app_.remaining(true));
     const auto first = std::ranges::find_if(words, [&](const std::string& word) {
-      return std::ranges::find(extra, word) != extra.end();
+      return std::ranges::count(extra, word) +
+                 std::ranges::count(extra, with_shielded_value(word)) >
+             0;
     });
     if (first == words.end()) return otherwise;
     if (first->starts_with("-")) {

@@ -68,6 +68,23 @@ TEST_CASE("command: an option that takes a list takes one word each time") {
   CHECK(sample.out.str() == "/x 0 0 1 put 0 text");
 }
 
+TEST_CASE("command: a value that means something to CLI11 arrives unchanged in every spelling") {
+  for (const std::string value : {"[a,b]", "[[aa]]", "[]", "{}", "%%", "++", "--",
+                                  "\x1f"
+                                  "a",
+                                  "--key=[a]"}) {
+    for (std::vector<std::string> words : std::vector<std::vector<std::string>>{
+             {"--key", value}, {"--key=" + value}, {"-k", value}, {"-k" + value}}) {
+      CAPTURE(words.front());
+      CAPTURE(value);
+      words.insert(words.begin(), {"look", "/x"});
+      Sample sample;
+      CHECK(sample.run(words) == 7);
+      CHECK(sample.keys == std::vector{value});
+    }
+  }
+}
+
 TEST_CASE("command: a flag may be given its value") {
   Sample sample;
   sample.dry_run = true;
