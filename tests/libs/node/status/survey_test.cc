@@ -76,3 +76,14 @@ TEST_CASE_FIXTURE(FakePeers, "the metrics of another member are ignored and not 
   run();
   CHECK(requests["http://client/metrics"] == 1);
 }
+
+TEST_CASE_FIXTURE(FakePeers, "a survey stays with the peer URL that works") {
+  act_as_etcd("b");
+  for (int i = 0; i < 3; ++i) CHECK(run().size() == 1);
+  CHECK(requests["http://dead/members/report"] == 1);
+  responses.clear();
+  const truss::top::MemberReport report{.id = "b", .status = {.state = "serving"}};
+  responses["http://dead/members/report"] = {200, {}, truss::top::to_json(report)};
+  for (int i = 0; i < 3; ++i) CHECK(run().size() == 1);
+  CHECK(requests["http://peer/members/report"] == 4);
+}

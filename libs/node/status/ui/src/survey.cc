@@ -50,6 +50,9 @@ struct Survey::Round {
 
 void Survey::run(const std::vector<Target>& targets, Done done) {
   std::erase_if(next_scrape_, [&](const auto& entry) { return entry.second <= clock_.now(); });
+  std::erase_if(failures_, [&](const auto& entry) {
+    return std::ranges::count(targets, entry.first, &Target::id) == 0;
+  });
   const auto round = std::make_shared<Round>();
   round->done = std::move(done);
   for (const Target& target : targets) ask(round, target, 0);
@@ -69,12 +72,12 @@ void Survey::get(const RoundPtr& round, std::string url, Duration timeout, Handl
          });
 }
 
-void Survey::ask(const RoundPtr& round, const Target& target, std::size_t url_index) {
-  if (url_index == target.peer_urls.size()) return;
-  const std::string& url = target.peer_urls[url_index];
+void Survey::ask(const RoundPtr& round, const Target& target, std::size_t attempt) {
+  if (attempt == target.peer_urls.size()) return;
+  const std::string& url = target.peer_urls[failures_[target.id] % target.peer_urls.size()];
   get(round, url + std::string(kMemberReportPath),
       kReportTimeout / static_cast<std::int64_t>(target.peer_urls.size()),
-      [this, round, target, url, url_index](const Result<net::HttpResponse>& response) {
+      [this, round, target, url, attempt](const Result<net::HttpResponse>& response) {
         if (has_status(response, 404)) return ask_without_report(round, target, url);
         if (has_status(response, 200)) {
           auto report = top::parse_member_report(response->body);
@@ -83,7 +86,8 @@ void Survey::ask(const RoundPtr& round, const Target& target, std::size_t url_in
             return;
           }
         }
-        ask(round, target, url_index + 1);
+        ++failures_[target.id];
+        ask(round, target, attempt + 1);
       });
 }
 

@@ -44,13 +44,16 @@ class Survey {
   using Handler = std::function<void(const Result<net::HttpResponse>&)>;
 
   void get(const RoundPtr& round, std::string url, Duration timeout, Handler handler);
-  void ask(const RoundPtr& round, const Target& target, std::size_t url_index);
+  /// `attempt` is the number of the target's peer URLs that have failed in this round.
+  void ask(const RoundPtr& round, const Target& target, std::size_t attempt);
   void ask_without_report(const RoundPtr& round, const Target& target, const std::string& url);
   void ask_for_metrics(const RoundPtr& round, const Target& target);
 
   const Clock& clock_;
   const std::string cluster_;
   const Fetch fetch_;
+  /// The number of failed requests for a report, by ID. It selects the peer URL to try next.
+  std::map<std::string, std::size_t> failures_;
   /// When to try a member's /metrics again, by ID. The member may log every rejected connection.
   std::map<std::string, MonoTime> next_scrape_;
 };
