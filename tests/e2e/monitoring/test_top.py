@@ -148,3 +148,10 @@ def test_small_requests_are_ranked_by_the_work_that_they_cause(lab):
     member.http("/v3/kv/put", {"value": b"v" * 1000}, headers={"User-Agent": "cheap", "Authorization": member.token})
     ranking = json.dumps(json.loads(member.http("/top", headers={"Authorization": member.token}).text)["lastMinute"]["clients"])
     assert all(ranking.index(path) < ranking.index("cheap") for path in requests)
+
+
+def test_a_member_without_a_leader_claims_neither_to_serve_nor_to_be_current(lab):
+    cluster = lab.cluster(TRUSS, TRUSS)
+    cluster[1].kill()
+    own = wait_for(lambda: (found := by_name(cluster[0].http("/top").json)[cluster[0].name])["state"] == "no_leader" and found, "the state")
+    assert own.get("lag") is None

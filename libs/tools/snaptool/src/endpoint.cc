@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "truss/client/endpoint.h"
+#include "truss/common/version.h"
 #include "truss/net/connection_failure.h"
 
 namespace truss::snaptool {
@@ -79,6 +80,7 @@ Result<Reached> reach(Clock& clock, const Endpoint& endpoint, const std::string&
   options.channel.connect_timeout = endpoint.dial_timeout;
   options.channel.tls = std::move(tls);
   options.channel.keepalive = kKeepalive;
+  options.channel.user_agent = "truss/" + std::string(release_version());
   auto member = std::make_unique<client::Client>(clock, address, options);
   const auto status = member->status();
   if (!status && unreachable(status.error())) return told_of(address, status.error());

@@ -37,6 +37,13 @@ TEST_CASE_FIXTURE(ThreeMembers, "a follower shows the lag of every member") {
   CHECK(now.members[2].status.state == "not_responding");
 }
 
+TEST_CASE_FIXTURE(ThreeMembers, "the lag is unknown without a leader or without a report") {
+  SUBCASE("no leader") { now.members[1].leader = false; }
+  SUBCASE("no report") { peers.reports.clear(); }
+  assemble();
+  CHECK_FALSE(now.members[0].lag.has_value());
+}
+
 TEST_CASE_FIXTURE(ThreeMembers, "a restarted member learns from a peer when a third one failed") {
   now.members[2].connected = false;
   own.peers = {{.id = "3", .down = truss::top::Outage{500, false}}};

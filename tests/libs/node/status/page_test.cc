@@ -209,3 +209,14 @@ TEST_CASE("the page renders for an empty cluster, a 1 MB name and extreme number
   now.space = {~0ULL, ~0ULL, 1, ~0ULL, 0, -1, false, {{"", ~0ULL, 0}}};
   CHECK(page(now).size() < 50'000);
 }
+
+TEST_CASE("the page shows no figure that the member has not measured") {
+  Overview now = calm();
+  CHECK(contains(page(now), "spent on the"));
+  now.moments.clear();
+  for (Member& member : now.members) member.round_trip = {};
+  const std::string html = page(now);
+  CHECK(contains(html, "<bdi>–</bdi></span> writes"));
+  CHECK_FALSE(contains(html, "spent on the"));
+  CHECK_FALSE(contains(html, "last 30 minutes"));
+}

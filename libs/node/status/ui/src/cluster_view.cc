@@ -83,9 +83,14 @@ void add_member(const top::MemberReport& own, const PeerReports& peers, Member& 
   const auto report = std::ranges::find(peers.reports, member.id, &top::MemberReport::id);
   if (member.self) {
     std::uint64_t committed = peers.committed;
-    for (const top::MemberReport& other : peers.reports)
-      committed = std::max(committed, other.committed);
+    bool compared = false;
+    for (const top::MemberReport& other : peers.reports) {
+      committed = std::max({committed, other.committed, other.applied.value_or(0)});
+      compared |= other.applied.has_value();
+    }
     add_own_report(own, committed, member);
+    // A follower's own commit index does not show how far ahead the leader is.
+    if (!compared && !member.leader) member.lag.reset();
   } else if (member.connected && report != peers.reports.end()) {
     add_own_report(*report, peers.committed, member);
   } else {
@@ -108,6 +113,10 @@ top::Load load_of(const api::UsageReport& usage) {
 void add_cluster(const top::MemberReport& own, const PeerReports& peers, top::Names names,
                  Overview& now) {
   for (Member& member : now.members) add_member(own, peers, member);
+  // Lag is the distance to the leader.
+  if (std::ranges::none_of(now.members, &Member::leader)) {
+    for (Member& member : now.members) member.lag.reset();
+  }
   std::vector<top::Load> loads = {own.load};
   for (const top::MemberReport& report : peers.reports) loads.push_back(report.load);
   now.load = top::combine(loads);

@@ -205,6 +205,8 @@ top::MemberReport Collector::report() const {
       .peers = peer_views(),
       .events = events_.events(),
       .load = load_of(options_.usage())};
+  if (status.leader == raft::kNoNode && status.serving.state == server::ServingState::kServing)
+    out.status.state = "no_leader";
   const top::Window& minute = out.load.last_minute;
   out.status.requests_per_second = top::per_second(minute.total.requests, minute);
   out.status.p99_seconds = top::recent_p99(out.load.minutes);

@@ -23,12 +23,16 @@ std::vector<double> series(const Overview& now, Value value) {
   return out;
 }
 
-/// Describes the period that the line charts cover.
+/// Describes the period that the line charts and the counts of events cover.
 std::string chart_period(const Overview& now) {
   const auto all = now.moment_length * static_cast<std::int64_t>(now.moments.size());
   const auto minutes = std::chrono::duration_cast<std::chrono::minutes>(all).count();
   if (minutes < 1) return "since startup";
   return minutes == 1 ? "last minute" : "last " + std::to_string(minutes) + " minutes";
+}
+
+Html event_count(Markup name, std::uint64_t count, const Overview& now) {
+  return pair(name, count_text(count) + " (" + chart_period(now) + ")");
 }
 
 std::string p99_text(const Latency& latency) {
@@ -74,14 +78,15 @@ Html all_findings(const Overview& now) {
 
 Html load(const Overview& now) {
   Html out;
-  const Moment last = now.moments.empty() ? Moment{} : now.moments.back();
+  const auto last_rate = [&](double Moment::*rate) {
+    return now.moments.empty() ? "–" : rate_text(now.moments.back().*rate);
+  };
   out << "<section><h2>Writes</h2><span class=big>";
-  out.text(rate_text(last.writes)) << "</span> writes <span class=soft>(chart: ";
+  out.text(last_rate(&Moment::writes)) << "</span> writes <span class=soft>(chart: ";
   out.text(chart_period(now)) << ")</span>"
                               << line_chart(series(now, [](const Moment& m) { return m.writes; }));
-  out << "<dl>" << pair("Reads on this member", rate_text(last.reads));
-  return out << pair("Slow applies, last 30 minutes", count_text(now.slow_applies))
-             << "</dl></section>";
+  out << "<dl>" << pair("Reads on this member", last_rate(&Moment::reads));
+  return out << event_count("Slow applies", now.slow_applies, now) << "</dl></section>";
 }
 
 /// Returns the median round-trip time, in seconds, to the peer whose response completes a quorum.
@@ -122,6 +127,8 @@ Html latency(const Overview& now) {
   out << "<section><h2>Write latency (estimated median)</h2><span class=big>";
   if (now.log_sync.count == 0) {
     out << "no recent writes</span>";
+  } else if (!network && std::ranges::count(now.members, false, &Member::learner) > 1) {
+    out << "unknown</span> without the round trip to a quorum";
   } else {
     out.text(seconds_text(disk + network.value_or(0))) << "</span>";
     out << (!network           ? Markup(" spent on the disk")
@@ -131,8 +138,7 @@ Html latency(const Overview& now) {
   }
   out << "<dl>" << pair("WAL fsync, p99", p99_text(now.log_sync));
   out << pair("Database commit, p99 (does not delay writes)", p99_text(now.commit));
-  return out << pair("Late heartbeats, last 30 minutes", count_text(now.late_heartbeats))
-             << "</dl></section>";
+  return out << event_count("Late heartbeats", now.late_heartbeats, now) << "</dl></section>";
 }
 
 // --- Space -------------------------------------------------------------------------------------
@@ -203,8 +209,7 @@ Html clients(const Overview& now) {
   out << pair("Events waiting to be sent", count_text(now.pending_events)) << "</dl></section>";
   out << "<section><h2>Leases</h2><span class=big>";
   out.text(count_text(now.leases)) << "</span>";
-  return out << "<dl>" << pair("Expired in the last 30 minutes", count_text(now.leases_expired))
-             << "</dl></section>";
+  return out << "<dl>" << event_count("Expired", now.leases_expired, now) << "</dl></section>";
 }
 
 Html head(const Overview& now) {

@@ -137,8 +137,9 @@ struct MemberStatus {
   std::string software{};  ///< `truss` or `etcd`
   std::string truss_version{};
   std::string etcd_version{};
-  /// `serving`, `degraded`, `not_serving`, `running` if the member responds but does not report a
-  /// serving state, `not_responding` if it is connected but does not respond, or `unreachable`.
+  /// `serving`, `degraded`, `not_serving`, `no_leader` if the member is healthy but has no leader,
+  /// `running` if the member responds but does not report a serving state, `not_responding` if it
+  /// is connected but does not respond, or `unreachable`.
   std::string state{};
   std::string faults{};
   std::optional<std::uint64_t> database_bytes{};
