@@ -155,3 +155,13 @@ def test_a_member_without_a_leader_claims_neither_to_serve_nor_to_be_current(lab
     cluster[1].kill()
     own = wait_for(lambda: (found := by_name(cluster[0].http("/top").json)[cluster[0].name])["state"] == "no_leader" and found, "the state")
     assert own.get("lag") is None
+
+
+def test_leadership_transfers_are_no_fault(lab):
+    cluster = lab.cluster(TRUSS, TRUSS, TRUSS, flags=["--enable-ui"])
+    for member in cluster:  # The page counts from its first sample after the start.
+        wait_for(lambda member=member: "is the leader" in member.http("/ui").text, "the first sample")
+    for successor in [*cluster] * 2:
+        cluster.make_leader(successor)
+    for member in cluster:
+        assert "The leader changed" not in member.http("/ui").text

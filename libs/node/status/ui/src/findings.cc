@@ -178,15 +178,15 @@ void add_network(const Overview& now, std::vector<Finding>& out) {
 
 void add_leader_changes(const Overview& now, std::vector<Finding>& out) {
   if (now.leader_changes < kManyLeaderChanges) return;
-  out.push_back(
-      {kDanger,
-       "The leader changed " + count_text(now.leader_changes) + " times in the last 30 minutes",
-       now.late_heartbeats > 0
-           ? "This member sent " + count_text(now.late_heartbeats) + " heartbeats late."
-           : "Heartbeats from the leader are being lost or delayed.",
-       "Check for CPU starvation, a slow disk or network problems before you raise "
-       "--election-timeout.",
-       {network_doctor(now)}});
+  out.push_back({kDanger,
+                 "The leader changed " + count_text(now.leader_changes) +
+                     " times in the last 30 minutes, not counting transfers",
+                 now.late_heartbeats > 0
+                     ? "This member sent " + count_text(now.late_heartbeats) + " heartbeats late."
+                     : "The leaders crashed, or their heartbeats were lost or delayed.",
+                 "Check for CPU starvation, a slow disk or network problems before you raise "
+                 "--election-timeout.",
+                 {network_doctor(now)}});
 }
 
 void add_space(const Overview& now, std::vector<Finding>& out) {

@@ -95,7 +95,7 @@ struct Overview {
   Duration heartbeat_interval{};
   Duration election_timeout{};
   std::uint64_t late_heartbeats = 0;  ///< in the last 30 minutes
-  std::uint64_t leader_changes = 0;   ///< in the last 30 minutes
+  std::uint64_t leader_changes = 0;   ///< in the last 30 minutes, except for transfers
   std::uint64_t slow_applies = 0;     ///< in the last 30 minutes
 
   Space space{};
