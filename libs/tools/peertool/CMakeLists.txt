@@ -36,7 +36,7 @@ truss_library(peertool
     src/remote/link_text.cc
     src/remote/listener.cc
     src/remote/remote.cc
-    src/remote/remote_rig.cc
+    src/remote/remote_target.cc
     src/tcp_meter.cc
   PUBLIC common measure net peer tool
   PRIVATE json raft snap wal truss_asio truss_cereal truss_rapidjson absl::flat_hash_map)

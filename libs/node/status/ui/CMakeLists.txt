@@ -2,7 +2,6 @@ truss_library(ui
   SOURCES
     src/addresses.cc
     src/admission.cc
-    src/certificate_findings.cc
     src/charts.cc
     src/findings.cc
     src/history.cc

@@ -27,10 +27,10 @@ TEST_CASE("the history gives rates, and forgets what is older than half an hour"
   for (std::uint64_t i = 0; i < 400; ++i) {
     history.add({.at = MonoTime(i * 10s), .writes = i * i * 10, .reads = i * 50});
   }
-  const auto moments = history.moments();
-  REQUIRE(moments.size() == 180);
-  CHECK(moments.back().writes == doctest::Approx(399 * 399 - 398 * 398));
-  CHECK(moments.back().reads == doctest::Approx(5));
+  const auto points = history.points();
+  REQUIRE(points.size() == 180);
+  CHECK(points.back().writes == doctest::Approx(399 * 399 - 398 * 398));
+  CHECK(points.back().reads == doctest::Approx(5));
   CHECK(history.first().at == MonoTime(2190s));
 }
 
@@ -38,7 +38,7 @@ TEST_CASE(
     "a request between two samples includes newer data, unless the last sample is very recent") {
   History history;
   history.add({.at = MonoTime(10s), .writes = 100});
-  CHECK(history.with({.at = MonoTime(11s), .writes = 150}).moments().back().writes ==
+  CHECK(history.with({.at = MonoTime(11s), .writes = 150}).points().back().writes ==
         doctest::Approx(50));
   history.add({.at = MonoTime(20s), .writes = 200});
   CHECK(history.with({.at = MonoTime(21s), .writes = 900}).now().writes == 200);
@@ -51,8 +51,8 @@ TEST_CASE("writes replayed from the WAL at startup do not count as load") {
   history.add({.at = MonoTime(0s), .writes = 0, .starting = true});
   history.add({.at = MonoTime(1s), .writes = 90'000});
   history.add({.at = MonoTime(11s), .writes = 90'050});
-  REQUIRE(history.moments().size() == 1);
-  CHECK(history.moments().front().writes == doctest::Approx(5));
+  REQUIRE(history.points().size() == 1);
+  CHECK(history.points().front().writes == doctest::Approx(5));
 }
 
 TEST_CASE("round trips show from the first probe on") {

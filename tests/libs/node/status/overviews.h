@@ -47,10 +47,10 @@ inline Overview calm() {
   out.cluster = "cdf818194e3a8c32";
   out.release = "3.6.14";
   out.time = "10:33:12";
-  out.moment_length = std::chrono::seconds(10);
+  out.point_interval = std::chrono::seconds(10);
   for (int i = 0; i < 180; ++i) {
     const double wave = (i % 60 < 30 ? i % 60 : 60 - i % 60) * 60.0;
-    out.moments.push_back({4000 + wave + i % 7 * 120, 900.0 + i, 0.002, 1'000'000'000});
+    out.points.push_back({4000 + wave + i % 7 * 120, 900.0 + i, 0.002, 1'000'000'000});
   }
   out.term = 7;
   out.members = {{.id = "8e9e05c52164694d",
@@ -135,8 +135,8 @@ inline Overview troubled() {
 /// A single member that started a minute ago and has received no writes.
 inline Overview alone() {
   Overview out = calm();
-  out.moments.resize(6);
-  for (Moment& moment : out.moments) moment = {0, 0, 0, 24'576};
+  out.points.resize(6);
+  for (ChartPoint& point : out.points) point = {0, 0, 0, 24'576};
   out.members.resize(1);
   out.log_sync = {};
   out.commit = {};

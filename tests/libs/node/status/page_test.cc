@@ -213,7 +213,7 @@ TEST_CASE("the page renders for an empty cluster, a 1 MB name and extreme number
 TEST_CASE("the page shows no figure that the member has not measured") {
   Overview now = calm();
   CHECK(contains(page(now), "spent on the"));
-  now.moments.clear();
+  now.points.clear();
   for (Member& member : now.members) member.round_trip = {};
   const std::string html = page(now);
   CHECK(contains(html, "<bdi>–</bdi></span> writes"));

@@ -112,7 +112,7 @@ TEST_CASE("the epoch clock follows drift and reports jumps") {
   clock.wall_offset -= seconds(3);
   CHECK(epoch.has_jumped());
   CHECK(epoch.at(clock.now()) == before);
-  CHECK(epoch.adopt() == seconds(-3));
+  CHECK(epoch.accept_jump() == seconds(-3));
   CHECK(epoch.at(clock.now()) == time_now(clock));
 }
 

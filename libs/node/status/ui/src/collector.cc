@@ -41,7 +41,7 @@ std::string sentence(std::string_view text) {
 
 /// Explains why there is no leader. `seen` is a few seconds old and may predate the leader's loss.
 std::string why_no_leader(const raft::Status& seen) {
-  if (seen.no_leader == raft::NoLeaderReason::kHasLeader) return "The leader was lost moments ago.";
+  if (seen.no_leader == raft::NoLeaderReason::kHasLeader) return "The leader was lost points ago.";
   return sentence(raft::reason(seen.no_leader));
 }
 
@@ -55,8 +55,8 @@ void add_events(const History& past, Overview& out) {
   out.leader_changes = now.leader_changes - past.first().leader_changes;
   out.slow_applies = now.slow_applies - past.first().slow_applies;
   out.leases_expired = now.leases_expired - past.first().leases_expired;
-  out.moments = past.moments();
-  out.moment_length = History::kInterval;
+  out.points = past.points();
+  out.point_interval = History::kInterval;
 }
 
 }  // namespace

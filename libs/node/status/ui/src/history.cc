@@ -53,8 +53,8 @@ Latency History::round_trip(raft::NodeId peer) const {
   return latency_between(young ? DurationCounts::Sample{} : before->second, after->second);
 }
 
-std::vector<Moment> History::moments() const {
-  std::vector<Moment> out;
+std::vector<ChartPoint> History::points() const {
+  std::vector<ChartPoint> out;
   for (std::size_t i = 1; i < samples_.size(); ++i) {
     const Sample& before = samples_[i - 1];
     const Sample& after = samples_[i];

@@ -44,7 +44,7 @@ class History {
   /// samples. `sample` is ignored if the last regular sample is very recent.
   History with(Sample sample) const;
   void add(Sample sample);
-  std::vector<Moment> moments() const;
+  std::vector<ChartPoint> points() const;
   /// Returns the round-trip time to `peer` over the last five minutes, or since the first contact
   /// if that is more recent.
   Latency round_trip(raft::NodeId peer) const;

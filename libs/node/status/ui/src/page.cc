@@ -19,13 +19,13 @@ constexpr std::size_t kLongestCommand = 4000;
 template <class Value>
 std::vector<double> series(const Overview& now, Value value) {
   std::vector<double> out;
-  for (const Moment& moment : now.moments) out.push_back(static_cast<double>(value(moment)));
+  for (const ChartPoint& point : now.points) out.push_back(static_cast<double>(value(point)));
   return out;
 }
 
 /// Describes the period that the line charts and the counts of events cover.
 std::string chart_period(const Overview& now) {
-  const auto all = now.moment_length * static_cast<std::int64_t>(now.moments.size());
+  const auto all = now.point_interval * static_cast<std::int64_t>(now.points.size());
   const auto minutes = std::chrono::duration_cast<std::chrono::minutes>(all).count();
   if (minutes < 1) return "since startup";
   return minutes == 1 ? "last minute" : "last " + std::to_string(minutes) + " minutes";
@@ -78,14 +78,15 @@ Html all_findings(const Overview& now) {
 
 Html load(const Overview& now) {
   Html out;
-  const auto last_rate = [&](double Moment::*rate) {
-    return now.moments.empty() ? "–" : rate_text(now.moments.back().*rate);
+  const auto last_rate = [&](double ChartPoint::*rate) {
+    return now.points.empty() ? "–" : rate_text(now.points.back().*rate);
   };
   out << "<section><h2>Writes</h2><span class=big>";
-  out.text(last_rate(&Moment::writes)) << "</span> writes <span class=soft>(chart: ";
-  out.text(chart_period(now)) << ")</span>"
-                              << line_chart(series(now, [](const Moment& m) { return m.writes; }));
-  out << "<dl>" << pair("Reads on this member", last_rate(&Moment::reads));
+  out.text(last_rate(&ChartPoint::writes)) << "</span> writes <span class=soft>(chart: ";
+  out.text(chart_period(now)) << ")</span>" << line_chart(series(now, [](const ChartPoint& m) {
+    return m.writes;
+  }));
+  out << "<dl>" << pair("Reads on this member", last_rate(&ChartPoint::reads));
   return out << event_count("Slow applies", now.slow_applies, now) << "</dl></section>";
 }
 

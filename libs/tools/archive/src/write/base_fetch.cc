@@ -11,7 +11,7 @@ constexpr int kLongestRestPeriods = 12;
 
 }  // namespace
 
-void BaseFetch::adopt(std::unique_ptr<Snapshot> snapshot, std::string reason, bool surplus) {
+void BaseFetch::use_snapshot(std::unique_ptr<Snapshot> snapshot, std::string reason, bool surplus) {
   prepare_head(writer_.head(), writer_.head().id.number, std::move(reason));
   head_.surplus = surplus;
   head_.adjoins = writer_.head().adjoins;

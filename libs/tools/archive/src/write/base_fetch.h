@@ -42,7 +42,7 @@ class BaseFetch {
       : context_(context), state_(state), source_(source), feed_(feed), writer_(writer) {}
 
   /// Uses a snapshot that was already downloaded as the first base of a new timeline.
-  void adopt(std::unique_ptr<Snapshot> snapshot, std::string reason, bool surplus);
+  void use_snapshot(std::unique_ptr<Snapshot> snapshot, std::string reason, bool surplus);
   /// Call this when the writer has nothing left to store. Uploads a base or requests what is due.
   void on_stored();
   /// Call this about once a second. Renews the anchor if a compaction has made it useless, and

@@ -16,7 +16,8 @@ class EpochClock {
   Time at(MonoTime time) const {
     return Time(std::chrono::floor<Time::duration>(time.time_since_epoch() + offset_));
   }
-  /// Follows drift. Returns true if the wall clock has jumped; at() ignores the jump until adopt().
+  /// Follows drift. Returns true if the wall clock has jumped; at() ignores the jump until
+  /// accept_jump().
   bool has_jumped() {
     const Duration offset = measure();
     if (std::chrono::abs(offset - offset_) >= kSmallestJump) return true;
@@ -24,7 +25,7 @@ class EpochClock {
     return false;
   }
   /// Makes at() follow the wall clock again. Returns: the size of the jump.
-  Time::duration adopt() {
+  Time::duration accept_jump() {
     const Duration before = offset_;
     offset_ = measure();
     total_jump_ += offset_ - before;

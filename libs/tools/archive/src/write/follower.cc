@@ -42,7 +42,7 @@ Follower::Follower(Context& context, ArchiverState& state, Source& source, Strea
       static_cast<std::uint64_t>(context.options.every / std::chrono::milliseconds(1));
   head.writer_state = WriterState::kActive;
   head.alert.clear();
-  adopt_retention();
+  update_retention();
   if (context.options.new_timeline == head.id.timeline) {
     head.unconfirmed = false;
     head.held.clear();
@@ -51,7 +51,7 @@ Follower::Follower(Context& context, ArchiverState& state, Source& source, Strea
   if (jumped || head.id.number == 1 || !state.appender.is_writer()) begin_epoch();
 }
 
-void Follower::adopt_retention() {
+void Follower::update_retention() {
   const Head before = state_.appender.tip() ? state_.appender.tip()->head : Head{};
   const Retention retention = archiver_retention(context_.options.retention, before);
   Head& head = writer_.head();
@@ -66,7 +66,7 @@ Result<> Follower::begin_with(std::unique_ptr<Snapshot> snapshot, MonoTime compl
                               std::string reason, bool surplus) {
   barriers_.push_back({snapshot->revision(), complete, snapshot->taken});
   TRUSS_TRY(poll_settings());
-  fetch_.adopt(std::move(snapshot), std::move(reason), surplus);
+  fetch_.use_snapshot(std::move(snapshot), std::move(reason), surplus);
   return {};
 }
 
@@ -236,7 +236,7 @@ Result<> Follower::check_clock() {
 
 void Follower::begin_epoch() {
   if (state_.clock.has_jumped()) {
-    const Time::duration jump = state_.clock.adopt();
+    const Time::duration jump = state_.clock.accept_jump();
     context_.monitor.count(&Monitor::Counters::clock_jumps);
     context_.warn("the wall clock jumped " + age_text(std::chrono::abs(jump)) +
                   (jump.count() > 0 ? " forward" : " back") +

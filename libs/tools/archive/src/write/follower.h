@@ -43,7 +43,7 @@ class Follower {
     MonoTime answered;
   };
 
-  void adopt_retention();
+  void update_retention();
   Result<> follow();
   Result<> tick(bool last);
   Result<> probe(bool with_raft_state, Duration timeout);

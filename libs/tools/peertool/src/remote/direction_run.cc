@@ -54,7 +54,7 @@ bool is_worse(const HeartbeatReport& a, const HeartbeatReport& b) {
 
 }  // namespace
 
-DirectionRun::DirectionRun(Runtime& runtime, RemoteRig& rig, Direction direction,
+DirectionRun::DirectionRun(Runtime& runtime, RemoteTarget& rig, Direction direction,
                            const RemoteOptions& options, Report& report, double& done)
     : runtime_(runtime),
       rig_(rig),
@@ -101,7 +101,7 @@ Result<> DirectionRun::operator()(HeartbeatOptions options) {
   summary_.gap_max_ms = part->heartbeat.gap_max_ms;
   part->heartbeat.explanation += " (" + summary_.direction + ")";
   if (is_worse(part->heartbeat, report_.heartbeat)) report_.heartbeat = part->heartbeat;
-  adopt_series(*part);
+  take_series(*part);
   return {};
 }
 
@@ -115,7 +115,7 @@ Result<> DirectionRun::operator()(MixOptions options) {
           options.rate ==
       0)
     return {};
-  TRUSS_ASSIGN(const RemoteRig::Usage before, rig_.usage());
+  TRUSS_ASSIGN(const RemoteTarget::Usage before, rig_.usage());
   auto part = measure_mix(rig_, options, second_half());
   TRUSS_TRY(rig_.status());
   if (!part) return Unexpected(part.error());
@@ -132,7 +132,7 @@ Result<> DirectionRun::operator()(MixOptions options) {
     if (row.channel == "msgapp") row.payload_bytes = summary_.write_bytes;
     all.unfinished += row.unfinished;
   }
-  adopt_series(*part);
+  take_series(*part);
   return all.unfinished > 0 ? rig_.reconnect() : Result<>();
 }
 
@@ -210,7 +210,7 @@ Result<Transfer> DirectionRun::fit_snapshot(Duration length, ChannelReport& row)
 }
 
 Result<Transfer> DirectionRun::measure_snapshot(std::uint64_t bytes, ChannelReport& row) {
-  TRUSS_ASSIGN(const RemoteRig::Usage before, rig_.usage());
+  TRUSS_ASSIGN(const RemoteTarget::Usage before, rig_.usage());
   TRUSS_ASSIGN(Transfer transfer, transfer_snapshot(rig_, bytes));
   row = new_row(Channel::kSnapshot, bytes);
   row.sent = row.answered = 1;
@@ -227,7 +227,7 @@ Result<ChannelReport> DirectionRun::measure_capacity(Channel channel, std::uint6
   // Packets that an earlier measurement lost would keep the stream's congestion window small.
   if (channel != Channel::kPipeline) TRUSS_TRY(rig_.reconnect());
   const Duration slow_start = (channel == Channel::kPipeline ? 10 : 20) * round_trip_;
-  TRUSS_ASSIGN(const RemoteRig::Usage before, rig_.usage());
+  TRUSS_ASSIGN(const RemoteTarget::Usage before, rig_.usage());
   TRUSS_ASSIGN(const Saturation most,
                saturate_channel(rig_, channel, bytes, std::max(options.warm_up, slow_start),
                                 std::max(options.saturation, slow_start)));
@@ -278,9 +278,9 @@ Result<> DirectionRun::measure_size(Channel channel, std::uint64_t bytes,
 }
 
 /// Adds to `row` what both ends have counted since `before`.
-Result<> DirectionRun::account(const RemoteRig::Usage& before, std::size_t max_in_flight,
+Result<> DirectionRun::account(const RemoteTarget::Usage& before, std::size_t max_in_flight,
                                ChannelReport& row) {
-  TRUSS_ASSIGN(const RemoteRig::Usage after, rig_.usage());
+  TRUSS_ASSIGN(const RemoteTarget::Usage after, rig_.usage());
   const auto grown = [&](control::Counter counter) {
     return after.sender[counter] - before.sender[counter];
   };
@@ -331,7 +331,7 @@ void DirectionRun::skip(Channel channel, std::uint64_t bytes, const std::string&
   row.note = why;
 }
 
-void DirectionRun::adopt_series(Report& part) {
+void DirectionRun::take_series(Report& part) {
   for (Series& each : part.series) {
     each.name.insert(0, summary_.direction + " ");
     each.what.insert(0, summary_.direction + ": ");

@@ -12,8 +12,8 @@ namespace truss::peertool {
 class DirectionRun {
  public:
   /// `done` receives the progress of this direction, from 0 to 1.
-  DirectionRun(Runtime& runtime, RemoteRig& rig, Direction direction, const RemoteOptions& options,
-               Report& report, double& done);
+  DirectionRun(Runtime& runtime, RemoteTarget& rig, Direction direction,
+               const RemoteOptions& options, Report& report, double& done);
 
   Result<> operator()(const ChannelsOptions& options);
   Result<> operator()(HeartbeatOptions options);
@@ -28,16 +28,17 @@ class DirectionRun {
                                          const ChannelsOptions& options);
   Result<> measure_size(Channel channel, std::uint64_t bytes, const ChannelsOptions& options);
   Result<> survey(Duration duration, std::uint64_t append_bytes);
-  Result<> account(const RemoteRig::Usage& before, std::size_t max_in_flight, ChannelReport& row);
+  Result<> account(const RemoteTarget::Usage& before, std::size_t max_in_flight,
+                   ChannelReport& row);
   Result<measure::OpenLoopResult> drive(Channel channel, std::uint64_t bytes, double per_second,
                                         Duration duration);
   ChannelReport new_row(Channel channel, std::uint64_t bytes) const;
   void skip(Channel channel, std::uint64_t bytes, const std::string& why);
-  void adopt_series(Report& part);
+  void take_series(Report& part);
   Tick second_half();
 
   Runtime& runtime_;
-  RemoteRig& rig_;
+  RemoteTarget& rig_;
   const RemoteOptions& options_;
   Report& report_;
   DirectionReport& summary_;

@@ -95,7 +95,7 @@ Unexpected link_failure(const Rig& rig, const std::string& what) {
 
 }  // namespace
 
-Result<Saturation> saturate_channel(RemoteRig& rig, Channel channel, std::size_t payload_bytes,
+Result<Saturation> saturate_channel(RemoteTarget& rig, Channel channel, std::size_t payload_bytes,
                                     Duration warm_up, Duration duration) {
   const bool posts = channel == Channel::kPipeline;
   const std::size_t limit =
@@ -122,7 +122,7 @@ Result<Saturation> saturate_channel(RemoteRig& rig, Channel channel, std::size_t
   return link_failure(rig, "nothing arrived on the " + channel_name(channel) + " channel for 25 s");
 }
 
-Result<Transfer> transfer_snapshot(RemoteRig& rig, std::uint64_t bytes) {
+Result<Transfer> transfer_snapshot(RemoteTarget& rig, std::uint64_t bytes) {
   constexpr Duration kHeartbeatEvery = std::chrono::milliseconds(25);
   struct Outcome {
     std::optional<MonoTime> ended;
@@ -160,7 +160,7 @@ Result<Transfer> transfer_snapshot(RemoteRig& rig, std::uint64_t bytes) {
   return out;
 }
 
-Result<> check_large_packets(RemoteRig& rig) {
+Result<> check_large_packets(RemoteTarget& rig) {
   constexpr std::size_t kLargerThanJumboFrame = 10'000;
   const Channel channel = rig.carries(Channel::kMsgApp) ? Channel::kMsgApp : Channel::kPipeline;
   bool arrived = false;

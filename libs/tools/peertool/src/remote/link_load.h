@@ -3,10 +3,10 @@
 #include <cstdint>
 #include <vector>
 
-#include "remote/remote_rig.h"
+#include "remote/remote_target.h"
 
 /// Loads that adapt to a link of unknown speed, and that leave no backlog for the next measurement.
-/// Each function blocks. Errors: those of RemoteRig::status(); kUnavailable if nothing arrives.
+/// Each function blocks. Errors: those of RemoteTarget::status(); kUnavailable if nothing arrives.
 namespace truss::peertool {
 
 /// A leader has at most this many messages and bytes in flight to a follower.
@@ -19,7 +19,7 @@ struct Saturation {
   std::uint64_t lost = 0;
 };
 /// Finds the highest rate of a channel.
-Result<Saturation> saturate_channel(RemoteRig& rig, Channel channel, std::size_t payload_bytes,
+Result<Saturation> saturate_channel(RemoteTarget& rig, Channel channel, std::size_t payload_bytes,
                                     Duration warm_up, Duration duration);
 
 struct Transfer {
@@ -28,9 +28,9 @@ struct Transfer {
   std::vector<Duration> heartbeats{};  ///< the round trips of the heartbeats during the transfer
 };
 /// Sends one snapshot, and heartbeats while it lasts.
-Result<Transfer> transfer_snapshot(RemoteRig& rig, std::uint64_t bytes);
+Result<Transfer> transfer_snapshot(RemoteTarget& rig, std::uint64_t bytes);
 
 /// Checks that a message of several packets arrives.
-Result<> check_large_packets(RemoteRig& rig);
+Result<> check_large_packets(RemoteTarget& rig);
 
 }  // namespace truss::peertool

@@ -37,7 +37,7 @@ Result<RemoteResult> measure_remote(Runtime& runtime, const RemoteOptions& optio
                                     const Workload& workload, const Tick& tick) {
   constexpr std::array kKinds = {"channels", "heartbeat", "mix"};
   std::array<double, 2> done{};
-  RemoteRig rig(runtime, options, [&] { return !tick || tick((done[0] + done[1]) / 2); });
+  RemoteTarget rig(runtime, options, [&] { return !tick || tick((done[0] + done[1]) / 2); });
   TRUSS_TRY(rig.connect());
   for (const Direction direction : {Direction::kOutbound, Direction::kInbound}) {
     rig.turn(direction);

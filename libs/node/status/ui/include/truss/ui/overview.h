@@ -68,7 +68,7 @@ struct Space {
 };
 
 /// One data point of the last 30 minutes.
-struct Moment {
+struct ChartPoint {
   double writes = 0;    ///< per second
   double reads = 0;     ///< per second
   double log_sync = 0;  ///< p99 of the WAL fsync time, in seconds
@@ -80,8 +80,8 @@ struct Overview {
   std::string cluster{};  ///< cluster ID
   std::string release{};  ///< the etcd version that the member reports
   std::string time{};     ///< time of day in UTC
-  Duration moment_length{};
-  std::vector<Moment> moments{};  ///< oldest first
+  Duration point_interval{};
+  std::vector<ChartPoint> points{};  ///< oldest first
 
   std::uint64_t term = 0;
   std::string no_leader_reason{};  ///< one sentence; empty if there is a leader

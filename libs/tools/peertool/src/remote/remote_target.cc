@@ -1,4 +1,4 @@
-#include "remote/remote_rig.h"
+#include "remote/remote_target.h"
 
 #include "advice.h"
 #include "drive.h"
@@ -40,7 +40,8 @@ const char* connection_advice(const Error& error, bool tls) {
 
 }  // namespace
 
-RemoteRig::RemoteRig(Runtime& runtime, const RemoteOptions& options, std::function<bool()> go_on)
+RemoteTarget::RemoteTarget(Runtime& runtime, const RemoteOptions& options,
+                           std::function<bool()> go_on)
     : runtime_(runtime),
       options_(options),
       go_on_(std::move(go_on)),
@@ -53,7 +54,7 @@ RemoteRig::RemoteRig(Runtime& runtime, const RemoteOptions& options, std::functi
           end_.thread(), runtime.clock(),
           net::HttpClientOptions{.tls = net::always(options.tls)})) {}
 
-RemoteRig::~RemoteRig() {
+RemoteTarget::~RemoteTarget() {
   on_executor(end_.thread(), [this] {
     if (control_) control_->end();
   });
@@ -61,7 +62,7 @@ RemoteRig::~RemoteRig() {
   end_.stop();
 }
 
-Result<> RemoteRig::connect() {
+Result<> RemoteTarget::connect() {
   TRUSS_ASSIGN(seen_host_, greet());
   TRUSS_TRY(listen());
   end_.start(&meter_);
@@ -75,7 +76,7 @@ Result<> RemoteRig::connect() {
 }
 
 /// Even a rejected stream request tells a member that it has a peer, so this request comes first.
-Result<std::string> RemoteRig::greet() {
+Result<std::string> RemoteTarget::greet() {
   Getter getter(runtime_, "hello", control::kConnectLimit, {.tls = net::always(options_.tls)});
   const MonoTime start = clock().now();
   const auto response = getter.fetch(getter.call(options_.url + control::kHelloPath));
@@ -103,7 +104,7 @@ Result<std::string> RemoteRig::greet() {
           tool::next_line(with_tls_flags({"peerbench", "doctor", "--peers", options_.url})));
 }
 
-Result<> RemoteRig::listen() {
+Result<> RemoteTarget::listen() {
   const auto identify = [this](const net::HttpRequest& request, net::HttpReply reply) {
     if (peer::parse_id(request.query_value("id")) != id_) return reply.send(404, {}, {});
     reply.send(200, {}, std::string(control::kGreeting));
@@ -118,7 +119,7 @@ Result<> RemoteRig::listen() {
   return {};
 }
 
-Result<> RemoteRig::open_session() {
+Result<> RemoteTarget::open_session() {
   const std::string url =
       options_.url + control::kSessionPath + "?id=" + peer::id_text(id_) + "&port=" + port_;
   const MonoTime deadline = clock().now() + kBusyPatience;
@@ -135,7 +136,7 @@ Result<> RemoteRig::open_session() {
   }
 }
 
-Result<> RemoteRig::connect_streams() {
+Result<> RemoteTarget::connect_streams() {
   const auto attached = [](const Usage& now) {
     return now.sender[control::kStreamsAttached] + now.receiver[control::kStreamsAttached];
   };
@@ -149,27 +150,27 @@ Result<> RemoteRig::connect_streams() {
   }
 }
 
-Result<> RemoteRig::reconnect() {
+Result<> RemoteTarget::reconnect() {
   on_executor(executor(), [this] { end_.disconnect(); });
   return connect_streams();
 }
 
-void RemoteRig::keep_alive() {
+void RemoteTarget::keep_alive() {
   if (control_->ended()) return end_.disconnect();
   control_->send({.kind = control::Kind::kPing});
   executor().post_at(clock().now() + control::kPingInterval, [this] { keep_alive(); });
 }
 
-void RemoteRig::turn(Direction direction) {
+void RemoteTarget::turn(Direction direction) {
   on_executor(executor(), [&] { direction_ = direction; });
 }
 
-bool RemoteRig::carries(Channel channel) const {
+bool RemoteTarget::carries(Channel channel) const {
   const bool stream = channel == Channel::kMessage || channel == Channel::kMsgApp;
   return *called_back_ || stream == (direction_ == Direction::kInbound);
 }
 
-std::string RemoteRig::call_back_problem() const {
+std::string RemoteTarget::call_back_problem() const {
   if (*called_back_) return {};
   const std::string cause = port_ == "0" ? "this host, which is behind NAT at " + seen_host_
                                          : address_with_port(seen_host_, port_);
@@ -178,7 +179,7 @@ std::string RemoteRig::call_back_problem() const {
          "open or forward a port, and give it with --listen";
 }
 
-Result<> RemoteRig::status() {
+Result<> RemoteTarget::status() {
   if (!go_on_()) return fail(Code::kCanceled, "interrupted");
   if (!on_rig(*this, [this] { return control_->ended(); })) return {};
   const std::string again = tool::next_line(tool::typed_with({}));
@@ -195,7 +196,7 @@ Result<> RemoteRig::status() {
   });
 }
 
-Result<bool> RemoteRig::wait_until(const std::function<bool()>& done, Duration limit) {
+Result<bool> RemoteTarget::wait_until(const std::function<bool()>& done, Duration limit) {
   for (const MonoTime start = clock().now(); !on_rig(*this, done);) {
     TRUSS_TRY(status());
     if (clock().now() - start > limit) return false;
@@ -204,7 +205,7 @@ Result<bool> RemoteRig::wait_until(const std::function<bool()>& done, Duration l
   return true;
 }
 
-Result<RemoteRig::Usage> RemoteRig::usage() {
+Result<RemoteTarget::Usage> RemoteTarget::usage() {
   std::optional<Usage> out;
   const std::uint64_t line = open_line([&](std::uint64_t, MonoTime at) {
     out = Usage{end_.counters(), far_counters_, at};
@@ -225,8 +226,8 @@ Result<RemoteRig::Usage> RemoteRig::usage() {
   return *out;
 }
 
-void RemoteRig::send(Channel channel, std::uint64_t line, std::uint64_t index,
-                     std::size_t payload_bytes) {
+void RemoteTarget::send(Channel channel, std::uint64_t line, std::uint64_t index,
+                        std::size_t payload_bytes) {
   const std::uint64_t number = number_of(line, index);
   if (!carries(channel)) {
     control_->send({.kind = control::Kind::kPing, .number = number});
@@ -237,16 +238,16 @@ void RemoteRig::send(Channel channel, std::uint64_t line, std::uint64_t index,
   }
 }
 
-void RemoteRig::send_snapshot(std::uint64_t bytes, std::function<void(bool)> done) {
+void RemoteTarget::send_snapshot(std::uint64_t bytes, std::function<void(bool)> done) {
   snapshot_done_ = std::move(done);
   send(Channel::kSnapshot, 0, 0, bytes);
 }
 
-void RemoteRig::snapshot_sent(bool delivered) {
+void RemoteTarget::snapshot_sent(bool delivered) {
   if (const auto done = std::exchange(snapshot_done_, nullptr)) done(delivered);
 }
 
-void RemoteRig::receive(const control::Record& record) {
+void RemoteTarget::receive(const control::Record& record) {
   using control::Kind;
   if (record.kind == Kind::kArrived) lines_.arrived(record.number, clock().now());
   if (record.kind == Kind::kCounter) far_counters_[record.size] = record.number;

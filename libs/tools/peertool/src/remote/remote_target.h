@@ -17,7 +17,7 @@ enum class Direction : std::uint8_t { kOutbound, kInbound };
 /// A session with a listener, as a rig that sends in one direction at a time.
 ///
 /// Thread: as for Rig. The methods that Rig lacks block, and must not run on executor().
-class RemoteRig final : public Rig {
+class RemoteTarget final : public Rig {
  public:
   struct Usage {
     control::Counters sender{};
@@ -26,8 +26,8 @@ class RemoteRig final : public Rig {
   };
 
   /// `go_on` is called on the owner's thread while it waits, and returns false to cancel.
-  RemoteRig(Runtime& runtime, const RemoteOptions& options, std::function<bool()> go_on);
-  ~RemoteRig() override;
+  RemoteTarget(Runtime& runtime, const RemoteOptions& options, std::function<bool()> go_on);
+  ~RemoteTarget() override;
 
   /// Errors: as for measure_remote().
   Result<> connect();
