@@ -277,7 +277,7 @@ class StartupRepair {
     return false;
   }
 
-  /// Runs `begin` on the executor of the desk, and waits until it has called its argument.
+  /// Runs `begin` on the executor of the service, and waits until it has called its argument.
   template <class T, class Begin>
   T wait_for(Begin begin) {
     std::promise<T> promise;
