@@ -80,6 +80,28 @@ TEST_CASE("a zeroed length field under later saves is damage too") {
   CHECK(log.opened()->contents.entries.size() == 4);
 }
 
+TEST_CASE("a wrong padding in a length field does not hide the later saves") {
+  SavedLog log;
+  const std::uint64_t at = log.ends[3] + kFrameHeaderBytes - 1;
+  const char wrong = static_cast<char>((log.bytes_of(kFirstSegment)[at] ^ 1) | 0x80);
+  log.overwrite(kFirstSegment, std::string(1, wrong), at);
+  const auto hole = find_hole(log.fs, log.dir).value();
+  REQUIRE(hole.has_value());
+  CHECK(hole->synced);
+  CHECK_FALSE(log.opened().has_value());
+}
+
+TEST_CASE("a hole is found in a log whose records break raft's rules") {
+  TestLog log;
+  log.create();
+  for (std::uint64_t i = 1; i <= 10; ++i)
+    log.save({entry(0, i, std::string(600, 'x'))}, hard_state(0, 1, i));
+  log.overwrite(kFirstSegment, std::string(512, '\0'), 1024);
+  const auto hole = find_hole(log.fs, log.dir).value();
+  REQUIRE(hole.has_value());
+  CHECK(hole->synced);
+}
+
 TEST_CASE("a lost hard state under later saves is damage: the entries behind it were synced too") {
   SavedLog log;
   log.zero(log.ends[3] - 24, 8);
