@@ -49,6 +49,7 @@ truss_library(mvcc
     src/backend/backend_rewrite.cc
     src/backend/database_copy.cc
     src/store/compaction_scan.cc
+    src/store/history_sizes.cc
   PUBLIC common cluster bolt schema
   PRIVATE absl::btree absl::flat_hash_map absl::inlined_vector)
 

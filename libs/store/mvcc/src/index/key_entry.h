@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <span>
 
 #include "index/size_class.h"
 #include "truss/mvcc/kv.h"
@@ -82,6 +83,8 @@ class KeyEntry {
     const Item& newest = items_.back();
     return newest.main <= at ? &newest : older_at(at);
   }
+  /// All changes, the oldest first.
+  std::span<const Item> changes() const { return {items_.data(), items_.size()}; }
   bool has(Revision revision) const;
   bool live() const { return !items_.empty() && !items_.back().tombstone; }
   bool empty() const { return items_.empty(); }

@@ -1,0 +1,56 @@
+#include "truss/mvcc/history_sizes.h"
+
+#include <algorithm>
+
+#include "store/store_impl.h"
+
+namespace truss::mvcc {
+namespace {
+
+constexpr std::size_t kHistoryScanKeys = 2'000;  // keys examined per acquisition of the lock
+/// A record also takes an element header and its revision key in a leaf page.
+constexpr std::uint64_t kLeafElementBytes = 16 + 17;
+
+}  // namespace
+
+HistoryScan::HistoryScan(const Store& store) : store_(store) {
+  sizes_.compact_revision = store.compact_revision();
+  sizes_.current_revision = store.current_revision();
+  revisions_per_step_ = (sizes_.current_revision - sizes_.compact_revision) / kMaxSteps + 1;
+  for (std::int64_t revision = sizes_.compact_revision; revision < sizes_.current_revision;) {
+    revision += std::min(revisions_per_step_, sizes_.current_revision - revision);
+    sizes_.steps.push_back({revision, 0});
+  }
+}
+
+bool HistoryScan::advance() {
+  const auto add_key = [this](const KeyEntry& entry) {
+    const std::span<const KeyEntry::Item> changes = entry.changes();
+    for (std::size_t i = 0; i < changes.size() && changes[i].main <= sizes_.current_revision; ++i) {
+      const KeyEntry::Item& change = changes[i];
+      const std::int64_t replaced_at = i + 1 < changes.size() ? changes[i + 1].main : INT64_MAX;
+      if (change.tombstone) {
+        add(change.main + 1, kLeafElementBytes + entry.key().size());
+      } else {
+        add(replaced_at, kLeafElementBytes + change.size.bytes());
+      }
+    }
+  };
+  const Store::Impl& store = Store::Impl::of(store_);
+  const std::shared_lock lock(store.mutex);
+  std::optional<std::string> next = store.index.walk(next_key_, kHistoryScanKeys, add_key);
+  if (!next) return true;
+  next_key_ = *std::move(next);
+  return false;
+}
+
+void HistoryScan::add(std::int64_t revision, std::uint64_t bytes) {
+  if (revision > sizes_.current_revision) {
+    sizes_.live_bytes += bytes;
+  } else if (revision > sizes_.compact_revision) {  // A running compaction removes the others.
+    const std::int64_t step = (revision - sizes_.compact_revision - 1) / revisions_per_step_;
+    sizes_.steps[static_cast<std::size_t>(step)].bytes += bytes;
+  }
+}
+
+}  // namespace truss::mvcc
