@@ -79,5 +79,7 @@ truss_library(server
     src/members/leader_log.cc
     src/members/delay_log.cc
     src/serve/defragmenter.cc
+    src/space/quota_compactor.cc
+    src/space/quota_policy.cc
   PUBLIC recovery common raft cluster mvcc lease auth apply datadir
   PRIVATE wal snap bolt schema absl::flat_hash_map)

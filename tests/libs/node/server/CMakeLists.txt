@@ -52,6 +52,7 @@ truss_test(server
     unwritten_data_test.cc
     leader_log_test.cc
     membership_log_test.cc
+    quota_compaction_test.cc
   LINK server_fixtures server wal snap schema bolt mvcc lease common_testing test_support absl::flat_hash_map)
 target_include_directories(tests-server PRIVATE ${CMAKE_SOURCE_DIR}/libs/node/server/src)
 

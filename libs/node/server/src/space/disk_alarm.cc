@@ -48,6 +48,13 @@ bool DiskAlarm::awaits_smaller_database() const {
   return !quota_alarms(p_, automatic_alarms()).empty();
 }
 
+bool DiskAlarm::has_quota_alarm() const {
+  const std::vector<raft::NodeId> of_full_disks = automatic_alarms();
+  return std::ranges::any_of(p_.alarms.list(AlarmType::kNoSpace), [&](const AlarmMember& alarm) {
+    return alarm.member != raft::kNoNode && std::ranges::count(of_full_disks, alarm.member) == 0;
+  });
+}
+
 std::vector<raft::NodeId> DiskAlarm::automatic_alarms() const {
   std::vector<raft::NodeId> members = p_.alarms.caused_by_full_disk();
   if (has_legacy_mark_) members.push_back(member_.id);

@@ -29,6 +29,8 @@ class DiskAlarm {
   bool review();
   /// Whether `--auto-disarm` waits for the database to shrink.
   bool awaits_smaller_database() const;
+  /// Whether any member has a NOSPACE alarm because of its quota.
+  bool has_quota_alarm() const;
 
  private:
   std::vector<raft::NodeId> automatic_alarms() const;

@@ -62,7 +62,9 @@ SpaceMonitor::SpaceMonitor(Parts parts)
       gate_(p_.raft.policies().space_gate),
       alarm_({member_, p_.executor, p_.proposer, p_.alarms, p_.quota}),
       reclaimer_({member_, p_.executor, p_.purge_executor, p_.backend, p_.machine}),
-      smaller_database_({member_, p_.executor, p_.raft, p_.desk, p_.backend, reclaimer_}) {
+      smaller_database_({member_, p_.executor, p_.raft, p_.desk, p_.backend, reclaimer_}),
+      quota_compactor_({member_, p_.executor, p_.proposer, p_.desk, alarm_, p_.quota, p_.backend,
+                        p_.store, reclaimer_}) {
   if (const auto plan = measure()) {
     const raft::Index stored(p_.backend.committed_consistent_index());
     p_.raft.enable_space_gate(stored, [this] { p_.executor.post([this] { poll(); }); });
@@ -210,7 +212,7 @@ void SpaceMonitor::review_cluster() {
   const MonoTime now = member_.clock().now();
   const std::uint64_t leader = status_.leader;
   if (std::exchange(reviewed_leader_, leader) == leader && now < next_review_) return;
-  if (alarm_.awaits_smaller_database()) reclaimer_.shrink_database();
+  quota_compactor_.review();
   if (alarm_.review()) next_review_ = now + kReviewInterval;
 }
 

@@ -6,6 +6,7 @@
 
 #include "requests/notification.h"
 #include "space/disk_alarm.h"
+#include "space/quota_compactor.h"
 #include "space/smaller_database.h"
 #include "space/space_plan.h"
 #include "space/space_reclaimer.h"
@@ -31,7 +32,7 @@ class SpaceMonitor {
     const Alarms& alarms;
     const Quota& quota;
     mvcc::Backend& backend;
-    const mvcc::Store& store;
+    mvcc::Store& store;
     Notification& ready;  ///< notified when the member begins to serve clients
   };
   /// Whether the configuration gives the monitor anything to do.
@@ -66,6 +67,7 @@ class SpaceMonitor {
   DiskAlarm alarm_;
   SpaceReclaimer reclaimer_;
   SmallerDatabase smaller_database_;
+  QuotaCompactor quota_compactor_;
   TimerId timer_ = TimerId::kNone;
   std::atomic<bool> ready_{false};
   std::optional<MonoTime> waiting_since_;  ///< since when a write has been waiting for space

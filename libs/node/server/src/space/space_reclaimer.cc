@@ -9,6 +9,7 @@ namespace truss::server {
 namespace {
 
 constexpr Duration kBetweenShrinks = std::chrono::seconds(30);
+constexpr Duration kBetweenExpeditedShrinks = std::chrono::milliseconds(500);
 constexpr std::uint64_t kLeastShrinkBytes = 64 << 10;
 /// A snapshot may have been skipped because its file did not fit.
 constexpr Duration kSnapshotRetry = std::chrono::seconds(5);
@@ -28,7 +29,8 @@ SpaceReclaimer::SpaceReclaimer(Parts parts)
       member_(parts.member),
       purger_({p_.purge_executor, member_.clock(), member_.env.files, member_.logger(),
                member_.dir.wal, member_.dir.snap, 1, 0, Duration{},
-               [this] { return must_keep_wal(); }}) {}
+               [this] { return must_keep_wal(); }}),
+      shrink_pause_(kBetweenShrinks) {}
 
 /// The WAL may hold the only good copy of a record in an unverified or corrupt page.
 bool SpaceReclaimer::must_keep_wal() const {
@@ -71,6 +73,11 @@ void SpaceReclaimer::rewrite_older_root() {
   });
 }
 
+void SpaceReclaimer::expedite_shrinking() {
+  next_shrink_ = {};
+  shrink_pause_ = kBetweenExpeditedShrinks;
+}
+
 /// Automatic defragmentation is slow, and begins only when much of the file is free.
 void SpaceReclaimer::shrink_database() {
   const MonoTime now = member_.clock().now();
@@ -79,7 +86,9 @@ void SpaceReclaimer::shrink_database() {
   const bool worthwhile = in_use + std::max(size / 16, kLeastShrinkBytes) <= size;
   const bool due = now >= next_shrink_ || in_use + size / 16 < in_use_at_shrink_;
   if (member_.config.auto_defrag_bytes == 0 || !worthwhile || !due) return;
-  next_shrink_ = now + kBetweenShrinks;
+  if (p_.backend.metrics().defragmenting) return;
+  next_shrink_ = now + shrink_pause_;
+  shrink_pause_ = std::min(2 * shrink_pause_, kBetweenShrinks);
   in_use_at_shrink_ = in_use;
   p_.backend.defragment([](const Result<>&) {});
 }
