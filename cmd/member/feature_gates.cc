@@ -25,6 +25,7 @@ constexpr Gate kGates[] = {
     {"InitialCorruptCheck", false, true, "experimental-initial-corrupt-check"},
     {"LeaseCheckpoint", false, true, "experimental-enable-lease-checkpoint"},
     {"LeaseCheckpointPersist", false, true, "experimental-enable-lease-checkpoint-persist"},
+    {"NonBlockingDefrag", true, false, {}, k38},  // Truss always serves while it defragments.
     {"PriorityRequest", false, true, {}, k37},
     {"SetMemberLocalAddr", false, true},
     {"StopGRPCServiceOnDefrag", false, true, "experimental-stop-grpc-service-on-defrag"},

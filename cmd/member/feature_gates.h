@@ -30,7 +30,7 @@ class FeatureGates {
 
 /// Errors: kInvalidArgument naming an unknown gate (of that release, or of all) or a bad value.
 Result<FeatureGates> parse_feature_gates(std::string_view text,
-                                         server::CompatLevel level = server::CompatLevel::k37);
+                                         server::CompatLevel level = cluster::kNewestLevel);
 
 /// The gate that an experimental flag became; empty: none.
 std::string_view gate_of_old_flag(std::string_view flag);

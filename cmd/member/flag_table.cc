@@ -83,7 +83,7 @@ std::span<const std::string_view> choices_of(FlagType type) {
 }
 
 std::string releases_of(const Flag& flag) {
-  const bool to_last = flag.last == server::CompatLevel::k37;
+  const bool to_last = flag.last == cluster::kNewestLevel;
   if (flag.first == server::CompatLevel::k34 && to_last) return "";
   const std::string first(server::level_name(flag.first));
   if (to_last) return first + " and later";

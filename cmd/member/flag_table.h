@@ -44,7 +44,7 @@ struct Flag {
   FlagUse use = FlagUse::kHonoured;
   std::string_view help;
   server::CompatLevel first = server::CompatLevel::k34;
-  server::CompatLevel last = server::CompatLevel::k37;
+  server::CompatLevel last = cluster::kNewestLevel;
 };
 
 /// Every flag, group after group.

@@ -17,7 +17,7 @@ struct NamedWords {
 /// What a shell offers for a flag, where other code than the flag table judges it.
 std::vector<std::string> named_choices(std::string_view flag) {
   static const std::array<NamedWords, 8> kNamed = {
-      {{"compat", {"3.4", "3.5", "3.6", "3.7"}},
+      {{"compat", {"3.4", "3.5", "3.6", "3.7", "3.8"}},
        {"backend-bbolt-freelist-type", {"map", "array"}},
        {"auto-compaction-mode", {"periodic", "revision"}},
        {"logger", {"zap"}},

@@ -38,7 +38,7 @@ struct Commands::Impl {
     session.piped = environment.piped;
     session.variables = environment.variables;
     root.describe(
-        "snapctl works on snapshots of Truss and of etcd 3.4 to 3.7, on copies of a database file, "
+        "snapctl works on snapshots of Truss and of etcd 3.4 to 3.8, on copies of a database file, "
         "on members' data directories, and on continuous backups. It never modifies its input. If "
         "another process is writing to a file, snapctl rejects the file and names the process; "
         "only verify and copy-db --in-use read the database of a running member.");

@@ -113,7 +113,7 @@ constexpr Flag kClusteringFlags[] = {
     {"v2-deprecation", kString, "", kHonoured,
      "Phase of etcd's removal of the v2 store. Truss has no v2 store, so it validates the value "
      "and then ignores it. No default.",
-     k35},
+     k35, k37},
     {"enable-v2", kBool, "false", kRefused,
      "Enables the v2 API in etcd. Truss refuses to start if this flag is true.", k34, k35},
     {"experimental-enable-v2v3", kString, "", kRefused,

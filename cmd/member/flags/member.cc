@@ -19,7 +19,8 @@ constexpr Flag kMemberFlags[] = {
      "Directory for the write-ahead log (WAL), for example on a dedicated disk. The default is "
      "member/wal in the data directory."},
     {"compat", kString, "", kHonoured,
-     "Compatibility level: the etcd release (3.4, 3.5, 3.6 or 3.7) that this member behaves as. "
+     "Compatibility level: the etcd release (3.4 to 3.8) that this member behaves as. "
+     "Level 3.8 is provisional. "
      "The default is the level of the data directory or of the cluster being joined, and 3.6 for a "
      "new cluster. In an archive or image that is built for one etcd release, the default is "
      "always that release."},
@@ -55,7 +56,7 @@ constexpr Flag kMemberFlags[] = {
      "Comma-separated URLs on which to serve HTTP client requests separately. If set, "
      "--listen-client-urls serves only gRPC. By default, --listen-client-urls serves both."},
     {"max-snapshots", kUint, "5", kHonoured,
-     "Maximum number of raft snapshot (.snap) files to keep. 0 keeps all files."},
+     "Maximum number of raft snapshot (.snap) files to keep. 0 keeps all files.", k34, k37},
     {"max-wals", kUint, "5", kHonoured,
      "Number of write-ahead log files to keep; files that recovery still needs are never deleted. "
      "0 keeps all files."},

@@ -149,7 +149,7 @@ Result<> set_level(const Settings& s, server::Config& config) {
   const std::string text = s.text("compat");
   if (text.empty()) return {};
   config.compat = server::parse_compat_level(text);
-  if (!config.compat) return refused("--compat=" + text + ": must be 3.4, 3.5, 3.6 or 3.7");
+  if (!config.compat) return refused("--compat=" + text + ": must be 3.4, 3.5, 3.6, 3.7 or 3.8");
   return {};
 }
 

@@ -10,7 +10,7 @@ namespace truss::tool {
 
 const std::string kToolVersion = std::string(release_version()) +
                                  "\nTruss Commit: " + std::string(release_commit()) +
-                                 "\netcd Levels: 3.4, 3.5, 3.6, 3.7";
+                                 "\netcd Levels: 3.4, 3.5, 3.6, 3.7, 3.8";
 
 std::vector<const Command*> listed_commands(const Command& command) {
   std::vector<const Command*> out;

@@ -10,8 +10,8 @@ struct Release {
   std::string_view name;
   std::string_view server;
 };
-constexpr std::array<Release, 4> kReleases = {
-    {{"3.4", "3.4.45"}, {"3.5", "3.5.37"}, {"3.6", "3.6.18"}, {"3.7", "3.7.5"}}};
+constexpr std::array<Release, static_cast<std::size_t>(kNewestLevel) + 1> kReleases = {
+    {{"3.4", "3.4.45"}, {"3.5", "3.5.37"}, {"3.6", "3.6.18"}, {"3.7", "3.7.5"}, {"3.8", "3.8.0"}}};
 
 const Release& release(CompatLevel level) { return kReleases.at(static_cast<std::size_t>(level)); }
 
@@ -55,6 +55,14 @@ std::optional<Version> parse_version(std::string_view text) {
 }
 
 Version version_of(CompatLevel level) { return *parse_version(server_version(level)); }
+
+CompatLevel nearest_level(const Version& version) {
+  auto level = kNewestLevel;
+  while (level > CompatLevel::k34 && version < version_of(level).minor_only()) {
+    level = static_cast<CompatLevel>(static_cast<int>(level) - 1);
+  }
+  return level;
+}
 
 bool is_release_before(const Version& before, const Version& release) {
   return before.major == release.major && before.minor + 1 == release.minor;

@@ -147,7 +147,7 @@ TEST_CASE("flags: --help and --version") {
   CHECK(version.out.starts_with("etcd Version: 3.4.45\nGit SHA: "));
   CHECK(version.out.find("\nTruss Version: 0.") != std::string::npos);
   CHECK(version.out.find("\nTruss Commit: ") != std::string::npos);
-  CHECK(version.out.find("\netcd Levels: 3.4, 3.5, 3.6, 3.7\nPost-Quantum Key Exchange: ") !=
+  CHECK(version.out.find("\netcd Levels: 3.4, 3.5, 3.6, 3.7, 3.8\nPost-Quantum Key Exchange: ") !=
         std::string::npos);
 }
 

@@ -165,7 +165,7 @@ TEST_CASE("options: what can't be, in one line") {
        "member: expected IP in URL for binding (http://example.org:1)\n"},
       {{"--logger=bad"}, "member: unknown logger option \"bad\"\n"},
       {{"--auto-compaction-mode=x"}, "member: unknown auto-compaction-mode \"x\"\n"},
-      {{"--compat=3.3"}, "member: --compat=3.3: must be 3.4, 3.5, 3.6 or 3.7\n"},
+      {{"--compat=3.3"}, "member: --compat=3.3: must be 3.4, 3.5, 3.6, 3.7 or 3.8\n"},
       {{"--max-learners=-1"}, "member: --max-learners must not be negative (set to -1)\n"},
       {{"--compact-hash-check-time=0"},
        "member: --compact-hash-check-time must be >0 (set to 0s)\n"},

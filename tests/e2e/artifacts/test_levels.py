@@ -63,7 +63,7 @@ def test_the_program_and_the_pinned_tools_have_one_version(release):
 
 
 def test_only_a_blank_member_can_be_stamped(lab):
-    for level, program in ("3.6", artifact("3.5").program), ("3.6", BIN / "walctl"), ("3.8", BIN / "member"):
+    for level, program in ("3.6", artifact("3.5").program), ("3.6", BIN / "walctl"), ("3.9", BIN / "member"):
         assert len(run(SOURCE / "packaging/stamp-level", level, program, lab.dir / "etcd", code=1).err.splitlines()) == 1
     assert not list(lab.dir.iterdir())
 

@@ -164,7 +164,7 @@ TEST_CASE("command: the version") {
   const std::string said = sample.out.str();
   CHECK(said.starts_with("sample version 0."));
   CHECK(said.find("\nTruss Commit: ") != std::string::npos);
-  CHECK(said.ends_with("\netcd Levels: 3.4, 3.5, 3.6, 3.7\n"));
+  CHECK(said.ends_with("\netcd Levels: 3.4, 3.5, 3.6, 3.7, 3.8\n"));
 }
 
 TEST_CASE("exit codes of errors") {

@@ -264,7 +264,7 @@ Result<cluster::CompatLevel> Rejoin::check_version(const std::vector<std::string
     if (version && (!agreed || *version > *agreed)) agreed = version->minor_only();
   }
   if (!agreed) return fail(Code::kUnavailable, "no other member reports the cluster's version");
-  const cluster::CompatLevel highest = config_.compat.value_or(cluster::CompatLevel::k37);
+  const cluster::CompatLevel highest = config_.compat.value_or(cluster::kNewestLevel);
   if (*agreed > cluster::version_of(highest).minor_only()) {
     return refuse("the cluster's version is newer than this member's compatibility level " +
                   std::string(cluster::level_name(highest)) +
@@ -276,11 +276,7 @@ Result<cluster::CompatLevel> Rejoin::check_version(const std::vector<std::string
   if (std::find(downgrades.begin(), downgrades.end(), true) != downgrades.end()) {
     return refuse("the cluster is being downgraded; wait until the downgrade has finished");
   }
-  using enum cluster::CompatLevel;
-  for (const cluster::CompatLevel level : {k37, k36, k35}) {
-    if (oldest.value_or(*agreed) >= cluster::version_of(level).minor_only()) return level;
-  }
-  return k34;
+  return cluster::nearest_level(oldest.value_or(*agreed));
 }
 
 // --- Replacing the identity ------------------------------------------------------------------

@@ -14,10 +14,11 @@ Result<std::optional<CompatLevel>> level_at(const std::string& text,
                                             std::optional<CompatLevel> wanted,
                                             const std::string& where) {
   const auto version = parse_version(text);
-  if (!version || version->major != 3 || version->minor > 7) {
-    return fail(Code::kFailedPrecondition,
-                where + ": the data is from version " + text +
-                    ", but this release supports only 3.4 to 3.7; use a newer release");
+  if (!version || version->major != 3 || version->minor > version_of(cluster::kNewestLevel).minor) {
+    return fail(Code::kFailedPrecondition, where + ": the data is from version " + text +
+                                               ", but this release supports only 3.4 to " +
+                                               std::string(level_name(cluster::kNewestLevel)) +
+                                               "; use a newer release");
   }
   if (version->minor < 4) return std::nullopt;
   const auto own = CompatLevel{static_cast<std::uint8_t>(version->minor - 4)};

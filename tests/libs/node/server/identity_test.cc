@@ -102,7 +102,8 @@ TEST_CASE("published attributes leave out what is empty") {
 TEST_CASE("levels and versions") {
   CHECK(parse_compat_level("3.4") == CompatLevel::k34);
   CHECK(parse_compat_level("3.7") == CompatLevel::k37);
-  CHECK(!parse_compat_level("3.8"));
+  CHECK(parse_compat_level("3.8") == CompatLevel::k38);
+  CHECK(!parse_compat_level("3.9"));
   CHECK(!parse_compat_level("3.4.0"));
   CHECK(server_version(CompatLevel::k36) == "3.6.18");
   CHECK(cluster_version_of(CompatLevel::k34) == "3.4.0");

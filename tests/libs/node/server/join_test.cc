@@ -191,6 +191,7 @@ TEST_CASE("joining keeps the cluster's level, unless --compat is higher") {
   for (const Case& c :
        {Case{"3.4.0", "3.4.23", {}, CompatLevel::k34}, Case{"3.5.0", "3.5.9", {}, CompatLevel::k35},
         Case{"3.6.0", "3.7.1", {}, CompatLevel::k36},
+        Case{"3.8.0", "3.8.0-alpha.0", {}, CompatLevel::k38},
         Case{"3.0.0", "3.5.9", {}, CompatLevel::k35},  // one of them is silent
         Case{"3.4.0", "3.4.23", CompatLevel::k36, CompatLevel::k36}}) {
     PeerCluster cluster(0);
@@ -233,7 +234,7 @@ TEST_CASE("a joiner refuses a cluster of a version that it can't present") {
   CHECK(try_to_join(fake_cluster("not_decided"), [](Config& c) { c.compat = CompatLevel::k35; }) ==
         incompatible);
   CHECK(try_to_join(fake_cluster("2.3.0")) == incompatible);
-  CHECK(try_to_join(fake_cluster("3.8.0")) == incompatible);
+  CHECK(try_to_join(fake_cluster("3.9.0")) == incompatible);
   CHECK(try_to_join(fake_cluster("3.6.0"), [](Config& c) { c.compat = CompatLevel::k35; }) ==
         incompatible);
   FakePeer downgrading = fake_cluster();

@@ -29,7 +29,8 @@ TEST_CASE("a directory's cluster version decides its level") {
   CHECK(level_of_db("3.5.0", true) == CompatLevel::k35);
   CHECK(level_of_db("3.5.0", true, CompatLevel::k36) == CompatLevel::k36);
   CHECK(!level_of_db("3.6.0", true, CompatLevel::k34));
-  CHECK(!level_of_db("3.8.0", true));
+  CHECK(level_of_db("3.8.0", true) == CompatLevel::k38);
+  CHECK(!level_of_db("3.9.0", true));
   CHECK(level_of_db("", true) == kDefaultLevel);
 }
 

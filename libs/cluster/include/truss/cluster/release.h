@@ -8,12 +8,14 @@
 namespace truss::cluster {
 
 /// The etcd release a member presents itself as. Order is meaningful: a later release is greater.
-enum class CompatLevel : std::uint8_t { k34, k35, k36, k37 };
+enum class CompatLevel : std::uint8_t { k34, k35, k36, k37, k38 };
 
 /// Level of a new data directory when nothing else decides.
 inline constexpr CompatLevel kDefaultLevel = CompatLevel::k36;
+/// The highest level. Level 3.8 is provisional, because etcd 3.8 has no release candidate yet.
+inline constexpr CompatLevel kNewestLevel = CompatLevel::k38;
 
-/// `3.4` … `3.7` to a level; nullopt for anything else.
+/// `3.4` … `3.8` to a level; nullopt for anything else.
 std::optional<CompatLevel> parse_compat_level(std::string_view text);
 /// `3.4` of k34: major and minor.
 std::string_view level_name(CompatLevel level);
@@ -38,6 +40,8 @@ struct Version {
 /// nullopt unless the text is `N.N.N` (an optional `-suffix` is dropped).
 std::optional<Version> parse_version(std::string_view text);
 Version version_of(CompatLevel level);
+/// Returns the highest level that is not newer than `version`, or 3.4 if there is none.
+CompatLevel nearest_level(const Version& version);
 /// Whether `before` is the minor release right before `release`; patches don't matter.
 bool is_release_before(const Version& before, const Version& release);
 

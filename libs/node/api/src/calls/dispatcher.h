@@ -73,7 +73,7 @@ class Dispatcher {
 /// encoded again without unknown fields. `level` matters to Range and Txn alone.
 /// Errors: kInternal with the decoder's text alone.
 Result<SharedBytes> canonical_request(const Method& method, SharedBytes bytes,
-                                      server::CompatLevel level = server::CompatLevel::k37);
+                                      server::CompatLevel level = cluster::kNewestLevel);
 
 /// The token in the value of a field `token` or `authorization`.
 std::string_view bare_token(std::string_view field, server::CompatLevel level);

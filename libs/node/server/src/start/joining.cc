@@ -13,7 +13,6 @@ constexpr Duration kFetchTimeout = std::chrono::seconds(10);
 constexpr Duration kBootstrapTimeout = std::chrono::seconds(1);
 constexpr Version kOldestCluster{3, 0, 0};
 constexpr Version kOldestLevel{3, 4, 0};
-constexpr Version kNewestLevel{3, 7, 0};
 
 Unexpected invalid(std::string text) { return fail(Code::kInvalidArgument, std::move(text)); }
 
@@ -105,11 +104,6 @@ Result<raft::NodeId> find_own_id(const Config& config, PeerMembers& fetched,
   return self;
 }
 
-CompatLevel level_of(const Version& version) {
-  const std::uint32_t minor = std::clamp(version.minor, kOldestLevel.minor, kNewestLevel.minor);
-  return static_cast<CompatLevel>(minor - kOldestLevel.minor);
-}
-
 std::optional<CompatLevel> level_of(const PolledVersions& answers) {
   std::optional<Version> cluster;
   std::optional<Version> server;
@@ -120,8 +114,8 @@ std::optional<CompatLevel> level_of(const PolledVersions& answers) {
     const auto own = parse_version(answer->server);
     if (own && (!server || *own < *server)) server = own;
   }
-  if (cluster && *cluster >= kOldestLevel) return level_of(*cluster);
-  if (server) return level_of(*server);
+  if (cluster && *cluster >= kOldestLevel) return truss::cluster::nearest_level(*cluster);
+  if (server) return truss::cluster::nearest_level(*server);
   return std::nullopt;
 }
 
@@ -153,7 +147,7 @@ std::vector<Member> without(std::vector<Member> members, raft::NodeId id) {
 Result<CompatLevel> choose_level(const Config& config, const std::vector<Member>& others,
                                  ClusterInquiry& inquiry) {
   const auto answers = inquiry.versions(others, config.request_timeout());
-  const Version highest = config.compat ? version_of(*config.compat).minor_only() : kNewestLevel;
+  const Version highest = version_of(config.compat.value_or(cluster::kNewestLevel)).minor_only();
   if (!compatible(answers, highest)) {
     return fail(Code::kFailedPrecondition, "incompatible with current running cluster");
   }
