@@ -47,6 +47,7 @@ class Node final : public Server {
   CompatLevel level() const override { return member_->level; }
   const Config& config() const override { return member_->config; }
   raft::Term term() const override { return raft::Term(member_->status.term.load()); }
+  raft::NodeId leader_id() const override { return raft::NodeId(member_->status.leader.load()); }
   raft::NodeId member_id() const override { return member_->id; }
   ClusterId cluster_id() const override { return member_->cluster; }
 

@@ -52,11 +52,12 @@ struct Context {
   }
 
   server::CompatLevel level() const { return server.level(); }
-  /// Cluster, member, term; no revision.
+  /// Returns a response header without a revision.
   Header header() const {
     return {.cluster_id = server.cluster_id().value(),
             .member_id = server.member_id().value(),
-            .raft_term = server.term().value()};
+            .raft_term = server.term().value(),
+            .leader_id = level() >= server::CompatLevel::k38 ? server.leader_id().value() : 0};
   }
   bool is_learner() const {
     const auto members = server.members();

@@ -19,6 +19,7 @@ struct Header {
   std::uint64_t member_id = 0;
   std::int64_t revision = 0;
   std::uint64_t raft_term = 0;
+  std::uint64_t leader_id = 0;
 };
 
 /// The header as field 1 of a response, for wire::encode.
@@ -29,6 +30,7 @@ void put_header(Out& out, const Header& h) {
     o.number(2, h.member_id);
     o.number(3, h.revision);
     o.number(4, h.raft_term);
+    o.number(5, h.leader_id);
   });
 }
 

@@ -133,7 +133,8 @@ void MaintenanceService::defragment(Done done) {
   context_.server.maintenance().defragment([this, done = std::move(done)](Result<> result) mutable {
     defragment_runs_(false);
     if (!result) return done(Unexpected(std::move(result).error()));
-    done(SharedBytes());
+    if (context_.level() < server::CompatLevel::k38) return done(SharedBytes());
+    done(encode_header_only(context_.header(context_.server.store().current_revision())));
   });
 }
 

@@ -125,6 +125,8 @@ class Server {
   virtual const Config& config() const = 0;
   /// Current raft term, for response headers. Cheap.
   virtual raft::Term term() const = 0;
+  /// The leader that this member knows, or raft::kNoNode. This call is cheap.
+  virtual raft::NodeId leader_id() const = 0;
 };
 
 }  // namespace truss::server
