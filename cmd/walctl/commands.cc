@@ -31,7 +31,7 @@ Commands::Commands(const Environment& environment) : impl_(std::make_unique<Impl
       .remark("Find what fills the database (NOSPACE): boltctl top")
       .remark("Find out why a cluster is slow:         peerbench top, peerbench doctor");
   root.describe(
-      "walctl works on the data directories of Truss and of etcd 3.4 to 3.7. DIR may be a data "
+      "walctl works on the data directories of Truss and of etcd 3.4 to 3.8. DIR may be a data "
       "directory, its member directory, or a directory of WAL segments. Only repair, reset-members "
       "and "
       "migrate modify files. The other commands take no lock and write nothing, so you can use "

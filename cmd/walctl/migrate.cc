@@ -44,7 +44,7 @@ Result<> check_start(const waltool::Evidence& evidence, const waltool::Migration
 
 Result<int> migrate(Session& session, const MigrateOptions& options, tool::Console& console) {
   if (options.target.empty())
-    return fail(Code::kInvalidArgument, "--target-version is required: use 3.5, 3.6 or 3.7");
+    return fail(Code::kInvalidArgument, "--target-version is required: use 3.5, 3.6, 3.7 or 3.8");
   const auto minor = static_cast<unsigned>(options.target.back() - '0');
   TRUSS_ASSIGN(const auto where, session.locate(options.dir));
   TRUSS_ASSIGN(const auto evidence, session.examine_for_edit(options.dir, console));
@@ -55,7 +55,7 @@ Result<int> migrate(Session& session, const MigrateOptions& options, tool::Conso
     warn(console, {tool::message_of(starts.error())});
   }
   if (const std::string note = waltool::judge(evidence).before_3_7;
-      minor == 7 && plan.obstacle.empty() && !note.empty())
+      minor >= 7 && plan.obstacle.empty() && !note.empty())
     warn(console, {note});
   const waltool::MemberDrift drift = waltool::member_drift(evidence);
   if (!drift.empty() && !options.dry_run) {
@@ -97,7 +97,7 @@ void add_migrate(tool::Command& root, Session& session) {
       .argument("DIR", "data directory of a stopped member", &options->dir, tool::Hint::kFolder)
       .choice("--target-version", "X.Y",
               "etcd release to migrate the data directory to; this flag is required",
-              &options->target, {"3.5", "3.6", "3.7"})
+              &options->target, {"3.5", "3.6", "3.7", "3.8"})
       .flag("--force", "migrate even if the target release is expected to fail on this directory",
             &options->force)
       .flag("-n,--dry-run", "print the planned changes without changing any file",

@@ -57,7 +57,8 @@ std::string version_obstacle(unsigned minor, const Evidence& e) {
     const auto version = cluster::parse_version(text);
     return version && std::cmp_greater(version->minor, minor);
   };
-  const raft::SnapshotMark start = start_of(e, Bootstrap::kSnapFiles).snapshot;
+  const raft::SnapshotMark start =
+      start_of(e, minor >= 7 ? Bootstrap::kRecords : Bootstrap::kSnapFiles).snapshot;
   const auto snap = std::ranges::find(e.snaps, start, &SnapFacts::mark);
   std::string agreed = e.db->membership.cluster_version;
   bool replayed = is_newer(agreed) || (snap != e.snaps.end() && is_newer(snap->version));

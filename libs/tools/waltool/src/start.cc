@@ -38,9 +38,14 @@ std::vector<ReleaseStart> starts_by_release(const Evidence& evidence) {
   }
   // etcd 3.7.4 was the first to skip the v2 requests that 3.4 and 3.5 write for themselves.
   const raft::Index snapshot = start_of(evidence, Bootstrap::kRecords).snapshot.index;
-  if (evidence.last_v2_request > snapshot && evidence.last_v2_of_key <= snapshot)
-    out.back().does += "; 3.7.0 to 3.7.3 exit, because entry " + number(evidence.last_v2_request) +
-                       " is a v2 API request";
+  const bool early_3_7_exits =
+      evidence.last_v2_request > snapshot && evidence.last_v2_of_key <= snapshot;
+  const std::string cause = "entry " + number(evidence.last_v2_request) + " is a v2 API request";
+  if (early_3_7_exits) out.back().does += "; 3.7.0 to 3.7.3 exit, because " + cause;
+  // The only prerelease of 3.8 is older than 3.7.4.
+  std::string does = outcome(evidence, "3.8", drift);
+  if (early_3_7_exits && does == "starts") does = "doesn't start yet: " + cause;
+  out.push_back({"3.8", "3.8.0-alpha.0", std::move(does)});
   return out;
 }
 

@@ -211,6 +211,7 @@ TEST_CASE("start: a 3.4 health check after the snapshot also prevents 3.6 from s
   CHECK(starts_by_release(e).at(1).does == "starts");
   CHECK(starts_by_release(e).at(2).does.starts_with("doesn't start yet: entry 99"));
   CHECK(starts_by_release(e).at(3).does.starts_with("starts; 3.7.0 to 3.7.3 exit"));
+  CHECK(starts_by_release(e).at(4).does.starts_with("doesn't start yet: entry 99"));
   e.last_v2_of_key = raft::Index(99);
   CHECK(starts_by_release(e).at(3).does.starts_with("doesn't start yet: entry 99"));
 }

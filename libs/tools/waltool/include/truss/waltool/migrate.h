@@ -13,7 +13,7 @@ struct Migration {
   std::string obstacle{};
 };
 
-/// \param to_minor  5 to 7
+/// \param to_minor  5 to 8
 /// *Errors:* kFailedPrecondition for a db of 3.4, which doesn't tell term and voters yet, unless
 /// the target is 3.5, which takes it as it is; I/O.
 /// *Source:* etcd server/storage/schema DetectSchemaVersion, etcdutl migrate.

@@ -18,7 +18,7 @@ struct ReleaseStart {
   std::string patch;    ///< the patch release for which `does` holds, unless `does` names others
   std::string does;     ///< `starts`, or one line that describes the problem
 };
-/// Returns a prediction for each etcd release from 3.4 to 3.7. The result is empty for a WAL
+/// Returns a prediction for each etcd release from 3.4 to 3.8. The result is empty for a WAL
 /// without a `snap` directory.
 std::vector<ReleaseStart> starts_by_release(const Evidence& evidence);
 
