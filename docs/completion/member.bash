@@ -16,7 +16,7 @@ _member() {
   --name) return ;;
   --data-dir) COMPREPLY=($(compgen -d -- "$word")); return ;;
   --wal-dir) COMPREPLY=($(compgen -d -- "$word")); return ;;
-  --compat) COMPREPLY=($(compgen -W '3.4 3.5 3.6 3.7' -- "$word")); return ;;
+  --compat) COMPREPLY=($(compgen -W '3.4 3.5 3.6 3.7 3.8' -- "$word")); return ;;
   --snapshot-count) return ;;
   --snapshot-catchup-entries) return ;;
   --experimental-snapshot-catchup-entries) return ;;
