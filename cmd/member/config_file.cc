@@ -11,9 +11,9 @@
 #include "config_keys.h"
 #include "go_args.h"
 #include "truss/common/join.h"
-#include "truss/common/saved_text.h"
 #include "truss/common/spelling.h"
 #include "truss/common/text.h"
+#include "truss/common/text_encoding.h"
 
 namespace truss::member {
 namespace {
@@ -117,7 +117,7 @@ Result<> check_lines(const std::string& text) {
 /// Errors: kInvalidArgument naming the line and what in it would be misread: bytes of another
 /// encoding, or a character that only looks like the blank or quotation mark that belongs there.
 Result<std::string> config_text(std::string bytes) {
-  std::string text = with_line_feeds(decode_saved_text(std::move(bytes)));
+  std::string text = with_line_feeds(decode_text_file(std::move(bytes)));
   if (text.find('\0') != std::string::npos) {
     return refused("the file contains NUL bytes, so it is not UTF-8 text; save it as UTF-8");
   }

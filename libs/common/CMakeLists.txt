@@ -28,7 +28,7 @@ truss_library(common
     src/process.cc
     src/random.cc
     src/shared_bytes_pool.cc
-    src/saved_text.cc
+    src/text_encoding.cc
     src/text.cc
     src/pool_executor.cc
     src/inline_scope.cc

@@ -5,26 +5,26 @@
 #include <cstdio>
 #include <cstdlib>
 
-#include "truss/common/last_words.h"
+#include "truss/common/abort_reason.h"
 
 namespace truss {
 namespace {
 
-std::atomic_flag last_words_said;
-std::atomic<std::size_t> last_words_size{0};
-char last_words_text[512];
+std::atomic_flag abort_reason_said;
+std::atomic<std::size_t> abort_reason_size{0};
+char abort_reason_text[512];
 void (*end_listener)(std::string_view) = nullptr;
 
 }  // namespace
 
-void keep_last_words(std::string_view why) noexcept {
-  if (last_words_said.test_and_set()) return;
-  const std::size_t size = std::min(why.size(), sizeof last_words_text);
-  std::copy_n(why.data(), size, last_words_text);
-  last_words_size = size;
+void record_abort_reason(std::string_view why) noexcept {
+  if (abort_reason_said.test_and_set()) return;
+  const std::size_t size = std::min(why.size(), sizeof abort_reason_text);
+  std::copy_n(why.data(), size, abort_reason_text);
+  abort_reason_size = size;
 }
 
-std::string_view last_words() noexcept { return {last_words_text, last_words_size}; }
+std::string_view abort_reason() noexcept { return {abort_reason_text, abort_reason_size}; }
 
 void tell_before_end(void (*listener)(std::string_view)) noexcept { end_listener = listener; }
 
@@ -33,12 +33,12 @@ void tell_listener(std::string_view why) {
 }
 
 void check_failed(const char* expression, const char* file, int line, std::string_view message) {
-  char text[sizeof last_words_text];
+  char text[sizeof abort_reason_text];
   const int size = std::snprintf(text, sizeof text, "check failed: %s%s%.*s (%s:%d)", expression,
                                  message.empty() ? "" : ": ", static_cast<int>(message.size()),
                                  message.data(), file, line);
   const std::string_view whole(text, std::clamp<std::size_t>(size, 0, sizeof text - 1));
-  keep_last_words(whole);
+  record_abort_reason(whole);
   std::fprintf(stderr, "%.*s\n", static_cast<int>(whole.size()), whole.data());
   std::abort();
 }

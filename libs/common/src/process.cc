@@ -15,8 +15,8 @@
 #include <exception>
 #include <span>
 
+#include "truss/common/abort_reason.h"
 #include "truss/common/crash_log.h"
-#include "truss/common/last_words.h"
 #include "truss/common/mapped_file.h"
 
 namespace truss {
@@ -148,7 +148,7 @@ void exit_if_file_is_unreadable(const siginfo_t& info) {
 void on_deadly_signal(int number, siginfo_t* info, void*) {
   exit_if_file_is_unreadable(*info);
   for (const Signal& signal : kDeadly) {
-    if (signal.number == number) log_end("the member crashed", signal.name, last_words());
+    if (signal.number == number) log_end("the member crashed", signal.name, abort_reason());
   }
   ::raise(number);
 }
@@ -158,9 +158,9 @@ void on_deadly_signal(int number, siginfo_t* info, void*) {
     try {
       std::rethrow_exception(thrown);
     } catch (const std::exception& error) {
-      keep_last_words(std::string("uncaught exception: ") + error.what());
+      record_abort_reason(std::string("uncaught exception: ") + error.what());
     } catch (...) {
-      keep_last_words("uncaught exception");
+      record_abort_reason("uncaught exception");
     }
   }
   std::abort();

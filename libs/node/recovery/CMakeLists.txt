@@ -18,7 +18,7 @@ truss_library(recovery
     src/record_matching.cc
     src/record_sources.cc
     src/recovery.cc
-    src/extension_desk.cc
+    src/peer_rpc_service.cc
     src/settings.cc
     src/snap_files.cc
     src/startup_repair.cc

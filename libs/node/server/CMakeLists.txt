@@ -18,7 +18,7 @@ truss_library(server
     src/serve/status.cc
     src/space/disk_alarm.cc
     src/space/smaller_database.cc
-    src/consensus/space_gate.cc
+    src/consensus/disk_admission.cc
     src/space/space_monitor.cc
     src/space/space_plan.cc
     src/space/space_reclaimer.cc
@@ -41,7 +41,7 @@ truss_library(server
     src/snapshots/snapshots.cc
     src/consensus/explainer.cc
     src/consensus/fault_detector.cc
-    src/consensus/handover.cc
+    src/consensus/faulty_leader.cc
     src/consensus/lease_handover.cc
     src/consensus/link_watch.cc
     src/consensus/lost_data_machine.cc

@@ -31,7 +31,7 @@ truss_library(archive
     src/store/signature.cc
     src/store/store.cc
     src/times.cc
-    src/write/anchor.cc
+    src/write/state_checkpoint.cc
     src/write/appender.cc
     src/write/archive_end.cc
     src/write/archiver.cc

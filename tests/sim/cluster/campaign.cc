@@ -13,7 +13,7 @@
 #include <cstring>
 #include <memory>
 
-#include "truss/common/last_words.h"
+#include "truss/common/abort_reason.h"
 
 namespace truss::simulator {
 namespace {
@@ -55,7 +55,7 @@ TraceSink printer(Batch& batch) {
   const rlimit no_core{0, 0};
   ::setrlimit(RLIMIT_CORE, &no_core);
   static Batch& own = batch;
-  std::signal(SIGABRT, [](int) { last_words().copy(own.failure, sizeof own.failure - 1); });
+  std::signal(SIGABRT, [](int) { abort_reason().copy(own.failure, sizeof own.failure - 1); });
   for (; batch.seed != batch.end; ++batch.seed, ++batch.passed) {
     const itimerval cpu_limit{{}, {kCpuSecondsPerSeed, 0}};
     ::setitimer(ITIMER_PROF, &cpu_limit, nullptr);

@@ -72,7 +72,7 @@ BUGS = [
         "if (selected_[read_record()])", "if (selected_[read_record()] || BUG)"),
     Bug("checkpoint-frees-overflow-pages", MVCC + "checkpoint/checkpoint_load.cc",
         "return place->pages;", "return BUG ? 1 : place->pages;"),
-    Bug("leader-with-fault-stays", SERVER + "consensus/handover.cc", "if (member_.status.is_leader &&",
+    Bug("leader-with-fault-stays", SERVER + "consensus/faulty_leader.cc", "if (member_.status.is_leader &&",
         "if (!BUG && member_.status.is_leader &&", liveness=True),
     Bug("apply-repeats-entries-after-restart", SERVER + "apply/apply_loop.cc", "return !fresh ||", "return (!fresh && !BUG) ||"),
     Bug("apply-skips-entry-after-restart", SERVER + "apply/apply_loop.cc",

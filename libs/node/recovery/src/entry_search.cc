@@ -21,9 +21,9 @@ Result<std::string> respond_from(const wal::Salvage& log, const std::string& bod
 
 /// Advances `gap` over the entries that `peer` has. Returns whether the member can catch up.
 bool can_catch_up_from(const Member& peer, const wal::Salvage& log, LogGap& gap,
-                       ExtensionDesk& desk, Duration timeout) {
+                       PeerRpcService& peer_rpc, Duration timeout) {
   do {
-    const auto body = desk.ask(
+    const auto body = peer_rpc.ask(
         peer, {ClusterId(log.identity->cluster_id), kLostEntriesExtension, gap.request().encode()},
         timeout);
     const auto response = body ? EntryResponse::decode(*body) : Unexpected(body.error());
@@ -42,22 +42,22 @@ bool can_catch_up_from(const Member& peer, const wal::Salvage& log, LogGap& gap,
 
 Result<std::optional<std::string>> find_entries_without_copy(
     const wal::Salvage& log, raft::SnapshotMark end, const std::vector<Member>& members,
-    Duration patience, const Settings& config, Clock& clock, ExtensionDesk& desk) {
+    Duration patience, const Settings& config, Clock& clock, PeerRpcService& peer_rpc) {
   // The handler outlives this call, so it has its own copy of the log.
-  desk.handle(kLostEntriesExtension, [own = std::make_shared<const wal::Salvage>(log)](
-                                         const std::string& body, ExtensionDesk::Reply reply) {
+  peer_rpc.handle(kLostEntriesExtension, [own = std::make_shared<const wal::Salvage>(log)](
+                                             const std::string& body, PeerRpcService::Reply reply) {
     reply(respond_from(*own, body));
   });
-  TRUSS_TRY(desk.open_early(ClusterId(log.identity->cluster_id)));
+  TRUSS_TRY(peer_rpc.open_early(ClusterId(log.identity->cluster_id)));
   LogGap gap(log.identity->node_id, end, log.last, log.entries);
   const raft::ConfState conf = cluster::conf_state_of(members);
   const auto helps = [&](const Member& peer) {
     return peer.id != log.identity->node_id &&
-           can_catch_up_from(peer, log, gap, desk, config.election_timeout);
+           can_catch_up_from(peer, log, gap, peer_rpc, config.election_timeout);
   };
   const Duration search_time = kEntrySearchTimeouts * config.election_timeout;
   MonoTime until = clock.now() + std::max(patience, search_time);
-  for (bool complete = false;; desk.sleep(config.heartbeat_interval)) {
+  for (bool complete = false;; peer_rpc.sleep(config.heartbeat_interval)) {
     if (std::ranges::any_of(members, helps)) return std::nullopt;
     if (!complete && gap.have_all_responded(conf)) {
       complete = true;

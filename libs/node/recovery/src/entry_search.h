@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "truss/raft/snapshot_mark.h"
-#include "truss/recovery/extension_desk.h"
+#include "truss/recovery/peer_rpc_service.h"
 #include "truss/wal/salvage.h"
 
 namespace truss::recovery {
@@ -24,6 +24,6 @@ namespace truss::recovery {
 /// Errors: the peer port cannot be opened. Thread: the one that starts the server.
 Result<std::optional<std::string>> find_entries_without_copy(
     const wal::Salvage& log, raft::SnapshotMark end, const std::vector<Member>& members,
-    Duration patience, const Settings& config, Clock& clock, ExtensionDesk& desk);
+    Duration patience, const Settings& config, Clock& clock, PeerRpcService& peer_rpc);
 
 }  // namespace truss::recovery

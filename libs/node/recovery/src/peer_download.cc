@@ -14,8 +14,8 @@ Result<RecordSource> download_from(const Member& peer, const std::string& url,
                                    const RepairPeers& peers, const Services& env,
                                    const std::string& path) {
   TRUSS_TRY(env.download_database(url, peers.cluster, path));
-  peers.desk.counts().fetched_bytes += env.files.stat(path).value_or(FileInfo()).size;
-  return open_downloaded_database(peers.desk, env.files, path, "member " + id_text(peer.id));
+  peers.peer_rpc.counts().fetched_bytes += env.files.stat(path).value_or(FileInfo()).size;
+  return open_downloaded_database(peers.peer_rpc, env.files, path, "member " + id_text(peer.id));
 }
 
 /// The peers' own list has the client URLs, which the damaged data directory may lack.
@@ -30,7 +30,7 @@ std::vector<Member> listed_peers(const RepairPeers& peers, const Services& env) 
         queries.members(url, timeout, std::move(answer));
       },
       [done = std::move(promise)](auto all) mutable { done.set_value(std::move(all)); });
-  for (auto& list : await(peers.desk.executor(), std::move(lists))) {
+  for (auto& list : await(peers.peer_rpc.executor(), std::move(lists))) {
     if (!list || list->cluster != peers.cluster) continue;
     std::erase_if(list->members, [&](const Member& member) { return member.id == peers.self; });
     return std::move(list->members);
@@ -40,14 +40,14 @@ std::vector<Member> listed_peers(const RepairPeers& peers, const Services& env) 
 
 }  // namespace
 
-Result<RecordSource> open_downloaded_database(ExtensionDesk& desk, FileSystem& files,
+Result<RecordSource> open_downloaded_database(PeerRpcService& peer_rpc, FileSystem& files,
                                               const std::string& path, const std::string& name) {
   TRUSS_ASSIGN(const snap::ImageInfo image, snap::verify_image(files, path));
   if (!image.hashed) return fail(Code::kCorruption, "the database from " + name + " is incomplete");
   TRUSS_TRY(verify_received(files, path));
   const auto views = DatabaseView::of_file(files, path);
   if (views.empty()) return fail(Code::kCorruption, "the database from " + name + " is unusable");
-  return local_source(desk, name, views.front());
+  return local_source(peer_rpc, name, views.front());
 }
 
 Result<RecordSource> download_peer_database(const RepairPeers& peers, const Services& environment,

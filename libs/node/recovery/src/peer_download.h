@@ -8,7 +8,7 @@ namespace truss::recovery {
 
 /// Verifies the SHA-256 and the pages of the download at `path`, and returns it as a source that is
 /// called `name`. Errors: kCorruption if it is incomplete or corrupt; I/O. Thread: any.
-Result<RecordSource> open_downloaded_database(ExtensionDesk& desk, FileSystem& files,
+Result<RecordSource> open_downloaded_database(PeerRpcService& peer_rpc, FileSystem& files,
                                               const std::string& path, const std::string& name);
 
 /// Downloads the database of the first peer that serves it through its client API, to `path`. This

@@ -253,7 +253,7 @@ class RecordMatcher : public std::enable_shared_from_this<RecordMatcher> {
 
 }  // namespace
 
-std::optional<RecordSource> matching_source(ExtensionDesk& desk, FileSystem& files,
+std::optional<RecordSource> matching_source(PeerRpcService& peer_rpc, FileSystem& files,
                                             const std::string& path, const DatabaseState& target,
                                             const std::vector<RecordSource>& donors,
                                             const std::string& wal_dir) {
@@ -272,12 +272,13 @@ std::optional<RecordSource> matching_source(ExtensionDesk& desk, FileSystem& fil
   auto matcher = matcher_of(choice->meta);
   if (!matcher && choice->other_valid) matcher = matcher_of(choice->other);
   if (!matcher) return std::nullopt;
-  return RecordSource{"other members or the WAL, matched by checksum", target,
-                      [&desk, matcher](const RecordQuery& query, RecordSource::Done done) {
-                        desk.executor().post([matcher, query, done = std::move(done)]() mutable {
-                          matcher->read(query, std::move(done));
-                        });
-                      }};
+  return RecordSource{
+      "other members or the WAL, matched by checksum", target,
+      [&peer_rpc, matcher](const RecordQuery& query, RecordSource::Done done) {
+        peer_rpc.executor().post([matcher, query, done = std::move(done)]() mutable {
+          matcher->read(query, std::move(done));
+        });
+      }};
 }
 
 }  // namespace truss::recovery

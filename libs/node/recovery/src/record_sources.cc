@@ -11,14 +11,14 @@ void ask_donor(const RepairPeers& peers, const Member& peer, DatabaseRequest req
                DatabaseReply done) {
   request.requester = peers.self.value();
   const bool reads = request.kind == DatabaseRequest::Kind::kRead;
-  peers.desk.ask(peer, {peers.cluster, kDatabaseExtension, encode(request)},
-                 reads ? peers.read_timeout : peers.pin_timeout,
-                 [&executor = peers.desk.executor(),
-                  done = std::move(done)](Result<std::string> body) mutable {
-                   executor.post([body = std::move(body), done = std::move(done)]() mutable {
-                     done(body.and_then(decode_database_response));
-                   });
-                 });
+  peers.peer_rpc.ask(peer, {peers.cluster, kDatabaseExtension, encode(request)},
+                     reads ? peers.read_timeout : peers.pin_timeout,
+                     [&executor = peers.peer_rpc.executor(),
+                      done = std::move(done)](Result<std::string> body) mutable {
+                       executor.post([body = std::move(body), done = std::move(done)]() mutable {
+                         done(body.and_then(decode_database_response));
+                       });
+                     });
 }
 
 RecordSource peer_source(const RepairPeers& peers, const Member& peer, const DatabaseState& state) {
@@ -54,12 +54,12 @@ struct OfferPoll {
 
 }  // namespace
 
-RecordSource local_source(ExtensionDesk& desk, std::string name,
+RecordSource local_source(PeerRpcService& peer_rpc, std::string name,
                           std::shared_ptr<DatabaseView> view) {
   const DatabaseState state = view->state();
   return {std::move(name), state,
-          [&desk, view = std::move(view)](const RecordQuery& query, RecordSource::Done done) {
-            desk.executor().post(
+          [&peer_rpc, view = std::move(view)](const RecordQuery& query, RecordSource::Done done) {
+            peer_rpc.executor().post(
                 [view, query, done = std::move(done)]() mutable { done(view->read(query)); });
           }};
 }
@@ -81,7 +81,7 @@ RecordSource bridged_by_wal(RecordSource source, std::function<const ReplayableW
 
 void pin_peers(const RepairPeers& peers, absl::AnyInvocable<void(PeerOffers)> done) {
   if (peers.members.empty()) {
-    return peers.desk.executor().post([done = std::move(done)]() mutable { done({}); });
+    return peers.peer_rpc.executor().post([done = std::move(done)]() mutable { done({}); });
   }
   const auto poll =
       std::make_shared<OfferPoll>(OfferPoll{peers, std::move(done), peers.members.size()});

@@ -45,11 +45,11 @@ Result<> follow_table(Inspection& found, const Settings& config, Steps& steps) {
 /// Predicts the result of each action without the help of peers, and writes nothing.
 class Rehearsal {
  public:
-  Rehearsal(const Settings& config, const Services& env, ExtensionDesk& desk, bool undecodable)
+  Rehearsal(const Settings& config, const Services& env, PeerRpcService& peer_rpc, bool undecodable)
       : config_(config),
         files_(env.files, config.dir().wal),
         env_{env.runtime, files_, env.logger, env.process},
-        desk_(desk),
+        peer_rpc_(peer_rpc),
         progress_{.verify_all = true, .undecodable = undecodable} {
     env_.identify_file = env.identify_file;
   }
@@ -105,13 +105,13 @@ class Rehearsal {
   }
   Result<Inspection> after_database_repair(const Inspection& found) {
     const DatabaseFault& fault = *found.database_fault;
-    TRUSS_ASSIGN(const auto state, rehearse_database_repair(fault, config_, env_, desk_));
+    TRUSS_ASSIGN(const auto state, rehearse_database_repair(fault, config_, env_, peer_rpc_));
     out_.last_index = std::max(fault.wal.last, raft::Index(state.index));
     return inspect_after_repair(found, state, config_, env_);
   }
 
  private:
-  Inspection inspect() { return inspect_directory(config_, env_, desk_.executor(), progress_); }
+  Inspection inspect() { return inspect_directory(config_, env_, peer_rpc_.executor(), progress_); }
   void conclude(StartForecast::Outcome outcome, std::string detail) {
     out_ = {outcome, out_.cases, std::move(detail), {}, out_.opens};
   }
@@ -124,7 +124,7 @@ class Rehearsal {
   const Settings& config_;
   RenamedFiles files_;
   Services env_;
-  ExtensionDesk& desk_;
+  PeerRpcService& peer_rpc_;
   const RecoveryProgress progress_;
   StartForecast out_{kStarts};
 };
@@ -132,9 +132,9 @@ class Rehearsal {
 /// Carries out the actions of the table.
 class Recovery {
  public:
-  Recovery(const Settings& config, const Services& env, Executor& helper, ExtensionDesk& desk,
+  Recovery(const Settings& config, const Services& env, Executor& helper, PeerRpcService& peer_rpc,
            const StartSteps& steps)
-      : config_(config), env_(env), helper_(helper), desk_(desk), steps_(steps) {}
+      : config_(config), env_(env), helper_(helper), peer_rpc_(peer_rpc), steps_(steps) {}
 
   Result<> run(RecoveryProgress progress) {
     progress_ = std::move(progress);
@@ -176,11 +176,11 @@ class Recovery {
 
   Result<> rewrite_wal(Inspection& found) {
     WalRepair& repair = *found.wal_repair;
-    TRUSS_TRY(repair.ask_peers(env_, desk_, found.restored_backup));
+    TRUSS_TRY(repair.ask_peers(env_, peer_rpc_, found.restored_backup));
     if (repair.obstacle() != WalRepair::Obstacle::kNone) return {};
     if (repair.is_copy()) warn_of_copy(repair);
     TRUSS_TRY(repair.write(env_));
-    ++desk_.counts().wal_repairs;
+    ++peer_rpc_.counts().wal_repairs;
     progress_.wal_rewritten = true;
     inspect_again(found);
     return {};
@@ -189,7 +189,7 @@ class Recovery {
   Result<> rebuild_database(Inspection& found) {
     TRUSS_TRY(check_start_after_repair(found));
     TRUSS_TRY(remove_stale_record(found));
-    TRUSS_TRY(repair_database(*found.database_fault, config_, env_, desk_));
+    TRUSS_TRY(repair_database(*found.database_fault, config_, env_, peer_rpc_));
     progress_ = {.verify_all = progress_.verify_all,
                  .cluster_rolled_back = progress_.cluster_rolled_back,
                  .database_repairs = progress_.database_repairs + 1};
@@ -207,7 +207,7 @@ class Recovery {
   /// writes if the WAL has lost them. Returns the refusal that would follow the repair in any case.
   Result<> check_start_after_repair(const Inspection& found) {
     if (found.database_fault->wal.intact) return {};
-    Rehearsal rehearsal(config_, env_, desk_, false);
+    Rehearsal rehearsal(config_, env_, peer_rpc_, false);
     Result<Inspection> after = rehearsal.after_database_repair(found);
     if (!after) return {};  // The repair then succeeds with the help of peers, or changes nothing.
     const bool peers_may_help = !found.database_fault->peers.empty() &&
@@ -241,7 +241,7 @@ class Recovery {
   const Settings& config_;
   const Services& env_;
   Executor& helper_;
-  ExtensionDesk& desk_;
+  PeerRpcService& peer_rpc_;
   const StartSteps& steps_;
   RecoveryProgress progress_;
 };
@@ -249,20 +249,20 @@ class Recovery {
 }  // namespace
 
 Result<> recover_and_start(const Settings& config, const Services& env, Executor& helper,
-                           ExtensionDesk& desk, const StartSteps& steps) {
-  return Recovery(config, env, helper, desk, steps).run({});
+                           PeerRpcService& peer_rpc, const StartSteps& steps) {
+  return Recovery(config, env, helper, peer_rpc, steps).run({});
 }
 
 Result<> repair_data_dir(const Settings& config, const Services& env, bool undecodable) {
-  ExtensionDesk desk(env);
+  PeerRpcService peer_rpc(env);
   const StartSteps nothing{[](const OpenPlan&) { return Result<>(); }};
-  return Recovery(config, env, desk.executor(), desk, nothing)
+  return Recovery(config, env, peer_rpc.executor(), peer_rpc, nothing)
       .run({.verify_all = true, .undecodable = undecodable});
 }
 
 StartForecast forecast_start(const Settings& config, const Services& env, bool undecodable) {
-  ExtensionDesk desk(env);
-  return Rehearsal(config, env, desk, undecodable).run();
+  PeerRpcService peer_rpc(env);
+  return Rehearsal(config, env, peer_rpc, undecodable).run();
 }
 
 }  // namespace truss::recovery

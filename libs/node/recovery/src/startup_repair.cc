@@ -23,10 +23,10 @@ constexpr Duration kRepairGrace = std::chrono::seconds(10);
 class StartupRepair {
  public:
   StartupRepair(const DatabaseFault& fault, const Settings& config, const Services& environment,
-                ExtensionDesk& desk)
+                PeerRpcService& peer_rpc)
       : config_(config),
         env_(environment),
-        desk_(desk),
+        peer_rpc_(peer_rpc),
         dir_(config.dir()),
         fault_(fault),
         wal_(fault.wal),
@@ -46,8 +46,8 @@ class StartupRepair {
     env_.logger.warn("the database is unusable; repairing it", {{"error", damage_.summary}});
     TRUSS_TRY(make_dirs(env_.files, dir_.snap));
     const ClusterId cluster(wal_.identity->cluster_id);
-    TRUSS_TRY(desk_.open_early(cluster));
-    const RepairPeers peers{desk_,
+    TRUSS_TRY(peer_rpc_.open_early(cluster));
+    const RepairPeers peers{peer_rpc_,
                             cluster,
                             wal_.identity->node_id,
                             fault_.peers,
@@ -74,7 +74,7 @@ class StartupRepair {
         env_.logger.warn("cannot repair the database yet; waiting for the other members",
                          {{"error", failure_->message}});
       }
-      desk_.sleep(config_.heartbeat_interval * (2 << std::min(round, 4)));
+      peer_rpc_.sleep(config_.heartbeat_interval * (2 << std::min(round, 4)));
     }
   }
 
@@ -117,7 +117,8 @@ class StartupRepair {
          env_.files.list(dir_.snap).value_or(std::vector<std::string>())) {
       if (!name.ends_with(".snap.db")) continue;
       for (auto& view : DatabaseView::of_file(env_.files, join_path(dir_.snap, name))) {
-        if (view->has_checksums()) sources_.push_back(local_source(desk_, name, std::move(view)));
+        if (view->has_checksums())
+          sources_.push_back(local_source(peer_rpc_, name, std::move(view)));
       }
     }
   }
@@ -127,7 +128,7 @@ class StartupRepair {
     sources_.clear();
     for (auto& view : DatabaseView::of_file(env_.files, dir_.db)) {
       if (fault_.trusts_own_file)
-        sources_.push_back(local_source(desk_, "this member", std::move(view)));
+        sources_.push_back(local_source(peer_rpc_, "this member", std::move(view)));
     }
     const std::size_t own = sources_.size();
     add_received_files();
@@ -185,7 +186,7 @@ class StartupRepair {
       sources.push_back(std::move(downloaded));
       return try_all_targets(sources);
     };
-    auto source = open_downloaded_database(desk_, env_.files, path, "an earlier download");
+    auto source = open_downloaded_database(peer_rpc_, env_.files, path, "an earlier download");
     bool repaired = source && try_with(*std::move(source));
     if (!repaired) {
       sources_.clear();  // They keep the earlier download open.
@@ -217,7 +218,7 @@ class StartupRepair {
     const std::string path = rehearsed_ ? "" : rebuilt_db_path(dir_.snap);
     std::vector<RecordSource> sources = sources_;
     // A complete WAL is replayed instead.
-    auto matching = matching_source(desk_, env_.files, dir_.db, target, sources_,
+    auto matching = matching_source(peer_rpc_, env_.files, dir_.db, target, sources_,
                                     wal_.is_complete() ? "" : dir_.wal);
     if (matching && fault_.trusts_own_file) sources.push_back(*std::move(matching));
     const auto outcome = wait_for<DatabaseRebuild::Outcome>([&](auto done) {
@@ -262,7 +263,7 @@ class StartupRepair {
     TRUSS_TRY(env_.files.rename(path, dir_.db));
     TRUSS_TRY(env_.files.sync_dir(dir_.snap));
     const std::string kept = keep_corrupt_pages(quarantine_, corrupt.get(), damage_).value_or("");
-    ++desk_.counts().database_repairs;
+    ++peer_rpc_.counts().database_repairs;
     env_.logger.warn("repaired the database",
                      {{"error", damage_.summary}, {"records", suppliers}, {"set-aside", kept}});
     return {};
@@ -282,15 +283,15 @@ class StartupRepair {
   T wait_for(Begin begin) {
     std::promise<T> promise;
     auto future = promise.get_future();
-    desk_.executor().post([&begin, promise = std::move(promise)]() mutable {
+    peer_rpc_.executor().post([&begin, promise = std::move(promise)]() mutable {
       begin([result = std::move(promise)](T value) mutable { result.set_value(std::move(value)); });
     });
-    return await(desk_.executor(), std::move(future));
+    return await(peer_rpc_.executor(), std::move(future));
   }
 
   const Settings& config_;
   const Services& env_;
-  ExtensionDesk& desk_;
+  PeerRpcService& peer_rpc_;
   const DataDir dir_;
   const DatabaseFault& fault_;
   const ReplayableWal& wal_;
@@ -307,15 +308,15 @@ class StartupRepair {
 }  // namespace
 
 Result<> repair_database(const DatabaseFault& fault, const Settings& config, const Services& env,
-                         ExtensionDesk& desk) {
-  const Result<> repaired = StartupRepair(fault, config, env, desk).repair();
+                         PeerRpcService& peer_rpc) {
+  const Result<> repaired = StartupRepair(fault, config, env, peer_rpc).repair();
   if (repaired) return {};
   return fail(Code::kCorruption, fault.damage.summary + "; " + repaired.error().message);
 }
 
 Result<DatabaseState> rehearse_database_repair(const DatabaseFault& fault, const Settings& config,
-                                               const Services& env, ExtensionDesk& desk) {
-  return StartupRepair(fault, config, env, desk).rehearse();
+                                               const Services& env, PeerRpcService& peer_rpc) {
+  return StartupRepair(fault, config, env, peer_rpc).rehearse();
 }
 
 std::string fsck_command(const Settings& config) {

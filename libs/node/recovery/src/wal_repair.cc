@@ -211,7 +211,7 @@ raft::HardState WalRepair::hard_state() const {
 }
 
 /// A member that cannot tell what it has lost, or who its peers are, finds out after its start.
-Result<> WalRepair::ask_peers(const Services& env, ExtensionDesk& desk, bool restored_backup) {
+Result<> WalRepair::ask_peers(const Services& env, PeerRpcService& peer_rpc, bool restored_backup) {
   const std::vector<Member>& members = db_.membership.members;
   const bool changing = std::ranges::any_of(log_.entries, [this](const raft::Entry& entry) {
     return entry.index > applied_ && entry.type != raft::EntryType::kNormal;
@@ -226,7 +226,7 @@ Result<> WalRepair::ask_peers(const Services& env, ExtensionDesk& desk, bool res
   // that recorded a loss before then would wait for entries that no longer exist.
   const Duration patience = restored_backup ? config_->repair_patience : Duration();
   TRUSS_ASSIGN(const auto lost, find_entries_without_copy(log_, kept_end(), members, patience,
-                                                          *config_, env.runtime.clock(), desk));
+                                                          *config_, env.runtime.clock(), peer_rpc));
   if (!lost) return {};
   obstruct(Obstacle::kNoCopy,
            *lost + ", and no other member has a copy; stop all members; " +

@@ -4,7 +4,7 @@
 
 #include "truss/client/endpoint.h"
 #include "truss/common/own_files.h"
-#include "truss/common/saved_text.h"
+#include "truss/common/text_encoding.h"
 
 namespace truss::rejoin {
 namespace {
@@ -12,7 +12,7 @@ namespace {
 constexpr std::uint64_t kMaxPasswordBytes = 4096;
 
 Result<std::string> read_password(FileSystem& files, const std::string& path) {
-  const auto text = read_file(files, path, kMaxPasswordBytes).map(decode_saved_text);
+  const auto text = read_file(files, path, kMaxPasswordBytes).map(decode_text_file);
   if (!text) return fail(Code::kInvalidArgument, "--rejoin-password-file: " + text.error().message);
   return text->substr(0, text->find_first_of("\r\n"));
 }

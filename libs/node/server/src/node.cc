@@ -178,17 +178,16 @@ Result<> Node::open() {
   ClusterInquiry inquiry(env_.queries, *upkeep_executor_, env_.runtime.clock(), env_.logger);
   const auto load = [this](const Opened& directory) { return load_storage(directory); };
   TRUSS_ASSIGN(Opened opened,
-               open_data_dir(configured_, inquiry, env_, *wal_allocator_, extension_desk_, load));
+               open_data_dir(configured_, inquiry, env_, *wal_allocator_, peer_rpc_, load));
   member_->membership_log.start(opened.fresh, opened.membership.members, opened.fetched);
   log_checkpoint(opened, env_.logger);
   const auto index = loaded_index(opened);
   opened.db_root.reset();
   (void)remove_own_files(env_.files, member_->dir.snap, OwnFile::kRepairProgress);
   const bool restored = has_restored_keys(opened, state_.store->current_revision());
-  extension_desk_.handle(kOriginExtension,
-                         [restored](const std::string&, ExtensionDesk::Reply reply) {
-                           reply(std::string(restored ? kRestoredOrigin : ""));
-                         });
+  peer_rpc_.handle(kOriginExtension, [restored](const std::string&, PeerRpcService::Reply reply) {
+    reply(std::string(restored ? kRestoredOrigin : ""));
+  });
   if (config().initial_corrupt_check && !opened.fresh) {
     TRUSS_TRY(compare_with_peers(*member_, *state_.backend, *state_.store, inquiry));
   }
@@ -196,7 +195,7 @@ Result<> Node::open() {
   TRUSS_TRY(make_loops(std::move(opened)));
   serving_ = std::make_unique<ServingMonitor>(*member_, *serving_executor_, *proposer_);
   watch_corruption();
-  TRUSS_TRY(extension_desk_.member_starts(member_->cluster));
+  TRUSS_TRY(peer_rpc_.member_starts(member_->cluster));
   watch_space();
   keep_checkpoint(index.get());
   connect_peers();
@@ -287,14 +286,13 @@ Result<> Node::make_loops(Opened opened) {
                      *state_.lessor, *state_.users, state_.alarms, *state_.quota, *raft_,
                      *snapshots_, *removal_, *upkeep_, snapshot, *response_executor_}));
   raft_->apply_to(*apply_);
-  extension_desk_.counts().last_unix_seconds =
+  peer_rpc_.counts().last_unix_seconds =
       Quarantine(env_.files, env_.runtime.clock(), configured_).last_repair_seconds();
-  extension_desk_.handle(kLeaseTimesExtension,
-                         [this](const std::string& times, ExtensionDesk::Reply reply) {
-                           raft_->policies().leases.take_over(times, std::move(reply));
-                         });
-  extension_desk_.handle(kLostEntriesExtension, [this](std::string request,
-                                                       ExtensionDesk::Reply reply) {
+  peer_rpc_.handle(kLeaseTimesExtension,
+                   [this](const std::string& times, PeerRpcService::Reply reply) {
+                     raft_->policies().leases.take_over(times, std::move(reply));
+                   });
+  peer_rpc_.handle(kLostEntriesExtension, [this](std::string request, PeerRpcService::Reply reply) {
     raft_->mailbox().run([this, request = std::move(request), reply = std::move(reply)]() mutable {
       reply(raft_->policies().lost_data.respond(request));
     });
@@ -312,12 +310,12 @@ void Node::make_requests() {
   downgrades_ = std::make_unique<DowngradeRequests>(*member_, *proposer_);
   maintenance_.reset(new MaintenanceRequests(
       {*member_, *maintenance_executor_, *backend_executor_, waiters_, state_.alarms, *state_.quota,
-       *state_.users, *state_.backend, *state_.store, *raft_, extension_desk_.counts(),
+       *state_.users, *state_.backend, *state_.store, *raft_, peer_rpc_.counts(),
        [this] { return upkeep_->diverging_keys(); },
        [this](Defragmenter::Done done) { checkpoint_writer_->discard(std::move(done)); }}));
   slots_ = std::make_unique<SlotRequests>(*member_, *maintenance_executor_, *state_.store);
   peers_.reset(new PeerRequests({*member_, *leases_, *members_, *downgrades_, *maintenance_,
-                                 *slots_, *snapshots_, extension_desk_}));
+                                 *slots_, *snapshots_, peer_rpc_}));
 }
 
 void Node::make_upkeep() {
@@ -330,14 +328,14 @@ void Node::watch_space() {
   if (!SpaceMonitor::is_needed(*member_)) return;
   space_executor_ = env_.runtime.make_executor("space");
   space_.reset(new SpaceMonitor({*member_, *space_executor_, *maintenance_executor_, *raft_,
-                                 *apply_, *proposer_, extension_desk_, state_.alarms, *state_.quota,
+                                 *apply_, *proposer_, peer_rpc_, state_.alarms, *state_.quota,
                                  *state_.backend, *state_.store, published_}));
 }
 
 void Node::watch_corruption() {
   donor_.attach(*state_.backend, *state_.store);
   online_repair_.reset(
-      new OnlineRepair({*member_, extension_desk_, *state_.backend, *state_.store,
+      new OnlineRepair({*member_, peer_rpc_, *state_.backend, *state_.store,
                         [this](Task paused) { apply_->pause_for_repair(std::move(paused)); },
                         [this](bool replaced) { apply_->resume_after_repair(replaced); }}));
   state_.backend->set_corruption_listener(
@@ -387,7 +385,7 @@ void Node::shut_down(Shutdown how) {
   upkeep_executor_->stop();
   if (graceful) env_.transport.stop();
   env_.queries.stop();
-  extension_desk_.stop();
+  peer_rpc_.stop();
   snapshot_executor_->stop();
   raft_executor_->stop();
   if (raft_) raft_->shut();

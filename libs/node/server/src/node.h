@@ -97,7 +97,7 @@ class Node final : public Server {
   std::unique_ptr<Executor> checkpoint_executor_;
   std::unique_ptr<Executor> space_executor_;  ///< null without `space_`
 
-  ExtensionDesk extension_desk_{env_.for_recovery()};
+  PeerRpcService peer_rpc_{env_.for_recovery()};
   Waiters waiters_;
   Notification published_;
   std::unique_ptr<ThisMember> member_;
@@ -122,7 +122,7 @@ class Node final : public Server {
   std::unique_ptr<ServingMonitor> serving_;
   std::unique_ptr<SpaceMonitor> space_;  ///< null: not wanted
   std::unique_ptr<ApplyLoop> apply_;
-  DatabaseDonor donor_{extension_desk_, env_, configured_.dir().db};
+  DatabaseDonor donor_{peer_rpc_, env_, configured_.dir().db};
   std::unique_ptr<OnlineRepair> online_repair_;
 
   std::mutex stop_mutex_;  // one stop at a time

@@ -159,7 +159,7 @@ TEST_CASE_FIXTURE(StoppedMember, "an inspection scans a corrupt WAL once") {
 
 TEST_CASE_FIXTURE(StoppedMember, "a failed start is not repeated unless a repair can help") {
   const Services env = services(disk);
-  ExtensionDesk desk(env);
+  PeerRpcService peer_rpc(env);
   int opens = 0;
   Result<> loaded;
   const StartSteps steps{[&](const OpenPlan& plan) {
@@ -170,7 +170,7 @@ TEST_CASE_FIXTURE(StoppedMember, "a failed start is not repeated unless a repair
                          [&] { return loaded; }};
   SUBCASE("the database loads") {}
   SUBCASE("it fails to load") { loaded = fail(Code::kPermissionDenied, "denied"); }
-  const Result<> started = recover_and_start(config, env, desk.executor(), desk, steps);
+  const Result<> started = recover_and_start(config, env, peer_rpc.executor(), peer_rpc, steps);
   REQUIRE(started.has_value() == loaded.has_value());
   if (!started) CHECK(started.error().message == "denied");
   CHECK(opens == 1);

@@ -31,7 +31,7 @@ truss_test(server
     serving_test.cc
     slow_member_test.cc
     snapshot_test.cc
-    space_gate_test.cc
+    disk_admission_test.cc
     version_test.cc
     voting_test.cc
     wal_repair_test.cc

@@ -407,7 +407,8 @@ TEST_CASE("slow member: a member that cannot apply right after its start turns i
   CHECK(c.logged("d", kTurnsAway));
 }
 
-// --- Handover --------------------------------------------------------------------------------
+// --- FaultyLeaderTransfer
+// --------------------------------------------------------------------------------
 
 TEST_CASE(
     "slow member: a starved leader hands over, and keeps the clients that it can still serve") {

@@ -22,7 +22,7 @@ struct TestWriter {
     options.stop = [] { return false; };
     options.log = [this](bool, const std::string& message) { log += message + "\n"; };
     const Head end = small.open().catalog.last_segment.value();
-    appender.reset(Tip{end, check_object(*small.store, end.id).value()});
+    appender.reset(ResumePoint{end, check_object(*small.store, end.id).value()});
   }
   Result<> append(WriterState state = WriterState::kActive) {
     return appender.append_marker(appender.tip()->head.id.number + 1, state, "");

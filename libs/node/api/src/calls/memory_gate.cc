@@ -36,8 +36,8 @@ void release_freed_memory() {
 
 }  // namespace
 
-MemoryGate::MemoryGate(Parts parts)
-    : p_(std::move(parts)), limit_is_hard_(p_.hard_limit && p_.hard_limit() == p_.limit) {}
+MemoryGate::MemoryGate(Dependencies dependencies)
+    : p_(std::move(dependencies)), limit_is_hard_(p_.hard_limit && p_.hard_limit() == p_.limit) {}
 
 std::uint64_t MemoryGate::refresh_limit() {
   const std::lock_guard lock(mutex_);

@@ -29,7 +29,7 @@ class MemoryGate {
   /// Requests and responses of up to this size are never delayed or rejected.
   static constexpr std::size_t kAlwaysAllowedBytes = 64 << 10;
 
-  struct Parts {
+  struct Dependencies {
     std::uint64_t limit;  ///< in bytes; 0 turns the gate off
     /// Returns the bytes above which requests are rejected, or 0 if they never are. If the function
     /// is empty, that is `limit`.
@@ -48,7 +48,7 @@ class MemoryGate {
   /// Repeats a read when its turn has come, or fails it with the given error.
   using Resume = absl::AnyInvocable<void(Result<>)>;
 
-  explicit MemoryGate(Parts parts);
+  explicit MemoryGate(Dependencies dependencies);
 
   bool is_set() const { return p_.limit != 0; }
   /// Returns the limit as of the last sample, without blocking.
@@ -103,7 +103,7 @@ class MemoryGate {
   Unexpected reject(std::string_view what, std::size_t bytes);
   void serve();
 
-  const Parts p_;
+  const Dependencies p_;
   const bool limit_is_hard_;  ///< no soft limit was below the hard limit at startup
   std::atomic<std::uint64_t> limit_{p_.limit};
   mutable std::mutex mutex_;

@@ -62,20 +62,20 @@ std::uint64_t snapshot_count(const ThisMember& member) {
 
 }  // namespace
 
-ApplyLoop::ApplyLoop(Parts parts)
-    : p_(parts),
-      member_(parts.member),
-      membership_(parts.member.membership),
-      logger_(parts.member.logger()),
-      status_(parts.member.status),
-      level_(parts.member.level),
-      cluster_(membership_, parts.backend, level_),
+ApplyLoop::ApplyLoop(Dependencies dependencies)
+    : p_(dependencies),
+      member_(dependencies.member),
+      membership_(dependencies.member.membership),
+      logger_(dependencies.member.logger()),
+      status_(dependencies.member.status),
+      level_(dependencies.member.level),
+      cluster_(membership_, dependencies.backend, level_),
       applier_({level_, p_.store, p_.lessor, p_.auth_store, p_.alarms, p_.quota, logger_,
                 [this] { return membership_.version(); }}),
-      snapshot_count_(snapshot_count(parts.member)),
-      applied_(parts.snapshot.index),
-      term_(parts.snapshot.term),
-      snapshot_index_(parts.snapshot.index) {
+      snapshot_count_(snapshot_count(dependencies.member)),
+      applied_(dependencies.snapshot.index),
+      term_(dependencies.snapshot.term),
+      snapshot_index_(dependencies.snapshot.index) {
   status_.applied = applied_.value();
 }
 

@@ -58,7 +58,7 @@ class ApplyLoop final : public StateMachine {
     /// The quota was exceeded, so a NOSPACE alarm should be raised.
     virtual void out_of_space() = 0;
   };
-  struct Parts {
+  struct Dependencies {
     ThisMember& member;
     Executor& executor;
     Waiters& waiters;
@@ -76,7 +76,7 @@ class ApplyLoop final : public StateMachine {
     raft::SnapshotMark snapshot;  ///< the newest `.snap` file; applying starts after it
     Executor& response_executor;  ///< runs the large reads for the responses to writes
   };
-  explicit ApplyLoop(Parts parts);
+  explicit ApplyLoop(Dependencies dependencies);
 
   void apply(ApplyJob job) override;
   bool send_snapshot(raft::Message message) override;
@@ -132,7 +132,7 @@ class ApplyLoop final : public StateMachine {
   /// Ends the process, because this member cannot reach the same state as the others.
   [[noreturn]] void diverged(const raft::Entry& entry, const std::string& why) const;
 
-  const Parts p_;
+  const Dependencies p_;
   ThisMember& member_;
   Membership& membership_;
   Logger& logger_;

@@ -10,7 +10,7 @@ FaultMonitor::FaultMonitor(RaftContext& raft, FaultDetector::Database database,
       may_(may),
       detector_(raft.member, database),
       links_(raft.member),
-      handover_(raft.member) {}
+      transfer_(raft.member) {}
 
 void FaultMonitor::tick(MonoTime now, Duration lateness, const UnsyncedAppends& unsynced,
                         bool sends_snapshot) {
@@ -19,7 +19,7 @@ void FaultMonitor::tick(MonoTime now, Duration lateness, const UnsyncedAppends& 
       std::cmp_less_equal(leader_silent_for_, raft_.member.config.election_ticks() / 2);
   detector_.tick({lateness, unsynced, cluster_commit_, hears_leader, sends_snapshot});
   links_.tick(*raft_.node, detector_);
-  handover_.tick(*raft_.node, links_.is_broken(), leader_silent_for_);
+  transfer_.tick(*raft_.node, links_.is_broken(), leader_silent_for_);
   restrict_campaigns();
   record_tick(now);
 }
@@ -39,7 +39,7 @@ void FaultMonitor::record_tick(MonoTime now) {
 
 /// A candidate must sync its own vote, so a member whose WAL hangs could never win.
 void FaultMonitor::restrict_campaigns() {
-  const bool unfit = (wal_is_hung() && !raft_.is_sole_voter()) || handover_.holds_back();
+  const bool unfit = (wal_is_hung() && !raft_.is_sole_voter()) || transfer_.holds_back();
   raft_.node->allow_campaigns(may_.campaign && !unfit && !is_stopping_);
 }
 
@@ -49,7 +49,7 @@ void FaultMonitor::observe(const raft::Message& message) {
   using enum raft::MessageType;
   if (message.type == kHeartbeatResp) return links_.on_response(message);
   if (message.type == kTimeoutNow || asks_vote(message)) {
-    handover_.on_election_message(*raft_.node, message);
+    transfer_.on_election_message(*raft_.node, message);
     return restrict_campaigns();
   }
   if (message.from != raft_.soft.leader) return;

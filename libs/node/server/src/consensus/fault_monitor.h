@@ -4,7 +4,7 @@
 #include <optional>
 
 #include "consensus/fault_detector.h"
-#include "consensus/handover.h"
+#include "consensus/faulty_leader.h"
 #include "consensus/link_watch.h"
 #include "consensus/lost_data_machine.h"
 #include "consensus/raft_context.h"
@@ -44,7 +44,7 @@ class FaultMonitor {
   const lost_data::Permissions& may_;
   FaultDetector detector_;
   LinkWatch links_;
-  Handover handover_;
+  FaultyLeaderTransfer transfer_;
   bool is_stopping_ = false;
   Ticks leader_silent_for_ = 0;
   raft::Index cluster_commit_;                   // the commit index that the leader last reported

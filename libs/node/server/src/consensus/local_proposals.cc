@@ -4,7 +4,7 @@
 
 namespace truss::server {
 
-LocalProposals::LocalProposals(RaftContext& raft, Waiters& waiters, SpaceGate& gate,
+LocalProposals::LocalProposals(RaftContext& raft, Waiters& waiters, DiskAdmission& gate,
                                const EntryBacklog& backlog, const lost_data::Permissions& may)
     : raft_(raft),
       backlog_(backlog),

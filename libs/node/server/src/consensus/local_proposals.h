@@ -23,8 +23,8 @@ namespace truss::server {
 class LocalProposals {
  public:
   /// `may` holds the current permissions of the LostDataGuard.
-  LocalProposals(RaftContext& raft, Waiters& waiters, SpaceGate& gate, const EntryBacklog& backlog,
-                 const lost_data::Permissions& may);
+  LocalProposals(RaftContext& raft, Waiters& waiters, DiskAdmission& gate,
+                 const EntryBacklog& backlog, const lost_data::Permissions& may);
 
   /// Proposes `proposals` and the waiting ones, if that is possible now. `heard_leader` says that a
   /// message from the leader has just arrived, which shows that it is reachable.

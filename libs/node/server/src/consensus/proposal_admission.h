@@ -3,8 +3,8 @@
 #include <optional>
 #include <vector>
 
+#include "consensus/disk_admission.h"
 #include "consensus/proposal_queue.h"
-#include "consensus/space_gate.h"
 #include "members/this_member.h"
 #include "requests/waiters.h"
 #include "truss/server/errors.h"
@@ -17,7 +17,7 @@ namespace truss::server {
 /// See docs/decisions/0016-full-disk.md. Lives on: raft executor.
 class ProposalAdmission {
  public:
-  ProposalAdmission(const ThisMember& member, SpaceGate& gate, Waiters& waiters,
+  ProposalAdmission(const ThisMember& member, DiskAdmission& gate, Waiters& waiters,
                     ProposalQueue& queue)
       : member_(member), gate_(gate), waiters_(waiters), queue_(queue) {}
 
@@ -62,7 +62,7 @@ class ProposalAdmission {
   }
 
   const ThisMember& member_;
-  SpaceGate& gate_;
+  DiskAdmission& gate_;
   Waiters& waiters_;
   ProposalQueue& queue_;
   std::vector<ProposalQueue::Proposal> held_;

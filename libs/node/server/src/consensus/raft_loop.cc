@@ -81,7 +81,7 @@ void RaftLoop::iterate() {
 
   // 4. Hand out the appends, the committed entries and the messages that result.
   hand_out();
-  if (policies_.proposals.empty()) policies_.space_gate.settled();
+  if (policies_.proposals.empty()) policies_.disk_admission.settled();
 }
 
 void RaftLoop::tick() {
@@ -373,13 +373,13 @@ RaftLoop::RaftLoop(Dependencies dependencies)
   wal_.deliver_to(*this);
 }
 
-void RaftLoop::enable_space_gate(raft::Index stored, std::function<void()> remeasure) {
-  policies_.space_gate.enable(std::move(remeasure));
+void RaftLoop::enable_disk_admission(raft::Index stored, std::function<void()> remeasure) {
+  policies_.disk_admission.enable(std::move(remeasure));
   const raft::Index first = std::max(stored + 1, raft_.log->first_index());
   if (first > raft_.log->last_index()) return;
   std::vector<raft::Entry> unstored;
   (void)raft_.log->entries(first, raft_.log->last_index() + 1, UINT64_MAX, unstored);
-  policies_.space_gate.appended(unstored);
+  policies_.disk_admission.appended(unstored);
 }
 
 void RaftLoop::start() {

@@ -51,9 +51,9 @@ class RaftLoop final : public TransportSink, public WalThread::Listener {
 
   /// Sets the state machine that applies committed entries. Call it once, before any input arrives.
   void apply_to(StateMachine& machine) { raft_.machine = &machine; }
-  /// Enables the SpaceGate, and counts the entries after the index `stored` against its budget.
+  /// Enables the DiskAdmission, and counts the entries after the index `stored` against its budget.
   /// Call it before start().
-  void enable_space_gate(raft::Index stored, std::function<void()> remeasure);
+  void enable_disk_admission(raft::Index stored, std::function<void()> remeasure);
   /// Starts the ticks. Call it once.
   void start();
   /// Closes the mailbox, runs its remaining tasks, and fails the waiting reads and leadership

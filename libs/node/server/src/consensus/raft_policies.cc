@@ -11,8 +11,8 @@ RaftPolicies::RaftPolicies(RaftContext& raft, Dependencies dependencies)
       }),
       faults(raft, dependencies.database, lost_data.may()),
       backlog(raft.member.config),
-      space_gate(raft.member.clock(), raft.member.config.election_timeout),
-      proposals(raft, dependencies.waiters, space_gate, backlog, lost_data.may()),
+      disk_admission(raft.member.clock(), raft.member.config.election_timeout),
+      proposals(raft, dependencies.waiters, disk_admission, backlog, lost_data.may()),
       forwarded(raft.member.config),
       responder(raft.member.config.heartbeat_interval, raft.member.config.election_timeout),
       read_quorum(raft.member.id, raft.conf, raft.member.clock(), raft.executor,
@@ -52,11 +52,12 @@ bool RaftPolicies::admit_inbound(raft::Message& message) {
   if (message.type == kTimeoutNow || (message.type == kVote && !message.context.empty())) {
     record_transfer();
   }
-  // 3. The limits come last. Within them, the disk space comes last, because `space_gate` counts
+  // 3. The limits come last. Within them, the disk space comes last, because `disk_admission`
+  // counts
   //    what it admits, so raft must then get the message.
   if (message.type == kProp && !admit_forwarded(message)) return false;
   if (message.type == kApp) return admit_append(message);
-  return space_gate.admit_message(message, raft_.soft.leader);
+  return disk_admission.admit_message(message, raft_.soft.leader);
 }
 
 /// Each message type has its own policies. A heartbeat is marked before it can be held, and it is
@@ -119,7 +120,7 @@ bool RaftPolicies::admit_forwarded(raft::Message& proposal) {
     return false;
   }
   if (raft_.soft.leader != raft_.member.id) return true;
-  std::vector<raft::Entry> rejected = space_gate.remove_refused(proposal.entries);
+  std::vector<raft::Entry> rejected = disk_admission.remove_refused(proposal.entries);
   if (rejected.empty()) return true;
   if (forwarded.has_room() && proposals.awaits_failover()) {
     raft::Message held = proposal;
@@ -131,7 +132,7 @@ bool RaftPolicies::admit_forwarded(raft::Message& proposal) {
 
 bool RaftPolicies::admit_append(raft::Message& append) {
   if (is_backlogged()) return false;
-  if (space_gate.admit_message(append, raft_.soft.leader)) return true;
+  if (disk_admission.admit_message(append, raft_.soft.leader)) return true;
   responder.throttle().note_refused();
   return false;
 }
@@ -217,7 +218,7 @@ void RaftPolicies::on_role_change(const raft::SoftState& previous) {
 }
 
 void RaftPolicies::on_append(const WalThread::Job& job) {
-  space_gate.appended(job.entries);
+  disk_admission.appended(job.entries);
   if (raft_.is_leader()) raft_.member.status.revocations.appended(job.entries, raft_.applied);
   backlog.add(job.entries, !job.snapshot.empty());
   if (!job.entries.empty() || !job.snapshot.empty()) responder.throttle().note_space();

@@ -2,6 +2,7 @@
 
 #include <vector>
 
+#include "consensus/disk_admission.h"
 #include "consensus/early_transfer.h"
 #include "consensus/entry_backlog.h"
 #include "consensus/explainer.h"
@@ -18,7 +19,6 @@
 #include "consensus/read_quorum.h"
 #include "consensus/snapshot_sender.h"
 #include "consensus/sole_member.h"
-#include "consensus/space_gate.h"
 #include "consensus/wal_thread.h"
 #include "members/delay_log.h"
 #include "members/leader_log.h"
@@ -79,7 +79,7 @@ class RaftPolicies {
   EarlyTransfer early_transfer;
   FaultMonitor faults;
   EntryBacklog backlog;
-  SpaceGate space_gate;
+  DiskAdmission disk_admission;
   LocalProposals proposals;
   ForwardedProposals forwarded;
   HeartbeatResponder responder;

@@ -26,12 +26,13 @@ Result<RecordChunk> read_checksums(DatabaseView& view, RecordQuery query) {
 
 }  // namespace
 
-DatabaseDonor::DatabaseDonor(ExtensionDesk& desk, const Environment& environment, std::string path)
-    : executor_(desk.executor()),
+DatabaseDonor::DatabaseDonor(PeerRpcService& peer_rpc, const Environment& environment,
+                             std::string path)
+    : executor_(peer_rpc.executor()),
       files_(environment.files),
       clock_(environment.runtime.clock()),
       path_(std::move(path)) {
-  desk.handle(kDatabaseExtension, [this](const std::string& body, ExtensionDesk::Reply reply) {
+  peer_rpc.handle(kDatabaseExtension, [this](const std::string& body, PeerRpcService::Reply reply) {
     serve(body, std::move(reply));
   });
 }
@@ -44,7 +45,7 @@ void DatabaseDonor::attach(mvcc::Backend& backend, const mvcc::Store& store) {
   });
 }
 
-void DatabaseDonor::serve(const std::string& body, ExtensionDesk::Reply reply) {
+void DatabaseDonor::serve(const std::string& body, PeerRpcService::Reply reply) {
   auto request = decode_database_request(body);
   if (!request) return reply(Unexpected(request.error()));
   std::shared_ptr<DatabaseView> pinned = release(request->requester);

@@ -5,21 +5,21 @@
 #include <string>
 
 #include "truss/recovery/database_view.h"
-#include "truss/recovery/extension_desk.h"
+#include "truss/recovery/peer_rpc_service.h"
 #include "truss/server/server.h"
 
 namespace truss::server {
 
 /// Serves this member's verified records to peers that repair their databases. Until attach() it
 /// reads the file directly, so it also works while this member cannot start.
-/// Lives on: the executor of the ExtensionDesk.
+/// Lives on: the executor of the PeerRpcService.
 class DatabaseDonor {
  public:
   /// A pinned state keeps its pages from being reused, so an abandoned one is released.
   static constexpr Duration kPinLifetime = std::chrono::seconds(60);
   static constexpr std::size_t kMaxPins = 16;
 
-  DatabaseDonor(ExtensionDesk& desk, const Environment& environment, std::string path);
+  DatabaseDonor(PeerRpcService& peer_rpc, const Environment& environment, std::string path);
 
   /// From now on, the records come from the open store. Thread: any.
   void attach(mvcc::Backend& backend, const mvcc::Store& store);
@@ -30,7 +30,7 @@ class DatabaseDonor {
     TimerId expiry = TimerId::kNone;
   };
 
-  void serve(const std::string& body, ExtensionDesk::Reply reply);
+  void serve(const std::string& body, PeerRpcService::Reply reply);
   /// `done` gets null if no state of the database is usable.
   void open_view(absl::AnyInvocable<void(std::shared_ptr<DatabaseView>)> done);
   Result<std::string> respond(const DatabaseRequest& request, std::shared_ptr<DatabaseView> view);

@@ -16,10 +16,10 @@ constexpr std::uint64_t kConfirmBytes = 1 << 20;
 
 }  // namespace
 
-OnlineRepair::OnlineRepair(Parts parts)
-    : p_(std::move(parts)),
+OnlineRepair::OnlineRepair(Dependencies dependencies)
+    : p_(std::move(dependencies)),
       member_(p_.member),
-      executor_(p_.desk.executor()),
+      executor_(p_.peer_rpc.executor()),
       quarantine_(member_.env.files, member_.clock(), member_.config) {}
 
 void OnlineRepair::report(const bolt::Corruption& corruption) {
@@ -65,7 +65,7 @@ void OnlineRepair::note(const bolt::Corruption& corruption) {
 }
 
 RepairPeers OnlineRepair::peers() const {
-  return {p_.desk,
+  return {p_.peer_rpc,
           member_.cluster,
           member_.id,
           member_.other_members(),
@@ -110,9 +110,9 @@ void OnlineRepair::rebuild(Result<std::shared_ptr<DatabaseView>> view, PeerOffer
     return **survey;
   };
   for (RecordSource& source : offers.sources) source = bridged_by_wal(std::move(source), wal);
-  offers.sources.insert(offers.sources.begin(), local_source(p_.desk, "this member", *view));
-  if (auto from_wal = matching_source(p_.desk, member_.env.files, member_.dir.db, (*view)->state(),
-                                      {}, member_.dir.wal))
+  offers.sources.insert(offers.sources.begin(), local_source(p_.peer_rpc, "this member", *view));
+  if (auto from_wal = matching_source(p_.peer_rpc, member_.env.files, member_.dir.db,
+                                      (*view)->state(), {}, member_.dir.wal))
     offers.sources.push_back(*std::move(from_wal));
   DatabaseRebuild::begin(member_.env.for_recovery(), rebuilt_db_path(member_.dir.snap),
                          (*view)->state(), std::move(offers.sources),
@@ -149,8 +149,8 @@ void OnlineRepair::install(const std::string& suppliers, const std::string& kept
   p_.store.install(rebuilt_db_path(member_.dir.snap), [this, suppliers, kept] {
     p_.resume(true);
     executor_.post([this, suppliers, kept] {
-      p_.desk.counts().last_unix_seconds = quarantine_.last_repair_seconds();
-      ++p_.desk.counts().database_repairs;
+      p_.peer_rpc.counts().last_unix_seconds = quarantine_.last_repair_seconds();
+      ++p_.peer_rpc.counts().database_repairs;
       member_.logger().warn(
           "repaired the database",
           {{"error", damage_of(corrupt_).summary}, {"records", suppliers}, {"set-aside", kept}});

@@ -16,15 +16,15 @@ namespace truss::server {
 ///
 /// The target is the member's own state. If that cannot be completed, the process ends or restarts,
 /// because a start has more options (see startup_repair.h). Lives on: the executor of the
-/// ExtensionDesk.
+/// PeerRpcService.
 class OnlineRepair {
  public:
   /// Failed attempts, with all peers responding, before the process ends.
   static constexpr int kMaxAttempts = 5;
 
-  struct Parts {
+  struct Dependencies {
     ThisMember& member;
-    ExtensionDesk& desk;
+    PeerRpcService& peer_rpc;
     mvcc::Backend& backend;
     mvcc::Store& store;
     /// Runs the task once no entry is being applied. None is applied until `resume` is called.
@@ -32,7 +32,7 @@ class OnlineRepair {
     /// If `replaced` is true, the store has switched to a new file.
     std::function<void(bool replaced)> resume;
   };
-  explicit OnlineRepair(Parts parts);
+  explicit OnlineRepair(Dependencies dependencies);
 
   /// Thread: any.
   void report(const bolt::Corruption& corruption);
@@ -50,7 +50,7 @@ class OnlineRepair {
   void give_up(const std::string& why) const;
   RepairPeers peers() const;
 
-  const Parts p_;
+  const Dependencies p_;
   ThisMember& member_;
   Executor& executor_;
   Quarantine quarantine_;

@@ -14,14 +14,14 @@ namespace truss::server {
 class Defragmenter {
  public:
   using Done = std::function<void(Result<>)>;
-  struct Parts {
+  struct Dependencies {
     ThisMember& member;
     Executor& executor;
     mvcc::Backend& backend;
     mvcc::Store& store;
     std::function<void(Done)> discard_checkpoint;  ///< see CheckpointWriter::discard()
   };
-  explicit Defragmenter(Parts parts) : p_(std::move(parts)) {}
+  explicit Defragmenter(Dependencies dependencies) : p_(std::move(dependencies)) {}
 
   void run(Done done);
 
@@ -32,7 +32,7 @@ class Defragmenter {
   bool has_space_for_copy() const;
   Result<> remove_received_databases() const;
 
-  const Parts p_;
+  const Dependencies p_;
 };
 
 }  // namespace truss::server

@@ -90,9 +90,9 @@ class BatchResults {
 
 }  // namespace
 
-LeaseRequests::LeaseRequests(Parts parts)
-    : p_(parts),
-      member_(parts.member),
+LeaseRequests::LeaseRequests(Dependencies dependencies)
+    : p_(dependencies),
+      member_(dependencies.member),
       forwarder_({member_, p_.executor, std::bind_front(&LeaseRequests::renew_at_leader, this),
                   std::bind_front(&LeaseRequests::renew_batch_here, this)}) {}
 

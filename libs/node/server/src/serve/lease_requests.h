@@ -13,14 +13,14 @@ namespace truss::server {
 /// and lookups. Thread: any.
 class LeaseRequests final : public Leases {
  public:
-  struct Parts {
+  struct Dependencies {
     ThisMember& member;
     Executor& executor;  ///< runs requests to the leader
     Proposer& proposer;
     lease::Lessor& lessor;
     const auth::AuthStore& auth_store;
   };
-  explicit LeaseRequests(Parts parts);
+  explicit LeaseRequests(Dependencies dependencies);
   /// Fails the renewals that wait to be forwarded. The executor must have stopped.
   void stop() { forwarder_.stop(); }
 
@@ -58,7 +58,7 @@ class LeaseRequests final : public Leases {
   void look_up(std::int64_t id, bool keys, LeaseCallback done);
   void finish_look_up(std::int64_t id, bool keys, LeaseCallback done);
 
-  const Parts p_;
+  const Dependencies p_;
   ThisMember& member_;
   RenewalForwarder forwarder_;
 };

@@ -5,14 +5,14 @@
 #include "serve/defragmenter.h"
 #include "serve/proposer.h"
 #include "truss/mvcc/store.h"
-#include "truss/recovery/extension_desk.h"
+#include "truss/recovery/peer_rpc_service.h"
 
 namespace truss::server {
 
 /// Serves this member's status and maintenance requests. Thread: any.
 class MaintenanceRequests final : public Maintenance {
  public:
-  struct Parts {
+  struct Dependencies {
     ThisMember& member;
     Executor& executor;          ///< runs scans of the whole database
     Executor& backend_executor;  ///< the only executor that writes the database
@@ -27,7 +27,8 @@ class MaintenanceRequests final : public Maintenance {
     std::function<std::vector<DivergingKeys>()> diverging_keys;
     std::function<void(Defragmenter::Done)> discard_checkpoint;
   };
-  explicit MaintenanceRequests(Parts parts) : p_(parts), member_(parts.member) {}
+  explicit MaintenanceRequests(Dependencies dependencies)
+      : p_(dependencies), member_(dependencies.member) {}
 
   Status status() const override;
   Counters counters() const override;
@@ -41,7 +42,7 @@ class MaintenanceRequests final : public Maintenance {
  private:
   std::string storage_version() const;
 
-  const Parts p_;
+  const Dependencies p_;
   ThisMember& member_;
   Defragmenter defragmenter_{
       {member_, p_.backend_executor, p_.backend, p_.store, p_.discard_checkpoint}};

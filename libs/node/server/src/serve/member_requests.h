@@ -13,14 +13,15 @@ namespace truss::server {
 /// Serves membership changes and leadership transfers. Thread: any.
 class MemberRequests final : public Cluster {
  public:
-  struct Parts {
+  struct Dependencies {
     ThisMember& member;
     Executor& executor;  ///< runs requests to the leader
     Proposer& proposer;
     RaftLoop& raft;
     const mvcc::Store& store;
   };
-  explicit MemberRequests(Parts parts) : p_(parts), member_(parts.member) {}
+  explicit MemberRequests(Dependencies dependencies)
+      : p_(dependencies), member_(dependencies.member) {}
 
   void add(std::vector<std::string> peer_urls, bool learner, ApplyCallback done,
            const Requester& requester = {}) override;
@@ -38,7 +39,7 @@ class MemberRequests final : public Cluster {
   void note_failed_promotion(raft::NodeId id, const Error& error);
   Result<> check_learner(raft::NodeId id);
 
-  const Parts p_;
+  const Dependencies p_;
   ThisMember& member_;
   NewcomerCheck newcomers_{member_};
   LogRateLimit promotion_lines_;

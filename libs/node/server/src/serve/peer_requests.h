@@ -4,14 +4,14 @@
 #include "serve/lease_requests.h"
 #include "serve/slot_requests.h"
 #include "snapshots/snapshots.h"
-#include "truss/recovery/extension_desk.h"
+#include "truss/recovery/peer_rpc_service.h"
 
 namespace truss::server {
 
 /// Serves the requests of other members that are not raft messages. Thread: any.
 class PeerRequests final : public cluster::LocalMember {
  public:
-  struct Parts {
+  struct Dependencies {
     ThisMember& member;
     LeaseRequests& leases;
     Cluster& cluster;
@@ -19,9 +19,9 @@ class PeerRequests final : public cluster::LocalMember {
     Maintenance& maintenance;
     SlotRequests& slots;
     Snapshots& snapshots;
-    ExtensionDesk& desk;
+    PeerRpcService& peer_rpc;
   };
-  explicit PeerRequests(Parts parts) : p_(parts) {}
+  explicit PeerRequests(Dependencies dependencies) : p_(dependencies) {}
 
   PeerVersions versions() const override;
   std::vector<Member> members() const override { return *p_.member.members(); }
@@ -41,12 +41,12 @@ class PeerRequests final : public cluster::LocalMember {
   void stored_records(StoredRecords request, Done<StoredRecords> done) override {
     p_.slots.records(std::move(request), std::move(done));
   }
-  void call_extension(ExtensionRequest request, ExtensionDesk::Reply done) override {
+  void call_extension(ExtensionRequest request, PeerRpcService::Reply done) override {
     // Renewals must not wait for the repair executor, which may block on the disk.
     if (request.name == kRenewalsExtension && request.cluster == p_.member.cluster) {
       return p_.leases.renew_batch_for_peer(request.body, std::move(done));
     }
-    p_.desk.answer(std::move(request), std::move(done));
+    p_.peer_rpc.answer(std::move(request), std::move(done));
   }
   void downgrade_enabled(Done<bool> done) override { p_.downgrades.enabled(std::move(done)); }
   Result<std::unique_ptr<snap::DbReceiver>> receive_db(
@@ -59,7 +59,7 @@ class PeerRequests final : public cluster::LocalMember {
   }
 
  private:
-  const Parts p_;
+  const Dependencies p_;
 };
 
 }  // namespace truss::server

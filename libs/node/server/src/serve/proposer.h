@@ -38,7 +38,7 @@ namespace truss::server {
 /// apply for a write and raft for a read, so they must not block.
 class Proposer final : public Kv {
  public:
-  struct Parts {
+  struct Dependencies {
     ThisMember& member;
     Waiters& waiters;
     RaftLoop& raft;
@@ -46,8 +46,10 @@ class Proposer final : public Kv {
     const Quota& quota;
     Executor& timers;  ///< runs WriteAdmission's periodic check
   };
-  explicit Proposer(Parts parts)
-      : p_(parts), member_(parts.member), admission_(parts.member, parts.timers) {}
+  explicit Proposer(Dependencies dependencies)
+      : p_(dependencies),
+        member_(dependencies.member),
+        admission_(dependencies.member, dependencies.timers) {}
 
   using Kv::propose;
   void propose(Op op, ByteView body, const auth::AuthInfo& by, ApplyCallback&& done,
@@ -90,7 +92,7 @@ class Proposer final : public Kv {
   void hand_to_raft(ProposalQueue::Proposal proposal, MonoTime since, ApplyCallback&& done);
   bool stayed_connected(raft::NodeId leader, MonoTime since) const;
 
-  const Parts p_;
+  const Dependencies p_;
   ThisMember& member_;
   WriteAdmission admission_;
   std::atomic<bool> raising_no_space_{false};

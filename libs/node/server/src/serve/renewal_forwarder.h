@@ -21,7 +21,7 @@ class RenewalForwarder {
 
   using TtlCallback = Leases::TtlCallback;
   using BatchCallback = absl::AnyInvocable<void(Result<RenewalBatch>)>;
-  struct Parts {
+  struct Dependencies {
     ThisMember& member;
     Executor& executor;
     /// Renews one lease at whichever member leads, with etcd's protocol.
@@ -29,7 +29,8 @@ class RenewalForwarder {
     /// Renews a batch if this member has become the leader.
     std::function<void(const RenewalBatch& ids, BatchCallback)> renew_here;
   };
-  explicit RenewalForwarder(Parts parts) : p_(std::move(parts)), member_(p_.member) {}
+  explicit RenewalForwarder(Dependencies dependencies)
+      : p_(std::move(dependencies)), member_(p_.member) {}
 
   /// Errors: timeout, no_leader, stopped, and those of `renew_one`.
   void renew(std::int64_t id, TtlCallback done);
@@ -51,7 +52,7 @@ class RenewalForwarder {
   void finish_batch(std::vector<Renewal> renewals, const Result<RenewalBatch>& ttls,
                     std::uint64_t term);
 
-  const Parts p_;
+  const Dependencies p_;
   ThisMember& member_;
   std::deque<Renewal> waiting_;
   std::deque<Renewal> undecided_;  ///< these must not delay another batch

@@ -8,8 +8,10 @@
 
 namespace truss::server {
 
-Snapshots::Snapshots(Parts parts)
-    : p_(parts), member_(parts.member), newer_root_(p_.backend.committed_consistent_index()) {
+Snapshots::Snapshots(Dependencies dependencies)
+    : p_(dependencies),
+      member_(dependencies.member),
+      newer_root_(p_.backend.committed_consistent_index()) {
   p_.backend.set_commit_listener([this](std::uint64_t consistent_index) {
     older_root_ = newer_root_;
     newer_root_ = consistent_index;

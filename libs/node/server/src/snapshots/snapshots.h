@@ -34,7 +34,7 @@ namespace truss::server {
 /// executor.
 class Snapshots {
  public:
-  struct Parts {
+  struct Dependencies {
     ThisMember& member;
     Executor& executor;  ///< validates received databases
     mvcc::Backend& backend;
@@ -42,7 +42,7 @@ class Snapshots {
     WalThread& wal;
     RaftLoop& raft;
   };
-  explicit Snapshots(Parts parts);
+  explicit Snapshots(Dependencies dependencies);
 
   /// Commits the database, saves `snapshot` as a `.snap` file and in the WAL, and then notifies
   /// RaftLoop. The log before it can then be purged. Returns before any of this is durable. On a
@@ -73,7 +73,7 @@ class Snapshots {
   void note_offered(const raft::Message& message);
   void remove_abandoned_before(raft::Index newest);
 
-  const Parts p_;
+  const Dependencies p_;
   ThisMember& member_;
   const std::shared_ptr<ReceivedDatabase> received_ = std::make_shared<ReceivedDatabase>();
   std::atomic<std::uint64_t> older_root_{0};

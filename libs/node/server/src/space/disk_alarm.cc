@@ -16,15 +16,15 @@ std::string no_space_request(AlarmAction action, raft::NodeId member) {
 /// Returns the members whose alarms `--auto-disarm` lets this member clear. A member that was
 /// removed, or that a restore gave a new ID, cannot clear its own alarm. An alarm without a member
 /// ID comes from an operator.
-std::vector<raft::NodeId> quota_alarms(const DiskAlarm::Parts& parts,
+std::vector<raft::NodeId> quota_alarms(const DiskAlarm::Dependencies& dependencies,
                                        const std::vector<raft::NodeId>& of_full_disks) {
-  if (!parts.member.config.auto_disarm) return {};
+  if (!dependencies.member.config.auto_disarm) return {};
   std::vector<raft::NodeId> ids;
-  const auto members = parts.member.members();
-  for (const AlarmMember& alarm : parts.alarms.list(AlarmType::kNoSpace)) {
+  const auto members = dependencies.member.members();
+  for (const AlarmMember& alarm : dependencies.alarms.list(AlarmType::kNoSpace)) {
     const raft::NodeId id = alarm.member;
     const bool orphaned = id != raft::kNoNode && std::ranges::count(*members, id, &Member::id) == 0;
-    if ((id == parts.member.id || orphaned) && std::ranges::count(of_full_disks, id) == 0) {
+    if ((id == dependencies.member.id || orphaned) && std::ranges::count(of_full_disks, id) == 0) {
       ids.push_back(id);
     }
   }
@@ -33,9 +33,9 @@ std::vector<raft::NodeId> quota_alarms(const DiskAlarm::Parts& parts,
 
 }  // namespace
 
-DiskAlarm::DiskAlarm(Parts parts)
-    : p_(parts),
-      member_(parts.member),
+DiskAlarm::DiskAlarm(Dependencies dependencies)
+    : p_(dependencies),
+      member_(dependencies.member),
       legacy_mark_(member_.dir.disk_full()),
       has_legacy_mark_(exists(member_.env.files, legacy_mark_)) {}
 

@@ -16,14 +16,14 @@ namespace truss::server {
 /// Lives on: space executor.
 class DiskAlarm {
  public:
-  struct Parts {
+  struct Dependencies {
     ThisMember& member;
     Executor& executor;
     Proposer& proposer;
     const Alarms& alarms;
     const Quota& quota;
   };
-  explicit DiskAlarm(Parts parts);
+  explicit DiskAlarm(Dependencies dependencies);
 
   /// Raises and clears alarms. Returns false if that has to wait for the responses of the peers.
   bool review();
@@ -40,7 +40,7 @@ class DiskAlarm {
   void clear(raft::NodeId member, std::function<bool()> still_wanted);
   void cleared(raft::NodeId member);
 
-  const Parts p_;
+  const Dependencies p_;
   ThisMember& member_;
   /// Earlier releases recorded in this file that a full disk had caused the member's alarm.
   const std::string legacy_mark_;

@@ -18,11 +18,12 @@ constexpr Duration kHistoryLifetime = std::chrono::seconds(5);
 
 }  // namespace
 
-QuotaCompactor::QuotaCompactor(Parts parts) : p_(parts), member_(parts.member) {
-  p_.desk.handle(kSlowWatchersExtension,
-                 [&store = p_.store](const std::string&, ExtensionDesk::Reply reply) {
-                   reply(std::to_string(store.watch_stats().slow_watchers));
-                 });
+QuotaCompactor::QuotaCompactor(Dependencies dependencies)
+    : p_(dependencies), member_(dependencies.member) {
+  p_.peer_rpc.handle(kSlowWatchersExtension,
+                     [&store = p_.store](const std::string&, PeerRpcService::Reply reply) {
+                       reply(std::to_string(store.watch_stats().slow_watchers));
+                     });
 }
 
 void QuotaCompactor::review() {
@@ -135,14 +136,14 @@ void QuotaCompactor::report_live_data(const QuotaState& state) {
 void QuotaCompactor::ask_peers() {
   for (const Member& peer : member_.other_members()) {
     if (!asked_peers_.insert(peer.id).second) continue;
-    p_.desk.ask(peer, {member_.cluster, kSlowWatchersExtension, {}}, member_.poll_timeout(),
-                [this, id = peer.id](Result<std::string> response) {
-                  p_.executor.post([this, id, is_current = response && *response == "0"] {
-                    asked_peers_.erase(id);
-                    attempt_.current_peers.erase(id);
-                    if (is_current) attempt_.current_peers.insert(id);
-                  });
-                });
+    p_.peer_rpc.ask(peer, {member_.cluster, kSlowWatchersExtension, {}}, member_.poll_timeout(),
+                    [this, id = peer.id](Result<std::string> response) {
+                      p_.executor.post([this, id, is_current = response && *response == "0"] {
+                        asked_peers_.erase(id);
+                        attempt_.current_peers.erase(id);
+                        if (is_current) attempt_.current_peers.insert(id);
+                      });
+                    });
   }
 }
 

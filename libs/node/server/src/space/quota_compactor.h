@@ -8,7 +8,7 @@
 #include "space/quota_policy.h"
 #include "space/space_reclaimer.h"
 #include "truss/mvcc/store.h"
-#include "truss/recovery/extension_desk.h"
+#include "truss/recovery/peer_rpc_service.h"
 
 namespace truss::server {
 
@@ -26,11 +26,11 @@ namespace truss::server {
 /// Executor: space.
 class QuotaCompactor {
  public:
-  struct Parts {
+  struct Dependencies {
     ThisMember& member;
     Executor& executor;
     Proposer& proposer;
-    ExtensionDesk& desk;
+    PeerRpcService& peer_rpc;
     const DiskAlarm& alarm;
     const Quota& quota;
     mvcc::Backend& backend;
@@ -38,7 +38,7 @@ class QuotaCompactor {
     SpaceReclaimer& reclaimer;
   };
   /// Also starts to tell other members whether this member has slow watchers.
-  explicit QuotaCompactor(Parts parts);
+  explicit QuotaCompactor(Dependencies dependencies);
 
   /// Takes the next step. It should be called about once a second.
   void review();
@@ -64,7 +64,7 @@ class QuotaCompactor {
   void ask_peers();
   void compact(const QuotaState& state);
 
-  const Parts p_;
+  const Dependencies p_;
   ThisMember& member_;
   Attempt attempt_;
   bool pending_ = false;  ///< A measurement, a defragmentation or a proposal is in progress.

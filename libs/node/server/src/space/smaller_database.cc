@@ -31,13 +31,15 @@ Result<NumberPair> decode_pair(const std::string& bytes) {
 
 }  // namespace
 
-SmallerDatabase::SmallerDatabase(Parts parts) : p_(parts), member_(parts.member) {
-  p_.desk.handle(kSpaceExtension, [this](const std::string& request, ExtensionDesk::Reply reply) {
-    respond(request, std::move(reply));
-  });
+SmallerDatabase::SmallerDatabase(Dependencies dependencies)
+    : p_(dependencies), member_(dependencies.member) {
+  p_.peer_rpc.handle(kSpaceExtension,
+                     [this](const std::string& request, PeerRpcService::Reply reply) {
+                       respond(request, std::move(reply));
+                     });
 }
 
-void SmallerDatabase::respond(const std::string& request, ExtensionDesk::Reply reply) {
+void SmallerDatabase::respond(const std::string& request, PeerRpcService::Reply reply) {
   const auto asked = decode_pair(request);
   if (!asked) return reply(Unexpected(asked.error()));
   const raft::NodeId peer(asked->first);
@@ -73,13 +75,14 @@ void SmallerDatabase::ask(const SpacePlan& plan, const Member& leader) {
   const std::uint64_t beside = disk.over_quota || disk.lacks_inodes ? 0 : disk.free_bytes / 8 * 7;
   const std::uint64_t most = std::min(beside, plan.largest_replacement(p_.backend.size_bytes()));
   next_request_ = MonoTime::max();
-  p_.desk.ask(leader, {member_.cluster, kSpaceExtension, encode_pair({member_.id.value(), most})},
-              member_.poll_timeout(), [this, plan](Result<std::string> response) {
-                p_.executor.post([this, plan, pair = response.and_then(decode_pair)] {
-                  next_request_ = member_.clock().now() + kBetweenRequests;
-                  if (pair && stuck_) decide(plan, pair->first, pair->second != 0);
-                });
-              });
+  p_.peer_rpc.ask(leader,
+                  {member_.cluster, kSpaceExtension, encode_pair({member_.id.value(), most})},
+                  member_.poll_timeout(), [this, plan](Result<std::string> response) {
+                    p_.executor.post([this, plan, pair = response.and_then(decode_pair)] {
+                      next_request_ = member_.clock().now() + kBetweenRequests;
+                      if (pair && stuck_) decide(plan, pair->first, pair->second != 0);
+                    });
+                  });
 }
 
 /// The database is discarded only as the last resort. The leader's database must have stopped

@@ -8,7 +8,7 @@
 #include "space/space_plan.h"
 #include "space/space_reclaimer.h"
 #include "truss/mvcc/backend.h"
-#include "truss/recovery/extension_desk.h"
+#include "truss/recovery/peer_rpc_service.h"
 
 namespace truss::server {
 
@@ -22,16 +22,16 @@ namespace truss::server {
 /// Lives on: space executor.
 class SmallerDatabase {
  public:
-  struct Parts {
+  struct Dependencies {
     ThisMember& member;
     Executor& executor;
     RaftLoop& raft;
-    ExtensionDesk& desk;
+    PeerRpcService& peer_rpc;
     const mvcc::Backend& backend;
     SpaceReclaimer& reclaimer;
   };
   /// Also starts to respond to the requests of other members.
-  explicit SmallerDatabase(Parts parts);
+  explicit SmallerDatabase(Dependencies dependencies);
 
   /// Takes the next step. `stuck` says that this member drops the leader's entries, and that the
   /// quorum does not need it.
@@ -40,11 +40,11 @@ class SmallerDatabase {
   bool probes_free_space() const { return probing_; }
 
  private:
-  void respond(const std::string& request, ExtensionDesk::Reply reply);
+  void respond(const std::string& request, PeerRpcService::Reply reply);
   void ask(const SpacePlan& plan, const Member& leader);
   void decide(const SpacePlan& plan, std::uint64_t leader_bytes, bool snapshot_sent);
 
-  const Parts p_;
+  const Dependencies p_;
   ThisMember& member_;
   bool stuck_ = false;
   bool probing_ = false;

@@ -55,19 +55,19 @@ void SpaceMonitor::prepare(Config& config, const Environment& environment) {
   }
 }
 
-SpaceMonitor::SpaceMonitor(Parts parts)
-    : p_(parts),
-      member_(parts.member),
+SpaceMonitor::SpaceMonitor(Dependencies dependencies)
+    : p_(dependencies),
+      member_(dependencies.member),
       status_(member_.status),
-      gate_(p_.raft.policies().space_gate),
+      gate_(p_.raft.policies().disk_admission),
       alarm_({member_, p_.executor, p_.proposer, p_.alarms, p_.quota}),
       reclaimer_({member_, p_.executor, p_.purge_executor, p_.backend, p_.machine}),
-      smaller_database_({member_, p_.executor, p_.raft, p_.desk, p_.backend, reclaimer_}),
-      quota_compactor_({member_, p_.executor, p_.proposer, p_.desk, alarm_, p_.quota, p_.backend,
-                        p_.store, reclaimer_}) {
+      smaller_database_({member_, p_.executor, p_.raft, p_.peer_rpc, p_.backend, reclaimer_}),
+      quota_compactor_({member_, p_.executor, p_.proposer, p_.peer_rpc, alarm_, p_.quota,
+                        p_.backend, p_.store, reclaimer_}) {
   if (const auto plan = measure()) {
     const raft::Index stored(p_.backend.committed_consistent_index());
-    p_.raft.enable_space_gate(stored, [this] { p_.executor.post([this] { poll(); }); });
+    p_.raft.enable_disk_admission(stored, [this] { p_.executor.post([this] { poll(); }); });
     gate_.allow(allowance(*plan, stored, stored));
     publish(*plan, {});
     member_.env.reserve->allow_waiting(true);
@@ -90,8 +90,8 @@ std::optional<SpacePlan> SpaceMonitor::measure() const {
                    {p_.backend.in_use_bytes(), p_.store.live_keys(), gate_.unstored_bytes()});
 }
 
-SpaceGate::Allowance SpaceMonitor::allowance(const SpacePlan& plan, raft::Index stored,
-                                             raft::Index applied) {
+DiskAdmission::Allowance SpaceMonitor::allowance(const SpacePlan& plan, raft::Index stored,
+                                                 raft::Index applied) {
   const HealthVerdict::Writes verdict = member_.health.verdict().writes;
   return {plan.budget(!verdict.dispensable), stored, applied, plan.remeasure_bytes(),
           verdict.majority_is_full};
@@ -117,7 +117,7 @@ bool SpaceMonitor::manage_disks() {
   if (!plan) return false;
   hold_reserves(*plan);
   if (auto after = plan->is_settled() ? std::nullopt : measure()) plan = after;
-  const SpaceGate::Activity activity = gate_.take_activity();
+  const DiskAdmission::Activity activity = gate_.take_activity();
   publish(*plan, activity);
   p_.raft.mailbox().defer(
       [&gate = gate_, allowed = allowance(*plan, stored, applied)] { gate.allow(allowed); });
@@ -141,7 +141,7 @@ void SpaceMonitor::hold_reserves(const SpacePlan& plan) {
   }
 }
 
-void SpaceMonitor::publish(const SpacePlan& plan, const SpaceGate::Activity& activity) {
+void SpaceMonitor::publish(const SpacePlan& plan, const DiskAdmission::Activity& activity) {
   const bool was_full = status_.disk_full;
   const bool was_low = status_.disk_low;
   const bool full = activity.refused || plan.is_full(was_full);

@@ -13,22 +13,23 @@
 
 namespace truss::server {
 
-/// Measures the member's disks, keeps their reserves allocated, and gives the SpaceGate its budget.
-/// It measures twice a second while the member is idle, and more often while entries arrive.
+/// Measures the member's disks, keeps their reserves allocated, and gives the DiskAdmission its
+/// budget. It measures twice a second while the member is idle, and more often while entries
+/// arrive.
 ///
 /// Invariant: the state of the disks affects only what enters the log and when, never how an entry
 /// is applied.
 /// Lives on: its own executor, because a disk may hang.
 class SpaceMonitor {
  public:
-  struct Parts {
+  struct Dependencies {
     ThisMember& member;
     Executor& executor;
     Executor& purge_executor;
     RaftLoop& raft;
     StateMachine& machine;
     Proposer& proposer;
-    ExtensionDesk& desk;
+    PeerRpcService& peer_rpc;
     const Alarms& alarms;
     const Quota& quota;
     mvcc::Backend& backend;
@@ -42,28 +43,29 @@ class SpaceMonitor {
   static void prepare(Config& config, const Environment& environment);
 
   /// Gives the gate its first budget, so it must run before the raft loop gets any work.
-  explicit SpaceMonitor(Parts parts);
+  explicit SpaceMonitor(Dependencies dependencies);
 
   /// Thread: any.
   void start();
 
  private:
   std::optional<SpacePlan> measure() const;
-  SpaceGate::Allowance allowance(const SpacePlan& plan, raft::Index stored, raft::Index applied);
+  DiskAdmission::Allowance allowance(const SpacePlan& plan, raft::Index stored,
+                                     raft::Index applied);
   void poll();
   /// Returns whether the next measurement should come soon.
   bool manage_disks();
   void hold_reserves(const SpacePlan& plan);
-  void publish(const SpacePlan& plan, const SpaceGate::Activity& activity);
+  void publish(const SpacePlan& plan, const DiskAdmission::Activity& activity);
   void log_change(const SpacePlan& plan, bool improved);
   void report_waiting(const DiskUsage& usage, const std::string& dir);
   void note_paused(bool paused);
   void review_cluster();
 
-  const Parts p_;
+  const Dependencies p_;
   ThisMember& member_;
   LiveStatus& status_;
-  SpaceGate& gate_;
+  DiskAdmission& gate_;
   DiskAlarm alarm_;
   SpaceReclaimer reclaimer_;
   SmallerDatabase smaller_database_;

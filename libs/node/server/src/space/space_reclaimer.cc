@@ -24,9 +24,9 @@ Result<> rewrite_consistent_index(bolt::Tx& tx) {
 
 }  // namespace
 
-SpaceReclaimer::SpaceReclaimer(Parts parts)
-    : p_(parts),
-      member_(parts.member),
+SpaceReclaimer::SpaceReclaimer(Dependencies dependencies)
+    : p_(dependencies),
+      member_(dependencies.member),
       purger_({p_.purge_executor, member_.clock(), member_.env.files, member_.logger(),
                member_.dir.wal, member_.dir.snap, 1, 0, Duration{},
                [this] { return must_keep_wal(); }}),

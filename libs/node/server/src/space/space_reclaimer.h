@@ -12,14 +12,14 @@ namespace truss::server {
 /// Frees the space that a member occupies but does not need. Lives on: space executor.
 class SpaceReclaimer {
  public:
-  struct Parts {
+  struct Dependencies {
     ThisMember& member;
     Executor& executor;
     Executor& purge_executor;
     mvcc::Backend& backend;
     StateMachine& machine;
   };
-  explicit SpaceReclaimer(Parts parts);
+  explicit SpaceReclaimer(Dependencies dependencies);
 
   /// Takes the next step towards a WAL of one segment.
   void purge_wal();
@@ -33,7 +33,7 @@ class SpaceReclaimer {
   void request_snapshot(raft::Index tail_start);
   void rewrite_older_root();
 
-  const Parts p_;
+  const Dependencies p_;
   ThisMember& member_;
   Purger purger_;
   raft::Index snapshot_requested_at_;

@@ -412,7 +412,7 @@ Result<std::vector<Member>> initial_members(const Config& config, ClusterInquiry
 }
 
 Result<Opened> open_data_dir(const Config& config, ClusterInquiry& inquiry, const Environment& env,
-                             Executor& allocator, ExtensionDesk& desk,
+                             Executor& allocator, PeerRpcService& peer_rpc,
                              const std::function<Result<>(const Opened&)>& load) {
   const DataDir dir = config.dir();
   TRUSS_ASSIGN(const bool vacant, is_vacant(dir, env.files));
@@ -437,7 +437,7 @@ Result<Opened> open_data_dir(const Config& config, ClusterInquiry& inquiry, cons
     TRUSS_ASSIGN(Opened opened, reopen(std::move(plan), true, config, inquiry, env, allocator));
     return bump_forced_cluster(config, env, std::move(opened));
   };
-  if (bumps) TRUSS_TRY(recover_and_start(config, services, allocator, desk, {bump}));
+  if (bumps) TRUSS_TRY(recover_and_start(config, services, allocator, peer_rpc, {bump}));
 
   std::optional<Opened> result;
   const auto open = [&](OpenPlan plan) -> Result<> {
@@ -450,7 +450,7 @@ Result<Opened> open_data_dir(const Config& config, ClusterInquiry& inquiry, cons
     if (!loaded) result.reset();
     return loaded;
   };
-  TRUSS_TRY(recover_and_start(config, services, allocator, desk, {open, load_result}));
+  TRUSS_TRY(recover_and_start(config, services, allocator, peer_rpc, {open, load_result}));
   return *std::move(result);
 }
 

@@ -6,9 +6,9 @@
 #include <vector>
 
 #include "members/cluster_inquiry.h"
-#include "truss/recovery/extension_desk.h"
 #include "truss/recovery/lost_data.h"
 #include "truss/recovery/opening.h"
+#include "truss/recovery/peer_rpc_service.h"
 #include "truss/server/server.h"
 #include "truss/snap/v2_store.h"
 #include "truss/wal/wal.h"
@@ -42,7 +42,7 @@ struct Opened {
 /// Errors: one line saying what and where; nothing was changed then, unless making a new directory
 /// itself failed. Durability: directory, log and first entries are on disk.
 Result<Opened> open_data_dir(const Config& config, ClusterInquiry& inquiry, const Environment& env,
-                             Executor& allocator, ExtensionDesk& desk,
+                             Executor& allocator, PeerRpcService& peer_rpc,
                              const std::function<Result<>(const Opened&)>& load);
 
 /// The members of a new cluster, ascending by id, from the names and URLs configured.

@@ -14,14 +14,14 @@ namespace truss::server {
 /// Lives on: upkeep executor.
 class LeaseClock {
  public:
-  struct Parts {
+  struct Dependencies {
     ThisMember& member;
     Executor& executor;
     Proposer& proposer;
     LeaseRequests& leases;
     lease::Lessor& lessor;
   };
-  explicit LeaseClock(Parts parts) : p_(parts) {}
+  explicit LeaseClock(Dependencies dependencies) : p_(dependencies) {}
 
   void tick();
 
@@ -41,7 +41,7 @@ class LeaseClock {
   /// unless another tick has happened since.
   ApplyCallback then(void (LeaseClock::*step)());
 
-  const Parts p_;
+  const Dependencies p_;
   std::uint64_t ticks_ = 0;
 };
 

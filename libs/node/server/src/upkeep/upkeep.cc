@@ -25,10 +25,10 @@ constexpr int kChecksWithoutLeader = 3;
 
 }  // namespace
 
-Upkeep::Upkeep(Parts parts)
-    : p_(parts),
-      member_(parts.member),
-      executor_(parts.executor),
+Upkeep::Upkeep(Dependencies dependencies)
+    : p_(dependencies),
+      member_(dependencies.member),
+      executor_(dependencies.executor),
       publisher_(member_, executor_, p_.proposer, [this] { published(); }),
       versions_(member_, executor_, p_.proposer, p_.downgrades),
       divergence_(member_, executor_, p_.slots, p_.store),

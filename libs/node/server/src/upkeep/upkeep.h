@@ -22,8 +22,8 @@ namespace truss::server {
 /// out requests, compare data with the peers, compact the key history, and purge old files.
 ///
 /// States: start() begins to publish the member, and schedules the periodic jobs. Once the member
-/// is published, Parts::published is notified, which makes the server ready. No periodic job runs
-/// after ThisMember::stopping is set.
+/// is published, Dependencies::published is notified, which makes the server ready. No periodic job
+/// runs after ThisMember::stopping is set.
 ///
 /// Invariants:
 /// - A job changes replicated state only by proposing an entry, as a client does.
@@ -31,11 +31,11 @@ namespace truss::server {
 /// - The periodic purge deletes no WAL segment until the index of the previous database commit is
 ///   known and the database is verified, because a repair may need the segment.
 ///
-/// Executor: upkeep. Files are deleted on Parts::purge_executor, so a slow disk does not delay
-/// timeouts or leases. The public functions may be called from any thread.
+/// Executor: upkeep. Files are deleted on Dependencies::purge_executor, so a slow disk does not
+/// delay timeouts or leases. The public functions may be called from any thread.
 class Upkeep final : public ApplyLoop::Listener {
  public:
-  struct Parts {
+  struct Dependencies {
     ThisMember& member;
     Executor& executor;
     Executor& purge_executor;
@@ -52,7 +52,7 @@ class Upkeep final : public ApplyLoop::Listener {
     mvcc::Store& store;
     Notification& published;  ///< notified when this member's name and client URLs are published
   };
-  explicit Upkeep(Parts parts);
+  explicit Upkeep(Dependencies dependencies);
 
   void start();
   /// Checks the cluster version, because this member has become the leader.
@@ -84,7 +84,7 @@ class Upkeep final : public ApplyLoop::Listener {
   void compact_to(std::int64_t revision);
   void compact_if_due();
 
-  const Parts p_;
+  const Dependencies p_;
   ThisMember& member_;
   Executor& executor_;
   Publisher publisher_;

@@ -6,7 +6,7 @@
 #include <sstream>
 
 #include "format/crypto.h"
-#include "truss/common/saved_text.h"
+#include "truss/common/text_encoding.h"
 
 namespace truss::archive {
 namespace {
@@ -48,7 +48,7 @@ Result<Key> make_key_files(FileSystem& fs, const std::string& path) {
 
 Result<Key> read_key_file(FileSystem& fs, const std::string& path) {
   TRUSS_ASSIGN(std::string saved, read_file(fs, path, 1 << 16));
-  std::istringstream words(decode_saved_text(std::move(saved)));
+  std::istringstream words(decode_text_file(std::move(saved)));
   std::string label, text;
   words >> label >> text;
   if (label != kPublicLabel && label != kSecretLabel) {

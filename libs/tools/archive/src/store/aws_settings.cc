@@ -3,7 +3,7 @@
 #include <sstream>
 
 #include "store/aws.h"
-#include "truss/common/saved_text.h"
+#include "truss/common/text_encoding.h"
 
 namespace truss::archive {
 namespace {
@@ -44,7 +44,7 @@ Result<> AwsSettings::read_section(const std::string& variable, const std::strin
   if (path.empty()) path = host_->variable("HOME") + "/.aws/" + file;
   if (!exists(host_->files, path)) return {};
   TRUSS_ASSIGN(std::string text, read_file(host_->files, path, 1 << 20));
-  std::istringstream lines(decode_saved_text(std::move(text)));
+  std::istringstream lines(decode_text_file(std::move(text)));
   bool inside = false;
   for (std::string line; std::getline(lines, line);) {
     line = stripped(line);

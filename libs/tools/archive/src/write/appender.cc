@@ -21,7 +21,7 @@ std::string unfenced_warning(const Store& store) {
          "archive";
 }
 
-void Appender::reset(std::optional<Tip> tip) {
+void Appender::reset(std::optional<ResumePoint> tip) {
   tip_ = std::move(tip);
   set_writer(false);
 }
@@ -31,7 +31,7 @@ void Appender::set_writer(bool writer) {
   context_.monitor.set_writer(writer);
 }
 
-Result<> Appender::append(Tip next, ByteView bytes, const std::function<void()>& on_retry) {
+Result<> Appender::append(ResumePoint next, ByteView bytes, const std::function<void()>& on_retry) {
   const std::string name = next.head.id.name();
   const MonoTime start = context_.now();
   for (bool retried = false;; retried = true) {

@@ -3,18 +3,18 @@
 #include <optional>
 #include <string>
 
-#include "write/anchor.h"
 #include "write/pruner.h"
+#include "write/state_checkpoint.h"
 
 namespace truss::archive {
 
 /// A stored segment from which a timeline can be continued.
-struct Tip {
+struct ResumePoint {
   Head head;
   std::string digest;  ///< The segment's last digest. Empty if the segment could not be read.
   /// The content digests of the last revisions. Only the process that wrote the segment has them.
   std::string witnesses{};
-  std::optional<Anchor> anchor{};  ///< With encryption, only that process has this too.
+  std::optional<StateCheckpoint> anchor{};  ///< With encryption, only that process has this too.
 };
 
 /// Stores segments, and fences writers by doing so.
@@ -28,8 +28,8 @@ class Appender {
   Appender(Context& context, Pruner& pruner) : context_(context), pruner_(pruner) {}
 
   /// Sets the archive's end as it was read from the store; nullopt if the archive is empty.
-  void reset(std::optional<Tip> tip);
-  const std::optional<Tip>& tip() const { return tip_; }
+  void reset(std::optional<ResumePoint> tip);
+  const std::optional<ResumePoint>& tip() const { return tip_; }
   /// Returns whether this archiver stored tip(), and has not lost the archive since.
   bool is_writer() const { return is_writer_; }
   /// Returns whether this process has ever stored a segment, which shows that its settings work.
@@ -41,7 +41,7 @@ class Appender {
   /// after each failed attempt. *Errors:* kAlreadyExists if another archiver was first or the
   /// destination has changed; the store's error at a stop, or at startup if retrying cannot fix it.
   /// After any error, is_writer() is false.
-  Result<> append(Tip next, ByteView bytes, const std::function<void()>& on_retry = {});
+  Result<> append(ResumePoint next, ByteView bytes, const std::function<void()>& on_retry = {});
   /// Appends a segment without records. \param number  the segment's number in tip()'s timeline
   Result<> append_marker(std::uint64_t number, WriterState state, const std::string& alert);
   /// Records that the revisions after `revision` in tip()'s timeline must not be restored.
@@ -56,7 +56,7 @@ class Appender {
 
   Context& context_;
   Pruner& pruner_;
-  std::optional<Tip> tip_;
+  std::optional<ResumePoint> tip_;
   bool is_writer_ = false;
   bool has_stored_ = false;
   bool tested_ = false;

@@ -7,7 +7,7 @@
 namespace truss::archive {
 
 Result<> ArchiveEnd::read() {
-  const std::optional<Tip> before = appender_.tip();
+  const std::optional<ResumePoint> before = appender_.tip();
   TRUSS_ASSIGN(catalog, context_.read_catalog());
   // A directory that holds only unfinished files is left from a timeline that never began.
   while (!catalog.timelines.empty() && catalog.timelines.back().segments.empty() &&
@@ -32,8 +32,8 @@ Result<> ArchiveEnd::read() {
   if (!digest && digest.error().code != Code::kCorruption) return Unexpected(digest.error());
   if (!digest) defect = digest.error().message;
   const bool same = before && digest && before->digest == *digest;
-  appender_.reset(Tip{*last, digest.value_or(""), same ? before->witnesses : "",
-                      same ? before->anchor : decode_anchor(last->anchor)});
+  appender_.reset(ResumePoint{*last, digest.value_or(""), same ? before->witnesses : "",
+                              same ? before->anchor : decode_anchor(last->anchor)});
   return {};
 }
 

@@ -166,7 +166,7 @@ class Archiver {
   }
 
   Result<> take_role(Connection& connection) {
-    const std::optional<Tip>& tip = appender_.tip();
+    const std::optional<ResumePoint>& tip = appender_.tip();
     if (tip && !appender_.is_writer() && !standby_.is_vacant(tip->head))
       return stand_by(connection);
     if (!connection.stream) return begin_timeline(connection);
@@ -234,7 +234,7 @@ class Archiver {
                  join_path(context_.store.address(), timeline_directory(head.id.timeline)));
     succession_.seen_empty = false;
     auto ended = follower.run();
-    const std::optional<Tip>& tip = appender_.tip();
+    const std::optional<ResumePoint>& tip = appender_.tip();
     const bool in_timeline = tip && tip->head.timeline_uid == head.timeline_uid;
     lost_segment_ = !appender_.is_writer();
     succession_.at_known_endpoints |= in_timeline;

@@ -114,7 +114,7 @@ void BaseFetch::accept(std::unique_ptr<Snapshot> snapshot) {
 
 /// A hash can be compared only until the next compaction, and a long chain is slow to check.
 bool BaseFetch::anchor_is_stale() {
-  const std::optional<Anchor>& anchor = writer_.anchor();
+  const std::optional<StateCheckpoint>& anchor = writer_.anchor();
   const std::int64_t revision = writer_.head().revision;
   // A new hash replaces the anchor only when a stored segment has reached its revision.
   if (!anchor || writer_.last().revision < hashed_revision_) return false;

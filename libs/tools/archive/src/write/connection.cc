@@ -33,7 +33,7 @@ Result<Connection> Connector::connect(const std::string& address) {
 }
 
 Result<> Connector::resume(Connection& connection) {
-  const Tip& tip = *appender_.tip();
+  const ResumePoint& tip = *appender_.tip();
   TRUSS_TRY(check_not_behind(tip.head, connection.position));
   if (tip.head.withdrawn_after != 0) return fail(Code::kDataLoss, withdrawal_text(tip.head));
   if (repeated_break_) return Unexpected(*std::exchange(repeated_break_, std::nullopt));
@@ -70,7 +70,7 @@ Result<> Connector::resume(Connection& connection) {
 }
 
 Result<> Connector::prove(Connection& connection, Stream& stream) {
-  const Tip& tip = *appender_.tip();
+  const ResumePoint& tip = *appender_.tip();
   FailedProof& failed = failed_proofs_[connection.address];
   if (failed.timeline_uid == end_.timeline_uid() && context_.now() < failed.until)
     return Unexpected(failed.error);

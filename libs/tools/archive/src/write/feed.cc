@@ -50,8 +50,9 @@ Result<std::unique_ptr<Feed>> Feed::begin(const Clock& clock, Source& source,
   return feed;
 }
 
-Result<std::unique_ptr<Feed>> Feed::resume(const Clock& clock, Source& source, const Tip& tip,
-                                           const Key& key, const OverlapSink& sink) {
+Result<std::unique_ptr<Feed>> Feed::resume(const Clock& clock, Source& source,
+                                           const ResumePoint& tip, const Key& key,
+                                           const OverlapSink& sink) {
   const Head& end = tip.head;
   // The strongest digests are used: those in memory, then the head's content digests, then its
   // shapes.

@@ -22,8 +22,9 @@ class Feed {
 
   /// Checks that the cluster has the last revisions of `tip`, and watches from there. These can be
   /// equal by chance, so a timeline continues only after a Proof.
-  static Result<std::unique_ptr<Feed>> resume(const Clock& clock, Source& source, const Tip& tip,
-                                              const Key& key, const OverlapSink& sink);
+  static Result<std::unique_ptr<Feed>> resume(const Clock& clock, Source& source,
+                                              const ResumePoint& tip, const Key& key,
+                                              const OverlapSink& sink);
   /// Watches from `first_revision`.
   static Result<std::unique_ptr<Feed>> begin(const Clock& clock, Source& source,
                                              std::int64_t first_revision);

@@ -18,7 +18,7 @@ Unexpected unproven(const std::string& reason) {
 }  // namespace
 
 Result<std::unique_ptr<Proof>> Proof::begin(const Clock& clock, Source& source,
-                                            const Anchor& archived, std::int64_t end) {
+                                            const StateCheckpoint& archived, std::int64_t end) {
   if (end - archived.after > kMaxAnchorRevisions) return unproven("the last hash is too old");
   TRUSS_ASSIGN(const bool retained, source.has(archived.after));
   if (!retained) return unproven(kCompactedSinceHash);
@@ -27,7 +27,7 @@ Result<std::unique_ptr<Proof>> Proof::begin(const Clock& clock, Source& source,
   return proof;
 }
 
-Result<std::unique_ptr<Feed>> Proof::run(Context& context, Source& source, const Tip& tip) {
+Result<std::unique_ptr<Feed>> Proof::run(Context& context, Source& source, const ResumePoint& tip) {
   if (tip.head.revision == 1) return Feed::begin(context.host.clock, source, 2);
   if (!tip.anchor) {
     return unproven(tip.head.key_id.empty()

@@ -15,19 +15,20 @@ class Proof {
  public:
   /// \param archived  covers the archive up to the revision `end`
   static Result<std::unique_ptr<Proof>> begin(const Clock& clock, Source& source,
-                                              const Anchor& archived, std::int64_t end);
+                                              const StateCheckpoint& archived, std::int64_t end);
   /// Proves that the cluster continues `tip`. Returns: a watch that begins after `tip`.
   /// *Errors:* also kCanceled at a stop.
-  static Result<std::unique_ptr<Feed>> run(Context& context, Source& source, const Tip& tip);
+  static Result<std::unique_ptr<Feed>> run(Context& context, Source& source,
+                                           const ResumePoint& tip);
 
   /// Processes the responses that have arrived. Returns: whether the proof is complete.
   Result<bool> step();
   /// Returns whether step() has failed because the cluster contradicts the anchor.
   bool refuted() const { return refuted_; }
-  const Anchor& anchor() const { return archived_; }
+  const StateCheckpoint& anchor() const { return archived_; }
 
  private:
-  Proof(const Clock& clock, Source& source, Anchor archived, std::int64_t end)
+  Proof(const Clock& clock, Source& source, StateCheckpoint archived, std::int64_t end)
       : clock_(clock),
         source_(source),
         archived_(std::move(archived)),
@@ -40,10 +41,10 @@ class Proof {
 
   const Clock& clock_;
   Source& source_;
-  const Anchor archived_;
+  const StateCheckpoint archived_;
   const std::int64_t end_;
   std::int64_t reached_;
-  Anchor found_;
+  StateCheckpoint found_;
   std::unique_ptr<Feed> feed_;
   std::unique_ptr<Inbox> hash_call_;
   MonoTime hash_requested_;

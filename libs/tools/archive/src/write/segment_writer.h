@@ -6,8 +6,8 @@
 #include "format/fingerprint.h"
 #include "format/object.h"
 #include "format/records.h"
-#include "write/anchor.h"
 #include "write/change_decoder.h"
+#include "write/state_checkpoint.h"
 
 namespace truss::archive {
 
@@ -26,11 +26,11 @@ class SegmentWriter {
   const std::string& witnesses() const { return witnesses_; }
 
   /// Returns the anchor of the revisions added so far, if there is one.
-  const std::optional<Anchor>& anchor() const { return anchor_; }
+  const std::optional<StateCheckpoint>& anchor() const { return anchor_; }
   /// Continues the anchor of the segment last().
-  void set_anchor(Anchor anchor) { anchor_ = std::move(anchor); }
+  void set_anchor(StateCheckpoint anchor) { anchor_ = std::move(anchor); }
   /// Begins the next anchor. Call it before requesting the hash that note_hash() receives.
-  void expect_hash() { next_anchor_ = Anchor{.after = head_.revision}; }
+  void expect_hash() { next_anchor_ = StateCheckpoint{.after = head_.revision}; }
   /// Records a HashKV response. It becomes the anchor when a segment has reached its revision.
   void note_hash(const ClusterHash& hash);
 
@@ -68,8 +68,8 @@ class SegmentWriter {
   Fingerprint fingerprint_;
   std::string witnesses_;
   std::string shapes_;
-  std::optional<Anchor> anchor_;
-  std::optional<Anchor> next_anchor_;
+  std::optional<StateCheckpoint> anchor_;
+  std::optional<StateCheckpoint> next_anchor_;
   Time stamped_;
   std::string records_;
   std::vector<std::string> blocks_;  ///< The open segment's compressed blocks.

@@ -16,7 +16,7 @@ std::string rebuilt_db_path(const std::string& snap_dir);
 /// Writes a new database file that holds one state, the target. It takes each range of records from
 /// the first source that can supply it, so a later source is asked only for what the earlier ones
 /// lack. The corrupt file is never changed, so a crash during a repair loses nothing.
-/// Lives on: the executor of the ExtensionDesk.
+/// Lives on: the executor of the PeerRpcService.
 class DatabaseRebuild : public std::enable_shared_from_this<DatabaseRebuild> {
  public:
   struct Outcome {

@@ -15,7 +15,7 @@ namespace truss::recovery {
 /// The file is only a cache, so it is never synced and its errors are ignored. The cluster may have
 /// compacted since it was written. The peer therefore still lists the records of each range, with
 /// checksums in place of the values, and a kept value is used only if it has that checksum.
-/// Thread: one at a time; reads run on the executor of the ExtensionDesk.
+/// Thread: one at a time; reads run on the executor of the PeerRpcService.
 class FetchedRecords {
  public:
   /// Finds the records that earlier processes have kept in `snap_dir`. Changes nothing.

@@ -15,7 +15,7 @@ namespace truss::recovery {
 /// holds the checksum of each record, however. This source replaces a corrupt record, in memory,
 /// with a donor's record that has this checksum, and then verifies the leaf against its parent.
 /// Unless `wal_dir` is empty, it also tries the key and the value of each put in that WAL.
-std::optional<RecordSource> matching_source(ExtensionDesk& desk, FileSystem& files,
+std::optional<RecordSource> matching_source(PeerRpcService& peer_rpc, FileSystem& files,
                                             const std::string& path, const DatabaseState& target,
                                             const std::vector<RecordSource>& donors,
                                             const std::string& wal_dir);

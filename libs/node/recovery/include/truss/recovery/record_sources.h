@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "truss/recovery/database_view.h"
-#include "truss/recovery/extension_desk.h"
+#include "truss/recovery/peer_rpc_service.h"
 #include "truss/recovery/replayable_wal.h"
 
 namespace truss::recovery {
@@ -17,11 +17,11 @@ struct RecordSource {
 
   std::string name;  ///< for the log
   DatabaseState state;
-  /// Thread: it is called, and calls `done` later, on the executor of the ExtensionDesk.
+  /// Thread: it is called, and calls `done` later, on the executor of the PeerRpcService.
   std::function<void(const RecordQuery& query, Done done)> read;
 };
 
-RecordSource local_source(ExtensionDesk& desk, std::string name,
+RecordSource local_source(PeerRpcService& peer_rpc, std::string name,
                           std::shared_ptr<DatabaseView> view);
 
 /// Lets `source` also supply the buckets that no entry changes between its state and the target.
@@ -30,7 +30,7 @@ RecordSource bridged_by_wal(RecordSource source, std::function<const ReplayableW
 
 /// The peers that a member asks for records.
 struct RepairPeers {
-  ExtensionDesk& desk;
+  PeerRpcService& peer_rpc;
   ClusterId cluster;
   raft::NodeId self;
   std::vector<Member> members;
@@ -45,7 +45,7 @@ struct PeerOffers {
   std::size_t unsupported = 0;  ///< etcd, or Truss before 0.4.0
 };
 
-/// Asks all peers to pin their databases. `done` runs on the executor of the ExtensionDesk.
+/// Asks all peers to pin their databases. `done` runs on the executor of the PeerRpcService.
 void pin_peers(const RepairPeers& peers, absl::AnyInvocable<void(PeerOffers)> done);
 /// Does not wait for the responses.
 void release_peers(const RepairPeers& peers);

@@ -14,7 +14,7 @@
 /// stopped. Thread: one that may block.
 namespace truss::recovery {
 
-class ExtensionDesk;
+class PeerRpcService;
 struct OpenPlan;
 
 /// How the caller starts on a directory that seems usable. Only loading the database verifies all
@@ -29,7 +29,7 @@ struct StartSteps {
 /// reading a large WAL.
 /// Errors: one line that says why the member refuses to start, and what to do; I/O.
 Result<> recover_and_start(const Settings& config, const Services& env, Executor& helper,
-                           ExtensionDesk& desk, const StartSteps& steps);
+                           PeerRpcService& peer_rpc, const StartSteps& steps);
 
 /// What a member would do if it were started on a data directory.
 struct StartForecast {

@@ -4,7 +4,7 @@
 
 #include "truss/recovery/corrupt_pages.h"
 #include "truss/recovery/database_protocol.h"
-#include "truss/recovery/extension_desk.h"
+#include "truss/recovery/peer_rpc_service.h"
 #include "truss/recovery/replayable_wal.h"
 
 namespace truss::recovery {
@@ -29,13 +29,13 @@ struct DatabaseFault {
 /// Errors: one line that names the lost records and says what to do. Nothing was changed then.
 /// Thread: the one that starts the server. Durability: the new database is on disk under its name.
 Result<> repair_database(const DatabaseFault& fault, const Settings& config, const Services& env,
-                         ExtensionDesk& desk);
+                         PeerRpcService& peer_rpc);
 
 /// Returns the state that repair_database() would reach without any peer, and writes nothing. The
 /// state has the index 0 if the WAL would be replayed. Errors: one line that names the lost
 /// records.
 Result<DatabaseState> rehearse_database_repair(const DatabaseFault& fault, const Settings& config,
-                                               const Services& env, ExtensionDesk& desk);
+                                               const Services& env, PeerRpcService& peer_rpc);
 
 /// Returns the `walctl fsck` command for the member's directory.
 std::string fsck_command(const Settings& config);

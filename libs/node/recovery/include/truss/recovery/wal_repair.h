@@ -6,7 +6,7 @@
 
 #include "truss/apply/db_summary.h"
 #include "truss/cluster/membership.h"
-#include "truss/recovery/extension_desk.h"
+#include "truss/recovery/peer_rpc_service.h"
 #include "truss/wal/salvage.h"
 
 namespace truss::recovery {
@@ -68,7 +68,7 @@ class WalRepair {
   /// Waits for the peers if entries are lost; see find_entries_without_copy(). Records the obstacle
   /// kNoCopy if none of them can help. Changes no file. Errors: the peer port cannot be opened.
   /// \param restored_backup  see Inspection; unreachable voters then get `repair_patience`
-  Result<> ask_peers(const Services& env, ExtensionDesk& desk, bool restored_backup);
+  Result<> ask_peers(const Services& env, PeerRpcService& peer_rpc, bool restored_backup);
   /// Replaces the WAL. If entries are lost, the lost-data marker is saved first, so that the member
   /// catches up after it has started. Errors: I/O. Durability: as for wal::rewrite().
   Result<> write(const Services& env) const;

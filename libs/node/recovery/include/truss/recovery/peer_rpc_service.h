@@ -27,14 +27,14 @@ struct RepairCounts {
 /// Responds to the extension requests of peers, and sends this member's requests. It exists before
 /// the data directory is opened, so that a member which cannot start still serves its intact data.
 /// Thread: any, unless stated otherwise.
-class ExtensionDesk {
+class PeerRpcService {
  public:
   using Reply = cluster::ExtensionReply;
   /// Runs on executor(), and may block on the disk.
   using Handler = std::function<void(std::string body, Reply reply)>;
 
-  explicit ExtensionDesk(const Services& environment);
-  ~ExtensionDesk() { stop(); }
+  explicit PeerRpcService(const Services& environment);
+  ~PeerRpcService() { stop(); }
 
   Executor& executor() const { return *executor_; }
   RepairCounts& counts() { return counts_; }

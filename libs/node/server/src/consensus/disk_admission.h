@@ -41,7 +41,7 @@ struct SpaceBudget {
 /// - The gate removes only the end of an append, so raft always receives consecutive entries.
 ///
 /// Executor: raft, unless a function states otherwise. The gate does no I/O.
-class SpaceGate {
+class DiskAdmission {
  public:
   /// The result of one measurement of the disks.
   struct Allowance {
@@ -58,7 +58,7 @@ class SpaceGate {
     bool refused_append = false;  ///< entries from the leader were dropped
   };
 
-  SpaceGate(const Clock& clock, Duration election_timeout)
+  DiskAdmission(const Clock& clock, Duration election_timeout)
       : clock_(clock), election_timeout_(election_timeout) {}
 
   /// Starts counting entries. The gate calls `remeasure` when it needs a new allowance. That

@@ -1,4 +1,4 @@
-#include "truss/common/saved_text.h"
+#include "truss/common/text_encoding.h"
 
 #include <string_view>
 
@@ -31,7 +31,7 @@ std::string from_utf16(std::string_view bytes, bool little_endian) {
 
 }  // namespace
 
-std::string decode_saved_text(std::string bytes) {
+std::string decode_text_file(std::string bytes) {
   const std::string_view all = bytes;
   if (all.starts_with("\xff\xfe")) return from_utf16(all.substr(2), true);
   if (all.starts_with("\xfe\xff")) return from_utf16(all.substr(2), false);

@@ -1,4 +1,4 @@
-#include "consensus/space_gate.h"
+#include "consensus/disk_admission.h"
 
 #include <doctest/doctest.h>
 
@@ -47,7 +47,7 @@ struct TightGate {
   bool admits(raft::Message message) { return gate.admit_message(message, kGateLeader); }
 
   truss::testing::SimRuntime world{1};
-  SpaceGate gate{world.clock(), 1s};
+  DiskAdmission gate{world.clock(), 1s};
   int measurements = 0;
   const SharedBytes put = gated_request(Op::kPut, 1000);
   const SharedBytes deletion = gated_request(Op::kDeleteRange, 1000);

@@ -1,4 +1,4 @@
-#include "write/anchor.h"
+#include "write/state_checkpoint.h"
 
 #include "format/crypto.h"
 
@@ -13,12 +13,16 @@ constexpr auto kAnchorLayout = [](auto& anchor, auto& field) {
 
 }  // namespace
 
-void Anchor::extend(ByteView digest) { chain = short_digest({}, chain + std::string(digest)); }
+void StateCheckpoint::extend(ByteView digest) {
+  chain = short_digest({}, chain + std::string(digest));
+}
 
-std::string encode_anchor(const Anchor& anchor) { return encode_proto(anchor, kAnchorLayout); }
+std::string encode_anchor(const StateCheckpoint& anchor) {
+  return encode_proto(anchor, kAnchorLayout);
+}
 
-std::optional<Anchor> decode_anchor(ByteView bytes) {
-  auto anchor = decode_proto<Anchor>(bytes, kAnchorLayout);
+std::optional<StateCheckpoint> decode_anchor(ByteView bytes) {
+  auto anchor = decode_proto<StateCheckpoint>(bytes, kAnchorLayout);
   if (anchor && (anchor->after < 1 || anchor->after > anchor->hash.revision)) return std::nullopt;
   return anchor;
 }

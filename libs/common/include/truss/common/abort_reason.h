@@ -7,10 +7,10 @@ namespace truss {
 /// Records the reason why the process is about to abort, so that a signal handler can report it.
 /// The reason is truncated to a few hundred bytes. Only the first call takes effect.
 /// Thread: any.
-void keep_last_words(std::string_view why) noexcept;
-/// Returns the reason recorded by keep_last_words(), or an empty string if there is none. This
+void record_abort_reason(std::string_view why) noexcept;
+/// Returns the reason recorded by record_abort_reason(), or an empty string if there is none. This
 /// function only reads memory, so a signal handler may call it.
-std::string_view last_words() noexcept;
+std::string_view abort_reason() noexcept;
 
 /// Sets the listener that SystemProcess::fatal calls with the reason before it ends the process.
 /// There is one listener per process. Set it before any thread starts.

@@ -9,7 +9,7 @@ namespace truss::archive {
 
 /// A description of a cluster's whole state at the end of a segment. The HashKV value covers the
 /// state up to its revision, and the chain covers every archived revision since then.
-struct Anchor {
+struct StateCheckpoint {
   ClusterHash hash{};
   std::int64_t after = 0;  ///< The chain begins after this revision, which is at most the hash's.
   std::string chain{};
@@ -21,8 +21,8 @@ struct Anchor {
 /// A reconnect fetches at most this many revisions again to check an anchor.
 inline constexpr std::int64_t kMaxAnchorRevisions = 500'000;
 
-std::string encode_anchor(const Anchor& anchor);
+std::string encode_anchor(const StateCheckpoint& anchor);
 /// Returns nullopt for bytes that are not an anchor.
-std::optional<Anchor> decode_anchor(ByteView bytes);
+std::optional<StateCheckpoint> decode_anchor(ByteView bytes);
 
 }  // namespace truss::archive

@@ -32,9 +32,9 @@ namespace truss::server {
 ///   leader with a fault is better than none.
 ///
 /// Executor: raft.
-class Handover {
+class FaultyLeaderTransfer {
  public:
-  explicit Handover(ThisMember& member);
+  explicit FaultyLeaderTransfer(ThisMember& member);
 
   /// Call this on each raft tick. `link_is_broken` is LinkWatch::is_broken(). `leader_silent_for`
   /// is the time since the last message from a leader.

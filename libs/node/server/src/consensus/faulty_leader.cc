@@ -1,4 +1,4 @@
-#include "consensus/handover.h"
+#include "consensus/faulty_leader.h"
 
 #include <algorithm>
 #include <tuple>
@@ -18,12 +18,12 @@ Ticks doubled(Ticks ticks, int times) { return ticks << std::min(times, kMostDou
 
 }  // namespace
 
-Handover::Handover(ThisMember& member)
+FaultyLeaderTransfer::FaultyLeaderTransfer(ThisMember& member)
     : member_(member), election_ticks_(member.config.election_ticks()) {}
 
 /// The others' election timers expire within two timeouts. If that has not produced a leader, a
 /// leader with a fault is better than none.
-void Handover::tick(raft::RawNode& node, bool link_is_broken, Ticks leader_silent_for) {
+void FaultyLeaderTransfer::tick(raft::RawNode& node, bool link_is_broken, Ticks leader_silent_for) {
   ++now_;
   verdict_ = member_.health.verdict().leadership;
   if (leader_silent_for <= 1) needed_ = false;
@@ -36,7 +36,8 @@ void Handover::tick(raft::RawNode& node, bool link_is_broken, Ticks leader_silen
 /// A member that can still serve accepts a transfer, because a refusal would stall the writes. It
 /// also campaigns at once if it has to reject a candidate that needs its vote, unless its links are
 /// the problem: its log is then longer only because it could not replicate.
-void Handover::on_election_message(const raft::RawNode& node, const raft::Message& message) {
+void FaultyLeaderTransfer::on_election_message(const raft::RawNode& node,
+                                               const raft::Message& message) {
   if (!holds_back_) return;
   if (message.type == raft::MessageType::kTimeoutNow) {
     holds_back_ = member_.health.condition() == Condition::kFailing;
@@ -54,7 +55,7 @@ void Handover::on_election_message(const raft::RawNode& node, const raft::Messag
   holds_back_ = !needed_;
 }
 
-void Handover::lead(raft::RawNode& node, bool link_is_broken) {
+void FaultyLeaderTransfer::lead(raft::RawNode& node, bool link_is_broken) {
   const raft::Status status = node.status();
   for (const raft::PeerStatus& peer : status.peers) {
     LagGauge& lag = lags_[peer.progress.id];
@@ -79,7 +80,7 @@ void Handover::lead(raft::RawNode& node, bool link_is_broken) {
   link_is_broken ? abdicate(node, status) : begin_attempt(node, status);
 }
 
-void Handover::stop_leading() {
+void FaultyLeaderTransfer::stop_leading() {
   if (target_ != raft::kNoNode) member_.health.note_handover();
   leading_for_ = next_attempt_ = rounds_ = 0;
   target_ = raft::kNoNode;
@@ -88,7 +89,7 @@ void Handover::stop_leading() {
   tried_.clear();
 }
 
-bool Handover::others_form_quorum(const raft::Status& status) const {
+bool FaultyLeaderTransfer::others_form_quorum(const raft::Status& status) const {
   const auto responds = [this](const raft::PeerStatus& peer) {
     return peer.progress.id != member_.id && !peer.progress.learner &&
            std::cmp_less(peer.progress.silent_ticks, election_ticks_);
@@ -98,8 +99,8 @@ bool Handover::others_form_quorum(const raft::Status& status) const {
 }
 
 /// Returns the policy's successors that replication has not left behind, best first.
-std::vector<const raft::Progress*> Handover::successors(const raft::Status& status,
-                                                        bool any_lag) const {
+std::vector<const raft::Progress*> FaultyLeaderTransfer::successors(const raft::Status& status,
+                                                                    bool any_lag) const {
   const Ticks longest_ack = verdict_.longest_ack / member_.config.heartbeat_interval;
   std::vector<const raft::Progress*> found;
   std::set<raft::NodeId> unhealthy;
@@ -119,7 +120,7 @@ std::vector<const raft::Progress*> Handover::successors(const raft::Status& stat
   return found;
 }
 
-void Handover::begin_attempt(raft::RawNode& node, const raft::Status& status) {
+void FaultyLeaderTransfer::begin_attempt(raft::RawNode& node, const raft::Status& status) {
   for (const raft::Progress* successor : successors(status, false)) {
     if (!tried_.insert(successor->id).second) continue;
     target_ = successor->id;
@@ -134,7 +135,7 @@ void Handover::begin_attempt(raft::RawNode& node, const raft::Status& status) {
   next_attempt_ = now_ + doubled(2 * election_ticks_, rounds_++);
 }
 
-void Handover::cancel_attempt(raft::RawNode& node, const raft::Status& status) {
+void FaultyLeaderTransfer::cancel_attempt(raft::RawNode& node, const raft::Status& status) {
   member_.logger().warn("a member did not take over leadership in time",
                         {{"to", id_text(target_)}});
   if (status.leader_transferee == target_) node.transfer_leader(member_.id);
@@ -144,7 +145,7 @@ void Handover::cancel_attempt(raft::RawNode& node, const raft::Status& status) {
 
 /// No follower can receive the end of this member's log, so a regular transfer would never finish.
 /// The entries that only this member has are not committed, and the successor replaces them.
-void Handover::abdicate(raft::RawNode& node, const raft::Status& status) {
+void FaultyLeaderTransfer::abdicate(raft::RawNode& node, const raft::Status& status) {
   const auto found = successors(status, true);
   if (found.empty()) return;
   // The successor's links may be broken too, and it may hand leadership back. The voters with all
@@ -163,7 +164,7 @@ void Handover::abdicate(raft::RawNode& node, const raft::Status& status) {
   node.step_down();
 }
 
-void Handover::log_attempt(raft::NodeId to) {
+void FaultyLeaderTransfer::log_attempt(raft::NodeId to) {
   member_.logger().warn("transferring leadership to a healthier member",
                         {{"to", id_text(to)}, {"cause", describe(member_.health.status())}});
 }

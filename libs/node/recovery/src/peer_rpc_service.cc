@@ -1,4 +1,4 @@
-#include "truss/recovery/extension_desk.h"
+#include "truss/recovery/peer_rpc_service.h"
 
 #include <future>
 #include <utility>
@@ -8,15 +8,15 @@
 
 namespace truss::recovery {
 
-ExtensionDesk::ExtensionDesk(const Services& environment)
+PeerRpcService::PeerRpcService(const Services& environment)
     : env_(environment), executor_(environment.runtime.make_executor("repair")) {}
 
-void ExtensionDesk::handle(const std::string& name, Handler handler) {
+void PeerRpcService::handle(const std::string& name, Handler handler) {
   const std::lock_guard lock(mutex_);
   handlers_[name] = std::move(handler);
 }
 
-Result<ExtensionDesk::Handler> ExtensionDesk::handler_for(const ExtensionRequest& request) {
+Result<PeerRpcService::Handler> PeerRpcService::handler_for(const ExtensionRequest& request) {
   const std::lock_guard lock(mutex_);
   if (cluster_ != request.cluster) return fail(Code::kFailedPrecondition, "cluster ID mismatch");
   const auto found = handlers_.find(request.name);
@@ -26,7 +26,7 @@ Result<ExtensionDesk::Handler> ExtensionDesk::handler_for(const ExtensionRequest
   return found->second;
 }
 
-void ExtensionDesk::answer(ExtensionRequest request, Reply reply) {
+void PeerRpcService::answer(ExtensionRequest request, Reply reply) {
   executor_->post([this, request = std::move(request), reply = std::move(reply)]() mutable {
     const auto handler = handler_for(request);
     if (!handler) return reply(Unexpected(handler.error()));
@@ -34,7 +34,7 @@ void ExtensionDesk::answer(ExtensionRequest request, Reply reply) {
   });
 }
 
-Result<> ExtensionDesk::open_early(ClusterId cluster) {
+Result<> PeerRpcService::open_early(ClusterId cluster) {
   {
     const std::lock_guard lock(mutex_);
     cluster_ = cluster;
@@ -45,7 +45,7 @@ Result<> ExtensionDesk::open_early(ClusterId cluster) {
   });
 }
 
-Result<> ExtensionDesk::member_starts(ClusterId cluster) {
+Result<> PeerRpcService::member_starts(ClusterId cluster) {
   {
     const std::lock_guard lock(mutex_);
     cluster_ = cluster;
@@ -53,17 +53,17 @@ Result<> ExtensionDesk::member_starts(ClusterId cluster) {
   return close_port();
 }
 
-Result<> ExtensionDesk::close_port() {
+Result<> PeerRpcService::close_port() {
   return std::exchange(port_open_, false) ? env_.extension_port->close() : Result<>();
 }
 
-void ExtensionDesk::stop() {
+void PeerRpcService::stop() {
   (void)close_port();
   executor_->stop();
 }
 
-void ExtensionDesk::ask(const Member& peer, ExtensionRequest request, Duration timeout,
-                        Reply done) {
+void PeerRpcService::ask(const Member& peer, ExtensionRequest request, Duration timeout,
+                         Reply done) {
   PeerPoll<std::string>::begin(
       {peer},
       [this, request = std::move(request), timeout](const std::string& url, auto reply) {
@@ -75,8 +75,8 @@ void ExtensionDesk::ask(const Member& peer, ExtensionRequest request, Duration t
       });
 }
 
-Result<std::string> ExtensionDesk::ask(const Member& peer, ExtensionRequest request,
-                                       Duration timeout) {
+Result<std::string> PeerRpcService::ask(const Member& peer, ExtensionRequest request,
+                                        Duration timeout) {
   std::promise<Result<std::string>> promise;
   auto future = promise.get_future();
   ask(peer, std::move(request), timeout,
@@ -86,7 +86,7 @@ Result<std::string> ExtensionDesk::ask(const Member& peer, ExtensionRequest requ
   return await(*executor_, std::move(future));
 }
 
-void ExtensionDesk::sleep(Duration time) {
+void PeerRpcService::sleep(Duration time) {
   std::promise<void> promise;
   auto future = promise.get_future();
   executor_->post_at(env_.runtime.clock().now() + time,

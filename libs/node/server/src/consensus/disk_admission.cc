@@ -1,4 +1,4 @@
-#include "consensus/space_gate.h"
+#include "consensus/disk_admission.h"
 
 #include <algorithm>
 
@@ -53,7 +53,7 @@ bool holds_request(const raft::Entry& entry) {
 
 }  // namespace
 
-void SpaceGate::allow(const Allowance& allowance) {
+void DiskAdmission::allow(const Allowance& allowance) {
   allowance_ = allowance;
   measurement_requested_ = false;
   stored_bytes_ = total_at(allowance.stored);
@@ -63,12 +63,12 @@ void SpaceGate::allow(const Allowance& allowance) {
   unstored_bytes_ = static_cast<std::uint64_t>(total_bytes_ - stored_bytes_);
 }
 
-std::int64_t SpaceGate::total_at(raft::Index index) const {
+std::int64_t DiskAdmission::total_at(raft::Index index) const {
   const auto after = std::ranges::upper_bound(marks_, index, std::less<>(), &Mark::index);
   return after == marks_.begin() ? stored_bytes_ : std::prev(after)->total_bytes;
 }
 
-void SpaceGate::appended(std::span<const raft::Entry> entries) {
+void DiskAdmission::appended(std::span<const raft::Entry> entries) {
   if (!remeasure_ || entries.empty()) return;
   // A new leader may overwrite the end of the log.
   while (!marks_.empty() && marks_.back().index >= entries.front().index) marks_.pop_back();
@@ -87,16 +87,16 @@ void SpaceGate::appended(std::span<const raft::Entry> entries) {
   }
 }
 
-void SpaceGate::request_measurement() {
+void DiskAdmission::request_measurement() {
   if (!std::exchange(measurement_requested_, true)) remeasure_();
 }
 
-SpaceGate::Activity SpaceGate::take_activity() {
+DiskAdmission::Activity DiskAdmission::take_activity() {
   return {appended_.exchange(false), refused_.exchange(false), refused_append_.exchange(false)};
 }
 
 /// An entry is decoded only if it would not fit as a put.
-bool SpaceGate::admit(ByteView data, bool is_request, std::int64_t put_budget) {
+bool DiskAdmission::admit(ByteView data, bool is_request, std::int64_t put_budget) {
   const std::int64_t total = total_bytes_ + admitted_bytes_ + logged_size(data);
   if (is_request && total - stored_bytes_ > put_budget) {
     const SpaceUse use = space_use(data);
@@ -112,15 +112,15 @@ bool SpaceGate::admit(ByteView data, bool is_request, std::int64_t put_budget) {
   return true;
 }
 
-bool SpaceGate::admit_proposal(ByteView data) {
+bool DiskAdmission::admit_proposal(ByteView data) {
   return !remeasure_ || admit(data, true, allowance_.budget.own_puts);
 }
 
-bool SpaceGate::admit_as_replicated(ByteView data) {
+bool DiskAdmission::admit_as_replicated(ByteView data) {
   return !remeasure_ || admit(data, true, allowance_.budget.replicated_puts);
 }
 
-std::vector<raft::Entry> SpaceGate::remove_refused(std::vector<raft::Entry>& entries) {
+std::vector<raft::Entry> DiskAdmission::remove_refused(std::vector<raft::Entry>& entries) {
   std::vector<raft::Entry> refused;
   if (!remeasure_) return refused;
   std::erase_if(entries, [&](const raft::Entry& entry) {
@@ -133,7 +133,7 @@ std::vector<raft::Entry> SpaceGate::remove_refused(std::vector<raft::Entry>& ent
   return refused;
 }
 
-bool SpaceGate::admit_message(raft::Message& message, raft::NodeId leader) {
+bool DiskAdmission::admit_message(raft::Message& message, raft::NodeId leader) {
   if (!remeasure_) return true;
   if (ignores(message, leader)) return false;
   return message.type != raft::MessageType::kApp || message.entries.empty() ||
@@ -141,7 +141,7 @@ bool SpaceGate::admit_message(raft::Message& message, raft::NodeId leader) {
 }
 
 /// Raft may be given any prefix of an append. The leader sends the rest again.
-bool SpaceGate::admit_append(raft::Message& message) {
+bool DiskAdmission::admit_append(raft::Message& message) {
   const auto refused = std::ranges::find_if(message.entries, [this](const raft::Entry& entry) {
     return !admit(entry.data.view(), holds_request(entry), allowance_.budget.replicated_puts);
   });
@@ -155,7 +155,7 @@ bool SpaceGate::admit_append(raft::Message& message) {
 /// A leader with a larger disk can append puts that no majority has space for. No deletion behind
 /// them could ever commit. The full members therefore stop listening to that leader and elect one
 /// of themselves, which discards those puts. To raft, this is merely a network partition.
-void SpaceGate::note_blocked(const raft::Message& message, raft::Index refused) {
+void DiskAdmission::note_blocked(const raft::Message& message, raft::Index refused) {
   const MonoTime now = clock_.now();
   if (std::exchange(blocked_at_, refused) != refused) blocked_since_ = now;
   const bool takes_deletions =
@@ -166,7 +166,7 @@ void SpaceGate::note_blocked(const raft::Message& message, raft::Index refused) 
   blocked_since_ = ignored_until_ = now + kIgnoredTimeouts * election_timeout_;
 }
 
-bool SpaceGate::ignores(const raft::Message& message, raft::NodeId leader) {
+bool DiskAdmission::ignores(const raft::Message& message, raft::NodeId leader) {
   using enum raft::MessageType;
   const bool campaigns = message.type == kPreVote || message.type == kVote;
   if (ignored_ == raft::kNoNode) {
