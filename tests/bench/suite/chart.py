@@ -1,4 +1,4 @@
-"""Draws the README's chart of the ratios between Truss and etcd."""
+"""Draws the performance page's chart of the ratios between Truss and etcd."""
 from typing import NamedTuple
 from xml.sax.saxutils import escape
 

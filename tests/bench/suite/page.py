@@ -1,8 +1,7 @@
-"""Generates the performance pages, the README's chart and the README's figures from the saved results and the templates."""
+"""Generates the performance pages, their chart and the README's table from the saved results and the templates."""
 import re
 import statistics
 import string
-import textwrap
 from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from typing import Any
@@ -15,7 +14,6 @@ from .production import LOADS, OVERLOADED_MS
 from .results import Results
 from .scenarios import SCENARIOS
 
-NOISY_CORES = 0.35
 COMMIT = re.compile(r" \(commit [^)]*\)")
 README_FIGURES = re.compile(r"(<!-- tests/bench/report: begin -->).*?(<!-- end -->)", re.DOTALL)
 
@@ -31,8 +29,8 @@ STALLS = {"write_p99_ms": "Write p99 (ms)", "write_p999_ms": "Write p99.9 (ms)",
 ENDURANCE = {"anonymous_mb": "Anonymous memory (MB)", "descriptors": "File descriptors", "threads": "Threads", "disk_mb": "Disk use (MB)"}
 RESTART = {"seconds": "Seconds", "read_mb": "MB read"}
 SATURATION = {"ops_per_second": "operations per second", "server_cpu_us": "CPU time per operation (µs)", "p99_ms": "p99 latency (ms)"}
-MILLION = {"per_second": "Renewals per second", "cpu_us": "CPU time per renewal (µs)", "nodes_per_core": "Nodes that one core could serve",
-           "p99_ms": "p99 latency (ms)", "anonymous_mb": "Anonymous memory (MB)"}
+MILLION = {"per_second": "Renewals per second", "cpu_us": "CPU time per renewal (µs)", "p99_ms": "p99 latency (ms)",
+           "anonymous_mb": "Anonymous memory (MB)"}
 LARGE_OBJECTS = {"fill_mb_per_s": "Initial load (MB/s)", "db_gb": "Database size after the initial load (GB)",
                  "normal_puts_per_s": "Puts per second without a compaction", "compacting_puts_per_s": "Puts per second during the compaction",
                  "throughput_change_percent": "Change in throughput (%)", "normal_p99_ms": "p99 latency without a compaction (ms)",
@@ -43,6 +41,17 @@ IDLE = {"elections": "Leader elections", "median_anonymous_mb": "Anonymous memor
 UNITS = {"_ms": " (ms)", "_seconds": " (s)", "_per_s": "/s", "_mb": " (MB)", "_iops": " IOPS"}
 INCIDENTS = {"failed": "failures", "elections": "elections", "unfinished_runs": "unfinished runs"}
 SERVERS = {"truss": "Truss", "etcd": "etcd"}
+# Counts of rare events, percentages and the duration of a measurement have no meaningful ratio.
+WITHOUT_RATIO = {*INCIDENTS, "slow_wal_syncs", "throughput_change_percent", "compacting_seconds"}
+LARGEST_RATIO = 1000
+# The rows of the README's table: the title, the section, the case, the figure and its unit.
+SUMMARY = [("Write latency, p99", "production", "medium", "write_p99_ms", "ms"),
+           ("Read latency, p99", "production", "medium", "read_p99_ms", "ms"),
+           ("CPU time of the cluster", "production", "medium", "cpu_ms_per_s", "ms/s"),
+           ("Anonymous memory of the cluster", "production", "medium", "anonymous_mb", "MB"),
+           ("Write latency, p99, while a follower's disk stalls for 2 s in every 10 s", "environments", "stalls-2s", "all_members_p99_ms", "ms"),
+           ("Restart after a crash, with {gigabytes:g} GB of 15 KB values", "restart", "Objects, kill -9, evicted", "seconds", "s"),
+           ("Restart after a crash, with {keys:,} small keys", "restart", "Small keys, kill -9, evicted", "seconds", "s")]
 
 
 def number(value: float | None) -> str:
@@ -51,6 +60,14 @@ def number(value: float | None) -> str:
 
 def ratio(value: float | None) -> str:
     return "–" if value is None else "<0.01" if 0 < value < 0.005 else f"{value:.2f}"
+
+
+def meaningful_ratio(results: Results, case: str, figure: str, baseline: str = "etcd") -> float | None:
+    """Returns Truss ÷ baseline, or None if the figure has no ratio or the baseline's value is close to zero."""
+    value = results.ratio(case, figure, baseline=baseline)
+    if value is None or figure in WITHOUT_RATIO or value > LARGEST_RATIO:
+        return None
+    return None if figure.endswith("_mb") and (results.median(case, baseline, figure) or 0) < 1 else value
 
 
 def option_value(value: Any) -> str:
@@ -65,26 +82,24 @@ def servers_of(results: Results) -> list[str]:
     return [server for server in SERVERS if server in results.versions]
 
 
+def releases(results: Results) -> str:
+    return " and ".join(COMMIT.sub("", results.versions[server]) for server in servers_of(results))
+
+
 def provenance(section: str, results: Results) -> str:
     """Returns the paragraph that says how a section was measured."""
     if not results.runs:
         return f"`tests/bench/report {section}` has no saved results."
     options = "".join(f" --{name.replace('_', '-')} {option_value(value)}" for name, value in results.settings.items()
                       if name not in ("noises", "scenarios"))
-    versions = " and ".join(COMMIT.sub("", results.versions[server]) for server in servers_of(results))
-    lines = [f"Measured with `tests/bench/report {section}{options}`, on {versions}."]
+    lines = [f"Measured with `tests/bench/report {section}{options}`, on {releases(results)}."]
     if not results.archive:
-        lines.append("Truss was not the archive's build.")
+        lines.append("Truss was not the release tarball's build.")
     if any("version" in run for run in results.runs):
         lines.append("Some cases used an earlier commit.")
-    if results.other_cores > NOISY_CORES:
-        lines.append(f"Other processes used {results.other_cores} cores on average.")
     for server in servers_of(results):
-        if failures := results.failures(server):
-            losses = "lost leases" if section == "environments" else "missing watch events"
-            lines.append(f"{SERVERS[server]} had {failures:,} failed requests or {losses}.")
-        if any(run["server"] == server and run.get("compaction_finished") == 0 for run in results.runs):
-            lines.append(f"{SERVERS[server]} was still compacting when the measurement ended.")
+        if section != "environments" and (failures := results.failures(server)):  # That section's table lists the failures.
+            lines.append(f"{SERVERS[server]} had {failures:,} failed requests or missing watch events.")
     return "\n".join(lines)
 
 
@@ -103,7 +118,7 @@ def load_ratio(results: Results, case: str, figure: str) -> float | None:
     """Only CPU time and memory have a meaningful ratio when the cluster is idle, and nothing has if etcd is overloaded."""
     if is_overloaded(results, case, "etcd"):
         return None
-    return results.ratio(case, figure) if case != "idle" or figure in ("cpu_ms_per_s", "anonymous_mb") else None
+    return meaningful_ratio(results, case, figure) if case != "idle" or figure in ("cpu_ms_per_s", "anonymous_mb") else None
 
 
 def load_text(results: Results, case: str) -> str:
@@ -129,7 +144,7 @@ def production_values(results: Results) -> str:
 
 def slow_sync_ratios(results: Results) -> str:
     return table(["Load, sync delay", *PRODUCTION_RATIOS.values()],
-                 ([case, *(ratio(results.ratio(case, figure)) for figure in PRODUCTION_RATIOS)] for case in results.cases))
+                 ([case, *(ratio(meaningful_ratio(results, case, figure)) for figure in PRODUCTION_RATIOS)] for case in results.cases))
 
 
 def comparison(results: Results, figures: dict[str, str]) -> str:
@@ -137,7 +152,7 @@ def comparison(results: Results, figures: dict[str, str]) -> str:
     servers = servers_of(results)
 
     def row(case: str, figure: str) -> list[str]:
-        ratios = (None if figure.endswith("_percent") else results.ratio(case, figure, baseline=server) for server in servers[1:])
+        ratios = (meaningful_ratio(results, case, figure, server) for server in servers[1:])
         return [f"{case}: {figures[figure]}" if len(results.cases) > 1 else figures[figure],
                 *(number(results.median(case, server, figure)) for server in servers), *map(ratio, ratios)]
     titles = ["Measurement", *(SERVERS[server] for server in servers), *(f"Truss ÷ {SERVERS[server]}" for server in servers[1:])]
@@ -147,7 +162,7 @@ def comparison(results: Results, figures: dict[str, str]) -> str:
 def side_by_side(results: Results, figures: dict[str, str], label: Callable[[str], str] = str) -> str:
     """Returns a table with one row for each case, and with the values of both servers and their ratio for each figure."""
     def cells(case: str, figure: str) -> list[str]:
-        return [*(number(results.median(case, server, figure)) for server in SERVERS), ratio(results.ratio(case, figure))]
+        return [*(number(results.median(case, server, figure)) for server in SERVERS), ratio(meaningful_ratio(results, case, figure))]
     titles = [title for name in figures.values() for title in (f"{name}: Truss", "etcd", "Ratio")]
     rows = [[label(case), *(cell for figure in figures for cell in cells(case, figure))] for case in results.cases]
     return table(["Case", *titles], rows) if rows else ""
@@ -194,7 +209,8 @@ def scenario_rows(results: Results, case: str) -> Iterator[list[str]]:
     for figure, title in (titles | INCIDENTS).items():
         truss, etcd = (results.values(case, server, figure) for server in SERVERS)
         if figure not in INCIDENTS or any(truss + etcd):
-            yield [label, title, spread(truss), spread(etcd), ratio(results.ratio(case, figure)) + " **worse**" * is_worse(figure, truss, etcd)]
+            mark = " **worse**" * is_worse(figure, truss, etcd)
+            yield [label, title, spread(truss), spread(etcd), ratio(meaningful_ratio(results, case, figure)) + mark]
             label = ""
 
 
@@ -221,11 +237,19 @@ def overloads(results: Results) -> str:
                    for case in results.cases for server in ("truss", "etcd") if is_overloaded(results, case, server))
 
 
-def headline(results: Results) -> str:
-    """Returns the README's sentence about CPU time, with the least favorable of the production loads."""
-    highest = max((value for case in results.cases if (value := load_ratio(results, case, "cpu_ms_per_s")) is not None), default=None)
-    text = f"At equal request rates, a cluster with mutual TLS uses at most {ratio(highest)} times etcd's [CPU time](#performance)."
-    return "\n" + textwrap.fill(text, 140, initial_indent="  ", subsequent_indent="  ") + " "
+def summary(found: dict[str, Results]) -> str:
+    """Returns the README's table, and the sentences that say how it was measured. It omits the rows that were not measured."""
+    rows, used = [], {}
+    for title, section, case, figure, unit in SUMMARY:
+        results = found[section]
+        values = [results.median(case, server, figure) for server in SERVERS]
+        if None not in values:
+            rows.append([title.format_map(results.settings), *(f"{number(value)} {unit}" for value in values), str(results.settings["rounds"])])
+            used[section] = f"{releases(results)}, on {results.machine.partition(', data on')[0]}"
+    setups = {setup: ", ".join(name for name in used if used[name] == setup) for setup in used.values()}
+    lines = [f"Measured{f' ({names})' * (len(setups) > 1)} with {setup}." for setup, names in setups.items()]
+    lines.append(f"The first four rows are for three members with mutual TLS under the medium load ({load_text(found['production'], 'medium')}).")
+    return "\n\n".join(["", table(["Median", *SERVERS.values(), "Rounds"], rows), "\n".join(lines), ""])
 
 
 def chart_ratio(production: Results, disk: Results, case: str, figure: str) -> float | None:
@@ -254,11 +278,12 @@ def generate() -> dict[Path, str]:
         blocks |= {f"{prefix}_{option}": number(value) for option, value in results.settings.items() if not isinstance(value, list)}
     rows = [chart.Row(case, load_text(production, case), [chart_ratio(production, disk, case, figure) for figure in chart.PANELS])
             for case in production.cases if not is_overloaded(production, case, "etcd")]
-    readme = (SOURCE / "README.md").read_text()
+    readme, environments = (SOURCE / "README.md").read_text(), Results.load("environments")
+    figures = summary(found | {"environments": environments})
     return {SOURCE / "docs/reference/performance.md": fill_template("template.md", blocks),
-            SOURCE / "docs/reference/environments.md": environments_page(Results.load("environments")),
+            SOURCE / "docs/reference/environments.md": environments_page(environments),
             SOURCE / "docs/comparison.svg": chart.draw(production.versions["etcd"], rows),
-            SOURCE / "README.md": README_FIGURES.sub(lambda match: match[1] + headline(production) + match[2], readme)}
+            SOURCE / "README.md": README_FIGURES.sub(lambda match: match[1] + figures + match[2], readme)}
 
 
 def write() -> None:

@@ -28,3 +28,19 @@ def test_a_case_that_is_measured_again_replaces_only_its_own_runs():
     assert new.values("restart", "truss", "start_seconds") == [5, 6]
     assert new.values("restart", "truss", "version") == ["Truss 1"] * 2
     assert "--jobs 4" in page.provenance("environments", new) and "earlier commit" in page.provenance("environments", new)
+
+
+@pytest.mark.parametrize(("figure", "truss", "etcd", "expected"), [
+    ("put_p50_ms", 120, 1.2, 100), ("seconds", 0.1, 0.2, 0.5), ("reads_mb", 20, 10, 2), ("reads_mb", 0.008, 0.004, None),
+    ("renewals_per_s", 7500, 0.75, None), ("elections", 1, 1, None), ("failed", 0, 100, None), ("put_p50_ms", 1, 0, None)])
+def test_counts_and_values_near_zero_have_no_ratio(figure, truss, etcd, expected):
+    assert page.meaningful_ratio(results("join", figure, [truss], [etcd]), "join", figure) == expected
+
+
+def test_the_readme_table_follows_the_results_and_names_each_measured_release():
+    found = {"production": results("medium", "cpu_ms_per_s", [1, 2, 9], [4, 5, 6]), "environments": Results("", "", 0, {}, {}, []),
+             "restart": results("Small keys, kill -9, evicted", "seconds", [1], [2], version="Truss 2")}
+    found["production"].settings, found["restart"].settings = {"rounds": 3}, {"rounds": 1, "keys": 1000}
+    text = page.summary(found)
+    assert "| 2 ms/s | 5 ms/s | 3 |" in text and "1,000 small keys | 1 s | 2 s | 1 |" in text and "latency" not in text
+    assert "(production) with Truss 1 and etcd 3" in text and "(restart) with Truss 2 and etcd 3" in text
