@@ -327,7 +327,7 @@ TEST_CASE("recovery table: a repair of both files survives a power failure at ev
 
 TEST_CASE("recovery table: the manual has the same table") {
   PosixFileSystem files;
-  const std::string path = test_support::source_dir() + "/docs/reference/recovery-table.md";
+  const std::string path = test_support::source_dir() + "/docs/internals/recovery-table.md";
   std::string page = read_file(files, path).value();
   const std::size_t begin = page.find("| Case |");
   const std::size_t size = page.find("\n\n", begin) + 1 - begin;
