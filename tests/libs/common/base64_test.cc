@@ -21,8 +21,9 @@ TEST_CASE("base64: errors name the byte that Go names") {
   const std::pair<const char*, int> cases[] = {
       {"Zm9", 0}, {"Z", 0},    {"Zm9vZ", 4}, {"Zm9v!", 4},    {"=", 0},
       {"Zg=", 3}, {"Zg=x", 2}, {"Zg==x", 4}, {"Zm9v_w==", 4}, {"Zm8=Zm8=", 4}};
-  for (const auto& [text, at] : cases) {
-    CAPTURE(text);
+  for (const auto& one : cases) {
+    const auto& [text, at] = one;
+    CAPTURE(one.first);
     const auto decoded = base64_decode(text);
     REQUIRE(!decoded);
     CHECK(decoded.error().message == "illegal base64 data at input byte " + std::to_string(at));

@@ -3,6 +3,7 @@
 #include <set>
 #include <string>
 #include <unordered_set>
+#include <utility>
 #include <vector>
 
 #include "truss/common/bytes.h"
@@ -64,7 +65,7 @@ TEST_CASE("SharedBytes shares, moves and compares") {
   SharedBytes c = std::move(a);
   CHECK(a.empty());  // NOLINT: moved from on purpose
   CHECK(c.view() == "hello");
-  c = c;  // NOLINT
+  c = std::as_const(c);
   CHECK(c.view() == "hello");
   const SharedBytes built = SharedBytes::build(3, [](char* p) { std::memcpy(p, "xyz", 3); });
   CHECK(built.view() == "xyz");
