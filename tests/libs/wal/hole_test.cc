@@ -1,7 +1,10 @@
 #include <doctest/doctest.h>
 
+#include <cerrno>
+
 #include "test_log.h"
 #include "truss/wal/maintenance.h"
+#include "truss/wal/summary.h"
 
 using namespace truss;
 using namespace truss::wal;
@@ -127,6 +130,16 @@ TEST_CASE("a hole in the last save proves nothing: its sync may not have returne
   log.zero(log.ends[8], 8);
   CHECK_FALSE(find_hole(log.fs, log.dir).value().has_value());
   CHECK(log.opened()->contents.entries.size() == 9);
+}
+
+TEST_CASE("a record that becomes unreadable during the scan is an error") {
+  SavedLog log;
+  log.zero(log.ends[8], 8);
+  log.fs.inject([](const testing::SimOp& op) -> std::optional<testing::SimFault> {
+    if (op.kind != testing::OpKind::kRead || op.offset == 0) return std::nullopt;
+    return testing::SimFault::error(EIO);
+  });
+  CHECK_FALSE(summarize(log.fs, log.dir, {SegmentName()}, {}).has_value());
 }
 
 TEST_CASE("entries of many appends and one sync are not taken for later saves") {

@@ -310,9 +310,14 @@ Result<std::optional<SegmentScan::Resume>> SegmentScan::search(Fault& fault) {
   return std::nullopt;
 }
 
+/// The records are read again, which can give another result on a failing disk.
 Result<> SegmentScan::go_on(const Resume& resume) {
+  const auto changed = [this] {
+    return fail(Code::kUnavailable, "wal " + facts_.path + ": two reads of the file differ");
+  };
   if (resume.damaged_is_good) {
     TRUSS_ASSIGN(const FrameOrNot damaged, read_frame(window_, offset_));
+    if (!damaged.frame) return changed();
     Frame frame = *damaged.frame;
     frame.record.crc = resume.crc;
     take(frame);
@@ -322,6 +327,7 @@ Result<> SegmentScan::go_on(const Resume& resume) {
   ++position_;
   if (resume.verified) return {};
   TRUSS_ASSIGN(const FrameOrNot first, read_frame(window_, offset_));
+  if (!first.frame) return changed();
   if (!sense_.take(first.frame->record, position_).empty()) sense_.hole();
   emit(*first.frame, Trust::kUnverified);
   offset_ = first.frame->end;
