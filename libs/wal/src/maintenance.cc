@@ -156,9 +156,11 @@ Result<> repair(FileSystem& fs, const std::string& dir, ReadLimits limits) {
   return file.sync();
 }
 
-Result<std::optional<Hole>> find_hole(FileSystem& fs, const std::string& dir, ReadLimits) {
+Result<std::optional<Hole>> find_hole(FileSystem& fs, const std::string& dir, ReadLimits limits) {
   TRUSS_ASSIGN(const auto names, list_segments(fs, dir));
-  TRUSS_ASSIGN(const auto log, summarize(fs, dir, {names.back()}, {.checks_raft_rules = false}));
+  const ScanOptions options{.checks_raft_rules = false,
+                            .max_record_bytes = limits.max_record_bytes};
+  TRUSS_ASSIGN(const auto log, summarize(fs, dir, {names.back()}, options));
   const inspect::SegmentFacts& tail = log.segments.back();
   if (!tail.unreadable_blocks.empty()) return fail_errno("read " + tail.path, EIO);
   return log.hole;

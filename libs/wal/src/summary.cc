@@ -67,6 +67,10 @@ class Summarizer {
       if (snapshot && salvages) keep_snapshot(snapshot->mark);
       if (snapshot && good) add_snapshot(*snapshot);
     }
+    if (options_.max_record_bytes > 0 && record.data.size() >= options_.max_record_bytes &&
+        chain_ == Chain::kIntact) {
+      interrupt_chain(scanned.offset);
+    }
     // The scan reports a record with a wrong stored CRC as intact, but other readers stop there.
     if (scanned.offset != hole_.begin) follow_chain(scanned.offset, record.type, index);
   }

@@ -43,6 +43,32 @@ TEST_CASE("an intact log and a plain torn tail have no hole") {
   CHECK(log.opened()->repaired);
 }
 
+TEST_CASE("a very large entry after a hole proves the sync too") {
+  TestLog log;
+  log.options.segment_bytes = 32 << 20;
+  log.create();
+  log.save({entry(1, 1, "a")});
+  const std::uint64_t state_begins = read_log(log.fs, log.dir, {})->report.tail_offset;
+  log.save({}, hard_state(1, 1, 1));
+  log.save({entry(1, 2, std::string(17 << 20, 'x'))}, hard_state(1, 1, 1));
+  log.save({}, hard_state(2, 1, 2));
+  log.save({}, hard_state(3, 1, 2));
+  log.wal.reset();
+  log.overwrite(kFirstSegment, std::string(8, '\0'), state_begins);
+  const auto hole = find_hole(log.fs, log.dir).value();
+  REQUIRE(hole.has_value());
+  CHECK(hole->first_after == raft::Index(2));
+  CHECK(hole->synced);
+}
+
+TEST_CASE("the log ends at a record above the reader's limit") {
+  SavedLog log;
+  const auto hole = find_hole(log.fs, log.dir, {.max_record_bytes = 500}).value();
+  REQUIRE(hole.has_value());
+  CHECK(hole->synced);
+  CHECK(hole->last_before == raft::Index(0));
+}
+
 TEST_CASE("a lost sector under later saves is damage, and left as it is") {
   for (const std::size_t lost : {2, 5, 8}) {
     CAPTURE(lost);

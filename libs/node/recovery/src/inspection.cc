@@ -132,7 +132,7 @@ class Inspector {
       remains.log.end_known = false;
       remains.log.corruption = dir_.wal + ": the WAL is missing";
     } else if (const Result<> read = read_wal(remains.snapshot.metadata.index);
-               read || (record_ && read.error().code == Code::kNotFound)) {
+               read || (record_ && has_no_segments())) {
       remains.log = salvage(db);
     } else {
       if (found_.opening) found_.opening = Unexpected(read.error());
@@ -147,6 +147,12 @@ class Inspector {
   }
 
  private:
+  /// A segment that is listed but cannot be opened, such as a dangling link, is not lost.
+  bool has_no_segments() const {
+    const auto names = wal::inspect::segments_of(env_.files, dir_.wal);
+    return !names && names.error().code == Code::kNotFound;
+  }
+
   /// An inspection scans the WAL at most once. After an error, the summary is empty.
   Result<> read_wal(std::optional<raft::Index> salvage_from) {
     summary_ = WalSummary();

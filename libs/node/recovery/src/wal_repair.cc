@@ -36,6 +36,12 @@ WalRepair::WalRepair(Remains remains, const Settings& config)
     keep_bootstrap_recognizable();
     choose_base();
     split_entries();
+    // A wrong term in the database makes it look newer than the entries that are lost.
+    if (!has_lost() && !gives_up() &&
+        kept_end().index < std::min(log_.state.commit, log_.last.index)) {
+      obstruct(Obstacle::kDatabaseCorrupt,
+               "the term in the database contradicts the WAL; " + replace_advice(config));
+    }
     if (!has_lost() || !is_alone() || gives_up()) return;
     obstruct(Obstacle::kNoCopy,
              lost_text() + ", and no other member has a copy; " +

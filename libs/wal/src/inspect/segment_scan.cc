@@ -12,8 +12,8 @@ namespace truss::wal::inspect {
 namespace {
 
 constexpr std::uint64_t kAlignment = 8;
-// No record of etcd's is larger; a larger length in a search is chance.
-constexpr std::uint64_t kMaxSearchedRecordBytes = 16 << 20;
+// A larger length in a search is usually chance, so the record must also begin with its type.
+constexpr std::uint64_t kUsualRecordBytes = 16 << 20;
 // A file made to make the search slow ends it.
 constexpr std::uint64_t kSearchBudgetBytes = std::uint64_t{4} << 30;
 constexpr std::uint64_t kProgressBytes = 4 << 20;
@@ -280,8 +280,13 @@ Result<std::optional<SegmentScan::Resume>> SegmentScan::search(Fault& fault) {
        at += kAlignment) {
     TRUSS_ASSIGN(const ByteView head, window_.at(at, wal::kFrameHeaderBytes));
     const auto field = load_le<std::uint64_t>(head.data());
-    if (field == 0 || wal::parse_frame_length(field).record_bytes > kMaxSearchedRecordBytes)
-      continue;
+    const std::uint64_t length = wal::parse_frame_length(field).record_bytes;
+    if (field == 0 || length > facts_.file_bytes - at) continue;
+    if (length > kUsualRecordBytes) {
+      TRUSS_ASSIGN(const ByteView tag, window_.at(at + wal::kFrameHeaderBytes, 1));
+      if (tag != "\x08" || length > budget) continue;
+      budget -= length;
+    }
     TRUSS_ASSIGN(const FrameOrNot found, read_frame(window_, at));
     if (!found.frame || !known(found.frame->record.type)) continue;
     const Frame first = *found.frame;

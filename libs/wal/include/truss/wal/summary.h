@@ -83,6 +83,9 @@ struct ScanOptions {
   /// Gets each entry, whether its CRC is verified, and whether it is in LogSummary::readable.
   std::function<void(const inspect::EntryView&, bool verified, bool readable)> on_entry{};
   bool checks_raft_rules = true;  ///< see inspect::ScanSink
+  /// A record with this much data begins the hole, because a reader with this limit stops there.
+  /// 0 means no limit.
+  std::uint64_t max_record_bytes = 0;
 };
 
 /// Reads the segments once, in the given order. Takes no lock and changes nothing. Errors: I/O.
