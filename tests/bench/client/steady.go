@@ -16,7 +16,7 @@ import (
 
 var (
 	writes = flag.Float64("writes", 100, "updates per second of the task steady")
-	reads  = flag.Float64("reads", 100, "linearizable gets per second of the task steady")
+	reads  = flag.Float64("reads", 100, "reads (see -read-kind) per second of the task steady")
 )
 
 // arrivals sends one type of request at random (Poisson) intervals, without waiting for responses.
@@ -60,23 +60,6 @@ func (a *arrivals) run() {
 	pending.Wait()
 }
 
-// watchAll watches all objects on every member, and returns the counter of the received events.
-func watchAll(m members) *atomic.Int64 {
-	var events atomic.Int64
-	for _, connection := range m {
-		stream := must(pb.NewWatchClient(connection).Watch(ctx))
-		create := &pb.WatchCreateRequest{Key: key(0), RangeEnd: key(*keys), PrevKv: true}
-		must(0, stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}))
-		must(stream.Recv())
-		go func() {
-			for response, err := stream.Recv(); err == nil; response, err = stream.Recv() {
-				events.Add(int64(len(response.Events)))
-			}
-		}()
-	}
-	return &events
-}
-
 // update returns the transaction with which Kubernetes replaces an object that it last saw at the given revision.
 func update(i int, revision int64) *pb.TxnRequest {
 	return &pb.TxnRequest{
@@ -91,8 +74,8 @@ func steady(m members) {
 	for i, pair := range must(m.kv(0).Range(ctx, &pb.RangeRequest{Key: key(0), RangeEnd: key(*keys), KeysOnly: true})).Kvs {
 		revisions[i].Store(pair.ModRevision)
 	}
-	events, order := watchAll(m), rand.Perm(*keys)
-	var expectedEvents atomic.Int64
+	order := rand.Perm(*keys)
+	var events, expectedEvents atomic.Int64
 	write := &arrivals{perSecond: *writes, send: func(n int) error {
 		i := order[n%*keys]
 		response, err := m.kv(n).Txn(ctx, update(i, revisions[i].Load()))
@@ -102,10 +85,7 @@ func steady(m members) {
 		}
 		return err
 	}}
-	read := &arrivals{perSecond: *reads, send: func(n int) error {
-		_, err := m.kv(n).Range(ctx, &pb.RangeRequest{Key: key(rand.IntN(*keys))})
-		return err
-	}}
+	read := &arrivals{perSecond: *reads, send: reader(m, &events)}
 	fmt.Println("ready")
 	concurrently(2, func(i int) { []*arrivals{write, read}[i].run() })
 	for tries := 0; tries < 100 && events.Load() < expectedEvents.Load(); tries++ {

@@ -124,7 +124,8 @@ def load_ratio(results: Results, case: str, figure: str) -> float | None:
 def load_text(results: Results, case: str) -> str:
     load = LOADS[case]
     writes, reads = (results.median(case, "truss", f"offered_{name}") or getattr(load, name) for name in ("writes", "reads"))
-    return f"{writes:,.0f} writes/s, {reads:,.0f} reads/s, {load.value_bytes // 1000} KB" if load.writes else "no requests"
+    unit = "renewals" if load.read_kind == "renewal" else "reads"
+    return f"{writes:,.0f} writes/s, {reads:,.0f} {unit}/s, {load.value_bytes // 1000} KB" if load.writes else "no requests"
 
 
 def production_ratios(results: Results) -> str:

@@ -22,10 +22,11 @@ class Load(NamedTuple):
     writes: int  # per second
     reads: int  # per second
     value_bytes: int
+    read_kind: str = "direct"  # "direct", "cache" or "renewal"; see client/readers.go
 
 
 LOADS = {"idle": Load(0, 0, 1000), "small": Load(10, 10, 1000), "medium": Load(200, 200, 1000), "large": Load(2000, 1000, 1000),
-         "pods": Load(200, 200, 15000)}
+         "pods": Load(200, 200, 15000), "k8s-1.38": Load(200, 200, 1000, "cache"), "renewals": Load(10, 200, 1000, "renewal")}
 SYNC_DELAYS_MS = (2, 10)
 SETTLE_SECONDS = 3
 OVERLOADED_MS = 100  # With a higher median write latency, requests are queuing up.
@@ -50,7 +51,8 @@ def sync_counts(cluster: Cluster) -> dict[str, float]:
 def prepare_client(lab: Lab, cluster: Cluster, load: Load) -> list[str]:
     """Creates the objects, and returns the client's command line without its task."""
     client = [str(machine.go_client()), f"-pki={lab.kubeadm_tls.dir}", f"-endpoints={','.join(member.endpoint for member in cluster)}",
-              f"-min-bytes={load.value_bytes}", f"-max-bytes={load.value_bytes}", f"-writes={load.writes}", f"-reads={load.reads}"]
+              f"-min-bytes={load.value_bytes}", f"-max-bytes={load.value_bytes}", f"-writes={load.writes}", f"-reads={load.reads}",
+              f"-read-kind={load.read_kind}"]
     machine.run(*client, "fill")
     machine.run(*client, "flush")
     time.sleep(SETTLE_SECONDS)
@@ -91,7 +93,7 @@ def compare(case: str, load: Load, programs: dict[str, Program], rounds: int, me
         run = measure_one(program, load)
         if run["write_p50_ms"] > OVERLOADED_MS and server != "truss" and load.writes > 1:
             machine.say(f"{server} did not sustain {load.writes} writes/s; halving the rates")
-            return compare(case, Load(load.writes // 2, load.reads // 2, load.value_bytes), programs, rounds, measure_one)
+            return compare(case, load._replace(writes=load.writes // 2, reads=load.reads // 2), programs, rounds, measure_one)
         runs.append({"case": case, "server": server, "offered_writes": load.writes, "offered_reads": load.reads} | run)
     return runs
 
@@ -100,10 +102,10 @@ def production(programs: dict[str, Program], rounds: int, seconds: float, loads:
     for name in loads:
         runs = compare(name, LOADS[name], programs, rounds, functools.partial(measure, seconds=seconds))
         yield from runs
-        if LOADS[name].writes:
+        if LOADS[name].writes and LOADS[name].read_kind == "direct":
             load = LOADS[name]._replace(writes=runs[0]["offered_writes"], reads=runs[0]["offered_reads"])
             with Lab() as lab:
-                yield {"case": name, "server": "floor"} | json.loads(machine.run(BIN / "truss_floor", *load, min(seconds, 10), lab.dir))
+                yield {"case": name, "server": "floor"} | json.loads(machine.run(BIN / "truss_floor", *load[:3], min(seconds, 10), lab.dir))
 
 
 def slow_sync(programs: dict[str, Program], rounds: int, seconds: float, loads: list[str]) -> Iterator[Run]:
