@@ -39,7 +39,7 @@ _walctl() {
   --initial-cluster-token) return ;;
   --bump-revision) return ;;
   --undo) COMPREPLY=($(compgen -f -- "$word")); return ;;
-  --target-version) COMPREPLY=($(compgen -W '3.5 3.6 3.7' -- "$word")); return ;;
+  --target-version) COMPREPLY=($(compgen -W '3.5 3.6 3.7 3.8' -- "$word")); return ;;
   esac
   case "$path" in
   'walctl') COMPREPLY=($(compgen -W 'info verify dump log history top fsck repair survey reset-members migrate --output --write-out --no-progress --wal-dir --help --help-all' -- "$word")) ;;

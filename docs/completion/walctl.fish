@@ -62,7 +62,7 @@ complete -c walctl -n '__fish_seen_subcommand_from reset-members' -l mark-compac
 complete -c walctl -n '__fish_seen_subcommand_from reset-members' -l undo -r -F -d 'revert the membership change made by an earlier `walctl reset-members`; FILE is the member/remember.undo file in the data directory'
 complete -c walctl -n '__fish_seen_subcommand_from reset-members' -l dry-run -s n -d 'print the steps of the membership change without changing any file; cannot be combined with --undo'
 complete -c walctl -n '__fish_seen_subcommand_from reset-members' -a '(__fish_complete_directories)'
-complete -c walctl -n '__fish_seen_subcommand_from migrate' -l target-version -x -a '3.5 3.6 3.7' -d 'etcd release to migrate the data directory to; this flag is required'
+complete -c walctl -n '__fish_seen_subcommand_from migrate' -l target-version -x -a '3.5 3.6 3.7 3.8' -d 'etcd release to migrate the data directory to; this flag is required'
 complete -c walctl -n '__fish_seen_subcommand_from migrate' -l force -d 'migrate even if the target release is expected to fail on this directory'
 complete -c walctl -n '__fish_seen_subcommand_from migrate' -l dry-run -s n -d 'print the planned changes without changing any file'
 complete -c walctl -n '__fish_seen_subcommand_from migrate' -a '(__fish_complete_directories)'
