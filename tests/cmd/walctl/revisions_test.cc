@@ -79,8 +79,9 @@ TEST_CASE("revisions: each of the db is led back to the entry that made it") {
               entries[entry.index] = entry.data;
               return true;
             }).has_value());
-    for (const auto& [revision, changes] :
-         history_of(dir.db, facts["compact_revision"].GetInt64())) {
+    for (const auto& step : history_of(dir.db, facts["compact_revision"].GetInt64())) {
+      const auto revision = step.first;
+      const auto& changes = step.second;
       CAPTURE(revision);
       const auto index = waltool::index_of_revision(machine, dir, revision);
       REQUIRE_MESSAGE(index.has_value(), index.error().message);
