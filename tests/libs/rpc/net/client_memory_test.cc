@@ -79,6 +79,21 @@ TEST_CASE_FIXTURE(ClientMemoryLab, "client memory: a connection's streams count 
   CHECK_FALSE(open().status().starts_with("8 "));
 }
 
+TEST_CASE_FIXTURE(ClientMemoryLab, "client memory: a client that reads gets every response") {
+  free = UINT32_MAX;
+  testing::Echo net({}, 0);
+  net.table.set_client_memory(memory);
+  for (int i = 0; i < 1'000; ++i) net.client.call(testing::kHold, "x");
+  net.pump();
+  ClientMemory::Account neighbor(memory, ClientMemory::Kind::kCalls, "192.0.2.1:1");
+  REQUIRE(neighbor.grow_to(32 << 20));
+  free = 0;
+  for (std::size_t i = 0; i < 10; ++i)
+    net.held[i].finish(SharedBytes::copy(std::string(63 << 10, 'r')));
+  net.pump();
+  CHECK(rejected.empty());
+}
+
 TEST_CASE_FIXTURE(ClientMemoryLab, "client memory: unanswered calls and unread responses count") {
   free = 0;
   testing::Echo net({}, 0);  // The client's window lets no response pass.

@@ -35,10 +35,14 @@ void GrpcServerSession::answer(CallState& call, Command& command) {
   if (call.method->unary && succeeds) {
     if (!reply_room(call, command.bytes.size())) return fail_call(call, no_reply_room());
     // A smaller response is part of its call's estimate. The handler must limit larger ones.
+    // The call may have been a write, so only a client that does not read loses its response.
     const std::size_t size = command.bytes.size();
     if (size > kOpenCallBytes && size <= kLeadingReplyBytes &&
-        !call_memory_.grow_to(call_bytes() + size))
-      return fail_call(call, call_memory_.rejection());
+        unary_reply_bytes_ >= kMaxUnreadBytes && !call_memory_.grow_to(call_bytes() + size)) {
+      Error error = call_memory_.rejection();
+      error.message += "; the request was processed, but too many responses are unread";
+      return fail_call(call, std::move(error));
+    }
     if (command.bytes.size() > options_.max_send_message_bytes) {
       return fail_call(call, too_large(command.bytes.size()));
     }
