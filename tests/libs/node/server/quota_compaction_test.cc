@@ -115,6 +115,14 @@ TEST_CASE("quota policy: in every state, it compacts exactly when that is needed
   }
 }
 
+TEST_CASE("quota policy: it defragments before it would remove the whole history") {
+  QuotaState state{true, true, true, true, false, true, true, 1000, 1000, 1000};
+  state.plan = QuotaCompaction{7, 730};
+  CHECK(next_quota_step(state) == QuotaStep::kDefragment);
+  state.may_defragment = false;
+  CHECK(next_quota_step(state) == QuotaStep::kWaitForWatchers);
+}
+
 TEST_CASE("quota: the leader compacts only the oldest history, each time that it fills the quota") {
   FullCluster cluster(3);
   const std::string leader = cluster.leader();

@@ -162,9 +162,9 @@ void QuotaCompactor::compact(const QuotaState& state) {
       member_.logger().warn("failed to compact the history during the NOSPACE alarm",
                             {{"revision", revision}, {"error", applied.error().message}});
     }
-    p_.executor.post([this, failed = !applied] {
+    p_.executor.post([this] {
       pending_ = false;
-      if (failed) attempt_ = {};  // The next attempt measures and waits again.
+      attempt_ = {};  // A further attempt measures, defragments and waits again.
     });
   };
   p_.proposer.propose(Op::kCompaction, encode_body(CompactionRequest{revision}), finish);

@@ -54,9 +54,12 @@ QuotaStep next_quota_step(const QuotaState& state) {
   if (!is_responsible(state) || !is_too_large(state)) return QuotaStep::kNothing;
   if (state.is_busy) return QuotaStep::kWaitForStore;
   if (!state.plan) return QuotaStep::kMeasure;
-  if (state.plan->revision == 0) {
-    return state.may_defragment ? QuotaStep::kDefragment : QuotaStep::kReportLiveData;
+  // Fuller pages may make it unnecessary to remove the whole history.
+  const bool keeps_no_history = state.plan->live_bytes > shrinkable_bytes(state.quota_bytes);
+  if (state.may_defragment && (state.plan->revision == 0 || keeps_no_history)) {
+    return QuotaStep::kDefragment;
   }
+  if (state.plan->revision == 0) return QuotaStep::kReportLiveData;
   return state.waited >= required_wait(state) ? QuotaStep::kCompact : QuotaStep::kWaitForWatchers;
 }
 
