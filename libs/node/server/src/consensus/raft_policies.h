@@ -30,8 +30,13 @@ namespace truss::server {
 /// raft_policies.cc is the one place that defines their order.
 ///
 /// To add a policy, declare it below, and call it from the events that it needs. A policy may drop,
-/// hold or reorder any message from or to a peer, because the network may do the same. It releases
-/// a held message with RaftContext::step or with send(), and needs a bound on what it holds.
+/// hold or reorder any message from or to a peer, because the network may do the same. It needs a
+/// bound on what it holds.
+/// - An inbound message is held in admit_inbound(), and released with RaftContext::step. It then
+///   passes admit_inbound() again, so the policy must let it through.
+/// - An outbound message is held in admit_outbound(), and released with send(). Acknowledgments,
+///   votes and vote requests pass only send().
+/// - Timers belong in after_tick(), unless they must affect raft's own tick.
 ///
 /// Executor: raft.
 class RaftPolicies {
