@@ -41,7 +41,7 @@ std::string sentence(std::string_view text) {
 
 /// Explains why there is no leader. `seen` is a few seconds old and may predate the leader's loss.
 std::string why_no_leader(const raft::Status& seen) {
-  if (seen.no_leader == raft::NoLeaderReason::kHasLeader) return "The leader was lost points ago.";
+  if (seen.no_leader == raft::NoLeaderReason::kHasLeader) return "The leader was lost moments ago.";
   return sentence(raft::reason(seen.no_leader));
 }
 
