@@ -75,7 +75,7 @@ class ProxyServer {
 
 TEST_CASE("http proxy: the proxy receives the full URL and the credentials") {
   ProxyServer proxy("HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nhi");
-  WebClient web({.proxy = "http://me:secret@" + proxy.address});
+  WebClient web({.proxy = "http://me:s%65cret@" + proxy.address});
   const auto answer = web.fetch({.url = "http://discovery.test/v2/keys?x=1"});
   REQUIRE_MESSAGE(answer, answer.error().message);
   CHECK(answer->body == "hi");

@@ -1,6 +1,7 @@
 #include "http/http_proxy.h"
 
 #include "truss/common/base64.h"
+#include "truss/common/text.h"
 
 namespace truss::net {
 
@@ -18,7 +19,7 @@ Result<HttpProxy> parse_http_proxy(std::string_view text) {
                          : url.error().message));
   }
   HttpProxy proxy{std::move(url->host), std::move(url->port), {}};
-  if (has_user) proxy.authorization = "Basic " + base64_encode(rest.substr(0, at));
+  if (has_user) proxy.authorization = "Basic " + base64_encode(percent_decode(rest.substr(0, at)));
   return proxy;
 }
 
