@@ -120,6 +120,19 @@ TEST_CASE("a wrong padding in a length field does not hide the later saves") {
   CHECK_FALSE(log.opened().has_value());
 }
 
+TEST_CASE("the misplaced head of a long record does not hide the later saves") {
+  TestLog other;
+  other.create();
+  const std::uint64_t begin = read_log(other.fs, other.dir, {})->report.tail_offset;
+  other.save({entry(1, 1, std::string(8000, 'x'))});
+  SavedLog log;
+  log.zero(log.ends[3], 8);
+  log.overwrite(kFirstSegment, other.bytes_of(kFirstSegment).substr(begin, 64), log.ends[3] + 8);
+  const auto hole = find_hole(log.fs, log.dir).value();
+  REQUIRE(hole.has_value());
+  CHECK(hole->synced);
+}
+
 TEST_CASE("a hole is found in a log whose records break raft's rules") {
   TestLog log;
   log.create();

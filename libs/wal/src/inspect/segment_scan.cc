@@ -298,7 +298,8 @@ Result<std::optional<SegmentScan::Resume>> SegmentScan::search(Fault& fault) {
     const bool alone = first.record.type == wal::RecordType::kState ||
                        first.record.type == wal::RecordType::kEntry;
     TRUSS_ASSIGN(bool fits, follows(first.end, first.record.crc));
-    if (!fits && alone && first.end + kAlignment > end) {
+    // Only raft's rules make a single record plausible, and its length can hide real records.
+    if (!fits && alone && sink_.checks_raft_rules && first.end + kAlignment > end) {
       TRUSS_ASSIGN(fits, ends_well(first));
     }
     if (fits) {
