@@ -26,5 +26,5 @@ diff <("$prefix/bin/member" --help | grep -oE '^  --[a-z0-9-]+' | tr -d ' ' | so
   <(printf '%s\n' "${COMPREPLY[@]}" | grep -vx -- --help | sort) || fail "bash completes other flags"
 COMP_WORDS=(member --compat "") COMP_CWORD=2 COMPREPLY=()
 _member
-[ "${COMPREPLY[*]}" = "3.4 3.5 3.6 3.7" ] || fail "bash completes --compat with: ${COMPREPLY[*]}"
+[ "${COMPREPLY[*]}" = "3.4 3.5 3.6 3.7 3.8" ] || fail "bash completes --compat with: ${COMPREPLY[*]}"
 echo "1 passed, 0 failed, 0 skipped"

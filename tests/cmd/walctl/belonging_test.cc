@@ -330,10 +330,9 @@ TEST_CASE("stale members in the database are reported for each release and remov
     site.write_db("/m", past, 12);
     for (const char* command : {"fsck", "info"}) {
       site.type({command, "/m"});
-      CHECK_MESSAGE(
-          site.says(
-              "3.6.18  reads the wrong member list from the database, which still lists member 3"),
-          site.said);
+      CHECK_MESSAGE(site.says("3.6.18         reads the wrong member list from the database, which "
+                              "still lists member 3"),
+                    site.said);
     }
     CHECK_MESSAGE(site.type(mend, true) == 0, site.said);
     CHECK(waltool::member_ids(waltool::read_db(site.disk, "/m/snap/db")->membership.members) ==

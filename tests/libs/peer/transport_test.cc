@@ -132,6 +132,7 @@ TEST_CASE("a burst of large forwarded proposals arrives whole, and an acknowledg
   proposal.entries.emplace_back().data = SharedBytes::copy(std::string(70'000, 'p'));
   std::vector burst(200, proposal);
   burst.push_back(message(MessageType::kAppResp, 1, 2));
+  burst.back().index = raft::Index(1);
   pair.a.transport.send(burst);
   REQUIRE(eventually([&] { return pair.b.sink.size() == burst.size(); }));
   CHECK(pair.b.sink.messages().back() == proposal);

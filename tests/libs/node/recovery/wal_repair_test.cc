@@ -48,7 +48,7 @@ struct StoppedMember {
   std::optional<WalRepair> plan(FileSystem& files, std::uint64_t voters) const {
     DbSummary db;
     db.meta.consistent_index = kApplied.value();
-    db.meta.term = db_term.value_or(entries.at(kApplied).term.value());
+    db.meta.term = entries.at(kApplied).term.value();
     for (std::uint64_t i = 0; i < voters; ++i)
       db.membership.members.push_back({.id = NodeId(7 + i)});
     const WalSummary summary = summarize_wal(files, wal_dir(), Index()).value();
@@ -97,7 +97,6 @@ struct StoppedMember {
   Settings config;
   std::map<Index, raft::Entry> entries;
   raft::HardState state;
-  std::optional<std::uint64_t> db_term;  ///< replaces the correct one
 };
 
 }  // namespace
@@ -105,15 +104,18 @@ struct StoppedMember {
 TEST_CASE_FIXTURE(StoppedMember, "an intact WAL needs no repair") { CHECK_FALSE(plan(disk, 3)); }
 
 TEST_CASE_FIXTURE(StoppedMember, "a wrong term in the database is an obstacle, not a crash") {
-  db_term = 7;
-  int obstructed = 0;
-  for_each_corruption([&](FileSystem& files) {
-    const auto repair = plan(files, 3);
-    if (!repair) return;
-    obstructed += repair->obstacle() == WalRepair::Obstacle::kDatabaseCorrupt ? 1 : 0;
-    if (repair->obstacle() == WalRepair::Obstacle::kNone) CHECK(repair->write(services(files)));
+  wal::Salvage log = wal::salvage(summarize_wal(disk, wal_dir(), Index()).value(), std::nullopt);
+  log.corruption = "the entries around the change of the term are unreadable";
+  std::erase_if(log.entries, [](const raft::Entry& entry) {
+    return entry.index >= Index(5) && entry.index <= Index(15);
   });
-  CHECK(obstructed > 0);
+  DbSummary db;
+  db.meta.consistent_index = kApplied.value();
+  db.meta.term = 7;
+  for (const std::uint64_t id : {7, 8, 9}) db.membership.members.push_back({.id = NodeId(id)});
+  const auto repair = WalRepair::plan({log, db, {}}, config);
+  REQUIRE(repair);
+  CHECK(repair->obstacle() == WalRepair::Obstacle::kDatabaseCorrupt);
 }
 
 TEST_CASE_FIXTURE(StoppedMember, "a member with peers records every loss of a committed entry") {
