@@ -10,6 +10,10 @@
 #include "admission/fair_order.h"
 #include "truss/server/errors.h"
 
+/// A request starts in one of two ways. It starts "in turn" if the budget has space and no waiting
+/// request precedes it in the fair order. It starts out of turn if its flow has nothing waiting and
+/// stays within its own share of the budget. The fair order has two levels: State::order chooses
+/// the client, and Client::order chooses one of that client's flows.
 namespace truss::server {
 
 struct AdmissionQueue::State {
@@ -51,7 +55,8 @@ struct AdmissionQueue::State {
     return clients.size() * clients.at(flow.client).flows;
   }
 
-  /// Flows that pass on their shares may keep the budget full, so one request always has its turn.
+  /// Returns whether a request may start in turn. Requests that start out of turn may keep the
+  /// budget full, so one request in turn is always allowed.
   bool has_room() const {
     return running_in_turn == 0 ||
            (running < budget && running_in_turn < max_running.value_or(SIZE_MAX));

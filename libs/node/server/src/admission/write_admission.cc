@@ -22,7 +22,7 @@ void WriteAdmission::Permit::finish(bool succeeded) {
   ticket_.finish();
 }
 
-/// A leader of the same size has room for the open budgets of four followers.
+/// The budget is sized so that a leader with as much memory can hold those of four followers.
 WriteAdmission::WriteAdmission(ThisMember& member, Executor& executor)
     : member_(member),
       executor_(executor),
@@ -58,6 +58,8 @@ void WriteAdmission::begin_checks() {
   });
 }
 
+/// Fails the writes that have timed out, recovers from lost writes, and opens the budget again once
+/// no write has waited for kOpenAfter.
 void WriteAdmission::check() {
   const MonoTime now = member_.clock().now();
   const bool has_waiting = queue_.load().has_waiting;
@@ -67,7 +69,8 @@ void WriteAdmission::check() {
   if (moved || has_waiting) busy_at_ = now;
 
   queue_.expire(member_.config.request_timeout());
-  // The writes of an open budget may be on a slow link, whose queue more of them would overflow.
+  // A large budget gets more time. Its writes may be on a slow link, which more writes would
+  // overload.
   const WriteBudget current = budget();
   const Duration patience =
       std::max({kPresumeLostAfter, 2 * current.target(), 4 * current.limit()});

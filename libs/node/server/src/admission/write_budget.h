@@ -21,7 +21,7 @@ class WriteBudget {
  public:
   /// About 50 MB or 30,000 small writes, which fits into the transport's queue to the leader.
   static constexpr Duration kOpen = std::chrono::milliseconds(750);
-  /// About 1 MB or 600 small writes.
+  /// The smallest budget: about 1 MB or 600 small writes.
   static constexpr Duration kLeast = std::chrono::milliseconds(15);
   static constexpr Duration kRound = std::chrono::milliseconds(50);
 
@@ -74,6 +74,8 @@ class WriteBudget {
     return base_ ? std::min(most_, std::max(kWindowLatencies * *base_, kNarrowest)) : most_;
   }
 
+  /// Sets the next limit from the ratio of the target latency to the round's lowest latency. Above
+  /// the target, the limit shrinks by at least a quarter. Otherwise it grows by 10% to 300%.
   void decide(const Round& round) {
     const Duration load = std::min(round.in_flight, limit_);
     if (!base_ || load <= kLeast || round.fastest < *base_) base_ = round.fastest;
@@ -84,7 +86,7 @@ class WriteBudget {
 
   Duration most_ = kOpen;
   Duration limit_ = most_;
-  std::optional<Duration> base_;
+  std::optional<Duration> base_;  ///< the latency of a write that does not queue
   std::optional<Round> round_;
   MonoTime decided_at_{};
 };

@@ -33,9 +33,9 @@ std::size_t op_of(const LogRequest& request) {
   return request.op.index() <= kAuth ? request.op.index() - 1 : ApplyTimes::kOps.size();
 }
 
-/// Returns whether a change to the member `id` calls for a new `.snap` file. If the WAL and the
+/// Returns whether a change to the member `id` requires a new `.snap` file. If the WAL and the
 /// database become corrupt, only that file lists a peer that the flags do not name. A learner is
-/// normally promoted soon, so it waits for that or for the next regular file, unless none exists.
+/// normally promoted soon, so it requires a new file only if there is no `.snap` file yet.
 bool needs_listing(const Config& config, const std::vector<Member>& members, raft::NodeId id,
                    raft::Index last_snapshot) {
   const auto peer = std::ranges::find(members, id, &Member::id);
@@ -209,6 +209,8 @@ void ApplyLoop::apply_entry(const raft::Entry& entry, const Result<LogRequest>& 
   status_.proposals_applied.fetch_add(1, std::memory_order_relaxed);
 }
 
+/// The first fresh entry also attaches the membership to the database. From then on, membership
+/// changes are written to the database as well as to memory.
 void ApplyLoop::enter_fresh(const raft::Entry& entry) {
   p_.backend.set_consistent_index(entry.index.value(), entry.term.value());
   if (cluster_.attached()) return;
@@ -310,6 +312,7 @@ bool ApplyLoop::apply_request(const LogRequest& request, bool fresh) {
   return true;
 }
 
+/// Applies a request that is not about members or versions. Returns whether it succeeded.
 bool ApplyLoop::apply_to_data(const LogRequest& request) {
   if (const auto* compaction = std::get_if<CompactionRequest>(&request.op)) {
     p_.waiters.keep(request.id);

@@ -157,12 +157,12 @@ class ApplyLoop final : public StateMachine {
   bool lowered_ = false;                    // the cluster version was lowered, so a snapshot is due
   bool paused_ = false;
   Duration work_since_check_{};  // see bound_replay_time()
-  raft::Index checked_at_;
+  raft::Index checked_at_;       ///< the applied index at the last check in bound_replay_time()
 
   std::mutex mutex_;  // guards the mailbox below
   std::deque<ApplyJob> jobs_;
   std::vector<raft::Message> sends_;
-  bool scheduled_ = false;
+  bool scheduled_ = false;  ///< a turn() is posted, running or waiting, so no other must be posted
 };
 
 }  // namespace truss::server

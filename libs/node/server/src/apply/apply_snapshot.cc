@@ -5,8 +5,8 @@
 #include "truss/common/check.h"
 #include "truss/snap/v2_store.h"
 
-/// Snapshots on the apply thread: made for peers from the state as it is, and taken over from the
-/// leader in place of it.
+/// The part of ApplyLoop that handles snapshots. It creates snapshots of the current state for
+/// peers, pauses for a repair, and replaces the state with a snapshot from the leader.
 namespace truss::server {
 
 raft::Snapshot ApplyLoop::present_snapshot() const {
@@ -29,8 +29,8 @@ bool ApplyLoop::send_snapshot(raft::Message message) {
   return true;
 }
 
-/// Sends the present state rather than the snapshot that raft chose: the db exists at no other
-/// index.
+/// Sends the current state instead of the snapshot that raft chose, because the database exists at
+/// no other index.
 void ApplyLoop::serve_sends() {
   std::vector<raft::Message> sends;
   {
@@ -38,7 +38,7 @@ void ApplyLoop::serve_sends() {
     sends.swap(sends_);
   }
   if (sends.empty()) return;
-  // After a restart the db may be ahead of what was applied from the log.
+  // After a restart, the database may be ahead of the entries that have been replayed.
   if (applied_.value() < p_.backend.consistent_index() || applied_ == raft::Index{}) {
     for (const raft::Message& m : sends) p_.raft.report_snapshot(m.to, false);
     return;
@@ -51,6 +51,7 @@ void ApplyLoop::serve_sends() {
   if (p_.backend.commit_exactly([this, shared] { p_.snapshots.send(std::move(*shared)); })) {
     return;
   }
+  // The database cannot be committed at exactly this index yet. Commit it, and then try again.
   put_back(std::move(*shared));
   pause();
   p_.backend.commit([this] { resume(); });
@@ -83,8 +84,8 @@ void ApplyLoop::resume_after_repair(bool replaced) {
 
 // --- Receiving -------------------------------------------------------------------------------
 
-/// Entries behind `snapshot` that a newer one covers need no applying. Raft hears that they are
-/// done with: it hands out only so many at a time.
+/// Replaces `snapshot` with the newest queued one, and drops the jobs that the latter covers. Their
+/// entries are still reported to raft, because it limits the entries that are being applied.
 void ApplyLoop::skip_to_newest(raft::Snapshot& snapshot) {
   std::vector<raft::Message> responses;
   {
@@ -138,7 +139,7 @@ void ApplyLoop::finish_install(const raft::Snapshot& snapshot) {
   }
   applied_ = snapshot_index_ = snapshot.metadata.index;
   term_ = snapshot.metadata.term;
-  cluster_.detach();  // the next entry corrects what differs in the db
+  cluster_.detach();  // The next entry corrects the membership in the new database.
   legacy_seen_ = false;
   status_.applied.store(applied_.value(), std::memory_order_release);
   status_.applying_snapshot = false;
@@ -151,7 +152,7 @@ void ApplyLoop::finish_install(const raft::Snapshot& snapshot) {
   p_.raft.applied(applied_, {});
 }
 
-/// Streams to members that stay are not cut.
+/// Updates the transport to the new member list, and keeps the streams to the remaining members.
 void ApplyLoop::replace_peers(const std::vector<Member>& before) {
   const raft::NodeId self = member_.id;
   Transport& transport = member_.env.transport;

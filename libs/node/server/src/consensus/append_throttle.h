@@ -16,7 +16,7 @@ namespace truss::server {
 /// cause a heartbeat. Without this throttle, a follower that cannot store entries would receive
 /// them again for each read.
 ///
-/// Lives on: raft thread.
+/// Executor: raft.
 class AppendThrottle {
  public:
   enum class Response : std::uint8_t {

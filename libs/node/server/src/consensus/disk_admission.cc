@@ -11,6 +11,7 @@ namespace {
 
 /// After this many election timeouts, uncommitted entries that no majority can store are given up.
 constexpr int kBlockedTimeouts = 3;
+/// The number of election timeouts for which a blocked member then ignores the leader.
 constexpr int kIgnoredTimeouts = 10;
 
 enum class SpaceUse : std::uint8_t {
@@ -37,6 +38,7 @@ struct SpaceUseOf {
   SpaceUse operator()(const MemberAttributesSet&) const { return SpaceUse::kEssential; }
   SpaceUse operator()(const ClusterVersionSet&) const { return SpaceUse::kEssential; }
   SpaceUse operator()(const LegacyRequest& request) const {
+    // Up to etcd 3.5, member attributes and the cluster version are v2 requests under `/0/`.
     return request.path.starts_with("/0/") ? SpaceUse::kEssential : SpaceUse::kLogOnly;
   }
   SpaceUse operator()(const auto&) const { return SpaceUse::kLogOnly; }
@@ -95,7 +97,8 @@ DiskAdmission::Activity DiskAdmission::take_activity() {
   return {appended_.exchange(false), refused_.exchange(false), refused_append_.exchange(false)};
 }
 
-/// An entry is decoded only if it would not fit as a put.
+/// Returns whether the entry fits, and counts it if it does. The entry is decoded only if it would
+/// not fit as a put.
 bool DiskAdmission::admit(ByteView data, bool is_request, std::int64_t put_budget) {
   const std::int64_t total = total_bytes_ + admitted_bytes_ + logged_size(data);
   if (is_request && total - stored_bytes_ > put_budget) {
@@ -140,7 +143,8 @@ bool DiskAdmission::admit_message(raft::Message& message, raft::NodeId leader) {
          admit_append(message);
 }
 
-/// Raft may be given any prefix of an append. The leader sends the rest again.
+/// Truncates the append at the first entry that does not fit, and returns whether any entry is
+/// left. Raft may be given any prefix of an append, because the leader sends the rest again.
 bool DiskAdmission::admit_append(raft::Message& message) {
   const auto refused = std::ranges::find_if(message.entries, [this](const raft::Entry& entry) {
     return !admit(entry.data.view(), holds_request(entry), allowance_.budget.replicated_puts);

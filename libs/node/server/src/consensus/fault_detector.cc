@@ -57,6 +57,8 @@ void FaultDetector::tick(const Sample& sample) {
   check_backlog(sample);
 }
 
+/// `load_` grows by the time that a modest machine needs to store the new WAL bytes, and shrinks as
+/// time passes. A delay that is shorter than `load_` is attributed to load.
 void FaultDetector::measure_load(Duration elapsed) {
   const std::uint64_t written = member_.status.wal_bytes.load(std::memory_order_relaxed);
   load_ += time_to_store(written - std::exchange(wal_bytes_, written)) - elapsed;
@@ -126,7 +128,8 @@ void FaultDetector::check_backlog(const Sample& sample) {
   const raft::Index committed = member_.status.committed_index();
   const raft::Index applied = member_.status.applied_index();
   const raft::Index target = std::max(committed, sample.cluster_commit);
-  // A partition is no local fault. A backlog that has become one does not end with the heartbeats.
+  // A partition is no local fault, so a backlog is forgotten while the leader is silent. A backlog
+  // that has already lasted for two election timeouts is kept.
   if (!sample.hears_leader && apply_.age() < 2 * election_ticks_) apply_ = {};
   const bool marked = apply_.mark() != raft::Index{};
   apply_.sample(target, applied);

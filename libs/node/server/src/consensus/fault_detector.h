@@ -90,11 +90,11 @@ class FaultDetector {
   std::uint64_t probes_sent_ = 0;
   std::atomic<std::uint64_t> probes_run_{0};
 
-  LagGauge apply_;          ///< how long the applied index takes to reach the commit index
-  LagGauge next_entry_;     ///< how long the next entry takes to be applied
-  Duration apply_time_{};   ///< the total time spent applying entries when the backlog began
-  bool caught_up_ = false;  ///< the member has caught up at least once since it started
-  bool entries_missing_ = false;
+  LagGauge apply_;                ///< how long the applied index takes to reach the commit index
+  LagGauge next_entry_;           ///< how long the next entry takes to be applied
+  Duration apply_time_{};         ///< the total time spent applying entries when the backlog began
+  bool caught_up_ = false;        ///< the member has caught up at least once since it started
+  bool entries_missing_ = false;  ///< the backlog is due to entries that have not arrived
 };
 
 }  // namespace truss::server

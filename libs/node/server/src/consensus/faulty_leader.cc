@@ -14,6 +14,7 @@ constexpr Ticks kAttemptTicks = 3;
 /// A pause doubles at most this many times.
 constexpr int kMostDoublings = 5;
 
+/// Returns `ticks` doubled `times` times, up to the limit.
 Ticks doubled(Ticks ticks, int times) { return ticks << std::min(times, kMostDoublings); }
 
 }  // namespace
@@ -21,8 +22,8 @@ Ticks doubled(Ticks ticks, int times) { return ticks << std::min(times, kMostDou
 FaultyLeaderTransfer::FaultyLeaderTransfer(ThisMember& member)
     : member_(member), election_ticks_(member.config.election_ticks()) {}
 
-/// The others' election timers expire within two timeouts. If that has not produced a leader, a
-/// leader with a fault is better than none.
+/// The other members' election timers expire within two timeouts. If that has not produced a
+/// leader, this member stops holding back, because a leader with a fault is better than none.
 void FaultyLeaderTransfer::tick(raft::RawNode& node, bool link_is_broken, Ticks leader_silent_for) {
   ++now_;
   verdict_ = member_.health.verdict().leadership;
@@ -55,12 +56,14 @@ void FaultyLeaderTransfer::on_election_message(const raft::RawNode& node,
   holds_back_ = !needed_;
 }
 
+/// Runs one tick of a leader that should yield.
 void FaultyLeaderTransfer::lead(raft::RawNode& node, bool link_is_broken) {
   const raft::Status status = node.status();
   for (const raft::PeerStatus& peer : status.peers) {
     LagGauge& lag = lags_[peer.progress.id];
     Ticks& slowest = slowest_acks_[peer.progress.id];
     lag.sample(status.last_index, peer.progress.match);
+    // The peak decays by one for every two ticks.
     slowest = std::max(lag.age(), now_ % 2 == 0 ? slowest - 1 : slowest);
   }
   ++leading_for_;
@@ -98,7 +101,8 @@ bool FaultyLeaderTransfer::others_form_quorum(const raft::Status& status) const 
                           status.config.voters.size() / 2);
 }
 
-/// Returns the policy's successors that replication has not left behind, best first.
+/// Returns the policy's successors that have responded recently, best first. Unless `any_lag` is
+/// true, they must also keep up with replication.
 std::vector<const raft::Progress*> FaultyLeaderTransfer::successors(const raft::Status& status,
                                                                     bool any_lag) const {
   const Ticks longest_ack = verdict_.longest_ack / member_.config.heartbeat_interval;

@@ -64,9 +64,9 @@ class FaultyLeaderTransfer {
   // These fields describe the current period in which this member leads but should yield.
   Ticks leading_for_ = 0;
   std::map<raft::NodeId, LagGauge> lags_;
-  std::map<raft::NodeId, Ticks> slowest_acks_;
-  std::set<raft::NodeId> tried_;  ///< the successors that were tried in this round
-  int rounds_ = 0;
+  std::map<raft::NodeId, Ticks> slowest_acks_;  ///< the recent peak of each follower's lag
+  std::set<raft::NodeId> tried_;                ///< the successors that were tried in this round
+  int rounds_ = 0;       ///< the rounds in which every successor has failed to take over
   raft::NodeId target_;  ///< the successor of the attempt in progress, if any
   Ticks deadline_ = 0;   ///< when that attempt is cancelled
   Ticks vote_time_ = 0;  ///< the time for the target's election after it has caught up

@@ -110,13 +110,13 @@ class ForwardedProposals {
     while (!kept_.empty() && kept_.front().until <= now) kept_.pop_front();
   }
 
-  const Duration window_;
+  const Duration window_;  ///< one election timeout
   const Duration request_timeout_;
   const std::uint64_t max_held_bytes_;
   raft::Term led_term_;
   MonoTime last_tick_;
-  MonoTime doubt_until_;
-  MonoTime relay_until_;
+  MonoTime doubt_until_;  ///< after a pause, this member's leadership is unconfirmed until then
+  MonoTime relay_until_;  ///< proposals may be passed to another leader until then
   std::vector<raft::Message> held_;
   std::uint64_t held_bytes_ = 0;
   std::deque<Kept> kept_;  // These may not be relayed, and wait for this member's next term.

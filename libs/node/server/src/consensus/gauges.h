@@ -75,7 +75,7 @@ class StallGauge {
   std::uint64_t finished_ = 0;
   Ticks stalled_ = 0;
   Ticks last_slow_ = 0;
-  Ticks excess_ = 0;
+  Ticks excess_ = 0;  ///< the ticks in slow operations minus those outside them
 };
 
 /// Measures how long one log index takes to reach the place where another index was.

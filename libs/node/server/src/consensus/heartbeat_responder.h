@@ -77,8 +77,8 @@ class HeartbeatResponder {
   AppendThrottle throttle_;
   raft::Term marked_term_;  // the last term whose leader is Truss
   std::vector<raft::Message> held_;
-  bool due_ = false;
-  bool timer_is_fresh_ = false;
+  bool due_ = false;             ///< a sync has ended since the held responses arrived
+  bool timer_is_fresh_ = false;  ///< the election timer was reset since the last tick
 };
 
 }  // namespace truss::server

@@ -60,8 +60,9 @@ void LeaseHandover::follow(raft::NodeId leader, raft::Term term) {
   send_page(*successor, member_.clock().now() + member_.config.election_timeout);
 }
 
-/// A leader of a term in between could have renewed leases. After a stall, the leases may not have
-/// been credited with it yet.
+/// Returns whether `next_term` directly follows a recent transfer, and this member has not stalled
+/// recently. The remaining TTLs are valid only then: the leader of a term in between could have
+/// renewed leases, and a stall may not have been added to the leases yet.
 bool LeaseHandover::was_planned(raft::Term next_term) const {
   if (transfer_term_ == raft::Term{} || transfer_term_ + 1 != next_term) return false;
   const MonoTime now = member_.clock().now();

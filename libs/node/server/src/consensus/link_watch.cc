@@ -7,6 +7,11 @@
 
 #include "consensus/heartbeat_mark.h"
 
+/// Each role detects a bad link differently:
+/// - A leader whose commits are slow sends probes. Its link is degraded if the echoes are slow. It
+///   is broken if the probes are lost, or if no voter acknowledges entries for `patience_`.
+/// - A follower reports a failing link if heartbeats arrive but committed entries do not.
+/// - A former leader reports one if it lost its leadership while a probe was unanswered.
 namespace truss::server {
 namespace {
 

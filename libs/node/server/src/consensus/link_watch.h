@@ -17,7 +17,7 @@ namespace truss::server {
 /// the probe through. A link that drops large packets does not. On TCP, the probe then also blocks
 /// the heartbeats behind it, so the followers elect another leader.
 ///
-/// Lives on: raft thread.
+/// Executor: raft.
 class LinkWatch {
  public:
   /// A context of at least this size belongs to a probe.
@@ -55,12 +55,12 @@ class LinkWatch {
   LagGauge commit_;
   Probe probe_;
   Ticks next_probe_ = 0;
-  Ticks round_trip_ = 0;  ///< of the last probe
+  Ticks round_trip_ = 0;  ///< the time that the last probe needed to reach a quorum
   Ticks echoed_at_ = 0;
   raft::NodeId slow_peer_;
 
   std::uint64_t matches_ = 0;  ///< the sum of the other voters' match indexes
-  Ticks stalled_ = 0;          ///< since that sum last changed
+  Ticks stalled_ = 0;          ///< the ticks since that sum last changed
   Ticks patience_ = 0;         ///< how long the entries in flight may take
   bool broken_ = false;
 };

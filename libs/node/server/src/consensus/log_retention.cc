@@ -55,6 +55,8 @@ bool LogRetention::note_applied(const raft::RawNode& node, const raft::ConfState
   return true;
 }
 
+/// Lets compact() drop the entries before `snapshot`, except for those that a slow follower may
+/// need.
 void LogRetention::release_before(raft::Index snapshot, const raft::ConfState& conf) {
   const bool alone = conf.voters.size() == 1 && conf.voters.front() == member_.id &&
                      conf.voters_outgoing.empty() && conf.learners.empty() &&
@@ -64,6 +66,9 @@ void LogRetention::release_before(raft::Index snapshot, const raft::ConfState& c
   if (snapshot.value() > keep) compact_to_ = std::max(compact_to_, snapshot - keep);
 }
 
+/// Entries that a snapshot in transit needs (`floor`) normally stay. If the log is still too large,
+/// applied entries are dropped down to the hard limit `max_log_bytes`, and the entries that all
+/// members have are dropped down to max_bytes().
 void LogRetention::compact(const raft::RawNode& node, raft::Index applied) {
   const raft::Index most = log_.first_index() + kMaxEntriesPerCompaction;
   const auto floor = sends_.floor(member_.clock().now());

@@ -433,6 +433,8 @@ void LostDataGuard::on_member_lists(lost_data::Event event,
 
 // --- Requests to the leader ------------------------------------------------------------------
 
+/// Asks the leader for a read index. A response proves that the leader has a quorum without this
+/// member, which ignores its heartbeats meanwhile.
 void LostDataGuard::probe(raft::NodeId leader) {
   const MonoTime now = member_.clock().now();
   if (now < next_probe_) return;
@@ -449,7 +451,8 @@ void LostDataGuard::probe(raft::NodeId leader) {
   member_.env.transport.send(std::move(request));
 }
 
-/// Without another voter, the leader loses its quorum and is elected again.
+/// Asks the leader to transfer its leadership, because only a new leader resends acknowledged
+/// entries. If there is no other voter, the leader loses its quorum and is elected again.
 void LostDataGuard::request_transfer(raft::NodeId leader, raft::Term term) {
   const MonoTime now = member_.clock().now();
   if (now < next_transfer_) return;
@@ -528,6 +531,7 @@ void LostDataGuard::on_entries(const Member& peer, const Result<std::string>& bo
   if (!exhausted && restore(response->entries)) fetch_from(peer);
 }
 
+/// Appends those of `entries` that continue the log, and the stranded entries that follow them.
 /// Returns whether the log has grown.
 bool LostDataGuard::restore(std::span<const raft::Entry> entries) {
   std::vector<raft::Entry> run = gap_->continuation(entries);

@@ -5,6 +5,10 @@
 
 #include "truss/wal/sync_record.h"
 
+/// The phases, events, actions and terms are described in lost_data_machine.h. Rules::handle()
+/// dispatches each event. The sections of Rules cover the three ways in which a loss shows: a log
+/// with only the bootstrap entries, a log that lacks acknowledged entries, and a stranger that
+/// contacts the only voter. Each admit*() function returns whether raft may process the message.
 namespace truss::server::lost_data {
 namespace {
 
@@ -53,7 +57,7 @@ Permissions permissions(const State& s) {
 struct Rules {
   State& s;
   const Facts& f;
-  const raft::Message& m;
+  const raft::Message& m;  ///< the event's message, which is `f.message`
   std::vector<Action>& actions;
 
   /// Returns whether raft may process the event's message.
@@ -186,6 +190,7 @@ struct Rules {
 
   // --- A log that lacks acknowledged entries ---------------------------------------------------
 
+  /// Handles a heartbeat whose commit index shows that this member has lost acknowledged entries.
   bool admit_revealing_heartbeat() {
     // Raft's response to an outdated leader makes that leader step down.
     const bool outdated = m.term < f.term;
@@ -361,6 +366,7 @@ struct Rules {
     return true;
   }
 
+  /// Enters kContested. `forked` says that this member has stored requests that the stranger lacks.
   void contest(bool forked) {
     s.last_stranger = f.uptime;
     act(kReportContest);
@@ -375,6 +381,7 @@ struct Rules {
   Duration patience() const { return kTimeoutsOfPatience * f.election_timeout; }
   /// Whether the member knows every membership change that was committed before its start.
   bool has_replayed() const { return f.applied >= s.initial.commit; }
+  /// Whether the message is a heartbeat that commits entries beyond the end of this member's log.
   bool lacks_acknowledged() const {
     return m.type == raft::MessageType::kHeartbeat && m.commit > f.last_index;
   }

@@ -22,6 +22,13 @@ inline bool asks_vote(const raft::Message& message) {
 /// and one that forgets an entry can elect a leader that lacks a committed write.
 ///
 /// step() is a pure function. LostDataGuard supplies the events and carries out the actions.
+///
+/// Terms:
+/// - The marker is the file that records a loss across restarts (see LostData).
+/// - The floor is an index and a term. A log that reaches it has every committed entry that was
+///   lost.
+/// - A stranger is an unknown member that has this cluster's ID.
+/// - A member "has run" once it has published its client URLs (see has_run()).
 namespace truss::server::lost_data {
 
 /// | Phase        | Votes for                                         | Campaigns  | Serves |
@@ -74,10 +81,10 @@ struct State {
   bool polling = false;              ///< a kPollPeers is in flight
   bool reading = false;              ///< a kRead is in flight
   bool read_is_outdated = false;     ///< and there is new evidence of a loss since it began
-  int failed_polls = 0;
-  int failed_queries = 0;
-  raft::Term ignored_term{};           ///< its leader counts on entries that the log lacks
-  Duration last_stranger{};            ///< an uptime
+  int failed_polls = 0;              ///< consecutive polls while a quorum has raft connections
+  int failed_queries = 0;            ///< kHold queries that no peer has confirmed
+  raft::Term ignored_term{};         ///< the leader of this term expects entries that the log lacks
+  Duration last_stranger{};          ///< the uptime at which a stranger last contested this member
   std::optional<Duration> deadline{};  ///< the uptime of the next kAdvise, or of kExitNoCopy
 };
 
@@ -154,7 +161,7 @@ enum class Action : std::uint8_t {
   kFetchEntries,     ///< ask the peers for the lost entries
   kRead,             ///< start a linearizable read
   kLeave,            ///< stop, because this member was removed
-  // These actions write to the log.
+  // These actions write a message to the diagnostic log.
   kReportLoss,
   kReportUncommitted,
   kReportCaughtUp,

@@ -11,6 +11,7 @@
 namespace truss::server {
 namespace {
 
+/// A successor that lacks this many entries does not count as keeping up.
 constexpr std::uint64_t kMaxEntriesBehind = 1000;
 /// Begins the context of the read-index request that follows the relayed writes.
 constexpr ByteView kFlushPrefix = "stopping ";
@@ -118,7 +119,7 @@ bool PlannedStop::is_too_slow(raft::NodeId successor) const {
   });
 }
 
-/// Returns false when no write can be lost any more, or when waiting cannot help.
+/// Runs states 3 and 4. Returns false when no write can be lost any more, or waiting cannot help.
 bool PlannedStop::drain() {
   if (leases_.is_sending()) return true;
   const MonoTime now = raft_.now();

@@ -69,16 +69,16 @@ class PlannedStop {
   RaftContext& raft_;
   const ForwardedProposals& forwarded_;
   const LeaseHandover& leases_;
-  DoneCallback done_;  // null unless the member is about to stop
-  MonoTime deadline_;
-  bool polling_ = false;
+  DoneCallback done_;                     // null unless the member is about to stop
+  MonoTime deadline_;                     ///< no transfer begins after this time
+  bool polling_ = false;                  ///< the health reports of the voters are outstanding
   std::vector<raft::NodeId> successors_;  // those that have not been tried, best first
-  raft::NodeId target_;
+  raft::NodeId target_;                   ///< the successor of the transfer in progress, if any
   MonoTime attempt_began_;
-  std::set<raft::NodeId> drained_;
+  std::set<raft::NodeId> drained_;  ///< the peers that have no forwarded write in flight
   MonoTime next_probe_;
   MonoTime next_flush_;
-  bool flushed_ = false;
+  bool flushed_ = false;  ///< the new leader has responded to flush()
 };
 
 }  // namespace truss::server

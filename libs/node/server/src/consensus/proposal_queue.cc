@@ -55,8 +55,9 @@ void ProposalQueue::propose(raft::RawNode& node) {
   fresh_.clear();
 }
 
-/// Raft sends one message for each call. A leader would send the rest of a larger part only after
-/// an acknowledgement, and a follower's heartbeat responses would wait behind it.
+/// Raft sends one message for each call, so the size of a part is limited. A leader would send the
+/// rest of a larger part only after an acknowledgment, and a follower's heartbeat responses would
+/// wait behind it.
 std::size_t ProposalQueue::propose_part(raft::RawNode& node, std::span<Proposal> proposals) {
   constexpr std::size_t kMaxPartBytes = 256 << 10;
   std::vector<SharedBytes> part;

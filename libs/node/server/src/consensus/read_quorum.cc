@@ -8,6 +8,7 @@ namespace truss::server {
 bool ReadQuorum::admit(raft::Message& heartbeat) {
   if (conf_.voters.size() < kMinVoters || heartbeat.context.empty()) return true;
   if (!conf_.voters_outgoing.empty() || !is_voter(self_)) return true;
+  // The first heartbeat with a new context begins a round.
   if (rounds_.empty() || rounds_.back().context != heartbeat.context ||
       rounds_.back().term != heartbeat.term) {
     if (rounds_.size() == kMaxRounds) rounds_.pop_front();
@@ -26,6 +27,7 @@ void ReadQuorum::record_response(const raft::Message& response) {
   });
   if (round == rounds_.end() || !is_voter(response.from)) return;
   round->responders.insert(response.from);
+  // The leader counts itself, so this many followers complete a quorum.
   if (round->responders.size() < conf_.voters.size() / 2) return;
   const Duration took = clock_.now() - round->began;
   if (round->asks_all && !was_overdue_ && took <= kMaxRound) {
@@ -52,6 +54,7 @@ void ReadQuorum::restart_timer() {
   timer_ = executor_.post_at(rounds_.front().began + timeout_, [this] { release(); });
 }
 
+/// Sends the held heartbeats, because the fastest followers have not responded in time.
 void ReadQuorum::release() {
   timer_ = TimerId::kNone;
   fastest_.clear();

@@ -9,9 +9,9 @@
 
 namespace truss::server {
 
-/// Counts the appends that the WAL thread has been given and has not made durable yet.
+/// Counts the appends that the WAL executor has been given and has not made durable yet.
 ///
-/// Lives on: raft thread.
+/// Executor: raft.
 class UnsyncedAppends {
  public:
   UnsyncedAppends() = default;

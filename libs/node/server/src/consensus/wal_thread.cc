@@ -10,6 +10,10 @@
 #include "truss/snap/snap_file.h"
 #include "truss/wal/maintenance.h"
 
+/// Each turn() takes the queued jobs, writes them, syncs once if any of them needs it, and reports
+/// them to the listener. A gate is a when_synced() caller, such as a database commit, that waits
+/// until the WAL durably records an index as committed. A "noted" hard state differs only in its
+/// commit index, so it is written with the next turn and causes no sync.
 namespace truss::server {
 namespace {
 
@@ -106,7 +110,7 @@ void WalThread::release_to(raft::Index snapshot) {
   wal_->release_to(snapshot);
 }
 
-/// Called without the lock, which the woken thread needs at once.
+/// Must be called without the lock, because the executor that it wakes needs the lock immediately.
 void WalThread::schedule() {
   executor_.post([this] { turn(); });
 }
@@ -151,7 +155,7 @@ void WalThread::turn() {
               "a vote would be cast before its sync");
   if (!jobs.empty()) listener_->appended(std::move(jobs));
   note_counts();
-  // In a separate task, so that finished jobs don't wait for a sync that only a gate needs.
+  // This is a separate task, so that finished jobs do not wait for a sync that only a gate needs.
   if (!gates_.empty()) executor_.post([this] { open_gates(); });
   if (has_more && !lacks_space) schedule();
 }
@@ -192,7 +196,8 @@ void WalThread::write_noted(const raft::HardState& state) {
   last_state_ = state;
 }
 
-/// etcd's rule: entries, a new vote or a new term need a sync, a new commit index does not.
+/// As in etcd, entries, a new vote and a new term need a sync, but a new commit index does not.
+/// Also records the job's hard state in `last_state_`.
 bool WalThread::needs_sync(const Job& job) {
   const bool moved = !job.state.empty() &&
                      (job.state.term != last_state_.term || job.state.vote != last_state_.vote);
@@ -200,8 +205,9 @@ bool WalThread::needs_sync(const Job& job) {
   return moved || !job.entries.empty() || !job.snapshot.empty();
 }
 
-/// The next turn then syncs anyway, and a sync for the gates alone would only delay it. Entries
-/// behind a snapshot do not count, because the snapshot may have to wait for disk space.
+/// Returns whether entries are queued. The next turn then syncs anyway, and a sync for the gates
+/// alone would only delay it. Entries after a snapshot do not count, because the snapshot may have
+/// to wait for disk space.
 bool WalThread::entries_are_queued() {
   const std::lock_guard lock(mutex_);
   const auto snapshot =
@@ -242,6 +248,7 @@ Result<> WalThread::try_write_snapshot(const raft::Snapshot& snapshot) {
   return {};
 }
 
+/// Publishes the WAL's counters, and requests a snapshot whenever the WAL has grown by `step`.
 void WalThread::note_counts() {
   const raft::Index synced = std::min(wal_->durable_index(), wal_->durable_commit());
   if (synced.value() > status_.synced_commit) status_.synced_commit = synced.value();

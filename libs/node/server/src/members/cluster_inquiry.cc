@@ -17,7 +17,7 @@ namespace {
 constexpr Duration kResolveLimit = std::chrono::seconds(30);
 constexpr Duration kBetweenResolves = std::chrono::seconds(1);
 
-/// Calls `ask` with a callback and waits until it was called.
+/// Calls `ask` with a callback, and returns the value that the callback receives.
 template <class T, class Ask>
 T wait_for(Executor& executor, Ask ask) {
   std::promise<T> promise;
@@ -101,6 +101,7 @@ bool ClusterInquiry::same_urls(const std::vector<std::string>& a,
   return find_by_urls(alone, a) != alone.cend();
 }
 
+/// Returns whether both lists resolve to the same addresses. Returns false if a lookup fails.
 bool ClusterInquiry::resolve_alike(std::vector<std::string> a, std::vector<std::string> b) {
   if (a.size() != b.size()) return false;
   for (std::vector<std::string>* urls : {&a, &b}) {

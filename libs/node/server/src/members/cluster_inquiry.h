@@ -11,35 +11,37 @@
 
 namespace truss::server {
 
-/// Questions to the members of a cluster before this one runs: each call waits for its answers.
+/// Queries the members of a cluster before this member runs. Each call blocks until it has a
+/// result.
 ///
-/// Thread: the one that starts the server; `executor` is only what it waits by.
+/// Thread: the one that starts the server. `executor` is used only for waiting.
 class ClusterInquiry {
  public:
   ClusterInquiry(PeerQueries& queries, Executor& executor, Clock& clock, Logger& logger)
       : queries_(queries), executor_(executor), clock_(clock), logger_(logger) {}
 
-  /// The answer of the first URL that gives a readable one.
-  /// Errors: nobody answered, or the list is empty. Source: etcdserver.getClusterFromRemotePeers.
+  /// Returns the member list from the first URL that sends a readable response.
+  /// Errors: no URL responded, or the list is empty. Source: etcdserver.getClusterFromRemotePeers.
   Result<PeerMembers> members(const std::vector<std::string>& urls, Duration timeout);
-  /// Whom each of the members lists, asked at the same time.
+  /// Returns the member list of each of `members`. They are queried concurrently.
   std::vector<Result<PeerMembers>> member_lists(const std::vector<Member>& members,
                                                 Duration timeout);
-  /// Versions of the members, in their order, asked at the same time; nullopt where no URL
-  /// answered.
+  /// Returns the versions of each of `members`, or nullopt for a member that did not respond. They
+  /// are queried concurrently.
   std::vector<std::optional<PeerVersions>> versions(const std::vector<Member>& members,
                                                     Duration timeout);
-  /// Their hashes of the data at `revision`, asked for at the same time.
+  /// Returns each member's hash of its data at `revision`. They are queried concurrently.
   std::vector<PeerHash> hashes(const std::vector<Member>& members, ClusterId cluster,
                                std::int64_t revision, Duration timeout);
-  /// Whether a downgrade is under way, by the first member that knows; false if none does.
+  /// Returns whether the first member that responds reports a downgrade, or false if none responds.
   bool downgrade_enabled(const std::vector<Member>& members, Duration timeout);
-  /// The member of `cluster` that has these URLs, or its end: by their texts, else by what their
-  /// hosts resolve to. Records of a pod's name come after the pod, so while nobody matches and a
-  /// name is unknown, DNS is asked again each second. All resolving of one inquiry shares 30 s.
+  /// Finds the member of `cluster` that has these URLs, or returns `cluster.end()`. URLs are
+  /// compared as text, and then by their resolved addresses. A pod's DNS records appear after the
+  /// pod, so the lookups are repeated each second while no member matches and a name is unknown.
+  /// All lookups of one ClusterInquiry share a limit of 30 s.
   InitialCluster::const_iterator find_by_urls(const InitialCluster& cluster,
                                               const std::vector<std::string>& urls);
-  /// Whether two sets of URLs are the same, in that sense.
+  /// Returns whether two sets of URLs are equal, compared as in find_by_urls().
   bool same_urls(const std::vector<std::string>& a, const std::vector<std::string>& b);
 
  private:
@@ -52,7 +54,7 @@ class ClusterInquiry {
   Clock& clock_;
   Logger& logger_;
   std::optional<MonoTime> resolve_until_;
-  bool name_unknown_ = false;  ///< a look-up has failed since the last pause
+  bool name_unknown_ = false;  ///< a lookup has failed since the last pause
 };
 
 }  // namespace truss::server

@@ -56,6 +56,7 @@ std::optional<StoredChange> majority_change(const StoredChanges& changes,
   return std::nullopt;
 }
 
+/// Returns the lowest revision at which any member has the key.
 std::int64_t first_change(const StoredChanges& changes) {
   std::int64_t first = INT64_MAX;
   for (const StoredChange& change : changes) {

@@ -6,6 +6,7 @@
 namespace truss::server {
 namespace {
 
+/// A hold is at most this many times as long as the first one.
 constexpr int kLongestHoldFactor = 16;
 /// A fault that returns within this many holds counts as the same intermittent fault.
 constexpr int kHoldsOfRelapse = 4;
@@ -34,6 +35,7 @@ void Health::report(Fault fault, Condition condition, Evidence evidence) {
   Record& record = records_.at(static_cast<std::size_t>(fault));
   if (record.reported >= Condition::kDegraded) record.degraded_until = now + record.hold;
   if (record.reported == Condition::kFailing) {
+    // The failing condition is held only for a fault that has returned, and so has a longer hold.
     const Duration hold = record.hold > least_hold_ ? record.hold : Duration{};
     record.failing_until = std::max(record.failing_until, now + hold);
   }
@@ -57,6 +59,7 @@ void Health::report(Fault fault, Condition condition, Evidence evidence) {
   if (condition > before && worsened_) worsened_();
 }
 
+/// Sets the hold for a fault that has begun or become worse. A relapse doubles it.
 void Health::begin(Record& record, Condition condition, MonoTime now) const {
   const MonoTime ended =
       condition == Condition::kFailing ? record.failing_until : record.degraded_until;
@@ -125,6 +128,7 @@ void Health::on_worsened(std::function<void()> worsened) {
   worsened_ = std::move(worsened);
 }
 
+/// Also ends the holds that exceed longest_hold(), which depends on the state of the peers.
 void Health::set_peers(std::size_t voters, std::vector<PeerHealth> peers) {
   const std::lock_guard lock(mutex_);
   stored_.voters = voters;

@@ -56,17 +56,19 @@ class Health {
   void set_peers(std::size_t voters, std::vector<PeerHealth> peers);
 
  private:
+  /// The history of one kind of fault.
   struct Record {
-    Condition reported = Condition::kHealthy;
-    MonoTime degraded_until{};
-    MonoTime failing_until{};
-    Duration hold{};
-    MonoTime since{};
-    Evidence worst{};
-    Duration peak{};  ///< the longest delay since `peak_at`
+    Condition reported = Condition::kHealthy;  ///< the latest report
+    MonoTime degraded_until{};                 ///< the fault is held as degraded until this time
+    MonoTime failing_until{};                  ///< the fault is held as failing until this time
+    Duration hold{};   ///< how long the fault still counts after its last report
+    MonoTime since{};  ///< when the fault began
+    Evidence worst{};  ///< the evidence of the worst report since then
+    Duration peak{};   ///< the longest delay since `peak_at`
     MonoTime peak_at{};
-    Duration latest{};
+    Duration latest{};  ///< the delay of the latest report
 
+    /// Returns the condition that counts at `now`, including the holds.
     Condition held(MonoTime now) const;
   };
 

@@ -30,6 +30,8 @@ Condition own_condition(const HealthFacts& f) {
   return f.turns_away ? Condition::kFailing : std::ranges::max(f.faults);
 }
 
+/// Returns whether `peer` is clearly healthier than this member. If this member's worst faults are
+/// all delays, the peer must have both a better condition and much shorter delays.
 bool is_better_off(const HealthFacts& f, const PeerHealth& peer) {
   // Members that share an overloaded machine or disk cross a threshold at different moments, but
   // their delays are similar. A peer's delays must therefore be this many times shorter.
@@ -76,6 +78,8 @@ HealthVerdict::Leadership decide_leadership(const HealthFacts& f) {
   return out;
 }
 
+/// A serving member turns clients away if it fails requests and a majority is better off. It
+/// accepts them again when it has caught up, or when the other voters cannot serve them.
 HealthVerdict::Clients decide_clients(const HealthFacts& f) {
   if (!f.may_turn_away) return {};
   const bool failing = fails_requests(f);
@@ -111,8 +115,9 @@ HealthVerdict::Writes decide_writes(const HealthFacts& f) {
 
 }  // namespace
 
-/// A delay proves nothing by itself: early apply hides a stalled disk, and etcd's clients sit out
-/// any delay below the request timeout. It counts once it is that long and a read really waits.
+/// A delay alone proves nothing: applying entries before their sync hides a stalled disk, and
+/// etcd's clients tolerate any delay below the request timeout. A delay therefore counts only if it
+/// reaches that timeout and a read is actually waiting.
 bool fails_requests(const HealthFacts& f) {
   const bool times_out = f.read_wait >= f.election_timeout / 2 &&
                          std::max(f.read_wait, f.present_delay) >= f.request_timeout;

@@ -33,6 +33,7 @@ std::string LeaderLog::cause_text(Cause cause, const std::string& leader) {
   return "a new term began in an election that this member took no part in";
 }
 
+/// Records whether the election that `message` belongs to was caused by a leadership transfer.
 void LeaderLog::note_campaign(const raft::Message& message) {
   if (message.term.value() < status_.term) return;
   if (message.type == raft::MessageType::kTimeoutNow) {
@@ -143,6 +144,9 @@ void LeaderLog::log_leader(const Leadership& elected, MonoTime now) {
   }
 }
 
+/// Warns if this member has no leader, and the set of unreachable voters is the same as at the
+/// previous check. The warning comes after one election timeout if a quorum was lost, and otherwise
+/// after three. It is repeated when that set changes, and after kReminderInterval.
 void LeaderLog::check(const raft::Status& status, MonoTime now) {
   on_status(status, now);  // The soft state does not change if the same leader wins a new term.
   std::vector<std::string> missing;

@@ -54,8 +54,8 @@ class LeaderLog {
   /// A period without a leader.
   struct Outage {
     MonoTime since;
-    std::vector<std::string> missing{};  ///< the unreachable voters at the last check
-    std::optional<std::vector<std::string>> logged{};
+    std::vector<std::string> missing{};                ///< the unreachable voters at the last check
+    std::optional<std::vector<std::string>> logged{};  ///< `missing` at the last warning
     MonoTime logged_at{};
   };
 

@@ -14,9 +14,9 @@
 
 namespace truss::server {
 
-/// A question that only the leader can answer: asked here while this member leads, otherwise at the
-/// leader's peer URLs one after the other; again after 50 ms, maybe of another leader, until the
-/// request time-out is over.
+/// A request that only the leader can serve. It is served locally while this member leads, and is
+/// otherwise sent to each of the leader's peer URLs in turn. A failed round is retried after 50 ms,
+/// possibly with another leader, until the request timeout has passed.
 ///
 /// Lives on: the executor given; begin() may be called from any thread.
 template <class T>
@@ -24,13 +24,14 @@ class LeaderRequest final : public std::enable_shared_from_this<LeaderRequest<T>
  public:
   using Callback = absl::AnyInvocable<void(Result<T>)>;
   struct Question {
-    std::function<void(Callback)> here;
+    std::function<void(Callback)> here;  ///< serves the request on this member
+    /// Sends the request to a peer URL of the leader.
     std::function<void(const std::string& url, Duration timeout, Callback)> there;
-    /// The error to give the client for a refusal; nullopt: try again.
+    /// These map an error of `here` or `there` to the client's error, or to nullopt for a retry.
     std::function<std::optional<Error>(const Error&)> final_here;
     std::function<std::optional<Error>(const Error&)> final_there;
-    /// The question may be asked again while an earlier attempt is unanswered. Otherwise a leader
-    /// that has fallen silent delays it for the whole request timeout.
+    /// Whether the request may be repeated while an earlier attempt has no response. Otherwise a
+    /// leader that has stopped responding delays it for the whole request timeout.
     bool repeatable = false;
     Requester requester;
   };
@@ -81,7 +82,7 @@ class LeaderRequest final : public std::enable_shared_from_this<LeaderRequest<T>
     });
   }
 
-  /// Empty while there is no leader, or it isn't in the membership (yet).
+  /// Returns no URLs while there is no leader, or while the leader is not in the member list.
   std::vector<std::string> leader_urls() const {
     const raft::NodeId leader(member_.status.leader.load());
     const auto list = member_.members();
@@ -90,7 +91,7 @@ class LeaderRequest final : public std::enable_shared_from_this<LeaderRequest<T>
     return it == list->end() ? std::vector<std::string>{} : it->peer_urls;
   }
 
-  /// Asks the first of `urls`; the others if that fails.
+  /// Sends the request to the first of `urls`, and to the remaining ones if that fails.
   void ask(std::vector<std::string> urls) {
     if (urls.empty()) return again();
     const std::string url = urls.front();
@@ -99,6 +100,8 @@ class LeaderRequest final : public std::enable_shared_from_this<LeaderRequest<T>
                     answer_to(question_.final_there, std::move(urls)));
   }
 
+  /// Returns the callback for one attempt. An error that `verdict` does not consider final moves on
+  /// to the URLs in `others`. An error from an earlier round is ignored, but a success is not.
   Callback answer_to(const std::function<std::optional<Error>(const Error&)>& verdict,
                      std::vector<std::string> others) {
     return [self = this->shared_from_this(), &verdict, round = round_,
@@ -135,8 +138,8 @@ class LeaderRequest final : public std::enable_shared_from_this<LeaderRequest<T>
   const Question question_;
   OnceCallback<T> done_;
   const MonoTime deadline_;
-  bool had_leader_ = true;
-  bool over_ = false;
+  bool had_leader_ = true;  ///< the last round knew a leader; decides the error at the deadline
+  bool over_ = false;       ///< `done_` has been called
   int round_ = 0;
   TimerId watchdog_ = TimerId::kNone;
 };

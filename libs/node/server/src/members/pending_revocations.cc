@@ -7,9 +7,11 @@
 namespace truss::server {
 namespace {
 
+/// The first byte of an entry that revokes a lease, which is the protobuf tag of that operation.
 /// Fields are encoded in ascending order, so the operation precedes the request header.
 constexpr char kRevocationTag = static_cast<char>(static_cast<int>(Op::kLeaseRevoke) << 3 | 2);
 
+/// Returns 0 if the request has no lease ID.
 std::int64_t revoked_lease_id(ByteView data) {
   PbReader request(data);
   if (!request.next()) return 0;

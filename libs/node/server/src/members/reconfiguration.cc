@@ -9,6 +9,7 @@
 namespace truss::server {
 namespace {
 
+/// As in etcd, a voter counts as connected only if it has been connected for this long.
 constexpr Duration kHealthInterval = std::chrono::seconds(5);
 
 std::size_t quorum(std::size_t voters) { return voters / 2 + 1; }

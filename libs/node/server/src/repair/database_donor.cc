@@ -1,5 +1,9 @@
 #include "repair/database_donor.h"
 
+/// A requester first pins a state of the database, then reads chunks of records from it, and
+/// finally releases it (see database_protocol.h). Each request takes the requester's pin out of
+/// `pins_`, and respond() puts it back with a new expiry time. A database without checksums
+/// supplies no records.
 namespace truss::server {
 namespace {
 

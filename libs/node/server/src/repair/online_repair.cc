@@ -7,6 +7,12 @@
 #include "truss/recovery/record_matching.h"
 #include "truss/recovery/unreadable_pages.h"
 
+/// A repair has these steps:
+/// 1. note() confirms a reported page, and reports the fault.
+/// 2. attempt() asks the peers to pin their databases, which means to keep one state readable.
+/// 3. pause_and_pin() pauses the apply loop, and pins this member's own state.
+/// 4. rebuild() writes a new file from the intact local records, the peers and the WAL.
+/// 5. rebuilt() installs that file, or resumes the apply loop and schedules another attempt.
 namespace truss::server {
 namespace {
 
@@ -26,8 +32,8 @@ void OnlineRepair::report(const bolt::Corruption& corruption) {
   executor_.post([this, corruption] { note(corruption); });
 }
 
-/// A report can be about a file that has been replaced since. The disk and the page cache are both
-/// checked, because either can be wrong alone.
+/// Returns whether the reported page is still corrupt, since a report can be about a file that has
+/// been replaced. Both the disk and the page cache are checked, because either can be wrong alone.
 bool OnlineRepair::persists(const bolt::Corruption& corruption) const {
   auto pinned = p_.backend.committed();
   if (!pinned) return true;

@@ -56,8 +56,8 @@ class OnlineRepair {
   Quarantine quarantine_;
   std::vector<bolt::Corruption> corrupt_;  ///< not empty while a repair is due
   std::set<std::uint64_t> unconfirmed_;    ///< other pages that were reported meanwhile
-  int attempts_ = 0;
-  int futile_attempts_ = 0;
+  int attempts_ = 0;         ///< attempts since the first report; they determine the pause
+  int futile_attempts_ = 0;  ///< attempts that found no good copy, or failed with EIO
   std::string last_failure_;
 };
 

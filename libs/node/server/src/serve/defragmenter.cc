@@ -7,6 +7,10 @@
 #include "truss/snap/db_receiver.h"
 #include "truss/snap/snap_file.h"
 
+/// run() waits for a limited time until earlier commits and compactions have finished, and then
+/// rewrites the database, in place if the disk has no space for a copy. It finally removes the
+/// other files that may hold deleted data: obsolete received databases and the checkpoint of the
+/// key index.
 namespace truss::server {
 namespace {
 

@@ -14,6 +14,7 @@ std::optional<Version> target_of(const std::string& text) {
   return version;
 }
 
+/// Formats the cluster version for a response: `3.5.0` up to level 3.5, and `3.6` at later levels.
 std::string shown(const std::string& cluster_version, CompatLevel level) {
   if (level < CompatLevel::k36) return cluster_version;
   return cluster_version.substr(0, cluster_version.rfind('.'));

@@ -10,6 +10,13 @@
 #include "truss/mvcc/errors.h"
 #include "truss/server/errors.h"
 
+/// A renewal takes the first of these paths that applies:
+/// 1. In a cluster of one, renew_at_once() responds immediately.
+/// 2. A leader has a quorum confirm its leadership, and then renews the lease (renew_here()).
+/// 3. A follower passes the renewal to the RenewalForwarder.
+///
+/// Only the primary lessor, which is the leader's, tracks the remaining TTLs. See
+/// docs/decisions/0026-failover-and-leases.md.
 namespace truss::server {
 namespace {
 
@@ -167,8 +174,8 @@ void LeaseRequests::renew_batch_for_peer(ByteView request, cluster::ExtensionRep
   });
 }
 
-/// A batch holds the renewals of many clients. One that waits for the apply loop therefore delays
-/// the others only briefly.
+/// A batch holds the renewals of many clients, so one that waits for the apply loop must not delay
+/// the others for long. After half an election timeout, it is reported as kRenewalUndecided.
 void LeaseRequests::renew_batch_here(const RenewalBatch& ids,
                                      RenewalForwarder::BatchCallback done) {
   for (const std::int64_t id : ids) p_.lessor.note_renewal(lease::LeaseId{id});

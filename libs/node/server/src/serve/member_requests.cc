@@ -177,6 +177,7 @@ Result<> MemberRequests::check_learner(raft::NodeId id) {
     if (peer.progress.id == member_.id) leader_match = peer.progress.match;
     if (peer.progress.id == id) learner_match = peer.progress.match;
   }
+  // As in etcd, a learner is ready when it has at least 90% of the leader's log.
   if (learner_match.value() * 10 < leader_match.value() * 9) {
     return Unexpected(errors::learner_not_ready());
   }

@@ -16,6 +16,7 @@ bool takes_space(Op op, ByteView body, CompatLevel level) {
   return txn && Quota::cost(*txn, level) > 0;
 }
 
+/// Returns a callback that keeps `claim` until `done` has run.
 ApplyCallback holding(QuotaQueue::Claim claim, ApplyCallback done) {
   return [claim = std::move(claim), done = std::move(done)](Result<ApplyResponse> result) mutable {
     done(std::move(result));
@@ -161,6 +162,8 @@ void Proposer::raise_corrupt(raft::NodeId member) {
 }
 
 Error Proposer::timeout_error(MonoTime since) const {
+  // As in etcd, a request made within two election timeouts before an election blames that
+  // election.
   const MonoTime elected{Duration(member_.status.leader_elected_at.load())};
   const MonoTime lost = elected - 2 * member_.config.election_timeout;
   if (since > lost && since < elected) return errors::timeout_leader_fail();

@@ -3,13 +3,16 @@
 #include <algorithm>
 #include <iterator>
 
+/// Renewals wait in a queue, which send_waiting() empties in batches. A renewal is sent as a single
+/// request in etcd's protocol if it is the only one, if the leader has recently rejected a batch,
+/// or if its batch left it undecided (see kRenewalUndecided).
 namespace truss::server {
 namespace {
 
 /// A batch follows the previous one after this long for each batch in flight. The batches to a
 /// distant leader are then spread over the round trip, and need few connections.
 constexpr Duration kBatchSpacing = std::chrono::milliseconds(2);
-/// A rejection may have come from a proxy, so it is not believed for long.
+/// A rejection may have come from a proxy, so batches are tried again after this time.
 constexpr Duration kRetryBatchesAfter = std::chrono::seconds(10);
 
 /// Errors: kUnimplemented if the leader takes no batches, as etcd and Truss before 0.6.0. Any other

@@ -55,7 +55,7 @@ class RenewalForwarder {
   const Dependencies p_;
   ThisMember& member_;
   std::deque<Renewal> waiting_;
-  std::deque<Renewal> undecided_;  ///< these must not delay another batch
+  std::deque<Renewal> undecided_;  ///< renewals that a batch left undecided; each is repeated alone
   int batches_ = 0;                ///< in flight
   int singles_ = 0;                ///< in flight
   MonoTime last_batch_at_{};

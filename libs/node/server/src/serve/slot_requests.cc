@@ -26,8 +26,9 @@ void SlotRequests::records(StoredRecords request, AnswerCallback<StoredRecords> 
   });
 }
 
-/// Starts no scan while a compaction runs, which yields the hashes anyway. A newer scan replaces an
-/// older one.
+/// Returns the slot hashes at `revision`, or a result without slots while they are being computed.
+/// No scan starts during a compaction, which computes the hashes anyway. A scan for a newer
+/// revision replaces one for an older revision.
 Result<SlotHashes> SlotRequests::find(std::int64_t revision) {
   if (const auto known = store_.slot_hashes(revision)) return *known;
   if (scan_ && scan_->found.revision < revision) {

@@ -117,7 +117,7 @@ void Snapshots::install(raft::Index index, Task done) {
   p_.store.install(
       path,
       [this, done = std::move(done)]() mutable {
-        // Both roots of a received file hold the same state.
+        // Both of the committed states (roots) in a received file are the same.
         newer_root_ = p_.backend.committed_consistent_index();
         older_root_ = newer_root_;
         done();

@@ -5,6 +5,10 @@
 
 #include "truss/apply/log_request.h"
 
+/// A NOSPACE alarm has one of two causes. An "automatic" alarm is due to a full disk, and a "quota"
+/// alarm is due to a database that has reached its quota. review() first clears quota alarms if a
+/// quarter of the quota is free. It then raises and clears automatic alarms as the health policy
+/// decides. See docs/decisions/0016-full-disk.md.
 namespace truss::server {
 namespace {
 

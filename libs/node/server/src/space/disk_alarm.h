@@ -47,8 +47,8 @@ class DiskAlarm {
   bool has_legacy_mark_;
   std::vector<raft::NodeId> active_;  ///< the automatic alarms at the previous review
   bool was_needed_ = false;           ///< whether the previous review asked for this member's alarm
-  bool announced_ = false;
-  std::set<raft::NodeId> clearing_;
+  bool announced_ = false;            ///< the warning about raising the alarm was logged
+  std::set<raft::NodeId> clearing_;   ///< the members whose alarms are being cleared
 };
 
 }  // namespace truss::server

@@ -53,7 +53,8 @@ void QuotaCompactor::review() {
   }
 }
 
-/// Members without an alarm of their own shrink too, because each would otherwise raise the next.
+/// Shrinks the file, and finishes pending compactions. Members without an alarm of their own do
+/// this too, because each of them would otherwise raise the next alarm.
 void QuotaCompactor::reclaim_space() {
   p_.reclaimer.shrink_database();
   const std::int64_t revision = p_.store.compact_revision();

@@ -50,8 +50,8 @@ class QuotaCompactor {
     MonoTime measured_at{};
     std::optional<MonoTime> waiting_since{};
     std::set<raft::NodeId> current_peers{};  ///< the peers that last reported no slow watcher
-    bool defragmented = false;
-    bool reported = false;
+    bool defragmented = false;               ///< a defragmentation was forced during this attempt
+    bool reported = false;                   ///< report_live_data() has logged its error
   };
 
   void reclaim_space();

@@ -5,6 +5,10 @@
 
 #include "truss/common/coding.h"
 
+/// While the member is stuck, pursue() asks the leader once a second for a snapshot that fits next
+/// to the current database. If the leader's database is too large for that, decide() first frees
+/// the reserve for small files as a probe. It discards the database only if that space is still
+/// free at the next response.
 namespace truss::server {
 namespace {
 
@@ -14,6 +18,8 @@ constexpr const char* kSpaceExtension = "space";
 using NumberPair = std::pair<std::uint64_t, std::uint64_t>;
 
 constexpr Duration kBetweenRequests = std::chrono::seconds(1);
+/// After the leader has agreed to send a snapshot, the next request waits for this long, plus the
+/// time that the transfer takes at the following rate.
 constexpr Duration kSnapshotPatience = std::chrono::seconds(10);
 constexpr std::uint64_t kSlowestTransferBytesPerSecond = 4 << 20;
 

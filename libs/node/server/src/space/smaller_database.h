@@ -46,10 +46,10 @@ class SmallerDatabase {
 
   const Dependencies p_;
   ThisMember& member_;
-  bool stuck_ = false;
+  bool stuck_ = false;  ///< see pursue()
   bool probing_ = false;
   MonoTime next_request_;
-  std::optional<std::uint64_t> last_leader_bytes_;
+  std::optional<std::uint64_t> last_leader_bytes_;  ///< the size in the leader's previous response
 };
 
 }  // namespace truss::server

@@ -3,6 +3,13 @@
 #include <algorithm>
 #include <utility>
 
+/// Each poll() measures the disks, turns the result into a SpacePlan, and then:
+/// 1. Extends the reserves, publishes the disk state, and sends DiskAdmission (the gate) its
+///    budget.
+/// 2. Frees space if the disk is nearly full, through SpaceReclaimer and SmallerDatabase.
+/// 3. Reviews the NOSPACE alarms about once a second, through QuotaCompactor and DiskAlarm.
+///
+/// An entry is "stored" once the database has committed it. See docs/decisions/0016-full-disk.md.
 namespace truss::server {
 namespace {
 
@@ -79,6 +86,8 @@ void SpaceMonitor::start() {
   p_.executor.post([this] { poll(); });
 }
 
+/// Returns nullopt if no reserve is kept, or if neither volume can be measured. If only one can be
+/// measured, the other is treated as unlimited.
 std::optional<SpacePlan> SpaceMonitor::measure() const {
   if (!keeps_reserve(member_.config, member_.env)) return std::nullopt;
   auto database = member_.env.reserve->usage(GrowingFile::kDatabase, member_.dir.snap);
@@ -179,7 +188,8 @@ void SpaceMonitor::log_change(const SpacePlan& plan, bool improved) {
       "compact (see docs/guides/disk-space.md)");
 }
 
-/// A member that is not ready answers no health check, so it exits instead, as etcd does.
+/// Reports a write that has waited for space for kLongWait. A member that is not ready responds to
+/// no health check, so it exits instead, as etcd does.
 void SpaceMonitor::report_waiting(const DiskUsage& usage, const std::string& dir) {
   const MonoTime now = member_.clock().now();
   waiting_since_ = usage.write_waits ? std::optional(waiting_since_.value_or(now)) : std::nullopt;

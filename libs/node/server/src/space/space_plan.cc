@@ -2,6 +2,13 @@
 
 #include <algorithm>
 
+/// The space of a volume is divided as follows (see docs/decisions/0016-full-disk.md):
+/// - Held bytes are allocated past the end of the database or the WAL. The database holds a reserve
+///   for deletions and compactions, and a burst allowance for puts between two measurements.
+/// - Unnamed files hold space for small files, such as `.snap` files (see SmallFileReserve).
+/// - The margin is free space that the member leaves unused.
+///
+/// Most sizes are the smaller of a fixed limit and a fraction of the volume.
 namespace truss::server {
 namespace {
 
@@ -35,6 +42,7 @@ std::int64_t free_for_puts(const DiskUsage& usage) {
   return static_cast<std::int64_t>(free - std::min(free, 2 * margin_of(usage)));
 }
 
+/// Returns the held bytes in excess of `kept_bytes`. The result is negative if some are missing.
 std::int64_t held_beyond(const DiskUsage& usage, std::uint64_t kept_bytes) {
   return static_cast<std::int64_t>(usage.held_bytes) - static_cast<std::int64_t>(kept_bytes);
 }
@@ -90,10 +98,10 @@ ReserveTarget SpacePlan::target(GrowingFile file) const {
           unnamed_bytes(file), 2 * margin};
 }
 
-/// Each file first uses its own blocks, and then the free space, which the two may share. In that
-/// case the database must leave the space of one segment, or each cut would change the member's
-/// state. The waived bytes come out of that space, so that they do not reduce the budget when
-/// another program has filled the volume.
+/// Each file first uses its own blocks, and then the free space. If both files share a volume, each
+/// byte of a put needs space in both, and the database must leave space for one segment. Otherwise
+/// each new segment would change the member's state. The waived bytes come out of that space, so
+/// that they do not reduce the budget when another program has filled the volume.
 std::int64_t SpacePlan::put_budget(std::int64_t quarters) const {
   const auto part = static_cast<std::uint64_t>(quarters);
   const std::int64_t database = held_beyond(database_, database_reserve_bytes_ / 4 * part);
@@ -107,8 +115,9 @@ std::int64_t SpacePlan::put_budget(std::int64_t quarters) const {
   return std::min(alone, shared / (kDatabaseGrowthPerByte + 1));
 }
 
-/// Deletions depend only on the WAL, because a database commit that does not fit can wait. The last
-/// part of the WAL's reserve is kept for votes and restarts.
+/// Local puts leave the whole reserve unused, and replicated puts leave three quarters or half of
+/// it. Deletions depend only on the WAL, because a database commit that does not fit can wait. The
+/// last eighth of the WAL's reserve is kept for votes and restarts.
 SpaceBudget SpacePlan::budget(bool needed_for_quorum) const {
   const auto free = static_cast<std::int64_t>(usable_free_bytes(wal_));
   return {put_budget(4), put_budget(needed_for_quorum ? 2 : 3),

@@ -37,6 +37,8 @@ bool SpaceReclaimer::must_keep_wal() const {
   return p_.backend.verification() != mvcc::Verification::kIntact && !member_.status.disk_full;
 }
 
+/// A segment can be purged only if a raft snapshot and both committed states (roots) of the
+/// database are beyond it. An idle member produces neither, so this function requests both.
 void SpaceReclaimer::purge_wal() {
   if (member_.config.max_wals == 0) return;
   const auto segments = wal::list_segments(member_.env.files, member_.dir.wal);
@@ -56,10 +58,11 @@ void SpaceReclaimer::request_snapshot(raft::Index tail_start) {
   snapshot_requested_at_ = applied;
   next_snapshot_ = now + kSnapshotRetry;
   member_.status.snapshot_wanted = true;
-  p_.machine.apply({});  // No further entry may come.
+  p_.machine.apply({});  // An empty job wakes the apply loop, because no further entry may come.
 }
 
-/// The WAL must reach back to the database's previous commit, and no further commit may come.
+/// Commits the database without a change, so that its older root advances. The WAL must reach back
+/// to that root, and no further commit may come.
 void SpaceReclaimer::rewrite_older_root() {
   const raft::Index stored(p_.backend.committed_consistent_index());
   if (stored <= older_root_ || std::exchange(rewriting_, true)) return;
@@ -78,7 +81,9 @@ void SpaceReclaimer::expedite_shrinking() {
   shrink_pause_ = kBetweenExpeditedShrinks;
 }
 
-/// Automatic defragmentation is slow, and begins only when much of the file is free.
+/// Automatic defragmentation is slow, and begins only when much of the file is free. This function
+/// defragments once a sixteenth of the file is free. It then pauses, unless the data in use shrinks
+/// by another sixteenth.
 void SpaceReclaimer::shrink_database() {
   const MonoTime now = member_.clock().now();
   const std::uint64_t size = p_.backend.size_bytes();

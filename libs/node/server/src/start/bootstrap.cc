@@ -22,6 +22,10 @@
 #include "truss/wal/segment.h"
 #include "truss/wal/sync_record.h"
 
+/// Opens the data directory when the server starts. open_data_dir() takes one of three paths:
+/// - found() bootstraps a new cluster in a vacant directory, which is one without a member's data.
+/// - join() prepares a vacant directory for a member that was added to an existing cluster.
+/// - reopen() opens an existing directory, after recover_and_start() has inspected and repaired it.
 namespace truss::server {
 namespace {
 
@@ -39,8 +43,8 @@ bool is_directory(FileSystem& files, const std::string& path) {
   return info && info->directory;
 }
 
-/// Whether the half-made log at `tmp` holds readable entries. If not, a power failure interrupted
-/// the first start, which can simply begin anew.
+/// Returns whether the temporary WAL directory `tmp` holds readable entries. If it holds none, a
+/// power failure interrupted the first start, which can safely be repeated.
 Result<bool> has_entries(FileSystem& files, const std::string& tmp) {
   TRUSS_ASSIGN(const auto names, files.list(tmp));
   for (const std::string& name : names) {
@@ -63,8 +67,8 @@ bool is_unused_database(const DataDir& dir, FileSystem& files) {
   return db && db->meta.consistent_index == 0 && db->membership.members.empty();
 }
 
-/// Nothing at all, or directories without log and db: a place for a new cluster.
-/// Errors: kFailedPrecondition for what looks like half of a data directory.
+/// Returns whether the directory is missing, or has neither a WAL nor a used database.
+/// Errors: kFailedPrecondition if the directory appears to be partly created.
 Result<bool> is_vacant(const DataDir& dir, FileSystem& files) {
   for (const std::string& path : {dir.data, dir.member, dir.snap, dir.wal}) {
     if (exists(files, path) && !is_directory(files, path)) {
@@ -95,12 +99,12 @@ Result<bool> is_vacant(const DataDir& dir, FileSystem& files) {
   return !exists(files, dir.db) || is_unused_database(dir, files);
 }
 
-/// Makes `path` and what is missing above it; each new name is on disk when it returns.
+/// Creates `path` and its missing parents. Each new name is durable on return.
 Result<> make_durable_dirs(FileSystem& files, const std::string& path) {
   const std::string parent = parent_path(path);
   if (exists(files, path)) {
-    // An earlier start may have been killed before it synced a new directory. The parent of one
-    // that an operator has made need not be readable.
+    // An earlier start may have been killed before it synced a new directory. Only EIO is an error,
+    // because the parent of a directory that an operator has created need not be readable.
     const auto names = files.list(path);
     const auto synced =
         parent != path && names && names->empty() ? files.sync_dir(parent) : Result<>();
@@ -137,7 +141,7 @@ void write_founding_entries(const std::vector<Member>& members, Opened& opened) 
   opened.wal->save(opened.hard_state, opened.entries);
 }
 
-/// The URLs in `list` that `others` lacks, comma-joined, each after `prefix`.
+/// Returns the URLs in `list` that `others` lacks, each with `prefix`, separated by commas.
 std::string missing(const std::vector<std::string>& list, const std::vector<std::string>& others,
                     const std::string& prefix) {
   std::string out;
@@ -165,11 +169,11 @@ Result<> check_advertised(const Config& config, const std::vector<std::string>& 
                                           cluster::initial_cluster_text({{config.name, initial}}));
 }
 
-/// Makes directory and log of a member whose ids and level are set in `opened`.
+/// Creates the directories and the WAL of the member whose IDs and level are set in `opened`.
 Result<> make_directory(const Config& config, FileSystem& files, Process& process,
                         Executor& allocator, Opened& opened) {
   opened.fresh = true;
-  TRUSS_TRY(clear_lost_data(files, config));  // of a log that is gone
+  TRUSS_TRY(clear_lost_data(files, config));  // The marker describes a WAL that is gone.
   TRUSS_TRY(make_durable_dirs(files, opened.dir.snap));
   TRUSS_TRY(make_durable_dirs(files, parent_path(opened.dir.wal)));
   TRUSS_ASSIGN(opened.wal,
@@ -217,8 +221,9 @@ Result<Opened> join(const DataDir& dir, const Config& config, ClusterInquiry& in
   return opened;
 }
 
-/// A start that broke off between making the log and writing its first entries is done once more.
-/// But an empty log may also be that of a member that joined and was told nothing yet.
+/// Completes a bootstrap that was interrupted after it had created the WAL, but before it wrote the
+/// first entries. The IDs must match the flags, because an empty WAL may also belong to a member
+/// that has joined and has received no entry yet.
 Result<> found_again(const Config& config, ClusterInquiry& inquiry, Opened& opened) {
   const bool empty = opened.entries.empty() && opened.hard_state.empty() && !opened.snapshot;
   if (!empty || !config.new_cluster) return {};
@@ -239,7 +244,7 @@ raft::Index newest_received(const DataDir& dir, FileSystem& files) {
   return newest;
 }
 
-/// Renames unreadable snapshots away and removes what a broken-off run left.
+/// Sets unreadable `.snap` files aside, and removes the files that an interrupted run has left.
 void tidy(const DataDir& dir, raft::Index from, FileSystem& files, Logger& logger) {
   snap::Snapshotter snapshotter(files, logger, dir.snap);
   (void)snapshotter.load_newest();
@@ -251,9 +256,9 @@ void tidy(const DataDir& dir, raft::Index from, FileSystem& files, Logger& logge
     logger.warn("failed to remove leftover snapshot files", {{"error", done.error().message}});
 }
 
-/// A commit index alone is never synced, and etcd may never write it: after a crash the db can have
-/// applied more than the log says is committed. What was applied was committed. The log has it all:
-/// examine() saw to that.
+/// Raises the commit index to the applied index, because an applied entry is committed. After a
+/// crash, the commit index in the WAL can be lower: a change of only that index is not synced, and
+/// etcd may never write it. examine() has checked that the WAL contains all applied entries.
 void raise_commit(std::uint64_t applied, raft::HardState& state, Logger& logger) {
   if (applied <= state.commit.value()) return;
   logger.info("raising the WAL's commit index to the index that the database has already applied",
@@ -284,7 +289,7 @@ Result<> load_membership(const DbSummary& db, Opened& opened, Logger& logger) {
   return {};
 }
 
-/// Renames a received database to `db`, if a crash came just before that.
+/// Renames a received database to `db`, if a crash has prevented that. `received` may be empty.
 Result<> put_in_place(const std::string& received, const DataDir& dir, FileSystem& files,
                       Logger& logger) {
   if (received.empty()) return {};
@@ -294,7 +299,7 @@ Result<> put_in_place(const std::string& received, const DataDir& dir, FileSyste
   return files.sync_dir(dir.snap);
 }
 
-/// A db whose newest commit didn't reach the disk whole goes back to the one before it.
+/// Rolls the database back to its previous transaction if the newest one is corrupt.
 Result<> heal_db(const OpenPlan& plan, const DataDir& dir, FileSystem& files, Logger& logger,
                  Quarantine quarantine) {
   if (!plan.root || plan.root->damage.empty() || !plan.received_db.empty()) return {};
@@ -319,8 +324,9 @@ Result<> heal_db(const OpenPlan& plan, const DataDir& dir, FileSystem& files, Lo
   return {};
 }
 
-/// Syncs the WAL, and lets a later start tell a loss from a copy, and from a WAL that is only in
-/// another place. A full disk must not prevent this start.
+/// Syncs the WAL, and records its origin and location. A later start can then distinguish lost data
+/// from a copied or a moved WAL. Failures are only logged, because a full disk must not prevent
+/// this start.
 /// \param taken_over  another program, such as etcd, has written the database last
 void record_wal_origin(const Opened& opened, bool taken_over, const Environment& env) {
   if (opened.wal->dirty()) opened.wal->sync();

@@ -15,7 +15,7 @@
 namespace truss::server {
 namespace {
 
-/// Members after the committed entries.
+/// Returns the members as of the last committed entry.
 Result<cluster::MemberIds> find_members(const Opened& opened) {
   cluster::MemberIds members;
   if (opened.snapshot) members = cluster::member_ids(opened.snapshot->metadata.conf_state);
@@ -71,12 +71,14 @@ Result<> force_new_cluster(const Config& config, Opened& opened, Logger& logger)
                     ", which may be the last copy of the data; " + last_copy_advice(config));
   }
   std::vector<raft::ConfChange> changes;
-  // A configuration must never be without a voter: this one comes before the others go.
+  // A configuration must always have a voter, so this member is added before the others are
+  // removed.
   const auto add_self = [&](const std::string& context) {
     changes.push_back({0, raft::ConfChangeType::kAddNode, opened.self, SharedBytes::copy(context)});
   };
   const auto self = members.find(opened.self.value());
   if (self == members.end()) {
+    // As in etcd, a member that the log does not list is added with the default peer URL.
     add_self(cluster::member_json({.id = opened.self, .peer_urls = {"http://localhost:2380"}}));
   } else if (self->second) {
     add_self(cluster::promote_json(opened.self));

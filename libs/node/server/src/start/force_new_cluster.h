@@ -4,16 +4,19 @@
 
 namespace truss::server {
 
-/// Makes this member the only one of its cluster, keeping its data: drops entries above the commit
-/// index, appends AddNode(self) if it was no member or a learner and RemoveNode for every other
-/// one, and takes them for committed. Source: etcdserver.createConfigChangeEnts; what becomes of a
-/// learner is our own thought: alone it could never lead.
-/// A follower may have heard that an entry is committed and not have it on disk yet; the raft loop
-/// puts it there within two ticks. The only voter of a cluster keeps its entries. For others, only
-/// the commit index in `opened` counts, which open_data_dir() has raised to what the db has
-/// applied: the new entries must not take indexes that it would skip. Errors: kCorruption for an
-/// undecodable membership entry; kFailedPrecondition, before anything is written, if this member
-/// was removed from its cluster. Durability: the entries are on disk, and that they are committed.
+/// Makes this member the only one of its cluster, and keeps its data. It drops the entries above
+/// the commit index, and appends committed entries that add this member if it is missing, promote
+/// it if it is a learner, and remove all other members. Source: etcdserver.createConfigChangeEnts.
+/// The promotion is specific to Truss: a learner that is alone could never lead.
+///
+/// The only voter of a cluster keeps its entries. For other members, only the commit index in
+/// `opened` counts. open_data_dir() has raised it to the database's consistent index, because the
+/// new entries must not take indexes that the database would skip. A follower may know of a
+/// committed entry that is not on its disk yet; the raft loop stores it within two ticks.
+///
+/// Errors: kCorruption for an undecodable membership entry; kFailedPrecondition, before anything is
+/// written, if this member was removed from its cluster.
+/// Durability: the new entries and their commit index are on disk.
 Result<> force_new_cluster(const Config& config, Opened& opened, Logger& logger);
 
 /// Raises the revision by `config.bump_revision` after force_new_cluster(), and closes the

@@ -3,6 +3,10 @@
 #include <functional>
 #include <utility>
 
+/// There are two independent checks:
+/// - check_data() hashes this member's data, asks the peers for their hashes at that revision,
+///   hashes again after a linearizable read (look_again()), and compares the results.
+/// - check_compactions() compares the hashes of recent compactions, one compaction at a time.
 namespace truss::server {
 
 void CorruptionMonitor::ask_others(const mvcc::HashKv& own, Comparison compare) {
@@ -53,6 +57,7 @@ void CorruptionMonitor::compare_data(const mvcc::HashKv& before, const mvcc::Has
   proposer_.raise_corrupt(verdict->member);
 }
 
+/// Ends a failed data check. retry() repeats it, but only twice before the next regular check.
 void CorruptionMonitor::give_up(const Error& why) {
   constexpr int kAttemptsPerPeriod = 3;  // Each attempt reads the whole database.
   data_check_due_ = ++failures_ % kAttemptsPerPeriod != 0;

@@ -6,6 +6,12 @@
 
 #include "truss/common/text.h"
 
+/// Every key belongs to one of cluster::kSlots slots, and each slot has a hash. A round has these
+/// steps, each of which continues on the executor:
+/// 1. check() asks the peers for their slot hashes at one revision, and take_slots() collects them.
+/// 2. compare() finds the slots that differ, and reads this member's keys in some of them.
+/// 3. ask_keys() requests the same slots' keys from the peers.
+/// 4. compare_keys() reports the keys on which a member differs from the majority.
 namespace truss::server {
 namespace {
 
@@ -146,6 +152,7 @@ void DivergenceMonitor::ask_keys(const SharedRound& round, const SlotKeysRequest
 void DivergenceMonitor::compare_keys(const Round& round, const std::vector<MemberKeys>& keys) {
   std::vector<DivergingKeys> counts;
   for (const Divergence& found : find_divergences(keys, member_.members()->size())) {
+    // Only some of the differing slots were searched, so the total is an estimate.
     const std::uint64_t all = found.keys.size() * round.differing.size() / round.searched;
     counts.push_back({found.member, all});
     report(round, found, all);

@@ -2,6 +2,9 @@
 
 #include "truss/apply/log_request.h"
 
+/// Each tick expires leases in three steps. expire() chooses the cutoff time, allowing for stalls
+/// of this process (see StallRecord). confirm_and_revoke() has a quorum confirm this leader, and
+/// revoke_batch() proposes the revocations. A full batch starts the next one when it is applied.
 namespace truss::server {
 
 void LeaseClock::tick() {

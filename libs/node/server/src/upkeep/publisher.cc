@@ -7,10 +7,19 @@
 #include "truss/cluster/member_json.h"
 #include "truss/server/errors.h"
 
+/// Publishing has these steps:
+/// 1. publish() chooses the form of the entry, which is a v2 request or an internal request. If the
+///    cluster version does not decide that, it polls the versions of the peers.
+/// 2. propose() submits the entry, and finish() starts over after a failure.
+/// 3. announce() reports that the member is ready, as soon as it may serve clients.
+///
+/// A snapshot from the leader may contain the entry, which then gets no response. After such a
+/// snapshot, look() therefore polls the membership, and log_replaced() starts a new attempt.
 namespace truss::server {
 namespace {
 
 constexpr Duration kPublishRetry = std::chrono::milliseconds(500);
+/// The interval at which look() and announce() check their conditions again.
 constexpr Duration kLook = std::chrono::milliseconds(20);
 constexpr Duration kLeaderCheck = std::chrono::milliseconds(50);
 
@@ -21,7 +30,7 @@ void Publisher::publish() {
   const auto others = member_.other_members();
   const auto form = form_by_cluster(member_.level, member_.membership.version(), others.empty());
   if (form) return propose(*form);
-  // Without a leader most servers aren't up yet.
+  // Without a leader, most servers are probably not running yet, so polling them is useless.
   if (member_.status.leader == 0) return again(kLeaderCheck);
   auto choose_by = [this, attempt = attempt_](PolledVersions versions) {
     executor_.post([this, attempt, versions = std::move(versions)] {

@@ -7,6 +7,10 @@
 #include "truss/common/log_text.h"
 #include "truss/recovery/peer_poll.h"
 
+/// A new fault wakes the monitor, which then ticks every two heartbeat intervals until the member
+/// is healthy again. Each tick polls the other voters. review() applies the health policy after
+/// each tick and each response, and confirm() delays a change of the serving state until the policy
+/// has demanded it for long enough. See docs/decisions/0024-serving-state.md.
 namespace truss::server {
 namespace {
 
@@ -103,7 +107,7 @@ void ServingMonitor::review(bool caught_up) {
   log_change(before.state, fails_requests(facts));
 }
 
-/// Returns whether to turn clients away now, given that the member does so if `away`.
+/// Returns whether to turn clients away now. `away` says whether the member currently does so.
 bool ServingMonitor::confirm(const HealthVerdict::Clients& verdict, bool away, MonoTime now) {
   if (verdict.turn_away != away && now - change_since_.value_or(now) < verdict.wait) {
     if (!change_since_) executor_.post_at(now + verdict.wait, [this] { review(); });

@@ -45,13 +45,13 @@ class ServingMonitor {
   Kv& kv_;
   std::function<void(ServingState)> changed_;
   std::vector<ActiveFault> logged_;
-  bool ticking_ = false;
+  bool ticking_ = false;                      ///< tick() is scheduled
   std::set<raft::NodeId> asked_;              ///< the peers with a query in flight
   std::map<raft::NodeId, PeerHealth> peers_;  ///< the results since the polling began
   std::optional<MonoTime> change_since_;      ///< since when the policy has asked for a change
   std::optional<MonoTime> unserved_since_;    ///< since when check_progress() has tried in vain
   bool reading_ = false;                      ///< a read of check_progress() is in flight
-  bool merely_late_ = true;
+  bool merely_late_ = true;                   ///< is_merely_late() at the last review
 };
 
 }  // namespace truss::server

@@ -9,6 +9,7 @@
 namespace truss::server {
 namespace {
 
+/// The interval between checks for expired requests, expired leases and a grown WAL.
 constexpr Duration kSweep = std::chrono::milliseconds(500);
 constexpr Duration kVersionCheck = std::chrono::seconds(4);
 constexpr Duration kDivergenceCheck = 2 * kVersionCheck;
@@ -19,8 +20,10 @@ constexpr Duration kAdvanceCheck = std::chrono::milliseconds(50);
 constexpr std::uint64_t kWalBytesPerPurge = 32 << 20;
 /// When the WAL has grown by this many segments, the database is verified at full speed.
 constexpr std::uint64_t kExtraSegments = 4;
+/// The interval at which a failed or postponed compaction or corruption check is retried.
 constexpr Duration kJobRetry = 2 * kVersionCheck;
 constexpr int kAdvanceTries = 100;
+/// After this many election timeouts without a leader, the loss is reported.
 constexpr int kChecksWithoutLeader = 3;
 
 }  // namespace
@@ -57,7 +60,7 @@ void Upkeep::start() {
   if (member_.config.downgrade_check_time > Duration{}) {
     every(member_.config.downgrade_check_time, [this] { versions_.end_downgrade(); });
   }
-  // Between two version checks, the connections that those keep open are free.
+  // This runs halfway between two version checks, so it can reuse their idle connections.
   every(
       kDivergenceCheck, [this] { divergence_.check(); }, kVersionCheck / 2);
   every(member_.config.purge_interval, [this] { purge(); });
@@ -76,7 +79,8 @@ void Upkeep::start() {
 
 void Upkeep::purge() {
   TRUSS_CHECK(executor_.is_current());
-  // The older root is unknown until the first commit of this run, so every file may be needed.
+  // The older root is the database's previous commit, to which recovery may roll back. It is
+  // unknown until the first commit of this run, so until then every file may be needed.
   const raft::Index older_root = p_.snapshots.older_root();
   next_purge_at_wal_bytes_ = 0;
   if (older_root == raft::Index() || database_may_need_wal()) return;

@@ -8,6 +8,7 @@
 namespace truss::server {
 namespace {
 
+/// As in etcd, a cluster gets this version until all of its members have reported theirs.
 constexpr Version kUndecided{3, 0, 0};
 
 }  // namespace
@@ -28,6 +29,8 @@ void VersionMonitor::end_downgrade() {
   check();
 }
 
+/// Raises the cluster version to the lowest version of all members. `busy_` stays set until the
+/// proposal, if any, has finished.
 void VersionMonitor::decide(const PolledVersions& others) {
   const Version own = version_of(member_.level);
   const auto all_others = others.empty() ? own : lowest_server(others);
@@ -44,6 +47,8 @@ void VersionMonitor::decide(const PolledVersions& others) {
   propose(next->text(), form_by_servers(member_.level, others));
 }
 
+/// During a downgrade, lowers the cluster version to the target. Ends the downgrade once the
+/// cluster and all members have that version. Does nothing unless every member has responded.
 void VersionMonitor::decide_downgrade(const PolledVersions& others, const Version& present) {
   const bool may_end = std::exchange(may_end_, false);
   const auto target = parse_version(member_.membership.downgrade().target_version);
