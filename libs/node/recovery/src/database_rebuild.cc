@@ -5,6 +5,10 @@
 #include "truss/common/text.h"
 #include "truss/schema/revision.h"
 
+/// The buckets are copied one after another. advance() asks the first supplier that may have the
+/// records at `position_`. take() then either writes the returned chunk and moves `position_`, or
+/// records that the supplier lacks that range. The rebuild fails if no supplier is left for a
+/// range.
 namespace truss::recovery {
 namespace {
 
@@ -26,6 +30,7 @@ std::string range_text(schema::BucketId bucket, const BucketPosition& from,
   return text;
 }
 
+/// Returns whether `chunk` makes progress, holds values, and stays within the requested range.
 bool fits_query(const RecordChunk& chunk, const RecordQuery& query) {
   if (chunk.next <= query.from || chunk.checksums) return false;
   if (chunk.unavailable) return true;

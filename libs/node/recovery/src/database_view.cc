@@ -7,6 +7,10 @@
 #include "truss/schema/records.h"
 #include "truss/schema/stored_term.h"
 
+/// read() limits the query to the range in which this view agrees with the target state (see
+/// usable_from()), and then scans until the chunk is full or a hole begins. A hole is a range of
+/// keys that a corrupt page makes unreadable. Records that the target's compaction removes are left
+/// out.
 namespace truss::recovery {
 namespace {
 
@@ -96,6 +100,7 @@ Result<> DatabaseView::load_meta_record(ByteView key, ByteView value) {
   return {};
 }
 
+/// Reads `state_` from the file. The term and the revision are 0 if they cannot be trusted or read.
 Result<> DatabaseView::load_state() {
   const bool has_live_term = state_.term != 0;
   Result<> loaded;

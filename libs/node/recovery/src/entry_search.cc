@@ -57,6 +57,7 @@ Result<std::optional<std::string>> find_entries_without_copy(
   };
   const Duration search_time = kEntrySearchTimeouts * config.election_timeout;
   MonoTime until = clock.now() + std::max(patience, search_time);
+  // Once all voters have responded (`complete`), the search continues for `search_time`.
   for (bool complete = false;; peer_rpc.sleep(config.heartbeat_interval)) {
     if (std::ranges::any_of(members, helps)) return std::nullopt;
     if (!complete && gap.have_all_responded(conf)) {

@@ -20,7 +20,6 @@ namespace truss::recovery {
 /// \param end  the last entry before the first gap
 /// \param members  including this member
 /// \param patience  how long to wait for a voter's first response; at least ten election timeouts
-/// are used
 /// Errors: the peer port cannot be opened. Thread: the one that starts the server.
 Result<std::optional<std::string>> find_entries_without_copy(
     const wal::Salvage& log, raft::SnapshotMark end, const std::vector<Member>& members,

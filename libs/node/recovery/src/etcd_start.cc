@@ -4,6 +4,9 @@
 
 #include "truss/snap/snap_file.h"
 
+/// start_of() follows etcd's startup: it chooses a snapshot, checks that the database covers it,
+/// and checks that the WAL continues after it. A "refusal" is the reason why etcd would exit, and
+/// an empty string means that it would start. Releases are compared as strings, such as `3.6`.
 namespace truss::recovery {
 namespace {
 

@@ -107,6 +107,8 @@ void FetchedRecords::fetch(const Read& read, const RecordQuery& query, RecordSou
   });
 }
 
+/// Asks the peer only for checksums, and takes the values from the file. Falls back to fetch() if
+/// the file cannot supply the first record.
 void FetchedRecords::resume(const Read& read, const RecordQuery& query, RecordSource::Done done) {
   RecordQuery listing = query;
   listing.checksums = true;

@@ -14,6 +14,15 @@
 #include "truss/snap/snapshotter.h"
 #include "truss/wal/copy.h"
 
+/// inspect_directory() first tries examine(), which is enough for an intact directory. If that
+/// fails or finds an anomaly in the WAL, Inspector::run() gathers further facts in this order:
+/// 1. Whether another process uses the directory, or a rewrite of the WAL was interrupted.
+/// 2. What is left of the WAL, and whether a new WAL would repair it.
+/// 3. Whether the database belongs to this WAL, and where the database is corrupt.
+/// 4. Whether the limit on repairs allows another one.
+///
+/// The "record" is the sync record `wal/last-sync` (see docs/decisions/0023-wal-repair.md). A
+/// database is "foreign" if another program, such as etcd, has written it last.
 namespace truss::recovery {
 namespace {
 
@@ -116,6 +125,7 @@ class Inspector {
     found_.admitted = Quarantine(env_.files, env_.runtime.clock(), config_).admit();
   }
 
+  /// Plans the repair of the WAL for the database `db`. For `salvageable`, see WalRepair::Remains.
   void inspect_wal(const StartingDb& db, raft::Index salvageable = {}) {
     const raft::Index applied(db.summary.meta.consistent_index);
     WalRepair::Remains remains{{}, db.summary, covered_snapshot(dir_, env_.files, applied)};
@@ -208,6 +218,7 @@ class Inspector {
     if (const Result<> loaded = verify(db); !loaded) found_.opening = Unexpected(loaded.error());
   }
 
+  /// Sets `database_fault` if the database needs a repair and the member's ID is known.
   void inspect_database(ReplayableWal replayable) {
     if (!replayable.identity && wal::has_wal(env_.files, dir_.wal)) {
       replayable.identity = recorded_identity(dir_, env_);
@@ -232,6 +243,7 @@ class Inspector {
     found_.database_fault = std::move(fault);
   }
 
+  /// Returns nullopt if the database is usable, or if it fails for a reason other than corruption.
   std::optional<DatabaseDamage> find_damage(const ReplayableWal& wal) const {
     auto found = bolt::verify_file(env_.files, dir_.db);
     if (!found) {

@@ -13,6 +13,7 @@
 namespace truss::recovery {
 namespace {
 
+/// The member list as of one `.snap` file, to which the WAL's later changes are applied.
 struct Roster {
   std::map<raft::NodeId, Member> members;
   std::set<raft::NodeId> removed;

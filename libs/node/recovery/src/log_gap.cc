@@ -6,6 +6,10 @@
 #include "truss/recovery/lost_data.h"
 #include "truss/wal/sync_record.h"
 
+/// A member that has lost entries sends each peer an EntryRequest, and the peer responds with the
+/// entries that it can prove to belong to the same log (see entries_for()). LogGap collects the
+/// responses. Stranded entries are the intact ones after the gap, and the floor is the last entry
+/// that the log had. Both messages reuse the fields of a raft message as their encoding.
 namespace truss::recovery {
 namespace {
 
@@ -53,6 +57,7 @@ Result<EntryResponse> EntryResponse::decode(ByteView bytes) {
 std::vector<raft::Entry> entries_for(const EntryRequest& request, const raft::MemoryStorage& log,
                                      std::span<const raft::Entry> stranded,
                                      raft::SnapshotMark floor) {
+  // `shared` is the last index up to which both logs provably agree.
   raft::Index shared = last_of_term(log, request.later.term, request.later.index);
   for (const raft::Entry& entry : stranded) {
     if (entry.term == request.later.term) shared = entry.index;

@@ -121,6 +121,7 @@ Result<> record_lost_entries(FileSystem& files, const Settings& config, raft::Sn
   TRUSS_ASSIGN(const auto earlier, load_lost_data(files, config));
   if (earlier && earlier->kind == LostData::Kind::kWiped) return {};
   LostData loss{.kind = LostData::Kind::kBehind, .floor = floor};
+  // Keep the earlier record, unless the new floor is unknown or is beyond the earlier floor.
   if (earlier && earlier->kind == loss.kind && loss.has_floor() &&
       !(earlier->has_floor() && wal::is_behind(earlier->floor, floor))) {
     loss = *earlier;

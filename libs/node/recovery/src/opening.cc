@@ -17,6 +17,10 @@
 #include "truss/wal/salvage.h"
 #include "truss/wal/segment.h"
 
+/// examine() chooses the database's root, reads the WAL, chooses the snapshot and the compatibility
+/// level, and finally checks that the WAL and the database fit together (see check_log()). A root
+/// is one of the two committed states that a bolt file holds. A database "covers" a snapshot if its
+/// consistent index is at least the snapshot's index.
 namespace truss::recovery {
 namespace {
 
@@ -31,7 +35,7 @@ Unexpected refuse(const std::string& path, const std::string& why) {
   return fail(Code::kFailedPrecondition, path + ": " + why);
 }
 
-/// The database that came with `snapshot` takes the place of the present one at this start.
+/// Plans to replace the current database with the one that was received with `snapshot`.
 Result<> take_received(const std::string& path, const raft::Snapshot& snapshot, FileSystem& files,
                        OpenPlan& plan) {
   TRUSS_ASSIGN(plan.db, read_db_summary(files, path));
@@ -98,7 +102,7 @@ Result<> choose_snapshot(const DataDir& dir, FileSystem& files,
   return {};
 }
 
-/// A log that no longer begins at entry 1 needs a snapshot that the db covers.
+/// Checks that a WAL which no longer begins at entry 1 has a snapshot that the database covers.
 Result<> check_reach(const DataDir& dir, FileSystem& files, const OpenPlan& plan) {
   if (plan.snapshot) return {};
   TRUSS_ASSIGN(const auto segments, wal::list_segments(files, dir.wal));
@@ -127,8 +131,8 @@ Result<> check_entry(const DataDir& dir, const raft::Entry& entry) {
   return {};
 }
 
-/// Entries that the db has applied and the log has lost would be numbered a second time, and
-/// skipped.
+/// Checks that the WAL contains every applied entry. Otherwise new entries would reuse the lost
+/// indexes, and the member would skip them as already applied.
 Result<> check_end(const DataDir& dir, const wal::ReadResult& log, raft::SnapshotMark from,
                    const OpenPlan& plan) {
   const raft::Index last = log.entries.empty() ? from.index : log.entries.back().index;
@@ -139,8 +143,8 @@ Result<> check_end(const DataDir& dir, const wal::ReadResult& log, raft::Snapsho
                              "; put the missing log files back, or restore from a snapshot");
 }
 
-/// A snapshot of our own lies inside the log; one received does not, and without its database the
-/// entries before it are nowhere.
+/// Checks that the WAL contains the entry of OpenPlan::unreached, which it does if this member took
+/// that snapshot itself. The entries before a received snapshot exist only in its database.
 Result<> check_unreached(const DataDir& dir, const wal::ReadResult& log, const OpenPlan& plan) {
   const raft::SnapshotMark& mark = plan.unreached;
   const auto covers = [&](const raft::Entry& entry) {
@@ -157,8 +161,8 @@ Result<> check_unreached(const DataDir& dir, const wal::ReadResult& log, const O
           " is missing or corrupt; put the files back if you have them; " + kReplaceOrRecover);
 }
 
-/// Damage in the middle of the last segment looks like its end. Cutting there would drop entries
-/// that were synced, and perhaps answered.
+/// Rejects corruption in the middle of the last segment, which looks like the end of the WAL.
+/// Truncating the WAL there would drop entries that were synced, and perhaps acknowledged.
 Result<> check_holes(const DataDir& dir, const Settings& config, FileSystem& files,
                      const wal::ReadLimits& limits) {
   if (config.unsafe_no_fsync) return {};
@@ -167,7 +171,8 @@ Result<> check_holes(const DataDir& dir, const Settings& config, FileSystem& fil
   return fail(Code::kCorruption, hole->message());
 }
 
-/// Reads the WAL a second time only if the database could have come from somewhere else.
+/// Checks that the database has resulted from this WAL. That reads the WAL a second time, so it is
+/// done only if the database does not list this member or has applied no entry after the bootstrap.
 Result<> check_origin(const DataDir& dir, FileSystem& files, const wal::ReadResult& log,
                       const OpenPlan& plan) {
   const std::vector<Member>& members = plan.db.membership.members;
@@ -252,7 +257,7 @@ namespace {
 
 /// etcd 3.5 takes the cluster version from the `.snap` file, in which a restore leaves none, and it
 /// ignores the storage version. It therefore opens a freshly restored snapshot of 3.6 or 3.7.
-/// ApplyLoop::store_versions() removes both versions from the database with the first new entry.
+/// MembershipApplier::attach() removes both versions from the database with the first new entry.
 void forget_restored_versions(OpenPlan& plan) {
   DbSummary& db = plan.db;
   if (db.meta.consistent_index > plan.snapshot->metadata.index.value()) return;
@@ -261,7 +266,7 @@ void forget_restored_versions(OpenPlan& plan) {
   db.membership.cluster_version.clear();
 }
 
-/// Looks at all but the db, whose facts `plan` has.
+/// Examines the WAL and the `.snap` files. `plan` must already describe the database.
 Result<> examine_rest(const DataDir& dir, const Settings& config, FileSystem& files,
                       Executor& helper, OpenPlan& plan) {
   const raft::SnapshotMark likely = likely_snapshot(dir, files, plan.db);
@@ -361,7 +366,7 @@ Result<OpenPlan> examine(const DataDir& dir, const Settings& config, FileSystem&
   const bool older = plan.root->older;
   auto found = examine_from(txid, std::move(plan), dir, config, files, helper);
   if (found || !older) return found;
-  // The log doesn't go back so far, or lacks something else.
+  // The older root is unusable, for example because the WAL does not reach back to it.
   auto newest = examine_from(0, std::move(plain), dir, config, files, helper);
   return newest ? std::move(newest) : std::move(found);
 }

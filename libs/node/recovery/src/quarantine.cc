@@ -71,6 +71,9 @@ Result<> Quarantine::admit() const {
                   dir_ + " to allow more repairs");
 }
 
+/// Prepares for a new file of `bytes`. The newest files keep their contents up to kMaxBytes in
+/// total. Older ones are emptied, so that their names still count as repairs, and files beyond
+/// `max_repairs_` are removed.
 Result<> Quarantine::make_room(const std::vector<Kept>& kept, std::uint64_t bytes) {
   std::uint32_t names = 1;
   for (auto file = kept.rbegin(); file != kept.rend(); ++file) {

@@ -95,7 +95,10 @@ class PatchedFile final : public File {
   std::map<std::uint64_t, std::string> patches_;
 };
 
-/// Answers one query at a time.
+/// Serves one query at a time. A hole is a range of keys that a corrupt page makes unreadable. If a
+/// query starts at a hole, the matcher loads the corrupt leaf and collects candidate records: first
+/// from each donor (another source of records), and then from the WAL. A candidate that has the
+/// stored checksum is patched into `file_`, and the scan is repeated.
 class RecordMatcher : public std::enable_shared_from_this<RecordMatcher> {
  public:
   RecordMatcher(std::unique_ptr<File> file, const std::string& path, const bolt::Meta& meta,
@@ -138,6 +141,7 @@ class RecordMatcher : public std::enable_shared_from_this<RecordMatcher> {
   }
 
  private:
+  /// Reads records up to the next hole. The chunk is `unavailable` if the query starts in a hole.
   RecordChunk scan() {
     RecordChunk chunk{.next = query_.end};
     std::size_t bytes = 0;
@@ -221,6 +225,7 @@ class RecordMatcher : public std::enable_shared_from_this<RecordMatcher> {
     });
   }
 
+  /// Patches the candidate record into the leaf if it has the checksum of a corrupt record.
   void offer(const std::string& key, const std::string& value) {
     for (const auto& [i, stored] : corrupt_) {
       if (stored.key.size() != key.size() || stored.value.size() != value.size()) continue;

@@ -7,6 +7,7 @@ namespace {
 
 using DatabaseReply = absl::AnyInvocable<void(Result<DatabaseResponse>)>;
 
+/// Sends one repair request to a peer (the donor). `done` runs on the PeerRpcService's executor.
 void ask_donor(const RepairPeers& peers, const Member& peer, DatabaseRequest request,
                DatabaseReply done) {
   request.requester = peers.self.value();
@@ -33,6 +34,7 @@ RecordSource peer_source(const RepairPeers& peers, const Member& peer, const Dat
           }};
 }
 
+/// Collects the responses to pin_peers(), and calls `done` after the last one.
 struct OfferPoll {
   RepairPeers peers;
   absl::AnyInvocable<void(PeerOffers)> done;

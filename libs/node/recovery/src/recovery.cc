@@ -67,8 +67,10 @@ class Rehearsal {
     return out_;
   }
 
+  /// Records the row in the forecast.
   void enter(const Row& row) {
-    // A start after a repair goes without saying, unless the repair has left a loss unexplained.
+    // A start that follows a repair is not listed, unless it explains a loss that the repair did
+    // not.
     const bool ordinary =
         row.action == Action::kStart && row.id != Case::kCopy && row.id != Case::kCatchingUp;
     if (out_.cases.empty() || row.action != Action::kStart ||
@@ -215,7 +217,8 @@ class Recovery {
     return peers_may_help ? Result<>() : follow_table(*after, config_, rehearsal);
   }
 
-  /// Once the database has checksums, nothing would show that the record is stale.
+  /// Removes a sync record that predates another program's writes. This cannot wait, because once
+  /// the database has checksums again, nothing would show that the record is stale.
   Result<> remove_stale_record(const Inspection& found) {
     if (!found.stale_record) return {};
     const DataDir dir = config_.dir();

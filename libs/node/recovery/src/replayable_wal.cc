@@ -29,6 +29,7 @@ void find_last_entries(const wal::EntryRuns& entries, ReplayableWal& replayable)
   }
 }
 
+/// Returns whether the WAL lacks an entry, a term or a vote that the sync record shows as synced.
 bool lacks_synced(const ReplayableWal& replayable, const wal::SyncRecord& synced) {
   raft::SnapshotMark last{replayable.last,
                           replayable.term_of(replayable.last).value_or(raft::Term())};
@@ -41,7 +42,8 @@ bool lacks_synced(const ReplayableWal& replayable, const wal::SyncRecord& synced
          (synced.state.term == state.term && lost_vote);
 }
 
-/// Corruption in the middle of the last segment can look like the end of the WAL.
+/// Returns whether the WAL is readable up to its true end. A torn last write is allowed, but
+/// corruption in the middle of the last segment, which can look the same, is not.
 bool reads_to_its_end(const WalSummary& summary) {
   const auto fault = std::ranges::find_if_not(summary.faults, wal::is_only_unusual);
   if (fault == summary.faults.end()) return true;

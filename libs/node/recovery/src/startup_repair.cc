@@ -16,10 +16,16 @@
 namespace truss::recovery {
 namespace {
 
-/// How long a member goes on after all peers have responded without a good copy. They may be
+/// How long a member keeps trying after all peers have responded without a good copy. They may be
 /// repairing themselves, and may need this member's records for that.
 constexpr Duration kRepairGrace = std::chrono::seconds(10);
 
+/// Repairs the database in rounds, until one succeeds or patience() has passed. Each round asks the
+/// peers for their database states, which become sources of records. It then tries to rebuild one
+/// target state after another, in the order that startup_repair.h lists. A rehearsal runs one round
+/// without peers, and writes nothing.
+///
+/// A function that attempts a repair returns true on success, and otherwise sets `failure_`.
 class StartupRepair {
  public:
   StartupRepair(const DatabaseFault& fault, const Settings& config, const Services& environment,
@@ -88,6 +94,7 @@ class StartupRepair {
     if (!offered.empty()) fetched_.set_database_size(largest);
   }
 
+  /// Returns how long to keep trying. Waiting is useless if no peer supports repairs.
   Duration patience(const RepairPeers& peers, const PeerOffers& offers) const {
     if (offers.unsupported == peers.members.size()) return {};
     if (offers.unreachable > 0 || failure_->code != Code::kDataLoss) return config_.repair_patience;
@@ -201,6 +208,8 @@ class StartupRepair {
     return repaired;
   }
 
+  /// Rebuilds the database in a peer's `state`. If the WAL does not lead to that state, the state
+  /// is also recorded as a raft snapshot.
   bool adopt(const DatabaseState& state) {
     if (!wal_.intact && state.term != 0) {
       return attempt(state, raft::SnapshotMark{raft::Index(state.index), raft::Term(state.term)});
@@ -269,7 +278,8 @@ class StartupRepair {
     return {};
   }
 
-  /// Keeps the first failure of a round, unless a later one may pass by itself.
+  /// Returns whether `status` is a success. Keeps the round's first failure in `failure_`, except
+  /// that an error which may be temporary replaces kDataLoss.
   bool note(const Result<>& status) {
     if (status) return true;
     if (is_out_of_space(status.error())) fetched_.discard();

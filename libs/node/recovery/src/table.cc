@@ -15,8 +15,8 @@ using Wal = TableInputs::Wal;
 bool gives_up(const TableInputs& f) { return f.is_copy || f.force_new_cluster; }
 bool may_repair_database(const TableInputs& f) { return f.corrupt_database && f.auto_repair; }
 
-// The first row that applies is chosen, so each row leaves out what the rows above it cover. A WAL
-// is refused only after the database has been repaired, which may cover its lost entries.
+// The first row that applies is chosen, so each condition omits the cases of the rows above it. A
+// WAL is rejected only after the database has been repaired, which may cover its lost entries.
 constexpr auto kTable = std::to_array<Row>({
     {Case::kInUse, "in-use", "Another process has locked the database or the WAL.", "Exits.",
      kRefuse, [](const TableInputs& f) { return f.in_use; }},

@@ -36,7 +36,7 @@ class PageOccupants final : public bolt::PageWalk::Observer {
   std::string bucket_;
 };
 
-/// A commit writes a changed page, and the pages above it, to other places.
+/// Rewrites one record unchanged. The commit then moves its page, and all parent pages, elsewhere.
 Result<> rewrite_pair(bolt::Tx& tx, const std::string& bucket_name, const std::string& key) {
   TRUSS_ASSIGN(auto bucket, tx.bucket(bucket_name));
   if (!bucket) return {};

@@ -14,6 +14,10 @@
 #include "truss/snap/snapshotter.h"
 #include "truss/wal/wal.h"
 
+/// check_database_belongs() looks for four signs that the database has not resulted from the WAL,
+/// each in one of the functions below: it lists only members of another cluster, it has keys that
+/// no entry explains, it was restored without the WAL, or the restore's own WAL is not the one in
+/// use.
 namespace truss::recovery {
 namespace {
 

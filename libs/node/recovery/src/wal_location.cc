@@ -17,7 +17,9 @@ std::optional<FileIdentity> holder_of_wal(const std::string& wal, const Identify
   return own && parent && own->mount != parent->mount ? own : parent;
 }
 
-/// Returns an empty string if the place cannot be identified.
+/// The record holds the member ID, the cluster ID, the inode and the creation time of the holder
+/// directory, the name of the WAL directory, and a CRC-32C. Returns an empty string if the
+/// directory cannot be identified.
 std::string encode_wal_location(std::string wal, const wal::Identity& identity,
                                 const IdentifyFile& identify) {
   while (wal.size() > 1 && wal.back() == '/') wal.pop_back();

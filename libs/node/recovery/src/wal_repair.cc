@@ -12,6 +12,13 @@
 #include "truss/recovery/startup_repair.h"
 #include "truss/snap/snapshotter.h"
 
+/// The constructor plans the repair without I/O:
+/// 1. diagnose() decides whether anything needs a repair.
+/// 2. choose_base() picks the snapshot after which the new WAL begins (the base).
+/// 3. split_entries() keeps the consecutive entries after the base. Entries after a gap are
+///    "stranded": they are saved separately until the gap is filled from the peers.
+///
+/// write() carries out the plan. See docs/decisions/0023-wal-repair.md.
 namespace truss::recovery {
 
 WalRepair::WalRepair(Remains remains, const Settings& config)
@@ -87,7 +94,8 @@ bool WalRepair::refers_to_snapshots() const {
                              [](const auto& mark) { return mark.index > raft::Index(); });
 }
 
-/// A restored or received database held keys that no entry has.
+/// Returns whether the database is empty although the WAL refers to a snapshot. A replay cannot
+/// rebuild it, because a restored or received database held keys that no entry has.
 bool WalRepair::lacks_database() const {
   return applied_ == raft::Index() && refers_to_snapshots();
 }
@@ -116,6 +124,7 @@ raft::Index WalRepair::consecutive_end(raft::Index from) const {
   return from;
 }
 
+/// Returns whether the WAL records the base snapshot and has all applied entries after it.
 bool WalRepair::snapshot_leads_to_database() const {
   const bool recorded = base().index == raft::Index() ||
                         std::ranges::find(log_.snapshots, base()) != log_.snapshots.end();
@@ -180,7 +189,8 @@ void WalRepair::split_entries() {
   }
 }
 
-/// A learner can return entries that are known to be lost, but it cannot prove that none are.
+/// Returns whether no other member can supply lost entries. A learner counts only if the end of the
+/// log is known: it can return entries that are known to be lost, but cannot prove that none are.
 bool WalRepair::is_alone() const {
   const bool bootstraps_alone = config_->new_cluster && config_->initial_cluster.size() <= 1;
   if (db_.membership.members.empty() && !bootstraps_alone) return false;

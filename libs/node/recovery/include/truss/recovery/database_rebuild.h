@@ -39,8 +39,8 @@ class DatabaseRebuild : public std::enable_shared_from_this<DatabaseRebuild> {
  private:
   struct Supplier {
     RecordSource source;
-    BucketPosition usable_from{};  ///< in the present bucket
-    int failures = 0;              ///< in a row
+    BucketPosition usable_from{};  ///< the source lacks the current bucket's records before this
+    int failures = 0;              ///< consecutive failed reads
     std::uint64_t records = 0;
   };
 
@@ -67,7 +67,7 @@ class DatabaseRebuild : public std::enable_shared_from_this<DatabaseRebuild> {
   std::size_t bucket_ = 0;
   BucketPosition position_;
   std::map<std::string, std::string> meta_;  ///< the bucket `meta`, which is corrected at its end
-  std::string failure_;                      ///< of a source that was given up
+  std::string failure_;                      ///< the error of a source that is no longer asked
 };
 
 }  // namespace truss::recovery

@@ -16,7 +16,7 @@ struct SnapFacts {
   std::string name;
   raft::SnapshotMark mark;
   bool readable = false;
-  std::string error{};  ///< if not
+  std::string error{};  ///< why the file is not readable
   raft::ConfState conf_state{};
   cluster::MemberIds members{};
   std::vector<cluster::Member> described{};  ///< the same, with names and addresses
@@ -27,16 +27,16 @@ struct SnapFacts {
 
 /// A member's WAL, `.snap` files and database, as values.
 struct StoredFiles : WalSummary {
-  /// There is a db, and a start can't use it.
+  /// Whether a database exists that a start cannot use.
   bool db_lost() const { return has_db && !db_empty && !db_error.empty(); }
 
   bool has_snap_dir = false;
   std::vector<SnapFacts> snaps;
   std::vector<raft::Index> received_dbs;  ///< `.snap.db` files
   bool has_db = false;
-  bool db_empty = false;  ///< of no byte: etcd makes a new one of it
+  bool db_empty = false;  ///< the file has no bytes, so etcd creates a new database in it
   std::optional<schema::Summary> db;
-  std::string db_error;     ///< why `db` is empty though there is one, or what examine_db() met
+  std::string db_error;  ///< why an existing database could not be read, or what examine_db() found
   std::string db_is_other;  ///< what kind of file is in the place of the database
 };
 
@@ -52,13 +52,13 @@ struct Start {
   std::string refusal{};     ///< why startup fails, with etcd's message first; empty on success
 };
 
-/// Predicts startup from the readable entries. Corrupt records are left for judge() to report.
+/// Predicts startup from the readable entries. The caller must report corrupt records itself.
 /// *Source:* etcd server/etcdserver/bootstrap.go, server.go (3.4), api/snap LoadNewestAvailable,
 /// wal ValidSnapshotEntries.
 Start start_of(const StoredFiles& evidence, Bootstrap bootstrap);
 
-/// Returns kRecords if only etcd 3.7 and later can have to start on these files, which then need no
-/// `.snap` file.
+/// Returns kRecords if only etcd 3.7 or later can be meant to start on these files, which then need
+/// no `.snap` file.
 Bootstrap bootstrap_of(const StoredFiles& evidence);
 
 /// Returns the reason why at least one etcd release that suits the database cannot start on these

@@ -17,7 +17,7 @@ struct RecoveryProgress {
   std::optional<Error> start_error{};  ///< why the directory, which seemed usable, failed to load
   bool undecodable = false;          ///< the records cannot be loaded, whatever their checksums say
   bool cluster_rolled_back = false;  ///< no peer has the entries that a restored backup lacks
-  // These two bound the number of repairs on a disk that corrupts every new file.
+  // These two fields bound the number of repairs on a disk that corrupts every new file.
   bool wal_rewritten = false;  ///< since the last repair of the database
   int database_repairs = 0;
 };

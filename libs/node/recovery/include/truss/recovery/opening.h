@@ -20,7 +20,7 @@ struct StartingRoot : bolt::SoundRoot {
   Result<mvcc::LoadedCheckpoint> checkpoint;
 };
 
-/// A data directory found fit to start on, and not changed yet.
+/// Describes how to start on a usable data directory. Making the plan changes no file.
 struct OpenPlan : DirectoryLevel {
   /// The mark after which the WAL is replayed.
   raft::SnapshotMark start() const {
@@ -28,19 +28,18 @@ struct OpenPlan : DirectoryLevel {
     return {snapshot->metadata.index, snapshot->metadata.term};
   }
 
-  /// The state of the db file to start from, and its pages. nullopt: there is none, or it is the
-  /// newest for want of a better one.
+  /// The state of the database to start from, and its pages. It is nullopt if there is no database,
+  /// or if the newest state is used because the previous one does not fit the WAL.
   std::optional<StartingRoot> root;
   bool db_exists = false;
   wal::Identity identity;
-  /// The snapshot to start from, or nullopt for the first entry. If it has no data, it has no
-  /// usable
-  /// `.snap` file, and the membership is in `db`.
+  /// The snapshot to start from, or nullopt to start from the first entry. A snapshot without data
+  /// has no usable `.snap` file, and the membership is then in `db`.
   std::optional<raft::Snapshot> snapshot;
-  /// Path of the database received with that snapshot, if a crash came before it was renamed to
-  /// `db`: the start has to do that, and `db` above is what it holds. Empty: there is none.
+  /// The path of the database that was received with that snapshot, if a crash has prevented its
+  /// installation. Otherwise empty. The start must rename that file, and `db` describes it.
   std::string received_db;
-  /// Newest snapshot the log knows that neither db nor a received one covers.
+  /// The newest snapshot in the WAL that neither the database nor a received database covers.
   raft::SnapshotMark unreached;
   /// The WAL is readable, but has anomalies or may end before its last sync (see inspection.h).
   bool wal_in_doubt = false;
@@ -53,23 +52,24 @@ struct OpenPlan : DirectoryLevel {
 /// How much of the WAL examine() reads. It reads all of it if it finds anything unusual.
 enum class WalExtent : std::uint8_t { kNeeded, kAll };
 
-/// Looks an existing directory over, changing nothing: is it whole, readable, not in use, of a
-/// release we know, and free of what this member can't honour? Chooses the root of the db: the
-/// older one if the newest is damaged and the log goes back so far. And the snapshot to start from:
-/// the newest readable one that the log knows and the db, or one received with it, covers. Errors:
-/// one line with file, place and what to do.
+/// Checks that an existing directory is complete, readable, not in use, from a known release, and
+/// free of unsupported data. Changes nothing. It also chooses:
+/// - The database's root: the older one if the newest is corrupt and the WAL reaches back that far.
+/// - The snapshot: the newest readable one that the WAL records and that the database, or a
+///   database received with the snapshot, covers.
+///
+/// Errors: one line that names the file, the position and what to do.
 Result<OpenPlan> examine(const DataDir& dir, const Settings& config, FileSystem& files,
                          Executor& helper, WalExtent extent);
 
 /// Whether the member keeps a checkpoint. The initial corruption check reads all values anyway.
 inline bool uses_checkpoint(const Settings& config) { return !config.initial_corrupt_check; }
 
-/// Entries that a received snapshot has overtaken: they lie behind it in the log, from a leader
-/// before its own, and were never committed. Cuts them off.
+/// Removes the entries after the received snapshot `from` that have an earlier term than it. They
+/// come from a former leader, and were never committed.
 void drop_overtaken(std::vector<raft::Entry>& entries, const std::optional<raft::Snapshot>& from);
 
-/// How the log of a member of that level is read; `helper` takes part if there are processors for
-/// it.
+/// Returns the limits for reading the WAL at `level`. `helper` is used if there are several CPUs.
 wal::ReadLimits read_limits(const Settings& config, CompatLevel level, Executor& helper);
 
 }  // namespace truss::recovery

@@ -8,7 +8,7 @@
 
 namespace truss::recovery {
 
-/// Where the database of the received snapshot at `index` lies.
+/// Returns the path of the database that was received with the snapshot at `index`.
 std::string received_db_path(const std::string& snap_dir, raft::Index index);
 
 /// Verifies every page of a database from another member. A file from etcd has no checksums, so it
@@ -21,9 +21,9 @@ Result<> verify_received(FileSystem& files, const std::string& path);
 /// Thread: one that may block.
 Result<> add_missing_v2_data(FileSystem& files, const std::string& path, raft::Snapshot& snapshot);
 
-/// Whether a member at `level` can go over to the received `snapshot` and the database at `path`.
-/// Reads both, changes nothing. Errors: kCorruption for a damaged one; kFailedPrecondition if the
-/// database is older than the snapshot, or the cluster's version is above ours.
+/// Checks that a member at `level` can install the received `snapshot` and the database at `path`.
+/// Changes nothing. Errors: kCorruption; kFailedPrecondition if the database is older than the
+/// snapshot, or if the cluster version is above `level`.
 /// Thread: one that may block.
 Result<> check_received(FileSystem& files, const std::string& path, const raft::Snapshot& snapshot,
                         CompatLevel level);

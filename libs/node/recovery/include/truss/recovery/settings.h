@@ -17,7 +17,7 @@
 #include "truss/common/process.h"
 #include "truss/datadir/data_dir.h"
 
-/// What this library needs from the member or the tool that uses it.
+/// The configuration and the services that recovery needs from the member or tool that uses it.
 namespace truss::recovery {
 
 using namespace apply;
@@ -50,14 +50,14 @@ struct Settings {
   bool map_populate = true;                       ///< warm the page cache after a start
   bool unsafe_no_fsync = false;                   ///< Caution: an acknowledged write may be lost
   bool initial_corrupt_check = false;  ///< compare data with the other members before serving
-  unsigned processors = 1;             ///< of the machine; so many threads share a start's reading
+  unsigned processors = 1;             ///< the number of threads that read the files at a start
   bool auto_repair = true;             ///< replace corrupt data with good copies
   std::uint32_t max_repairs = 10;      ///< in 24 hours; after that, the disk is considered failing
   /// How long a start waits for unreachable peers that may have a good copy of its corrupt data.
   Duration repair_patience = std::chrono::minutes(5);
 
   DataDir dir() const { return DataDir::at(data_dir, wal_dir); }
-  /// How long a proposal or a linearizable read may take: 5 s and two election time-outs.
+  /// How long a proposal or a linearizable read may take: 5 s plus two election timeouts.
   Duration request_timeout() const { return std::chrono::seconds(5) + 2 * election_timeout; }
 };
 

@@ -35,8 +35,9 @@ Result<WalSummary> summarize_wal(FileSystem& files, const std::string& dir,
 Result<WalSummary> summarize_wal(FileSystem& files, const std::string& dir,
                                  std::optional<raft::Index> salvage_from = {});
 
-/// The last of the entries that founded a cluster from a snapshot, whose keys came with the db:
-/// membership changes from entry 1 on, and a SNAPSHOT record right behind them. 0: it began empty.
+/// Returns the last bootstrap entry of a cluster that was restored from a backup, or 0 if the
+/// cluster began empty. The WAL of such a cluster begins with membership changes that are directly
+/// followed by a SNAPSHOT record, and its keys came with the database.
 raft::Index founded_through(const WalSummary& wal);
 
 }  // namespace truss::recovery
