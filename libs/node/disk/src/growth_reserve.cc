@@ -4,6 +4,10 @@
 
 #include "truss/common/space_claims.h"
 
+/// The reserve is the range of allocated blocks between `contents_end_` and `blocks_end_`. claim()
+/// moves the first bound as the file grows, hold() moves the second bound up to the target, and
+/// release() lowers it again for a write that needs free blocks. See
+/// docs/decisions/0016-full-disk.md.
 namespace truss::disk {
 namespace {
 
@@ -125,6 +129,7 @@ void GrowthReserve::grow_while_idle(std::unique_lock<std::mutex>& lock) {
   while (growth_due_ && running_io_ == 0) {
     growth_due_ = grow();
     publish();
+    // Lets a waiting write begin between two steps.
     lock.unlock();
     lock.lock();
   }
@@ -167,7 +172,8 @@ bool GrowthReserve::rewrite_needs_reserve(std::uint64_t free_bytes) {
   return blocks_ && free_bytes < 2 * target_.leave_free_bytes && blocks_->is_shared();
 }
 
-/// When space is short, the blocks are taken back before another program can take them.
+/// A truncation frees the reserve. When space is short, the database's blocks are allocated again
+/// immediately, before another program can take them.
 void GrowthReserve::truncated(const std::string& path) {
   const Update update(*this);
   next_segments_.erase(path);

@@ -88,12 +88,12 @@ class GrowthReserve {
   server::ReserveTarget target_;
   std::string path_;
   std::unique_ptr<FileBlocks> blocks_;  ///< of `path_`; null if it cannot be preallocated
-  std::uint64_t contents_end_ = 0;
-  std::uint64_t blocks_end_ = 0;
+  std::uint64_t contents_end_ = 0;      ///< the end of the claimed bytes of `path_`
+  std::uint64_t blocks_end_ = 0;        ///< the end of its allocated blocks
   std::map<std::string, std::uint64_t> next_segments_;  ///< their allocated bytes, by path
-  bool over_quota_ = false;
-  int running_io_ = 0;
-  bool growth_due_ = false;
+  bool over_quota_ = false;  ///< the last allocation failed although the volume reported free space
+  int running_io_ = 0;       ///< the number of writes and syncs in progress
+  bool growth_due_ = false;  ///< grow() must run when no write or sync is in progress
 
   // These copies are read without `mutex_`, which is held during allocations that may hang.
   std::atomic<std::uint64_t> reported_held_bytes_{0};

@@ -49,7 +49,8 @@ class PosixFileBlocks final : public FileBlocks {
     return {};
   }
 
-  /// Except on tmpfs, `st_blocks` includes the blocks of the file's extent tree.
+  /// Except on tmpfs, `st_blocks` includes the blocks of the file's extent tree. An estimate of
+  /// their size is subtracted, because the result must be a lower bound for the data blocks.
   Result<std::uint64_t> allocated_bytes() override {
     struct stat info {};
     if (::fstat(fd_, &info) != 0) return fail_errno(description_, errno);

@@ -60,8 +60,10 @@ CopyOnWrite ReservingFiles::copy_on_write(const std::string& path) {
   return volumes_.space(parent_path(path)).value_or(VolumeSpace()).copy_on_write;
 }
 
-/// The unnamed files go first, because a restart would lose them anyway. The WAL's tail goes last.
-/// A repair at startup writes to files that have not been claimed yet.
+/// The reserves are released in order of their value. The unnamed files go first, because a restart
+/// would lose them anyway. Only a copy-on-write volume then gets the database's blocks, those of
+/// the next WAL segment, and last those of the current segment. A repair at startup writes to files
+/// that have not been claimed yet.
 bool ReservingFiles::release_for(Kind kind, const Extent* written) {
   if ((kind == Kind::kSegment && small_wal_files_->release()) || small_files_->release())
     return true;
@@ -75,6 +77,8 @@ bool ReservingFiles::release_for(Kind kind, const Extent* written) {
          wal_->release_unclaimed(written->path, written->end);
 }
 
+/// Runs `operation` until it no longer fails for lack of space. Each failure releases a part of the
+/// reserve. When none is left, a write to the database or the WAL waits, and others fail.
 template <class Operation>
 auto ReservingFiles::retry(Kind kind, Operation operation, const Extent* written) {
   std::optional<ScopedCount> waiting;

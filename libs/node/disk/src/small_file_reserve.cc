@@ -20,6 +20,7 @@ void SmallFileReserve::hold(const std::string& dir, std::uint64_t bytes,
   }
 }
 
+/// Adds one file of `bytes`. Returns false if space or inodes are short, or the allocation fails.
 bool SmallFileReserve::add(const std::string& dir, std::uint64_t bytes,
                            std::uint64_t leave_free_bytes) {
   const auto space = volumes_.space(dir);
