@@ -11,6 +11,12 @@
 #include "truss/common/own_files.h"
 #include "truss/recovery/lost_data.h"
 
+/// prepare() finds the cluster, checks the preconditions, writes the marker file, removes the old
+/// identity, adds a new one, and configures the member to join. finish() then requests the
+/// promotion.
+///
+/// An identity is a member ID with its peer URLs. A directory is "wiped" if the member bootstrapped
+/// it again after losing its data (see LostData::Kind::kWiped).
 namespace truss::rejoin {
 namespace {
 
@@ -93,6 +99,7 @@ bool Rejoin::has_data() const {
          exists(env_.files, dir_.db);
 }
 
+/// Returns whether a marker file shows that this start or an earlier one has begun a rejoin.
 bool Rejoin::has_begun() const {
   return was_voter() || exists(env_.files, dir_.rejoin_as_learner());
 }
