@@ -112,6 +112,7 @@ Result<std::vector<Registry::Entry>> V2Registry::entries() {
   for (const Json& one : node["nodes"].items()) {
     const std::string key = one["key"].text().value_or("");
     std::string urls = one["value"].text().value_or("");
+    // A registration has the form `name=url`, so any other key is skipped.
     if (urls.find('=') == std::string::npos) continue;
     out.push_back(
         {key.substr(key.rfind('/') + 1), std::move(urls), one["createdIndex"].int64().value_or(0)});

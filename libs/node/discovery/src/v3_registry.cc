@@ -7,7 +7,7 @@
 namespace truss::discovery {
 namespace {
 
-/// Each retry makes a new connection, so a slow one succeeds only with longer timeouts.
+/// Each retry opens a new connection, so a slow connection succeeds only if the timeouts grow.
 constexpr int kMaxTimeoutFactor = 8;
 
 /// Returns the client options for `endpoint`. Its scheme decides whether TLS is used; without a
@@ -61,6 +61,7 @@ Result<std::optional<std::string>> V3Registry::size() {
 Result<std::vector<Registry::Entry>> V3Registry::entries() {
   return with_failover([&](client::Client& client) -> Result<std::vector<Entry>> {
     const std::string members = prefix_ + "members/";
+    // `0` is the byte after `/`, so this range holds exactly the keys with the prefix.
     TRUSS_ASSIGN(const auto found, client.range(members, prefix_ + "members0"));
     std::vector<Entry> out;
     for (const auto& kv : found.kvs) {
