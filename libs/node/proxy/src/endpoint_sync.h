@@ -20,7 +20,9 @@ class EndpointSync {
   void stop() { alive_.reset(); }
 
  private:
+  /// Schedules the next ask().
   void wait();
+  /// Fetches the member list. If that fails, the endpoints stay unchanged.
   void ask();
 
   Upstream& upstream_;

@@ -6,8 +6,12 @@
 namespace truss::proxy {
 namespace {
 
-constexpr std::size_t kPauseAt = 1u << 20;  // bytes queued for the client
+/// Reading from the cluster pauses at this many bytes queued for the client.
+constexpr std::size_t kPauseAt = 1u << 20;
 
+/// One forwarded call. It opens a stream to the cluster, sends the client's single request when
+/// both the stream and the request are there, and relays the responses. If the request was never
+/// sent, or a learner rejected it, the call starts again on a new stream.
 /// Lives on: the proxy's thread.
 class ForwardedCall final : public std::enable_shared_from_this<ForwardedCall> {
  public:
@@ -44,12 +48,12 @@ class ForwardedCall final : public std::enable_shared_from_this<ForwardedCall> {
   const Rewrite request_;
   const Rewrite answer_;
   net::ClientStream stream_;
-  SharedBytes request_message_;
-  int refusals_ = 0;  ///< attempts that learners rejected
-  bool asked_ = false;
-  bool answers_ = false;  ///< the cluster has sent a response
-  bool held_ = false;     ///< reading from the cluster is paused
-  bool over_ = false;
+  SharedBytes request_message_;  ///< kept so that it can be sent again
+  int refusals_ = 0;             ///< attempts that learners rejected
+  bool asked_ = false;           ///< the client's request has arrived
+  bool answers_ = false;         ///< the cluster has sent a response
+  bool held_ = false;            ///< reading from the cluster is paused
+  bool over_ = false;            ///< the call has ended, and later events are ignored
 };
 
 class ClientSide final : public net::StreamHandler {

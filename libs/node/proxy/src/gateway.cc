@@ -1,3 +1,8 @@
+// net::TcpRelay accepts the connections and copies their bytes. Through the net::TcpRoute
+// interface, it asks Gateway::Impl which target to dial and reports the outcome. A target that
+// fails is marked unreachable, and is probed after each `retry_delay` until it accepts a
+// connection.
+
 #include "truss/proxy/gateway.h"
 
 #include <future>

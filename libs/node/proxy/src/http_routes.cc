@@ -1,3 +1,9 @@
+// The routes of the gRPC proxy's HTTP port:
+// - /health checks that a linearizable read succeeds in the cluster.
+// - /proxy/health does the same, and then checks that a watch can be created.
+// - /metrics relays the metrics of the current member.
+// - /proxy/metrics returns the proxy's own metrics.
+
 #include "http_routes.h"
 
 #include <utility>
@@ -101,6 +107,7 @@ void HttpRoutes::check_read(const Verdict& verdict) {
   etcdserverpb::RangeRequest request;
   request.set_key("a");
   space_.enter(request);
+  // The timer and the response race. Only the first one calls `verdict`.
   const auto open = std::make_shared<Verdict>(verdict);
   const auto settle = [open](const std::string& failure) {
     if (const Verdict last = std::exchange(*open, nullptr)) last(failure);
@@ -110,12 +117,15 @@ void HttpRoutes::check_read(const Verdict& verdict) {
   upstream_.call({"/etcdserverpb.KV/Range", serialize(request), {}, clock_.now() + kReadTime, true},
                  [this, timer, settle](const Result<SharedBytes>& answer) {
                    thread_.cancel(timer);
+                   // A rejection for lack of credentials is healthy, because the check sends none.
                    const bool healthy = answer || answer.error().code == Code::kPermissionDenied ||
                                         client::failed_with(answer, client::ErrorKind::kNoUser);
                    settle(healthy ? "" : "GET ERROR:" + answer.error().message);
                  });
 }
 
+/// Checks that the cluster confirms a new watch within kWatchTime. The first call of `finish`, by
+/// the confirmation or by the timer, empties `slot`, so that the second call does nothing.
 void HttpRoutes::check_watch(const Verdict& verdict) {
   const auto slot = std::make_shared<std::shared_ptr<HealthWatch>>();
   const auto finish = [this, alive = std::weak_ptr(alive_), slot,

@@ -15,8 +15,9 @@ constexpr std::uint64_t kStreamsPerUser = 8;
 /// The proxy stops reading from a client that has this many renewals in flight. A client may renew
 /// all of its leases at once, which must not take several round trips.
 constexpr std::size_t kMaxWaiting = 65536;
-/// It also stops while this many bytes of responses wait for the client.
+/// The proxy also stops reading while this many bytes of responses wait for the client.
 constexpr std::size_t kMaxUnreadRenewalBytes = 4u << 20;
+/// Pending renewals fail after this many consecutive transport errors.
 constexpr int kAttempts = 3;
 
 /// Returns the lease ID in a request.
@@ -39,7 +40,9 @@ SharedBytes request_for(std::int64_t lease) {
 
 }  // namespace
 
-/// One LeaseKeepAlive stream to the cluster.
+/// One LeaseKeepAlive stream to the cluster. It opens with the first renewal. The member responds
+/// in order, so each response belongs to the oldest entry of `waiting_`. If the stream ends with an
+/// error that allows a retry, a new stream is opened and all waiting renewals are sent again.
 class KeepAlives::UpstreamStream final
     : public net::ClientStreamHandler,
       public std::enable_shared_from_this<KeepAlives::UpstreamStream> {
@@ -107,6 +110,7 @@ class KeepAlives::UpstreamStream final
                           });
   }
 
+  // Removes this stream from its owner, and fails all waiting renewals.
   void end(const Error& status) {
     const auto self = shared_from_this();
     if (!closed_) owner_.lines_.erase(key_);
@@ -183,11 +187,11 @@ class KeepAlives::Client final : public net::StreamHandler,
   const std::uint64_t number_;
   const net::Metadata metadata_;
   Traffic::Port port_;
-  std::size_t waiting_ = 0;
-  bool is_full_ = false;
-  bool is_paused_ = false;
-  bool ended_ = false;  ///< the client has half-closed the stream
-  bool over_ = false;
+  std::size_t waiting_ = 0;  ///< renewals without a response
+  bool is_full_ = false;     ///< kMaxUnreadRenewalBytes wait for the client
+  bool is_paused_ = false;   ///< the proxy has stopped reading from the client
+  bool ended_ = false;       ///< the client has half-closed the stream
+  bool over_ = false;        ///< the call has ended
 };
 
 std::shared_ptr<net::StreamHandler> KeepAlives::serve(const net::CallContext& call,

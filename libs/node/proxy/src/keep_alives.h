@@ -40,7 +40,7 @@ class KeepAlives {
   Upstream& upstream_;
   std::map<StreamKey, std::shared_ptr<UpstreamStream>> lines_;
   std::map<net::Metadata, std::size_t> clients_;
-  std::uint64_t served_ = 0;  ///< client streams so far
+  std::uint64_t served_ = 0;  ///< the number of client streams so far; it numbers them
 };
 
 }  // namespace truss::proxy

@@ -9,8 +9,10 @@ namespace {
 
 namespace pb = etcdserverpb;
 
+// As a range end, "\0" means all keys from the start of the range on.
 const std::string kToTheEnd(1, '\0');
 
+// Returns the first key after all keys that start with `prefix`.
 std::string end_of(std::string prefix) {
   while (!prefix.empty() && prefix.back() == '\xff') prefix.pop_back();
   if (prefix.empty()) return kToTheEnd;

@@ -39,12 +39,14 @@ class KeySpace {
 
   /// Returns `key` with the prefix. An empty key stays empty, so that the member rejects it.
   std::string inside(const std::string& key) const;
+  /// Adds the prefix to the keys of a request, which enters the namespace.
   void enter(std::string& key, std::string& range_end) const;
   void enter(etcdserverpb::RangeRequest& request) const;
   void enter(etcdserverpb::PutRequest& request) const;
   void enter(etcdserverpb::DeleteRangeRequest& request) const;
   void enter(etcdserverpb::TxnRequest& request) const;
 
+  /// Removes the prefix from the keys of a response, which leaves the namespace.
   void leave(etcdserverpb::RangeResponse& answer) const;
   void leave(etcdserverpb::RangeStreamResponse& answer) const;
   void leave(etcdserverpb::PutResponse& answer) const;

@@ -17,7 +17,8 @@ constexpr std::size_t kMaxCacheBytes = 64u << 20;
 /// Maximum age of a cached response. Writes that bypass this proxy become visible within this time.
 constexpr Duration kMaxCacheAge = std::chrono::seconds(1);
 
-/// A RangeStream response starts with a chunk of the result where other responses have the header.
+/// Bounds the header that the cache stores. A RangeStream response starts with a chunk of the
+/// result where other responses have the header.
 constexpr std::size_t kMaxHeaderBytes = 64;
 
 constexpr std::string_view kRange = "/etcdserverpb.KV/Range";
@@ -143,6 +144,8 @@ void KvProxy::range(const net::CallContext& call, SharedBytes bytes, Upstream::D
     return done(Unexpected(read.error()));
   Upstream::Call question = make_call(kRange, call, SharedBytes());
   question.repeatable = true;
+  // The cache key ignores the `serializable` flag, so that the response to a linearizable read can
+  // serve later serializable ones.
   const bool serializable = request.serializable();
   request.set_serializable(true);
   std::string key = cache_key(request, question.metadata);
@@ -175,7 +178,8 @@ void KvProxy::fetch(Upstream::Call call, std::string key, pb::RangeRequest reque
       return fetch(std::move(ordered), std::move(key), std::move(request), std::move(done));
     }
     SharedBytes shown = leave<pb::RangeResponse>(space_, *std::move(answer));
-    // A compaction invalidates a read of a past revision without changing any header.
+    // Reads of a past revision are not cached: a compaction invalidates them without changing any
+    // header.
     if (request.revision() <= 0) cache_.add(std::move(key), shown, generation, clock_.now());
     done(std::move(shown));
   });

@@ -20,6 +20,7 @@ class KvProxy {
           const GrpcProxyOptions& options);
 
   void install(net::Server& server, Traffic& traffic);
+  /// Adds the metrics of the cache.
   void show(MetricsText& out) const;
 
   /// Must be called with every response from the cluster, before a client sees it.
@@ -29,6 +30,7 @@ class KvProxy {
 
  private:
   void range(const net::CallContext& call, SharedBytes bytes, Upstream::Done done);
+  /// Sends a range to the cluster, and caches its response under `key`.
   void fetch(Upstream::Call call, std::string key, etcdserverpb::RangeRequest request,
              Upstream::Done done);
   template <class Request, class Response>
@@ -38,6 +40,7 @@ class KvProxy {
   /// or the request cannot change a key.
   template <class Request>
   bool change_leased(const net::CallContext& call, const Request& request, Upstream::Done& done);
+  /// Sends one transaction of a LeasedWrite, with the metadata and deadline of `like`.
   void transact(const Upstream::Call& like, etcdserverpb::TxnRequest txn,
                 LeasedWrite::Answer answer);
 

@@ -4,8 +4,8 @@ namespace truss::proxy {
 namespace {
 
 constexpr Duration kRestartDelay = std::chrono::seconds(1);
-/// Retry delay after the watch is rejected. With authentication enabled, a watch without a token
-/// always is, but opening a stream periodically still detects a lost leader.
+/// Retry delay after the watch is rejected. With authentication enabled, a watch without a token is
+/// always rejected, but opening a stream periodically still detects a lost leader.
 constexpr Duration kAfterRefusal = std::chrono::seconds(5);
 
 }  // namespace

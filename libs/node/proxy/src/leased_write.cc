@@ -56,6 +56,8 @@ void LeasedWrite::start(pb::RequestOp op, Done done) {
   attempt();
 }
 
+/// Sends a transaction that runs the write if no leasing key exists (its create revision is below
+/// 1), and otherwise returns the leasing keys that are held.
 void LeasedWrite::attempt() {
   pb::TxnRequest txn;
   for (const auto& [key, end] : held_by_) {
@@ -82,6 +84,7 @@ void LeasedWrite::answered(Result<pb::TxnResponse> answer) {
   if (answer->responses_size() != 1)
     return done_(fail(Code::kInternal,
                       "the member's Txn response does not contain the result of the write"));
+  // The client receives the nested response, so that one needs the header of the transaction.
   pb::ResponseOp mine = std::move(*answer->mutable_responses(0));
   if (mine.has_response_put()) *mine.mutable_response_put()->mutable_header() = answer->header();
   if (mine.has_response_delete_range()) {

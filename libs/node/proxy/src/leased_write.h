@@ -49,7 +49,7 @@ class LeasedWrite : public std::enable_shared_from_this<LeasedWrite> {
   etcdserverpb::RequestOp op_;
   std::vector<std::pair<std::string, std::string>> held_by_;  ///< ranges of the leasing keys
   Done done_;
-  Duration pause_ = std::chrono::milliseconds(5);
+  Duration pause_ = std::chrono::milliseconds(5);  ///< backoff before the next attempt
 };
 
 }  // namespace truss::proxy

@@ -84,7 +84,8 @@ void MemberSearch::probed(const Candidate& candidate, const Result<SharedBytes>&
   finish(Unexpected(response.error()));
 }
 
-/// A member may restart while the search waits for a silent one.
+/// Keeps probing a candidate that has failed, because it may restart while the search waits for
+/// another one that does not respond.
 void MemberSearch::probe_again(const Candidate& candidate) {
   constexpr Duration kPause = std::chrono::milliseconds(250);
   const auto on_response = [weak = weak_from_this(),
@@ -115,7 +116,8 @@ Heartbeat::Heartbeat(Link link, Duration timeout, net::IoThread& thread, Clock& 
       clock_(clock),
       on_silence_(std::move(on_silence)) {}
 
-/// A failed probe is not silence: the calls on a broken connection fail too, and report it.
+/// Sends one probe, and schedules the next one when it ends. A probe that fails does not count as
+/// silence: the calls on a broken connection fail too, and report the failure.
 void Heartbeat::start() {
   schedule(timeout_, &Heartbeat::overdue);
   link_->unary(kProbePath, SharedBytes(), [weak = weak_from_this()](const Result<SharedBytes>&) {

@@ -14,6 +14,7 @@
 /// Health checks that decide which member the proxy uses.
 namespace truss::proxy {
 
+/// A shared connection to one member.
 using Link = std::shared_ptr<net::Channel>;
 
 /// Drops a reference to a channel or its owner before any task that is posted later. A channel must
@@ -57,10 +58,10 @@ class MemberSearch : public std::enable_shared_from_this<MemberSearch> {
   net::IoThread& thread_;
   Clock& clock_;
   Logger& logger_;
-  Found found_;  ///< null when the search has ended
-  std::optional<Candidate> not_serving_;
-  std::size_t started_ = 0;
-  std::size_t finished_ = 0;
+  Found found_;                           ///< null when the search has ended
+  std::optional<Candidate> not_serving_;  ///< the fallback if no member serves
+  std::size_t started_ = 0;               ///< candidates whose first probe was sent
+  std::size_t finished_ = 0;              ///< candidates whose first probe did not end the search
   TimerId timer_ = TimerId::kNone;
 };
 

@@ -8,6 +8,7 @@
 namespace truss::proxy {
 namespace {
 
+/// The timeout for resolving the host names.
 constexpr Duration kOwnAddressLimit = std::chrono::seconds(2);
 
 struct TcpAddress {
@@ -36,6 +37,7 @@ net::NameRecords known_addresses(const net::NameRecords& found) {
 Result<> check_not_self(const std::vector<std::string>& targets,
                         const std::string& listen_address) {
   TRUSS_ASSIGN(const TcpAddress here, split(listen_address));
+  // Only targets with the proxy's own port need a lookup. The proxy's own host is resolved last.
   std::vector<std::string> suspects;
   std::vector<std::string> hosts;
   for (const std::string& target : targets) {

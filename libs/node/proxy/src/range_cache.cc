@@ -27,6 +27,7 @@ void RangeCache::add(std::string key, SharedBytes answer, Generation requested, 
   if (generation_ > requested + 1) return;
   if (const auto old = by_key_.find(key); old != by_key_.end()) drop(old->second);
   Entry entry{std::move(key), std::move(answer), now};
+  // One large response must not evict most of the cache.
   if (bytes_of(entry) > max_bytes_ / 8) return;
   bytes_ += bytes_of(entry);
   entries_.push_front(std::move(entry));

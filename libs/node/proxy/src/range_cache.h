@@ -32,8 +32,9 @@ class RangeCache {
   /// Returns the cached response, if it is still valid. `key` is the encoded request with the
   /// caller's credentials.
   std::optional<SharedBytes> find(const std::string& key, MonoTime now);
-  /// Caches the response that was observed last, unless another response may have overtaken it.
-  /// `requested` is the generation in which its request was sent.
+  /// Caches the response whose header was observed last, unless the cache was emptied for another
+  /// reason while its request was in flight. `requested` is the generation in which the request was
+  /// sent.
   void add(std::string key, SharedBytes answer, Generation requested, MonoTime now);
   /// Removes all entries, and rejects the responses that are in flight.
   void clear();
@@ -49,6 +50,7 @@ class RangeCache {
   };
   using Place = std::list<Entry>::iterator;
   void drop(Place place);
+  /// The key counts twice, because `by_key_` holds a copy.
   static std::size_t bytes_of(const Entry& entry) {
     return 2 * entry.key.size() + entry.answer.size() + sizeof(Entry);
   }

@@ -67,6 +67,8 @@ Registry::Registry(const GrpcProxyOptions& options, Upstream& upstream, const Ke
 
 void Registry::start() {
   if (options_.registration_prefix.empty()) return;
+  // The registry counts as a permanent client without metadata, which keeps its renewal stream
+  // open.
   keep_alives_.enter({});
   enter();
   watch();

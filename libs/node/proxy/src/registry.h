@@ -40,10 +40,13 @@ class Registry {
  private:
   class Watch;
 
+  /// Registration runs in three steps: enter() grants a lease, write() puts this proxy's key, and
+  /// keep() renews the lease periodically. After any failure, enter_again() starts over.
   void enter();
   void write(std::int64_t lease);
   void keep(std::int64_t lease);
   void enter_again(const Error& why);
+  /// watch() follows the prefix, and read() reloads `entries_` after each change.
   void watch();
   void read();
   Duration third_of_ttl() const {

@@ -1,3 +1,14 @@
+// Terms: a "watcher" is a client's watch, a "source" (Broadcast) is a watch in the cluster that
+// feeds one or more watchers, and a "line" (UpstreamWatchStream) is a stream that carries sources.
+// There is one line for each set of credentials.
+// The life of a source:
+// 1. begin() requests it on a line, and created() or refused() handles the member's response.
+// 2. on_update() passes its events to the watchers. It becomes "live" when it has caught up.
+// 3. merge() moves its watchers to an older, live source with equal terms, if there is one.
+// 4. It closes when it has no watchers left, or when the member cancels it (canceled()).
+// If a line fails, broken() calls resume() after a backoff, which replaces each source with a new
+// one.
+
 #include "shared_watches.h"
 
 #include <algorithm>
@@ -41,6 +52,7 @@ std::int64_t first_needed(const Broadcast& source) {
   return first;
 }
 
+/// Moves the watcher past the revision of its last progress notification; see Watcher::confirmed.
 void skip_confirmed(Watcher& watcher) {
   if (watcher.confirmed > 0) watcher.next = std::max(watcher.next, watcher.confirmed + 1);
 }
@@ -53,6 +65,7 @@ SharedWatches::SharedWatches(Upstream& upstream, const KeySpace& space, net::IoT
 
 void SharedWatches::add(const std::shared_ptr<Watcher>& watcher) {
   watcher->paused_ = false;
+  // A new watcher never joins a source directly, because the member must check its request.
   Source source;
   if (watcher->acknowledged) source = find_joinable(watcher->terms, watcher->next, nullptr);
   if (source == nullptr) source = begin(watcher->terms, watcher->next, watcher->metadata());
@@ -110,11 +123,14 @@ void SharedWatches::remove(const std::shared_ptr<Watcher>& watcher) {
   if (source->watchers.empty()) close(source);
 }
 
+/// Forgets the source, and cancels its watch in the cluster.
 void SharedWatches::close(const Source& source) {
   forget(source);
   if (source->line != nullptr) source->line->cancel(source);
 }
 
+/// Detaches the watchers of the source and removes it from `sources_`, without notifying the
+/// cluster.
 void SharedWatches::forget(const Source& source) {
   source->closed = true;
   for (const auto& [order, watcher] : std::exchange(source->watchers, {})) {
@@ -128,6 +144,8 @@ void SharedWatches::forget(const Source& source) {
 
 void SharedWatches::created(const Source& source, const WatchUpdate& update) {
   pause_ = {};
+  // The source is misplaced if it starts "from now on" although a watcher needs history, or if it
+  // waits for a future revision. It is then replaced with one that starts at the right revision.
   const std::int64_t needed = first_needed(*source);
   const bool historical = needed != 0 && needed <= update.revision;
   const bool misplaced = source->next == 0 ? historical : source->next > update.revision;
@@ -193,6 +211,7 @@ void SharedWatches::on_part(const Source& source, const WatchUpdate& update) {
   }
 }
 
+/// Passes on the part of `update` that is new to the watcher, and pauses a watcher that is full.
 void SharedWatches::deliver(const std::shared_ptr<Watcher>& watcher, const WatchUpdate& update) {
   const std::int64_t known = update.has_events() ? update.last : update.revision;
   const bool is_new =
@@ -279,7 +298,8 @@ void SharedWatches::broken(const std::shared_ptr<UpstreamWatchStream>& line,
   pause_ = std::clamp(2 * pause_, kFirstPause, kLongestPause);
 }
 
-/// A watcher that has received part of a fragmented revision cannot resume in the middle of it.
+/// Ends the watchers of a source that failed within a fragmented revision, because they cannot
+/// resume in the middle of it.
 void SharedWatches::interrupt(const Source& source) {
   const auto watchers = source->watchers;
   forget(source);

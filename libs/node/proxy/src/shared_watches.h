@@ -49,7 +49,7 @@ class Watcher {
   std::uint64_t attached_ = 0;         ///< when it was attached; see SharedWatches::moment_
   int refusals_ = 0;                   ///< by learners, since a member last created the watch
   bool paused_ = false;
-  bool over_ = false;
+  bool over_ = false;  ///< the watch was removed or canceled
 };
 
 /// Serves any number of client watches with a few upstream watches. If the member fails, each watch

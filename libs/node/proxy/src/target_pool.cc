@@ -31,6 +31,7 @@ const TargetPool::Entry* TargetPool::choose(const std::vector<const Entry*>& amo
   std::uint64_t weights = 0;
   for (const Entry* entry : among) weights += entry->target.weight;
   if (weights == 0) return among[turn_++ % among.size()];
+  // Each target's share is 100 times its weight plus 1, which gives weight 0 its small chance.
   std::uint64_t mark = random_.below(100 * weights + among.size());
   for (const Entry* entry : among) {
     const std::uint64_t share = std::uint64_t{100} * entry->target.weight + 1;

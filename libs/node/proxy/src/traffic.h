@@ -40,6 +40,7 @@ class Traffic {
    public:
     Port(Traffic& traffic, Counts& counts, net::ServerStream stream)
         : traffic_(&traffic), counts_(&counts), stream_(std::move(stream)) {}
+    /// Both overloads return the number of bytes that are queued for the client.
     std::size_t send(SharedBytes message);
     std::size_t send(net::MessageSeries messages);
     void finish(Error status, net::Metadata trailers = {});

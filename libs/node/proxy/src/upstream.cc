@@ -1,3 +1,11 @@
+// How the member is selected:
+// 1. While no member is known to be reachable, calls wait in `waiting_` and connect() searches.
+// 2. use() selects the member that the search found, and sends the waiting calls. If there is none,
+//    give_up() fails them.
+// 3. A transport error starts a new search with the current member. A learner's rejection or a sign
+//    of a lost leader starts one with the next member (note_end()).
+// 4. If the heartbeat gets no response, leave_silent_member() searches while calls continue.
+
 #include "upstream.h"
 
 #include <algorithm>
@@ -11,6 +19,7 @@
 namespace truss::proxy {
 namespace {
 
+/// Limits the total size of the requests that wait for a reachable member.
 constexpr std::size_t kMaxWaitingBytes = 512u << 20;
 /// Minimum time between two switches of the member. Switching does not help during an election.
 constexpr Duration kMinSwitchInterval = std::chrono::seconds(5);
@@ -171,7 +180,7 @@ void Upstream::note_end(const Error& status, std::uint64_t selection) {
   if (!reachable_) return;
   if (client::is_transport_error(status)) return connect(candidates());
   if (endpoints_.size() == 1) return;
-  // Waiting does not help with a learner, but a late refusal says nothing about the next member.
+  // Leave a learner immediately, unless the rejection came from a member that was selected earlier.
   if (is_learner_refusal(status) && selection == selection_) return switch_member();
   const MonoTime now = clock_.now();
   if (!suggests_isolation(status) || now < moved_ + kMinSwitchInterval) return;

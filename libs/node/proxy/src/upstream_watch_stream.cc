@@ -10,6 +10,7 @@ namespace {
 
 namespace pb = etcdserverpb;
 
+/// Beyond this many waiting progress callbacks, the oldest one is dropped.
 constexpr std::size_t kMaxProgressWaiting = 10000;
 /// A member silently drops a progress request while any watch on the stream is catching up.
 constexpr Duration kProgressTimeout = std::chrono::milliseconds(150);
@@ -93,13 +94,15 @@ void UpstreamWatchStream::on_message(SharedBytes message) {
   WatchUpdate update;
   if (closing_ || !read_update(std::move(message), update)) return;
   if (update.created) return acknowledged(update);
+  // The watch ID -1 marks the response to a progress request, which concerns the whole stream.
   if (update.id == -1) return report_progress(update.bytes);
   const auto it = sources_.find(update.id);
   if (it == sources_.end()) return;  // the proxy has canceled this watch
   const std::shared_ptr<Broadcast> source = it->second;
   if (!update.canceled) return shared_watches_.on_update(source, update);
   sources_.erase(it);
-  // Or the stream gets no more progress notifications.
+  // A compacted watch must be canceled explicitly. Otherwise the member sends no more progress
+  // notifications on this stream.
   if (update.compact_revision > 0) cancel_id(update.id);
   shared_watches_.canceled(source, update);
   close_if_idle();

@@ -17,12 +17,12 @@ struct Broadcast {
   std::int64_t next = 0;
   std::shared_ptr<UpstreamWatchStream> line;
   std::int64_t id = 0;  ///< watch ID on the stream, valid once open
-  bool open = false;
+  bool open = false;    ///< the member has confirmed the watch
   /// The cluster's revision when the watch was created. Earlier events are historical.
   std::int64_t behind_until = 0;
   bool live = false;          ///< the watch has caught up with the current revision
   bool mid_fragment = false;  ///< more fragments of a revision will follow
-  bool closed = false;
+  bool closed = false;        ///< the proxy no longer uses the watch
   std::map<std::uint64_t, std::shared_ptr<Watcher>> watchers;  ///< in order of attachment
 };
 
@@ -59,9 +59,10 @@ class UpstreamWatchStream final : public net::ClientStreamHandler,
   SharedWatches& shared_watches_;
   const net::Metadata metadata_;
   net::ClientStream stream_;
-  std::vector<SharedBytes> unsent_;                 ///< queued until the stream is open
-  std::deque<std::shared_ptr<Broadcast>> created_;  ///< not acknowledged yet, in order
-  std::map<std::int64_t, std::shared_ptr<Broadcast>> sources_;
+  std::vector<SharedBytes> unsent_;  ///< queued until the stream is open
+  /// Requested but not acknowledged yet, in order.
+  std::deque<std::shared_ptr<Broadcast>> created_;
+  std::map<std::int64_t, std::shared_ptr<Broadcast>> sources_;  ///< the open watches, by watch ID
   std::vector<SharedWatches::Progress> progress_;      ///< wait for the pending progress request
   std::deque<SharedWatches::Progress> next_progress_;  ///< arrived after that request was sent
   MonoTime progress_requested_{};

@@ -59,7 +59,7 @@ class WatchBacklog {
   const std::shared_ptr<mvcc::BurstBudget> budget_;
   std::deque<Entry> entries_;
   std::size_t bytes_ = 0;
-  std::size_t over_budget_ = 0;  ///< entries
+  std::size_t over_budget_ = 0;  ///< entries that did not fit into the shared budget
 };
 
 }  // namespace truss::proxy

@@ -1,3 +1,11 @@
+// Serves a client's Watch stream from SharedWatches.
+// - Requests are handled in order. A create request blocks later ones until the member has
+//   confirmed it.
+// - Responses are written directly until the client's queue is full. They then wait in a
+//   WatchBacklog. When that is full too, the watches pause, and on_writable() resumes them.
+// - Progress requests are forwarded, and repeated until a response covers all watches of the
+//   stream.
+
 #include "watch_proxy.h"
 
 #include <algorithm>
@@ -22,6 +30,7 @@ constexpr std::size_t kMaxWaitingRequests = 64;
 /// repeats the request for a while.
 constexpr Duration kProgressRetryDelay = std::chrono::milliseconds(200);
 constexpr int kProgressAttempts = 25;
+/// Beyond this many pending progress requests, the oldest one is dropped.
 constexpr std::uint64_t kMaxUnansweredProgress = 64;
 
 /// Encodes the watch ID (field 2 of WatchResponse). Appended to a response, it overrides the ID in
@@ -93,7 +102,7 @@ class ClientStream final : public net::StreamHandler,
   const net::Metadata metadata_;
   Traffic::Port port_;
   WatchBacklog backlog_{shared_watches_.backlog_budget()};  ///< empty unless `full_`
-  std::optional<Error> final_status_;                       ///< follows the backlog
+  std::optional<Error> final_status_;                       ///< sent when the backlog is empty
   std::deque<SharedBytes> requests_;                        ///< not handled yet
   std::map<std::int64_t, std::shared_ptr<Watch>> watches_;
   /// Like a member, the proxy reserves the ID of a compacted watch until the client cancels it.
@@ -107,8 +116,8 @@ class ClientStream final : public net::StreamHandler,
   TimerId progress_timer_ = TimerId::kNone;
   bool creating_ = false;      ///< a watch waits for its `created` response
   bool automatic_id_ = false;  ///< the proxy chose the ID of that watch
-  bool full_ = false;
-  bool over_ = false;
+  bool full_ = false;          ///< kFullAt bytes are queued, so responses go to the backlog
+  bool over_ = false;          ///< the call has ended, or ends after the backlog
 };
 
 class ClientStream::Watch final : public Watcher {
@@ -127,6 +136,7 @@ class ClientStream::Watch final : public Watcher {
     }
     if (update.compact_revision > 0) owner->compacted_.insert(id_);
     owner->watches_.erase(id_);
+    // Like a member, the proxy reports a rejected creation with the watch ID -1.
     owner->send(update.created ? -1 : id_, update);
     return true;
   }
@@ -227,6 +237,7 @@ void ClientStream::request_progress() {
 
 void ClientStream::ask_progress() {
   thread_.cancel(progress_timer_);
+  // After the last attempt, the pending requests are dropped without a response.
   if (progress_attempts_-- == 0) progress_responses_ = progress_requests_;
   if (over_ || progress_responses_ == progress_requests_) return;
   progress_timer_ = thread_.post_at(clock_.now() + kProgressRetryDelay, [weak = weak_from_this()] {

@@ -10,6 +10,7 @@ namespace {
 
 /// This leaves space for the header and the watch ID below 4 MiB.
 constexpr std::size_t kMaxPartBytes = (4u << 20) - 512;
+/// The most bytes that the tag and the length of an event add to a response.
 constexpr std::size_t kEventFramingBytes = 6;
 /// etcd ends a response after this many revisions, but puts the current revision in its header.
 constexpr std::size_t kEtcdBatchRevisions = 1000;
@@ -29,7 +30,7 @@ int end_of_part(const WatchEvents& events, int first) {
   return events.size();
 }
 
-/// Returns the event's kv.mod_revision.
+/// Returns the revision of an encoded Event: `mod_revision` (field 3) of its `kv` (field 2).
 std::int64_t revision_of_event(ByteView event, FieldReader& outer) {
   std::int64_t revision = 0;
   FieldReader in(event, outer);
@@ -43,6 +44,7 @@ std::int64_t revision_of_event(ByteView event, FieldReader& outer) {
   return revision;
 }
 
+/// Decodes one field of a WatchResponse. Field 11 is the repeated field `events`.
 void read_field(FieldReader& in, WatchUpdate& out) {
   switch (in.field()) {
     case 2:
