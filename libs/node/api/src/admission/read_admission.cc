@@ -17,8 +17,8 @@ constexpr Duration kOneReadBudget = std::chrono::nanoseconds(1);
 constexpr Duration kScanCost = std::chrono::seconds(1);
 /// Nothing reports that a response was sent, so paused connections are checked this often.
 constexpr Duration kUnsentCheckInterval = std::chrono::milliseconds(10);
-/// The sizes follow from response_cost(). The last class has no largest size; its entry ensures
-/// that one response never pauses a connection.
+/// The largest response of each cost class, according to response_cost(). The last class has no
+/// upper bound; its entry ensures that a single response never pauses a connection.
 constexpr std::array<std::size_t, server::kCostClasses> kLargestResponseOfClass = {
     128 << 10, 1 << 20, 8 << 20, ReadAdmission::kMaxUnsentBytes / 2};
 
@@ -39,6 +39,7 @@ ReadAdmission::ReadAdmission(Clock& clock, Executors executors, std::size_t cpus
                {clock, large_reads_budget(memory_limit), cpus}}},
       scans_(std::make_shared<server::AdmissionQueue>(clock, kOneReadBudget)) {}
 
+/// Cost classes 0 and 1 share the queue and the pool of short reads.
 server::AdmissionQueue& ReadAdmission::queue_of(int cost_class) {
   return queues_[static_cast<std::size_t>(std::max(cost_class - 1, 0))];
 }
@@ -54,7 +55,7 @@ void ReadAdmission::place(Duration cost, Placement placement, Task task) {
   executor_of(cost).post(std::move(task));
 }
 
-/// The queue's callback only posts, because it may run under `mutex_`.
+/// The admission callback only posts the read, because the callback may run under `mutex_`.
 void ReadAdmission::run(const server::Requester& requester, Duration cost, std::size_t bytes,
                         Read read, Placement placement) {
   if (requester.client == 0) {
@@ -113,7 +114,8 @@ void ReadAdmission::note_response(const server::Requester& requester, std::size_
   update_pause(connection, unsent);
 }
 
-/// A RangeStream asks for its next chunk when the previous one has been sent.
+/// Stops counting the call's previous response. A RangeStream requests its next chunk only when the
+/// previous one has been sent. Calls are identified by the owner of `requester.gone`.
 void ReadAdmission::forget_response(const server::Requester& requester) {
   const auto it = unsent_.find({requester.client, requester.connection});
   if (it == unsent_.end()) return;
@@ -123,6 +125,8 @@ void ReadAdmission::forget_response(const server::Requester& requester) {
   });
 }
 
+/// Drops the responses of calls that have ended, and pauses or resumes each cost class of the
+/// connection. The last class pauses first, so a timer repeats the check while that one is paused.
 void ReadAdmission::update_pause(const Connection& connection, Unsent& unsent) {
   std::erase_if(unsent.responses, [](const auto& response) { return response.first.expired(); });
   const auto [client, id] = connection;

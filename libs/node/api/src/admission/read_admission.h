@@ -103,6 +103,8 @@ class ReadAdmission {
 
  private:
   using Connection = std::pair<std::uint64_t, std::uint64_t>;  ///< the client and its connection
+  /// The unsent responses of one connection: each call's lifetime and response size, and the cost
+  /// classes whose reads are paused.
   struct Unsent {
     std::vector<std::pair<std::weak_ptr<const void>, std::size_t>> responses;
     std::array<bool, server::kCostClasses> paused{};

@@ -37,7 +37,8 @@ void ReadPool::dispatch(Runner& runner) {
   runner.executor->dispatch([this, &runner] { run(runner); });
 }
 
-/// Each stalled runner is worth another one, so their number doubles while the disk is the limit.
+/// Each stalled runner is replaced by one more, so the number of runners doubles while the disk is
+/// the bottleneck.
 void ReadPool::attend_to_queue(MonoTime now) {
   std::size_t stalled = 0;
   for (const Runner& runner : runners_) {
@@ -71,8 +72,9 @@ void ReadPool::check() {
   if (!queue_.empty() && !stopping_) attend_to_queue(now);
 }
 
-/// Responses may leave only when this task ends. It therefore leaves later arrivals to another
-/// task, and runs a single read while stalls are expected.
+/// Runs the reads that are queued when this task starts. Their responses may be sent only when the
+/// task ends, so it leaves later arrivals to another task, and runs a single read while stalls are
+/// expected.
 void ReadPool::run(Runner& runner) {
   std::unique_lock lock(mutex_);
   MonoTime now = clock_.now();

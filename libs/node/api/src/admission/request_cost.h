@@ -50,6 +50,7 @@ constexpr Duration apply_cost(const mvcc::Cost& cost) {
 inline void charge_to_client(const Context& context, CallInfo& info) {
   if (!context.options.client_fairness) return;
   const std::hash<std::string_view> hash;
+  // Setting the lowest bit avoids client 0, which bypasses admission.
   info.requester.client = hash(client_key(info)) | 1;
   info.requester.connection = hash(info.caller.address);
   info.requester.throttled = info.cost != nullptr ? &info.cost->throttled : nullptr;

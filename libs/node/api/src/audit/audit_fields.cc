@@ -1,3 +1,9 @@
+// Requests and responses are read in their encoded form, by protobuf field number (see rpc.proto):
+// - RangeRequest, DeleteRangeRequest and WatchCreateRequest: 1 is the key and 2 the range end.
+// - PutRequest: 1 is the key and 3 the lease. WatchRequest: 1 is the create request.
+// - TxnResponse: 2 is `succeeded` and 3 the responses. DeleteRangeResponse: 2 is `deleted`.
+// - LeaseGrantResponse: 2 is the ID. MemberAddResponse: 2 is the member, whose field 1 is its ID.
+
 #include "audit/audit_fields.h"
 
 #include "codec/wire_peek.h"
@@ -205,6 +211,7 @@ void add_request_keys(AuditLine& line, const FinishedCall& call) {
     keys.add_operation(type, call.request,
                        call.response.empty() ? std::nullopt : std::optional(call.response));
   }
+  // A transaction without operations is logged with the first key that it compares.
   if (keys.empty()) keys.add("compare", summarize(profile, call.request).first_key);
   keys.end();
   if (type == txn_field::kTxn && !call.response.empty()) {

@@ -8,8 +8,8 @@
 namespace truss::api {
 namespace {
 
-/// A late line omits a longer list of keys, because it waits in memory. The failed call has the
-/// list.
+/// A `late_write` line omits a list of keys that is longer than this, because its fields wait in
+/// memory. The line of the failed call has the full list.
 constexpr std::size_t kLateWriteBytes = 1024;
 
 std::string describe_dropped(const BatchLog::Lines& dropped, WallTime now,
@@ -45,8 +45,9 @@ AuditLog::AuditLog(server::Server& server, const Options& options, const Clock& 
       output_(options.audit_output),
       member_(server::id_text(server.member_id())) {}
 
-/// The previous process may have lost its last lines, and its last proposals may have been applied
-/// since. One gap covers both. The flag is set first, so that no revision falls between the two.
+/// Writes the `start` gap, which covers all revisions so far: the previous process may have lost
+/// its last lines, and its last proposals may have been applied since. `covering_` is set before
+/// the revision is read, so that every later revision is covered.
 void AuditLog::begin_coverage() {
   covering_ = true;
   const std::int64_t revision = server_.store().current_revision();
@@ -74,6 +75,7 @@ void AuditLog::log_call(const FinishedCall& call, const server::Change* change) 
   AuditLine line = begin_line("request");
   add_request_fields(line, call);
   add_request_keys(line, call);
+  // Without a change, the line shows the revision (field 3) in the response's header (field 1).
   if (change != nullptr) {
     add_change_fields(line, *change);
   } else if (const std::int64_t seen = peek_number(peek_text(call.response, 1), 3)) {

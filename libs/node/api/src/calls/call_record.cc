@@ -50,6 +50,7 @@ server::ClientNames CallRecord::client() const {
           std::string(caller_.user_agent.substr(0, kMaxLoggedName))};
 }
 
+// If the call has already failed, its line lacks the revision, so the write gets a line of its own.
 void CallRecord::changed(server::Change change) {
   const std::lock_guard lock(mutex_);
   if (!late_fields_.empty()) return audit_->log_late_write(late_fields_, change);

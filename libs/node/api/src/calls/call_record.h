@@ -56,7 +56,7 @@ class CallRecord : public server::RequestOrigin {
   CallCost cost_;
   std::atomic<Duration::rep> apply_time_{0};
 
-  mutable std::mutex mutex_;  // guards the rest, where the server can see it
+  mutable std::mutex mutex_;  // guards the fields below once the server shares the record
   Caller caller_;
   std::optional<server::Change> change_;
   std::string late_fields_;  // set when the call has failed without a revision

@@ -1,3 +1,9 @@
+// The steps that all calls share.
+// A unary call: call() converts the request to its canonical encoding, admit() checks the learner
+// and leader requirements, the method runs, and finish() records metrics, usage and logs.
+// A stream: open() runs admit() and wraps both directions. CheckedStream validates each request,
+// and CountingPort records each response and the end of the stream.
+
 #include "calls/dispatcher.h"
 
 #include <google/protobuf/message.h>
@@ -15,9 +21,10 @@
 namespace truss::api {
 namespace {
 
+/// Limits the distinct client versions in the metrics. Further ones are counted as "other".
 constexpr std::size_t kMaxClientVersions = 256;
 
-/// Whether it looks like `3.6`, `3.6.1` or `3.7.0-rc.1`.
+/// Whether `text` looks like `3.6`, `3.6.1` or `3.7.0-rc.1`.
 bool is_version(std::string_view text) {
   constexpr std::size_t kLongest = 24;
   constexpr auto kNone = std::string_view::npos;
@@ -34,7 +41,7 @@ std::string version_label(const std::string& said) {
 
 Unexpected refuse(Error error) { return Unexpected(std::move(error)); }
 
-/// Measures a call, if calls are measured.
+/// Measures the duration of a call if extensive metrics are enabled.
 class Stopwatch {
  public:
   explicit Stopwatch(const Context& context)
@@ -68,6 +75,7 @@ class StreamSpan {
   MonoTime start_;
 };
 
+/// Records the responses and the end of a stream in the metrics, the trace and the StreamRecord.
 class CountingPort final : public StreamPort {
  public:
   CountingPort(const Context& context, UsageMeter& meter, const Method& method,
@@ -93,7 +101,7 @@ class CountingPort final : public StreamPort {
     ended(status);
     inner_->finish(std::move(status));
   }
-  // Each stream counts as handled once: when its method finishes it, else when its client is gone.
+  // Records the end of the stream once: when its method finishes it or its client disconnects.
   void ended(const Error& status) {
     if (finished_.exchange(true)) return;
     method_.counters.count_handled(status.code);
@@ -114,7 +122,7 @@ class CountingPort final : public StreamPort {
   std::atomic<bool> finished_{false};
 };
 
-// Scans incoming messages and counts on behalf of a service's own handler.
+// Validates and counts incoming messages before it passes them to the service's handler.
 class CheckedStream final : public net::StreamHandler {
  public:
   CheckedStream(const Context& context, const CallInfo& info, std::shared_ptr<CountingPort> port,
@@ -195,6 +203,7 @@ Dispatcher::Dispatcher(Context& context, const MethodTable& methods)
   context.server.on_leader_lost([this] { context_.watches.post([this] { leader_lost(); }); });
 }
 
+/// Remembers a stream that requires a leader, so that leader_lost() can end it.
 void Dispatcher::keep_for_leader(const std::shared_ptr<StreamPort>& port) {
   const std::lock_guard lock(mutex_);
   if (need_leader_.size() >= prune_at_) {
@@ -245,7 +254,7 @@ std::uint64_t& Dispatcher::client_count(const Method& method, const CallInfo& in
   const std::string version = version_label(info.client_api_version);
   const auto it = clients_.find({type, version});
   if (it != clients_.end()) return it->second;
-  // The text is the client's: bound what it can make us keep.
+  // The client chooses the version string, so the number of entries must be bounded.
   return clients_[{type, clients_.size() < kMaxClientVersions ? version : "other"}];
 }
 

@@ -38,6 +38,7 @@ net::DrainPolicy make_drain_policy(const Context& context) {
   const server::ServingStatus status = context.server.maintenance().status().serving;
   const std::string cause =
       status.faults.empty() ? "catching up" : describe(server::ActiveFault{status.faults[0].fault});
+  // A "late" member has only delays as faults; see is_merely_late().
   const bool late = server::is_merely_late(status);
   // Renewals need neither the disk nor the log, so a late member keeps its clients' leases alive.
   const auto covers = [late](std::string_view path) {
@@ -48,7 +49,8 @@ net::DrainPolicy make_drain_policy(const Context& context) {
           .interruption = "this member has stopped serving clients: " + cause +
                           "; the request may or may not have been applied",
           .grace = context.server.config().election_timeout / 2,
-          // Such a client has no other member to go to, so a late response is better than none.
+          // A client on the loopback interface has no other member to use, so a late response is
+          // better than none.
           .spares_loopback = late && !advertises_loopback(context.server.config())};
 }
 

@@ -49,6 +49,8 @@ CallInfo known_caller(const Context& context, const RpcNeeds& needs, const CallI
   return out;
 }
 
+/// Calls the method, unless the caller was rejected. A method with `service_tells` always runs, and
+/// reports the rejection itself.
 void run(const CallInfo& known, const RpcNeeds& needs, const UnaryMethod& method,
          SharedBytes request, Done done) {
   if (known.refusal.code != Code::kOk && !needs.service_tells) {
@@ -57,6 +59,8 @@ void run(const CallInfo& known, const RpcNeeds& needs, const UnaryMethod& method
   method(known, std::move(request), std::move(done));
 }
 
+/// Wraps a unary method. If the token is unknown but may belong to a login that this member has not
+/// applied yet, the call waits for a read index and identifies the caller again.
 UnaryMethod guarded(const Context& context, const RpcNeeds& needs, UnaryMethod method) {
   return [&context, &needs, method = std::move(method)](const CallInfo& info, SharedBytes request,
                                                         Done done) {

@@ -1,3 +1,9 @@
+// The steps of a login, in order:
+// 1. begin() waits for a read index, so that this member knows the latest password.
+// 2. check() compares the password with its hash, and records the auth store's revision.
+// 3. assign() proposes the token through raft.
+// 4. answer() responds, or returns to step 2 if the auth store's revision has changed.
+
 #include "calls/login.h"
 
 #include "codec/proto_bytes.h"

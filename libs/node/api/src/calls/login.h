@@ -33,7 +33,7 @@ class Login : public std::enable_shared_from_this<Login> {
 
   Context& context_;
   const server::Requester requester_;
-  Duration* const work_;    ///< may be null
+  Duration* const work_;    ///< the call's measured work, to which hashing is added; may be null
   const std::string host_;  ///< the client's address without the port
   const std::string user_;
   const std::string password_;

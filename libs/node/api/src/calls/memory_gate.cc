@@ -1,3 +1,9 @@
+// The gate works with two limits. Reads wait as the memory use approaches limit(), which may be a
+// soft limit. Requests are rejected only at the hard limit, such as that of the container.
+// The use is estimated as the last sample plus what was admitted since (in_use()). A large read
+// first calls try_encode(). If may_respond() declines, the read joins `waiters_` through wait(),
+// and serve() polls that queue until decide() resumes or rejects the read.
+
 #include "calls/memory_gate.h"
 
 #include <algorithm>
@@ -54,7 +60,7 @@ std::uint64_t MemoryGate::hard_limit() {
 std::uint64_t MemoryGate::free_after(std::size_t bytes) {
   const std::lock_guard lock(mutex_);
   refresh(bytes);
-  // Near the limit, what the allocator still holds of an earlier burst must not reject a client.
+  // Near the limit, freed memory that the allocator still holds must not cause a rejection.
   if (const MonoTime now = p_.clock.now(); in_use() > hard_limit_ / 4 * 3 && now >= next_release_) {
     next_release_ = now + kGateSampleInterval;
     release_freed_memory();
@@ -92,7 +98,8 @@ std::optional<Result<SharedBytes>> MemoryGate::try_encode(std::size_t bytes,
   std::unique_lock lock(mutex_);
   refresh(bytes);
   if (has_waited) resuming_ = false;
-  forget_response(call);  // A RangeStream asks for a chunk when the previous one has been sent.
+  forget_response(call);  // A RangeStream requests a chunk when the previous one was sent.
+  // A new read is rejected only if it could never fit. One that has waited must fit now.
   if (!below_hard_limit(has_waited ? in_use() + bytes : bytes)) {
     if (may_wait_again && below_hard_limit(bytes)) return std::nullopt;
     return Result<SharedBytes>(reject("response", bytes));
@@ -135,11 +142,15 @@ MemoryGate::Counts MemoryGate::counts() const {
   return {waiters_.size(), counts_.delayed, counts_.rejected};
 }
 
+/// Samples the memory use again if the last sample is old, or if much would have been admitted
+/// since.
 void MemoryGate::refresh(std::size_t bytes) {
   const MonoTime now = p_.clock.now();
   if (now >= next_sample_ || unsampled_bytes_ + bytes >= kGateSampleBytes) sample(now);
 }
 
+/// Rereads the hard limit. limit() follows it if the two were equal at startup, or if the hard
+/// limit has dropped below the configured one.
 void MemoryGate::follow_hard_limit(MonoTime now) {
   if (!p_.hard_limit || now < next_limit_check_) return;
   hard_limit_ = p_.hard_limit();
@@ -165,14 +176,15 @@ void MemoryGate::forget_response(const Call& call) {
   if (const auto node = unsent_.extract(call)) unsent_bytes_ -= node.mapped();
 }
 
-/// The last sixteenth is for allocations that do not ask.
+/// The last sixteenth of the hard limit is reserved for allocations that bypass the gate.
 std::uint64_t MemoryGate::usable_bytes() const { return hard_limit_ - hard_limit_ / 16; }
 
 bool MemoryGate::below_hard_limit(std::uint64_t total) const {
   return hard_limit_ == 0 || total <= usable_bytes();
 }
 
-/// `waiter` is null for a read that has just arrived.
+/// Whether a response of `bytes` may be encoded now. The first rule that applies decides. `waiter`
+/// is null for a read that has just arrived.
 bool MemoryGate::may_respond(std::size_t bytes, const Waiter* waiter, MonoTime now) const {
   const std::uint64_t limit = limit_;
   const std::uint64_t total = in_use() + bytes;
@@ -181,6 +193,8 @@ bool MemoryGate::may_respond(std::size_t bytes, const Waiter* waiter, MonoTime n
   if (!below_hard_limit(total + (waiter != nullptr ? encoding_bytes_ : 0))) return false;
   // A page of a paginated list must not wait for complete lists.
   if (bytes <= limit / 64 && total <= limit / 8 * 7) return true;
+  // Larger responses go one at a time and in order, except that one of at most half the size may
+  // overtake a first read that is stuck.
   const Duration stalled = waiters_.empty() ? Duration{} : now - moved_at_;
   if (resuming_) return false;
   const bool first = waiters_.empty() || waiter == &waiters_.front();
@@ -189,6 +203,7 @@ bool MemoryGate::may_respond(std::size_t bytes, const Waiter* waiter, MonoTime n
   if (total <= limit / 4 * 3) return true;
   // Other responses are not what fills the memory, so waiting for them would not help.
   if (unsent_bytes_ == 0 || unsent_bytes_ + bytes <= limit / 4) return true;
+  // A read that has waited long may exceed the soft limit if the hard limit is still far away.
   return waiter != nullptr && now - waiter->arrived >= kExceedSoftLimitAfter &&
          (hard_limit_ == 0 || total <= hard_limit_ / 4 * 3);
 }
@@ -200,6 +215,8 @@ std::optional<Result<>> MemoryGate::decide(Waiter& waiter, MonoTime now) {
     if (&waiter == &waiters_.front()) moved_at_ = now;
     return Result<>();
   }
+  // `lasting` is the memory that stays in use when all responses have been sent. A read that does
+  // not fit next to it for kAllocatorDecay is rejected, because waiting will not help.
   const std::uint64_t lasting = in_use() - std::min(in_use(), unsent_bytes_);
   if (below_hard_limit(lasting + waiter.bytes)) waiter.hopeful_at = now;
   if (now - waiter.hopeful_at < kAllocatorDecay &&

@@ -86,7 +86,7 @@ class MemoryGate {
     server::Requester client;
     Resume resume;
     MonoTime arrived;
-    MonoTime hopeful_at;  ///< the last time at which it would have fitted without other responses
+    MonoTime hopeful_at;  ///< the last time at which it would have fit without other responses
   };
   using Call = std::weak_ptr<const void>;
 
@@ -117,9 +117,9 @@ class MemoryGate {
   std::map<Call, std::size_t, std::owner_less<>> unsent_;
   std::uint64_t unsent_bytes_ = 0;
   std::list<Waiter> waiters_;
-  MonoTime moved_at_{};     ///< when the queue was last empty, or its first read got its turn
+  MonoTime moved_at_{};     ///< when the queue was last empty, or its first read was resumed
   bool scheduled_ = false;  ///< serve() is queued or running
-  bool resuming_ = false;   ///< a read has got its turn, and is not counted as unsent yet
+  bool resuming_ = false;   ///< a read was resumed, and is not counted as unsent yet
   Counts counts_;
 };
 

@@ -43,7 +43,8 @@ Result<> permit(const Context& context, Need need, const auth::AuthInfo& by) {
 bool is_token_ahead(const Context& context, const CallInfo& info) {
   const std::uint64_t index = info.token ? index_of(*info.token) : 0;
   if (index == 0 || !context.server.auth_store().enabled()) return false;
-  // The login is the raft entry at that index or the next one. It may have been applied just now.
+  // The login is the raft entry at that index or the next one. It may have been applied since the
+  // caller's identify() failed, so the token is looked up again.
   return index >= context.server.maintenance().status().applied.value() ||
          identify(context, info).has_value();
 }

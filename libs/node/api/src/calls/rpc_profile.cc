@@ -1,3 +1,7 @@
+// The table kProfiles assigns a profile to each RPC. An "action" changes something, so
+// `--audit-log=writes` records it; a "query" does not. The numbers in this file are protobuf field
+// numbers of the request messages.
+
 #include "calls/rpc_profile.h"
 
 #include "codec/wire_peek.h"
@@ -84,7 +88,8 @@ constexpr ProfileRow kProfiles[] = {
     {"Observe", query_with(kNameField)},
 };
 
-/// The depth of the recursion is bounded by WireSchema::kMaxDepth.
+/// Finds the first key of a transaction, and stops at its first write. The depth of the recursion
+/// is bounded by WireSchema::kMaxDepth.
 void summarize_txn(ByteView txn, RequestSummary& out) {
   const auto note_key = [&out](ByteView message, std::uint32_t field) {
     if (out.first_key.empty()) out.first_key = peek_text(message, field);

@@ -9,7 +9,7 @@
 /// What accounting and logs know about each RPC.
 namespace truss::api {
 
-/// The RPCs whose messages are looked into.
+/// Identifies the RPCs whose messages accounting and logs inspect.
 enum class RpcShape : std::uint8_t {
   kOther,
   kRange,

@@ -45,7 +45,9 @@ std::string content_of(const Method& method, ByteView request) {
   return parse_into(*message, request) ? message->ShortDebugString() : "";
 }
 
-/// Returns etcd's `request count` and `response count`.
+/// Returns etcd's `request count` and `response count`. They come from RangeResponse.count (field
+/// 4), DeleteRangeResponse.deleted (field 2) and TxnResponse.responses (field 3). Other RPCs have
+/// -1.
 std::pair<std::int64_t, std::int64_t> counts_of(const FinishedCall& call) {
   switch (call.method.profile.shape) {
     case RpcShape::kRange:
@@ -84,7 +86,9 @@ void SlowCalls::note(const FinishedCall& call) {
   if (context_.logger.enabled(LogLevel::kDebug)) log_stats(LogLevel::kDebug, call, 0);
 }
 
-/// The log already names a local fault as the cause, so single slow calls would only bury it.
+/// Returns the number of suppressed lines if a line may be logged now, and otherwise nullopt.
+/// Nothing is logged during a local fault: the log already names that cause, and slow calls would
+/// bury it.
 std::optional<std::uint64_t> SlowCalls::admit(LogRateLimit& limit) const {
   if (context_.server.serving_state() != server::ServingState::kServing) return std::nullopt;
   return limit.admit(context_.clock.now());

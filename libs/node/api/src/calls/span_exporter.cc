@@ -17,6 +17,8 @@ constexpr std::size_t kMaxBatchSpans = 4096;  // far below collectors' 4 MiB mes
 constexpr std::size_t kMaxQueuedSpans = 32768;
 constexpr Duration kFlushInterval = std::chrono::seconds(5);
 constexpr Duration kExportTimeout = std::chrono::seconds(10);
+/// The pause before a retry doubles from the first value to the last, which adds up to about a
+/// minute.
 constexpr Duration kFirstExportPause = std::chrono::seconds(1);
 constexpr Duration kLastExportPause = std::chrono::seconds(32);
 
@@ -26,6 +28,7 @@ bool export_may_succeed_later(Code code) {
          code == Code::kAborted || code == Code::kOutOfRange || code == Code::kDataLoss;
 }
 
+/// Encodes OTLP's ExportTraceServiceRequest with one ResourceSpans, which has one ScopeSpans.
 SharedBytes export_request(const std::string& resource, const std::vector<std::string>& spans) {
   std::string scope;
   PbWriter(scope).put_bytes(1, "truss");
@@ -126,6 +129,7 @@ void SpanExporter::send(const SharedBytes& batch, Duration pause) {
   collector_.unary(kExport, batch, answered, call_);
 }
 
+/// Retries the batch or drops it. Only the first failure and the final one are logged.
 void SpanExporter::failed(const SharedBytes& batch, Duration pause, const Error& why) {
   const bool again = export_may_succeed_later(why.code) && pause <= kLastExportPause;
   if (!again || pause == kFirstExportPause) {

@@ -7,7 +7,8 @@
 namespace truss::api {
 namespace {
 
-/// This is no less than the server's `stream_high_water`, so on_writable() follows the response.
+/// The size of a response from this many bytes on stays pending. The value is no less than the
+/// server's `stream_high_water`, so on_writable() follows such a response.
 constexpr std::size_t kPendingResponseBytes = 1U << 20;
 
 /// What accounting needs of a WatchResponse.
@@ -18,6 +19,8 @@ struct WatchResponseSummary {
   ByteView first_key;
 };
 
+/// Reads `created` (field 3), `canceled` (field 4) and `events` (field 11). An event's key is field
+/// 1 of its field 2.
 WatchResponseSummary summarize_watch_response(ByteView fields) {
   WatchResponseSummary out;
   for (PbReader in(fields); in.next();) {
@@ -102,6 +105,8 @@ void StreamRecord::settle(std::size_t discarded) {
 void StreamRecord::sent_watch_responses(ByteView fields, std::size_t count, Usage usage) {
   const WatchResponseSummary response = summarize_watch_response(fields);
   usage.events = response.events * count;
+  // A response with both `created` and `canceled` rejects a watch. With only one, it opens or
+  // closes one.
   usage.failed = response.created && response.canceled ? count : 0;
   add_response(response.first_key, usage);
   if (response.created == response.canceled) return;

@@ -47,9 +47,9 @@ class StreamRecord {
   std::atomic<std::uint64_t> bytes_out_{0};
   std::atomic<std::uint64_t> pending_bytes_{0};
 
-  std::mutex mutex_;     // guards the rest
-  SharedBytes request_;  // of a method that takes only one
-  std::string pending_key_;
+  std::mutex mutex_;         // guards the rest
+  SharedBytes request_;      // the request of a method that takes only one
+  std::string pending_key_;  // the key to which `pending_bytes_` is charged
   std::int64_t open_watches_ = 0;
   bool ended_ = false;
 };

@@ -1,3 +1,7 @@
+// Encodes spans by hand as OTLP protobuf messages (opentelemetry/proto/trace/v1/trace.proto). The
+// fields of Span that are used: 1 trace ID, 2 span ID, 4 parent span ID, 5 name, 6 kind, 7 start
+// time, 8 end time, 9 attributes, 15 status.
+
 #include "calls/tracer.h"
 
 #include <array>
@@ -33,6 +37,7 @@ std::optional<std::string> from_hex(std::string_view text) {
   return out;
 }
 
+/// Returns nullopt if the header is absent or malformed, or if one of its IDs is all zeros.
 std::optional<Parent> read_parent(std::string_view text) {
   constexpr std::size_t kSize = 55;
   if (text.size() < kSize || text[2] != '-' || text[35] != '-' || text[52] != '-') {
@@ -56,6 +61,7 @@ void put_fixed64(std::string& out, std::uint32_t field, std::uint64_t value) {
   out.append(bytes.data(), bytes.size());
 }
 
+/// Both overloads encode an OTLP KeyValue, with a string or an integer as its value.
 std::string attribute(std::string_view key, std::string_view text) {
   std::string value;
   PbWriter(value).put_bytes(1, text);
@@ -140,7 +146,7 @@ void Tracer::add(const std::string& service, const std::string& method, std::str
   if (span.empty()) return;
   PbWriter writer(span);
   writer.put_bytes(5, service + "/" + method);
-  writer.put_varint(6, 2);  // server
+  writer.put_varint(6, 2);  // SPAN_KIND_SERVER
   put_fixed64(span, 7, nanos(start));
   put_fixed64(span, 8, nanos(start + took));
   writer.put_bytes(9, attribute("rpc.system", "grpc"));

@@ -28,6 +28,7 @@ std::string quote_char(char c) {
 bool JsonScanner::settled(ByteView input) {
   while (next_ < Next::kEnd && scanned_ < input.size()) {
     const char c = input[scanned_++];
+    // Fast path: most bytes are ordinary characters of a string, which do not change the state.
     const bool is_plain_text = next_ == Next::kText && c > '"' && c != '\\';
     if (!is_plain_text) next_ = after(c);
   }

@@ -27,7 +27,8 @@ class JsonScanner {
   const std::string& error() const { return error_; }
 
  private:
-  /// What the next byte should be.
+  /// What the next byte should be. The order matters, because after() compares the states: first
+  /// those between tokens, then those in a string, a literal and a number, and last the final ones.
   enum class Next : std::uint8_t {
     kValue,
     kValueOrClose,
@@ -38,10 +39,10 @@ class JsonScanner {
     kText,
     kEscape,
     kHexDigit,
-    kLetter,
+    kLetter,  ///< the next letter of `true`, `false` or `null`
     kFirstDigit,
     kDigit,
-    kPoint,
+    kPoint,  ///< after a leading 0, which no further digit may follow
     kFirstDecimal,
     kDecimal,
     kExponentSign,
@@ -64,8 +65,8 @@ class JsonScanner {
   std::string closers_;       ///< `}` or `]` for each open object or array
   std::string_view letters_;  ///< the rest of `true`, `false` or `null`
   int hex_digits_ = 0;        ///< digits left in a `\u` escape
-  bool in_key_ = false;
-  const char* literal_ = "";
+  bool in_key_ = false;       ///< the current string is an object key
+  const char* literal_ = "";  ///< the whole current literal, for error messages
   std::string error_;
 };
 

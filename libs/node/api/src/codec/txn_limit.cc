@@ -11,6 +11,7 @@
 namespace truss::api {
 namespace {
 
+/// Requests of up to this size are cheap to decode, so they are passed on unchecked.
 constexpr std::size_t kSmallTxnBytes = 4 << 10;
 constexpr std::uint32_t kCompareField = 1;
 constexpr std::uint32_t kFailureField = 3;
@@ -58,6 +59,7 @@ SharedBytes limit_txn(SharedBytes request, std::uint64_t max_ops) {
   ListLengths lengths{};
   add_list_lengths(request.view(), lengths);
   if (!exceeds_op_limit(request.view(), std::ranges::max(lengths), max_ops, 0)) return request;
+  // The replacement consists of `max_ops` + 1 empty compares, each a tag and a length of 0.
   std::string compares;
   for (std::uint64_t i = 0; i <= max_ops; ++i) compares.append({kCompareField << 3 | 2, '\0'});
   return SharedBytes::copy(compares);

@@ -10,10 +10,11 @@ namespace truss::api {
 /// Applies --max-txn-ops to an encoded TxnRequest. A decoded operation takes about 70 times the
 /// memory of the shortest encoding, so a large request must not be decoded to be counted.
 ///
-/// If a large request has too many operations, returns the shortest request that has, which then
-/// fails at the same step and with the same error as in etcd. Otherwise returns `request`, even if
-/// it is malformed. Unlike etcd, it also counts a nested transaction that a later member of the
-/// same oneof replaces, which no encoder writes. Source: checkTxnRequest.
+/// If a large request has too many operations, returns the shortest request that also has too many.
+/// That one then fails at the same step and with the same error as in etcd. Otherwise returns
+/// `request`, even if it is malformed. Unlike etcd, this function also counts a nested transaction
+/// that a later member of the same oneof replaces, which no encoder writes. Source:
+/// checkTxnRequest.
 SharedBytes limit_txn(SharedBytes request, std::uint64_t max_ops);
 
 /// Returns the number of compares and operations of a canonical TxnRequest, including nested ones.

@@ -1,3 +1,8 @@
+// The plain HTTP routes (/health, /livez, /readyz, /metrics, /version, /debug/vars), and the
+// filters that run before any route: filter() on the client port, filter_metrics() on the metrics
+// port and filter_peers() on the peer port. A filter returns true if it has sent the response
+// itself. The filters mainly reject requests from web pages; see browser_rules.h.
+
 #include "endpoints/http_endpoints.h"
 
 #include <algorithm>
@@ -74,7 +79,8 @@ bool refuse_origin(const net::HttpRequest& request, net::HttpReply& reply) {
   return true;
 }
 
-/// A probe that excludes NOSPACE does not want to hear of a full disk under another name.
+/// Whether the serving status makes /health fail. A probe that excludes NOSPACE also ignores a full
+/// disk as the reason for not serving.
 bool fails_health_check(const server::ServingStatus& status,
                         const std::vector<std::string>& excluded) {
   if (status.state != server::ServingState::kNotServing) return false;
@@ -239,6 +245,8 @@ void HttpEndpoints::version(net::HttpReply& reply) {
   reply.send(200, {{"Content-Type", "application/json"}}, body);
 }
 
+/// Checks, in this order: alarms, the serving state, the leader, and a linearizable read.
+/// `?serializable=true` stops after the alarms.
 void HttpEndpoints::health(const net::HttpRequest& request, net::HttpReply reply) {
   const auto excluded = request.query_values("exclude");
   auto alarms = context_.server.maintenance().alarms();
@@ -264,6 +272,7 @@ void HttpEndpoints::health(const net::HttpRequest& request, net::HttpReply reply
   });
 }
 
+/// An empty `reason` means that the member is healthy.
 void HttpEndpoints::answer_health(net::HttpReply& reply, const std::string& reason) {
   ++(reason.empty() ? health_.successes : health_.failures);
   if (!reason.empty()) health_log_.health_failed(reason);

@@ -1,3 +1,10 @@
+// add_route() sends each HTTP request down one of three paths:
+// - unary(): the body is one JSON request, and the response is one JSON object. A method that
+//   blocks, such as Lock, is a stream internally, whose only response SingleResponse collects.
+// - stream(): requests are parsed as the body arrives, and each response is a line of JSON.
+// - web_socket(): like stream(), but over WebSocket messages, and for any method.
+// All paths convert JSON to protobuf and then use the Dispatcher, like a gRPC call.
+
 #include "gateway/gateway.h"
 
 #include <algorithm>
@@ -16,6 +23,7 @@
 namespace truss::api {
 namespace {
 
+/// Maps a path below /v3/ to a gRPC method, from the compatibility level `since` on.
 struct Binding {
   const char* path;
   const char* method;
@@ -24,7 +32,8 @@ struct Binding {
 
 using server::CompatLevel;
 
-/// Larger requests and responses are converted where they delay no small call.
+/// Larger requests and responses are converted in a read pool, so that they do not delay small
+/// calls.
 constexpr std::size_t kSmallJsonBytes = 8 << 10;
 
 /// The size limit for a message as JSON, which base64, quotes and field names make about 50%
@@ -252,7 +261,7 @@ void Gateway::unary(const Method& method, net::HttpRequest request, net::HttpRep
   if (request.oversized) return reply_error(reply, too_large(request.body.size()), level, true);
   CallInfo info = info_of(request, reply, deadline, level);
   if (!method.unary) {
-    // The call's own response begins on this executor too, so the two cannot mix.
+    // The call's own response also starts on this executor, so the two responses cannot interleave.
     reply.on_interrupt([this, reply, level](const Error& why) {
       context_.calls.post(
           [to = reply, why, level]() mutable { reply_error(to, why, level, false); });
@@ -345,6 +354,7 @@ std::shared_ptr<net::StreamHandler> Gateway::open_call(const Method& method, con
 /// Ends a blocking call when the HTTP exchange releases its callbacks. That happens after any
 /// response, including a timeout, and when the client disconnects.
 void Gateway::end_with(net::HttpReply& reply, const std::shared_ptr<net::StreamHandler>& handler) {
+  // `end` exists only for its deleter, which runs when the callback is destroyed.
   const auto tell = [handler](void*) { handler->on_done({Code::kCanceled, "context canceled"}); };
   reply.on_disconnect([end = std::shared_ptr<void>(handler.get(), tell)] {});
 }

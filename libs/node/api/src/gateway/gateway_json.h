@@ -89,7 +89,7 @@ class JsonLines final : public StreamPort {
   const Method& method_;
   const std::shared_ptr<LineSink> sink_;
   const server::CompatLevel level_;
-  std::mutex mutex_;  ///< keeps a finish() on another thread from passing the response's header
+  std::mutex mutex_;  ///< keeps a finish() on another thread from overtaking the header
   std::atomic<bool> begun_{false};
   std::atomic<bool> finished_{false};
   std::atomic<Code> ended_with_{Code::kOk};

@@ -51,7 +51,7 @@ class GatewayStream {
   JsonScanner scanner_;  ///< scans the value at the start of `buffer_`
   Executor* timers_ = nullptr;
   TimerId timer_ = TimerId::kNone;
-  bool first_ = true;
+  bool first_ = true;   ///< no request has been passed to the handler yet
   bool ended_ = false;  ///< nothing more is read
 };
 

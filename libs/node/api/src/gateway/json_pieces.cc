@@ -41,7 +41,9 @@ Result<std::string> JsonPieces::next(std::size_t bytes) {
   return out;
 }
 
-/// Writes one nested message or its beginning, one other field, or the end of a message.
+/// Writes the next unit of the innermost open message: one nested message (or only its opening
+/// brace, if it is large), one field of another type, or the closing brace. Fields are written in
+/// declaration order, and the encoding is scanned once for each field.
 Result<> JsonPieces::step(std::string& out) {
   OpenMessage& message = open_.back();
   if (message.field == message.type->field_count()) {
@@ -66,7 +68,8 @@ Result<> JsonPieces::step(std::string& out) {
   return {};
 }
 
-/// Converts a message that has only the present field, and drops its braces.
+/// Writes the current field, which is not a message. It converts a copy of the message that has
+/// only this field, and drops the braces.
 Result<> JsonPieces::append_scalars(OpenMessage& message, std::string& out) const {
   std::string only;
   PbWriter writer(only);

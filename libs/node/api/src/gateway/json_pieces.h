@@ -47,7 +47,7 @@ class JsonPieces {
   const SharedBytes encoded_;
   const JsonDialect dialect_;
   const std::size_t whole_bytes_;
-  std::vector<OpenMessage> open_;
+  std::vector<OpenMessage> open_;  ///< a stack; the innermost message is last
   bool begun_ = false;
 };
 

@@ -13,7 +13,8 @@ constexpr std::size_t kJsonPieceBytes = 128 << 10;
 /// This is no less than the server's `stream_high_water`, so on_writable() follows every pause.
 constexpr std::size_t kJsonHighWater = 1 << 20;
 
-/// Lives on: its executor. The exchange owns it through the on_writable() callback.
+/// Sends one response in chunks. The HTTP exchange owns it through the on_writable() callback.
+/// Lives on: its executor.
 class LargeJsonResponse final : public std::enable_shared_from_this<LargeJsonResponse> {
  public:
   LargeJsonResponse(const Context& context, Executor& executor, JsonPieces pieces,

@@ -1,3 +1,8 @@
+// Every Auth RPC except Authenticate (see Login) is proposed through raft, even one that only
+// reads. Requests that add users or roles, change passwords or grant permissions are validated
+// first. Above compatibility level 3.4, this member hashes a password before it proposes the
+// request.
+
 #include "services/auth_service.h"
 
 #include "calls/login.h"
@@ -16,6 +21,7 @@ namespace pb = etcdserverpb;
 using server::AuthResult;
 using server::Op;
 
+/// The `fill` function for a response that has only a header.
 constexpr auto kNothing = [](auto& /*response*/, const AuthResult& /*result*/) {};
 
 template <class List>
@@ -110,8 +116,8 @@ void AuthService::propose(Op op, const CallInfo& info, ByteView request, Fill fi
 
 // --- Validation before a request is proposed ---------------------------------------------------
 
-/// Late patches of etcd 3.4 reject such a request when they apply it, and early patches accept it.
-/// Keeping it out of the raft log prevents these members from diverging. A request from a user
+/// Late patches of etcd 3.4 reject an invalid request when they apply it, and early patches accept
+/// it. Keeping it out of the raft log prevents these members from diverging. A request from a user
 /// without the root role is still proposed and is rejected when it is applied, as in etcd.
 bool AuthService::rejects_locally(const CallInfo& info, const Result<>& wrong) const {
   return !wrong && context_.level() == server::CompatLevel::k34 &&

@@ -1,3 +1,7 @@
+// add() collects slices in `added_` and schedules run(). Each run() moves them into a round-robin
+// queue, executes slices up to a budget, and posts itself again while any are left. The cache of
+// encoded responses is cleared whenever no slice is left.
+
 #include "services/drain_round.h"
 
 #include <algorithm>
@@ -6,13 +10,15 @@
 namespace truss::api {
 namespace {
 
+/// A stream with this much pending output is in the heavy class.
 constexpr std::size_t kHeavyOutputBytes = 16 << 10;
+/// With this much pending output, the round does not wait for the end of the caller's task.
 constexpr std::size_t kUrgentOutputBytes = 64 << 10;
 /// A slice takes as long as sending this many bytes, in addition to what it sends.
 constexpr std::size_t kSliceOverheadBytes = 1 << 10;
 /// A task ends after slices of this cost, so that streams that were added meanwhile are seen.
 constexpr std::size_t kRoundTaskBytes = 8 * DrainRound::kSliceBytes;
-/// So few streams run in order of arrival, which saves the allocations of the queue.
+/// Up to this many streams run in order of arrival, which saves the allocations of the queue.
 constexpr std::size_t kFewStreams = 4;
 constexpr std::size_t kMaxEncodedFrames = 32;
 constexpr std::size_t kMaxEncodedBytes = 8 << 20;

@@ -33,7 +33,7 @@ class DrainRound {
     std::size_t client = 0;
     std::size_t connection = 0;
   };
-  /// A slice sends about this much at most, and pending output of this size counts as heavy.
+  /// A slice sends at most about this many bytes.
   static constexpr std::size_t kSliceBytes = 128 << 10;
 
   /// The DrainRound must outlive the executor's thread.
@@ -66,10 +66,10 @@ class DrainRound {
   void run_fairly();
 
   Executor& executor_;
-  std::vector<Turn> arrived_;
+  std::vector<Turn> arrived_;  // taken from `added_` for the current task
   /// By class, client and connection. The quanta are in bytes.
   RoundRobinQueue<Turn, 3> turns_{{kSliceBytes, 32 << 10, 16 << 10}};
-  std::deque<Encoded> encoded_;
+  std::deque<Encoded> encoded_;  // the cache of frame_of(), oldest first
   std::size_t encoded_bytes_ = 0;
   std::mutex mutex_;  // guards the next two
   std::vector<Turn> added_;

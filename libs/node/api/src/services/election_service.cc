@@ -1,3 +1,7 @@
+// An election is a queue of keys; see recipe_keys.h. Campaign and Observe are in their own files.
+// The other RPCs are single KV calls: Leader reads the oldest key, and Proclaim and Resign put or
+// delete the caller's key in a transaction that checks its create revision.
+
 #include "services/election_service.h"
 
 #include <utility>
@@ -12,10 +16,12 @@ namespace {
 namespace pb = etcdserverpb;
 using v3electionpb::LeaderKey;
 
+// The TTL of the lease that Proclaim grants if the leader key names none.
 constexpr std::int64_t kNewSessionSeconds = 60;
 
 Unexpected no_leader_key() { return fail(Code::kUnknown, "\"leader\" field must be provided"); }
 
+// Returns a transaction that runs `then` only if the leader's key still has its create revision.
 pb::TxnRequest if_leader(const LeaderKey& leader, pb::RequestOp then) {
   pb::TxnRequest txn;
   // Revision 0 would match a key that does not exist.

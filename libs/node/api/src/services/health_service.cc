@@ -32,6 +32,7 @@ class HealthService::Watch final : public net::StreamHandler,
   void on_message(SharedBytes message) override {
     if (std::exchange(has_request_, true)) return;
     const auto r = parse<health_pb::HealthCheckRequest>(message.view());
+    // Only the empty service name, which stands for the whole server, is known.
     if (!r.service().empty()) {
       port_->send(encode_status(Status::SERVICE_UNKNOWN));
     } else {

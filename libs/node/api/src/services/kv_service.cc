@@ -1,3 +1,12 @@
+// The path of a read (Range, or a Txn that cannot write):
+// 1. when_readable() runs a small serializable read immediately. Any other read becomes a
+//    PendingRead, and waits for a read index if it is linearizable.
+// 2. admit_read() waits for ReadAdmission, and resume_read() runs the read.
+// 3. If the response is much larger than estimated or does not fit in memory, the read drops its
+//    result and returns a Shortage. retry_read() then waits for admission or for the MemoryGate.
+// A write is validated and then proposed through raft. If its response may be large,
+// if_response_fits() first takes it through the same steps as a read.
+
 #include "services/kv_service.h"
 
 #include <algorithm>
@@ -54,7 +63,8 @@ std::optional<mvcc::RangeRequest> returned_range(const mvcc::RequestOp& op) {
   return mvcc::RangeRequest{.key = erase->key, .range_end = erase->range_end};
 }
 
-/// Whether the response may take so much of the limit that its size is worth an additional read.
+/// Whether the response may take so much of the memory limit that an additional read to measure its
+/// size is worthwhile. The bound assumes that every value has the maximum size.
 bool may_return_much(const Context& context, const mvcc::Cost& cost) {
   if (!context.memory_gate.is_set()) return false;
   const std::int64_t keys = cost.keys_returned;
@@ -149,7 +159,7 @@ struct KvService::PendingRead {
   Read read;
   Duration cost;
   std::size_t request_bytes;
-  int waits_left = 4;  ///< for memory; without a bound, a read that never fits would wait forever
+  int waits_left = 4;  ///< waits for memory; without a bound, a read might wait forever
   CallInfo who;
 };
 
@@ -365,6 +375,8 @@ void KvService::delete_range(const CallInfo& info, SharedBytes request, Done don
   if_response_fits(info, request, std::move(txn), cost, std::move(done), std::move(erase));
 }
 
+/// A transaction with many operations is decoded in a read pool. Its cost is raised above
+/// kSmallRead, so that when_readable() does not run it on this thread.
 void KvService::txn(const CallInfo& info, SharedBytes request, Done done) {
   if (count_operations(request.view(), kMaxInlineOperations + 1) <= kMaxInlineOperations) {
     return start_txn(info, std::move(request), std::move(done));
@@ -415,7 +427,8 @@ void KvService::write_txn(const CallInfo& info, SharedBytes request, mvcc::TxnRe
       permissions().check(info.by, txn)) {
     return admit_txn(info, std::move(request), std::move(txn), std::move(done));
   }
-  // This member may not have applied the latest grant yet.
+  // The check failed, or the token is newer than this member's auth store. The member may not have
+  // applied the latest grant yet, so the check is repeated after a read index.
   const ReadOptions options{false, operations_cost(request.size()),
                             request.size() + decoded_bytes(txn)};
   when_readable(options, info, std::move(done),

@@ -33,13 +33,13 @@ class KvService {
     Duration cost = {};
     std::size_t request_bytes = 0;
   };
-  /// One attempt at a read.
+  /// The arguments of one attempt at a read.
   struct Attempt {
     const auth::AuthInfo& by;
     const server::Requester& client;
     CallCost* account;  ///< may be null
-    Duration cost;      ///< for which the read was admitted
-    bool has_waited;    ///< for memory
+    Duration cost;      ///< the cost for which the read was admitted
+    bool has_waited;    ///< the read has waited for memory
     bool may_wait_again = false;
   };
   /// The size of a response that the read may not build yet, or nullopt if it has responded.

@@ -1,3 +1,7 @@
+// The Lease service. Requests and responses are simple enough to be decoded and encoded by field
+// number. KeepAlive serves renewal streams. A response that lists many keys or leases waits for
+// ReadAdmission like a large range.
+
 #include "services/lease_service.h"
 
 #include <absl/container/flat_hash_map.h>
@@ -65,8 +69,11 @@ Result<SharedBytes> encode_time_to_live(const Header& header, std::int64_t id,
 // for a quorum. The renewals therefore run concurrently, so that they share a round. The responses
 // keep the order of the requests.
 //
-// A request for a lease that is being renewed cannot take that result, whose quorum may have
-// responded before the request arrived. All such requests share the next renewal instead.
+// A request for a lease that is already being renewed cannot use that result, because the quorum
+// may have responded before the request arrived. All such requests share the next renewal instead.
+// A request moves from `waiting_` to `started_`, where it stays until its response is sent. Its
+// renewal enters `due_` when no other renewal of that lease is running, and then passes through
+// identify(), admit(), renew() and complete().
 class KeepAlive final : public net::StreamHandler, public std::enable_shared_from_this<KeepAlive> {
  public:
   // Counts the started and unanswered requests of all streams.
@@ -112,6 +119,7 @@ class KeepAlive final : public net::StreamHandler, public std::enable_shared_fro
     std::optional<Result<SharedBytes>> response = std::nullopt;
   };
 
+  // The stream is not read while more requests than this wait to be started.
   static constexpr std::size_t kMaxWaiting = 1024;
   // No renewal starts while the client has left this many bytes of responses unread.
   static constexpr std::size_t kMaxUnsentBytes = 1 << 20;
@@ -152,6 +160,7 @@ class KeepAlive final : public net::StreamHandler, public std::enable_shared_fro
         break;
       }
     }
+    // When the stream is complete, `busy_` stays set so that advance() never runs again.
     busy_ = half_closed_ && waiting_.empty() && started_.empty();
     if (busy_) port_->finish({Code::kOk, ""});
   }
@@ -207,6 +216,7 @@ class KeepAlive final : public net::StreamHandler, public std::enable_shared_fro
     const Header header = context_.header(context_.server.store().current_revision());
     context_.server.leases().renew(
         id, [self = shared_from_this(), header, id, &slot](Result<std::int64_t> ttl) {
+          // As in etcd, a lease that does not exist gets a TTL of 0 instead of an error.
           if (!ttl && mvcc::errors::is(ttl.error(), mvcc::errors::lease_not_found())) ttl = 0;
           self->complete(slot, ttl.map([&](auto left) { return encode_id_ttl(header, id, left); }));
         });
@@ -224,21 +234,21 @@ class KeepAlive final : public net::StreamHandler, public std::enable_shared_fro
       const bool has_work = !due_.empty() || &slot == started_.front().get();
       if (!has_work || std::exchange(busy_, true)) return;
     }
-    advance_later();  // The queue may be long, and this thread has other duties.
+    advance_later();  // The queue may be long, and must not delay the calling thread.
   }
 
   Context& context_;
   const CallInfo info_;
   std::shared_ptr<StreamPort> port_;
   const std::shared_ptr<Total> total_;
-  std::mutex mutex_;
-  std::deque<std::int64_t> waiting_;
+  std::mutex mutex_;                              // guards the fields below
+  std::deque<std::int64_t> waiting_;              // the lease IDs of requests that have not started
   std::deque<std::shared_ptr<Renewal>> started_;  // one for each request, which owns its renewal
   std::deque<Renewal*> due_;                      // the renewals that can run now
   // For each lease with a due or running renewal, the renewal that follows it, or null.
   absl::flat_hash_map<std::int64_t, std::shared_ptr<Renewal>> next_renewals_;
-  bool busy_ = false;
-  bool held_back_ = false;
+  bool busy_ = false;       // advance() is running or posted, or the stream has ended
+  bool held_back_ = false;  // reading from the client is paused
   bool half_closed_ = false;
 };
 

@@ -1,3 +1,8 @@
+// The call alternates between two watches. find_leader() reads the oldest key of the election. If
+// there is none, await_leader() watches the whole election until a key is put (elected()). follow()
+// then watches the leader's key: changed() reports each new value, and returns to find_leader()
+// when the key is deleted.
+
 #include "services/observe_call.h"
 
 #include <utility>
@@ -69,6 +74,7 @@ void ObserveCall::follow(const std::string& key, std::int64_t from) {
   watch({.key = key, .start_revision = from}, &ObserveCall::changed);
 }
 
+// Replaces the current watch with one that calls `look` for each event.
 void ObserveCall::watch(const mvcc::WatchRequest& request,
                         void (ObserveCall::*look)(const mvcc::Event&)) {
   if (watch_ != nullptr) watch_->stop();

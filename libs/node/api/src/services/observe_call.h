@@ -39,8 +39,8 @@ class ObserveCall final : public net::StreamHandler,
   const std::shared_ptr<StreamPort> port_;
   std::string name_;
   std::shared_ptr<KeyWatch> watch_;
-  bool has_request_ = false;  ///< of the connection's thread
-  bool over_ = false;
+  bool has_request_ = false;  ///< used only on the connection's thread
+  bool over_ = false;         ///< the client has left
 };
 
 }  // namespace truss::api

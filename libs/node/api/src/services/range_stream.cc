@@ -17,8 +17,10 @@ namespace {
 
 namespace pb = etcdserverpb;
 
+/// The key limit of the first chunk. next_limit() adapts it for later chunks.
 constexpr std::int64_t kFirstKeys = 10;
-constexpr std::size_t kPauseAt = 1u << 20;  // bytes queued for the client
+/// Reading pauses at this many bytes queued for the client.
+constexpr std::size_t kPauseAt = 1u << 20;
 
 /// Rejects the options that Range supports but RangeStream does not.
 Result<> check(const pb::RangeRequest& r) {
@@ -175,11 +177,11 @@ class RangeStreamCall final : public net::StreamHandler,
   std::string header_;        ///< an encoded ResponseHeader
   std::int64_t left_ = 0;     ///< keys that the client still wants
   std::int64_t count_ = 0;
-  bool whole_ = false;
+  bool whole_ = false;  ///< the result is sent as one chunk
 
-  bool paused_ = false;
-  bool over_ = false;
-  bool has_request_ = false;  // of the connection's thread
+  bool paused_ = false;       ///< the next read waits for on_writable()
+  bool over_ = false;         ///< the call has ended
+  bool has_request_ = false;  // used only on the connection's thread
 };
 
 }  // namespace

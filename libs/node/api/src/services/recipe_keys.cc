@@ -75,6 +75,9 @@ pb::RequestOp rewrite(const std::string& key) {
 
 pb::TxnRequest withdrawal(const std::string& name, const std::string& key, std::int64_t revision,
                           bool creator) {
+  // The transaction is built from the inside out. It means:
+  // - If the caller is the creator and the key is unmodified, delete the key.
+  // - Otherwise, if the key still exists and an older key is in the queue, delete the key.
   pb::TxnRequest unless_oldest;
   pb::Compare& none_older = *unless_oldest.add_compare() = created_at(name + '/', revision - 1);
   none_older.set_range_end(name + '0');

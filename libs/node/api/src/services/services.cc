@@ -8,7 +8,8 @@
 namespace truss::api {
 namespace {
 
-/// Stalled reads need no CPU, so even a small machine has threads for several disk accesses.
+/// A read that waits for the disk needs no CPU, so even a small machine gets threads for several
+/// disk accesses.
 ReadPool::Options short_read_pool(const Options& options, Executor& timers) {
   return {.threads = std::clamp<std::size_t>(4 * options.read_threads, 16, 64),
           .cpus = options.read_threads,
@@ -16,13 +17,16 @@ ReadPool::Options short_read_pool(const Options& options, Executor& timers) {
           .timers = &timers};
 }
 
-/// Without fairness, no admission limits the memory of the reads that run at once.
+/// Without client fairness, no admission limits the memory of concurrent reads. With a memory
+/// limit, large reads then run one at a time.
 ReadPool::Options large_read_pool(const Options& options) {
   const bool is_parallel = options.client_fairness || options.memory_limit == 0;
   const std::size_t threads = is_parallel ? options.read_threads : 1;
   return {.threads = threads, .cpus = threads};
 }
 
+/// Creates the accounting of the memory that each client holds. Returns null without a memory
+/// limit.
 std::shared_ptr<net::ClientMemory> make_client_memory(MemoryGate& gate, Clock& clock,
                                                       Logger& logger) {
   if (!gate.is_set()) return nullptr;

@@ -1,3 +1,11 @@
+// The steps of a call, in order:
+// 1. queue_up() grants a lease if the request has none.
+// 2. put_key() creates the call's key unless it exists, and reads the oldest key of the queue.
+// 3. While older keys exist, wait_in_line() finds the preceding one and watch() awaits its
+//    deletion.
+// 4. first() runs when the key is the oldest, and answer() sends the response.
+// If the call fails or its client leaves, withdraw() removes the key from the queue.
+
 #include "services/waiting_call.h"
 
 #include <algorithm>
@@ -131,8 +139,9 @@ void WaitingCall::watch(const std::string& key, std::int64_t from) {
   watch_ = KeyWatch::start(context_, {.key = key, .start_revision = from}, look);
 }
 
-/// The call that created the key may still be pending on a stalled member. It deletes the oldest
-/// key only if that key is unmodified, so any other call writes the key before it succeeds.
+/// Runs when this call's key is the oldest. Another call that created the key may still be pending
+/// on a stalled member. Its withdrawal deletes the oldest key only if that key is unmodified, so a
+/// call that did not create the key writes it before it succeeds.
 void WaitingCall::first(const pb::ResponseHeader& header) {
   if (created_) granted_.add(place_.create_revision);
   if (modified_ || granted_.contains(place_.create_revision)) return answer(header);

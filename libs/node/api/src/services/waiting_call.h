@@ -99,8 +99,8 @@ class WaitingCall : public net::StreamHandler, public std::enable_shared_from_th
   std::shared_ptr<KeyWatch> watch_;
   bool created_ = false;   ///< this call created the key
   bool modified_ = false;  ///< the key is known to have been written after its creation
-  bool begun_ = false;
-  bool over_ = false;  ///< the client has left or has received its response
+  bool begun_ = false;     ///< the request has arrived
+  bool over_ = false;      ///< the client has left or has received its response
 };
 
 }  // namespace truss::api

@@ -1,3 +1,8 @@
+// send() takes one response at a time from the queue into `sending_`. It splits off the later
+// revisions of a response that is too large (`rest_`), and then sends the response to each of its
+// watches: `watch_id` first, then `others`. There are three ways to send it: as one encoding that
+// many watches share, as fragments, or encoded for a single watch.
+
 #include "services/watch_sender.h"
 
 #include <algorithm>
@@ -6,7 +11,9 @@
 namespace truss::api {
 namespace {
 
+/// The fragment limit is the maximum request size plus this allowance.
 constexpr std::size_t kGrpcOverheadBytes = 512 * 1024;
+/// The most unsent bytes that one stream may have, however few streams there are.
 constexpr std::size_t kSendHighWater = 1u << 20;
 /// All streams divide this many bytes of encoded, unsent responses among themselves.
 constexpr std::size_t kAllUnsentWatchBytes = 32 << 20;
@@ -14,8 +21,8 @@ constexpr std::size_t kAllUnsentWatchBytes = 32 << 20;
 constexpr std::size_t kMinSharedEventBytes = 1 << 10;
 /// Events of this size stay below 4 MiB as JSON.
 constexpr std::size_t kMaxJsonEventBytes = 2u << 20;
-/// A response with events of this size, or with so many previous values to look up, takes too long
-/// for a slice. It is sent from a separate executor.
+/// A response with events of this size, or with this many previous values to look up, takes too
+/// long for a slice. It is sent from a separate executor.
 constexpr std::size_t kLargeWatchResponseBytes = 512 << 10;
 constexpr std::size_t kManyPreviousValues = 64;
 /// The gateway converts each message to JSON, so a byte costs about this many times as much.
@@ -124,7 +131,7 @@ void WatchSender::send_fragments(const mvcc::WatchResponse& response) {
   const std::size_t limit = fragment_limit();
   mvcc::WatchResponse empty = response;
   empty.events = {};
-  const std::size_t base = watch_size(header, empty) + 2;  // and the fragment flag
+  const std::size_t base = watch_size(header, empty) + 2;  // 2 bytes for the fragment flag
   std::size_t first = 0;
   while (first < response.events.size()) {
     std::size_t last = first + 1;

@@ -27,21 +27,23 @@ using etcdserverpb::WatchRequest;
 /// All streams divide this many bytes of queued events among themselves, if there is no memory
 /// limit.
 constexpr std::size_t kAllQueuedWatchBytes = 256 << 20;
+/// A stream may queue this much, however many streams there are, unless memory is short.
 constexpr std::size_t kMinWatchShare = 256 << 10;
 constexpr std::size_t kMaxBurstBytes = 1u << 30;
 constexpr std::size_t kWatchRequestsPerSlice = 32;
-/// A stream with so many unhandled requests or bytes is not read.
+/// A stream with this many unhandled requests or bytes is not read.
 constexpr std::size_t kMaxWaitingWatchRequests = 1024;
 constexpr std::size_t kMaxWaitingWatchBytes = 1 << 20;
-/// Requests are not handled while so many responses wait, because most requests add one.
+/// Requests are not handled while this many responses wait, because most requests add one.
 constexpr std::size_t kMaxQueuedWatchResponses = 2 * mvcc::WatchQueue::kLimit;
 /// Kubernetes' reads wait until its watch cache has reached the store's revision, but it requests
-/// progress only every 100 ms. For a little longer than that, its stream is told of new revisions.
+/// progress only every 100 ms. After each request, its stream therefore gets "follow-ups" for a
+/// little longer than that: unrequested progress reports for new revisions.
 constexpr Duration kFollowUpPeriod = std::chrono::milliseconds(120);
 constexpr Duration kFollowUpInterval = std::chrono::milliseconds(5);
 constexpr std::string_view kCompacted = "etcdserver: mvcc: required revision has been compacted";
 
-// An error as Go's gRPC spells it.
+// Formats an error as Go's gRPC library does.
 std::string status_text(const Error& error) {
   return "rpc error: code = " + std::string(code_name(error.code)) + " desc = " + error.message;
 }
@@ -69,7 +71,7 @@ class WatchMemory {
       : account_(context.client_memory, net::ClientMemory::Kind::kWatches, info.caller.address),
         is_limited_(context.client_memory != nullptr) {}
 
-  // Makes room for a watch. The caller must then call add().
+  // Reserves memory for a watch. The caller must then call add().
   Result<> reserve(const mvcc::WatchRequest& request) {
     if (account_.grow_to(total_ + bytes_of(request))) return {};
     return Unexpected(account_.rejection());
@@ -85,7 +87,8 @@ class WatchMemory {
   }
 
  private:
-  // The hub keeps the keys in the watch's broadcast, in its group and in the index of groups.
+  // Estimates the memory of a watch. The hub keeps three copies of the keys: in the watch's
+  // broadcast, in its group and in the index of groups.
   static std::size_t bytes_of(const mvcc::WatchRequest& request) {
     return 768 + 3 * (request.key.size() + request.range_end.size());
   }
@@ -101,8 +104,11 @@ class WatchMemory {
 // The path of an event: WatchHub offers it to `queue_`, which calls notify(). A DrainRound then
 // calls drain(), where `sender_` encodes the event and passes it to the connection.
 //
-// The callbacks note what has happened in `inbox_` and queue a slice in one of the two rounds. Only
-// one slice is queued or running at a time, and it owns the rest of the state.
+// The callbacks record what has happened in `inbox_` and queue a slice, which is one call of
+// drain(). It runs in `round_`, or in `large_round_` if the next response is large. Only one slice
+// is queued or running at a time, and it owns the rest of the state.
+// Progress is reported on request, periodically for quiet watches with `progress_notify`
+// (report_progress()), and as follow-ups for Kubernetes (follow_up_progress()).
 class WatchSession final : public net::StreamHandler,
                            public DrainRound::Stream,
                            public std::enable_shared_from_this<WatchSession> {
@@ -154,7 +160,7 @@ class WatchSession final : public net::StreamHandler,
     const bool more_requests = !closed_ && handle_requests();
     const bool more_progress = !closed_ && report_progress();
     const bool more_output = !closed_ && send_responses(round, is_large_round);
-    if (is_large_round) std::this_thread::yield();  // writers first
+    if (is_large_round) std::this_thread::yield();  // lets writers run first
     if (more_output && sender_.has_large_response())
       return large_round_.add(handle(), sender_.response_bytes());
     const bool has_room = !closed_ && has_room_for_responses();
@@ -165,15 +171,17 @@ class WatchSession final : public net::StreamHandler,
   struct Inbox {
     std::deque<SharedBytes> requests;
     std::size_t request_bytes = 0;
-    std::optional<Result<auth::AuthInfo>> identity;  // for `identifying_`
-    std::optional<std::size_t> woken;  // since the last slice began, with so much output
-    bool is_paused = false;
+    std::optional<Result<auth::AuthInfo>> identity;  // the user of `identifying_`
+    std::optional<std::size_t> woken;  // set if notified since the slice began; the output size
+    bool is_paused = false;            // reading from the client is paused
     bool is_progress_due = false;
     bool is_follow_up_due = false;
-    bool is_done = false;
-    bool has_slice = false;  // queued or running
+    bool is_done = false;    // the call has ended
+    bool has_slice = false;  // a slice is queued or running
   };
 
+  // Applies `change` to the inbox, and queues a slice unless there is one. `bytes` is the size of
+  // the pending output. Thread: any.
   template <class Change>
   void notify(std::size_t bytes, Change change) {
     {
@@ -215,7 +223,8 @@ class WatchSession final : public net::StreamHandler,
   DrainRound::Handle handle() { return {weak_from_this(), client_, connection_}; }
   bool has_room_for_responses() const { return queue_->size() < kMaxQueuedWatchResponses; }
 
-  // Returns whether requests may be left. They wait while a user is being found out.
+  // Returns whether requests may be left. Requests wait while the user of a new watch is being
+  // identified.
   bool handle_requests() {
     for (std::size_t left = kWatchRequestsPerSlice; !identifying_; --left) {
       if (left == 0 || !has_room_for_responses()) return true;
@@ -266,7 +275,8 @@ class WatchSession final : public net::StreamHandler,
     }
   }
 
-  // Only a watch's beginning is judged: one that is open stays so when the permission goes.
+  // Permissions are checked only when a watch is created. An open watch continues if its permission
+  // is revoked.
   void ask_for(const WatchCreateRequest& request) {
     if (request.start_revision() < 0) return refuse(std::string(kCompacted));
     auto by = identify(context_, info_);
@@ -318,8 +328,8 @@ class WatchSession final : public net::StreamHandler,
     });
   }
 
-  // The hub queues a report behind all events up to its revision, and only if no watch of the
-  // stream is behind. Reports must not fill the queue of a client that is not reading.
+  // The hub queues a report after all events up to its revision, and only if no watch of the stream
+  // is behind. Reports must not fill the queue of a client that is not reading.
   void follow_up_progress() {
     const bool is_new = context_.server.store().current_revision() > progress_.reported_revision;
     if (is_new && sender_.has_room()) report_progress_now();
@@ -327,7 +337,7 @@ class WatchSession final : public net::StreamHandler,
     now < follow_up_until_ ? schedule_follow_up(now) : follow_up_until_.reset();
   }
 
-  // A watch refused before the store sees it.
+  // Rejects a watch before it reaches the store.
   void refuse(std::string reason) {
     mvcc::WatchResponse response;
     response.watch_id = kNoWatch;
@@ -344,7 +354,8 @@ class WatchSession final : public net::StreamHandler,
     memory_.remove(id);
   }
 
-  // Every interval: watches that were quiet since the last one get an empty response.
+  // Schedules the next periodic report, in which each watch without an event since the last one
+  // gets an empty response.
   void schedule_progress() {
     const std::lock_guard lock(mutex_);
     if (is_released_) return;
@@ -354,7 +365,8 @@ class WatchSession final : public net::StreamHandler,
         self->notify(0, [](Inbox& inbox) { inbox.is_progress_due = true; });
     });
   }
-  // Returns whether watches are left for the next slice.
+  // Continues the periodic report, if one is due. Returns whether watches are left for the next
+  // slice.
   bool report_progress() {
     if (!progress_from_) return false;
     auto it = progress_.is_quiet.lower_bound(*progress_from_);
@@ -390,8 +402,8 @@ class WatchSession final : public net::StreamHandler,
   std::mutex mutex_;  // guards the next three
   Inbox inbox_;
   TimerId timer_ = TimerId::kNone;
-  bool is_released_ = false;
-  std::optional<WatchCreateRequest> identifying_;  // its user is not known yet
+  bool is_released_ = false;  // release() has stopped counting this stream and canceled its timer
+  std::optional<WatchCreateRequest> identifying_;  // a request whose user is not known yet
   std::shared_ptr<mvcc::WatchQueue> queue_;
   std::unique_ptr<mvcc::WatchStream> watches_;
   WatchMemory memory_{context_, info_};

@@ -37,6 +37,8 @@ class LatencyCounts {
  private:
   static constexpr std::size_t kBuckets = std::size_t{4} * 38;  // up to nine minutes
 
+  /// The three highest significant bits select the bucket: `shift` gives the power of two, and the
+  /// two bits after the leading one give the quarter.
   static std::size_t bucket_of(std::uint64_t nanoseconds) {
     const auto shift = static_cast<std::size_t>(std::bit_width(nanoseconds | 4)) - 3;
     return std::min<std::size_t>(4 * shift + (nanoseconds >> shift), kBuckets - 1);

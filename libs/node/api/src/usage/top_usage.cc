@@ -17,6 +17,8 @@ TopUsage::Entry& TopUsage::insert(std::uint64_t hash, const Usage& usage) {
   return entry;
 }
 
+// Ranks the entries by the most load that they can have had. The heaviest evicted one bounds the
+// earlier load of every later entry.
 void TopUsage::evict_lighter_half() {
   const auto most_load = [](const Entry& entry) { return entry.earlier_load + entry.usage.load(); };
   const std::size_t kept = capacity_ / 2;

@@ -10,6 +10,7 @@ constexpr Duration kUsageMinute = std::chrono::minutes(1);
 /// Each ring has the complete periods of its window, and the current one.
 constexpr std::size_t kUsageSlots = 7;
 constexpr std::size_t kUsageMinutes = 61;
+/// The number of clients, and of prefixes, that a slot, a minute and a report keep.
 constexpr std::size_t kSlotCapacity = 256;
 constexpr std::size_t kMinuteCapacity = 96;
 constexpr std::size_t kReportCapacity = 1024;

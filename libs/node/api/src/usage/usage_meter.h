@@ -61,6 +61,8 @@ class UsageMeter {
   static constexpr std::size_t kShards = 16;
 
   Shard& own_shard();
+  /// Adds a shard's period to both rings, and empties it. It continues as slot `next_slot`, or as
+  /// the same slot if that is later.
   void archive(Period& period, std::int64_t next_slot);
   /// Sums the newest `count` periods of `ring`, each of which has this `length`.
   UsageWindow window(const std::vector<Period>& ring, std::size_t count, Duration length,

@@ -19,6 +19,7 @@ UsageClient::UsageClient(const Caller& caller, std::string_view user)
       hash_(absl::HashOf(hashable(names_[0]), hashable(names_[1]), hashable(names_[2]),
                          hashable(names_[3]))) {}
 
+// Each name is preceded by its length in one byte, which kMaxUsageNameBytes allows.
 void UsageClient::encode(std::string& out) const {
   out.clear();
   for (const std::string_view name : names_) {
