@@ -148,7 +148,8 @@ void write_value(JsonWriter& json, T& value) {
   }
 }
 
-/// Ignores values of other types, and negative numbers, which no field has.
+/// Ignores values of the wrong type. It also ignores negative numbers, because no field can be
+/// negative.
 template <class T>
 void read_value(const Json& json, T& value) {
   if (json.is_null() || json.number().value_or(0) < 0) return;

@@ -1,3 +1,8 @@
+// Finds noisy clients. Each Measure is one resource with two limits. A client exceeds a measure if
+// it is above `limit` and has at least kLeastShare of the total, or if it is above the lower
+// `crowd_limit` and far above the median client (stands_out()). find_noisy() collects such clients
+// from the recent window and then from the last minute, and describes the first few.
+
 #include "truss/top/noisy.h"
 
 #include <algorithm>
@@ -27,7 +32,7 @@ std::string load_text(std::uint64_t nanoseconds) {
 }
 
 // The first measure that a client exceeds describes it, so causes come before their effects.
-// Server time and throttled time are no measures, because a slow disk raises them for any client.
+// Server time and throttled time are not measures, because a slow disk raises them for any client.
 constexpr Measure kMeasures[] = {
     {&Usage::connections, 75, 15, "opened", count_text, " connections"},
     {&Usage::open_watches, 4000, 2000, "holds", count_text, " watches"},
@@ -43,8 +48,8 @@ constexpr Measure kMeasures[] = {
 
 constexpr double kShortestSeconds = 10;  // A burst right after a start is not a rate.
 constexpr double kLeastShare = 0.2;      // Clients that share a load evenly are not noisy.
-constexpr std::size_t kCrowd = 10;       // clients
-constexpr double kStandsOut = 10;        // times the median
+constexpr std::size_t kCrowd = 10;       // the fewest clients whose median is meaningful
+constexpr double kStandsOut = 10;        // the factor by which a client must exceed the median
 
 double part_of(std::uint64_t part, std::uint64_t whole) {
   return whole == 0 ? 0 : std::min(static_cast<double>(part) / static_cast<double>(whole), 1.0);
@@ -83,6 +88,7 @@ std::string main_prefix(const Client& client, Amount amount, const Window& windo
   return used > others && used - others >= own / 3 ? top->prefix : std::string();
 }
 
+/// A noisy client: the first measure that it exceeds, and its highest ratio of use to limit.
 struct Suspect {
   Client client{};
   const Measure* measure = nullptr;
@@ -133,7 +139,8 @@ Noisy describe(const Suspect& suspect, const Window& minute, Names names) {
   return out;
 }
 
-/// Open watches may have been created before the window in which they made their client noisy.
+/// Looks for the prefix of a client's open watches in a longer window, because the watches may have
+/// been created before the window in which they made the client noisy.
 void add_prefix_of_watches(const Window& window, Suspect& suspect) {
   if (!suspect.prefix.empty() || suspect.measure->amount != &Usage::open_watches) return;
   const auto listed = std::ranges::find(window.clients, suspect.client.identity, &Client::identity);

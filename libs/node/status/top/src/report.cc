@@ -36,6 +36,8 @@ void keep_heaviest(std::vector<Entry>& entries) {
 }
 
 /// The members' windows differ in length, so a sum can keep either the amounts or the rates exact.
+/// For rates, each member's amounts are scaled to the longest window, unless its own is under 10
+/// seconds.
 enum class Exact : bool { kAmounts, kRates };
 
 Window combine_windows(const std::vector<Load>& loads, Window Load::*window, Exact exact) {

@@ -38,6 +38,7 @@ std::string rate_text(double a_second) {
 
 std::string shortened(std::string_view name, std::size_t most) {
   if (name.size() <= most) return std::string(name);
+  // The cuts move off UTF-8 continuation bytes, so that no character is split.
   const auto inside = [&](std::size_t at) {
     return (static_cast<unsigned char>(name[at]) & 0xC0) == 0x80;
   };

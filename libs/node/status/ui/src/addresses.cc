@@ -40,7 +40,9 @@ bool is_loopback(std::string_view host) {
   return host == "localhost" || host == "[::1]" || host.starts_with("127.");
 }
 
-/// Returns the URL at which a visitor reaches a listener of `member`, or an empty string.
+/// Returns the URL at which a visitor reaches a listener of `member`, or an empty string if the
+/// listener is on the loopback interface of another machine. A wildcard host is replaced with the
+/// host of the member's client URL or peer URL.
 std::string reachable_url(const Member& member, std::string url) {
   if (!split_url(url).is_http() || member.peers.empty()) return {};
   const std::string_view machine = web_host(member.peers.front());

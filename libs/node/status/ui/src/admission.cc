@@ -13,13 +13,15 @@ constexpr std::string_view kBasic = "Basic ";
 constexpr ByteView kFirstKey{"\0", 1};
 constexpr ByteView kNoEnd{"\0", 1};
 
-/// Returns a well-formed bcrypt hash that belongs to no user.
+/// Returns a well-formed bcrypt hash that belongs to no user. Checking it makes the login of an
+/// unknown user take as long as that of a known one.
 std::string decoy_hash(int cost) {
   constexpr std::size_t kSaltAndDigest = 53;
   return (cost < 10 ? "$2a$0" : "$2a$") + std::to_string(cost) + "$" +
          std::string(kSaltAndDigest, '.');
 }
 
+/// Admits a user who may read every key.
 Admission by_permission(const auth::AuthStore& users, const auth::AuthInfo& who) {
   const auto may = users.is_range_permitted(who, kFirstKey, kNoEnd);
   if (may) return {200, who.user};

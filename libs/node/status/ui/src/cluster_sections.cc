@@ -1,3 +1,6 @@
+// Renders the sections of the status page that cover all members: the member table, the charts of
+// traffic and latency, the top clients and prefixes, and the recent events.
+
 #include "cluster_sections.h"
 
 #include <algorithm>

@@ -79,6 +79,9 @@ void add_own_report(const top::MemberReport& report, std::uint64_t committed, Me
   if (report.applied) member.lag = committed - std::min(committed, *report.applied);
 }
 
+/// Fills in the status and the lag of one member, first from its own report and then from what the
+/// other members know about it. The lag of this member is measured against the highest index that
+/// any peer has reported.
 void add_member(const top::MemberReport& own, const PeerReports& peers, Member& member) {
   const auto report = std::ranges::find(peers.reports, member.id, &top::MemberReport::id);
   if (member.self) {

@@ -1,3 +1,8 @@
+// Reads the member's state for the status page. tick() runs periodically: it passes an Observation
+// to the EventLog, adds a Sample of the counters to the History, and refreshes a cached copy of
+// raft's status, which can only be fetched asynchronously. report() and overview() combine these
+// with the current state when a request arrives.
+
 #include "collector.h"
 
 #include <algorithm>
@@ -11,7 +16,8 @@
 namespace truss::ui {
 namespace {
 
-constexpr Duration kWhileStarting = std::chrono::milliseconds(250);  // between ticks
+/// The interval of ticks during startup.
+constexpr Duration kWhileStarting = std::chrono::milliseconds(250);
 constexpr Duration kBetweenTicks = std::chrono::seconds(1);
 
 std::int64_t unix_seconds(WallTime time) {
@@ -73,6 +79,7 @@ Duration Collector::tick() {
     history_.add(sample());
     if (!history_.now().starting) next_sample_ = clock_.now() + History::kInterval;
   }
+  // The status of an idle raft node is refreshed only with each sample.
   if (sample_due || !is_raft_idle()) refresh_raft_status();
   return history_.now().starting ? kWhileStarting : kBetweenTicks;
 }

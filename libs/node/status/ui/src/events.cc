@@ -5,6 +5,7 @@
 namespace truss::ui {
 namespace {
 
+// Whether the event is about the member that reports it, rather than about the cluster.
 bool concerns_reporter(const top::Event& event) {
   return event.kind == "start" || event.kind == "fault" || event.kind == "repair";
 }
@@ -19,6 +20,7 @@ void EventLog::observe(Observation now) {
   compare_connections(now);
   compare_faults(now);
   compare_leaders(now);
+  // During startup, the member replays old changes, which are not events.
   if (!last_.starting) {
     compare_members(now);
     compare_alarms(now);

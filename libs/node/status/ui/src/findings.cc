@@ -1,3 +1,7 @@
+// Derives the findings at the top of the status page. Each add_*() function checks the Overview for
+// one problem, and appends a Finding with its cause and advice. findings() runs them all, removes
+// the commands that cannot work without a quorum, and sorts by severity.
+
 #include <algorithm>
 #include <map>
 
@@ -20,7 +24,7 @@ constexpr std::uint64_t kMinRoundTrips = 8;
 
 constexpr std::uint64_t kMinSamples = 200;  // samples needed for a meaningful p99
 
-// Entries; beyond this, the leader may send a snapshot.
+// A lag of this many raft entries is reported. Beyond it, the leader may send a snapshot.
 constexpr std::uint64_t kLongLag = 5000;
 constexpr double kNearlyFull = 0.8;  // fraction of the quota
 constexpr double kMostlyFree = 0.5;  // fraction of the database file
@@ -34,7 +38,8 @@ std::string display_name(const Member& member) {
   return member.name.empty() ? member.id : shortened(member.name, kNameBytes);
 }
 
-/// Also counts connections, because a member still reports a leader briefly after losing its peers.
+/// Whether there is a leader and most voters are connected. The connections matter because a member
+/// still reports a leader briefly after losing its peers.
 bool has_quorum(const Overview& now) {
   int surplus = 0;
   for (const Member& m : now.members) {

@@ -32,6 +32,7 @@ Latency latency_between(const DurationCounts::Sample& before, const DurationCoun
 }
 
 void History::add(Sample sample) {
+  // Samples from the WAL replay are no baseline for rates, so the history restarts after them.
   if (!samples_.empty() && samples_.back().starting) samples_.clear();
   samples_.push_back(std::move(sample));
   if (samples_.size() > kSamples) samples_.pop_front();

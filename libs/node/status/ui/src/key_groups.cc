@@ -1,3 +1,7 @@
+// key_groups() lists the top-level prefixes, and then repeatedly replaces a prefix that holds
+// nearly everything with the prefixes below it. It never scans the keys: groups_below() reads one
+// key of a group, counts the group in the index, and skips to its end.
+
 #include "key_groups.h"
 
 #include <algorithm>
@@ -7,11 +11,11 @@
 namespace truss::ui {
 namespace {
 
-constexpr std::size_t kMaxGroups = 64;  // groups examined per level
-constexpr std::size_t kShown = 8;
+constexpr std::size_t kMaxGroups = 64;    // groups examined per level
+constexpr std::size_t kShown = 8;         // groups in the result, including the one for the rest
 constexpr std::int64_t kSampledKeys = 8;  // keys sampled to estimate a group's size
 constexpr int kMaxDepth = 6;
-constexpr double kNearlyAll = 0.9;
+constexpr double kNearlyAll = 0.9;  // the share of keys or bytes at which a group is split
 const std::string kToTheEnd(1, '\0');
 constexpr std::string_view kSeparators = "/:.";
 
@@ -109,7 +113,7 @@ bool split_largest(mvcc::Store& store, std::vector<KeyGroup>& groups) {
 
 std::vector<KeyGroup> key_groups(mvcc::Store& store) {
   std::vector<KeyGroup> groups = groups_below(store, "");
-  // The keys have no common prefixes.
+  // With this many groups, the keys have no useful common prefixes, so they form a single group.
   if (groups.size() >= kMaxGroups) groups = {{"", store.live_keys()}};
   for (KeyGroup& group : groups) estimate_size(store, group);
   for (int depth = 1; depth < kMaxDepth && split_largest(store, groups); ++depth) {

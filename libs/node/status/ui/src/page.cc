@@ -1,3 +1,7 @@
+// Renders the status page. page(), at the end of this file, shows the order of the sections: the
+// findings, the cluster (cluster_sections.h), and then this member's writes, latency, space and
+// clients.
+
 #include <algorithm>
 #include <optional>
 

@@ -1,3 +1,7 @@
+// One Round queries all targets concurrently. ask() requests a member's report from each of its
+// peer URLs in turn. After a 404, ask_without_report() builds a partial report from three other
+// requests: /version, a route that tells Truss from etcd, and /metrics.
+
 #include "survey.h"
 
 #include <algorithm>
@@ -36,6 +40,8 @@ struct Survey::Round {
     if (--pending > 0) return;
     std::vector<top::MemberReport> out;
     for (auto& [id, report] : reports) {
+      // An empty state means that the member has responded to neither the report request nor
+      // /version.
       if (report.status.state.empty()) continue;
       report.id = id;
       out.push_back(std::move(report));

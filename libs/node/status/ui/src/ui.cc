@@ -1,3 +1,8 @@
+// There are three kinds of requests: a "visit" is an HTTP request for /ui or /top, a "call" is the
+// gRPC method of `peerbench top`, and a peer requests this member's report. An accept_*() function
+// takes each on a network thread, reserves a QueueSlot, and posts it to the `ui` executor. Visits
+// and calls then wait for a survey of the other members (with_peer_reports()).
+
 #include "truss/ui/ui.h"
 
 #include <atomic>
@@ -17,6 +22,7 @@ namespace truss::ui {
 namespace {
 
 constexpr int kMaxWaiting = 16;  // pending requests of one kind; each may need a password hash
+/// Requests reuse the result of a survey for this long.
 constexpr Duration kSurveyLifetime = std::chrono::milliseconds(500);
 constexpr std::size_t kLoggedNameBytes = 128;
 
@@ -31,10 +37,10 @@ struct Visit {
   Visitors visitors;
 };
 
-/// A place in a bounded queue, which is free again when the object is destroyed.
+/// A slot in a bounded queue, which is released when the object is destroyed.
 using QueueSlot = std::unique_ptr<std::atomic<int>, void (*)(std::atomic<int>*)>;
 
-/// Returns null if kMaxWaiting places are taken.
+/// Returns null if kMaxWaiting slots are taken.
 QueueSlot take_slot(std::atomic<int>& taken) {
   QueueSlot slot(&taken, [](std::atomic<int>* count) { --*count; });
   if (taken.fetch_add(1) >= kMaxWaiting) slot.reset();
