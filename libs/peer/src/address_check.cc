@@ -1,3 +1,7 @@
+// If the certificate does not list the peer's address, an Inquiry starts a reverse lookup of the
+// address and a forward lookup of each DNS name that is not a wildcard. take() accepts the peer at
+// the first result that matches, and rejects it when all lookups have ended without a match.
+
 #include "truss/peer/address_check.h"
 
 #include <algorithm>
@@ -49,7 +53,7 @@ struct AddressCheck::Inquiry {
   std::vector<std::string> hosts;
   std::string address;
   std::function<void(std::string error)> done;  ///< null once it has been called
-  std::size_t open = 0;
+  std::size_t open = 0;                         ///< lookups that have not returned yet
 };
 
 AddressCheck::AddressCheck(Runtime& runtime) : AddressCheck(runtime, NameLookups{}) {}
@@ -99,6 +103,7 @@ void AddressCheck::look_up(const std::shared_ptr<Inquiry>& inquiry, net::LookupK
       });
 }
 
+/// Handles the result of one lookup.
 void AddressCheck::take(Inquiry& inquiry, net::LookupKind kind,
                         const std::vector<std::string>& found) {
   const bool fits = kind == net::LookupKind::kNames ? any_name_matches(inquiry.hosts, found)

@@ -1,3 +1,8 @@
+// Serves POST /members/repair/*, through which Truss members send each other requests that etcd
+// lacks ("extension requests"). The rest of the path and the body go to a
+// cluster::ExtensionService: that of the running member, or that of a member which has not started
+// yet.
+
 #include "truss/peer/extension_route.h"
 
 #include "repairing_reason.h"

@@ -7,6 +7,7 @@
 namespace truss::peer {
 namespace {
 
+/// Reading from the sender pauses and resumes at these amounts of queued data.
 constexpr std::size_t kPauseAboveBytes = 4u << 20;
 constexpr std::size_t kResumeBelowBytes = 1u << 20;
 /// The buffer memory of a transfer in progress.

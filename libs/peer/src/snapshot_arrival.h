@@ -43,9 +43,13 @@ class SnapshotArrival : public std::enable_shared_from_this<SnapshotArrival> {
   bool refused() const { return refused_.load(); }
 
  private:
+  /// Reports the memory that this transfer holds to the HTTP server.
   void weigh();
+  /// Records that `size` queued bytes were processed, and resumes a paused sender.
   void taken(std::size_t size);
   void answer(const Result<>& fit, std::function<void(bool)> outcome);
+  /// Records the result of the validation. Returns true if raft has received the snapshot, and
+  /// otherwise rejects the request.
   bool note_verdict(const Result<>& fit);
 
   ImplPtr impl_;
@@ -55,8 +59,8 @@ class SnapshotArrival : public std::enable_shared_from_this<SnapshotArrival> {
   std::optional<raft::Message> message_;
   std::shared_ptr<LinkCounts> link_;
   std::optional<SnapshotTally> tally_;
-  std::atomic<std::size_t> kept_bytes_{0};  ///< memory held until the transfer ends
-  std::atomic<std::size_t> waiting_bytes_{0};
+  std::atomic<std::size_t> kept_bytes_{0};     ///< memory held until the transfer ends
+  std::atomic<std::size_t> waiting_bytes_{0};  ///< queued for the files executor
   std::atomic<bool> paused_{false};
   std::atomic<bool> refused_{false};
 };

@@ -8,6 +8,7 @@
 namespace truss::peer {
 namespace {
 
+// The size of the three 64-bit numbers at the start of the header chunk.
 constexpr std::size_t kHeadNumbers = 24;
 
 }  // namespace
@@ -55,6 +56,7 @@ Result<std::optional<ByteView>> SnapshotChunkReader::receive(ByteView& bytes) {
   if (!chunk) return std::nullopt;
   const std::uint32_t want = std::exchange(prefix_, std::nullopt)->crc;
   if (crc32c(*chunk) != want) return fail(Code::kDataLoss, "checksum mismatch in a snapshot chunk");
+  // Only the first chunk, which is the header, may exceed this size.
   max_bytes_ = kMaxChunkBytes;
   return *chunk;
 }

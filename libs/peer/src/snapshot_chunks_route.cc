@@ -88,7 +88,7 @@ class ChunkedSnapshot final : public std::enable_shared_from_this<ChunkedSnapsho
   Context& context_;
   const std::shared_ptr<SnapshotArrival> arrival_;
   SnapshotChunkReader reader_;
-  SnapshotInbox::Turn turn_{};
+  SnapshotInbox::Turn turn_{};  // 0 until the header chunk has been accepted
   std::uint64_t size_ = 0;
 };
 

@@ -1,3 +1,11 @@
+// The steps of a delivery:
+// 1. ask() requests the number of bytes that the peer already has.
+// 2. If the peer responds with a number, go_on() posts the rest in chunks. Any other response means
+//    that the peer lacks this protocol, and post_whole() sends etcd's plain POST.
+// 3. posted() handles the response. After an interruption of a chunked transfer, broke_off()
+//    returns to step 1 with a backoff, until there has been no progress for `snapshot_patience`.
+// 4. end() releases the source and reports the result to raft.
+
 #include "snapshot_delivery.h"
 
 #include <algorithm>
@@ -26,7 +34,8 @@ std::string why(const Result<net::HttpResponse>& answer) {
          answer->body.substr(0, 200);
 }
 
-/// Whether the transfer was interrupted rather than rejected, so that it can be resumed.
+/// Whether the transfer was interrupted rather than rejected, so that it can be resumed. The peer
+/// sends 409 to request a resumption, and 503 while it validates the database.
 bool is_break(const Result<net::HttpResponse>& answer) {
   if (answer) return answer->status == 409 || answer->status == 503;
   const Code code = answer.error().code;

@@ -66,7 +66,7 @@ class SnapshotDelivery final : public std::enable_shared_from_this<SnapshotDeliv
   bool over_ = false;
 
   // State of a chunked transfer.
-  bool by_chunks_ = false;
+  bool by_chunks_ = false;  ///< the peer supports chunked transfers
   std::uint64_t kept_ = 0;  ///< bytes that the receiver last reported having
   /// Time of the first interruption since the transfer last made progress.
   std::optional<MonoTime> stuck_since_;

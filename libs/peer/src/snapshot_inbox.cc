@@ -1,3 +1,9 @@
+// The inbox holds at most one transfer, `now_`, which passes through three stages:
+// - kComing: chunks are being written, by the connection that has the latest Turn.
+// - kChecking: the database is complete, and the member is validating it.
+// - kTaken: raft has the snapshot. The entry remains so that a sender whose response was lost
+//   learns that it need not send again.
+
 #include "truss/peer/snapshot_inbox.h"
 
 #include <chrono>
@@ -15,6 +21,7 @@ auto age(const raft::Message& m) { return std::tuple(m.term, m.snapshot.metadata
 
 }  // namespace
 
+/// Whether the stored transfer is that of this sender and image.
 bool SnapshotInbox::is(raft::NodeId from, std::uint64_t image) const {
   return now_ && now_->head.message.from == from && now_->head.image == image;
 }
