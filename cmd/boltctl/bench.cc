@@ -1,3 +1,8 @@
+// `boltctl bench` runs one of three benchmarks on a temporary file, selected by its options:
+// - plain(): puts and reads, with --write-mode or --read-mode.
+// - populate(): opening and reading a file, with --map-populate.
+// - churn(): overwriting keys while readers keep old pages in use. This is the default.
+
 #include "truss/bolttool/bench.h"
 
 #include "session.h"
@@ -32,7 +37,7 @@ std::string unused_bench_path(FileSystem& fs, const std::string& folder) {
   return path;
 }
 
-/// Removes the file of a run, whatever happens.
+/// Removes the temporary file of a run, even if the run fails or is interrupted.
 class Scratch {
  public:
   Scratch(FileSystem& fs, std::string path) : fs_(fs), path_(std::move(path)), unfinished_(path_) {}
@@ -75,7 +80,8 @@ std::string draw(const std::vector<ChurnWindow>& windows, const std::string& tit
   return draw_curves(title, "commits", x, curves);
 }
 
-/// With both forms in one run the second picture gets `.off` before its ending.
+/// Returns the path of a chart. If a run measures both settings, `.on` or `.off` is inserted before
+/// the extension.
 std::string svg_name(const std::string& to, const std::string& form, bool both) {
   const std::size_t dot = to.rfind('.');
   if (!both || dot == std::string::npos) return to;
@@ -138,7 +144,7 @@ Result<int> populate(Session& session, const BenchWanted& wanted, tool::Console&
   return tool::kFine;
 }
 
-/// A row for the writes and one for the reads.
+/// Measures puts and then reads, and prints one row for each.
 Result<int> plain(Session& session, const BenchWanted& wanted, tool::Console& console) {
   const Scratch file(session.files, unused_bench_path(session.files, wanted.folder));
   PlainOptions options{.keys = wanted.churn.keys,

@@ -1,3 +1,8 @@
+// `boltctl check`. A file that no process writes is checked in one committed state
+// (check_one_state()). If a running member commits meanwhile, that result is discarded. The tree is
+// then checked in parts, each in the commit that is current at the time (check_in_parts()), which
+// cannot cover the freelist.
+
 #include "truss/bolt/check.h"
 
 #include "session.h"
@@ -14,7 +19,7 @@ namespace {
 
 struct CheckWanted {
   std::string file;
-  std::int64_t slot = -1;
+  std::int64_t slot = -1;  ///< the meta page to read; -1 selects the newer one
   std::uint64_t threads = 0;
   std::uint64_t show = 100;
   std::optional<std::uint64_t> from_page;
@@ -23,12 +28,13 @@ struct CheckWanted {
 struct Faults {
   std::uint64_t count = 0;
   std::vector<std::string> shown;
-  bool only_freelist = false;  ///< nothing is wrong but the number of its page
-  bool in_parts = false;       ///< the parts of the tree were checked in different commits
+  /// The only error is that the freelist's page number is out of range.
+  bool only_freelist = false;
+  bool in_parts = false;  ///< the parts of the tree were checked in different commits
 };
 
-/// The meta pages: their checksums, their headers, which the checksum doesn't cover, and that the
-/// pages are in the places where the next commit expects them.
+/// Checks both meta pages: their checksums, and the page number and type in their headers, which
+/// the checksum does not cover.
 void check_metas(const Image& image, const bolt::FaultReport& report) {
   for (std::size_t i = 0; i < 2; ++i) {
     const std::string place = "bolt " + image.path() + ": meta page " + std::to_string(i) +
@@ -44,6 +50,7 @@ void check_metas(const Image& image, const bolt::FaultReport& report) {
   }
 }
 
+/// Checks the subtree below `page`, for --from-page.
 Result<> check_part(const Image& image, std::uint64_t page, const bolt::FaultReport& report) {
   const std::uint64_t end = image.view().page_limit;
   if (page < bolt::kFirstDataPage || page >= end) {
@@ -65,7 +72,7 @@ Result<> check_image(Session& session, tool::Console& console, const CheckWanted
   const std::uint64_t faults = bolt::check_state(image.view(), image.meta(), threads, report, {},
                                                  [&](double done) { progress.update_share(done); });
   if (faults > 0 || wanted.slot >= 0 || image.live()) return {};
-  // A page of the last commit that never reached the disk can look sound by itself.
+  // A page of the last commit that never reached the disk can look valid in isolation.
   const auto root = bolt::find_sound_root(session.files, image.path(), threads);
   if (root && !root->damage.empty()) report(root->damage);
   return {};

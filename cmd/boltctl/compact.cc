@@ -41,7 +41,8 @@ Result<> check_numbers(const CompactWanted& wanted) {
   return fail(Code::kInvalidArgument, "--fill must be between 0.1 and 1.0");
 }
 
-/// What the result will be about: all that is used, at the fill asked for.
+/// Prints the result of --dry-run. The new size is estimated from the used bytes and the fill
+/// factor.
 void show_plan(Session& session, const Image& image, const CompactWanted& wanted,
                tool::Console& console) {
   const Census census = census_of(session, console, image);
@@ -57,6 +58,8 @@ void show_plan(Session& session, const Image& image, const CompactWanted& wanted
   console.out << record.render(session.output.format());
 }
 
+/// Copies the live data into a new file, which write_output() then renames into place. The copy of
+/// a snapshot gets a new SHA-256 hash.
 Result<int> run_compact(Session& session, const CompactWanted& wanted, tool::Console& console) {
   TRUSS_TRY(check_numbers(wanted));
   if (wanted.out.dry_run) {

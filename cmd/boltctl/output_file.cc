@@ -1,3 +1,9 @@
+// write_output() creates the result of a command that changes a file:
+// 1. result_name() checks the destination, and lock_source() locks the input.
+// 2. The command writes into a temporary Replacement. It runs again if the input changes meanwhile.
+// 3. With --in-place, the input is kept as FILE.original.
+// 4. The temporary file is renamed into place.
+
 #include "output_file.h"
 
 #include "truss/bolt/meta_pages.h"
@@ -95,7 +101,7 @@ Result<> write_from_unchanged_source(File& source, const std::string& path, int 
     TRUSS_ASSIGN(const auto watch, bolt::CommitWatch::begin(source));
     Result<> done = write(path, result);
     if (!watch.moved_on()) return done;
-    // An I/O error, so a retry cannot help.
+    // A retry cannot help after an I/O error.
     if (!done && done.error().sys_errno != 0) return done;
     TRUSS_TRY(result.file().truncate(0));
   }

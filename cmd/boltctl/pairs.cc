@@ -12,14 +12,15 @@
 #include "truss/schema/key_value.h"
 #include "truss/schema/revision.h"
 
-// keys, get, dump: pairs of a bucket, decoded where they are etcd's.
+// The commands `keys`, `get` and `dump`, which print the key-value pairs of a bucket. In an etcd
+// database, the pairs are decoded. `keys` and `dump` share Printer, and `get` uses print_one().
 namespace truss::boltctl {
 namespace {
 
 struct PairsWanted {
   std::string file;
-  std::vector<std::string> words;
-  std::int64_t slot = -1;
+  std::vector<std::string> words;  ///< the bucket path and, for `get`, the key
+  std::int64_t slot = -1;          ///< the meta page to read; -1 selects the newer one
   std::uint64_t limit = 0;
   bool reverse = false;
   bool raw = false;
@@ -34,7 +35,8 @@ std::vector<ByteView> views(const std::vector<std::string>& words) {
   return {words.begin(), words.end()};
 }
 
-/// Prints pairs of one bucket, and of those inside it.
+/// Prints the pairs of one bucket. With `values` (`dump`), it prints the values too and descends
+/// into nested buckets. Without it (`keys`), it prints only the keys.
 class Printer {
  public:
   Printer(const Image& image, const PairsWanted& wanted, tool::Format format, bool values,
@@ -85,7 +87,7 @@ class Printer {
     held_.clear();
   }
 
-  /// Says what a search has not found or could not read, and returns the exit code.
+  /// Reports what the search did not find or could not read, and returns the exit code.
   Result<int> finish(const std::vector<ByteView>& path) {
     if (format_ == tool::Format::kTable) table_.finish();
     if (filter_.undecodable() > 0) {
@@ -98,7 +100,8 @@ class Printer {
     }
     const bool searched_records = path.empty() ? values_ : path[0] == "key";
     const bool reached_end = wanted_.limit == 0 || printed_ < wanted_.limit;
-    // A command that reads a few pages must not pay for the whole file.
+    // Checksums are verified only after a complete search, so that a command that reads a few pages
+    // does not read the whole file.
     if (searched_records && reached_end && (values_ || !wanted_.prefixes.empty()))
       TRUSS_TRY(verify_checksums(image_));
     if (printed_ == 0 && !wanted_.prefixes.empty()) {
@@ -114,7 +117,8 @@ class Printer {
   }
 
  private:
-  /// The path by which pairs are decoded.
+  /// Returns the bucket path that selects the decoding. It is empty, which disables decoding,
+  /// unless the file is an etcd database.
   const std::vector<ByteView>& decoded(const std::vector<ByteView>& path) const {
     return etcd_ ? path : no_path_;
   }
@@ -147,7 +151,8 @@ class Printer {
 
   bool with_value(const bolt::KeyValue& kv) const { return values_ || kv.is_bucket; }
 
-  /// Held back with others: the number of lines is what takes the time.
+  /// Appends one line to `held_`. Lines are written in batches, which is much faster than one by
+  /// one.
   void print_line(const std::vector<ByteView>& path, const bolt::KeyValue& kv) {
     constexpr std::size_t kHeldBytes = 64 << 10;
     if (wanted_.raw) {
@@ -195,12 +200,12 @@ class Printer {
   tool::Console& console_;
   const bool etcd_;
   PrefixFilter filter_;
-  std::string heading_;  ///< of the current bucket, until a pair of it is printed
+  std::string heading_;  ///< of the current bucket; printed before its first pair
   const std::vector<ByteView> no_path_;
   tool::TableStream table_;
-  std::string held_;
+  std::string held_;  ///< output that has not been written yet
   std::uint64_t printed_ = 0;
-  std::set<std::uint64_t> roots_;  ///< met so far: a bucket inside itself has no end
+  std::set<std::uint64_t> roots_;  ///< root pages visited so far, to detect cycles of buckets
 };
 
 Result<int> print_pairs(const Image& image, const PairsWanted& wanted, tool::Format format,
@@ -210,11 +215,13 @@ Result<int> print_pairs(const Image& image, const PairsWanted& wanted, tool::For
   std::vector<ByteView> path = views(names);
   Printer printer(image, wanted, format, values, console);
   const Result<> walked = printer.bucket(bucket, path);
-  printer.flush();  // what comes before damage shows
+  printer.flush();  // prints the pairs that precede any corruption
   TRUSS_TRY(walked);
   return printer.finish(path);
 }
 
+/// Implements `get`. In etcd's `key` bucket, a word that is not a revision is looked up as an etcd
+/// key.
 Result<int> print_one(const Image& image, const PairsWanted& wanted, tool::Format format,
                       tool::Console& console) {
   if (wanted.words.size() < 2)
@@ -233,7 +240,8 @@ Result<int> print_one(const Image& image, const PairsWanted& wanted, tool::Forma
         wanted.hex ? printable(parse_key(path, word, true).value_or("")) : word;
     TRUSS_ASSIGN(kv, find_record(image, bucket, typed));
   }
-  if (!kv) TRUSS_TRY(parse_key(path, word, wanted.hex));  // a wrong escape may be why
+  if (!kv) TRUSS_TRY(parse_key(path, word, wanted.hex));  // reports an invalid escape in the key
+  // Corruption must not be reported as a missing key.
   if (!kv) TRUSS_TRY(verify_checksums(image));
   if (!kv || kv->is_bucket) {
     console.err << "boltctl: " << (kv ? "the key names a bucket, not a value: " : "no such key: ")
@@ -267,6 +275,7 @@ Result<int> print_one(const Image& image, const PairsWanted& wanted, tool::Forma
 
 using Body = std::function<Result<int>(const Image&, const PairsWanted&, tool::Console&)>;
 
+/// Adds the --state option, and makes the command open the file and run `body`.
 void finish(tool::Command& command, Session& session, const std::shared_ptr<PairsWanted>& wanted,
             const Body& body) {
   add_state_option(command, &wanted->slot);
@@ -281,6 +290,7 @@ void finish(tool::Command& command, Session& session, const std::shared_ptr<Pair
   });
 }
 
+/// Adds the arguments and options that `keys` and `dump` share.
 void add_walk(tool::Command& command, PairsWanted& wanted, std::size_t at_least) {
   command.argument("FILE", "bolt file or data directory", &wanted.file, tool::Hint::kFile)
       .arguments("BUCKET", "bucket name, followed by the names of nested buckets", &wanted.words,

@@ -1,3 +1,10 @@
+// `boltctl salvage`. run_salvage() works in these steps:
+// 1. salvage() copies all readable pairs into a new file.
+// 2. For an etcd database, salvage_history() replays the WAL into that file ("refill") and finds
+//    the revisions that are still missing. Salvaged::missing is set for every etcd database.
+// 3. Unless the input is replaced in place, seal() turns an etcd database into a snapshot.
+// The other functions format the report: write_*() as JSON, and the rest as text.
+
 #include "output_file.h"
 #include "session.h"
 #include "snapshots.h"
@@ -134,6 +141,7 @@ std::string rename_command(const Salvaged& salvaged) {
                              "--as", "NAME", "--in-place"});
 }
 
+/// Prints the buckets whose names had to be guessed, and those that hold pairs of unknown origin.
 void print_guesses(const Salvaged& salvaged, std::ostream& out) {
   const SalvageReport& r = salvaged.report;
   if (r.homeless) {

@@ -83,7 +83,8 @@ int with_image(Session& session, tool::Console& console, const std::string& path
   } else {
     warn_of_newer_entries(session.files, console, *image);
   }
-  // The user was told above if the file is being written, and then gets all of the output.
+  // A file that is being written gets its complete output, after the warning above. For any other
+  // file, the output stops if the file changes.
   std::optional<tool::CheckedOutput> output;
   if (!image->live()) output.emplace(console, [&] { return !image->moved_on(); });
   auto code = body(*image);
@@ -105,7 +106,7 @@ Census census_of(Session& session, tool::Console& console, const Image& image) {
 
 int verdict(Session& session, tool::Console& console, const Census& census, const Image& image) {
   if (census.faults == 0) return tool::kFine;
-  // Not corruption; with_image() reports the write.
+  // The errors come from a concurrent write, not from corruption. with_image() reports that write.
   if (image.moved_on()) return tool::kFoundWrong;
   console.err << "boltctl: " << census.faults << (census.faults == 1 ? " error" : " errors")
               << " found, so the output omits unreadable pages; first error: " << census.first_fault

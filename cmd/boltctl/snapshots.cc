@@ -13,7 +13,7 @@ Result<> seal(File& image) {
   TRUSS_ASSIGN(const auto choice, bolt::choose_meta(head, "the salvaged file"));
   const std::uint64_t size = choice.meta.high_water * choice.meta.page_size;
   TRUSS_TRY(image.truncate(size));
-  // A compaction among the replayed entries has left deleted data in free pages.
+  // A compaction among the replayed WAL entries may have left deleted data in free pages.
   const Result<bool> erased = bolt::erase_unused_space(image, "the salvaged file");
   if (!erased && erased.error().code != Code::kCorruption) return Unexpected(erased.error());
   return snap::write_image_hash(image, size).map([](const snap::ImageHash&) {});

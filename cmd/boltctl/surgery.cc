@@ -1,3 +1,6 @@
+// The subcommands of `boltctl surgery`. Each one supplies an Operation. operate() copies the input,
+// applies the operation to the copy, checks the result and reports the errors that remain.
+
 #include "truss/bolttool/surgery.h"
 
 #include <sstream>
@@ -99,6 +102,8 @@ tool::Command& add(tool::Command& surgery, Session& session, const char* name, c
   return command;
 }
 
+/// Rewrites one meta page with the given fields. A corrupt page starts from the values of the other
+/// one.
 Result<> update_meta(const Image& image, const SurgeryArguments& w, File& file) {
   if (w.slot > 1) return fail(Code::kInvalidArgument, "--meta must be 0 or 1");
   const MetaPage& page = image.metas()[w.slot];
@@ -111,6 +116,7 @@ Result<> update_meta(const Image& image, const SurgeryArguments& w, File& file) 
   return write_meta(file, meta, static_cast<int>(w.slot));
 }
 
+/// Discards the freelist. Opening the copy then scans for free pages and stores a new list.
 Result<> rebuild(Session& session, const Image& image, Replacement& result) {
   TRUSS_TRY(abandon_freelist(image, result.file()));
   return result.lend([&](const std::string& path) -> Result<> {
@@ -223,6 +229,7 @@ Result<std::vector<std::string>> names_of_target(const Image& image, const std::
   return names;
 }
 
+/// Implements rename-bucket and, with an empty `new_name`, remove-bucket.
 Result<> move_in_copy(Session& session, const Image& image, SurgeryArguments& w,
                       Replacement& result) {
   if (w.bucket.empty())

@@ -45,6 +45,7 @@ std::map<std::string, std::vector<net::LoadedCertificate>> CertificateExpiry::ta
     WallTime now) {
   const std::lock_guard lock(mutex_);
   std::map<std::string, std::vector<net::LoadedCertificate>> due;
+  // The map is rebuilt, which drops the entries of certificates that are no longer loaded.
   auto earlier = std::exchange(warnings_, {});
   for (const auto& [use, certificates] : by_use_) {
     for (const net::LoadedCertificate& one : certificates) {

@@ -13,7 +13,8 @@ struct KeyPlace {
   std::string_view path;
 };
 
-/// Flags whose key in the config file differs from their name. Every other flag is a top-level key.
+/// Flags whose key in the config file differs from their name. An empty path means that etcd has no
+/// key for the flag. Every other flag is a top-level key.
 constexpr KeyPlace kKeyPlaces[] = {
     {"cert-file", "client-transport-security.cert-file"},
     {"key-file", "client-transport-security.key-file"},
@@ -115,6 +116,7 @@ bool controls_tls_access(const Flag& flag) {
 bool applies_when_misplaced(const Flag& flag, const Settings& in_place) {
   if (in_place.given(flag.name) || place_of(flag) == flag.name) return false;
   if (controls_tls_access(flag)) return lacks_certificate(in_place, flag.name.starts_with("peer-"));
+  // A misplaced discovery key applies only if the file names no other way to find the cluster.
   if (!flag.name.starts_with("discovery-")) return true;
   return !in_place.given("initial-cluster") && !in_place.given("discovery") &&
          !in_place.given("discovery-srv");

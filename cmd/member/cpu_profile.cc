@@ -1,3 +1,8 @@
+// A sampling profiler. A timer sends SIGPROF, and the handler appends the current stack to a
+// buffer.
+// The output is a sequence of machine words: a header with the sampling period, one record per
+// sample (count, depth, addresses), and a trailer. The text of /proc/self/maps follows.
+
 #include "cpu_profile.h"
 
 #include <execinfo.h>
@@ -70,6 +75,7 @@ void put_words(std::string& out, std::initializer_list<std::uintptr_t> words) {
 }  // namespace
 
 Result<> begin_cpu_profile() {
+  // `begun` excludes concurrent callers until `running` is set.
   static std::atomic<bool> begun{false};
   if (running.load() != nullptr || begun.exchange(true)) {
     return fail(Code::kAlreadyExists, "another CPU profile is already being recorded");
@@ -78,7 +84,7 @@ Result<> begin_cpu_profile() {
   samples.words.resize(kMaxWords);
   samples.used = 0;
   void* first = nullptr;
-  ::backtrace(&first, 1);  // loads the unwinder now, because a signal handler must not
+  ::backtrace(&first, 1);  // loads the unwinder now, because that is unsafe in a signal handler
   running = &samples;
   begun = false;
   struct sigaction action {};

@@ -25,6 +25,8 @@ Result<std::string> by_dns(const DiscoveryOptions& how, const server::Config& co
                                            config.advertise_peer_urls);
 }
 
+/// Registers this member with a v2 discovery URL or a v3 discovery cluster, and returns the initial
+/// cluster. The URL or the discovery token becomes the cluster token.
 Result<std::string> by_registry(const DiscoveryOptions& how, server::Config& config,
                                 FileSystem& files, Clock& clock, Logger& logger,
                                 const discovery::Pause& pause) {

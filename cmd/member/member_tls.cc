@@ -30,7 +30,8 @@ Result<> MemberTls::load(const Options& options) {
   if (!settings.peers.cert_file.empty()) {
     TRUSS_ASSIGN(peers_, renewal_.add(settings.peers, {"peer", ""}));
   }
-  // Both peer contexts have the same CA file, and usually the same certificate.
+  // Both peer contexts have the same CA file, and usually the same certificate. An empty name keeps
+  // such a file from being listed twice.
   const bool separate = settings.peer_calls.cert_file != settings.peers.cert_file;
   TRUSS_ASSIGN(peer_calls_,
                renewal_.add(settings.peer_calls, {separate ? "peer_client" : "", "peer_ca"}));

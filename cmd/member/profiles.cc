@@ -36,6 +36,8 @@ std::string read_all(const std::string& path) {
   return out.str();
 }
 
+/// Lists each thread with its CPU time. After the name in parentheses, the stat file has the user
+/// time at index 11 and the system time at index 12.
 std::string threads_text() {
   std::string out = "thread\tname\tuser ticks\tsystem ticks\n";
   std::error_code failed;

@@ -42,6 +42,7 @@ std::shared_ptr<const net::TlsContext> RenewedTls::current() {
   return context_;
 }
 
+// Builds a context from `fresh` and makes it the current one. On an error, nothing changes.
 Result<> RenewedTls::renew(const net::TlsFiles& fresh) {
   if (check_) TRUSS_TRY(check_(fresh));
   net::TlsFiles next = fresh;
@@ -73,6 +74,7 @@ Result<> RenewedTls::renew(const net::TlsFiles& fresh) {
   return {};
 }
 
+// Records the certificates of one file for the expiry warnings.
 void RenewedTls::list(const std::string& use, const std::string& file, const std::string& pem) {
   if (!use.empty() && !file.empty()) expiry_.replace(use, net::list_certificates(use, file, pem));
 }

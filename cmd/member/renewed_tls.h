@@ -50,7 +50,7 @@ class RenewedTls {
   const net::TlsOptions options_;
   const CertificateUses uses_;
   const Check check_;
-  net::TlsFiles seen_;
+  net::TlsFiles seen_;      ///< the file contents that were last loaded successfully
   net::TlsFiles used_;      ///< includes CAs that were removed from the file
   std::string last_error_;  ///< the last error, so that it is logged only once
 

@@ -11,7 +11,8 @@
 namespace truss::member {
 namespace {
 
-/// The value lists the times of the recent restarts, in seconds of the monotonic clock.
+/// This environment variable lists the times of the recent restarts, in seconds of the monotonic
+/// clock. It survives execve(), which lets the next run enforce the limit on restarts.
 constexpr std::string_view kRestartTimes = "_TRUSS_RESTARTS=";
 
 /// Returns the variable with this restart added, or an empty string if the limit is reached.
@@ -60,10 +61,11 @@ void restart_process(std::vector<std::string> words, std::string_view why, Logge
   variables.insert(variables.end(), {counter.data(), nullptr});
   std::vector<char*> arguments(words.size() + 1);
   for (std::size_t i = 0; i < words.size(); ++i) arguments[i] = words[i].data();
-  // Only this level waits until the log has been written.
+  // Only the fatal level waits until the line has been written.
   logger.log(LogLevel::kFatal, "restarting in the same process to repair the database",
              {{"error", why}});
-  // The path /proc/self/exe would change the name of the process.
+  // The program's original path is used, because /proc/self/exe would change the name of the
+  // process.
   // NOLINTNEXTLINE(performance-no-int-to-ptr)
   const auto* program = reinterpret_cast<const char*>(::getauxval(AT_EXECFN));
   // A descriptor that stayed open would keep its port or its file lock.

@@ -21,6 +21,7 @@ void hide_after_colon(char* first, char* last) {
   if (colon != last) std::fill(colon + 1, last, '*');
 }
 
+/// Overwrites the password in each `SCHEME://NAME:PASSWORD@HOST` in `word`.
 void hide_in_urls(char* word) {
   const std::string_view text = word;
   for (auto at = text.find("://"); at != kNowhere; at = text.find("://", at)) {

@@ -1,3 +1,7 @@
+// `peerbench channels`. run_channels() selects one of four modes: the link to another host (also
+// used by `peerbench link`), the limits of this machine (--limits), read-only requests to a running
+// member (--target), or by default a "rig", which is a local receiver to send to.
+
 #include "session.h"
 #include "truss/common/join.h"
 #include "truss/tool/next.h"
@@ -6,6 +10,7 @@
 namespace truss::peerbench {
 namespace {
 
+// Limits the requests per second to a running member, so that --target does not disturb it.
 constexpr double kMaxTargetRate = 50;
 
 Result<> check_channels(Session& session) {

@@ -68,6 +68,8 @@ int finish(const Session& session, tool::Console& console, Result<peertool::Repo
            bool interrupted) {
   if (!report) return failed(console, report.error());
   report->command = session.environment.command_line;
+  // Suggests a next command: the same one after an interruption, or one that runs three times as
+  // long if the latency was not steady.
   const bool unsteady = std::ranges::any_of(
       report->series, [](const peertool::Series& s) { return s.latency.count > 0 && !s.steady; });
   if (report->next.empty() && interrupted) report->next = report->command;

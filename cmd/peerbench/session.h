@@ -34,7 +34,7 @@ struct Session : tool::Session {
       : tool::Session{with.files, with.runtime.clock()}, environment(std::move(with)) {}
 
   Environment environment;
-  bool self = false;
+  bool self = false;               ///< --self
   peertool::MemberRigOptions rig;  ///< an empty `program` selects the built-in receiver
   peertool::ChannelsOptions channels;
   peertool::HeartbeatOptions heartbeat;
@@ -46,13 +46,13 @@ struct Session : tool::Session {
   peertool::ListenerOptions listener;
   TopOptions top;
   net::TlsOptions tls;
-  bool measure_limits = false;
+  bool measure_limits = false;  ///< --limits
   bool no_contrast = false;
   std::string plot;
   std::string profile;
   std::string wal_dir;
-  std::string earlier;
-  std::string later;
+  std::string earlier;  ///< the first report of `compare`
+  std::string later;    ///< the second report of `compare`
 };
 
 // Each function registers one command under `root`.
@@ -83,7 +83,8 @@ class RunMonitor {
   tool::Progress progress_;
 };
 
-/// Adds the options that select the receiver: the built-in one, a temporary member or a listener.
+/// Adds the options that select the "rig", which is the receiver of the load: the built-in one, a
+/// temporary member or a listener on another host.
 void add_rig(tool::Command& command, Session& session);
 /// Adds the options of `link` and `channels` that set the rates, sizes and durations.
 void add_load(tool::Command& command, Session& session);
@@ -94,6 +95,7 @@ void add_tls(tool::Command& command, Session& session);
 
 /// Checks that the options added by add_rig() do not conflict, and calls resolve_remote().
 Result<> check_rig(Session& session);
+/// Starts the built-in receiver or, with --against, a temporary member.
 Result<std::unique_ptr<peertool::Rig>> make_rig(Session& session, const RunMonitor& monitor,
                                                 std::uint64_t snapshot_bytes);
 Result<std::shared_ptr<const net::TlsContext>> tls_of(const Session& session);

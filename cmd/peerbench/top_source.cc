@@ -65,6 +65,8 @@ void TopSource::add_other_members() {
   }
 }
 
+/// Requests the report from one member. The error code tells fetch() how to continue:
+/// kUnimplemented and kDeadlineExceeded mean that another member may succeed.
 Result<top::Report> TopSource::ask(const std::string& address) {
   if (!client_ || client_->endpoint() != address) {
     client_.reset();
@@ -128,6 +130,7 @@ Result<top::Report> TopSource::fetch() {
       responded = responded || report.error().code == Code::kUnimplemented;
       failures += (failures.empty() ? "" : "; ") + message;
     } else if (2 * reached_members(*report) > report->members.size()) {
+      // This member reaches a majority, so its report is used, and it is tried first next time.
       std::swap(addresses_.front(), addresses_[i]);
       return report;
     } else if (!best || reached_members(*report) > reached_members(*best)) {

@@ -37,7 +37,7 @@ class TopSource {
   FileSystem& files_;
   Clock& clock_;
   snaptool::Endpoint endpoint_;
-  std::vector<std::string> given_;
+  std::vector<std::string> given_;  ///< the addresses that the user gave
   std::vector<std::string> warnings_;
   MonoTime next_check_{};
   std::vector<std::string> addresses_;      ///< in the order in which they are tried

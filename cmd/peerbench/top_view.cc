@@ -40,7 +40,8 @@ std::string quorum_problem(const top::Report& report) {
     ++connected;
     leader = leader || m.role == "leader";
   }
-  // A member that reaches the leader needs no connection to the others.
+  // A follower that reaches the leader needs no connection to the others. The leader needs a
+  // majority.
   const bool leads = std::ranges::any_of(report.members, [&](const top::Member& m) {
     return m.role == "leader" && m.name == report.reported_by;
   });
@@ -140,6 +141,8 @@ std::string render_top(const top::Report& report, const TopView& view) {
 }
 
 std::string repaint(const std::string& text, std::size_t height) {
+  // The escape sequences clear each line before it is written, and finally turn wrapping on again
+  // and clear the rest of the screen.
   std::string out = "\x1b[H\x1b[?7l";  // Moves to the top, and turns line wrapping off.
   std::istringstream lines(text);
   std::string line;

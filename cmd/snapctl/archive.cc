@@ -82,7 +82,8 @@ Result<> run_archive(const Session& session, const ArchiveArguments& args, tool:
   const tool::InterruptFlag interrupted;
   tool::outlive_closed_pipes();
   archive::Monitor monitor(session.clock, options.every, options.base_every);
-  // Every loop of the archiver and of its store polls this function, which shows that it is alive.
+  // Every loop of the archiver and of its store polls this function, so each call shows that the
+  // archiver is alive.
   options.stop = [&, archiver_thread = std::this_thread::get_id()] {
     if (std::this_thread::get_id() == archiver_thread) monitor.on_activity();
     return interrupted.raised();

@@ -80,6 +80,9 @@ SystemdNotifier::~SystemdNotifier() {
   thread_.join();
 }
 
+/// Sends READY=1 once, and then the watchdog signal and any new status at each interval. The
+/// interval is a quarter of the watchdog timeout, and at most a second. As systemd specifies, the
+/// watchdog applies only if WATCHDOG_PID is unset or names this process.
 void SystemdNotifier::run() {
   constexpr Duration kStep = std::chrono::milliseconds(100);
   const std::string socket = host_.variable("NOTIFY_SOCKET");

@@ -1,4 +1,7 @@
-// The commands status and verify, for a backup archive.
+// The commands `status` and `verify` for a backup archive. Both print a table of spans and a list
+// of problems. A span is a base backup and the segments of changes that follow it without a gap, so
+// every revision in it can be restored. `status` uses the catalog; `verify` also checks the
+// objects.
 #include <algorithm>
 #include <ostream>
 

@@ -28,7 +28,8 @@ struct DrillArguments {
 
 double seconds_of(std::chrono::duration<double> time) { return time.count(); }
 
-/// Returns an absolute path, because the member runs in another directory.
+/// Finds the server program: `named`, or else the `member` next to snapctl, or else `member` or
+/// `etcd` in PATH. Returns an absolute path, because the member runs in another directory.
 Result<std::string> member_program(const std::string& named) {
   std::error_code ignored;
   const std::string sibling =

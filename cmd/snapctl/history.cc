@@ -1,4 +1,5 @@
-// The command history, which lists the changes of keys in an archive or a snapshot.
+// The command `history`, which lists the changes of keys. run_history() reads them from a running
+// member, a database file or an archive, and ChangePrinter prints each one as it is found.
 #include "truss/archive/history.h"
 
 #include <ostream>
@@ -43,7 +44,7 @@ class ChangePrinter {
     if (out_) return {};
     return fail(Code::kUnknown, "writing to standard output failed");
   }
-  /// Returns: whether there was any change.
+  /// Ends the output, and returns whether there was any change.
   bool finish() {
     if (timeline_ && format_ == tool::Format::kTable) table_.finish();
     return timeline_.has_value();
@@ -72,7 +73,7 @@ class ChangePrinter {
            shown_.object_text(kv.key, kv.value);
   }
   void show_text(const archive::KeyChange& change) {
-    // Decoding can print a note, which must not land inside a line.
+    // Decoding can print a note, so it runs before the line is started.
     const std::string fields = details(change);
     if (change.timeline > 1 && timeline_ != change.timeline)
       out_ << "timeline " << change.timeline << ":\n";
@@ -147,7 +148,7 @@ Result<std::string> run_history(Session& session, const HistoryArguments& args,
     TRUSS_ASSIGN(const Member member, connect_to_read(session, args.source, range, console));
     const auto status = member.client->status();
     if (!status || !status->is_learner) return history_of_member(member.reader(), range, sink);
-    // A learner serves no watch.
+    // A learner serves no watches, so its database is downloaded and searched instead.
     TRUSS_ASSIGN(snaptool::DbFile file, download_database(session, args.place, member, console));
     return history_of_file(file, range, sink, console);
   }

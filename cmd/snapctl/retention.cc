@@ -1,4 +1,4 @@
-// The commands prune and base, which let an operator manage an archive's contents.
+// The commands `prune` and `base-backup`, which let an operator manage an archive's contents.
 #include <algorithm>
 #include <ostream>
 
@@ -17,10 +17,12 @@ struct RetentionArguments {
   Duration timeout = std::chrono::hours(1);
 };
 
-/// Returns nullopt if the retention period is unknown, because guessing it could delete backups.
+/// Returns the retention to apply: the flags, with defaults from the archive's last segment.
+/// Returns nullopt if the period is unknown, because guessing it could delete backups.
 std::optional<archive::Retention> retention_of(const archive::Archive& opened,
                                                const archive::RetentionFlags& flags) {
   const archive::Head end = opened.catalog.last_segment.value_or(archive::Head{});
+  // The recorded retention may be outdated if a later object cannot be read.
   const bool is_last =
       std::ranges::none_of(opened.catalog.problems,
                            [&](const archive::Problem& problem) { return problem.id > end.id; });

@@ -101,7 +101,8 @@ Result<Member> connect_to_read(Session& session, const std::string& addresses,
 Result<Member> connect_to_write(Session& session, const std::string& addresses,
                                 const snaptool::KeySet& keys, tool::Console& console) {
   TRUSS_ASSIGN(Member member, connect_to(session, addresses, console));
-  // A linearizable read waits for an election, unlike read_mode().
+  // A linearizable read tests for a quorum. Unlike read_mode(), it waits for an election. If only a
+  // serializable read succeeds, the member is reachable but cannot commit writes.
   const auto probe = snaptool::current_header(member.reader(), keys);
   if (probe) return member;
   if (!snaptool::current_header({*member.client, true}, keys)) return Unexpected(probe.error());

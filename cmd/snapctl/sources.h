@@ -21,8 +21,11 @@ struct Source {
   bool files_only = false;  ///< the command cannot read from an endpoint
 };
 
+/// Whether the source is the endpoint of a running member. An existing file of that name takes
+/// precedence.
 bool names_member(const Session& session, const Source& source);
-/// Warns of connection options for a file. Fails for --key alone, which is a mistake for --only.
+/// Warns that connection options are ignored for a file. Fails for --key without --cert, because
+/// the user probably meant --only.
 Result<> check_no_connection_options(tool::Console& console);
 
 /// A connection to a running member.
@@ -47,7 +50,8 @@ void warn_of_other_clusters(Session& session, const snaptool::Endpoint& endpoint
 Result<snaptool::DbFile> download_database(Session& session, const ArchiveOptions& place,
                                            const Member& member, tool::Console& console);
 
-/// Opens an etcd database whose SHA-256, if it has one, is right, or builds one from an archive.
+/// Opens an etcd database and verifies its SHA-256 hash, if it has one. For an archive, builds the
+/// database first.
 Result<snaptool::DbFile> open_source(Session& session, const ArchiveOptions& place,
                                      const Source& source, tool::Console& console);
 
@@ -63,7 +67,7 @@ void warn_of_missing_writes(Session& session, tool::Console& console, const std:
 void add_damage(const Session& session, tool::Record& record);
 /// Returns the exit code of a command that has finished its work.
 int exit_after_work(const Session& session);
-/// Returns the exit code of a search or comparison. In a damaged source, neither answer is certain.
+/// Returns the exit code of a search or comparison. In a corrupt source, neither result is certain.
 int exit_after_search(const Session& session, bool success);
 
 }  // namespace truss::snapctl

@@ -1,3 +1,10 @@
+// Finds the keys that `snapctl undelete` restores. The source is the history of a running member, a
+// database file or an archive. open() works in these steps:
+// 1. check_arguments() validates the selection, and connect() opens the source and the cluster.
+// 2. add_namespace() finds the state of each Kubernetes namespace before its deletion.
+// 3. add_named_keys() adds the keys that are selected by name or prefix.
+// Steps 2 and 3 append to `parts_`, which source() merges into one sequence of keys.
+
 #include "undelete_source.h"
 
 #include <algorithm>
@@ -22,7 +29,7 @@ Result<> SelectedKeys::check_arguments() {
   if (ranges_.empty() && args_.namespaces.empty())
     return fail(Code::kInvalidArgument,
                 "KEY, --namespace, --prefix or --only is required to select the keys");
-  // The other commands take their source as an argument.
+  // The other commands take their source as an argument, so a user may pass one here by mistake.
   for (const std::string& word : args_.range.arguments) {
     if (snaptool::names_endpoint(word) || exists(session_.files, word))
       return fail(Code::kInvalidArgument,
@@ -62,6 +69,8 @@ Result<> SelectedKeys::connect() {
   return {};
 }
 
+// Returns a reader for the source. For an archive, it builds the database at `revision`, unless the
+// user has chosen one state and that is already built.
 Result<snaptool::KeyReader> SelectedKeys::reader_at(std::int64_t revision, std::uint64_t timeline) {
   if (history_ != nullptr) return snaptool::key_reader(history_->reader());
   const bool chosen_by_user = args_.revision != 0 || !args_.at.empty();
@@ -117,6 +126,8 @@ Result<> SelectedKeys::search_history(snaptool::NamespaceSearch& search) {
   return archive::history(files_.back(), search.scope(), add);
 }
 
+// Returns the error for a namespace that the source lacks, with advice if a compaction may be the
+// cause.
 Unexpected SelectedKeys::missing(const std::string& what) {
   lacks_namespace_ = true;
   std::string message = (args_.source.empty() ? to_.endpoint.address : args_.source) + ": " + what;
@@ -138,7 +149,9 @@ Result<snaptool::NamespaceState> SelectedKeys::find_namespace(const std::string&
   } else {
     TRUSS_TRY(search_history(search));
     state = search.before_deletion();
-    // An archive follows the cluster. If the namespace exists, the newest state has nothing to add.
+    // A live history follows the cluster, and so does an archive if the namespace still exists in
+    // the cluster. The newest state then has nothing to add, so the one before the deletion is
+    // used. Other sources provide their last intact state.
     bool follows_cluster = history_ != nullptr;
     if (archived_ && state) {
       TRUSS_ASSIGN(const auto present, to_.client->get(state->key));

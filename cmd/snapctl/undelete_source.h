@@ -29,7 +29,8 @@ class SelectedKeys {
   SelectedKeys(Session& session, const UndeleteSelection& selection, tool::Console& console)
       : session_(session), args_(selection), console_(console), unmatched_(selection.range) {}
 
-  /// The functions below the next one may be called only after this one has succeeded.
+  /// Opens the source and finds the keys. Except for lacks_namespace(), the functions below may be
+  /// called only after it has succeeded.
   Result<> open();
   /// Returns whether open() failed because the source has no state of a selected namespace.
   bool lacks_namespace() const { return lacks_namespace_; }
@@ -41,7 +42,7 @@ class SelectedKeys {
   const std::vector<snaptool::NamespaceState>& namespaces() const { return namespaces_; }
   /// The result borrows this object.
   snaptool::UndeleteSource source();
-  /// Is complete after source() has been read once.
+  /// Returns the selectors that matched no key. It is complete after source() has been read once.
   const UnmatchedSelectors& unmatched() const { return unmatched_; }
   /// Adds what to do if `error` says that the source is corrupt.
   Error with_advice(const Error& error) const;
@@ -63,17 +64,18 @@ class SelectedKeys {
   const UndeleteSelection& args_;
   tool::Console& console_;
   UnmatchedSelectors unmatched_;
-  Member to_;
-  std::optional<Member> other_;
-  const Member* history_ = nullptr;  ///< the source, if it is a running member
-  bool archived_ = false;
+  Member to_;                          ///< the cluster that receives the keys
+  std::optional<Member> other_;        ///< the source, if it is a member given with --from
+  const Member* history_ = nullptr;    ///< the source, if it is a running member
+  bool archived_ = false;              ///< the source is an archive
   std::list<snaptool::DbFile> files_;  ///< one, or one for each selected state of an archive
-  std::int64_t compacted_ = 0;
+  std::int64_t compacted_ = 0;         ///< the source's last compaction; 0 if unknown or none
   bool lacks_namespace_ = false;
-  std::optional<snaptool::KeySet> named_;
+  std::optional<snaptool::KeySet> named_;  ///< the keys that KEY, --only and --prefix select
   snaptool::Deletions deletions_;
   std::vector<snaptool::KeyRange> ranges_;
   std::vector<snaptool::NamespaceState> namespaces_;
+  /// Each function opens one part of the selection: a namespace, or the named keys.
   std::vector<std::function<Result<std::unique_ptr<snaptool::KeySource>>()>> parts_;
 };
 

@@ -8,6 +8,7 @@ namespace truss::walctl {
 /// Reads the entries of a WAL for a command, and reports on standard error what it could not read.
 class LogSearch {
  public:
+  /// Receives each entry. Returns false to stop.
   using Visit = std::function<bool(const waltool::LogEntry&)>;
 
   /// Borrows its arguments, and names the process that has locked the WAL, unless the command
@@ -40,7 +41,7 @@ class LogSearch {
   Session& session_;
   const datadir::DataDir& where_;
   tool::Console& console_;
-  const bool in_use_;
+  const bool in_use_;  // a process may be writing the WAL
   waltool::LogCoverage coverage_;
 };
 

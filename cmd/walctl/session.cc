@@ -1,3 +1,7 @@
+// A command inspects a data directory at one of three depths, each of which includes the previous
+// one and returns a waltool::Evidence: gather() reads the files, examine() also checks the
+// database, and forecast() also predicts what a member would do at startup.
+
 #include "session.h"
 
 #include <algorithm>

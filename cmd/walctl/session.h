@@ -36,10 +36,11 @@ struct Session : tool::Session {
   std::string fsck_command(const std::string& dir) const {
     return advise(dir, waltool::Finding::kUnjudged).next;
   }
-  /// Calls examine(), and adds what a Truss member would do.
+  /// Calls examine(), and adds a forecast of what a Truss member would do when started on the
+  /// directory.
   Result<waltool::Evidence> forecast(const std::string& dir, tool::Console& console);
-  /// Calls forecast(), but keeps only a forecast of a start without a repair. A command that makes
-  /// no repair then accepts whatever fsck calls CLEAN.
+  /// Calls forecast(), but keeps the forecast only if the member would start without a repair. A
+  /// command that makes no repair then accepts every directory that fsck reports as CLEAN.
   Result<waltool::Evidence> examine_for_edit(const std::string& dir, tool::Console& console);
   /// Runs `body` and returns its exit code. If `body` fails, prints the error and returns the
   /// exit code for that error.

@@ -1,3 +1,6 @@
+// Each row has a flag's name, type, default, use and help text, optionally followed by the first
+// and the last etcd release that know the flag. See Flag in flag_table.h.
+
 #include "flags/groups.h"
 
 namespace truss::member {

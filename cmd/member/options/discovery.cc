@@ -5,6 +5,7 @@
 namespace truss::member {
 namespace {
 
+// Rejects a configuration that selects more than one way to find the initial members.
 Result<> check_one_way(const Settings& s, const DiscoveryOptions& out) {
   const bool by_cluster = !out.where.endpoints.empty();
   const int ways =

@@ -1,3 +1,6 @@
+// The first half of this file reads and validates the flags of the diagnostic log and the audit
+// log. The second half, from Fields on, builds the startup line that lists the configuration.
+
 #include "options/log.h"
 
 #include <yaml-cpp/yaml.h>
@@ -53,6 +56,7 @@ Result<> take(const YAML::Node& config, const char* key, T& out) {
   const YAML::Node node = value_in_any_case(config, key);
   if (!node || node.IsNull()) return {};
   T value{};
+  // The tag "!" marks a quoted string, which is not a number or a boolean in JSON.
   if (!node.IsScalar() || node.Tag() == "!" || !YAML::convert<T>::decode(node, value)) {
     return refused("invalid log rotation config: " + std::string(key) +
                    " in --log-rotation-config-json must be " +

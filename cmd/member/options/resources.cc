@@ -1,3 +1,6 @@
+// Derives thread counts and buffer sizes from the CPUs and the memory that the process may use. See
+// docs/decisions/0028-container-limits.md.
+
 #include "options/resources.h"
 
 #include <algorithm>
@@ -19,12 +22,15 @@ class ResizableCeiling {
  public:
   explicit ResizableCeiling(std::function<std::uint64_t()> limit) : limit_(std::move(limit)) {}
 
+  // Whether `bytes` more fit below the limit. The memory use is sampled again when the limit is
+  // reread, which is once a second, after requests for 1/64 of the limit, and before the result
+  // changes.
   bool has_room(std::size_t bytes) {
     const std::lock_guard lock(mutex_);
     if (const MonoTime now = clock_.now(); !ceiling_ || now >= next_check_) {
       limit_bytes_ = limit_();
       next_check_ = now + std::chrono::seconds(1);
-      unsampled_bytes_ = limit_bytes_;
+      unsampled_bytes_ = limit_bytes_;  // forces a sample
     }
     unsampled_bytes_ += bytes;
     if (unsampled_bytes_ < limit_bytes_ / 64 && had_room_ == ceiling_->has_room(bytes)) {
@@ -37,6 +43,7 @@ class ResizableCeiling {
   }
 
  private:
+  // Replaces the ceiling, because a new one measures the memory use immediately.
   bool sample(std::size_t bytes) {
     ceiling_ = std::make_unique<MemoryCeiling>(limit_bytes_, clock_, anonymous_memory);
     unsampled_bytes_ = 0;
@@ -66,8 +73,9 @@ void limit_unfinished_requests(std::function<std::uint64_t()> limit, std::uint64
                        std::size_t bytes) { return ceiling->has_room(bytes); };
 }
 
-/// A limit that the operator did not ask for rejects only what the kernel would kill the member
-/// for.
+/// Applies a limit that comes from the environment instead of --memory-limit. The operator did not
+/// request it, so requests are rejected only at the cgroup's hard limit, where the kernel would
+/// kill the member.
 void use_derived_limit(const ResourceSources& sources, const ResourceLimits& limits,
                        Options& options) {
   options.api.memory_limit = limits.memory.value;
@@ -78,6 +86,7 @@ void use_derived_limit(const ResourceSources& sources, const ResourceLimits& lim
   if (hard != 0) limit_unfinished_requests(options.api.hard_memory_limit, hard / 2, options.net);
 }
 
+/// Sizes the network buffers and, under a memory limit, the raft entries that are kept in memory.
 void size_buffers(Options& options) {
   options.net.unsent_kernel_bytes = net::kMultiplexedUnsentBytes;
   // The upper bound is grpc-go's largest window.
@@ -115,6 +124,7 @@ void fit_to_resources(const ResourceSources& sources, bool memory_limit_given, O
     memory_source = limits.memory.source;
   }
   size_buffers(options);
+  // A leader keeps at most three eighths of the hard limit as log entries for a lagging member.
   if (limits.hard_memory_bytes != 0)
     options.server.max_log_bytes = limits.hard_memory_bytes / 8 * 3;
   logger.info(

@@ -1,3 +1,6 @@
+// Converts the flags into a server::Config. set_server(), at the end of this file, calls one
+// set_*() function for each topic and stops at the first invalid value.
+
 #include "options/server.h"
 
 #include <arpa/inet.h>

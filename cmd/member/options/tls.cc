@@ -1,3 +1,7 @@
+// Converts the TLS flags into options for three contexts: connections from clients (set_clients()),
+// connections from peers, and connections to peers (both set_peers()). No file is read here; see
+// MemberTls.
+
 #include "options/tls.h"
 
 #include <algorithm>
@@ -12,6 +16,7 @@ bool has_certificate(const net::TlsOptions& tls) {
   return !tls.cert_file.empty() || !tls.key_file.empty();
 }
 
+/// Formats strings as Go's %q formats a slice: `["a" "b"]`.
 std::string go_list(const std::vector<std::string>& all) {
   std::string out;
   for (const std::string& one : all) out += (out.empty() ? "" : " ") + truss::quoted(one);
@@ -69,6 +74,7 @@ struct ListenerFlags {
   const std::vector<std::string>& urls;
 };
 
+/// Warns about TLS flags that have no effect on `url`, which does not use TLS.
 void warn_of_plain(Settings& s, const ListenerFlags& listener, const net::TlsOptions& tls,
                    const std::string& url) {
   if (has_certificate(tls)) {
@@ -128,7 +134,7 @@ Result<> set_clients(Settings& s, Options& options) {
                  *secure + " with HTTPS scheme");
 }
 
-/// Strips the scheme: returns `localhost:2380` for `https://localhost:2380`.
+/// Sets the options for connections from peers, and derives those for connections to peers.
 
 Result<> set_peers(Settings& s, Options& options) {
   TlsSettings& out = options.tls;

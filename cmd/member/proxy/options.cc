@@ -1,3 +1,6 @@
+// Converts the flags of `member gateway start` and `member grpc-proxy start` into the options of
+// the proxy library. Endpoints from DNS discovery, if there are any, replace those of --endpoints.
+
 #include "proxy/options.h"
 
 #include <algorithm>
@@ -92,6 +95,8 @@ void set_cluster(const ProxyFlags& flags, const std::vector<discovery::ClientEnd
   if (most > 0) cluster.channel.max_receive_message_bytes = static_cast<std::size_t>(most);
 }
 
+/// Sets the options of the proxy's own listener. The largest request that it accepts from a client
+/// is --max-send-bytes plus 512 KiB for framing.
 void set_server(const ProxyFlags& flags, net::ServerOptions& out) {
   const std::int64_t most = flags.integer("max-send-bytes");
   if (most > 0) out.max_receive_message_bytes = static_cast<std::size_t>(most) + (512u << 10);

@@ -1,3 +1,7 @@
+// Runs `member gateway start` and `member grpc-proxy start`. Both parse their flags, discover the
+// members, start the proxy and wait for a stop signal. run_gateway() and run_grpc_proxy() return
+// the number of that signal, with which the process then terminates itself.
+
 #include "proxy/run.h"
 
 #include <unistd.h>
@@ -20,6 +24,7 @@ namespace {
 
 constexpr Duration kShutdownGrace = std::chrono::milliseconds(300);
 
+/// Prints the output of `exit`, and returns its exit code.
 int leave(const Exit& exit) {
   std::fputs(exit.out.c_str(), stdout);
   std::fputs(exit.err.c_str(), stderr);
