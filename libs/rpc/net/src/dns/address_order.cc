@@ -16,6 +16,7 @@ bool has_route_to(asio::io_context& context, const std::string& address) {
   return !error;
 }
 
+/// Lower ranks come first: IPv6, then IPv4, then unique local IPv6, then addresses without a route.
 int address_rank(asio::io_context& context, const std::string& address) {
   if (!has_route_to(context, address)) return 3;
   if (address.find(':') == std::string::npos) return 1;

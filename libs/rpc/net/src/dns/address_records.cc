@@ -47,6 +47,7 @@ std::vector<NameRecord> address_records(int family, ByteView response) {
   const std::size_t wanted_type = family == AF_INET ? kRecordTypeA : kRecordTypeAaaa;
   const std::size_t wanted_size = family == AF_INET ? sizeof(in_addr) : sizeof(in6_addr);
   std::size_t at = kResponseHeaderBytes;
+  // The header has the number of questions at offset 4, and the number of answers at offset 6.
   for (std::size_t questions = dns_word(response, 4); questions > 0; --questions) {
     at = skip_dns_name(response, at) + kQuestionFieldBytes;
   }

@@ -15,6 +15,7 @@ namespace {
 
 constexpr int kClassInternet = 1;
 constexpr int kDnsHeaderBytes = 12;
+/// The UDP payload size that queries advertise with EDNS.
 constexpr int kMaxDatagramBytes = 1232;
 
 /// Converts a c-ares status to an error, using Go's text where there is one.

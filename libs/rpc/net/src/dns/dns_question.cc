@@ -5,8 +5,10 @@
 namespace truss::net {
 namespace {
 
+/// The delay before the next name server is asked in parallel.
 constexpr Duration kNameServerHeadStart = std::chrono::seconds(1);
 
+/// Whether the server has returned records or denied the name, so that no other server is needed.
 bool is_conclusive(const DnsExchange& exchange) {
   const auto& answer = exchange.answer();
   return answer && (*answer || answer->error().code == Code::kNotFound);

@@ -82,6 +82,7 @@ bool Lookup::advance_questions(MonoTime now) {
     question.advance(now);
     if (!question.answer() && settings_.dns.single_request) break;
   }
+  // For an address lookup, the first question is for IPv4 and the last one for IPv6.
   const auto& first = questions_.front().answer();
   if (!first) return false;
   if (*first) ipv6_deadline_ = std::min(ipv6_deadline_, now + kIpv6Patience);

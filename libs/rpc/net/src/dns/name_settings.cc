@@ -56,6 +56,8 @@ std::optional<std::string> canonical_ip(std::string_view text) {
   return spelled.data() + std::string(text.substr(bare.size()));
 }
 
+/// Parses an option's value and clamps it to [least, most]. Text that is not a number gives
+/// `least`.
 int option_number(std::string_view digits, int least, int most) {
   int number = 0;
   const auto parsed = std::from_chars(digits.data(), digits.data() + digits.size(), number);
@@ -147,7 +149,7 @@ DnsSettings parse_resolv_conf(std::string_view text, std::string_view host_name)
     }
   });
   if (settings.servers.empty()) settings.servers = {"127.0.0.1:53", "[::1]:53"};
-  cut_at(host_name, ".");
+  cut_at(host_name, ".");  // Only the host's domain remains.
   if (settings.search.empty() && !root_domain) add_search_domain(settings, host_name);
   return settings;
 }

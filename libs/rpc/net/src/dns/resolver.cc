@@ -16,6 +16,9 @@
 #include "dns/lookup.h"
 #include "truss/common/executor.h"
 
+/// Runs all pending lookups on one thread. After every new query, socket event or timer,
+/// advance_all() advances each Lookup and notifies its callers. A Lookup tries the names of the
+/// search list, a DnsQuestion tries the name servers, and a DnsExchange is one query to one server.
 namespace truss::net {
 namespace {
 
@@ -69,7 +72,7 @@ class Resolver::Impl {
   DnsLoop loop_;
   std::optional<Timer> timer_;  ///< created with the thread, because it needs descriptors
   std::map<Query, Open> open_;  ///< accessed only by the resolver's thread
-  std::size_t rotations_ = 0;   ///< likewise
+  std::size_t rotations_ = 0;   ///< counts lookups for `options rotate`; also only on that thread
 
   std::mutex mutex_;  ///< guards the members below
   bool stopped_ = false;

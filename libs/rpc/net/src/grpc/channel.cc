@@ -15,10 +15,13 @@
 #include "tls/tls_stream.h"
 #include "truss/net/server.h"
 
+/// Channel, the gRPC client for one address. The first call dials the connection, and so does the
+/// first call after that connection has closed or begun to drain. Calls from other threads wait in
+/// `deferred` until the event loop starts them.
 namespace truss::net {
 namespace {
 
-/// What a certificate has to name: the host of `host:port` or `[v6]:port`.
+/// Returns the host name that the server's certificate must contain.
 std::string certified_host(const std::string& address) {
   if (address.starts_with("unix:")) return "localhost";
   return split_address(address).first;
@@ -36,7 +39,7 @@ void end_unstarted(ClientCall& call, const Error& error) {
 /// An unfinished call is on `connection`, on a `draining` connection or in `deferred`. close() ends
 /// all three kinds, so no callback runs after the channel is destroyed.
 ///
-/// Lives on: the net thread, except for its construction and defer().
+/// Executor: the event loop, except for the constructor and defer().
 struct Channel::Impl : std::enable_shared_from_this<Channel::Impl> {
   Impl(IoThread::Impl& loop, Clock& channel_clock, std::string where,
        ChannelOptions channel_options)
@@ -118,8 +121,9 @@ void Channel::Impl::dialed(Result<SocketPtr> socket) {
     auto stream = stream_on(**socket);
     return connection->attach(*std::move(socket), std::move(stream));
   }
+  // Mark the error so that never_sent() recognizes it.
   if (!never_sent(socket.error())) socket.error().sys_errno = EDESTADDRREQ;
-  session = nullptr;  // first: whoever hears of the failure may call again at once
+  session = nullptr;  // first, because a failed call's callback may start another call
   std::exchange(connection, nullptr)->close(socket.error());
 }
 

@@ -2,7 +2,9 @@
 
 #include "grpc/grpc_server_session.h"
 
-/// Sends the client of a connection to another server; see DrainPolicy.
+/// Draining: sends the client of a connection to another server; see DrainPolicy. A connection on
+/// which the server has already spoken gets a GOAWAY, and its calls have until `grace_ends_`. A new
+/// connection gets no SETTINGS frame, and is closed unless a request arrives by `silent_until_`.
 namespace truss::net {
 namespace {
 

@@ -5,13 +5,22 @@
 #include "http/url.h"
 #include "truss/net/grpc_text.h"
 
-/// What comes in on a call: its head, where it goes, its messages.
+/// The receiving side of GrpcServerSession. A request passes these steps:
+/// 1. on_header() collects its header fields, which are called its head.
+/// 2. route() validates the head and finds the gRPC method. A plain HTTP ("web") request goes to
+///    open_web() instead.
+/// 3. on_data() splits the body into messages for the handler. While a stream is paused, its bytes
+///    wait in `held`.
+/// 4. on_remote_end() passes on the client's half-close, after any held bytes.
+///
+/// The hold functions charge an unfinished request to the connection's memory budget. With
+/// old_dialect(), malformed requests get the errors of grpc-go 1.26, which etcd 3.4 uses.
 namespace truss::net {
 namespace {
 
 constexpr std::string_view kGrpc = "application/grpc";
 constexpr std::size_t kFieldOverhead = 32;  // RFC 9113 §6.5.2
-constexpr std::size_t kCallBytes = 1024;    // a call takes them, whatever it says
+constexpr std::size_t kCallBytes = 1024;    // the fixed memory charge of a call
 constexpr std::size_t kUsualHeadBytes = 8u << 10;
 /// A backlog of stream messages is delivered in batches of this size, between other work.
 constexpr std::size_t kMessagesPerResume = 64;
@@ -20,8 +29,8 @@ bool takes_messages(const CallState& call) {
   return !call.answered && !call.unread && !call.paused.load();
 }
 
-/// What a call weighs beside its body. One that runs is no unfinished request any more, however
-/// long it stays open: it counts only with what makes its header unusual.
+/// Returns the memory charge of a call without its body. A dispatched call is no longer an
+/// unfinished request, so it is charged only for the header bytes beyond kUsualHeadBytes.
 std::size_t head_weight(const CallState& call) {
   const std::size_t bytes = call.head.list_bytes;
   return call.dispatched ? bytes - std::min(bytes, kUsualHeadBytes) : bytes + kCallBytes;
@@ -34,7 +43,8 @@ bool GrpcServerSession::hold(Http2Stream& stream, std::size_t body_bytes) {
   return account_.hold(call.request_share, head_weight(call) + body_bytes);
 }
 
-/// False if there is no room for it. It is reset then: a status would keep it for a while.
+/// Returns false, and resets the stream, if the head exceeds the budget. Responding with a status
+/// would keep the call in memory for longer.
 bool GrpcServerSession::hold_head(CallState& call) {
   if (hold(call, 0)) return true;
   call.head.complete = call.answered = true;
@@ -43,7 +53,7 @@ bool GrpcServerSession::hold_head(CallState& call) {
   return false;
 }
 
-/// Fails the call if there is no room for what has come of its messages.
+/// Fails the call if its buffered message bytes exceed the budget.
 void GrpcServerSession::hold_messages(CallState& call) {
   if (!call.answered) {
     const std::size_t bytes = call.deframer.buffered_bytes() + call.held.size();
@@ -88,7 +98,7 @@ void GrpcServerSession::on_header(Http2Stream& stream, std::string_view name,
 void GrpcServerSession::take_metadata(CallState& call, std::string_view name,
                                       std::string_view value) {
   std::optional<Error>& error = call.head.error;
-  // The gateway's own, if this turns out to be no gRPC call.
+  // If this turns out to be a plain HTTP request, the JSON gateway needs its `grpc-` headers.
   const bool perhaps_web =
       !call.head.is_grpc && name.starts_with("grpc-") && !name.ends_with("-bin");
   if (perhaps_web) call.headers.add(name, value);
@@ -135,7 +145,7 @@ bool GrpcServerSession::is_web(const CallState& call) const {
 }
 
 void GrpcServerSession::open_web(CallState& call) {
-  call.answered = true;  // as a call
+  call.answered = true;  // no gRPC status will be sent
   if (call.head.list_bytes > options_.max_header_list_bytes) {
     static constexpr std::array<HeaderField, 1> kTooLarge = {{{":status", "431", true}}};
     return http2_.respond(call, kTooLarge, true);
@@ -169,7 +179,7 @@ void GrpcServerSession::open_web(CallState& call) {
       Http2Exchange::Place{table_, options_, clock_, mailbox_}, home, call, std::move(request));
 }
 
-/// False if the request is no gRPC call; it has its answer then.
+/// Returns false, after rejecting the request, if it is not a valid gRPC call.
 bool GrpcServerSession::check_head(CallState& call) {
   const RequestHead& head = call.head;
   if (head.reset || (old_dialect() && (!head.is_grpc || head.error))) {
@@ -234,7 +244,7 @@ void GrpcServerSession::on_data(Http2Stream& stream, ByteView bytes) {
   if (call.web != nullptr) {
     call.web->data(bytes);
   } else if (call.refusal) {
-    http2_.consume_connection(bytes.size());  // room for no more of it
+    http2_.consume_connection(bytes.size());  // The stream gets no further window.
   } else if (call.handler != nullptr && !call.answered) {
     receive_stream(call, bytes);
   } else {
@@ -312,6 +322,7 @@ void GrpcServerSession::resume_receiving(CallState& call) {
       deliver(call, ByteView(call.held).substr(call.held_from), kMessagesPerResume);
   if (delivered > 0) http2_.consume_stream(call, delivered);
   call.held_from += delivered;
+  // Drop the delivered bytes once they are more than half of the buffer.
   if (call.held_from > call.held.size() / 2) {
     call.held.substr(std::exchange(call.held_from, 0)).swap(call.held);
   }

@@ -14,6 +14,7 @@ namespace truss::net {
 /// and a proxy sends those of all its clients on one connection.
 class ResetPolicy {
  public:
+  /// A token bucket allows kBurst resets at once, and then one for each kInterval.
   static constexpr int kBurst = 20'000;
   static constexpr Duration kInterval = std::chrono::microseconds(200);
 
@@ -24,7 +25,7 @@ class ResetPolicy {
   }
 
  private:
-  MonoTime paid_until_{};
+  MonoTime paid_until_{};  ///< when the bucket is full again
   bool exceeded_ = false;
 };
 

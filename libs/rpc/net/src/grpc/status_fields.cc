@@ -13,6 +13,7 @@ std::string bounded_grpc_message(const std::string& message) {
   constexpr std::size_t kMaxBytes = 60u << 10;
   std::string encoded = encode_grpc_message(message);
   if (encoded.size() <= kMaxBytes) return encoded;
+  // Do not cut a `%XX` escape in two.
   const std::size_t split_escape = encoded.find('%', kMaxBytes - 2);
   encoded.resize(std::min(split_escape, kMaxBytes));
   return encoded + "...";

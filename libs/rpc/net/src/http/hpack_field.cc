@@ -62,6 +62,7 @@ std::optional<std::string> decode_huffman(ByteView data) {
       code = bits = 0;
     }
   }
+  // The data must end with fewer than 8 bits, all of them ones.
   const bool is_padding = bits < 8 && code == (1U << bits) - 1;
   if (!is_padding) return std::nullopt;
   return out;
@@ -112,6 +113,7 @@ std::optional<HpackField> first_hpack_field(ByteView block) {
   const auto index = take_hpack_integer(rest, prefix_bits);
   if (!index) return std::nullopt;
   HpackField field{.index = block.substr(0, block.size() - rest.size()), .name = {}, .value = {}};
+  // An indexed field and a table size update have no strings.
   if (prefix_bits == 7 || prefix_bits == 5) return field;
   if (*index == 0 && !take_hpack_string(rest, field.name)) return std::nullopt;
   if (!take_hpack_string(rest, field.value)) return std::nullopt;

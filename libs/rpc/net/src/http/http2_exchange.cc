@@ -7,6 +7,9 @@
 #include "truss/common/spelling.h"
 #include "truss/net/http_text.h"
 
+/// The request reaches its handler when its body is complete or exceeds the route's limit. A route
+/// that streams its body gets the request immediately. The handler's response arrives through the
+/// write_ functions. A stream that exceeds a memory budget is reset with ENHANCE_YOUR_CALM.
 namespace truss::net {
 namespace {
 
@@ -63,6 +66,8 @@ void Http2Exchange::data(ByteView bytes) {
   hold_body();
 }
 
+/// Charges the buffered request body to the memory budget, and resets the stream if it does not
+/// fit.
 void Http2Exchange::hold_body() {
   const std::size_t own = dispatched_ ? 0 : request_.body.size();
   if (answered_ || home_.hold(stream_, own + state_->held_by_handler.load())) return;

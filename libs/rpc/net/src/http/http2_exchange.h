@@ -79,7 +79,7 @@ class Http2Exchange final : public HttpCarrier {
   const std::shared_ptr<HttpState> state_;
   Metadata trailers_;
   std::size_t counted_ = 0;  ///< unsent bytes that are included in state_->queued
-  /// flow-control credit withheld while the handler has paused the body.
+  /// The flow-control credit that is withheld while the handler has paused the body.
   std::size_t withheld_ = 0;
   bool dispatched_ = false;
   bool answered_ = false;  ///< the handler has produced the whole response

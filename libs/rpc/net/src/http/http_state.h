@@ -52,23 +52,23 @@ struct HttpState final : CommandTarget, std::enable_shared_from_this<HttpState> 
   const std::size_t high_water_bytes;
 
   // Shared between threads.
-  std::atomic<bool> closed{false};    ///< the client disconnected, or the response is complete
-  std::atomic<bool> answered{false};  ///< send() or begin() was called
-  std::atomic<bool> above_high{false};
+  std::atomic<bool> closed{false};      ///< the client disconnected, or the response is complete
+  std::atomic<bool> answered{false};    ///< send() or begin() was called
+  std::atomic<bool> above_high{false};  ///< `queued` has reached `high_water_bytes`
   std::atomic<std::size_t> queued{0};
   std::atomic<bool> body_paused{false};
   std::atomic<std::size_t> held_by_handler{0};  ///< see HttpReply::holds
 
   // Net thread only.
-  HttpCarrier* carrier;  ///< null once the exchange is over
-  std::function<void()> gone;
-  std::function<void()> writable;
-  std::function<void(ByteView, bool)> body;
-  std::function<void()> stall;
+  HttpCarrier* carrier;                      ///< null once the exchange is over
+  std::function<void()> gone;                ///< called if the client disconnects
+  std::function<void()> writable;            ///< called when a full queue has drained
+  std::function<void(ByteView, bool)> body;  ///< see HttpReply::on_body()
+  std::function<void()> stall;               ///< see HttpReply::on_stall()
   std::function<void(const Error&)> interrupted;
   bool was_interrupted = false;
   Metadata extra_headers;
-  bool head_only = false;
+  bool head_only = false;  ///< the request is a HEAD request
   bool http10 = false;
 };
 

@@ -7,7 +7,7 @@
 namespace truss::net {
 namespace {
 
-/// Visible ASCII: anything else in a request line would end it or need escapes.
+/// Whether `text` is visible ASCII. Other characters would end the request line or need escapes.
 bool is_visible(std::string_view text) {
   return std::all_of(text.begin(), text.end(), [](char c) { return c > ' ' && c < '\x7f'; });
 }

@@ -7,6 +7,10 @@
 
 #include "http/hpack_field.h"
 
+/// An intercepted header block is sent on as new frames: an empty HEADERS frame, CONTINUATION
+/// frames with the fields that are complete so far, and an empty CONTINUATION frame that ends the
+/// block. A field with a long string gets its own frames, so nghttp2 reports it while `name_` or
+/// `value_` holds the real string.
 namespace truss::net {
 namespace {
 
@@ -126,6 +130,7 @@ void LongHeaders::begin_block(const Frame& frame) {
   const std::size_t padding =
       priority_offset > 0 && !fields_.empty() ? static_cast<std::uint8_t>(fields_.front()) : 0;
   const std::size_t fields_offset = priority_offset + priority_bytes;
+  // Let nghttp2 report a frame that is too short for its padding.
   if (fields_offset + padding > fields_.size()) {
     return send_frame(NGHTTP2_HEADERS, frame.flags, std::exchange(fields_, {}));
   }

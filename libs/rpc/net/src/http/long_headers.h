@@ -64,13 +64,13 @@ class LongHeaders {
   Sink& sink_;
   Status status_ = Status::kOk;
   std::size_t passing_ = 24;    ///< bytes to pass on unchanged; at first, the client's preface
-  std::string header_;          ///< of the next frame, while it is incomplete
+  std::string header_;          ///< the next frame's header, while it is incomplete
   std::optional<Frame> frame_;  ///< the intercepted frame whose payload is arriving
-  std::size_t missing_ = 0;     ///< bytes of that payload
-  std::uint32_t stream_ = 0;    ///< of the intercepted header block, or 0
+  std::size_t missing_ = 0;     ///< bytes of that payload that have not arrived
+  std::uint32_t stream_ = 0;    ///< the stream of the intercepted header block, or 0
   std::size_t block_bytes_ = 0;
-  std::string fields_;  ///< the part of the block that has not been sent
-  std::optional<std::string> name_;
+  std::string fields_;               ///< the part of the block that has not been sent
+  std::optional<std::string> name_;  ///< the decoded long name of the field that is being fed
   std::optional<std::string> value_;
 };
 

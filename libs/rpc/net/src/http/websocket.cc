@@ -46,6 +46,8 @@ std::string accept_key(std::string_view key) {
 
 /// Returns the size of the frame header that begins with `start`, as far as `start` reveals it.
 std::size_t frame_header_bytes(ByteView start) {
+  // The top bit of the second byte says that a mask follows. Its other bits are the length, where
+  // 126 and 127 announce a length field of 2 and 8 bytes.
   if (start.size() < 2 || (start[1] & 0x80) == 0) return 2;
   const int length = start[1] & 0x7f;
   return 2 + (length == 126 ? 2 : 0) + (length == 127 ? 8 : 0) + kMaskBytes;
@@ -53,6 +55,7 @@ std::size_t frame_header_bytes(ByteView start) {
 
 /// Decodes the complete header of a client's frame. Returns nullopt if it violates RFC 6455 §5.2.
 std::optional<beast_frames::frame_header> decode_frame_header(ByteView bytes) {
+  // The reserved bits must be zero, and a client must mask its frames.
   if ((bytes[0] & 0x70) != 0 || (bytes[1] & 0x80) == 0) return std::nullopt;
   const auto* const data = reinterpret_cast<const unsigned char*>(bytes.data());
   beast_frames::frame_header frame{};
@@ -60,6 +63,7 @@ std::optional<beast_frames::frame_header> decode_frame_header(ByteView bytes) {
   frame.op = static_cast<Opcode>(data[0] & 0x0f);
   frame.key = boost::endian::load_little_u32(data + bytes.size() - kMaskBytes);
   frame.len = data[1] & 0x7f;
+  // An extended length must use the shortest encoding.
   if (frame.len == 126) {
     frame.len = boost::endian::load_big_u16(data + 2);
     if (frame.len <= kMaxShortPayloadBytes) return std::nullopt;
@@ -98,6 +102,8 @@ Result<Metadata> accept_websocket(const HttpRequest& request) {
                   {"Sec-WebSocket-Accept", accept_key(key)}};
 }
 
+/// Alternates between reading a frame's header and its payload, which `frame` being set indicates.
+/// Data frames add up to `message`. Control frames may arrive between them.
 struct WebSocket::Native {
   Native(std::size_t limit, std::function<void(ByteView)> sink)
       : max_message_bytes(limit), on_message(std::move(sink)) {}

@@ -24,7 +24,9 @@ constexpr std::size_t kSlowLinkPullBytes = 64u << 10;
 constexpr Duration kInputTime = std::chrono::microseconds(500);
 constexpr std::size_t kInputSliceBytes = 8u << 10;
 constexpr int kTimeoutsPerHandshake = 3;
+/// How long a closing connection waits for the peer to close its side.
 constexpr auto kLinger = std::chrono::milliseconds(500);
+/// How long the peer may take to read the remaining output of a session that has ended.
 constexpr auto kLastWords = std::chrono::seconds(5);
 constexpr auto kLingerWhileStopping = std::chrono::milliseconds(10);
 
@@ -56,7 +58,7 @@ void Connection::start(std::unique_ptr<Session> session) {
   session_changed();
 }
 
-/// True once bytes can pass: at once, or after the handshake of TLS.
+/// Advances the handshake and the authorization. Returns whether the connection is open.
 bool Connection::open_stream() {
   if (open_) return true;
   if (asking_ || stream_ == nullptr) {
@@ -73,7 +75,8 @@ bool Connection::open_stream() {
   return false;
 }
 
-/// A handshake that is slow for lack of CPU would only be started again, at the same cost.
+/// Waiting for a handshake step does not count as silence of the peer. A handshake that timed out
+/// for lack of CPU would only be started again, at the same cost.
 void Connection::renew_handshake_deadline() {
   if (!hooks_.handshake_timeout) return;
   const Duration timeout = *hooks_.handshake_timeout;
@@ -98,6 +101,7 @@ void Connection::end_handshake_step(const IoOutcome& how) {
   if (after_open(how) || handshake_due_) session_changed();
 }
 
+/// Handles the result of ByteStream::open(). Returns whether the connection is now open.
 bool Connection::after_open(const IoOutcome& how) {
   if (how.kind == IoOutcome::Kind::kDone) return opened();
   if (how.kind != IoOutcome::Kind::kWouldBlock) {
@@ -224,6 +228,7 @@ ByteView Connection::take_share(ByteView bytes) {
     bytes.remove_prefix(std::min(slice, bytes.size()));
     const Duration elapsed = thread_.clock().now() - start;
     if (elapsed >= kInputTime) break;
+    // Cheap input gets larger slices.
     if (elapsed < kInputTime / 8) slice = std::min(4 * slice, bytes.size());
   }
   return bytes;
@@ -298,7 +303,8 @@ void Connection::session_changed() {
   thread_.flush_later(shared_from_this());
 }
 
-/// False if the connection broke and is closed.
+/// Sets `taken` to the number of bytes written. Returns false if the connection failed and is
+/// closed.
 bool Connection::write_some(ByteView bytes, std::size_t& taken) {
   const IoOutcome put = stream_->write(bytes);
   if (put.kind == IoOutcome::Kind::kBroken) {
@@ -320,7 +326,7 @@ void Connection::await_room() {
   write_deadline_ = thread_.clock().now() + patience;
 }
 
-/// False if what the stream has taken still waits for the socket, or never gets there.
+/// Writes what the stream has buffered. Returns false if bytes remain or the connection failed.
 bool Connection::write_held() {
   const std::size_t held = stream_->held_bytes();
   if (held == 0) return true;
@@ -335,6 +341,7 @@ bool Connection::write_held() {
   return left == 0;
 }
 
+/// Writes the output that is left from earlier writes. Returns whether all of it is sent.
 bool Connection::write_pending() {
   if (!write_held()) return false;
   if (pending_.empty()) return true;
@@ -347,6 +354,7 @@ bool Connection::write_pending() {
   }
   pending_.clear();
   pending_from_ = 0;
+  // Keep the larger allocation as the loop's shared buffer, and free the other one.
   if (thread_.write_buffer().capacity() < pending_.capacity()) {
     thread_.write_buffer().swap(pending_);
   }
@@ -354,8 +362,8 @@ bool Connection::write_pending() {
   return true;
 }
 
-/// A server that answers early and closes resets what is still being sent to it, but its answer may
-/// have come before.
+/// Reads the remaining input, and then closes. A server that responds early and closes makes
+/// further writes fail, but its response may already have arrived.
 void Connection::write_broke(const Error& why) {
   const std::span<char> buffer = thread_.read_buffer();
   while (!closed_ && !failed_ && session_->hears_while_blocked()) {
@@ -379,7 +387,7 @@ void Connection::flush() {
   const bool over = failed_ || session_->finished();
   if (over && !session_->lingers()) return close({Code::kCanceled, "connection closed"});
   if (over && pending_.empty() && !writing_ && !output_waits_) return finish_politely();
-  // Who does not read its last words has no claim on the socket.
+  // A peer that does not read the remaining output must not keep the socket open.
   if (over && !own_deadline_ && (failed_ || !session_->ends_with_response())) {
     own_deadline_ = thread_.clock().now() + kLastWords;
   }
@@ -398,7 +406,7 @@ void Connection::write_output() {
   const bool is_contended = hooks_.busy != nullptr && !hooks_.busy->empty();
   const bool has_waited = std::exchange(has_waited_, false);
   const std::size_t share = is_contended && !has_waited ? kContendedWriteBytes : kWriteBytes;
-  // What is pulled has its place in the output, so a slow link gets it in smaller pieces.
+  // Nothing can overtake output once it is pulled, so a slow link pulls smaller chunks.
   const std::size_t piece = pending_.empty() ? share : std::min(share, kSlowLinkPullBytes);
   for (std::size_t written = 0; write_pending();) {
     if (written >= share) {
@@ -420,8 +428,8 @@ void Connection::write_output() {
   }
 }
 
-/// Closing with unread input makes the kernel drop what the peer has not read yet (RST): say the
-/// end, then wait a little for the peer's.
+/// Shuts down the sending side, and waits briefly for the peer to close. Closing with unread input
+/// would send an RST, which discards the output that the peer has not read yet.
 void Connection::finish_politely() {
   if (lingering_) return;
   lingering_ = true;
@@ -464,12 +472,12 @@ void Connection::close(const Error& why) {
   if (closed_) return;
   closed_ = true;
   if (session_ != nullptr) session_->lost(why);
-  // The session's and this object's own frames must leave the stack first.
+  // The session or this object may be on the call stack, so a later task destroys them.
   const auto self = weak_from_this().lock();
   thread_.post([self, doomed = std::move(session_)] {});
   thread_.cancel(timer_);
   if (socket_ != nullptr) {
-    // The number must not be reused during a handshake step, so the destructor closes it then.
+    // A handshake step may still use the descriptor. In that case, the destructor closes it.
     handshake_abandoned_ = true;
     std::error_code ignored;
     handshaking_ ? socket_->shutdown(Socket::shutdown_both, ignored) : socket_->close(ignored);

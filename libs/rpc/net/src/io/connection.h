@@ -16,17 +16,19 @@ namespace truss::net {
 /// The usual value of ConnectionHooks::handshake_timeout. etcd allows it for the whole handshake.
 inline constexpr Duration kTlsHandshakeTimeout = std::chrono::seconds(10);
 
-/// What a connection needs from whoever accepted or opened it.
+/// The callbacks and settings that a connection gets from the code that accepted or dialed it.
 struct ConnectionHooks {
-  /// Chooses the protocol by the first bytes. Null with `decided` false: needs more bytes; with
-  /// `decided` true: nothing we speak, close.
+  /// The result of `choose`, which selects the protocol from the first bytes. If `decided` is
+  /// false, more bytes are needed. A decision without a session means that the protocol is
+  /// unsupported, and closes the connection.
   struct Choice {
     bool decided = false;
     std::unique_ptr<Session> session;
   };
   std::function<Choice(ByteView start, const ByteStream& stream, SessionOwner& owner)> choose;
-  /// Asked when bytes can pass, before the first of them: whether the other end is welcome. Null:
-  /// it is. Calls `done` once, from any thread, with nothing or why not.
+  /// Authorizes the peer after the handshake, before any data passes. If unset, all peers are
+  /// accepted. It must call `done` once, from any thread, with the reason for a rejection, or with
+  /// an empty string to accept the peer.
   std::function<void(const ByteStream& stream, std::function<void(std::string trouble)> done)>
       admit;
   /// Runs one step of the TLS handshake on another thread. Null: the event loop runs it.
@@ -34,43 +36,54 @@ struct ConnectionHooks {
   /// Where the connection waits when it has used up its share of a turn. Null: it continues as soon
   /// as its socket is ready.
   std::shared_ptr<BusyConnections> busy;
-  /// The other end is turned away, or leaves, before bytes can pass.
+  /// Called if the peer is rejected or disconnects before the connection is open.
   std::function<void(const Rejection& why)> refused;
-  /// The last call: the socket is closed.
+  /// Called last, when the socket is closed.
   std::function<void()> closed;
-  /// Until the first bytes for `choose`; and for TLS's handshake, unless that has its own time.
+  /// The timeout for the bytes that `choose` needs. It also applies to the TLS handshake, unless
+  /// `handshake_timeout` is set.
   Duration first_byte_timeout = std::chrono::seconds(120);
   /// The longest silence of the other end during a handshake that uses `run_handshake`. The whole
   /// handshake may take three times as long.
   std::optional<Duration> handshake_timeout = std::nullopt;
 };
 
-/// One socket and the session on it: reads and writes a bounded share in each turn, and closes
-/// politely.
+/// Moves bytes between one socket and its Session, which implements the protocol. In each turn
+/// (iteration) of the event loop, it reads and writes only a bounded amount, called its share.
+/// Every event calls session_changed(), and flush() then decides what to do next.
 ///
-/// Lives on: one net thread. Its owner keeps it until it is closed.
+/// States, in order:
+/// 1. Dialing (`stream_` is null): only a client has this state.
+/// 2. Handshaking: ByteStream::open() runs, possibly in steps on another thread.
+/// 3. Authorizing (`asking_`): the connection waits for ConnectionHooks::admit.
+/// 4. Open (`open_`): a server chooses the session from the first bytes, and then data flows.
+/// 5. Lingering (`lingering_`): the session has ended, and the socket is shut down for writing.
+/// 6. Closed (`closed_`): an error or a timeout leads here from any state.
+///
+/// Executor: one event loop. The owner keeps the connection alive until it is closed.
 class Connection final : public Flushable,
                          public SessionOwner,
                          public std::enable_shared_from_this<Connection> {
  public:
   /// `stream` carries the bytes of `socket`.
   Connection(IoThread::Impl& thread, SocketPtr socket, std::unique_ptr<ByteStream> stream);
-  /// One that is still being dialled: its session queues output and keeps its times until attach().
+  /// Creates a connection that is still being dialed. Its session can queue output, and its
+  /// timeouts run, before attach().
   explicit Connection(IoThread::Impl& thread);
 
-  /// Takes the socket that was dialled, as the first constructor does. Not after close().
+  /// Takes the dialed socket and its stream. Do not call it after close().
   void attach(SocketPtr socket, std::unique_ptr<ByteStream> stream);
 
-  /// Before start().
+  /// Call it before start().
   void set_hooks(ConnectionHooks hooks) { hooks_ = std::move(hooks); }
-  /// Starts reading. `session` null: hooks.choose picks it.
+  /// Starts reading. If `session` is null, ConnectionHooks::choose selects the session.
   void start(std::unique_ptr<Session> session);
   void begin_shutdown();
   /// See Session::finish_shutdown(). From now on, the connection does not wait for the peer's end.
   void finish_shutdown(const DrainPolicy& open_ended);
   /// Passes `drain_policy` to the session, now or when the session has been chosen.
   void set_drain_policy(std::shared_ptr<const DrainPolicy> drain_policy);
-  /// Closes at once; every call ends with `why`.
+  /// Closes the socket immediately. Every open call fails with `why`.
   void close(const Error& why);
 
   void session_changed() override;
@@ -130,12 +143,12 @@ class Connection final : public Flushable,
   std::size_t backlog_from_ = 0;
   std::size_t written_since_read_ = 0;
   std::optional<MonoTime> armed_for_;
-  std::optional<MonoTime> own_deadline_;  ///< for the first bytes, or for the polite end
+  std::optional<MonoTime> own_deadline_;  ///< for the handshake, the first bytes or the close
   std::optional<MonoTime> write_deadline_;
   MonoTime started_;
   TimerId timer_ = TimerId::kNone;
   bool open_ = false;           ///< bytes can pass
-  bool asking_ = false;         ///< whether the other end may come in
+  bool asking_ = false;         ///< waiting for ConnectionHooks::admit
   bool handshake_due_ = false;  ///< the socket has had an event since the last step began
   bool handshaking_ = false;    ///< another thread uses `stream_` and `socket_`
   std::atomic<bool> handshake_abandoned_ = false;
@@ -143,14 +156,14 @@ class Connection final : public Flushable,
   bool output_waits_ = false;    ///< ... because it has written its share
   bool input_waits_ = false;     ///< ... because it has read its share
   bool has_waited_ = false;      ///< its output has just got a turn
-  bool reading_ = false;
-  bool writing_ = false;
-  bool dirty_ = false;
-  bool failed_ = false;     ///< the session can't go on: close after the output
-  bool lingering_ = false;  ///< our end is sent; waiting for the peer's
-  bool delivers_ = false;   ///< it lingers until the peer has acknowledged all output
-  bool stopping_ = false;   ///< finish_shutdown() was called
-  bool peer_ended_ = false;
+  bool reading_ = false;         ///< a wait for readability is pending
+  bool writing_ = false;         ///< a wait for writability is pending
+  bool dirty_ = false;           ///< a flush() is scheduled
+  bool failed_ = false;          ///< the session rejected its input; close after the output
+  bool lingering_ = false;       ///< our end is sent; waiting for the peer's
+  bool delivers_ = false;        ///< it lingers until the peer has acknowledged all output
+  bool stopping_ = false;        ///< finish_shutdown() was called
+  bool peer_ended_ = false;      ///< the peer has closed its sending side
   bool closed_ = false;
 };
 

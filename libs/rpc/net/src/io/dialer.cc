@@ -5,6 +5,9 @@
 
 #include "io/host_port.h"
 
+/// Resolves the host, and then tries its addresses in order. The next attempt starts when one
+/// fails, or in parallel after kHeadStart. The first connected socket wins. `done_` is null once
+/// the dial has finished or was canceled, which makes late events do nothing.
 namespace truss::net {
 namespace {
 
@@ -104,7 +107,7 @@ void Dialer::try_next() {
 }
 
 void Dialer::connected(std::size_t attempt, std::error_code error) {
-  // Asio 1.22 renames the EAGAIN of a full queue.
+  // Asio 1.22 reports the EAGAIN of a full listen queue as no_buffer_space.
   if (error == asio::error::no_buffer_space && is_unix_address(host_))
     error = asio::error::try_again;
   if (!error) error = verify_connected(attempts_[attempt], is_unix_address(host_));

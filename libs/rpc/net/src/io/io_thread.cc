@@ -6,6 +6,9 @@
 #include "io/io_thread_impl.h"
 #include "truss/common/check.h"
 
+/// The queues and timers of the event loop, whose states io_thread_impl.h describes. post() wakes
+/// the loop's thread. dispatch() and push() let the calling thread run the work inline if the loop
+/// is idle. The loop's own turns are in io_turns.cc.
 namespace truss::net {
 
 namespace {
@@ -54,6 +57,7 @@ void IoThread::Impl::add_handler(Task handler) {
   if (!context_.get_executor().running_in_this_thread()) wake_thread(std::move(lock));
 }
 
+/// Arranges for newly dispatched work to run: inline if possible, and otherwise by a wake-up.
 void IoThread::Impl::announce_dispatch(Lock lock) {
   if (is_running() || woken_) return;
   if (threads_ == nullptr || commands_.size() + tasks_.size() > kMostInlineTasks) {
@@ -70,6 +74,7 @@ void IoThread::Impl::wake_thread(Lock lock) {
   asio::post(context_, [] {});
 }
 
+/// Ends the calling thread's role as the runner.
 void IoThread::Impl::release(Lock lock) {
   runner_ = std::thread::id();
   if (last_turn_) return last_turn_ended_.notify_all();
@@ -132,6 +137,7 @@ void IoThread::Impl::flush_dirty() {
   }
 }
 
+/// Runs the queued commands and tasks. Returns false if there were none.
 bool IoThread::Impl::run_queued() {
   {
     const std::lock_guard lock(mutex_);
@@ -163,6 +169,7 @@ void IoThread::Impl::run_timers() {
   for (Task& task : due) std::move(task)();
 }
 
+/// Lets the loop finish one last turn, and then drops all remaining work.
 void IoThread::Impl::stop() {
   {
     const std::lock_guard lock(mutex_);
@@ -188,7 +195,7 @@ void IoThread::Impl::stop() {
   commands.swap(commands_);
   tasks.swap(tasks_);
   handlers.swap(handlers_);
-  lock.unlock();  // before what is dropped: its end may come back here
+  lock.unlock();  // The destructors of the dropped tasks may call this object.
   context_.stop();
 }
 

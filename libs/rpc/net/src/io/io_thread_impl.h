@@ -159,7 +159,7 @@ class IoThread::Impl final : public Mailbox,
   std::vector<Task> running_tasks_;
   std::vector<Task> running_handlers_;
   Standby standby_;
-  bool wanted_standby_ = false;  ///< accessed only by the active thread
+  bool wanted_standby_ = false;  ///< start_standby() was called; accessed only by the active thread
 
   std::mutex mutex_;                       ///< guards the members below
   std::atomic<std::thread::id> runner_{};  ///< is_current() reads it without the lock
@@ -172,7 +172,7 @@ class IoThread::Impl final : public Mailbox,
   LoopTimer alarm_{executor()};  ///< expires no later than the first of `timers_`
   MonoTime alarm_at_ = MonoTime::max();
   LoadMeter load_;
-  bool woken_ = false;
+  bool woken_ = false;      ///< a wake-up of the loop's thread is pending
   bool last_turn_ = false;  ///< the loop is stopping, and no further turn starts
   bool stopped_ = false;    ///< new work is dropped
   std::condition_variable last_turn_ended_;

@@ -3,7 +3,10 @@
 
 #include "io/io_thread_impl.h"
 
-/// How an IoThread's own thread runs Asio and the loop's turns. See docs/internals/threads.md.
+/// How an IoThread's own thread runs Asio and the loop's turns. It waits for an event, collects the
+/// other ready events, and runs one turn: their handlers, the queued tasks, and the writes. It may
+/// then run another executor's blocking work, while a second thread stands by to take over the
+/// sockets. See docs/internals/threads.md.
 namespace truss::net {
 namespace {
 
@@ -49,6 +52,7 @@ void IoThread::Impl::run_turn(InlineScope* scope) {
   runner_ = std::this_thread::get_id();
   lock.unlock();
   // A saturated loop leaves blocking work to the pool, where it runs in parallel.
+  // Accept blocking work if the standby thread is ready, or has not been requested yet.
   if (scope != nullptr) scope->open(!saturated && (standby_.is_ready() || !wanted_standby_));
   const std::size_t handled = run_handlers();
   if (saturated) add_late_events(handled);
@@ -66,8 +70,9 @@ std::size_t IoThread::Impl::run_handlers() {
   return count;
 }
 
-/// A few writers then share one batch, and their watchers get one response. Larger batches would
-/// make the stages wait for each other.
+/// Waits for no event, but adds those that have arrived meanwhile to a small turn. A few writers
+/// then share one batch, and their watchers get one response. Larger batches would make the stages
+/// wait for each other.
 void IoThread::Impl::add_late_events(std::size_t handled) {
   while (handled < kSmallestBatch) {
     collect_events(kEventsPerTurn - handled);

@@ -6,7 +6,7 @@ namespace truss::net {
 namespace {
 
 constexpr Duration kInterval = std::chrono::seconds(10);
-constexpr std::size_t kKinds = 16;
+constexpr std::size_t kKinds = 16;  // the most kinds that are logged in one interval
 
 /// A client that connects and closes immediately is usually a load balancer's health check. Like
 /// etcd, Truss logs it only at debug level.

@@ -39,6 +39,7 @@ bool Standby::come_back() {
 }
 
 void Standby::dismiss() {
+  // Let the timer expire immediately, to wake the sleeping thread.
   if (state_.exchange(State::kDismissed) == State::kReady) set_timer(Duration(1));
 }
 

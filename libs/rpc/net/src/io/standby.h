@@ -34,6 +34,8 @@ class Standby {
   void dismiss();
 
  private:
+  /// kVacant: no thread stands by. kReady: one does. kCountingDown: the active thread has left the
+  /// loop, and the timer runs. kDismissed: the loop has stopped.
   enum class State : std::uint8_t { kVacant, kReady, kCountingDown, kDismissed };
 
   bool change(State from, State to) { return state_.compare_exchange_strong(from, to); }

@@ -122,7 +122,8 @@ void TcpRelay::Impl::connect_backend(const std::shared_ptr<Socket>& client,
 
 void TcpRelay::Impl::dial(const std::string& address, Dialer::Done done) {
   auto [host, port] = split_address(address);
-  // The dialer's running handler keeps it alive briefly after it is erased here.
+  // The callback finds its own dialer through `slot`. The dialer's running handler keeps it alive
+  // briefly after it is erased here.
   const auto slot = std::make_shared<std::weak_ptr<Dialer>>();
   const auto dialer =
       std::make_shared<Dialer>(thread, host, port, [this, slot, done](Result<SocketPtr> socket) {

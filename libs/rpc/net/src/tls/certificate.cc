@@ -17,7 +17,7 @@
 namespace truss::net {
 namespace {
 
-/// `bytes`: 4 or 16.
+/// Formats an IP address of 4 or 16 bytes. Returns "?" for any other size.
 std::string address_text_of(const std::string& bytes) {
   std::array<char, INET6_ADDRSTRLEN> out{};
   const int family = bytes.size() == 4 ? AF_INET : AF_INET6;
@@ -25,7 +25,7 @@ std::string address_text_of(const std::string& bytes) {
   return ::inet_ntop(family, bytes.data(), out.data(), out.size()) != nullptr ? out.data() : "?";
 }
 
-/// The text as inet_ntop() writes it; empty if it is no address.
+/// Returns the canonical form of an IP address, or an empty string if `text` is not one.
 std::string address_of(const std::string& text) {
   std::array<char, 16> bytes{};
   if (::inet_pton(AF_INET, text.c_str(), bytes.data()) == 1) {
@@ -37,6 +37,7 @@ std::string address_of(const std::string& text) {
   return {};
 }
 
+/// Quotes a name for an error message, unless it consists of visible ASCII characters.
 std::string shown(const std::string& name) {
   const bool plain =
       std::all_of(name.begin(), name.end(), [](char c) { return c > ' ' && c < 127; });
@@ -50,7 +51,8 @@ std::string listed(const CertificateNames& names) {
   return out;
 }
 
-/// One line: `CN=etcd,O=example`; many certificates have no subject.
+/// Formats a name as in `CN=etcd,O=example`. The result is empty for a certificate without a
+/// subject.
 std::string name_text(const X509_NAME* name) {
   const OpensslPtr<BIO, BIO_free_all> out(BIO_new(BIO_s_mem()));
   X509_NAME_print_ex(out.get(), name, 0, XN_FLAG_RFC2253);

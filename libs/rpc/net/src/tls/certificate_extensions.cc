@@ -9,6 +9,9 @@
 #include "tls/certificate.h"
 #include "tls/openssl_ptr.h"
 
+/// OpenSSL decodes each extension, and a take_ function copies it into CertificateExtensions. An
+/// extension is "unhandled" if Go ignores it or a part of it, which is an error only if it is
+/// critical.
 namespace truss::net {
 namespace {
 

@@ -46,6 +46,7 @@ bool maps_any_policy(const CertificatePolicies& ca) {
 bool satisfies_policies(const std::vector<const CertificatePolicies*>& path) {
   if (path.empty()) return true;
   PolicySet valid = {any_policy()};
+  // These count the certificates until each restriction applies; see CertificatePolicies.
   std::int64_t until_explicit = kNoCertificateLimit;
   std::int64_t until_no_mapping = kNoCertificateLimit;
   std::int64_t until_no_any = kNoCertificateLimit;

@@ -14,6 +14,9 @@
 #include "tls/certificate_extensions.h"
 #include "tls/openssl_ptr.h"
 
+/// Verifies a certificate chain as Go does. PathSearch builds paths from the leaf to a trusted
+/// certificate. It checks each issuer when it adds it, and then the usages, names and policies of
+/// the complete path. A "fault" is an X509_V_ERR_ code, or X509_V_OK if the check passes.
 namespace truss::net {
 namespace {
 
@@ -175,6 +178,7 @@ class PathSearch {
   /// How far a failed attempt came. The failure of the attempt that came farthest is reported.
   enum class Progress : std::uint8_t { kNone, kNoIssuer, kCertificateChecked, kPathComplete };
 
+  /// Records a failure. Always returns false, so that callers can return its result.
   bool reject(Progress progress, PathFault fault) {
     if (progress > progress_) {
       progress_ = progress;
@@ -205,6 +209,8 @@ class PathSearch {
     return found;
   }
 
+  /// Tries each possible issuer of the path's last certificate. Returns whether one leads to a
+  /// valid path.
   bool extend() {
     X509* const last = path_.back()->certificate;
     return try_trusted_issuers(last) || try_presented_issuers(last) ||

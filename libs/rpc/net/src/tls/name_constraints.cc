@@ -11,6 +11,9 @@
 
 #include "truss/common/spelling.h"
 
+/// Matches names against the name constraints of RFC 5280, with the rules of Go's crypto/x509. DNS
+/// names, email addresses and URIs are reduced to a DomainName and compared by suffix. IP addresses
+/// are compared with ranges, each of which is an address followed by a mask.
 namespace truss::net {
 namespace {
 
@@ -134,6 +137,7 @@ bool overlaps_domain(const TypedName& constraint, const DomainName& name) {
   return dot != base.npos && equals_ignoring_case(base.substr(dot), *name.wildcard_parent);
 }
 
+/// Whether `mask` consists of ones followed by zeros.
 bool is_prefix_mask(std::string_view mask) {
   const std::size_t partial = mask.find_first_not_of('\xff');
   if (partial == mask.npos) return true;

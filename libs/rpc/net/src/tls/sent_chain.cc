@@ -16,8 +16,9 @@ namespace {
 
 constexpr std::size_t kMaxAddedIntermediates = 16;
 
-/// OpenSSL sets EXFLAG_SS without checking the signature, so also for a CA's change of key. Each
-/// thread remembers its last root, so that a handshake does not verify that signature again.
+/// Whether the certificate is self-signed. OpenSSL sets EXFLAG_SS without checking the signature,
+/// so it also sets it if a CA has signed its new key with its old one. Each thread remembers its
+/// last root, so that a handshake does not verify that signature again.
 bool is_root(X509& certificate) {
   using Digest = std::array<unsigned char, EVP_MAX_MD_SIZE>;
   thread_local Digest last_root{};
@@ -30,12 +31,13 @@ bool is_root(X509& certificate) {
   return true;
 }
 
+/// Whether a CA has issued this certificate to itself for another key.
 bool changes_key(const Certificate& certificate) {
   return (X509_get_extension_flags(certificate.get()) & EXFLAG_SI) != 0 && !is_root(*certificate);
 }
 
-/// Whether the other side trusts the CA for which `namesakes` are the local certificates. It lists
-/// only names, which prove nothing while a CA changes its key and keeps its name.
+/// Whether the peer trusts a CA, given all local certificates with that CA's name (`namesakes`).
+/// The peer lists only names, which prove nothing while a CA changes its key and keeps its name.
 bool is_trusted_remotely(const SSL* connection, const std::vector<Certificate>& namesakes) {
   const X509& first = *namesakes.front();
   const auto has_first_key = [&](const Certificate& one) { return same_key(*one, first); };

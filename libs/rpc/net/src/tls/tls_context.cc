@@ -52,6 +52,7 @@ Result<> set_certificate(SSL_CTX* ssl, const TlsFiles& files, const TlsOptions& 
   return {};
 }
 
+/// ALPN protocol lists, in which each name follows its length.
 constexpr std::string_view kBothVersions = "\x02h2\x08http/1.1";
 constexpr std::string_view kHttp1 = "\x08http/1.1";
 

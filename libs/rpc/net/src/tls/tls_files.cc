@@ -117,7 +117,7 @@ Result<std::string> read_text(FileSystem& files, const std::string& path) {
   if (text || text.error().sys_errno == 0) return text;
   Error why = std::move(text).error();
   std::string reason = std::strerror(why.sys_errno);
-  reason[0] = static_cast<char>(reason[0] | 0x20);
+  reason[0] = static_cast<char>(reason[0] | 0x20);  // lower case, as in Go
   why.message = (why.sys_errno == EISDIR ? "read " : "open ") + path + ": " + reason;
   return Unexpected(std::move(why));
 }

@@ -8,6 +8,7 @@ namespace {
 
 constexpr std::size_t kMaxResponseBytes = 16 << 10;
 
+/// Whether the response's status is 2xx.
 bool is_success(std::string_view answer) {
   return answer.starts_with("HTTP/1.") && answer.substr(8, 2) == " 2";
 }
@@ -27,6 +28,7 @@ IoOutcome TunnelStream::open() {
   return inner_->open();
 }
 
+/// Sends the rest of the CONNECT request.
 IoOutcome TunnelStream::ask() {
   while (!request_.empty()) {
     IoOutcome put = proxy_->write(request_);
