@@ -77,6 +77,8 @@ Applier::Answer Applier::guarded(std::int64_t cost, Change change) {
 Applier::Answer Applier::apply(const LogRequest& request, raft::Index index,
                                mvcc::ResponseReads* reads) {
   reads_ = reads;
+  // Call the overload of execute() that fits the request. A request without one changes nothing
+  // here.
   return std::visit(
       [&]<class Request>(const Request& op) -> Answer {
         if constexpr (std::is_same_v<Request, auth::Request>) {

@@ -70,6 +70,7 @@ bool replaces_snap_file(const DbSummary& db, const wal::SnapshotRecord& record) 
   };
   // A database that knows none of the recorded members comes from another cluster.
   if (std::ranges::none_of(recorded, known)) return false;
+  // A storage version means 3.6 or later. An older member list must match a raft configuration.
   if (db.meta.storage_version) return true;
   if (db.meta.consistent_index == record.mark.index.value()) return members == recorded;
   return db.meta.conf_state && members == configured_ids(*db.meta.conf_state);

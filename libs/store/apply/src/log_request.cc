@@ -5,6 +5,9 @@
 #include "truss/common/message.h"
 #include "truss/mvcc/request_codec.h"
 
+/// Decodes the payload of a raft entry, which is etcd's InternalRaftRequest or, failing that, a
+/// request of the v2 API ("legacy"). The numbers are protobuf field numbers, and each layout lists
+/// the fields of one message; see truss/common/message.h.
 namespace truss::apply {
 namespace {
 
@@ -79,6 +82,7 @@ void read_op(LogRequest& out, const Layout& layout, FieldReader& in) {
   merge_proto(std::get<T>(out.op), layout, in.bytes(), in);
 }
 
+/// Reads an auth request or etcd's test request. Skips any other field.
 void read_other(LogRequest& out, FieldReader& in) {
   const std::uint32_t field = in.field();
   if (field == kDowngradeVersionTestField) {
@@ -148,6 +152,8 @@ void read_field(LogRequest& out, std::uint64_t& bare_id, FieldReader& in) {
   }
 }
 
+/// If a transaction is nested too deeply, decodes again with `deep`, which keeps it encoded.
+/// `bare_id` is the top-level ID field, which applies if the header has no ID.
 Result<LogRequest> decode_internal(ByteView data, bool deep = false) {
   LogRequest out;
   std::uint64_t bare_id = 0;

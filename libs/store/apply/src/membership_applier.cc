@@ -44,6 +44,7 @@ Result<> MembershipApplier::apply(const MemberChange& entry) {
   return {};
 }
 
+/// Returns whether the stored cluster version was lowered.
 bool MembershipApplier::set_version(const std::string& version) {
   const auto before = parse_version(membership_.version());
   const auto now = parse_version(version);

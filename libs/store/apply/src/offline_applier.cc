@@ -14,7 +14,9 @@
 namespace truss::apply {
 namespace {
 
-/// Drives both appliers without raft, clients or peers.
+/// Drives the Applier and the MembershipApplier without raft, clients or peers. An entry is `fresh`
+/// if it is beyond the database's consistent index. It is `repeated` if the database already has
+/// its effects on members and users, but its keys were rolled back; see Rollback.
 class OfflineApplier {
  public:
   OfflineApplier(const OfflineDatabase& db, const ReplayStart& start)
@@ -68,6 +70,7 @@ class OfflineApplier {
   Result<snap::V2Membership> finish() {
     const auto done = std::make_shared<std::promise<Result<>>>();
     std::future<Result<>> compacted = done->get_future();
+    // This compaction is rejected as a repetition, but only after the running ones have finished.
     (void)state_.store->compact(state_.store->compact_revision(),
                                 [done](Result<> result) { done->set_value(std::move(result)); });
     background_->wait([&] { return compacted.wait_for(Duration{}) == std::future_status::ready; },
@@ -159,6 +162,7 @@ Result<std::int64_t> bump_database(const OfflineDatabase& db, std::uint64_t bump
     TRUSS_ASSIGN(from, schema::current_revision(tx));
   }
   std::int64_t revision = 0;
+  // Commit twice, so that both roots of the file have the bump.
   for (int commits = 0; commits < 2; ++commits) {
     TRUSS_ASSIGN(bolt::Tx tx, file->begin_write());
     TRUSS_ASSIGN(revision, schema::bump_revision(tx, from, bump));

@@ -90,6 +90,7 @@ Result<std::string> JwtTokens::assign(std::string_view user, std::uint64_t auth_
   std::shared_ptr<const JwtKey> key;
   {
     const std::lock_guard lock(mutex_);
+    // Tokens have a resolution of one second, so logins within the same second share a signature.
     const auto it = issued_.find(user);
     if (it != issued_.end() && it->second.revision == auth_revision &&
         it->second.expires == expires) {
@@ -99,6 +100,7 @@ Result<std::string> JwtTokens::assign(std::string_view user, std::uint64_t auth_
   }
   TRUSS_ASSIGN(std::string token, make_jwt(*key, {std::string(user), auth_revision}, expires));
   const std::lock_guard lock(mutex_);
+  // Do not cache the token if the keys were reloaded while it was being signed.
   if (key == key_) {
     clear_if_full(issued_);
     issued_[std::string(user)] = {auth_revision, expires, token};

@@ -12,6 +12,7 @@ namespace {
 
 constexpr std::size_t kMaxKept = 65536;
 
+/// The length prefix keeps different sequences of parts from giving the same text.
 void append_part(std::string& out, std::string_view part) {
   out += std::to_string(part.size());
   out += ':';

@@ -13,6 +13,9 @@
 #include "text_map.h"
 #include "truss/common/round_robin_queue.h"
 
+/// A request becomes a Job in one fair queue, from which each worker takes one job at a time. A job
+/// either hashes a password or checks one. Only a check has a `mac`, which identifies its user,
+/// hash and password. Identical checks wait in `waiters` for the same job.
 namespace truss::auth {
 namespace {
 
@@ -50,7 +53,7 @@ struct PasswordWorkers::Impl {
     std::string mac;   ///< for a check, the key in `waiters`
     HashDone hashed;
     MonoTime since;
-    Duration* work = nullptr;  ///< of a hashing job
+    Duration* work = nullptr;  ///< receives the time that a hashing job took
   };
   using Jobs = RoundRobinQueue<Job, 2>;  ///< by client address and user
   struct Worker {
@@ -137,6 +140,7 @@ struct PasswordWorkers::Impl {
     answer(job.mac, right, clock.now() - start);
   }
 
+  /// Passes `result` to all callers that wait for this check, and divides `took` among them.
   void answer(const std::string& mac, const Result<bool>& result, Duration took = {}) {
     CheckDones dones;
     {

@@ -18,6 +18,7 @@ void PermissionTree::add(std::string first, std::string last) {
   node(root_).red = false;
 }
 
+/// Returns the side of `present` on which `added` belongs.
 std::size_t PermissionTree::side_of(const Node& added, const Node& present) const {
   if (ends_before(added.first, present.first)) return kLeft;
   const bool tie = added.first == present.first && ties_ == TieOrder::kByEnd;

@@ -62,6 +62,7 @@ void take(RoleRevokePermissionRequest& out, FieldReader& in) {
   if (in.field() == 3) out.range_end = in.bytes();
 }
 
+/// Returns an empty request of the alternative whose kField is `field`.
 template <std::size_t... kIndex>
 std::optional<Request> find(std::uint32_t field, std::index_sequence<kIndex...> /*all*/) {
   std::optional<Request> found;

@@ -73,6 +73,8 @@ Result<std::string> AuthStore::authenticate(const AuthenticateRequest& request,
 Result<std::string> AuthStore::choose_password(const std::string& plain,
                                                const std::string& hashed) const {
   const bool old = options_.level == CompatLevel::k34;
+  // If the entry has both a plaintext and a hash, or neither, 3.4 hashes the plaintext. Later
+  // levels decode `hashed` whenever it is set, and hash only a non-empty plaintext.
   const bool hash = plain.empty() ? old && hashed.empty() : old || hashed.empty();
   auto chosen = !hash ? base64_decode(hashed)
                       : hash_password(plain.substr(0, old ? kMaxPasswordBytes : plain.npos),

@@ -3,6 +3,11 @@
 #include <algorithm>
 #include <cmath>
 
+/// Three rules set the pause after a step:
+/// 1. It is as long as the step, or nine times as long while the WAL is in use.
+/// 2. It keeps the jobs below an allowed rate of operations. That rate is halved when a WAL sync
+///    right after a step is slow, and doubles every kRateDoublingTime.
+/// 3. Deferrable and routine jobs pause longer, as their priority requires.
 namespace truss::mvcc {
 namespace {
 
@@ -23,6 +28,7 @@ constexpr int kDeferrablePauseFactor = 50;
 constexpr Duration kLongestChargedStep = std::chrono::seconds(1);
 
 constexpr Duration kWalActiveTime = std::chrono::seconds(1);
+/// A slow sync is attributed to a step if it starts within this time after the step.
 constexpr Duration kBlameTime = std::chrono::milliseconds(100);
 constexpr Duration kHarmlessSyncDelay = std::chrono::milliseconds(2);
 
@@ -76,12 +82,13 @@ void IoBudget::note_wal_sync(MonoTime start, MonoTime end) {
     lowered_at_ = end;
     blamed_until_ = {};
   }
-  // The delay that jobs cause must not soon pass for the usual duration.
+  // The average adapts more slowly next to a job, so that the job's delay does not become the norm.
   usual_sync_ += (took - usual_sync_) / (beside_job ? 256 : 16);
 }
 
 std::uint64_t IoBudget::step_operations(MonoTime now) const {
   const std::lock_guard lock(mutex_);
+  // A step may use a tenth of a second's operations.
   return static_cast<std::uint64_t>(std::clamp(allowed_rate(now) / 10, 8.0, 64.0));
 }
 

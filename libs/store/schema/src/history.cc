@@ -18,6 +18,8 @@ struct Newest {
   bool has_gap = false;
 };
 
+/// Receives the records in revision order, and finds skipped revisions and skipped versions of
+/// keys.
 class HistoryCheck {
  public:
   explicit HistoryCheck(std::int64_t compacted) : next_(std::max<std::int64_t>(compacted, 1) + 1) {}
@@ -27,7 +29,7 @@ class HistoryCheck {
     TRUSS_ASSIGN(const KeyValueView kv, decode_key_value(value));
     if (at.revision.main > next_) out_.revisions.push_back({next_, at.revision.main - 1});
     next_ = std::max(next_, at.revision.main + 1);
-    if (!value.empty()) note(kv, at.tombstone);
+    if (!value.empty()) note(kv, at.tombstone);  // The record of a revision bump is empty.
     return {};
   }
 

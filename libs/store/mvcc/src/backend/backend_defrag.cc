@@ -2,8 +2,12 @@
 #include "truss/common/check.h"
 #include "truss/common/log_text.h"
 
-/// Online defragmentation. The file shrinks automatically in small commits within the I/O budget,
-/// and in consecutive steps on request.
+/// Online defragmentation. Without a request, defragment_idly() shrinks the file in small commits
+/// within the I/O budget. A request either copies the database (backend_rewrite.cc), or works in
+/// place:
+/// 1. defragment_step() moves pages toward the start of the file, in passes. Another pass follows
+///    as long as the last one has shrunk the file by more than a sixteenth.
+/// 2. erase_step() overwrites the free pages with zeros, unless the request only shrinks.
 namespace truss::mvcc {
 namespace {
 
@@ -60,6 +64,7 @@ void Backend::Impl::defragment_step(bool from_start) {
   if (*more) return schedule_step(false);
   const bolt::Stats now = db->stats();
   const std::uint64_t size = now.size_bytes;
+  // Wait if readers keep more than a sixteenth of the file from becoming free.
   if (now.pending_pages * db->page_size() > size / 16 && ++defragmentation->pauses <= kMaxPauses) {
     executor.post_at(clock.now() + kReaderPause,
                      [impl = shared_from_this()] { impl->defragment_step(false); });
@@ -139,7 +144,7 @@ void Backend::Impl::defragment_idly() {
     const auto step = db->defragment(
         std::min(options.bolt.defragment_pages, budget.step_operations(start)), false);
     drop_file_view();
-    // Each page may go to a gap of its own.
+    // Count one disk operation for each page, because the pages may be scattered.
     const std::uint64_t pages = db->stats().pages_written - before.pages_written + 1;
     next_idle_step = budget.charge(IoBudget::Priority::kDeferrable,
                                    {pages, pages * db->page_size()}, start, clock.now());

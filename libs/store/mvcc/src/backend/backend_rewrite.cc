@@ -3,7 +3,9 @@
 #include "truss/common/check.h"
 #include "truss/common/own_files.h"
 
-/// Defragmentation into a new file, which then replaces the database.
+/// Defragmentation into a new file. DatabaseCopy fills the file in steps between commits, and
+/// switch_to_copy() renames it over the database. Updates other than batch commits are deferred
+/// until the copy ends. After a failure, abandon_copy() falls back to defragmenting in place.
 namespace truss::mvcc {
 namespace {
 
@@ -67,6 +69,7 @@ Result<> Backend::Impl::switch_to_copy() {
   TRUSS_ASSIGN(auto fresh_readers, open_copy(fs, options));
   const bolt::Meta meta = copy->meta();
   copy.reset();
+  // The copy has no free pages, so opening it need not walk the tree.
   bolt::PageSet used(meta.high_water);
   (void)used.insert({bolt::kFirstDataPage, meta.high_water - bolt::kFirstDataPage});
   bolt::Options bolt_options = options.bolt;

@@ -72,7 +72,8 @@ Result<> DatabaseCopy::copy_other_buckets(bolt::Tx& tx) {
   return {};
 }
 
-/// The device always has work, but a sync of the WAL waits behind two steps at most.
+/// Starts writing this step's bytes to the disk, and waits for those of the earlier steps. The
+/// device thus always has work, but a sync of the WAL waits behind two steps at most.
 Result<> DatabaseCopy::write_back() {
   TRUSS_ASSIGN(const std::uint64_t size, file_->size());
   const std::uint64_t before = std::exchange(submitted_bytes_, size);

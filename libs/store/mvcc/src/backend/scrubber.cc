@@ -6,6 +6,13 @@
 #include "truss/common/check.h"
 #include "truss/schema/readable.h"
 
+/// A pass verifies the whole file in short steps, in one of three modes:
+/// - Routine: it reads from the disk, slowly, and repeats after a pause.
+/// - Warm-up: with `warm_cache`, the initial pass reads through the page cache in order to fill it.
+/// - Urgent: after expedite(), the initial pass runs without pauses.
+///
+/// The initial pass exists only if the start has left pages unverified. Any pass that is neither a
+/// warm-up nor urgent is routine.
 namespace truss::mvcc {
 namespace {
 
@@ -90,6 +97,7 @@ void Scrubber::step() {
   schedule(pass_->verifier.done() ? finish_pass(*db, warms) : next);
 }
 
+/// Does one step of the verifier or, with `in_bulk`, as many as the budget and kBulkStepTime allow.
 IoCost Scrubber::verify_some(bolt::DB& db, bool warms, bool in_bulk) {
   const auto tx = db.begin_read();
   if (!tx) return {.operations = 1};

@@ -62,7 +62,7 @@ const SegmentCatalog::Place* SegmentCatalog::use(const bolt::LeafName& name) {
 /// both its file and its share of the database are small.
 bool SegmentCatalog::prune() {
   constexpr std::uint64_t kSmallFileBytes = 512 << 10;
-  constexpr std::uint64_t kSmallShare = 512;
+  constexpr std::uint64_t kSmallShare = 512;  // A small segment has under 1/512 of the used pages.
   constexpr std::ptrdiff_t kManySmall = 16;
   std::uint64_t total = 0;
   for (const auto& [number, usage] : segments_) total += usage.used_pages;

@@ -8,6 +8,7 @@
 namespace truss::mvcc {
 namespace {
 
+/// Orders the heap of the merge, so that the segment with the first record is on top.
 bool has_later_record(const SegmentReader* a, const SegmentReader* b) {
   const int order = a->record().key.compare(b->record().key);
   return order != 0 ? order > 0 : a->record().revision > b->record().revision;
@@ -48,7 +49,7 @@ class EntryCollector {
   LoadedIndex& index_;
   KeyTree::Builder keys_;
   KeyEntry::Ptr entry_;
-  std::int64_t lease_ = 0;
+  std::int64_t lease_ = 0;  ///< the lease of the last record of `entry_`
 };
 
 class CheckpointLoader final : public bolt::LeafVisitor {
@@ -139,6 +140,7 @@ Result<> LoadedIndex::merge(std::span<const std::unique_ptr<SegmentReader>> segm
     std::ranges::pop_heap(heap, later);
     SegmentReader* const first = heap.back();
     bool more = false;
+    // Stay with this segment for as long as its records come first.
     do {
       if (!entries.add(first->record()))
         return fail(Code::kCorruption, "the records of the checkpoint are out of order");

@@ -4,8 +4,12 @@
 #include "truss/common/own_files.h"
 #include "truss/mvcc/checkpoint.h"
 
-/// Writing a checkpoint. Each step walks the branch pages of the newest commit, and writes one
+/// Writes a checkpoint. Each step walks the branch pages of the newest commit, and writes one
 /// segment for the leaves that no segment describes yet.
+///
+/// A timer polls the database, and runs a step if two conditions hold. The lag, which is the bytes
+/// written since the last complete walk, must be large, or the last step must be unfinished. And
+/// the credit must not be negative: writes to the database earn credit, and segments spend it.
 namespace truss::mvcc {
 namespace {
 
@@ -33,6 +37,7 @@ class NewLeaves final : public bolt::LeafVisitor {
     return place != nullptr ? place->pages : 0;
   }
   Result<> read(const bolt::LeafName& name, const bolt::PageRef& leaf) override {
+    // kCanceled only stops the walk. describe_new_leaves() does not treat it as a failure.
     if (segment_.is_full() || bytes_ >= max_bytes_) return fail(Code::kCanceled, "");
     bytes_ += leaf.bytes;
     return segment_.add(name, leaf);
@@ -86,6 +91,7 @@ class CheckpointWriter::Impl {
     const bool busy = count_writes();
     const std::uint64_t max_lag =
         std::max(p_.min_database_bytes / 4, p_.backend.size_bytes() / kLagDivisor);
+    // A step also removes the checkpoint of a database that has become too small for one.
     const bool due = (unfinished_ || lag_bytes_ > max_lag) && credit_bytes_ >= 0;
     if (!due && !(is_too_small() && !catalog_.empty())) {
       return schedule(busy ? kBusyPoll : kIdlePoll);
@@ -99,7 +105,8 @@ class CheckpointWriter::Impl {
 
   bool is_too_small() const { return p_.backend.size_bytes() < p_.min_database_bytes; }
 
-  /// Returns whether the database has changed since the last call.
+  /// Adds the writes since the last call to the lag and the credit, and returns whether there were
+  /// any. Starts over if the database file has been replaced.
   bool count_writes() {
     auto pinned = p_.backend.committed();
     if (!pinned) return false;
@@ -217,8 +224,8 @@ class CheckpointWriter::Impl {
   std::weak_ptr<File> file_;  ///< of the database that the catalog describes
   SegmentCatalog catalog_;
   std::uint64_t last_number_ = 0;
-  bool unfinished_ = false;  ///< The last step has left leaves for the next one.
-  bool catching_up_ = false;
+  bool unfinished_ = false;        ///< The last step has left leaves for the next one.
+  bool catching_up_ = false;       ///< The credit from catch_up() expires when the walk completes.
   std::uint64_t lag_bytes_ = 0;    ///< written to the database since the last complete walk
   std::int64_t credit_bytes_ = 0;  ///< A step may overdraw it by one segment.
   std::uint64_t step_bytes_ = 0;   ///< of the leaves that the last step has read

@@ -9,6 +9,7 @@ namespace truss::mvcc {
 namespace {
 
 constexpr ByteView kSegmentMagic = "TRUSSIX1";
+/// Three varints of at least one byte, and two checksums.
 constexpr std::size_t kMinLeafBytes = 11;
 
 constexpr std::uint64_t kTombstoneFlag = 1;
@@ -154,6 +155,7 @@ bool SegmentReader::next() {
 }
 
 std::size_t SegmentReader::read_record() {
+  // The key starts with a prefix of the previous key. See segment.h for the fields.
   key_.resize(number(key_.size()));
   const std::uint64_t flags = number();
   key_ += take(flags >> kFlagBits);

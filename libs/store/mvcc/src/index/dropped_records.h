@@ -25,6 +25,7 @@ class DroppedRecords {
     if (item.size.bytes() < bolt::kSkimmedRecordBytes) return;
     fingerprints_.insert(fingerprint(key, item.revision()));
   }
+  /// Whether a large record was dropped. Smaller records have no fingerprint.
   bool contains(ByteView key, Revision revision) const {
     return fingerprints_.contains(fingerprint(key, revision));
   }

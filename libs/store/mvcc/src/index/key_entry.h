@@ -21,6 +21,7 @@ class SizeClass {
  public:
   SizeClass() = default;
   explicit SizeClass(std::size_t bytes) {
+    // As in a floating-point number, `code_` has a 5-bit exponent and a 3-bit mantissa.
     const std::size_t below = std::clamp<std::size_t>(bytes, 9, UINT32_MAX) - 1;
     const auto shift = static_cast<std::size_t>(std::bit_width(below)) - 4;
     code_ = static_cast<std::uint8_t>(8 * shift + (below >> shift) - 7);
@@ -44,7 +45,7 @@ struct KeyRange {
     if (single()) return k == key;
     return k >= key && before_end(k);
   }
-  /// For a k known to be >= key.
+  /// Whether `k` is before the end of the range. It must be known to be >= key.
   bool before_end(ByteView k) const { return single() ? k == key : endless() || k < end; }
 };
 
@@ -60,7 +61,7 @@ struct RecordTraits {
   SizeClass size{};
 };
 
-/// A read at an earlier state sees the changes up to a revision. This one includes all of `main`.
+/// Returns the revision at which a read sees all changes of the transaction `main`.
 inline Revision end_of_revision(std::int64_t main) { return {main, INT64_MAX}; }
 
 /// The history of one key: when it changed, in order, since the last compaction. The key's bytes
@@ -83,19 +84,19 @@ class KeyEntry {
   static Ptr make(ByteView key, bool leased = false);
 
   ByteView key() const { return {reinterpret_cast<const char*>(this + 1), key_size_}; }
-  /// The change that is current at `at`; null if none or a deletion.
+  /// Returns the put that is current at `at`, or null if the key does not exist then.
   const Item* live_at(std::int64_t at) const {
     const Item* item = newest_at(at);
     return item != nullptr && !item->tombstone ? item : nullptr;
   }
-  /// The same for a state that may be in the middle of a transaction.
+  /// Like the overload above, for a state that may be in the middle of a transaction.
   const Item* live_at(Revision at) const {
     const Item* item = newest_at(at.main);
     while (item != nullptr && item->revision() > at)
       item = item == items_.data() ? nullptr : item - 1;
     return item != nullptr && !item->tombstone ? item : nullptr;
   }
-  /// The newest change with main <= at, deletions included; null if none.
+  /// Returns the newest put or deletion with main <= at, or null if there is none.
   const Item* newest_at(std::int64_t at) const {
     if (items_.empty()) return nullptr;
     const Item& newest = items_.back();
@@ -106,7 +107,7 @@ class KeyEntry {
   bool has(Revision revision) const;
   bool live() const { return !items_.empty() && !items_.back().tombstone; }
   bool empty() const { return items_.empty(); }
-  /// When it changed first and last; it isn't empty.
+  /// Return the revisions of the first and the last change. The history must not be empty.
   Revision first() const { return items_.front().revision(); }
   Revision last() const { return items_.back().revision(); }
   void prefetch_last() const {
@@ -136,15 +137,16 @@ class KeyEntry {
     return lease != 0 ? std::optional(lease) : std::nullopt;
   }
 
-  /// Appends; changes come in ascending order.
+  /// These functions append a change, in ascending order of revisions. restore() takes the create
+  /// revision and the version from a stored record.
   void put(Revision revision, RecordTraits traits = {});
   void tombstone(Revision revision);
   void restore(Revision revision, bool tombstone, std::int64_t created, std::int64_t version,
                RecordTraits traits = {});
-  /// Appends what the same key went through after its own last change.
+  /// Appends the changes of `later`, an entry for the same key whose changes are all newer.
   void follow_up(const KeyEntry& later);
-  /// Drops what a compaction at `at` makes unreachable. A deletion at `at` itself stays, as in
-  /// releases since 3.4.34 and 3.5.16.
+  /// Drops the changes that a compaction at `at` makes unreachable. A deletion at `at` itself
+  /// stays, as in etcd since 3.4.34 and 3.5.16.
   void compact(std::int64_t at, DroppedRecords* dropped = nullptr);
 
  private:
@@ -169,7 +171,7 @@ class KeyEntry {
   bool stores_lease_;
 };
 
-/// Entries lie all over the heap: a walk would wait for memory at each without this.
+/// Entries are scattered over the heap, so a walk without prefetching has a cache miss at each.
 inline void prefetch_entry(const KeyEntry* entry) {
   const char* at = reinterpret_cast<const char*>(entry);
   __builtin_prefetch(at);

@@ -4,6 +4,9 @@
 
 #include "truss/common/check.h"
 
+/// A rank is the position of an entry in key order. The tree keeps a KeySummary for each subtree,
+/// so ranges can be counted and measured without visiting their keys. `log_` lists the recent
+/// creations and deletions of keys, which corrects those counts for earlier revisions.
 namespace truss::mvcc {
 
 void KeyIndex::expect(std::span<const ByteView> keys) {
@@ -86,6 +89,7 @@ void KeyIndex::tombstone(std::span<KeyEntry* const> live, Revision first) {
   }
 }
 
+/// Returns the ranks of the part of the range that the scan has not returned yet.
 KeyTree::Ranks KeyIndex::ranks_of(const IndexScan& scan) const {
   const bool new_start = scan.resume && !scan.descending;
   const KeyTree::Place first = tree_.lower_bound(new_start ? *scan.resume : scan.range.key);
@@ -104,6 +108,7 @@ void KeyIndex::next(IndexScan& scan, std::size_t most, KeyTree::Entries& out) co
   }
   // In the middle of a transaction, the summaries say nothing about the keys that it changes.
   const std::int64_t at = scan.at.main - (scan.at == end_of_revision(scan.at.main) ? 0 : 1);
+  // Select one entry more than requested. Its key is where the scan resumes.
   scan.counted += static_cast<std::int64_t>(
       tree_.select({ranks_of(scan), at, most + 1, scan.descending, scan.count}, out));
   if (out.size() <= most) return;
@@ -125,10 +130,12 @@ RangeExtent KeyIndex::measure(const KeyRange& range, std::int64_t at, std::size_
   KeyTree::Ranks ranks{tree_.rank(first), tree_.rank(last)};
   const std::size_t live_first = tree_.live_before(first);
   const std::size_t live = tree_.live_before(last) - live_first;
+  // In a stable range, no key was created or deleted after `at`.
   const bool stable =
       tree_.summary().stable_since <= at || tree_.summarize(ranks).stable_since <= at;
   // Each key that was created after `at` can move the end of the result by one live key.
   const std::size_t changes = stable ? 0 : log_.since(at).value_or(SIZE_MAX);
+  // count() reads the log if that is no longer than the range. Otherwise the range is scanned.
   const std::size_t counting = changes <= live ? changes : ranks.last - ranks.first;
   if (most < live && changes < live - most) {
     if (descending) {
@@ -154,6 +161,7 @@ std::optional<std::int64_t> KeyIndex::count(const KeyRange& range, std::int64_t 
   const KeyTree::Place last = end_of(range, first);
   const auto now = static_cast<std::int64_t>(tree_.live_before(last) - tree_.live_before(first));
   const auto events = log_.since(at);
+  // Scanning the range is cheaper than reading a longer log.
   if (!events || static_cast<std::int64_t>(*events) > now) return std::nullopt;
   return now - log_.growth(range, *events);
 }

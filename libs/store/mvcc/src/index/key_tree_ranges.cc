@@ -2,7 +2,9 @@
 
 #include "index/key_tree.h"
 
-/// Queries over ranges of ranks, which skip subtrees by their summaries.
+/// Queries over ranges of ranks, which skip subtrees by their summaries. A rank is the position of
+/// an entry in key order. A subtree is "stable" if no key in it was created or deleted after the
+/// revision of the query, so that its count and bitmap of live keys apply.
 namespace truss::mvcc {
 
 /// A subtree whose first entry has the rank `offset`.
@@ -113,7 +115,7 @@ std::size_t KeyTree::rank_of_live(std::size_t n) const {
     node = inner.children[i].node;
   }
   std::uint64_t slots = static_cast<const Leaf*>(node)->live;
-  for (; n > 0; --n) slots &= slots - 1;
+  for (; n > 0; --n) slots &= slots - 1;  // clears the lowest bit
   return before + static_cast<std::size_t>(std::countr_zero(slots));
 }
 

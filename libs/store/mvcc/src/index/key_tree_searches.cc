@@ -11,6 +11,7 @@ class KeyTree::Searches {
 
   Searches(const Node* root, std::span<const ByteView> keys) : keys_(keys) { nodes_.fill(root); }
 
+  /// Moves each search from its inner node to the child that may hold its key.
   void descend() {
     count_not_above([](const Node* node) { return node->size - 1; },
                     [](const Node* node, std::uint32_t i) {
@@ -23,6 +24,7 @@ class KeyTree::Searches {
     }
   }
 
+  /// Finds each key in its leaf. An absent key gives null.
   void finish(std::span<KeyEntry*> found) {
     const auto entry_at = [](const Node* node, std::uint32_t i) {
       return static_cast<const Leaf*>(node)->entries[i];
@@ -41,6 +43,7 @@ class KeyTree::Searches {
   void count_not_above(SizeOf size_of, EntryAt entry_at) {
     counts_.fill(0);
     std::array<const KeyEntry*, kMaxKeys> probes;
+    // Steps of 32, 16, ... 1 add up to at most 63 entries of a node.
     for (std::uint32_t step = 32; step > 0; step /= 2) {
       for (std::size_t i = 0; i < keys_.size(); ++i) {
         const std::uint32_t count = counts_[i] + step;

@@ -7,6 +7,14 @@
 /// Compaction. The request is recorded and committed immediately. The index and then the records
 /// are compacted in slices. Records are scanned outside the write transaction, which only performs
 /// the deletes, so the records that are kept add nothing to a commit.
+///
+/// Each job takes these steps:
+/// 1. run_compaction() waits for the readers of older revisions.
+/// 2. compact_index() compacts the key index.
+/// 3. compact_records() scans for obsolete ("doomed") records until it has a full slice.
+/// 4. commit_doomed() deletes them. doomed_removed() then returns to step 3, or ends the job.
+///
+/// A job with the revision -1 compacts nothing, and only notifies its waiters.
 namespace truss::mvcc {
 namespace {
 
@@ -164,6 +172,7 @@ void Store::Impl::compact_records() {
   if (compaction_slice.next == Revision{}) compaction_started = start;
   if (Result<> read = find_doomed(at); !read) return compaction_failed(std::move(read).error());
   if (!compaction_slice.finished && !compaction_slice.is_full()) {
+    // While clients write, pause for as long as this scan took.
     const bool yields = counters.puts != compaction_slice.puts_before && !compaction_overdue();
     return continue_compaction(yields ? clock.now() - start : Duration{});
   }
@@ -212,6 +221,7 @@ void Store::Impl::doomed_removed(MonoTime slice_started) {
   metrics.compacted_records.fetch_add(count, std::memory_order_relaxed);
   slice.doomed.erase(slice.doomed.begin(),
                      slice.doomed.begin() + static_cast<std::ptrdiff_t>(count));
+  // After a full disk has lowered the limit, each commit that reaches it raises it by a quarter.
   if (slice.fitting == count) slice.fitting += count / 4 + 1;
   if (!slice.doomed.empty()) return commit_doomed(slice_started);
   slice.affected_bytes = 0;

@@ -12,12 +12,15 @@ constexpr std::size_t kScannedBytes = std::size_t{1} << 20;  // read between two
 constexpr std::size_t kBytesOfLookup = 512;
 constexpr std::size_t kBytesOfSkimming = 4096;
 
+/// Adds one slice of obsolete ("doomed") records to the store's CompactionSlice. A large record
+/// arrives unverified, with a `stored_checksum` in place of a value that has been read.
 class CompactionScan final : public bolt::Skimmer {
  public:
   CompactionScan(Store::Impl& store, std::int64_t at)
       : store_(store), slice_(store.compaction_slice), at_(at) {}
 
-  /// A corrupt key must not make a record look obsolete, so absence from the index is not enough.
+  /// Accepts an unverified record only if the index has it or has just dropped it. Absence from the
+  /// index is not enough, because a corrupt key must not make a record look obsolete.
   bool recognizes(const bolt::KeyValue& pair) override {
     const auto record = schema::decode_revision(pair.key);
     const auto kv = schema::decode_key_value(pair.value);
@@ -26,6 +29,7 @@ class CompactionScan final : public bolt::Skimmer {
             is_indexed(kv->key, record->revision));
   }
 
+  /// Takes a leaf's records, and updates the estimate in CompactionSlice::affected_bytes.
   Result<bool> leaf(std::span<const bolt::SkimmedRecord> records) override {
     const std::size_t doomed_before = slice_.doomed.size();
     std::size_t kept_bytes = 0;
@@ -46,7 +50,8 @@ class CompactionScan final : public bolt::Skimmer {
   }
 
  private:
-  /// Returns false if the record belongs to a later slice, or to none.
+  /// Hashes a record, and dooms it if it is obsolete. Returns false if the record belongs to a
+  /// later slice, or is newer than the compaction.
   Result<bool> take(const bolt::SkimmedRecord& stored) {
     TRUSS_ASSIGN(const auto record, schema::decode_revision(stored.pair.key));
     if (record.revision.main > at_) return false;
@@ -71,6 +76,7 @@ class CompactionScan final : public bolt::Skimmer {
     // The index keeps a tombstone only at revision `at_`, so other tombstones need no lookup.
     if (record.tombstone && record.revision.main != at_) return std::nullopt;
     TRUSS_ASSIGN(const auto kv, schema::decode_key_value(value));
+    // Use the list of dropped puts if there is one, and otherwise look the record up in the index.
     const auto listed = record.tombstone ? std::nullopt : slice_.dropped.has_put(record.revision);
     if (listed ? *listed : !is_indexed(kv.key, record.revision)) return std::nullopt;
     return kv.key;
@@ -96,7 +102,7 @@ Result<> Store::Impl::find_doomed(std::int64_t at) {
   TRUSS_ASSIGN(auto file, backend->committed());
   TRUSS_ASSIGN(const auto keys, file.tx().bucket(schema::bucket_name(schema::BucketId::kKey)));
   if (!keys) return fail(Code::kCorruption, backend->path() + ": the bucket \"key\" is missing");
-  compaction_slice.finished = true;
+  compaction_slice.finished = true;  // take() clears this if the slice fills up first.
   CompactionScan scan(*this, at);
   return keys->skim(RevisionKey(compaction_slice.next).view(), scan);
 }

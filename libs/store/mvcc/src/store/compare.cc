@@ -8,7 +8,7 @@ int order(const T& a, const T& b) {
   return a < b ? -1 : (b < a ? 1 : 0);
 }
 
-/// How the target of `kv` stands to the compare's operand: -1, 0, 1.
+/// Returns -1, 0 or 1 as the compared field of `kv` is below, equal to or above the operand.
 int compare_to(const Compare& compare, const schema::KeyValueView& kv) {
   switch (compare.target) {
     case CompareTarget::kVersion:

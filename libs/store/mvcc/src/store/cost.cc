@@ -9,7 +9,8 @@
 namespace truss::mvcc {
 namespace {
 
-constexpr std::int64_t kLatestRevision = INT64_MAX;
+constexpr std::int64_t kLatestRevision = INT64_MAX;  // as a revision to read at, sees all changes
+/// The limit for the shortcut of estimate_cost_quickly().
 constexpr std::int64_t kSmallRecordBytes = 16 << 10;
 
 std::int64_t as_signed(std::uint64_t number) { return static_cast<std::int64_t>(number); }

@@ -30,6 +30,7 @@ bool HistoryScan::advance() {
       const KeyEntry::Item& change = changes[i];
       const std::int64_t replaced_at = i + 1 < changes.size() ? changes[i + 1].main : INT64_MAX;
       if (change.tombstone) {
+        // A compaction keeps a deletion at its own revision, so only the next one removes it.
         add(change.main + 1, kLeafElementBytes + entry.key().size());
       } else {
         add(replaced_at, kLeafElementBytes + change.size.bytes());

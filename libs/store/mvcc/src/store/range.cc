@@ -16,7 +16,7 @@ Result<std::int64_t> Store::Impl::read_revision_locked(std::int64_t wanted,
                                                        std::int64_t now) const {
   if (wanted > now) return Unexpected(errors::future_revision());
   const std::int64_t at = wanted <= 0 ? now : wanted;
-  // A reader pinned at `now` may read there whatever was compacted since.
+  // A reader that has pinned `now` may read at it, even if it has been compacted since.
   if (at < compacted && wanted > 0) return Unexpected(errors::compacted());
   return at;
 }

@@ -11,6 +11,7 @@
 namespace truss::mvcc {
 namespace {
 
+/// How many entries ahead a loop prefetches into the CPU cache.
 constexpr std::size_t kPrefetchedEntries = 12;
 /// A count examines this many entries before it tries the log of creations and deletions.
 constexpr std::size_t kFirstCountSlice = 128;
@@ -23,8 +24,10 @@ constexpr std::size_t kKeyBytesPerSlice = 256 << 10;
 constexpr std::size_t kLongestListedKey = 1 << 10;
 /// The most bytes that a listed key needs for its tags, lengths and numbers.
 constexpr std::size_t kListedKeyOverheadBytes = 64;
+/// The protobuf tag of RangeResponse.kvs: field 2, length-delimited.
 constexpr char kKvsTag = 2 << 3 | 2;
 
+/// A bound of 0 means no limit.
 bool within(std::int64_t revision, std::int64_t min, std::int64_t max) {
   return (min == 0 || revision >= min) && (max == 0 || revision <= max);
 }
@@ -48,6 +51,7 @@ std::optional<schema::KeyValueView> without_value(const KeyEntry& entry,
   return kv;
 }
 
+/// Returns nullopt if the index lacks the compared field, so that the record must be fetched.
 std::optional<schema::KeyValueView> compared_fields(const Compare& compare, const KeyEntry& entry,
                                                     const KeyEntry::Item& item) {
   if (compare.target == CompareTarget::kValue) return std::nullopt;
@@ -101,8 +105,9 @@ bool RangeReader::visit_slice(IndexScan& scan, std::size_t most, Visit&& visit) 
   return true;
 }
 
-/// The tree counts the subtrees in which no key was created or deleted since the revision. If there
-/// are many others, the log of those changes is usually shorter than their keys.
+/// The tree counts a subtree without visiting it if no key in it was created or deleted since the
+/// revision. If one slice does not finish the count, the index's log of creations and deletions is
+/// usually shorter than the remaining keys, so it is tried before the scan continues.
 Result<std::int64_t> RangeReader::count(const KeyRange& range) {
   IndexScan scan{.range = range, .at = at_, .count = true};
   const auto add = [&](const KeyEntry&, const KeyEntry::Item&) {
@@ -131,7 +136,7 @@ Result<std::int64_t> RangeReader::collect(const RangeRequest& request, const Ran
   const bool needs_numbers = plan.filters_create || plan.sort_target == SortTarget::kVersion ||
                              plan.sort_target == SortTarget::kCreate;
   std::int64_t live = 0;
-  std::size_t passed = 0;
+  std::size_t passed = 0;  // matches that are certain to pass all filters
   const auto consider = [&](const KeyEntry& entry, const KeyEntry::Item& item) {
     ++live;
     if (!within(item.main, request.min_mod_revision, request.max_mod_revision)) return true;
@@ -303,6 +308,7 @@ std::optional<KeyList> RangeReader::list_keys(const RangeRequest& request, const
       .range = {request.key, request.range_end}, .at = at_, .descending = plan.descending_keys};
   while (!scan.done && !list.more) {
     if (!list.blocks.empty() && !relock()) return std::nullopt;
+    // If add() stopped before the limit, it met a key that only read() can return.
     if (!visit_slice(scan, plan.needed, add) && !list.more) return std::nullopt;
     list.blocks.push_back(SharedBytes::copy({block.data(), std::exchange(used, 0)}));
   }

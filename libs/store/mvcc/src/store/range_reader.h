@@ -12,9 +12,15 @@
 
 namespace truss::mvcc {
 
-/// Answers one range request or compare at one revision. It filters, sorts and truncates in the key
-/// index, and fetches a record only if the result or the order needs a field that the index lacks.
-/// It releases the store's lock after every slice of keys, and while it sorts or fetches.
+/// Executes one range request or compare at one revision. It filters, sorts and truncates in the
+/// key index, and fetches a record only if the result or the order needs a field that the index
+/// lacks. It releases the store's lock after every slice of keys, and while it sorts or fetches.
+///
+/// The steps of read():
+/// 1. collect() scans the index for the matching keys.
+/// 2. complete_matches() fetches the records that a filter or the sort needs.
+/// 3. The matches are sorted, and truncated to the limit.
+/// 4. load_keys() or load_values() builds the result.
 ///
 /// Errors: kAborted if the store switched to another database meanwhile; kCorruption.
 class RangeReader {
@@ -47,7 +53,9 @@ class RangeReader {
     Revisions revisions;
   };
 
+  /// Pins the revision against compaction, and releases the lock.
   void unlock();
+  /// Errors: kAborted if the database has been replaced.
   Result<> lock();
   /// Lets waiting writers in.
   Result<> relock();
@@ -76,7 +84,7 @@ class RangeReader {
   Store::Impl& store_;
   Store::Impl::ReadLock& lock_;
   const Revision at_;
-  const std::uint64_t database_;
+  const std::uint64_t database_;  ///< the store's `generation` when the read began
   std::optional<Store::Impl::Pin> pin_;
   KeyTree::Entries slice_;
   absl::InlinedVector<Match, 1> matches_;

@@ -40,6 +40,7 @@ Result<ReadView> Store::Impl::view_for(SlotScan& scan) const {
   return backend->view();
 }
 
+/// Hashes one slice of records. Returns true when the hashes are complete and cached.
 Result<bool> Store::Impl::scan_slots(SlotScan& scan) {
   TRUSS_ASSIGN(ReadView view, view_for(scan));
   const std::int64_t at = scan.found.revision;

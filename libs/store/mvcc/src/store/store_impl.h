@@ -45,7 +45,7 @@ struct CompactionSlice {
   KeysHash hash;              ///< the hash of the records before `next`
   cluster::SlotHashes slots;  ///< the slot hashes of the records that are kept
   bool with_slots = false;
-  bool finished = false;
+  bool finished = false;                        ///< the scan has passed the last record to compact
   std::vector<schema::DecodedRevision> doomed;  ///< scanned records that must be deleted
   std::uint64_t limit = 0;                      ///< the most records to delete in one commit
   std::size_t fitting = SIZE_MAX;  ///< a lower limit, after a commit did not fit on the disk

@@ -1,6 +1,6 @@
 #include "store/store_impl.h"
 
-/// What other members may ask about individual records.
+/// Serves the requests of other members for individual records.
 namespace truss::mvcc {
 
 Result<cluster::StoredRecords> Store::stored_records(
@@ -8,6 +8,7 @@ Result<cluster::StoredRecords> Store::stored_records(
   TRUSS_ASSIGN(ReadView view, impl_->backend->view());
   cluster::StoredRecords out;
   std::size_t bytes = 0;
+  // Each scan covers one revision, so the visitor always stops it.
   const auto add = [&](const ReadView::Record& record) -> Result<bool> {
     bytes += record.value.size();
     if (!out.records.empty() && bytes > cluster::StoredRecords::kMostBytes) return false;

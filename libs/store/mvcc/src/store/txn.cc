@@ -6,7 +6,11 @@
 
 #include "store/deleted_keys.h"
 
-/// Execution of put, delete and txn as etcd's apply does it.
+/// Executes puts, deletes and transactions with the same results as etcd. A transaction has three
+/// steps, so that a rejected one changes nothing:
+/// 1. choose_path() evaluates the compares, including those of nested transactions.
+/// 2. check_path() finds the errors that the chosen operations would cause.
+/// 3. execute_branch() runs those operations.
 namespace truss::mvcc {
 namespace {
 
@@ -25,7 +29,7 @@ struct TxnWork {
   std::int64_t values_fetched = 0;
 };
 
-/// Which branch each txn of the tree takes, in the order execution meets them.
+/// For each transaction that runs, in execution order, whether it takes its `success` branch.
 using Path = absl::InlinedVector<bool, 16>;
 
 const std::vector<RequestOp>& branch_of(const TxnRequest& request, bool succeeded) {
@@ -48,7 +52,7 @@ Result<> choose_path(const TxnRequest& request, Txn& txn, Path& path, TxnWork& w
   return {};
 }
 
-/// Calls visit(op) for each plain op on the path.
+/// Calls visit(op) for each operation that runs, except for the nested transactions themselves.
 template <class Visit>
 Result<> walk_path(const TxnRequest& request, const Path& path, std::size_t& at, Visit&& visit) {
   for (const RequestOp& op : branch_of(request, path[at++])) {
@@ -66,6 +70,8 @@ Result<> check_lease_exists(const Store& store, LeaseId lease) {
   return Unexpected(errors::lease_not_found());
 }
 
+/// If both the lease and the key are missing, etcd 3.7 reports the lease, and earlier releases the
+/// key.
 Result<> check_put_now(const Store& store, const WriteTxn& txn, const PutRequest& put) {
   Result<> lease = check_lease_exists(store, put.lease);
   if (!lease && store.level() >= cluster::CompatLevel::k37) return lease;
@@ -81,8 +87,8 @@ Result<> check_revision(const RangeRequest& range, std::int64_t now, std::int64_
   return {};
 }
 
-/// All that could fail halfway. Of several reasons to refuse, 3.6 and later name the first; earlier
-/// releases that of a put before that of a range.
+/// Checks everything that could make the transaction fail halfway. If there are several errors,
+/// etcd 3.6 and later report the first. Earlier releases prefer a put's error to a range's.
 Result<> check_path(const Store& store, const WriteTxn& txn, const TxnRequest& request,
                     const Path& path) {
   const bool puts_first = store.level() < cluster::CompatLevel::k36;
@@ -122,7 +128,7 @@ class RequestExecution {
   WriteTxn txn_;
   ResponseReads* const reads_;
   Path path_;
-  std::size_t branches_ = 0;    ///< of `path_` that have been entered
+  std::size_t branches_ = 0;    ///< elements of `path_` that have been used
   std::size_t operations_ = 0;  ///< ranges, puts and deletions that have been executed
   TxnWork work_;
 };
@@ -247,6 +253,7 @@ Result<TxnResult> apply_txn(Store& store, const TxnRequest& request, ResponseRea
 }
 
 Result<TxnResult> read_txn(Store& store, const TxnRequest& request) {
+  // kAborted means that a snapshot replaced the database during the read.
   for (;;) {
     Result<TxnResult> result = read_at_one_revision(store.read(), request);
     if (result || result.error().code != Code::kAborted) return result;

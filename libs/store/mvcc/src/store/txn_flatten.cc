@@ -12,8 +12,8 @@ namespace {
 /// An operation that has not been processed yet.
 struct PendingOp {
   RequestOp op;
-  ByteView nested;  ///< the encoded operation, if it is a transaction
-  bool runs = false;
+  ByteView nested;    ///< the encoded operation, if it is a transaction
+  bool runs = false;  ///< the operation is on the branches that the compares select
 };
 
 Result<TxnLevel> decode_level(ByteView encoded) {

@@ -4,11 +4,14 @@
 #include "truss/common/check.h"
 #include "truss/mvcc/compare.h"
 
+/// A write transaction. Each change updates the key index and the backend immediately, at the
+/// revision `begin + 1` and the next sub-revision. Readers do not see that revision until end()
+/// publishes it, which also passes the changes to the watchers.
 namespace truss::mvcc {
 namespace {
 
-/// Needs the store's lock. It also loads the entries into the cache, which shortens the time for
-/// which their deletion blocks readers.
+/// Removes null and deleted entries. Requires the store's lock. It also loads the entries into the
+/// CPU cache, which shortens the time for which their deletion blocks readers.
 void keep_live(KeyTree::Entries& entries) {
   for (const KeyEntry* entry : entries) {
     if (entry != nullptr) prefetch_entry(entry);
@@ -44,7 +47,7 @@ struct WriteTxn::Impl {
   /// The live key that numbers_of() found last, which is most often put next. No compaction frees
   /// its entry while this txn lasts.
   KeyEntry* compared = nullptr;
-  std::int64_t operations = 0;
+  std::int64_t operations = 0;  ///< only for the metric that counts transactions
   bool ended = false;
   /// A read found corruption, so the changes may be only a part of the transaction. Readers and
   /// watchers must not see them before the caller ends the process.
@@ -78,6 +81,7 @@ Result<RangeResult> WriteTxn::range(const RangeRequest& request) {
 DeferredRange WriteTxn::defer_range(const RangeRequest& request) {
   ++impl_->operations;
   Revision at = end_of_revision(request.revision > 0 ? request.revision : revision());
+  // The read must not see the changes that this transaction makes later.
   if (at.main > impl_->begin) at.sub = impl_->next_sub - 1;
   const std::shared_lock lock(impl_->store->mutex);
   return DeferredRange(
@@ -161,6 +165,7 @@ std::int64_t WriteTxn::delete_range(ByteView key, ByteView range_end) {
       impl_->store->index.next(scan, impl_->slice_keys(), entries);
       keep_live(entries);
     }
+    // Before the first slice of a large deletion, reserve space for all of its changes.
     if (!scan.done && impl_->next_sub == first) {
       const std::shared_lock lock(impl_->store->mutex);
       const std::size_t keys = impl_->store->index.measure(scan.range, scan.at.main).keys;

@@ -46,7 +46,7 @@ struct Watcher {
   std::int64_t id = 0;
   std::int64_t start_revision = 0;
   WatchBroadcast* broadcast = nullptr;
-  std::size_t place = 0;  ///< in the broadcast
+  std::size_t place = 0;  ///< its index in the broadcast's lists
 };
 
 enum class WatchState : std::uint8_t {
@@ -85,20 +85,21 @@ class WatchBroadcast {
   const WatchFilter filter;
   bool fragment = false;
   bool progress_notify = false;
-  bool was_live = false;
-  /// The first revision that it has not been offered. A live one may have been offered later ones.
+  bool was_live = false;  ///< it is live, or was live and is only just behind
+  /// The first revision that the broadcast has not been offered. This is not updated while it is
+  /// live.
   std::int64_t next_revision = 0;
 
   WatchState state = WatchState::kEnded;
   std::list<WatchBroadcast>::iterator position;  ///< in the stream's list for `state`
-  std::shared_ptr<WatchGroup> group;             ///< of a live one
-  std::size_t place = 0;                         ///< in `group`
-  SizedEvents held;                              ///< of a victim
+  std::shared_ptr<WatchGroup> group;             ///< set while the broadcast is live
+  std::size_t place = 0;                         ///< its index in `group`
+  SizedEvents held;                              ///< the events that a victim must offer again
   std::int64_t held_revision = 0;
 
  private:
   std::vector<Watcher*> watchers_;
-  std::vector<std::int64_t> ids_;    ///< of `watchers_`
+  std::vector<std::int64_t> ids_;    ///< the IDs of `watchers_`
   SharedList<std::int64_t> others_;  ///< all of `ids_` but the first, unless `stale_`
   bool stale_ = false;
 };

@@ -10,7 +10,8 @@
 namespace truss::mvcc {
 namespace {
 
-constexpr std::size_t kMaxPicked = 256;  // broadcasts of one replay
+constexpr std::size_t kMaxPicked = 256;  // the most broadcasts in one replay
+/// A broadcast that lacks more revisions than these limits waits in the second or the third lane.
 constexpr std::int64_t kJustBehindRevisions = 32;
 constexpr std::int64_t kBehindRevisions = 1000;
 
@@ -30,7 +31,8 @@ void WatchHub::fall_behind(WatchBroadcast& broadcast, std::int64_t current) {
   request_replays(broadcast.stream);
 }
 
-/// A stream with victims has no room for more, so it waits until they are gone.
+/// Queues the stream in each lane in which it has broadcasts. A stream with victims has a full
+/// queue, so it waits until they are gone.
 void WatchHub::request_replays(WatchStreamState& stream) {
   if (stream.queue == nullptr || !stream.in(WatchState::kVictim).empty()) return;
   for (std::size_t lane = 0; lane < kReplayLanes; ++lane) {
@@ -107,6 +109,7 @@ bool WatchHub::advance(WatchReplay& replay, Lock& lock, bool keeps_lock) {
   const Result<bool> is_complete = [&]() -> Result<bool> {
     TRUSS_ASSIGN(ReadView view, source_->view(replay.position()));
     // The view is older than this check, so it has every record that the check finds intact.
+    // A compaction has overtaken the replay, so the targets start again from their first revision.
     if (replay.is_overtaken_by(oldest_replayable())) {
       for (WatchReplay::Target& target : replay.targets()) target.next = target.from;
       return true;

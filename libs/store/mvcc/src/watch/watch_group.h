@@ -18,8 +18,8 @@ struct WatchGroup {
   std::uint64_t serial = 0;  ///< in the order of creation
   std::vector<WatchBroadcast*> broadcasts;
   absl::InlinedVector<std::uint32_t, 4>
-      gathered;  ///< its events among those that the hub has gathered
-  bool is_indexed = true;
+      gathered;            ///< its events among those that the hub has gathered
+  bool is_indexed = true;  ///< false once prune() has removed it
 };
 
 /// Finds the groups that watch a key.

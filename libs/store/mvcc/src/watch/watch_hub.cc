@@ -27,6 +27,7 @@ std::int64_t watchers_of(const WatchBroadcast& broadcast) {
 bool may_join(const WatchBroadcast& broadcast, const WatchBroadcast& other, std::int64_t current) {
   if (&other == &broadcast || other.size() + broadcast.size() > WatchBroadcast::kMaxWatchers)
     return false;
+  // A broadcast that is behind can join one that is behind or replaying from the same revision.
   if (broadcast.next_revision <= current)
     return other.state <= WatchState::kReplaying && other.next_revision == broadcast.next_revision;
   return other.state == WatchState::kLive &&

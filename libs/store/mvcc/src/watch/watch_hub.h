@@ -102,6 +102,7 @@ class WatchHub : public std::enable_shared_from_this<WatchHub> {
   Lock lock_after_writers() const;
 
   // watch_hub.cc. These functions require the lock, unless they state that they take it.
+  /// Returns the reason for rejecting `request`, or null if it is valid.
   const char* refusal(const WatchStreamState& stream, const WatchRequest& request) const;
   WatchBroadcast& add_watcher(WatchStreamState& stream, const WatchRequest& request);
   void remove_watcher(WatchStreamState& stream, std::int64_t id);
@@ -112,11 +113,13 @@ class WatchHub : public std::enable_shared_from_this<WatchHub> {
   /// Makes the broadcast live, or queues it for a replay. It may instead be merged into an
   /// equivalent broadcast, which destroys it.
   void resume(WatchBroadcast& broadcast, std::int64_t current);
+  /// Whether a watch may be notified that it has received everything up to the current revision.
   bool has_reached(bool is_live, std::int64_t start_revision) const;
   /// Returns false if the stream's queue is full.
   bool offer(WatchBroadcast& broadcast, const SizedEvents& events, std::int64_t revision);
   /// Makes the broadcast a victim that holds `events`, which did not fit into its stream's queue.
   void hold(WatchBroadcast& broadcast, const SizedEvents& events, std::int64_t revision);
+  /// Starts the timer for retry_victims(), unless it is running.
   void arm_victims();
   /// Retries the victims of the first `streams` streams in `blocked_`. Takes the lock.
   void retry_victims(std::size_t streams);
@@ -182,7 +185,7 @@ class WatchHub : public std::enable_shared_from_this<WatchHub> {
   std::uint64_t records_replayed_ = 0;
   bool victims_armed_ = false;
   bool cleanup_scheduled_ = false;
-  bool down_ = false;
+  bool down_ = false;  ///< shut_down() was called
 };
 
 }  // namespace truss::mvcc

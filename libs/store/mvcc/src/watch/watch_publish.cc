@@ -4,8 +4,10 @@
 #include "truss/common/check.h"
 #include "watch/watch_hub.h"
 
-/// Delivers writes to the live watchers. Each event is built once, including its previous value.
-/// The events of entries that are applied together reach a watcher in one response.
+/// Delivers writes to the live watchers. gather() builds each event once, including its previous
+/// value, and notes which groups want it. A group is the live broadcasts that have the same filter.
+/// offer_gathered() then gives each group its events. While `gathering_` is set, that step is
+/// delayed, so the events of entries that are applied together reach a watcher in one response.
 namespace truss::mvcc {
 namespace {
 
@@ -129,6 +131,7 @@ void WatchHub::offer_to_group(WatchGroup& group, const SizedEvents& events) {
     const SizedEvents& own = starts_later ? later : events;
     if (!offer(*broadcast, own, revision)) slow.emplace_back(broadcast, own);
   }
+  // hold() removes a broadcast from its group, so it cannot run in the loop above.
   for (const auto& [broadcast, own] : slow) {
     broadcast->next_revision = source_->current_revision() + 1;
     hold(*broadcast, own, revision);

@@ -1,6 +1,10 @@
 #include "truss/mvcc/burst_budget.h"
 #include "truss/mvcc/watch.h"
 
+/// A response is accepted in one of three ways. A forced response is always accepted. An ordinary
+/// one needs a free slot, and its events must fit into `room_()` unless the queue holds none.
+/// Failing the size limit, the events of a live watch can be held as a "burst" in the BurstBudget
+/// that all streams share.
 namespace truss::mvcc {
 namespace {
 

@@ -4,6 +4,10 @@
 #include <tuple>
 #include <utility>
 
+/// A replay scans the records in revision order, from the earliest revision that a target needs.
+/// Each record is added to the targets that match its key. A target becomes full when its response
+/// reaches a limit, and a later replay continues it. The scan is "sated" while all targets that it
+/// has reached are full.
 namespace truss::mvcc {
 namespace {
 
@@ -62,8 +66,9 @@ Result<bool> WatchReplay::run_slice(ReadView& view) {
   return true;
 }
 
-/// What lies between a full target and one that begins much later is not read: each of the many
-/// passes would read it again.
+/// Returns false if the slice's work is used up. When the scan is sated, it skips to the start of
+/// the next target. Each of the full targets' later passes would otherwise read those records
+/// again.
 Result<bool> WatchReplay::scan(ReadView& view) {
   bool more = false;
   bool sated = false;
@@ -108,6 +113,7 @@ Result<> WatchReplay::see(const ReadView::Record& record) {
   return event->map([](const Event&) {});
 }
 
+/// Adds an event to the target, or ends its response if the event's revision does not fit.
 void WatchReplay::take(Target& target, const Event& event) {
   if (!target.filter.wants(event)) return;
   const std::int64_t revision = event.kv->mod_revision;

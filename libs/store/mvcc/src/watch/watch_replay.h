@@ -31,7 +31,7 @@ class WatchReplay {
     std::size_t revisions = 0;
     std::size_t bytes = 0;
     std::size_t max_bytes = WatchQueue::kMaxResponseBytes;
-    bool full = false;
+    bool full = false;  ///< the response takes no further events
   };
 
   /// The pass ends with the revision `current`, or earlier if it has collected many events.
@@ -65,13 +65,13 @@ class WatchReplay {
   Duration time_{0};
   std::vector<Target> targets_;
   KeyRangeMap<std::vector<Target*>> by_key_;
-  std::vector<std::int64_t> starts_;  ///< of the targets, ascending
-  std::size_t begun_ = 0;             ///< of `starts_`
-  std::size_t full_ = 0;
+  std::vector<std::int64_t> starts_;  ///< the first revision of each target, ascending
+  std::size_t begun_ = 0;             ///< the number of `starts_` that the scan has reached
+  std::size_t full_ = 0;              ///< the number of full targets
   Revision position_;
-  std::size_t events_ = 0;  ///< of all targets
-  std::size_t bytes_ = 0;   ///< of the records behind them
-  std::size_t work_ = 0;    ///< of the present slice
+  std::size_t events_ = 0;  ///< the events that all targets hold
+  std::size_t bytes_ = 0;   ///< the size of the records of those events
+  std::size_t work_ = 0;    ///< the work done in the current slice
   std::uint64_t records_read_ = 0;
 };
 

@@ -6,7 +6,8 @@
 namespace truss::mvcc {
 namespace {
 
-/// Writers wait while previous values are looked up, and a response may not need all of them.
+/// Previous values are looked up in batches of this size, because writers wait during a lookup, and
+/// a response that is split does not need all of them.
 constexpr std::size_t kLookedUpTogether = 16;
 
 bool lacks_previous(const Event& event) { return !event.prev_kv && !event.is_create(); }
@@ -61,10 +62,11 @@ Result<std::optional<WatchResponse>> WatchStream::fill_and_split(WatchResponse& 
       TRUSS_TRY(fill_first_events(*hub_, std::span(events).subspan(i)));
     if (events[i].kv->mod_revision != events[revision_start].kv->mod_revision) revision_start = i;
     bytes += events[i].size_bytes();
+    // Split only between revisions, and never before the first one.
     if (bytes > max_bytes && revision_start > 0)
       return split_events(response, events, revision_start);
   }
-  // Streams that keep the same list share its encoding.
+  // Keep the list if nothing was filled in, because streams with the same list share its encoding.
   if (fills) set_events(response, std::move(events));
   return std::nullopt;
 }

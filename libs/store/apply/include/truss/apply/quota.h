@@ -9,12 +9,13 @@
 
 namespace truss::apply {
 
-/// How large the db file may grow. Applied writes count before they reach the file. Thread: any.
+/// The limit on the size of the database file. Applied writes count before they reach the file.
+/// Thread: any.
 class Quota {
  public:
   static constexpr std::int64_t kDefaultBytes = std::int64_t{2} << 30;
 
-  /// `configured` 0: the default; negative: no limit.
+  /// A `configured` value of 0 selects the default, and a negative value disables the limit.
   Quota(const mvcc::Backend& backend, std::int64_t configured)
       : backend_(backend), limit_(configured == 0 ? kDefaultBytes : configured) {}
 
@@ -29,11 +30,12 @@ class Quota {
     const auto limit = static_cast<std::uint64_t>(limit_);
     return limit - std::min(limit, backend_.expected_size().in_use_bytes);
   }
-  /// What a txn may add in the eyes of a member of that level; all of a cluster must see it alike.
+  /// Returns the bytes that a transaction may add at this compatibility level. All members of a
+  /// cluster must compute the same value.
   static std::int64_t cost(const mvcc::TxnRequest& request, CompatLevel level) {
     return mvcc::txn_cost(request, level >= CompatLevel::k35);
   }
-  /// As in effect; negative when off.
+  /// Returns the limit in effect, which is negative if there is none.
   std::int64_t limit_bytes() const { return limit_; }
 
  private:

@@ -44,15 +44,15 @@ class IoBudget {
 
   // All rates are in operations per second.
   const double routine_rate_;
-  mutable std::mutex mutex_;  // guards all below
-  MonoTime paid_until_;
-  MonoTime routine_paid_until_;
+  mutable std::mutex mutex_;     // guards all below
+  MonoTime paid_until_;          ///< when the pauses of all charged steps end
+  MonoTime routine_paid_until_;  ///< the same for the rate limit of routine jobs
   MonoTime wal_active_until_;
   MonoTime blamed_until_;  ///< A slow sync that starts before this time counts against the jobs.
-  double used_rate_ = 0;   ///< of the last step that waited for the device
-  double lowered_rate_;
+  double used_rate_ = 0;   ///< the rate of the last step that waited for the device
+  double lowered_rate_;    ///< the allowed rate at `lowered_at_`
   MonoTime lowered_at_;
-  Duration usual_sync_{};
+  Duration usual_sync_{};  ///< a moving average of the duration of WAL syncs
 };
 
 }  // namespace truss::mvcc

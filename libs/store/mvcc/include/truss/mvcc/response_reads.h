@@ -46,9 +46,10 @@ class ResponseReads {
 
   Mode mode_;
   Cost spent_;
-  std::vector<std::pair<std::size_t, DeferredRange>> deferred_;  ///< by operation
-  std::size_t operation_ = 0;                                    ///< the next one to complete
-  std::size_t completed_ = 0;                                    ///< of `deferred_`
+  /// The deferred reads, each with the number of its operation.
+  std::vector<std::pair<std::size_t, DeferredRange>> deferred_;
+  std::size_t operation_ = 0;  ///< the next one to complete
+  std::size_t completed_ = 0;  ///< the number of `deferred_` that have run
   std::int64_t keys_scanned_ = 0;
   std::int64_t values_fetched_ = 0;
 };
