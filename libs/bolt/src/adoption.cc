@@ -8,6 +8,7 @@
 namespace truss::bolt {
 namespace {
 
+/// Also returns true for a malformed leaf.
 bool holds_buckets(const PageRef& leaf) {
   for (std::uint32_t i = 0; i < leaf.count; ++i) {
     if (KeyValue pair; !leaf.pair(i, pair) || pair.is_bucket) return true;
@@ -15,6 +16,8 @@ bool holds_buckets(const PageRef& leaf) {
   return false;
 }
 
+/// Recurses through all buckets. Branches, and leaves that hold buckets, become nodes in memory.
+/// Any other leaf stays on disk, and its parent only gets its checksum.
 class Adoption {
  public:
   Result<> bucket(Bucket::Impl& tree, int depth) {
@@ -58,6 +61,7 @@ class Adoption {
     return node(tree, *loaded, depth);
   }
 
+  /// With `low_memory`, the mapped pages are released at this interval.
   static constexpr std::uint64_t kPagesBetweenDrops = 512;
   std::uint64_t pages_ = 0;
 };

@@ -15,6 +15,7 @@ std::string affected_keys(const Corruption& at) {
   return text;
 }
 
+/// Returns how many children, from the child `i` on, are adjacent in the file and can share a read.
 std::uint64_t consecutive_children(const PageRef& branch, std::uint32_t i) {
   std::uint32_t run = 1;
   while (run < PageSource::kMaxRun && i + run < branch.count &&
@@ -23,6 +24,9 @@ std::uint64_t consecutive_children(const PageRef& branch, std::uint32_t i) {
   return run;
 }
 
+/// Verifies pages from a position on, and records each corrupt page instead of stopping there. It
+/// stops when it has read `max_bytes`, and stores where the next step resumes. `nesting` is 0 among
+/// the bucket names, and 1 in a top-level bucket. Deeper buckets are never split between steps.
 class ChecksumScan : public TreeWalk<ChecksumScan> {
  public:
   ChecksumScan(const View& view, PageSet& seen, VerifyPosition& position,
@@ -104,9 +108,9 @@ class ChecksumScan : public TreeWalk<ChecksumScan> {
   const ScanOptions& options_;
   Verified result_;
   ByteView bucket_;            ///< the current top-level bucket
-  KeyBounds around_nested_;    ///< of its leaf that holds the current deeper bucket
+  KeyBounds around_nested_;    ///< the bounds of its leaf that holds the current nested bucket
   bool among_leaves_ = false;  ///< An earlier sibling was a leaf, so the next page is one too.
-  std::uint64_t run_ = 1;
+  std::uint64_t run_ = 1;      ///< the number of adjacent pages that the next load() may read
 };
 
 }  // namespace

@@ -15,6 +15,7 @@ namespace {
 /// free two commits later, and that commit's root is the first to exclude them. After the third
 /// commit, both roots exclude them.
 constexpr unsigned kSettling = 3;
+/// The bounds of the delay after a pass that did not shrink the file, in commits.
 constexpr std::uint64_t kFirstRest = 16;
 constexpr std::uint64_t kLongestRest = 1 << 14;
 /// The number of leaves to examine for each page that a commit may write.
@@ -46,7 +47,8 @@ std::uint64_t data_bytes(const PageRef& leaf) {
 
 }  // namespace
 
-/// Performs one commit's share of a pass.
+/// Performs one commit's share of a pass. It repeatedly finds the branch above the current key, and
+/// merges or moves the leaves of that branch, until one of its two budgets is spent.
 class Defragmentation::Pass {
  public:
   Pass(Defragmentation& pass, Tx::Impl& tx, std::uint64_t pages)
@@ -55,7 +57,7 @@ class Defragmentation::Pass {
   Result<bool> run() {
     while (pages_ > 0 && scan_budget_ > 0) {
       const auto tree = present_tree();
-      if (!tree || *tree == nullptr) {  // leave a corrupt file unchanged
+      if (!tree || *tree == nullptr) {  // the pass is complete, or the file is corrupt
         pass_.settling_ = kSettling;
         break;
       }
@@ -69,6 +71,7 @@ class Defragmentation::Pass {
   }
 
  private:
+  /// Returns the current bucket, or the next one if it no longer exists. Returns null at the end.
   Result<Bucket::Impl*> present_tree() {
     if (pass_.tree_.empty()) return &tx_.root;
     Cursor buckets = Bucket(&tx_.root).cursor();
@@ -78,6 +81,7 @@ class Defragmentation::Pass {
     pass_.tree_ = found->key;
     return tx_.root.open(pass_.tree_);
   }
+  /// Advances to the smallest name after the current bucket's.
   void next_tree() {
     pass_.tree_.push_back('\0');
     pass_.key_.clear();
@@ -103,6 +107,7 @@ class Defragmentation::Pass {
     return false;
   }
 
+  /// Processes the leaves of `branch` that fit the budgets, and advances the current key past them.
   Result<> take(Bucket::Impl& tree, const Branch& branch) {
     if (branch.at.leaf()) {
       --scan_budget_;
@@ -166,6 +171,7 @@ class Defragmentation::Pass {
     return {};
   }
 
+  /// Whether merging `leaves` would save at least a fifth of their pages.
   bool saves_enough_pages(std::span<const Leaf> leaves) const {
     std::uint64_t items = 0, bytes = 0;
     for (const Leaf& leaf : leaves) {
@@ -181,6 +187,7 @@ class Defragmentation::Pass {
     return pages < leaves.size() && (leaves.size() - pages) * 5 >= leaves.size();
   }
 
+  /// Merges adjacent leaves. Does nothing if they cannot all be loaded.
   Result<> join(Bucket::Impl& tree, std::span<const Leaf> leaves) {
     Path path;
     if (!tree.descend(leaves.front().key, path) || path.depth == 0) return {};
@@ -196,6 +203,7 @@ class Defragmentation::Pass {
     return tree.join(*above.node, above.index, count);
   }
 
+  /// Moves a leaf at or above the limit, if the freelist has a lower place for it.
   void move(Bucket::Impl& tree, const Leaf& leaf) {
     if (leaf.page < pass_.limit_) return;
     const auto place = tx_.writer->freelist.place(leaf.pages);
@@ -212,8 +220,8 @@ class Defragmentation::Pass {
 
   Defragmentation& pass_;
   Tx::Impl& tx_;
-  std::uint64_t pages_;  ///< pages that this commit may still move
-  std::uint64_t scan_budget_;
+  std::uint64_t pages_;        ///< pages that this commit may still move
+  std::uint64_t scan_budget_;  ///< leaves that this commit may still examine
   bool moved_ = false;
 };
 
@@ -225,6 +233,7 @@ std::uint64_t Defragmentation::limit_for(const Freelist& list) {
   return used + used / 16 + kMinSlackPages;
 }
 
+/// Whether at least `least_free_` pages and a fifth of the file are free or pending.
 bool Defragmentation::worthwhile(const Freelist& list) const {
   return spare(list) >= least_free_ && spare(list) * 5 >= list.high_water() &&
          limit_for(list) < list.high_water();
@@ -273,8 +282,8 @@ Result<bool> Defragmentation::advance(Tx::Impl& tx, std::uint64_t pages) {
   return Pass(*this, tx, pages).run();
 }
 
-/// Ends the pass. If the file did not shrink, for example because of a long reader, the delay
-/// before the next pass doubles.
+/// Counts down the commits after a pass, and then ends it. Unless the file has shrunk by more than
+/// a sixteenth, the delay before the next pass doubles. A long reader can cause that.
 void Defragmentation::settle(Freelist& list) {
   if (--settling_ > 0) return;
   const bool smaller = list.high_water() < high_water_ - high_water_ / 16;

@@ -50,7 +50,7 @@ class Defragmentation {
   bool due(const Freelist& list);
   void settle(Freelist& list);
 
-  const bool by_itself_;
+  const bool by_itself_;  ///< passes start automatically
   const std::uint64_t least_free_;
   std::uint64_t limit_ = 0;       ///< the page limit, or 0 if no pass is active
   std::uint64_t high_water_ = 0;  ///< the high-water mark at the start of the pass

@@ -8,6 +8,7 @@
 
 namespace truss::bolt {
 
+/// Collects the offset and checksum of each page from the branch pages.
 Result<> ImageVerifier::list_pages() {
   std::vector<Page> pages;
   const auto note = [&](std::uint64_t id, PageChecksum checksum) {
@@ -55,6 +56,7 @@ bool ImageVerifier::consume(ByteView& bytes) {
   header_ += take_until(page.offset + kHeaderBytes);
   if (header_.size() < kHeaderBytes) return true;
   if (offset_ == page.offset + kHeaderBytes) crc_ = crc32c(header_);
+  // The header's overflow count gives the page's length. A page must not overlap the next one.
   const std::uint64_t overflow = load_le<std::uint32_t>(header_.data() + 12);
   const std::uint64_t end = page.offset + (overflow + 1) * tx_.view.page_size;
   const bool last = current_ + 1 == pages_.size();

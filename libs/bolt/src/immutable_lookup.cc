@@ -20,6 +20,7 @@ Result<std::optional<ByteView>> ImmutableLookup::get(ByteView key) {
   return bucket_.get(key);
 }
 
+/// Whether `key` is in the range of the remaining elements of the previous key's leaf.
 bool ImmutableLookup::is_near(ByteView key) const {
   ByteView first, last;
   return next_ < leaf_.count && leaf_.key(leaf_.count - 1, last) && compare_keys(key, last) <= 0 &&
@@ -47,8 +48,8 @@ bool ImmutableLookup::descend(ByteView key) {
   return false;
 }
 
-/// Loads page `id` into `leaf_`. The kernel does not read ahead at a fault on a requested page, so
-/// an exact lookup requests whatever a search of the page touches.
+/// Loads page `id` into `leaf_`. An exact lookup first requests the bytes that a search of the page
+/// touches, because a fault on a requested page does not trigger the kernel's read-ahead.
 bool ImmutableLookup::load(std::uint64_t id) {
   const View& view = bucket_.impl_->tx.view;
   if (!is_exact_ || id >= view.page_limit) return view.load(id, leaf_);
@@ -71,6 +72,7 @@ void ImmutableLookup::request(const char* start, std::uint64_t bytes) const {
   if (bytes > 0) tx.db.read_ahead(static_cast<std::uint64_t>(start - tx.view.base), bytes);
 }
 
+/// Returns whether `leaf_` holds an intact record for `key`. Tries the next element first.
 bool ImmutableLookup::find_in_leaf(ByteView key, KeyValue& out) {
   std::uint32_t i = next_;
   bool exact = i > 0 && leaf_.key(i, out.key) && out.key == key;

@@ -45,6 +45,9 @@ class IntactWalk : public TreeWalk<IntactWalk> {
     return std::move(corruption_);
   }
 
+  /// Loads a page. If its checksum is wrong, first tries to restore the page in memory. Failing
+  /// that, accepts a leaf in which only records are corrupt, and sets `record_error_` for
+  /// visit_leaf().
   Result<PageRef> load(const Subtree& at, std::string& storage) {
     auto loaded = TreeWalk::load(at, storage);
     if (loaded || !at.checksum) return loaded;
@@ -79,6 +82,8 @@ class IntactWalk : public TreeWalk<IntactWalk> {
     error ? intact_records(page, at, *error) : TreeWalk::visit_leaf(page, at, first_element(page));
   }
 
+  /// At the top level, looks for the bucket and enters it. Inside it, passes the pairs to the
+  /// visitor.
   void visit_pair(const PageRef&, std::uint32_t, const KeyValue& pair, const Subtree& at) {
     if (pair.key < wanted()) return;
     if (in_bucket_) {
@@ -101,6 +106,7 @@ class IntactWalk : public TreeWalk<IntactWalk> {
   }
 
  private:
+  /// Returns the first key of interest at the current level of the walk.
   ByteView wanted() const { return in_bucket_ ? from_ : bucket_; }
   std::uint32_t first_element(const PageRef& page) const {
     return only_last_ && in_bucket_ && page.count > 0 ? page.count - 1 : 0;
@@ -122,7 +128,8 @@ class IntactWalk : public TreeWalk<IntactWalk> {
     return true;
   }
 
-  /// Reports only the keys between the intact neighbors of corrupt records as affected.
+  /// Visits the intact records of a corrupt leaf. At a corrupt record, reports only the keys
+  /// between its intact neighbors as affected.
   void intact_records(const PageRef& pairs, const Subtree& at, const Error& error) {
     std::string first(at.bounds.low);
     bool in_hole = false;

@@ -8,6 +8,9 @@
 #include "truss/bolt/meta_pages.h"
 #include "truss/bolt/walk.h"
 
+/// Each pass walks one committed state, and skips what earlier passes have checked. It discards the
+/// result for a page, and ends, if the other process has committed in the meantime. Progress is
+/// kept as a position among the keys, because page numbers change with each commit.
 namespace truss::bolt {
 namespace {
 
@@ -30,7 +33,7 @@ struct CheckedPage final : PageWalk::Observer {
   std::uint64_t pages = 0;
   std::vector<std::string> faults;
   std::vector<PageWalk::Part> children;
-  std::vector<std::string> buckets;  ///< of a leaf: the name of each child
+  std::vector<std::string> buckets;  ///< for a leaf, the bucket name of each of `children`
 };
 
 class LiveChecker {
@@ -75,6 +78,7 @@ class LiveChecker {
     return bucket;
   }
 
+  /// Checks a subtree of `bucket`. Returns false if a commit interrupted the walk.
   Result<bool> visit(Pass& pass, const PageWalk::Part& part, const TreePosition& bucket) {
     const TreePosition end = end_of(part, bucket);
     if (!end.empty() && end <= pass.start) return true;
@@ -91,15 +95,16 @@ class LiveChecker {
                                               nested ? extended(bucket, page.buckets[i]) : bucket));
       if (!finished) return false;
     }
-    // The keys by which children were skipped were read after the test above.
+    // The children's key bounds were read after the check above, so a commit may have changed them.
     if (!page.children.empty() && pass.watch.moved_on()) return false;
     reached_ = std::max(reached_, end);
     return true;
   }
 
+  /// Reports the faults of a checked page, and the progress.
   Result<> record(const Pass& pass, const PageWalk::Part& part, const CheckedPage& page,
                   const TreePosition& bucket) {
-    // Every pass reads the pages above its start again.
+    // Every pass reads the ancestors of its start again, so their faults must not be repeated.
     if (!page.faults.empty() && std::exchange(reported_[part.depth], page.faults) != page.faults) {
       std::string place;
       for (const std::string& name : bucket) place += "; in bucket " + truss::quoted(name);
@@ -107,6 +112,7 @@ class LiveChecker {
       result_.faults += page.faults.size();
     }
     if (!page.children.empty()) return {};
+    // Release the mapped pages at intervals, to bound the resident memory.
     constexpr std::uint64_t kResidentPages = 4096;
     if (pages_ % kResidentPages + page.pages >= kResidentPages) pass.view.map->drop_resident();
     pages_ += page.pages;

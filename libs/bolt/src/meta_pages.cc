@@ -22,6 +22,7 @@ bool freelist_out_of_range(const Meta& meta) {
 
 Result<std::string> read_head(File& file) {
   TRUSS_ASSIGN(std::string head, read_range(file, 0, kDefaultPageSize + kExtendedMetaBytes));
+  // The second meta page is at the page size. If that is unknown, read up to the largest size.
   const auto choice = choose_meta(head, "");
   if (choice && choice->meta.page_size <= kDefaultPageSize) return head;
   TRUSS_ASSIGN(const std::uint64_t size, file.size());
@@ -43,6 +44,7 @@ Result<CommitWatch> CommitWatch::begin(File& file) {
   return watch;
 }
 
+/// Returns a value that changes with every commit.
 Result<std::string> CommitWatch::stamp() const {
   TRUSS_ASSIGN(const std::string first, read_range(*file_, 0, kMetaBytes));
   TRUSS_ASSIGN(const std::string second, read_range(*file_, page_size_, kMetaBytes));

@@ -11,6 +11,7 @@ namespace {
 constexpr std::uint64_t kMarkBytes = 8;
 constexpr std::uint32_t kChecksumMagic = 0x6b636574;  // "teck"
 
+/// The trailer has the transaction ID at offset 0, the magic number at 8, and this CRC at 12.
 std::uint32_t trailer_crc(const char* trailer, std::uint32_t data_crc) {
   return crc32c(ByteView(trailer, 12), data_crc);
 }

@@ -10,6 +10,7 @@ Result<PageRef> PageSource::load(std::uint64_t id, PageChecksum checksum, std::u
                                  std::string& storage) {
   constexpr std::uint64_t kLargePageBytes = 8 << 20;
   if (id < kFirstDataPage || id >= view_.page_limit) return Unexpected(view_.explain(id));
+  // A page header starts with the page's ID, and has its number of overflow pages at offset 12.
   TRUSS_ASSIGN(storage, fetch(id, run));
   const std::uint64_t pages = std::uint64_t{load_le<std::uint32_t>(storage.data() + 12)} + 1;
   if (load_le<std::uint64_t>(storage.data()) != id || pages > view_.page_limit - id) {
@@ -37,6 +38,8 @@ Result<> PageSource::verify_in_pieces(Run pages, std::uint32_t checksum) {
   return Unexpected(view_.corrupt_page(pages.first, "checksum mismatch"));
 }
 
+/// Serves the page from the window, a buffer of up to kMaxRun adjacent pages that is aligned for
+/// direct I/O.
 Result<ByteView> PageSource::fetch(std::uint64_t id, std::uint64_t run) {
   if (id < in_window_.first || id >= in_window_.first + in_window_.count) {
     // The second attempt excludes the neighbors of the page, and survives a transient error.

@@ -6,6 +6,9 @@
 #include "checksum_scan.h"
 #include "truss/common/crc32c.h"
 
+/// The phases are kList, which collects the expected checksum of each page in `unverified_`;
+/// kCompare, which reads the file in order and clears those that match; and kRecheck, which walks
+/// the tree for the rest. A scan with a budget of 0 bytes advances by one branch of leaves.
 namespace truss::bolt {
 namespace {
 
@@ -68,6 +71,7 @@ SequentialVerifier::Step SequentialVerifier::compare(std::uint64_t page_size, Fi
   return {{}, 1, bytes};
 }
 
+/// Adds one page of the file to the checksum of the tree page that it starts or continues.
 void SequentialVerifier::compare_page(std::uint64_t id, ByteView bytes) {
   if (unverified_[id]) open_ = OpenPage{id, id + PageRef{bytes.data()}.overflow()};
   if (!open_) return;
@@ -77,6 +81,8 @@ void SequentialVerifier::compare_page(std::uint64_t id, ByteView bytes) {
   open_.reset();
 }
 
+/// Counts the suspects below one branch from the cache. If there are any, repeats that part of the
+/// walk from the disk.
 SequentialVerifier::Step SequentialVerifier::recheck(const Tx& tx, File& cached, File& disk) {
   const auto is_suspect = [this](std::uint64_t id, PageChecksum checksum) {
     return checksum && id < unverified_.size() && unverified_[id] == checksum;

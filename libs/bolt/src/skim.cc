@@ -43,6 +43,8 @@ class SkimWalk : public BucketWalk<SkimWalk> {
   SkimWalk(const Bucket::Impl& bucket, ByteView from, Skimmer& skimmer)
       : BucketWalk(bucket), from_(from), skimmer_(skimmer) {}
 
+  /// Fills `records_` if the leaf can be skimmed. Otherwise it is verified, and visit_pair() fills
+  /// them.
   Result<PageRef> load(const Subtree& at, std::string& storage) {
     PageRef page;
     if (view_.load(at.root, page) && skim_leaf(page, at.checksum, records_) && all_recognized())
@@ -82,7 +84,7 @@ class SkimWalk : public BucketWalk<SkimWalk> {
 /// an empty node and returns the number of its records. Otherwise returns 0.
 ///
 /// The keys in the leaf are not verified, but its record count and its key range are. The caller's
-/// keys exist, so that many of them below `end` can only be the leaf's own.
+/// keys all exist. If as many of them as the leaf has records are below `end`, they are its keys.
 std::size_t discard_leaf(Tx::Impl& tx, Item& link, std::span<const ByteView> keys,
                          std::optional<ByteView> end) {
   PageRef page;

@@ -17,6 +17,9 @@
 #include "truss/common/own_files.h"
 #include "truss/common/space_claims.h"
 
+/// A bolt file has two roots, one in each meta page. find_sound_root() walks the newest tree with
+/// pages_of(), and verifies the last commit with check_last_commit(). If either fails, take_older()
+/// validates the older root. go_back_to() then overwrites the corrupt root's meta page.
 namespace truss::bolt {
 namespace {
 
@@ -35,7 +38,8 @@ struct Roots {
   }
 };
 
-/// With `read_all`, it makes sure that the pages of both roots can be touched in the mapping.
+/// Opens, locks and maps the file. With `read_all`, it first checks that the pages of both roots
+/// are readable, and omits the older root if they are not.
 Result<Roots> open_roots(FileSystem& fs, const std::string& path, OpenOptions options,
                          bool populate, bool read_all = true) {
   Roots out;
@@ -74,6 +78,7 @@ Result<> check_last_commit(const Roots& roots, const View& newest, const PageSet
   const Meta& meta = roots.newest;
   const Meta& older_meta = *roots.older;
   const View older = roots.view(older_meta, *newest.path);
+  // The first walk finds the subtrees that both trees share. The second checks all other pages.
   PageSet shared(newest_pages.limit());
   // Another program may have started to overwrite the older tree. In that case, neither the check
   // nor a rollback is possible.
@@ -215,6 +220,7 @@ class MissingPages final : public PageWalk::Observer {
   PageSet& pages_;
 };
 
+/// Copies the meta pages, and the pages of the newest tree that are not in `kept`, to `aside`.
 Result<> set_aside(const Roots& roots, const PageSet& kept, FileSystem& fs, const std::string& path,
                    const std::string& aside) {
   const View view = roots.view(roots.newest, path);
@@ -244,7 +250,7 @@ Result<> go_back_to(const SoundRoot& root, FileSystem& fs, const std::string& pa
     (void)fs.remove(aside);  // The copy is optional, and a full disk must not prevent the start.
   }
   // Use a new transaction ID, so that pages left by the corrupt transaction cannot be mistaken for
-  // pages of the next one.
+  // pages of the next one. Adding 2 keeps the parity, which selects the meta page.
   Meta meta = root.meta;
   meta.txid = roots.newest.txid + 2;
   std::string page(root.meta.page_size, '\0');

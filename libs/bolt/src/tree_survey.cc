@@ -6,6 +6,9 @@
 #include "truss/bolt/tree_walk.h"
 #include "truss/common/crc32c.h"
 
+/// At each branch, the survey asks the visitor which children it recognizes, and then reads only
+/// the unknown ones. A "link" is a parent's reference to a child page. To "announce" a read is to
+/// ask the kernel to read those bytes ahead.
 namespace truss::bolt {
 namespace {
 
@@ -69,6 +72,7 @@ class TreeSurvey : public TreeWalk<TreeSurvey> {
   }
 
  private:
+  /// Marks the pages of a recognized leaf as used, or queues the link for visit_unknown().
   void note(const LeafName& link) {
     const std::uint64_t pages = surveyed_ ? visitor_.recognize(link) : 0;
     if (pages == 0) return unknown_.push_back(link);
@@ -93,8 +97,9 @@ class TreeSurvey : public TreeWalk<TreeSurvey> {
   LeafVisitor& visitor_;
   const SurveyExtent extent_;
   bool surveyed_ = false;  ///< The walk is inside `bucket_`.
-  LeafName name_;          ///< of the current page
+  LeafName name_;          ///< the link to the current page
   std::vector<LeafName> unknown_;
+  // Siblings to announce once the first one's size is known.
   std::span<const LeafName> unannounced_;
 };
 

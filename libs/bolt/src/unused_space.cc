@@ -26,6 +26,7 @@ Result<bool> erase_piece(File& source, File& copy, std::uint64_t page_size, Run&
   std::string bytes(pages * page_size, '\0');
   const bool unreadable = !source.pread(bytes, offset);
   bool erased = false;
+  // Overwrite each run of pages that are unreadable or not zero.
   for (std::uint64_t first = 0, end = 0; first < bytes.size(); first = end += page_size) {
     while (end < bytes.size() && (unreadable || !all_zero(ByteView(bytes).substr(end, page_size))))
       end += page_size;
@@ -56,6 +57,7 @@ Result<UnusedPages> UnusedPages::of_tree(const View& view, const Meta& meta) {
 }
 
 Result<UnusedPages> UnusedPages::of_newest(DB& db) {
+  // The transaction only keeps other writers out while the freelist is read.
   TRUSS_ASSIGN(const Tx turn, db.begin_write());
   const Freelist& list = static_cast<Database&>(db).freelist();
   return UnusedPages(list.all_runs(), list.high_water(), db.page_size());
@@ -124,6 +126,7 @@ Result<OnlineErasure::Status> OnlineErasure::step(DB& db) {
   return more ? Status::kMore : Status::kDone;
 }
 
+/// Erases some free pages from the page `next` on, and advances it. Returns whether more remain.
 Result<bool> Database::erase_free_pages(std::uint64_t& next) {
   TRUSS_TRY(permit_rewrite(fs_, path_));
   TRUSS_ASSIGN(const Tx turn, begin_write());

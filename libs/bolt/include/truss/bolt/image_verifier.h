@@ -8,9 +8,9 @@
 
 namespace truss::bolt {
 
-/// Verifies the bytes of a transaction's image (see Tx::write_to) while somebody copies them in
-/// file order. It accepts every image of a state without checksums, and does not cover the pages
-/// of buckets inside buckets. Memory: 16 bytes per page.
+/// Verifies the bytes of a transaction's image (see Tx::write_to) while the caller copies them in
+/// file order. It accepts every image of a state without checksums, and does not cover the pages of
+/// buckets inside buckets. Memory: 16 bytes per page.
 /// Thread: one at a time, while the read transaction is open.
 class ImageVerifier {
  public:
@@ -33,8 +33,8 @@ class ImageVerifier {
   const Tx::Impl& tx_;
   std::vector<Page> pages_;  ///< in file order
   std::size_t current_ = 0;
-  std::uint64_t offset_ = UINT64_MAX;  ///< of the next byte
-  std::string header_;                 ///< of the current page, as far as it was seen
+  std::uint64_t offset_ = UINT64_MAX;  ///< the offset of the next expected byte
+  std::string header_;                 ///< the current page's header, as far as it has arrived
   std::uint32_t crc_ = 0;
   std::optional<Error> failure_;
 };

@@ -8,7 +8,7 @@
 
 namespace truss::bolt {
 
-/// Bucket::skim() and Bucket::remove_all() always read a record with fewer bytes.
+/// Records below this size are always read and verified by Bucket::skim() and Bucket::remove_all().
 inline constexpr std::uint64_t kSkimmedRecordBytes = 8 << 10;
 
 struct SkimmedRecord {

@@ -25,8 +25,9 @@ struct SoundRoot {
 /// If the file has checksums, also verifies its branch pages and the pages that the last commit
 /// wrote; the other leaves are verified when they are read. If either check fails, returns the
 /// older root. If the older root is corrupt too, returns the newest root only if it has no
-/// checksums and its tree can be walked. Holds a shared lock on the file during the call. \param
-/// threads  number of threads that walk a large file \param populate see Options::map_populate
+/// checksums and its tree can be walked. Holds a shared lock on the file during the call.
+/// \param threads   number of threads that walk a large file
+/// \param populate  see Options::map_populate
 /// Errors: kCorruption with the first problem in the newest root, if neither root is usable;
 /// kUnavailable if the file is locked; I/O.
 Result<SoundRoot> find_sound_root(FileSystem& fs, const std::string& path, unsigned threads = 1,

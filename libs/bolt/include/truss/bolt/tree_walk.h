@@ -9,11 +9,13 @@
 
 namespace truss::bolt {
 
-/// The one descent over a stored tree. It passes each page's checksum and key bounds down from its
-/// parent, verifies the page, and ends on any file.
+/// The only traversal of a stored tree. It passes each page's checksum and key bounds down from its
+/// parent, verifies the page, and terminates even on a corrupt file.
 ///
-/// `Visitor` derives from this class and hides the steps that it wants to see. It calls the hidden
-/// step to continue below it, or returns to skip that part. Thread: one.
+/// `Visitor` derives from this class, and redefines the steps that it needs. It calls the base
+/// version of a step to continue below it, or returns to skip that part. The steps nest in this
+/// order: visit_subtree(), load(), visit_page(), and then either visit_branch() and visit_child(),
+/// or visit_leaf(), visit_pair(), visit_bucket() and visit_contents(). Thread: one.
 template <class Visitor>
 class TreeWalk {
  public:
