@@ -4,6 +4,8 @@
 #include "truss/common/coding.h"
 #include "truss/common/crc32c.h"
 
+/// The sync record's file also holds its own identity and the takeover mark, at the offsets in
+/// sync_record_format.h. copy.h explains both.
 namespace truss::wal {
 namespace {
 

@@ -15,7 +15,8 @@ Unexpected cannot_resume() {
   return fail(Code::kFailedPrecondition, "the WAL cannot be read from its resume point");
 }
 
-/// Returns the segments from that of `point` on.
+/// Returns the segments from that of `point` on. Fails if the segments are not consecutive, a
+/// repair was interrupted, or the point skips fewer than `min_skipped_bytes`.
 Result<std::vector<SegmentName>> segments_from(FileSystem& fs, const std::string& dir,
                                                const ResumePoint& point,
                                                std::uint64_t min_skipped_bytes) {
@@ -34,6 +35,7 @@ Result<std::vector<SegmentName>> segments_from(FileSystem& fs, const std::string
   return names;
 }
 
+/// Returns the payload of the metadata record at the start of a segment.
 Result<std::string> metadata_of(const HeldSegment& segment) {
   LogReader reader({{segment.path, segment.file.get()}});
   Record record;
@@ -83,6 +85,7 @@ std::optional<ResumePoint> read_resume_point(FileSystem& fs, const std::string& 
   const auto word = [&](std::size_t i) { return load_le<std::uint64_t>(&bytes[i * kWordBytes]); };
   const ResumePoint point{word(0), word(1), static_cast<std::uint32_t>(word(2)),
                           raft::Index(word(3))};
+  // Encoding the point again verifies its CRC.
   if (bytes != encode_resume_point(point) || !decode_sync_record(sector)) return std::nullopt;
   return point;
 }
@@ -100,6 +103,7 @@ Result<WholeLog> read_log_after(FileSystem& fs, const std::string& dir, const Re
   if (!log.contents || std::ranges::count(log.snapshots, from, &SnapshotRecord::mark) == 0) {
     return cannot_resume();
   }
+  // Each segment starts with the metadata, so a read within one segment has not seen it.
   if (held.size() == 1 && log.contents->metadata.empty()) log.contents->metadata = metadata;
   if (log.contents->metadata != metadata) return cannot_resume();
   return log;

@@ -6,6 +6,9 @@
 #include "truss/raft/codec.h"
 #include "truss/wal/salvage.h"
 
+/// Replaces a corrupt WAL. The new segment is written as repair.tmp, synced, and renamed to a name
+/// with the first index 0, which supersedes all earlier segments. That rename is the commit point.
+/// The old segments are then removed or renamed, which finish_rewrite() completes after a crash.
 namespace truss::wal {
 namespace {
 
@@ -57,7 +60,7 @@ Result<> rewrite(FileSystem& fs, const std::string& dir, const Rewrite& contents
   if (const auto record = read_sync_record(fs, dir)) {
     name.sequence = std::max(name.sequence, record->end.sequence + 1);
   }
-  // The corrupt segments of an earlier repair give way only to those of a later one.
+  // Keep the corrupt segments of an earlier repair, unless this repair has its own to keep.
   if (!keep.empty()) TRUSS_TRY(remove_own_files(fs, dir, OwnFile::kCorruptSegment));
   const std::string temporary = join_path(dir, "repair.tmp");
   if (auto written = write_segment(fs, temporary, contents); !written) {

@@ -5,6 +5,12 @@
 
 #include "truss/wal/copy.h"
 
+/// Derives a Salvage from a scanned WAL. "The record" is always the sync record, which says how far
+/// the WAL had been synced. salvage() takes these steps:
+/// 1. Start with the hard state and the last entry of the verified records.
+/// 2. add_faults() separates corruption from a torn write at the end.
+/// 3. use_record() corrects the end of the log and the hard state from the sync record.
+/// 4. keep_proven_entries() drops the entries that a lost record may have replaced.
 namespace truss::wal {
 namespace {
 
@@ -14,7 +20,8 @@ std::uint64_t sequence_of(const LogSummary& log, const inspect::Fault& fault) {
   return log.segments[fault.segment].name.sequence;
 }
 
-/// A crash and a copy leave the same traces of an unfinished write.
+/// Whether the fault can be an unfinished write, which a crash and a copy of a running member both
+/// leave. A fault before the synced position cannot be one.
 bool may_be_torn(const LogSummary& log, const inspect::Fault& fault, const Salvage& out) {
   if (out.record && Position{sequence_of(log, fault), fault.begin} < out.record->end) return false;
   return may_result_from_copying(fault, log.segments.size());
@@ -45,6 +52,7 @@ Position end_position(const LogSummary& log) {
   return end;
 }
 
+/// Returns the end of the log according to the verified entries and the committed snapshots.
 raft::SnapshotMark last_entry_of(const LogSummary& log) {
   const VerifiedLog& verified = log.verified;
   raft::SnapshotMark last = verified.lost_entry;
@@ -56,6 +64,7 @@ raft::SnapshotMark last_entry_of(const LogSummary& log) {
   return last;
 }
 
+/// Whether an unreadable block may hide records after the last readable one.
 bool is_end_unreadable(const LogSummary& log) {
   if (log.segments.empty() || log.segments.back().unreadable_blocks.empty()) return false;
   const inspect::SegmentFacts& tail = log.segments.back();
@@ -73,10 +82,10 @@ bool outdates_record(const Salvage& out) {
 
 /// Adds what the sync record proves, or discards an outdated record.
 void use_record(const LogSummary& log, const VerifiedLog& verified, Salvage& out) {
-  const bool cut_short = end_position(log) < out.record->end;
+  const bool cut_short = end_position(log) < out.record->end;  // Synced records are missing.
   if (cut_short && outdates_record(out)) return out.record.reset();
   const SyncRecord& record = *out.record;
-  const bool covered = verified.loss_end <= record.end;
+  const bool covered = verified.loss_end <= record.end;  // The record describes all that was lost.
   // A stale copy of entries that a later term had replaced looks like a truncation.
   const bool set_back =
       !out.corruption.empty() && !outdates_record(out) && is_behind(out.last, record.log.last());
@@ -121,6 +130,7 @@ std::optional<raft::Term> Salvage::term_at(raft::Index index) const {
   if (index > last.index) return std::nullopt;
   const auto next = std::ranges::lower_bound(entries, index, {}, &raft::Entry::index);
   const raft::SnapshotMark after = next == entries.end() ? last : mark_of(*next);
+  // Terms never decrease, so an entry between two entries of one term has that term too.
   const bool between = next != entries.begin() && std::prev(next)->term == after.term;
   return after.index == index || between ? std::optional(after.term) : std::nullopt;
 }
@@ -142,6 +152,7 @@ Salvage salvage(const LogSummary& log, std::optional<SyncRecord> record) {
   const Position end = end_position(log);
   if (is_end_unreadable(log) && !(out.record && end < out.record->end)) out.end_known = false;
   keep_proven_entries(std::move(verified.runs), out.record && end <= out.record->end, out);
+  // The current term is at least that of the last entry.
   out.state = merge_states(out.state, {out.last.term, raft::kNoNode, raft::Index()});
   if (out.corruption.empty() && log.hole && log.hole->synced) {
     out.corruption = log.hole->path + ": synced records are unreadable at offset " +

@@ -13,7 +13,7 @@ using inspect::Fault;
 using inspect::FaultKind;
 using raft::Index;
 
-// No record with an entry takes less.
+// The minimum size of a record that holds an entry.
 constexpr std::uint64_t kMinEntryBytes = 24;
 
 bool is_between_segments(const Fault& fault) {
@@ -27,11 +27,16 @@ bool interrupts_chain(const Fault& fault) {
          fault.kind != FaultKind::kMissingEntries && fault.kind != FaultKind::kUnreadable;
 }
 
-/// Folds the records and faults of one scan into a LogSummary. Each of them updates the outline,
-/// then the verified log, and in the last segment also the hole.
+/// Folds the records and faults of one scan into a LogSummary. A fault is a range of bytes that the
+/// scan rejected. Each record or fault updates three results, which have a section each below:
+/// 1. The outline lists all that is readable. Faults leave gaps in its entries.
+/// 2. The verified log keeps the entries that a repair may use, in runs without a lost record.
+/// 3. The hole is the first fault in the last segment, if valid records follow it. Other readers
+///    mistake that fault for the end of the log.
 ///
 /// All proofs of a sync rest on one rule: a writer puts a hard state after the entries of a batch,
-/// and syncs them before it writes another record or begins another segment.
+/// and syncs them before it writes another record or begins another segment. A fault that is proven
+/// to have been synced is corruption, and not a torn write.
 class Summarizer {
  public:
   Summarizer(const std::vector<SegmentName>& names, const ScanOptions& options, LogSummary& out)
@@ -93,7 +98,9 @@ class Summarizer {
 
   void finish() {
     end_replay();
+    // A final gap can hold only as many entries as fit into its bytes.
     accept_pending_state(out_.entries.last() + (gap_ ? gap_->bytes / kMinEntryBytes : 0));
+    // A single record after the fault may be valid by chance.
     if (records_after_hole_ < 2) return;
     hole_.path = out_.segments.back().path;
     out_.hole = hole_;
@@ -119,12 +126,14 @@ class Summarizer {
 
   // The outline.
 
+  /// Saves the outline at the first fault that stops a replay.
   void end_replay() {
     if (std::exchange(replay_ended_, true)) return;
     out_.readable = static_cast<const LogOutline&>(out_);
     out_.readable.last_state = early_state_.value_or(out_.last_state);
   }
 
+  /// Notes that the scan has reached `segment`.
   void enter(std::size_t segment) {
     if (std::exchange(segment_, segment) != segment && gap_) extend_gap_to_segment();
   }
@@ -292,7 +301,7 @@ class Summarizer {
     run_ended_ |= mark.index > verified_.state.commit;
   }
 
-  // The hole. A single record after it may be chance, but two chained records are real.
+  // The hole. Two records after it that continue each other's CRC confirm it.
 
   void interrupt_chain(std::uint64_t offset) {
     if (!in_last_segment()) return;
@@ -303,7 +312,7 @@ class Summarizer {
     hole_.first_after = hole_.last_after = Index();
   }
 
-  /// `entry` is 0 for any other record than an entry.
+  /// Notes a record that continues the CRC chain. `entry` is its index, or 0 if it is not an entry.
   void follow_chain(std::uint64_t offset, RecordType type, Index entry) {
     if (!in_last_segment()) return;
     if (chain_ == Chain::kIntact && entry != Index()) hole_.last_before = entry;
@@ -324,17 +333,17 @@ class Summarizer {
   const ScanOptions& options_;
   LogSummary& out_;
   std::size_t segment_ = 0;
-  bool state_seen_ = false;   ///< since the last fault
+  bool state_seen_ = false;   ///< a hard state has followed the last fault
   bool later_batch_ = false;  ///< another record has followed that hard state
 
   bool replay_ended_ = false;
   std::optional<Gap> gap_;
-  std::optional<raft::HardState> early_state_;  ///< set if it is the last hard state
-  std::optional<raft::HardState> pending_state_;
-  Index pending_sync_;
+  std::optional<raft::HardState> early_state_;    ///< set if it is the last hard state
+  std::optional<raft::HardState> pending_state_;  ///< a hard state without a verified CRC
+  Index pending_sync_;                            ///< see await_sync()
 
   VerifiedLog& verified_;
-  bool run_ended_ = false;
+  bool run_ended_ = false;         ///< the next verified entry starts a new run
   bool lacks_one_record_ = false;  ///< the last run was ended by a fault that holds one record
   bool after_fault_ = false;       ///< only stale copies have followed a fault
 

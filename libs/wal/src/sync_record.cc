@@ -4,6 +4,8 @@
 #include "truss/common/coding.h"
 #include "truss/common/crc32c.h"
 
+/// The record is a sequence of little-endian 64-bit words, in the order of encode_sync_record().
+/// Unused term slots are zero, and the last word is the CRC-32C of all others.
 namespace truss::wal {
 namespace {
 

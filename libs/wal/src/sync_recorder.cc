@@ -32,12 +32,14 @@ void SyncRecorder::appended(const raft::HardState& state, std::span<const raft::
 
 void SyncRecorder::snapshot_saved(raft::SnapshotMark mark) {
   const auto term = record_.log.term_at(mark.index);
+  // A snapshot that contradicts the log or is beyond its end came from a leader.
   if (term ? *term != mark.term : mark.index > record_.log.last_index) received_ = mark;
 }
 
 void SyncRecorder::synced(Position end, const raft::HardState& state) {
   if (fs_ == nullptr) return;
-  // A vote and a new segment are rare, so their record does not wait for the kernel's writeback.
+  // The first record, a new term or vote, and a new segment are rare. Their record is synced in the
+  // background instead of waiting for the kernel's writeback.
   const bool urgent = bytes_.empty() || end.sequence != record_.end.sequence ||
                       state.term != record_.state.term || state.vote != record_.state.vote;
   record_.end = end;

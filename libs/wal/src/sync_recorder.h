@@ -11,8 +11,8 @@
 
 namespace truss::wal {
 
-/// Follows what the WAL's writer appends, and maintains the sync record. Errors are ignored,
-/// because an outdated record is still true. Lives on: WAL thread.
+/// Tracks what the WAL's writer appends, and maintains the sync record. Errors are ignored, because
+/// an outdated record is still true. Executor: the WAL's.
 class SyncRecorder {
  public:
   /// Starts writing the record. `background` syncs it, and may be null.
@@ -27,7 +27,7 @@ class SyncRecorder {
   /// Everything that was appended is on disk, and ends at `end`.
   void synced(Position end, const raft::HardState& state);
 
-  /// Offers a synced place for store_resume_point(). Places come in log order.
+  /// Offers a synced position for store_resume_point(). Positions must come in log order.
   void offer(const ResumePoint& point);
   /// Stores the last offered point from which the WAL can be replayed after `snapshot`.
   void store_resume_point(raft::Index snapshot);

@@ -6,6 +6,11 @@
 #include "truss/raft/codec.h"
 #include "truss/wal/frame.h"
 
+/// Checks that WAL records with a valid CRC also obey raft's rules. The CRC does not cover a
+/// record's type, so a corrupt type shows only in this way. Each take function returns a
+/// description of the violation, or an empty string. `position` is the record's number in its
+/// segment. While `hole_` is set, records may have been lost, so the rules that depend on them are
+/// skipped.
 namespace truss::wal::inspect {
 namespace {
 
@@ -13,6 +18,7 @@ std::string number(auto strong) { return std::to_string(strong.value()); }
 
 }  // namespace
 
+/// Infers the type of a record from its protobuf fields, or returns nullopt if they are ambiguous.
 /// The payloads are an entry (type, term, index, data), a hard state (term, vote, commit index),
 /// metadata (member ID, cluster ID) and a snapshot record (index, term, membership).
 std::optional<RecordType> type_by_payload(ByteView data, std::uint64_t position) {
@@ -28,6 +34,7 @@ std::optional<RecordType> type_by_payload(ByteView data, std::uint64_t position)
     has_entry_data |= in.field() == 4;
   }
   if (data.empty() || !in.ok()) return std::nullopt;
+  // Member and cluster IDs are hashes, so they are far larger than any term.
   const bool second_is_id = second > kMaxSaneTerm.value();
   if (has_index && (first == 0 || has_entry_data)) return RecordType::kEntry;
   if (has_index && (second == 0 || second_is_id)) return RecordType::kState;

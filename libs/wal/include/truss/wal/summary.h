@@ -23,7 +23,8 @@ struct ConfChangeAt {
   raft::ConfChange change;
 };
 
-/// What a sequence of records says. A later entry replaces the earlier ones from its index on.
+/// The entries, hard states and snapshots in a sequence of records. A later entry replaces the
+/// earlier ones from its index on.
 struct LogOutline {
   std::optional<Identity> identity;
   EntryRuns entries;
@@ -72,7 +73,7 @@ struct LogSummary : LogOutline {
   std::map<raft::Index, raft::ConfState> mark_members;  ///< in the snapshot records, from 3.5 on
   std::uint64_t entry_records = 0;
   std::uint64_t entry_bytes = 0;
-  bool other_programs = false;  ///< the metadata is not etcd's
+  bool other_programs = false;  ///< the metadata is not etcd's, so another program wrote the WAL
 };
 
 struct ScanOptions {
