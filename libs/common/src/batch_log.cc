@@ -10,6 +10,9 @@
 
 #include "log_sinks.h"
 
+/// Writers append to `waiting`. The log's thread waits for a first line, then for kBatchDelay
+/// unless the batch is urgent, and writes the batch without the lock. It reports dropped lines
+/// before the next batch.
 namespace truss {
 namespace {
 
@@ -37,11 +40,11 @@ struct BatchQueue {
   BatchLog::DescribeLoss describe;
   std::string waiting;
   BatchLog::Lines waiting_lines;
-  BatchLog::Lines unreported;
+  BatchLog::Lines unreported;  ///< dropped lines that no report has mentioned yet
   BatchLog::Counts counts;
   std::uint64_t batches_taken = 0;
   std::uint64_t batches_done = 0;
-  bool urgent = false;
+  bool urgent = false;  ///< the next batch skips kBatchDelay
   bool stopping = false;
 };
 

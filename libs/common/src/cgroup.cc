@@ -8,6 +8,9 @@
 
 #include "truss/common/bytes.h"
 
+/// Finds the limits in three steps: /proc/self/cgroup names the process's cgroup,
+/// /proc/self/mountinfo says where its hierarchy is mounted, and the directories from that mount
+/// point down to the cgroup hold the limit files. The strictest value wins.
 namespace truss {
 namespace {
 
@@ -99,6 +102,8 @@ class CgroupReader {
   std::vector<CgroupMount> mounts(std::string_view controller) const {
     std::vector<CgroupMount> found;
     for (const std::string_view line : split_nonempty(mountinfo_, "\n")) {
+      // The fields are: ID, parent ID, device, root, mount point, options, any number of tags, "-",
+      // file system type, source and superblock options.
       const auto fields = split_nonempty(line, " ");
       const auto dash = std::ranges::find(fields, "-");
       if (dash - fields.begin() < 6 || fields.end() - dash < 4) continue;

@@ -5,6 +5,7 @@
 namespace truss {
 namespace {
 
+/// Returns a null claim if the file cannot be opened. Fails only if another process holds the lock.
 Result<Claim> claim(FileSystem& fs, const std::string& path, OpenOptions options, LockKind kind) {
   auto file = fs.open(path, options);
   if (!file) return nullptr;

@@ -20,6 +20,7 @@ std::string log_time_text(WallTime time) {
   const std::int64_t micros = duration_cast<microseconds>(time - midnight).count();
   const std::int64_t second = micros / 1'000'000;
   auto text = std::to_array("0000-00-00T00:00:00.000000Z");
+  // Writes the digits of `value` backward, ending before the position `end`.
   const auto put = [&text](std::size_t end, std::int64_t value) {
     for (; value > 0; value /= 10) text[--end] = static_cast<char>('0' + value % 10);
   };

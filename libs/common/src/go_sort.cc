@@ -35,6 +35,8 @@ class GoOrder {
   }
 
  private:
+  /// kShort is the longest range for insertion sort. From kLong items on, a range gets a larger
+  /// pivot sample and repair().
   static constexpr std::size_t kShort = 12;
   static constexpr std::size_t kLong = 50;
   static constexpr int kMaxRepairs = 5;
@@ -44,9 +46,9 @@ class GoOrder {
   /// larger side.
   struct Job {
     Part part;
-    int shuffles_left = 0;
-    bool unbalanced = false;
-    bool disturbed = false;
+    int shuffles_left = 0;    ///< at 0, the range falls back to heapsort
+    bool unbalanced = false;  ///< the smaller side had less than an eighth of the items
+    bool disturbed = false;   ///< the step had to swap items
   };
   struct Sample {
     Place median;
@@ -57,6 +59,7 @@ class GoOrder {
     bool swapped = false;
   };
 
+  /// Chooses a pivot and partitions the range, unless the range turns out to be sorted.
   void divide(Job job) {
     const Part part = job.part;
     if (job.unbalanced) {

@@ -109,6 +109,7 @@ void LogFileSink::rotate() {
   if (reopen()) tidy();
 }
 
+/// Compresses and deletes old rotated files on another thread.
 void LogFileSink::tidy() {
   const bool busy =
       tidying_.valid() && tidying_.wait_for(std::chrono::seconds(0)) != std::future_status::ready;
@@ -126,6 +127,7 @@ std::size_t LogFileSink::append(std::string_view lines) {
   std::size_t done = 0;
   while (done < lines.size()) {
     const std::string_view rest = lines.substr(done);
+    // With a limit of 0, leading_lines() returns the first line.
     if (size_ > 0 && size_ + leading_lines(rest, 0).size() > max_bytes) rotate();
     const std::string_view chunk =
         size_ < max_bytes ? leading_lines(rest, max_bytes - size_) : rest;

@@ -52,7 +52,7 @@ class LogQueue {
     std::uint64_t pushed = 0;
     std::uint64_t written = 0;
     std::uint64_t dropped = 0;
-    bool stalled = false;
+    bool stalled = false;  ///< push() does not wait until a quick write has emptied the queue
     bool stopping = false;
     bool stopped = false;
   };

@@ -37,6 +37,7 @@ std::string duration_text(Duration time) {
 }
 
 std::string seconds_text(double seconds) {
+  // The odd thresholds are the values that would round up to the next power of ten.
   const auto in = [](const char* unit, double value, int from_ten = 1) {
     const int decimals = value >= 99.95 ? 0 : value >= 9.995 ? from_ten : 2;
     char out[32];

@@ -9,6 +9,8 @@
 namespace truss {
 namespace {
 
+/// Decodes a file line by line. A block is a BEGIN line, optional `Name: value` header lines,
+/// base64 lines and an END line.
 class PemDecoder {
  public:
   void add_line(std::string_view raw) {
@@ -37,7 +39,7 @@ class PemDecoder {
 
   static std::string_view trimmed(std::string_view line) {
     const auto is_visible = [](unsigned char c) { return c > ' ' && c < 0x7f; };
-    if (line.starts_with("\xef\xbb\xbf")) line.remove_prefix(3);
+    if (line.starts_with("\xef\xbb\xbf")) line.remove_prefix(3);  // a UTF-8 byte-order mark
     while (!line.empty() && !is_visible(line.back())) line.remove_suffix(1);
     return line;
   }

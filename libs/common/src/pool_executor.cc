@@ -5,7 +5,9 @@
 #include "runtime_threads.h"
 #include "truss/common/check.h"
 
-/// The executors of ThreadRuntime: serial queues that share its thread pool.
+/// The executors of ThreadRuntime: serial queues that share its thread pool. post() always asks the
+/// pool for a worker. dispatch() lets the calling thread run the task itself once its current work
+/// is done, which saves a wake-up. That is inline execution; see inline_scope.h.
 namespace truss {
 namespace {
 
@@ -21,7 +23,8 @@ class SerialQueue final : public ThreadPool::Job,
                           public InlineTarget,
                           public std::enable_shared_from_this<SerialQueue> {
  public:
-  /// `lent` is empty for a background queue, which takes no part in inline execution.
+  /// `lent` says whether the tasks never block (kYes) or may block (kNo). It is empty for a
+  /// background queue, which takes no part in inline execution.
   SerialQueue(Turns& threads, Clock& clock, std::optional<Lent> lent)
       : threads_(threads), clock_(clock), lent_(lent) {}
 
@@ -82,6 +85,7 @@ class SerialQueue final : public ThreadPool::Job,
     dropped.swap(timers_);
   }
 
+  /// Runs on a worker. Returns when the queue needs a worker again.
   MonoTime run(InlineScope& scope) override {
     Lock lock(mutex_);
     requested_for_ = ThreadPool::kNever;

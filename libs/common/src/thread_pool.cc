@@ -39,7 +39,8 @@ void ThreadPool::add_entry(std::weak_ptr<Job> job, MonoTime when) {
   known->when = std::min(known->when, when);
 }
 
-/// Restores the invariant. The notification follows the unlock, because the worker needs the lock.
+/// Ensures that a worker wakes up for the earliest job. The notification follows the unlock,
+/// because the worker needs the lock.
 void ThreadPool::wake_worker_and_unlock(Lock& lock) {
   Worker* const worker = choose_worker();
   if (worker != nullptr) worker->deadline = kNow;
@@ -55,6 +56,8 @@ ThreadPool::Worker* ThreadPool::choose_worker() {
     return nullptr;
   }
   const MonoTime first = std::ranges::min_element(entries_, {}, &Entry::when)->when;
+  // Each job that is due now needs its own worker. A worker is punctual if it wakes up in time
+  // anyway.
   const auto needed = std::max<std::ptrdiff_t>(1, std::ranges::count(entries_, kNow, &Entry::when));
   const auto punctual = [first](const Worker* worker) { return worker->deadline <= first; };
   if (std::ranges::count_if(idle_, punctual) >= needed) return nullptr;
@@ -105,6 +108,7 @@ void ThreadPool::work(Worker& self) {
   wake_worker_and_unlock(lock);
 }
 
+/// Runs one job without the lock. Returns false if no job is due.
 bool ThreadPool::run_due_job(Lock& lock, InlineScope& scope, MonoTime now) {
   const auto due = std::ranges::find_if(entries_, [now](const Entry& e) { return e.when <= now; });
   if (due == entries_.end()) return false;

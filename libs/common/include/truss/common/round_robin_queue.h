@@ -58,9 +58,9 @@ class RoundRobinQueue {
     explicit Flow(std::size_t own_key) : key(own_key) {}
     std::size_t key;
     std::size_t size = 0;
-    std::size_t spent = 0;   ///< in its present turn
+    std::size_t spent = 0;   ///< the cost of its items in the current turn
     std::list<Flow> flows;   ///< in the order of their turns
-    std::list<Entry> items;  ///< of an innermost flow
+    std::list<Entry> items;  ///< used only in an innermost flow
     std::unordered_map<std::size_t, typename std::list<Flow>::iterator> by_key;
   };
 
