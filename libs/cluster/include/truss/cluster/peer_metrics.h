@@ -27,7 +27,7 @@ struct PeerMetrics {
   std::uint64_t sent_failures = 0;  ///< messages dropped or not delivered
   std::uint64_t received_bytes = 0;
   std::uint64_t received_failures = 0;
-  /// round-trip time of probes; 16 histogram buckets starting at 100 us.
+  /// Round-trip time of probes; 16 histogram buckets starting at 100 us.
   DurationCounts::Sample round_trips;
   SnapshotTraffic snapshots_sent;
   SnapshotTraffic snapshots_received;
