@@ -20,6 +20,9 @@ std::vector<std::string> usable_urls(std::vector<std::string> urls) {
   return urls;
 }
 
+/// Builds the advice for one situation. choose() selects a function by the finding. Each of these
+/// functions adds notes for the operator and returns the next shell command. It returns an empty
+/// string if no command is safe without the operator's decision.
 class Adviser {
   using Words = std::vector<std::string>;
   using Database = Situation::Database;
@@ -305,13 +308,15 @@ class Adviser {
     return "walctl " + command_line(words);
   }
 
-  /// A member publishes its name at every start, so a stand-in for an unusable name does not last.
+  /// Returns "default" if the member's name cannot be used in a flag. That substitute is temporary,
+  /// because a member publishes its name at every start.
   std::string own_name() const {
     const bool usable = !self_.name.empty() && !self_.name.starts_with('-') &&
                         self_.name.find_first_of(",=") == std::string::npos;
     return usable ? self_.name : "default";
   }
-  /// etcd's default URL serves if no file has one, because a single member needs no peer URL.
+  /// Returns the value of --initial-cluster. If no file has a peer URL, etcd's default URL is
+  /// sufficient, because a single member never uses its peer URL.
   std::string own_cluster() const {
     const std::string prefix = own_name() + "=";
     return prefix +

@@ -15,6 +15,7 @@ namespace {
 
 using history::Step;
 
+/// Returns the condition under which the request writes, or nullopt if it has no simple condition.
 std::optional<LoggedChange::Guard> guard_of(const history::Request& request) {
   const Step& first = request.steps.front();
   if (request.may_fail || first.end != nullptr || !first.on_success) return std::nullopt;
@@ -36,6 +37,7 @@ bool sets_rules(const LoggedRequest& op) {
                           : std::holds_alternative<auth::Request>(op);
 }
 
+/// Whether authentication or an active alarm can reject a put.
 Result<bool> may_refuse_puts(bolt::Tx& tx) {
   TRUSS_ASSIGN(const bool auth, schema::read_auth_enabled(tx));
   TRUSS_ASSIGN(const auto alarms, schema::read_alarms(tx));
@@ -75,6 +77,8 @@ Result<LoggedChanges> read_changes(FileSystem& fs, const DataDir& dir, bolt::Tx&
   // etcd 3.4 stores the removal of an alarm without advancing the consistent index, so entries
   // after `through` must be examined too.
   constexpr std::uint64_t kLookAhead = 1024;
+  // etcd's --force-new-cluster discards the end of the WAL, even if the database has applied it.
+  // This many placeholders, which match any write, represent the discarded entries.
   constexpr std::size_t kMaxDiscarded = 64;
   LoggedChanges out{after, after};
   raft::Index last{}, last_rules{};

@@ -11,6 +11,11 @@
 #include "truss/schema/meta.h"
 #include "truss/waltool/history_match.h"
 
+// Checks that a database belongs to a WAL. Each revision is created by one entry, in log order, so
+// the newest revisions must match the last applied entries. The check has three steps:
+// 1. newest_writes() reads the first record of each recent revision.
+// 2. Alignment matches those records with the changes that the entries request.
+// 3. If the entries may all have failed, contradicting_guard() checks whether that is plausible.
 namespace truss::waltool {
 namespace {
 
@@ -22,6 +27,7 @@ struct NewestWrites {
   std::int64_t revision = 1;
   std::vector<StoredWrite> writes;  ///< the first write of each consecutive revision, newest first
 
+  /// Whether `writes` has every revision. An empty database is at revision 1.
   bool all() const { return static_cast<std::int64_t>(writes.size()) == revision - 1; }
 };
 
@@ -54,6 +60,7 @@ struct Alignment {
       if (any_end && change->discarded) continue;     // It would match the end of any database.
       next.clear();
       for (const std::size_t n : made) {
+        // The change may have created no revision, which leaves the count unchanged.
         const bool idle = !change->sure || (any_end && n == 0);
         if (idle && (next.empty() || next.back() != n)) next.push_back(n);
         if (n < count && change->may_have_made(db.writes[n])) next.push_back(n + 1);
@@ -64,8 +71,8 @@ struct Alignment {
   }
   std::size_t most() const { return made.empty() ? 0 : made.back(); }
 
-  std::vector<std::size_t> made = {
-      0};                  ///< possible counts of matched writes, ascending; empty if none fits
+  /// The possible numbers of matched writes, in ascending order. Empty if no alignment exists.
+  std::vector<std::size_t> made = {0};
   raft::Index stuck_at{};  ///< if `made` is empty, the entry that could not be matched
 };
 
@@ -116,6 +123,7 @@ struct LogComparison {
     TRUSS_ASSIGN(LoggedChanges log,
                  read_changes(fs, dir, tx, applied, std::max(floor, near), applied));
     if (log.through != applied) return DbComparison();  // a corrupt WAL is reported separately
+    // If the recent entries explain no revision, and the WAL has older entries, read all of them.
     const bool more = log.after > floor && log.after >= evidence.entries.first();
     if (more && !db.writes.empty() && Alignment(log.changes, db, false).most() == 0) {
       TRUSS_ASSIGN(LoggedChanges all, read_changes(fs, dir, tx, raft::Index(1), floor, applied));
@@ -167,6 +175,8 @@ struct LogComparison {
     if (found.made.empty()) {
       const std::string lacks = "the database has applied entry " + number(found.stuck_at) +
                                 " but does not contain the value that the entry wrote";
+      // If the database matches an earlier entry, it belongs to this WAL but has lost its last
+      // writes.
       const Alignment earlier(log.changes, db, true);
       if (db.revision > 1 && (earlier.most() == 0 || !accounts_for_all(log, earlier)))
         return DbComparison{lacks + ", and the database contains other writes instead"};

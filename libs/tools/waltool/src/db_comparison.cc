@@ -10,6 +10,9 @@
 #include "truss/tool/unlocked_files.h"
 #include "truss/waltool/survey.h"
 
+// Compares the databases of several members in pairs, for `walctl survey`. Two databases match if
+// their common revisions have equal records, and if the entries that only one of them has applied
+// can explain its additional revisions.
 namespace truss::waltool {
 namespace {
 
@@ -51,6 +54,8 @@ Result<std::int64_t> differing_revision(ComparedDb& a, ComparedDb& b, std::uint6
     TRUSS_ASSIGN(const auto at, schema::decode_revision(order > 0 ? x->key : y->key));
     const ComparedDb& without = order > 0 ? b : a;
     const std::int64_t main = at.revision.main;
+    // A record differs if its values differ, or if the database `without` lacks it although that
+    // database has reached its revision and has not compacted it.
     if (order == 0 ? !at.tombstone && x->value != y->value
                    : main > without.compacted && main <= without.revision)
       return main;
@@ -74,7 +79,7 @@ Result<bool> entries_bridge(FileSystem& fs, const ComparedDb& behind, ComparedDb
   TRUSS_ASSIGN(const auto log, read_changes(fs, ahead.dir, *ahead.tx, behind.applied + 1,
                                             behind.applied, ahead.applied));
   if (log.after != behind.applied || log.through != ahead.applied)
-    return true;  // entries are missing
+    return true;  // The WAL lacks some of the entries, so it cannot show a difference.
   if (more < std::ranges::count_if(log.changes, &LoggedChange::sure) ||
       more > std::ssize(log.changes))
     return false;
@@ -103,6 +108,8 @@ Result<std::string> difference_of(FileSystem& fs, const DataDir& one, const Data
          " after entry " + number(b.applied);
 }
 
+/// Calls difference_of() on databases that may be in use. A commit during the comparison can cause
+/// a false difference or error, so the comparison is then repeated.
 Result<std::string> settled_difference(FileSystem& fs, const DataDir& one, const DataDir& other,
                                        bool all) {
   constexpr int kReadings = 5;

@@ -17,6 +17,10 @@
 #include "truss/waltool/evidence.h"
 #include "truss/waltool/value_check.h"
 
+// Implements examine_db(), which runs three checks and records their findings in the Evidence:
+// 1. examine_newest() reads all pages and records, and compares the newest revisions with the WAL.
+// 2. check_previous_transaction() looks for an intact older transaction.
+// 3. examine_values() compares the stored values with their puts in the WAL.
 namespace truss::waltool {
 namespace {
 
@@ -96,6 +100,8 @@ void check_previous_transaction(FileSystem& files, const std::string& path, Evid
   if (evidence.db_error.empty()) evidence.db_error = schema::with_revisions(root->damage);
 }
 
+/// Checks the newest transaction, and retries if a concurrent commit may have caused a finding. If
+/// that happens in every attempt, it sets `db_unsettled` and falls back to bolt::check_live().
 Result<> examine_newest(FileSystem& files, const DataDir& dir, Evidence& evidence,
                         const std::function<void(double)>& progress) {
   for (int i = 1; i <= kExaminations; ++i) {
@@ -125,7 +131,8 @@ Result<> examine_newest(FileSystem& files, const DataDir& dir, Evidence& evidenc
   return {};
 }
 
-/// A result counts only if no member has committed in the meantime.
+/// Reports stored values that differ from the WAL, and values that could not be compared. The
+/// comparison is discarded if a member has committed in the meantime.
 Result<> examine_values(FileSystem& files, const DataDir& dir, Evidence& evidence) {
   TRUSS_ASSIGN(const auto file, files.open(dir.db, {}));
   TRUSS_ASSIGN(const auto watch, bolt::CommitWatch::begin(*file));
@@ -144,6 +151,7 @@ Result<> examine_values(FileSystem& files, const DataDir& dir, Evidence& evidenc
         " may be wrong or missing";
   }
   if (!compared || (values->wrong.empty() && values->wrong_metadata.empty())) return {};
+  // Wrong values replace an earlier finding only if the rest of the database fits the WAL.
   if (!values->isolated && (!evidence.db_mismatch.empty() || evidence.db_loads)) return {};
   evidence.db_mismatch.clear();
   evidence.db_error = values->message();

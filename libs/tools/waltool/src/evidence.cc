@@ -9,11 +9,15 @@
 #include "truss/wal/frame.h"
 #include "truss/wal/sync_record.h"
 
+// Implements gather(). It reads the `.snap` files and the database, scans the WAL, and adds what
+// the WAL's sync record proves. It takes no lock, so the writes of a running member can look like
+// corruption. gather() detects those cases and reads everything again.
 namespace truss::waltool {
 namespace {
 
-/// Applies the member's rule. A database without members is left out, because the member then
-/// decides by its flags.
+/// Whether the directory may be a copy of a running single-member cluster, by the rule that the
+/// member uses. Returns false for a database without members, because the member's flags then
+/// decide.
 bool is_copy_of_only_member(FileSystem& fs, const DataDir& dir, const Evidence& e) {
   return e.db && e.identity && (e.db->foreign || wal::is_copy(fs, dir.wal, identify_file)) &&
          !e.db->membership.members.empty() &&
@@ -46,8 +50,8 @@ void add_sync_record(FileSystem& fs, const DataDir& dir, bool is_stale, Evidence
   e.synced_through = std::max(e.synced_through, record.log.last_index);
 }
 
-/// The order in which each segment goes on where another ends, if there is one that is not the
-/// present one.
+/// Returns the order in which each segment starts with the CRC that ends the previous segment.
+/// Returns nullopt if there is no such order, or if the segments are already in that order.
 std::optional<std::vector<wal::SegmentName>> chained_order(const std::vector<SegmentFacts>& facts) {
   std::vector<bool> used(facts.size());
   std::vector<wal::SegmentName> out;
@@ -126,7 +130,8 @@ Result<Evidence> with_log(FileSystem& fs, const DataDir& dir,
   return out;
 }
 
-/// A record that was being written while it was read is whole by now; damage stays.
+/// Whether a fault in the last segment has disappeared since the scan. A record that was being
+/// written during the scan is now complete, whereas corruption persists.
 bool end_has_healed(FileSystem& fs, const DataDir& dir, const Evidence& e) {
   const auto fault = std::ranges::find_if(
       e.faults, [&](const Fault& f) { return f.segment + 1 == e.segments.size() && f.begin > 0; });
@@ -144,7 +149,8 @@ bool end_has_healed(FileSystem& fs, const DataDir& dir, const Evidence& e) {
   return scan(fs, dir.wal, {e.segments.back().name}, sink) && !stays;
 }
 
-/// A snapshot that was taken after the db was read looks as if the db were too old for it.
+/// Whether the database has advanced since it was read. If a member takes a snapshot after that
+/// read, the database wrongly appears to be older than the snapshot.
 bool db_has_caught_up(FileSystem& fs, const DataDir& dir, const Evidence& e) {
   if (!e.db || e.marks.empty() || e.marks.back().index.value() <= e.db->meta.consistent_index)
     return false;
@@ -170,7 +176,8 @@ Result<Evidence> gather(FileSystem& fs, const DataDir& dir,
                         const std::function<void(std::uint64_t)>& progress) {
   constexpr int kReadings = 8;
   for (int i = 0; i < kReadings; ++i) {
-    // In this order: a member that runs has a log that is ahead of its db, and that of its .snap.
+    // The order matters for a running member: its WAL is ahead of its database, and its database is
+    // ahead of its `.snap` files. Reading the WAL last preserves that relation.
     TRUSS_ASSIGN(const Evidence beside, gather_without_wal(fs, dir));
     TRUSS_ASSIGN(const auto names, segments_of(fs, dir.wal));
     auto out = with_log(fs, dir, names, progress, beside);

@@ -7,6 +7,8 @@
 #include "number.h"
 #include "truss/schema/membership.h"
 
+// Each `*_mismatch` function below compares one file with the WAL. It returns the reason why they
+// cannot belong together, or an empty string if it finds no contradiction.
 namespace truss::waltool {
 namespace {
 
@@ -63,6 +65,8 @@ std::string snap_mismatch(const Evidence& e, const SnapFacts& snap) {
   if (from_start && at <= e.state.commit && superseded_through(e) == raft::Index(0) &&
       !std::ranges::includes(ids_in_log(e), ids))
     return "the snapshot lists a member that the WAL never added";
+  // If the database fits the WAL and has reached the newest snapshot, it must know at least one of
+  // that snapshot's members.
   const bool agreed = db_has_run(e) && at.value() <= e.db->meta.consistent_index &&
                       db_knows_any(*e.db, ids_in_log(e));
   const bool newest = !e.marks.empty() && e.marks.back() == snap.mark;
@@ -94,6 +98,7 @@ std::string db_members_mismatch(const Evidence& e) {
     return at.change.type == raft::ConfChangeType::kRemoveNode && at.change.node_id.value() == self;
   });
   const bool removed = e.db->find_member(self) == nullptr && e.db->has_removed(self);
+  // The WAL must contain the removal only if it has the entries that the database has applied.
   const bool would_tell = e.entries.last().value() >= e.db->meta.consistent_index &&
                           superseded_through(e).value() < e.db->meta.consistent_index;
   return removed && !logged && would_tell

@@ -63,6 +63,7 @@ std::int64_t initial_lease(const history::History& past, const history::Key& key
 std::vector<KeyEvent> without_other_leases(const history::History& past, const history::Key& key,
                                            std::vector<KeyEvent> events) {
   using enum history::Step::Kind;
+  // The leases that the key may have before the current event. 0 means no lease.
   std::set<std::int64_t> leases = {initial_lease(past, key, events)};
   std::vector<KeyEvent> out;
   for (KeyEvent& event : events) {

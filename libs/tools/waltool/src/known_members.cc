@@ -21,6 +21,9 @@ void update_member(cluster::Member& member, const cluster::Member& newer) {
   if (!newer.client_urls.empty()) member.client_urls = newer.client_urls;
 }
 
+/// Reconstructs the membership from files that may be corrupt. It starts with the newest complete
+/// member list, applies the later membership changes in the WAL, and adds the members that only
+/// indirect evidence reveals.
 class MemberSearch {
  public:
   MemberSearch(const Evidence& evidence, const MemberIds& former)
@@ -51,7 +54,8 @@ class MemberSearch {
   }
 
  private:
-  /// etcd's database is no such list: it has no checksums, and can name the wrong members.
+  /// Starts from the member list with the highest index. A database that etcd wrote is not a
+  /// candidate, because it has no checksums and can list the wrong members.
   void choose_newest_list() {
     const auto offer = [this](raft::Index index, MemberIds ids) {
       if (ids.empty() || index < listed_at_) return;
@@ -65,7 +69,7 @@ class MemberSearch {
     for (const auto& [index, conf] : e_.mark_members) offer(index, member_ids(conf));
   }
 
-  /// An addition counts at once, but a removal only when it is committed.
+  /// Applies additions immediately, but removals only if they are committed.
   void replay_changes() {
     for (const auto& [index, change] : e_.conf_changes) {
       if (change.type != raft::ConfChangeType::kRemoveNode) {
@@ -76,7 +80,8 @@ class MemberSearch {
     }
   }
 
-  /// Adds the members that unreadable entries have added.
+  /// Adds the members whose addition may be in an unreadable entry. A published name, the vote or
+  /// the database can reveal such a member.
   void add_traces() {
     for (const auto& [id, published] : e_.published) {
       if (has_gap_before(published.index)) ids_.try_emplace(id.value());
@@ -95,8 +100,10 @@ class MemberSearch {
     for (const std::uint64_t id : db_->meta.conf_state->learners) ids_.try_emplace(id, true);
   }
 
+  /// Whether `ids_` is known to be complete. See KnownMembers::has_list.
   bool has_list() const {
-    // Only a member with peers records a loss, and its files may be those of a second bootstrap.
+    // Only a member with peers writes the `lost-data` marker, and its files may come from a second
+    // bootstrap.
     if (e_.lost_data || !ids_.contains(self_.value())) return false;
     const std::size_t stored = e_.db ? e_.db->membership.members.size() : 0;
     if (db_ != nullptr && stored > 0) return true;
@@ -132,6 +139,7 @@ class MemberSearch {
   raft::Index end() const {
     return std::max({e_.entries.last(), e_.state.commit, e_.synced_through});
   }
+  /// Whether an entry after `listed_at_`, up to and including `index`, is missing or corrupt.
   bool has_gap_before(raft::Index index) const {
     return e_.entries.good_through(listed_at_) < index;
   }
@@ -142,7 +150,7 @@ class MemberSearch {
   const schema::Summary* db_ = nullptr;  ///< null unless the database belongs to the WAL
   raft::Index applied_{};
   raft::Index listed_at_{};  ///< the index of the list from which `ids_` has started
-  MemberIds ids_;
+  MemberIds ids_;            ///< maps each ID to whether the member is a learner
   std::set<raft::NodeId> removed_;
 };
 

@@ -30,7 +30,8 @@ const OutcomeWords& words_for(Outcome outcome) {
   return kWords.at(static_cast<std::size_t>(outcome));
 }
 
-/// Returns nullopt unless the snapshot directory is the `member/snap` of some data directory.
+/// Returns the settings of a member that uses `where`. Returns nullopt unless the snapshot
+/// directory is the `member/snap` of some data directory.
 std::optional<recovery::Settings> config_of(const DataDir& where) {
   const std::string& member = where.member;
   recovery::Settings config;
@@ -149,7 +150,7 @@ MemberStart in_light_of(const Evidence& evidence, const Judgement& judgement) {
       member->detail = "the findings above do not stop it";
     }
   }
-  // The member's own advice, such as a restore, does not know of the repair.
+  // The member's own advice, such as a restore, does not take walctl's repair into account.
   if (member->outcome == Outcome::kRefuses && judgement.repair.kind != RepairKind::kRefused &&
       !evidence.member_ends_at(Case::kUnusable)) {
     member->detail = "it needs `walctl repair` first";

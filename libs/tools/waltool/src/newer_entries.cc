@@ -18,13 +18,14 @@ bool may_change_keys(const raft::Entry& entry) {
                      std::holds_alternative<mvcc::TxnRequest>(request->op));
 }
 
-/// Only requests that write keys count, because etcd 3.4 does not store the index of other entries.
+/// Returns a warning if the WAL has a write after `applied`, or else an empty string. Other entries
+/// are ignored, because etcd 3.4 does not store their index in the database.
 std::string warning_of_newer_writes(FileSystem& fs, const std::string& wal_dir,
                                     raft::Index applied) {
   auto names = wal::inspect::segments_of(fs, wal_dir);
   if (!names) return {};
   while (names->size() > 1 && (*names)[1].first_index <= applied) names->erase(names->begin());
-  raft::Index first;  // of the writes after `applied`, or 0
+  raft::Index first;  // the index of the first write after `applied`, or 0
   const auto on_record = [&](const wal::inspect::ScannedRecord& scanned) {
     if (scanned.record.type != wal::RecordType::kEntry) return;
     const auto entry = raft::decode_entry(scanned.record.data);
@@ -44,7 +45,8 @@ std::string warning_of_newer_entries(FileSystem& fs, const std::string& db, std:
   datadir::DataDir member = datadir::find(fs, db);
   if (member.db != db) return {};
   member.wal = separate_wal_dir(fs, db, member.wal);
-  // The sync record is older than a foreign database, and may describe another history.
+  // Truss's sync record is older than a database that another program wrote last, and may describe
+  // another history. The WAL itself must then be read.
   if (read_db(fs, db).value_or(schema::Summary()).foreign)
     return member.wal.empty() ? "" : warning_of_newer_writes(fs, member.wal, raft::Index(applied));
   const auto synced = member.wal.empty() ? std::nullopt : wal::read_sync_record(fs, member.wal);
@@ -53,7 +55,7 @@ std::string warning_of_newer_entries(FileSystem& fs, const std::string& db, std:
            std::to_string(synced->log.last_index.value() - applied) +
            " log entries, which are only in the member's WAL and may be acknowledged writes";
   }
-  // Only the releases that commit the database rarely write this file.
+  // Only the Truss releases that commit the database infrequently write the WAL location file.
   const bool commits_rarely = exists(fs, member.wal_location());
   if (!member.wal.empty() || !commits_rarely) return {};
   return "the member's WAL is not in its data directory; if the member was not stopped cleanly, "

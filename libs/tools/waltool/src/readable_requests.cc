@@ -19,6 +19,7 @@ struct WritesToKey {
       found.emplace_back();
   }
   void operator()(const mvcc::TxnRequest& txn) {
+    // The branch is known only for the outermost transaction, so nested ones include both.
     const display::Branch ran = std::exchange(branch, display::Branch::kUnknown);
     if (ran != display::Branch::kElse)
       for (const mvcc::RequestOp& request : txn.success) std::visit(*this, request.op);

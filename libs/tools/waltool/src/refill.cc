@@ -10,6 +10,9 @@
 #include "truss/waltool/value_check.h"
 #include "wal_replay.h"
 
+// Implements refill(). It first checks that the WAL belongs to the salvaged database.
+// restore_keys() then corrects wrong values, replays the WAL (see wal_replay.h), and names the keys
+// that may still be wrong. `foreign` means that the WAL seems to come from another cluster history.
 namespace truss::waltool {
 namespace {
 
@@ -33,7 +36,7 @@ struct KeysOfWrites {
       }
     }
   }
-  /// Names a stored key if a range or a lease includes it.
+  /// Adds a stored key to `keys` if one of the ranges or leases includes it.
   void expand(const schema::KeyValueView& kv) {
     const auto covers = [&](const history::Step& step) { return step.covers(kv.key); };
     if (leases.contains(kv.lease) || std::ranges::any_of(ranges, covers)) keys.emplace(kv.key);
@@ -127,9 +130,10 @@ Result<Refill> restore_keys(FileSystem& fs, const DataDir& dir, const Evidence& 
   const std::string finding = !values.wrong.empty() ? values.message()
                               : losses.any          ? ""
                                                     : evidence.db_error;
+  // The database lacks revisions that its applied entries must have created.
   const bool lacks_end = evidence.db_loads && !evidence.db_wrong_values;
   TRUSS_ASSIGN(auto lost, incomplete_revisions(fs, dir.db, losses));
-  // The puts can be told apart only on complete records.
+  // A wrong record can be matched with its put only if no records are missing.
   if (!values.wrong.empty() && !losses.any && lost.empty())
     TRUSS_TRY(correct_values(fs, dir, values.wrong));
   if (!losses.any && evidence.db_wrong_values && values.wrong.empty())
@@ -164,8 +168,9 @@ Result<Refill> restore_keys(FileSystem& fs, const DataDir& dir, const Evidence& 
 Result<Refill> refill(FileSystem& fs, const DataDir& dir, const std::string& db,
                       RefillTarget target, SalvageLosses& losses) {
   TRUSS_ASSIGN(Evidence evidence, gather(fs, dir));
-  // A corrupt database of etcd, which has no checksums, can look like one of another history. The
-  // WAL in the same data directory is therefore still tried, but a path that was typed is not.
+  // etcd's database has no checksums, so corruption can make it look like a database of another
+  // history. Despite a mismatch, the WAL in the same data directory is therefore still tried. A WAL
+  // from --wal-dir is rejected.
   const std::string own_wal = dir.default_wal();
   const bool separate = dir.wal != own_wal;
   if (!examine_db(fs, dir, evidence) || evidence.db_lost()) evidence.db_mismatch.clear();

@@ -4,14 +4,18 @@
 
 #include "truss/waltool/start.h"
 
+// plan_repair() chooses the first repair that applies:
+// 1. kAdopt: the database is missing, but a database received from the leader can replace it.
+// 2. kTrim: the only fault is at the end of the last segment, which is cut off.
+// 3. kRebuild: a new WAL is written from a snapshot and the intact entries after it.
 namespace truss::waltool {
 namespace {
 
 using raft::Index;
 using raft::SnapshotMark;
 
-/// Whether the only fault is the end of the last segment. Only a new WAL can keep the term and the
-/// vote of the sync record.
+/// Whether the only fault is at the end of the last segment. Trimming is not enough if the WAL ends
+/// before its last sync, because only a new WAL can keep the term and the vote of the sync record.
 bool can_trim(const Evidence& e) {
   return e.faults.size() == 1 && !e.ends_before_sync && !e.faults.front().resumed &&
          e.faults.front().segment + 1 == e.segments.size();
@@ -76,7 +80,7 @@ std::optional<raft::Term> term_of_applied(const Evidence& e, const StartingPoint
   for (const SnapshotMark& mark : e.marks)
     if (mark.index == index) return mark.term;
   if (e.db && e.db->meta.term != 0) return raft::Term(e.db->meta.term);
-  // Terms never go back: between two entries of one term lies no other.
+  // Terms never decrease, so an entry between two entries of one term has that term too.
   const EntryRuns::Run* before = nullptr;
   const EntryRuns::Run* after = nullptr;
   for (const auto& other : e.entries.runs()) {
@@ -85,7 +89,8 @@ std::optional<raft::Term> term_of_applied(const Evidence& e, const StartingPoint
     if (other.range.first > index && !after) after = &other;
   }
   if (before && after && before->term == after->term) return before->term;
-  // The lost end of the WAL may have begun a term, and no leader could append to a wrong one.
+  // The lost end of the WAL may have begun a new term. A wrong guess would keep every leader from
+  // appending to this log.
   const bool bounded = index <= std::max(e.state.commit, e.synced_through);
   if (!bounded && e.member_would(Outcome::kNeedsPeers)) return std::nullopt;
   if (before && !after && before->term == e.state.term) return before->term;

@@ -11,7 +11,7 @@ struct StartingPoint {
 
   bool has_state = false;         ///< the database shows what was applied, and a start can use it
   raft::SnapshotMark received{};  ///< the snapshot whose received database a start switches to
-  raft::Index applied{};          ///< by either database
+  raft::Index applied{};  ///< the last entry that the member's or the received database has applied
   raft::Index snapshot_index{};
   const SnapFacts* snap = nullptr;  ///< the `.snap` file at `snapshot_index`, if there is one
 };

@@ -19,6 +19,7 @@ using schema::bucket_name;
 using schema::BucketId;
 using schema::RevisionKey;
 
+/// Returns the checksum that identifies a put both in the WAL and in the database.
 std::uint64_t put_sum(ByteView key, ByteView value, std::int64_t lease) {
   const std::uint64_t low = crc32c(value, static_cast<std::uint32_t>(lease));
   return std::uint64_t{crc32c(key)} << 32 | low;
@@ -96,6 +97,8 @@ Result<DbScan> scan_db(FileSystem& fs, const std::string& path, const WalRun& lo
   TRUSS_ASSIGN(out.auth, schema::read_auth_enabled(tx));
   TRUSS_ASSIGN(const schema::MissingHistory missing, schema::missing_history(tx));
   if (!missing.revisions.empty()) out.first_missing = missing.revisions.front().first;
+  // Link each record to the only put with the same key, value and lease. `met` maps the checksum of
+  // a put to the position of its first link in `found`.
   std::vector<RevisionLink> found;
   std::unordered_map<std::uint64_t, std::size_t> met;
   TRUSS_TRY(each_record(tx, 0, [&](const auto& at, const bolt::KeyValue& pair) -> Result<> {
@@ -127,6 +130,8 @@ Result<DbScan> scan_db(FileSystem& fs, const std::string& path, const WalRun& lo
 }
 
 std::optional<RevisionLink> choose_base(const WalRun& log, const DbScan& db) {
+  // In order of preference: the end of a complete database, an empty database, or the newest link
+  // before the gap that is neither compacted nor older than the run.
   if (!db.first_missing && db.consistent_index > 0)
     return RevisionLink{Index(db.consistent_index), db.newest};
   if (log.starts_history()) return RevisionLink{Index(0), 1};

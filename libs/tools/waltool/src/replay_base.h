@@ -70,11 +70,12 @@ std::optional<RevisionLink> choose_base(const WalRun& log, const DbScan& db);
 std::string why_no_base(const WalRun& log, const DbScan& db);
 
 /// Returns the last entry that the database has applied, or the maximum if it has lost its index.
-/// That index can come from an outdated page, so a later record counts too if a replay verifies it.
+/// The consistent index can come from an outdated page. If a replay will verify the records, the
+/// newest linked entry is therefore used when it is later.
 raft::Index last_applied(const DbScan& db);
 
-/// Whether the users and roles in the database decide each request after `base` as they once did.
-/// `trusts_users` says that their buckets are intact and belong to this WAL.
+/// Whether the users and roles in the database permit and reject the requests after `base` as the
+/// original ones did. `trusts_users` means that their buckets are intact and belong to this WAL.
 bool knows_permissions(const WalRun& log, const DbScan& db, const RevisionLink& base,
                        bool trusts_users);
 

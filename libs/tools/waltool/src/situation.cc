@@ -9,7 +9,7 @@
 namespace truss::waltool {
 namespace {
 
-/// Keeps a command from taking the path for an option.
+/// Keeps a command from parsing the path as an option.
 std::string as_operand(const std::string& path) {
   return path.starts_with('-') ? "./" + path : path;
 }
@@ -18,7 +18,8 @@ std::string unused_path(FileSystem& fs, const std::string& path) {
   return exists(fs, path) ? free_name(fs, path) : path;
 }
 
-/// Returns an empty value for any other file than a member's database.
+/// Returns the files of the member at `s.dir`. If `s.dir` is a file that is not named `db`, it
+/// belongs to no member, and only the WAL directory can be set.
 DataDir member_at(FileSystem& fs, const Situation& s) {
   DataDir own = datadir::find(fs, s.dir);
   const bool is_file = !fs.stat(s.dir).value_or(FileInfo()).directory;
@@ -39,12 +40,12 @@ Situation with_paths(FileSystem& fs, const GivenPaths& given) {
   s.db = own.db.empty() ? s.dir : own.db;
   s.has_wal = !own.wal.empty() && wal::has_wal(fs, own.wal);
   s.ran_truss = !own.member.empty() && exists(fs, own.wal_location());
-  // The data directory itself may be a mount point.
+  // Only `member` is renamed, because the data directory itself may be a mount point.
   const std::string member = own.member.empty() ? DataDir::at(s.dir).member : own.member;
   if (exists(fs, member) && (member == "member" || member.ends_with("/member"))) {
     s.retire = rename_to_old(fs, member);
   }
-  // New files belong beside the data directory, also if the operator has named a part of it.
+  // New files are placed next to the data directory, even if the operator has named a part of it.
   std::string near = own.member.ends_with("/member") ? parent_path(own.member)
                      : own.member.empty()            ? s.dir
                                                      : own.member;
@@ -61,6 +62,8 @@ Situation::Database state_of_database(const Evidence& e) {
   return e.entries.last().value() > e.db->meta.consistent_index ? kBehindWal : kCurrent;
 }
 
+/// Estimates whether replaying the whole WAL on an empty database keeps more data than the present
+/// database has. `forced` means that the WAL records a --force-new-cluster.
 Situation::Replay result_of_replay(const Evidence& e, bool forced) {
   using enum Situation::Replay;
   const raft::Index last = e.entries.last();

@@ -12,6 +12,9 @@
 #include "truss/schema/revision.h"
 #include "truss/waltool/operation.h"
 
+// compare_values() pairs each stored value with a put in the WAL that has the same key and digest.
+// A record without such a put is wrong if the WAL covers its revision and an unused put resembles
+// it. Otherwise the record is only unchecked. correct_values() then copies the values from the WAL.
 namespace truss::waltool {
 namespace {
 
@@ -53,7 +56,8 @@ raft::Index correcting_entry(const history::History& past, const history::Matchi
   return puts == 1 ? request.index : raft::Index(0);
 }
 
-/// `previous` is the key's last record before the put `record`, or null.
+/// Whether the version and the create revision of the put `record` are consistent with `previous`,
+/// which is the key's last record before it, or null.
 bool continues_key(const history::Record& record, const history::Record* previous,
                    std::int64_t compacted) {
   if (record.wrong_mod_revision || record.version < 1) return false;
@@ -95,7 +99,7 @@ std::vector<WrongRecord> find_wrong_metadata(const history::History& past) {
   return out;
 }
 
-/// Returns whether the record exists.
+/// Replaces the value in the stored record. Returns false if the record does not exist.
 Result<bool> replace_value(bolt::Bucket& keys, const WrongRecord& record, ByteView value) {
   bolt::Cursor cursor = keys.cursor();
   const schema::RevisionKey last({record.revision, INT64_MAX});
@@ -139,6 +143,7 @@ Result<ValueCheck> compare_values(FileSystem& fs, const DataDir& dir, const Evid
     const bool logged = record.revision >= matching.logged_from();
     const bool kept = matching.may_keep_value(record.key);
     const auto put = left.find({record.key, record.digest});
+    // Within the revisions that the WAL covers, each put accounts for only one record.
     if (put != left.end() && (!logged || put->second-- > 0 || kept)) {
       ++out.equal;
       last_equal = record.revision;
@@ -159,6 +164,9 @@ Result<ValueCheck> compare_values(FileSystem& fs, const DataDir& dir, const Evid
                          correcting_entry(past, matching, *record)});
     --out.unchecked;
   }
+  // Corruption is more likely than another history if every unmatched record resembles a put. In
+  // addition, either the only wrong record has a known entry, or most records are equal and an
+  // equal record follows the last wrong one.
   const bool single =
       out.wrong.size() == 1 && out.wrong.front().entry > raft::Index(0) && out.equal > 0;
   out.isolated =

@@ -19,6 +19,13 @@
 #include "truss/waltool/operation.h"
 #include "truss/waltool/repair.h"
 
+// Restores the missing records of a salvaged database by applying WAL entries to it. A "run" is a
+// sequence of consecutive readable entries. A "base" is an entry, with its revision, up to which
+// the database is complete (see replay_base.h). replay_runs() has these steps:
+// 1. fill_compacted() and fill_gaps() take missing records from the earlier runs.
+// 2. If the last run holds the whole history, rebuild() replays it on an empty database.
+// 3. Otherwise, replay_last_run() rolls the database back to a base and replays from there.
+// 4. If that fails, apply_newer() still applies the entries that the database has not applied.
 namespace truss::waltool {
 namespace {
 
@@ -139,9 +146,13 @@ Result<> apply_to(FileSystem& fs, const std::string& db, const apply::EntrySourc
   return apply::apply_offline({runtime, fs, process, logger, db}, entries, rollback);
 }
 
+/// Applies the entries of `log` after `base` to the rolled-back database `db`. `applied` is its
+/// former consistent index, or 0 if that is lost. `lacks_leases` means that lease records may be
+/// lost.
 Result<> apply_log(FileSystem& fs, const DataDir& dir, const std::string& db, const WalRun& log,
                    const RevisionLink& base, Index applied, bool lacks_leases) {
-  // Any other base is the start of the log or a put that took effect, so no alarm was active there.
+  // A base other than `applied` is the start of the log or a put that took effect, so no alarm was
+  // active at that point.
   apply::Rollback rollback{.from = applied == Index(0) ? log.last : applied,
                            .clears_alarms = applied == Index(0) || base.index != applied};
   const Index until = lacks_leases ? log.last : std::min(log.last, applied);
@@ -249,7 +260,7 @@ class WalReplayer {
     if (difference && *difference <= end.revision) return 0;
     TRUSS_ASSIGN(PutsByKey puts,
                  kept_by_compaction(fs_, copy_, losses_.revisions, found.compacted));
-    // A compaction leaves no trace of a deletion.
+    // Compaction removes tombstones, so only the later entries show which keys were deleted.
     TRUSS_TRY(each_entry(fs_, dir_, [&](const LogEntry& entry) {
       if (entry.index > end.index) drop_deleted(entry, puts);
       return entry.index < last_applied(found);
@@ -328,6 +339,7 @@ class WalReplayer {
     return apply_to_copy(evidence, {Index(1), last});
   }
 
+  /// Removes the revisions in `complete` from the end of each lost range.
   void mark_complete(schema::RevisionRange complete) {
     for (schema::RevisionRange& range : losses_.revisions)
       if (range.last <= complete.last) range.last = std::min(range.last, complete.first - 1);
@@ -385,7 +397,8 @@ Result<Refill> replay_runs(FileSystem& fs, const DataDir& dir, const Evidence& e
     if (&run != &runs.back()) TRUSS_TRY(replayer.fill_gaps(std::move(run)));
   }
   TRUSS_ASSIGN(const DbScan found, scan_db(fs, dir.db, runs.back(), losses));
-  // The entries that a received snapshot has overtaken may never have been committed.
+  // If the member has received a snapshot, its entries up to that index may never have been
+  // committed.
   const Index superseded = superseded_through(evidence);
   const bool overtaken = superseded > last_applied(found) && runs.back().first <= superseded;
   // A member applies the newer entries itself, and checks first that they belong to its database.
@@ -405,7 +418,7 @@ Result<Refill> replay_runs(FileSystem& fs, const DataDir& dir, const Evidence& e
                   "; if member/snap has a .snap.db file, salvage that file instead";
   }
 
-  // An old record that stays missing must not cost the newest writes, which only the WAL has.
+  // Even if an old record stays missing, apply the newest writes, which only the WAL has.
   const IndexRange newer{applied + 1, evidence.entries.good_through(applied)};
   if (out.why_not.empty() || foreign || only_gaps || found.consistent_index == 0 ||
       newer.last <= applied || superseded > applied) {

@@ -9,7 +9,7 @@
 namespace truss::waltool {
 namespace {
 
-/// `/a/b/` of `/a/b/c`; the key itself if it has no slash.
+/// Returns `/a/b/` for `/a/b/c`, or the whole key if it has no slash after its first byte.
 std::string prefix_of(ByteView key) {
   const std::size_t slash = key.rfind('/');
   return std::string(slash == ByteView::npos || slash == 0 ? key : key.substr(0, slash + 1));

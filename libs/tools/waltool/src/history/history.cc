@@ -8,6 +8,8 @@
 namespace truss::waltool::history {
 namespace {
 
+/// Evaluates a compare against the key's record, which is null if the key does not exist. Returns
+/// nullopt for an ordering comparison of values, because only their digests are known.
 std::optional<bool> holds(const Step& step, const Record* record) {
   const mvcc::Compare compare{.result = step.result, .target = step.target, .number = step.number};
   if (record == nullptr) return mvcc::holds_without_keys(compare);

@@ -15,7 +15,7 @@
 #include "truss/waltool/entries.h"
 #include "truss/waltool/evidence.h"
 
-/// A member's recent writes, once as its WAL requests them and once as its database stores them.
+/// A member's recent writes in two forms: the requests in its WAL, and the records in its database.
 /// Only the checksums of values are kept.
 namespace truss::waltool::history {
 
@@ -31,10 +31,10 @@ std::uint64_t digest_of(ByteView value);
 struct Step {
   enum class Kind : std::uint8_t { kCompare, kPut, kDelete, kRevoke };
   Kind kind{};
-  bool on_success = true;  ///< the branch of the outermost transaction
-  bool nested = false;     ///< it also depends on the compares of an inner transaction
-  bool keeps_value = false;
-  bool keeps_lease = false;
+  bool on_success = true;    ///< the branch of the outermost transaction
+  bool nested = false;       ///< it also depends on the compares of an inner transaction
+  bool keeps_value = false;  ///< the put has `ignore_value`
+  bool keeps_lease = false;  ///< the put has `ignore_lease`
   mvcc::CompareTarget target{};
   mvcc::CompareResult result{};
   const Key* key = nullptr;
@@ -52,8 +52,8 @@ struct Request {
   absl::InlinedVector<Step, 1> steps{};
   bool under_alarm = false;  ///< an alarm may have been active
   bool may_fail = false;     ///< it may have been rejected, for example for a lease or a permission
-  bool futile =
-      false;  ///< it repeats the compare-and-swap of the previous entry, so it cannot write
+  /// The request repeats the compare-and-swap of the previous entry, so it cannot write.
+  bool futile = false;
 
   bool may_write() const { return !steps.empty() && steps.back().kind != Step::Kind::kCompare; }
   bool conditional() const { return steps.front().kind == Step::Kind::kCompare; }
@@ -99,7 +99,8 @@ struct History {
   std::int64_t horizon() const { return revision - static_cast<std::int64_t>(requests.size()); }
   /// Returns the put that `key` had at the revision `at`, or null. `at` is at least `floor`.
   const Record* live(const Key& key, std::int64_t at) const;
-  /// Evaluates the compares of `request` at the revision `at`, if the records allow that.
+  /// Returns whether all compares of `request` hold at the revision `at`, or nullopt if the records
+  /// cannot show that.
   std::optional<bool> succeeds(const Request& request, std::int64_t at) const;
 };
 

@@ -2,10 +2,18 @@
 
 #include <algorithm>
 
+// A record is "foreign" if no put in the WAL has its key and value, so it is either corrupt or
+// older than the WAL. A "position" is an index into History::requests. The constructor works in
+// four steps:
+// 1. It counts the puts of each key and value.
+// 2. match_backward() finds the latest possible request for each revision.
+// 3. find_logged_from() finds the oldest revision that certainly comes from the requests.
+// 4. match_forward() finds the earliest possible request for each revision.
 namespace truss::waltool::history {
 namespace {
 
-/// Clients repeat a creation at every start, but an update only when they retry it.
+/// Whether a match with this request is unlikely to be a repetition of an older write. Clients
+/// repeat the creation of a key at every start, but repeat an update only when they retry it.
 bool is_rarely_repeated(const Request& request) {
   const Step& step = request.steps.front();
   const bool updates = step.kind == Step::Kind::kCompare &&
@@ -47,7 +55,9 @@ bool Matching::has_foreign(const Origin& origin) const {
                              [&](const Record& record) { return is_foreign(record); });
 }
 
+/// Whether `step` can have written `record`.
 bool Matching::creates(const Step& step, const Record& record) const {
+  // The key's previous record is known only after the compacted revision.
   const bool exact = record.revision > past_.floor;
   const auto previous = [&] { return past_.live(*record.key, record.revision - 1); };
   if (record.tombstone) {
@@ -85,6 +95,7 @@ bool Matching::fits(std::ptrdiff_t position, const Origin& origin) const {
 void Matching::match_backward() {
   std::int64_t at_revision = past_.revision;  // This revision's request is at `position` or before.
   std::ptrdiff_t position = std::ssize(past_.requests) - 1;
+  // True while every revision so far is consecutive and matches a request that always writes.
   bool anchored = true;
   for (std::span<const Record> rest(past_.records); !rest.empty();) {
     const std::int64_t revision = rest.back().revision;
@@ -103,6 +114,8 @@ void Matching::match_backward() {
   std::ranges::reverse(origins_);
 }
 
+/// Sets `logged_from_`. If the requests do not begin on an empty database, the oldest matches may
+/// be coincidences, so the bound is set only after several matches or by a put that cannot fail.
 void Matching::find_logged_from() {
   constexpr int kConvincingMatches = 3;
   if (past_.complete) logged_from_ = 2;

@@ -46,6 +46,7 @@ class Matching {
   const Request& at(std::ptrdiff_t position) const {
     return past_.requests[static_cast<std::size_t>(position)];
   }
+  /// Whether no put in the WAL can have written the record's value to its key.
   bool is_foreign(const Record& record) const;
   bool has_foreign(const Origin& origin) const;
   bool creates(const Step& step, const Record& record) const;

@@ -12,16 +12,22 @@
 #include "truss/waltool/evidence.h"
 #include "truss/waltool/history_match.h"
 
+// Implements read_history() in four steps:
+// 1. read_position() reads the database's consistent index, revision, alarms and leases.
+// 2. find_start() scans the WAL for the oldest entry from which all requests are known.
+// 3. add() converts each later entry into a Request.
+// 4. read_records() reads the records that those requests may have created or read.
 namespace truss::waltool::history {
 namespace {
 
-/// What can make the applier reject a request, at one point of the log. It errs toward rejection.
+/// The state that can make the applier reject a request, at one point of the log: authentication,
+/// alarms and missing leases. If the state is uncertain, a rejection is assumed to be possible.
 struct Obstacles {
   bool auth = false;
   std::set<apply::AlarmMember> alarms{};
   std::set<std::int64_t> leases{};  ///< these certainly exist
 
-  /// Makes the value valid before `op` too. The order of the calls does not matter.
+  /// Widens the state so that it is also valid before `op`. The order of the calls does not matter.
   void rewind(const apply::AlarmRequest& op) {
     if (op.action == apply::AlarmAction::kDeactivate) alarms.insert(op.alarm);
   }
@@ -95,7 +101,9 @@ struct StepCollector {
   void operator()(const auto&) const {}
 };
 
-/// Returns nullopt if the effects of the entry, or of those just before it, cannot be described.
+/// Decodes the entry's request, which is empty if the entry cannot change keys. Returns nullopt if
+/// the effects are unknown: the entry cannot be decoded, or it comes from --force-new-cluster,
+/// which may have discarded the entries before it.
 std::optional<apply::LogRequest> transparent_request(const LogEntry& entry) {
   if (entry.type != raft::EntryType::kNormal) {
     if (raft::decode_conf_change(entry.data).map(is_forced).value_or(true)) return std::nullopt;
@@ -217,6 +225,7 @@ class HistoryReader {
       TRUSS_ASSIGN(const auto kv, schema::decode_key_value(pair.value));
       if (!at.tombstone) ++past_.values;
       std::string name(kv.key);
+      // Skip an old record that no request can touch, either by its key or through its lease.
       if (revision <= past_.horizon() && kv.lease == 0 && !past_.keys.contains(name)) return {};
       Key& key = *past_.keys.try_emplace(std::move(name)).first;
       key.second.push_back(past_.records.size());
@@ -232,7 +241,7 @@ class HistoryReader {
   History past_;
   Obstacles obstacles_;
   raft::Index start_{};
-  raft::Index doubtful_through_{};
+  raft::Index doubtful_through_{};  ///< the requests up to this index may have been skipped
 };
 
 }  // namespace

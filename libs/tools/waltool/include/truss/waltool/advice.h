@@ -12,8 +12,8 @@ namespace truss::waltool {
 /// What a command has found or done.
 enum class Finding : std::uint8_t {
   kNothing,
-  kUnjudged,    ///< a member's files may need a repair, which only `walctl fsck` can tell
-  kRepairable,  ///< without a loss
+  kUnjudged,    ///< a member's files may need a repair, which only `walctl fsck` can determine
+  kRepairable,  ///< walctl can repair the files without losing data
   kCompressedWal,
   kWrongWalDir,  ///< `--wal-dir` does not fit the database, and the data directory has a WAL too
   kForeignSnapFile,
@@ -21,14 +21,15 @@ enum class Finding : std::uint8_t {
   kLoss,  ///< the member's own files are not enough for a repair
   kMissingWal,
   kCorruptFile,      ///< a database or a snapshot that belongs to no member
-  kCorruptFreelist,  ///< the same, if nothing else is wrong
-  kCorruptPipe,      ///< the same, if no command can read the input again
+  kCorruptFreelist,  ///< like kCorruptFile, but only the freelist is corrupt
+  kCorruptPipe,      ///< like kCorruptFile, but the input is a pipe and cannot be read again
   kUnsalvageable,
   kSalvaged,
-  kDiscarded,  ///< `walctl repair --discard-lost` has run
-  kBestSurvivor,
+  kDiscarded,     ///< `walctl repair --discard-lost` has run
+  kBestSurvivor,  ///< the member has the most data among those that were compared
 };
 
+/// The input of advise(). It includes the paths for the suggested commands.
 struct Situation {
   enum class Database : std::uint8_t { kMissing, kCorrupt, kBehindWal, kCurrent };
   /// What a replay of the WAL on an empty database yields, compared with the present database.
@@ -39,31 +40,32 @@ struct Situation {
   Database database = Database::kMissing;
   Replay replay = Replay::kIncomplete;
   bool has_wal = false;
-  bool recovers_from_peers = false;  ///< a Truss member would
+  /// a Truss member would recover from the other members at startup
+  bool recovers_from_peers = false;
   bool rolls_back = false;  ///< a Truss member would start on the previous database transaction
-  bool ran_truss = false;
+  bool ran_truss = false;   ///< the files show that a Truss member has used the directory
   /// A crash before the first commit on a restored database looks like a replaced database.
   bool may_be_newly_restored = false;
   bool was_forced = false;    ///< the WAL records a --force-new-cluster
   bool only_refused = false;  ///< no file shows damage, but a Truss member would not start
-  raft::Index applied{};      ///< by a usable transaction of the database
-  raft::Index first_lost{};   ///< set if giving up this entry and all later ones keeps the most
+  raft::Index applied{};  ///< the last entry that a usable transaction of the database has applied
+  raft::Index first_lost{};  ///< set if giving up this entry and all later ones keeps the most
 
   std::string dir{};      ///< the operator's path
   std::string wal_dir{};  ///< the operator's `--wal-dir`
   std::string db{};
-  std::string file{};    ///< what the finding is about, or the result of the salvage
-  std::string aside{};   ///< an unused name for `file`
-  std::string retire{};  ///< the command that moves all files of the member aside
-  std::string salvaged{};
-  std::string restored{};
-  std::string unpack{};  ///< the command for a database that is another kind of file
+  std::string file{};      ///< what the finding is about, or the result of the salvage
+  std::string aside{};     ///< an unused name for `file`
+  std::string retire{};    ///< the command that moves all files of the member aside
+  std::string salvaged{};  ///< an unused path for the output of `boltctl salvage`
+  std::string restored{};  ///< an unused path for the data directory that `snapctl restore` creates
+  std::string unpack{};    ///< the command for a database that is another kind of file
 };
 
 struct Advice {
   /// Returns the notes and the `next:` line, each after a line break, to append to a message.
   std::string text() const;
-  /// The same, with each line break at the end of its line.
+  /// Returns the same lines as text(), but with a line break after each line instead of before it.
   std::string lines() const { return (text() + "\n").substr(1); }
 
   std::vector<std::string> notes{};

@@ -30,8 +30,8 @@ struct Divergence {
   bool majority = false;   ///< a majority committed the entries: `committed` and not `alone`
   WrittenKeys wrote;       ///< the keys that this member's entries write, starting at `first`
   WrittenKeys lacks;       ///< the keys that the divergent entries of WAL `other` write
-  std::size_t other =
-      0;  ///< the position, in the input, of the best WAL that differs from this one
+  /// The position, in the input, of the best WAL that differs from this one.
+  std::size_t other = 0;
 };
 
 struct LogOfMember {

@@ -12,8 +12,8 @@ namespace truss::waltool {
 
 struct Mismatch {
   std::string why;
-  std::string
-      snap{};  ///< the `.snap` file that does not match the WAL; empty if the database does not
+  /// The `.snap` file that does not match the WAL. Empty if the database is the mismatched file.
+  std::string snap{};
 };
 
 /// Compares terms, members and the findings of examine_db(). The result is empty if they all match.

@@ -18,8 +18,8 @@ class LogCoverage {
   void add_fault(const std::vector<wal::SegmentName>& names, const wal::inspect::Fault& fault);
   void add_note(std::string note) { notes_.push_back(std::move(note)); }
 
-  /// Adds the faults of the newest segment, which a Follower takes for the end of the WAL. Errors:
-  /// I/O.
+  /// Adds the faults of the newest segment, which a Follower treats as the end of the WAL.
+  /// Errors: I/O.
   Result<> scan_newest_segment(FileSystem& fs, const std::string& dir);
   /// A write in progress looks like a fault. For a WAL that is in use, this function drops the
   /// faults of the newest segment that a second scan does not find. Errors: I/O.

@@ -17,8 +17,9 @@ using MemberStart = std::optional<recovery::StartForecast>;
 MemberStart forecast_member(FileSystem& fs, Process& process, const DataDir& where,
                             const Evidence& evidence);
 
-/// Returns the forecast with a detail that agrees with `judgement`: the member knows neither the
-/// corruption that only walctl finds, nor walctl's repairs. The result is only for display.
+/// Returns the forecast with its detail text adjusted to `judgement`. The member's recovery code
+/// knows neither the corruption that only walctl finds, nor walctl's repairs. The result is only
+/// for display.
 MemberStart in_light_of(const Evidence& evidence, const Judgement& judgement);
 
 /// Turns the forecast into a refusal if the member cannot write its files. The result is only for

@@ -13,13 +13,14 @@ namespace truss::waltool {
 /// WAL and the database. Thread: one.
 class ReadableRequests {
  public:
-  /// All arguments are borrowed. `coverage` learns why branches are unknown.
+  /// All arguments are borrowed. If branches cannot be determined, `coverage` receives the reason.
   ReadableRequests(FileSystem& fs, const DataDir& dir, const display::ValueDisplay& shown,
                    LogCoverage& coverage)
       : fs_(fs), dir_(dir), shown_(shown), coverage_(coverage) {}
 
   const display::ValueDisplay& shown() const { return shown_; }
-  /// Returns nullopt for other requests, or unless the display is readable.
+  /// Describes a put or a transaction. Returns nullopt for other requests, or if the display
+  /// options do not ask for readable output.
   std::optional<std::string> text(const LogEntry& entry);
   /// Adds the field `txn` for a transaction. It names the branch only if the display is readable.
   void write(JsonWriter& json, const LogEntry& entry);

@@ -7,7 +7,7 @@
 
 namespace truss::waltool {
 
-/// Returns one line for each `.wal` file that segments_of() leaves out.
+/// Returns one warning for each `.wal` file that segments_of() ignores.
 std::vector<std::string> ignored_segments(FileSystem& fs, const DataDir& dir);
 
 /// Returns one line for each file that gather() had to leave out without recording that in

@@ -29,8 +29,8 @@ struct ValueCheck {
   /// The rest of the database fits the WAL, so `wrong` shows corruption and not another history.
   bool isolated = false;
 
-  /// Describes `wrong`, or else `wrong_metadata`, in one line without values. One must have
-  /// records.
+  /// Describes `wrong`, or else `wrong_metadata`, in one line without values. At least one of the
+  /// two must be nonempty.
   std::string message() const;
 };
 
