@@ -44,7 +44,7 @@ std::string sha256(std::initializer_list<ByteView> pieces) {
 }
 
 std::string md5(ByteView bytes) {
-  // OpenSSL refuses MD5 in FIPS mode, even as a checksum.
+  // MD5 comes from Nettle, because OpenSSL rejects it in FIPS mode, even as a checksum.
   md5_ctx state;
   md5_init(&state);
   md5_update(&state, bytes.size(), readable(bytes));

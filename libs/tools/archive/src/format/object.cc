@@ -20,6 +20,7 @@ std::string le32(std::size_t number) {
   return bytes;
 }
 
+/// Returns false if the block is corrupt. An implausible size is rejected before it is allocated.
 bool decompress_block(ByteView compressed, std::string& records) {
   const auto size = ZSTD_getFrameContentSize(compressed.data(), compressed.size());
   constexpr std::size_t kBestRatio = ZSTD_BLOCKSIZE_MAX / 4;  // Reached by a run of one byte.

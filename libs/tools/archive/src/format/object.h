@@ -71,7 +71,8 @@ class ObjectReader {
   std::string path() const { return join_path(store_->address(), name_); }
   Result<> read_head(const ObjectId& id);
   Result<> unlock(const Keys& keys);
-  /// The views that peek() and next_frame() return are valid until the next call of either.
+  /// peek() returns up to `size` bytes at `offset_`. next_frame() verifies the next frame and
+  /// returns its payload. Both views are valid until the next call of either function.
   Result<ByteView> peek(std::size_t size);
   Result<ByteView> next_frame();
 
@@ -84,8 +85,8 @@ class ObjectReader {
   std::string buffer_;
   std::uint64_t buffer_offset_ = 0;
   std::uint64_t offset_ = 0;  ///< The offset of the next frame.
-  bool fetched_all_ = false;
-  bool ended_ = false;
+  bool fetched_all_ = false;  ///< The store has returned the object's last byte.
+  bool ended_ = false;        ///< The empty frame that ends the object has been read.
 };
 
 /// Reads only the head, with one small request.

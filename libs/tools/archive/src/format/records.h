@@ -22,8 +22,8 @@ enum class Tag : std::uint32_t {
   kNoLeases = 7,   ///< Number, always 0: only the leases in later kLease records exist.
   kMembers = 8,    ///< The members, as `NAME=PEER_URL,…`.
   kHash = 9,       ///< A ClusterHash.
-  kUnobserved =
-      10,           ///< Number: the next revision may have been written at any time since this one.
+  /// Number: the next revision may have been written at any time since this time, in ms since 1970.
+  kUnobserved = 10,
   kWitnesses = 14,  ///< Content digests of the last revisions, at the end of an encrypted segment.
   kOverlap = 15,    ///< The same digests, as the cluster reported them when a new writer resumed.
   // In bases.

@@ -8,12 +8,16 @@
 #include "truss/common/field_reader.h"
 #include "truss/tool/json_writer.h"
 
+// read_catalog() lists the directory of each timeline and reports gaps in the segment numbers. For
+// each base, it reads the heads of the base and of the last segment after it, which form a Span.
+// The rest of this file answers queries, such as which backups are "held": retention keeps the last
+// backup of a timeline until an operator confirms the timeline that automatically succeeded it.
 namespace truss::archive {
 namespace {
 
 /// When the last segments of a span are unreadable, at most this many are tried.
 constexpr std::uint64_t kMaxEndAttempts = 64;
-/// A read that the store has retried is slow, so fewer of those may fail.
+/// A timeout includes the store's own retries and is slow, so fewer timeouts are tolerated.
 constexpr int kMaxSlowEndAttempts = 3;
 
 bool remove_suffix(std::string& name, ByteView suffix) {
@@ -199,8 +203,9 @@ bool has_known_end(const Catalog& catalog, const Span& span) {
   });
 }
 
-/// Adds the last base up to `timeline`. If that base may not lead to the last revision that was
-/// not withdrawn, adds the base before it, and the newest readable base that does.
+/// Adds to `held` the last base of the timelines up to `timeline`. That base may be unreadable, or
+/// may not lead to the last revision that was not withdrawn. In that case, this function also adds
+/// the base before it, and the newest readable base that does lead there.
 void hold_last_backup(const Catalog& catalog, std::uint64_t timeline, std::vector<ObjectId>& held) {
   std::vector<ObjectId> bases = catalog.bases();
   std::erase_if(bases, [&](const ObjectId& id) { return id.timeline > timeline; });

@@ -14,6 +14,7 @@ constexpr const char* kClientSocket = "client:0";
 constexpr const char* kPeerUrl = "unix://peer:0";
 constexpr auto kMemberTimeout = std::chrono::minutes(10);
 constexpr auto kMemberPoll = std::chrono::milliseconds(20);
+/// The size of `sun_path` on Linux, minus the final NUL.
 constexpr std::size_t kMaxSocketPathBytes = 107;
 
 /// A member in a temporary directory. The destructor kills the member and removes the directory.

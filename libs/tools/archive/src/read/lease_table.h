@@ -22,7 +22,8 @@ class LeaseTable {
   /// The TTL of a lease that disappeared before the archiver could query it.
   static constexpr std::int64_t kGuessedTtlSeconds = 60;
 
-  // The first pass calls these functions for the records of the segments.
+  // The first pass calls these functions for the records of the segments: a lease exists, a lease
+  // has ended, a complete listing begins, and a put refers to a lease.
   void note(const schema::LeaseRecord& lease);
   void note_gone(std::int64_t id) { leases_[id].listed = false; }
   void note_none();
@@ -33,7 +34,7 @@ class LeaseTable {
 
   struct Bucket {
     std::map<std::string, std::string> pairs;
-    std::uint64_t guessed = 0;
+    std::uint64_t guessed = 0;  ///< The number of leases that received kGuessedTtlSeconds.
   };
   /// Returns the `lease` bucket. Each lease has its full TTL, and at least `min_ttl` seconds.
   Bucket bucket(std::int64_t min_ttl) const;
@@ -45,7 +46,7 @@ class LeaseTable {
   };
   absl::flat_hash_map<std::int64_t, Lease> leases_;
   absl::flat_hash_map<std::string, std::int64_t> lease_of_key_;
-  bool relisted_ = false;
+  bool relisted_ = false;  ///< A complete listing has replaced the leases of the base.
 };
 
 }  // namespace truss::archive

@@ -101,11 +101,14 @@ struct Epoch {
   Time start;
   Head last;
   ObjectId span_end;
-  std::optional<Time>
-      resumed;  ///< The nearest start of a later epoch that is after the requested time.
+  /// The nearest start of a later epoch that is after the requested time.
+  std::optional<Time> resumed;
 };
 
-/// Finds a time among the epochs, because wall times are ordered only within an epoch.
+/// Finds a time among the epochs (see Head::epoch), because wall times are ordered only within an
+/// epoch. If exactly one epoch holds the time, it is selected. If several do, the time is
+/// ambiguous. If the time is in a gap between epochs, the last state before the gap is selected
+/// with a warning.
 class TimeLocator {
  public:
   TimeLocator(Store& store, const Catalog& catalog, const std::vector<Span>& spans,
@@ -142,8 +145,8 @@ class TimeLocator {
   }
 
  private:
-  /// Each head names the first segment of its epoch, so the epochs form a list from newest to
-  /// oldest.
+  /// Calls visit() for each epoch of the span, newest first. Each head names the first segment of
+  /// its epoch, and the segment before that one ends the previous epoch.
   Result<> visit_epochs(const Span& span) {
     std::optional<Time> resumed;
     for (Head last = span.end;;) {
@@ -214,7 +217,7 @@ class TimeLocator {
   const std::vector<Span>& spans_;
   const Point& point_;
   const Time time_;
-  std::vector<Epoch> holding_;
+  std::vector<Epoch> holding_;      ///< The epochs that include the time.
   std::optional<Epoch> preceding_;  ///< The epoch that ends closest before the time.
   std::optional<Error> unreadable_;
 };

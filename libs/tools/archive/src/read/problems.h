@@ -20,7 +20,8 @@ inline bool may_be_outage(Code code) {
   return code == Code::kDeadlineExceeded || code == Code::kResourceExhausted;
 }
 
-/// Tells those two causes apart, by reading the archive's newest segment after `failed` failed.
+/// Returns whether the store works although the read of `failed` has failed. It distinguishes a
+/// broken object from an outage by reading the archive's newest segment.
 inline bool serves_other_objects(Store& store, const ObjectId& failed, const ObjectId& newest) {
   if (failed == newest) return false;
   const auto head = read_head(store, newest);

@@ -38,6 +38,7 @@ class Replay {
            before_.id.number >= span_.end.epoch;
   }
 
+  /// Returns whether the point has been reached, so that no further segment needs to be opened.
   bool is_done() const {
     if (passed_ || !point_.time) return passed_ || reached_.revision == point_.revision;
     // Until an epoch has started, its heads still carry the previous epoch's time.
@@ -59,8 +60,9 @@ class Replay {
            " after the selected state, so later states can be selected only with --revision";
   }
 
-  /// In an encrypted archive, a new writer can compare only the shapes of revisions. It stores
-  /// their content digests, so that a reader with the private key can complete the check.
+  /// Compares a kOverlap record with the last kWitnesses record. In an encrypted archive, a new
+  /// writer can compare only the shapes of revisions (see Detail). It stores their content digests,
+  /// so that a reader with the private key can complete the check.
   Result<> check_overlap(ByteView overlap) const {
     const std::size_t size = std::min(overlap.size(), witnesses_.size());
     if (overlap.ends_with(ByteView(witnesses_).substr(witnesses_.size() - size))) return {};

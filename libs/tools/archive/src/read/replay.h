@@ -32,8 +32,8 @@ class SegmentVisitor {
 struct Replayed {
   std::int64_t revision = 0;
   Time seen{};  ///< When the archiver saw the revision. For the base's revision, the base's time.
-  std::string
-      time_warning{};  ///< Why the cluster may have had a later state at the requested time.
+  /// Why the cluster may have had a later state at the requested time.
+  std::string time_warning{};
 };
 
 /// Reads the segments of `span` up to `point`. Times are compared only in the epoch of the span's

@@ -5,6 +5,9 @@
 #include "read/restore_plan.h"
 #include "truss/tool/unfinished.h"
 
+// A restore makes two passes. with_restore_plan() reads the segments and builds a RestorePlan.
+// write_db() then merges the base and the segments into a database, around which
+// snaptool::restore() creates each member's data directory.
 namespace truss::archive {
 namespace {
 

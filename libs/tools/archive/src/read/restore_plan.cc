@@ -64,7 +64,8 @@ class PlanBuilder final : public SegmentVisitor {
   bool access_changed_ = false;
 };
 
-/// An archiver can mistake a copy or a rebuilt cluster for the successor of the archived one.
+/// Warns if the restored timeline automatically succeeded others, because an archiver can mistake a
+/// copy or a rebuilt cluster for the successor of the archived one.
 void warn_of_unconfirmed(const Archive& archive, std::uint64_t timeline) {
   std::map<std::uint64_t, const Span*> held;
   for (const ObjectId& base : archive.catalog.held_bases()) {
@@ -82,7 +83,8 @@ void warn_of_unconfirmed(const Archive& archive, std::uint64_t timeline) {
   }
 }
 
-/// A base is a copy of one database, so it stays valid even if its revision was withdrawn.
+/// Fails if the selected revision was withdrawn (see Head::withdrawn_after). A base is a copy of
+/// one database, so it stays valid even if its revision was withdrawn.
 Result<> check_not_withdrawn(const RestorePlan& plan) {
   for (const Head& end : plan.archive.catalog.withdrawals()) {
     const std::int64_t last_valid = std::max(end.withdrawn_after, plan.span.base.revision);
@@ -136,6 +138,8 @@ Result<> with_restore_plan(const Archive& archive, const Point& point, std::int6
   warn_of_catalog(archive, location, point);
   const std::vector<Span>& spans = location.spans;
   for (auto span = spans.begin();;) {
+    // An older base helps only if the corruption is in the base, because it needs the same
+    // segments.
     bool segments_intact = false;
     auto used = with_restore_plan(archive, *span, point, compact_at, [&](RestorePlan& plan) {
       segments_intact = true;

@@ -19,8 +19,8 @@ struct RestorePlan {
   absl::flat_hash_map<std::string, schema::Revision> last_change{};
   LeaseTable leases{};
   std::uint64_t lease_notes = 0;  ///< Distinguishes states that differ only in their leases.
-  std::optional<ClusterHash>
-      hash{};  ///< The newest hash that the restored state can be compared with.
+  /// The newest hash that the restored state can be compared with.
+  std::optional<ClusterHash> hash{};
   std::uint64_t changed_bytes = 0;
   std::int64_t key_growth = 0;  ///< Keys that the segments create, minus keys that they delete.
 };

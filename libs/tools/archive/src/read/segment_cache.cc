@@ -10,6 +10,7 @@ namespace truss::archive {
 Result<std::string> SegmentCache::read(const std::string& name, std::uint64_t offset,
                                        std::uint64_t size) {
   const auto id = parse_object_name(last_.timeline, name.substr(name.find('/') + 1));
+  // Only an ObjectReader's first read of a remote segment is cached.
   if (!remote() || !id || *id > last_ || offset != 0 || size != ObjectReader::kChunkBytes)
     return store_.read(name, offset, size);
   if (id->number > fetched_) TRUSS_TRY(fetch_from(id->number));

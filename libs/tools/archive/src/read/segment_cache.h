@@ -45,8 +45,8 @@ class SegmentCache final : public Store {
   const Reading reading_;
   std::unique_ptr<File> file_;
   std::uint64_t file_bytes_ = 0;
-  std::uint64_t fetched_ = 0;  ///< The highest segment number that was requested.
-  std::map<std::uint64_t, Extent> extents_;
+  std::uint64_t fetched_ = 0;                ///< The highest segment number that was requested.
+  std::map<std::uint64_t, Extent> extents_;  ///< Maps a segment number to its place in `file_`.
 };
 
 }  // namespace truss::archive

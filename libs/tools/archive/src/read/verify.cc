@@ -8,6 +8,8 @@
 namespace truss::archive {
 namespace {
 
+/// Verifies the objects of one timeline after another. An error that concerns only one object is
+/// recorded as a Problem. An outage of the store ends the verification.
 class Verifier {
  public:
   Verifier(Store& store, const std::optional<Head>& newest,

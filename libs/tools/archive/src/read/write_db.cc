@@ -8,7 +8,9 @@
 #include "truss/cluster/member_json.h"
 #include "truss/schema/buckets.h"
 
-// Merges a base and its segments into a bolt file.
+// Merges a base and its segments into a bolt file. DbWriter copies the base's buckets in order. At
+// the end of the bucket `key`, it appends the revisions from the segments. The buckets `lease` and
+// `meta` sort after `key`, so they can be adjusted to those revisions.
 namespace truss::archive {
 namespace {
 
@@ -151,8 +153,9 @@ class DbWriter final : public BaseVisitor, public SegmentVisitor {
  private:
   bool in(BucketId id) const { return bucket_ == schema::bucket_name(id); }
 
-  /// Drops the old versions of changed keys, which compaction would remove. Hours of history might
-  /// exceed the member's quota.
+  /// Returns whether to write the record, and tracks its lease if so. The old versions of changed
+  /// keys are dropped, as compaction would drop them, because hours of history might exceed the
+  /// member's quota.
   bool keep(const Event& event) {
     const auto last = plan_.last_change.find(map_key(event.kv.key));
     if (last != plan_.last_change.end()) {
@@ -235,7 +238,7 @@ class DbWriter final : public BaseVisitor, public SegmentVisitor {
   bolt::Builder builder_;
   std::string bucket_;
   std::map<std::string, std::string> pairs_;
-  int essential_buckets_ = 0;
+  int essential_buckets_ = 0;  ///< How many of `key`, `lease` and `meta` the base has had so far.
   std::string buffer_;
   std::uint64_t read_bytes_ = 0;
   std::uint64_t next_report_ = 0;

@@ -11,6 +11,7 @@ namespace {
 /// AWS issues new credentials at least five minutes before the current ones expire.
 constexpr Duration kReloadInterval = std::chrono::minutes(4);
 constexpr Duration kShortestReloadInterval = std::chrono::seconds(1);
+/// The timeout for the metadata services of the container and of the instance.
 constexpr auto kLocalTimeout = std::chrono::seconds(2);
 
 std::optional<Time> expiration_in(const std::string& text) {
@@ -45,12 +46,14 @@ bool AwsCredentialChain::renew(const AwsCredentials& rejected) {
 Result<> AwsCredentialChain::reload() {
   const auto found = find();
   if (!found || found->access_key.empty() || found->secret_key.empty()) {
+    // Retry after ten seconds.
     reload_at_ = host_.clock.now() + kReloadInterval / 24;
     return fail(Code::kUnauthenticated,
                 "no credentials for S3" + (found ? "" : " (" + found.error().message + ")") +
                     ": set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE");
   }
   known_ = *found;
+  // Reload after the regular interval, or after half of the remaining lifetime if that is sooner.
   auto interval = std::chrono::floor<Time::duration>(kReloadInterval);
   if (found->expires)
     interval =

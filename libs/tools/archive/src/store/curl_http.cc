@@ -99,11 +99,14 @@ class Transfer {
     curl_.easy_getinfo(handle_, CURLINFO_RESPONSE_CODE, &status);
     return request_.range && status == 200 && !response_.headers.contains("content-range");
   }
-  /// Returns false to end the transfer.
+  /// Adds received bytes to the body. If the server ignores the Range header, this function
+  /// discards the bytes before the range and stops soon after it. Returns false to end the
+  /// transfer.
   bool append_body(ByteView bytes) {
     constexpr std::uint64_t kErrorDocumentBytes = 4096;
     if (ignores_range()) {
-      // A small offset is kept, because the body may be an error document.
+      // The first bytes are kept if the offset is small or the body looks like XML, because the
+      // body may be an error document.
       const std::uint64_t skip =
           request_.range->offset > kErrorDocumentBytes ? request_.range->offset : 0;
       const bool may_be_error =
@@ -151,8 +154,8 @@ class Transfer {
   curl_slist* headers_ = nullptr;
   std::array<char, CURL_ERROR_SIZE> why_{};
   HttpResponse response_;
-  bool has_range_ =
-      false;  ///< The transfer was ended early because the requested bytes had arrived.
+  /// The transfer was ended early because the requested bytes had arrived.
+  bool has_range_ = false;
 };
 
 class CurlHttp final : public Http {

@@ -62,7 +62,7 @@ class FileUpload final : public Upload {
   const std::string path_;
   const std::unique_ptr<File> file_;
   std::uint64_t size_ = 0;
-  bool named_ = false;
+  bool named_ = false;  ///< commit() has renamed the file to its final name.
 };
 
 class DirectoryStore final : public Store {

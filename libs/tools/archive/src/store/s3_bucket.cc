@@ -10,6 +10,7 @@ namespace truss::archive {
 namespace {
 
 constexpr int kMinS3Attempts = 5;
+/// The limit of immediate retries after correct(). They do not count as attempts.
 constexpr int kMaxS3Corrections = 4;
 constexpr Duration kFirstS3Pause = std::chrono::milliseconds(100);
 constexpr Duration kLongestS3Pause = std::chrono::seconds(10);

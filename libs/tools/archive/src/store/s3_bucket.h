@@ -66,6 +66,8 @@ class S3Bucket {
 
   /// Sets `corrected` if the response revealed a mistake that the next attempt will not repeat.
   S3Result attempt(const S3Call& call, const HttpRequest& request, bool& corrected);
+  /// Adopts the region or the time that an error reports, or renews the credentials. Returns
+  /// whether anything has changed, so that an immediate retry is useful.
   bool correct(const S3Error& error, const Signing& used, const AwsCredentials& credentials);
   /// Returns false if the policy's `stop` interrupted the pause.
   bool pause(Duration time) const;

@@ -23,6 +23,8 @@ bool is_region_name(const std::string& name) {
          });
 }
 
+/// Maps an S3 error to the codes of Store. kDeadlineExceeded marks every error that is worth a
+/// retry, and kUnavailable an object in cold storage.
 Code code_of_s3_error(const S3Error& error) {
   const long status = error.status;
   if (error.code == "NoSuchBucket") return Code::kInvalidArgument;
@@ -114,6 +116,7 @@ std::string xml_root(ByteView document) {
 Result<ObjectPart> range_in(HttpResponse response, ByteRange range) {
   const std::string content_range = response.header("content-range");
   const std::uint64_t received = response.body.size();
+  // `start` is the offset in the object at which the body begins.
   std::uint64_t start = response.status == 206 ? range.offset : response.body_offset;
   bool more = false;
   // An archive has no empty objects.

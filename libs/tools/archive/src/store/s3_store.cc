@@ -4,6 +4,9 @@
 
 #include "store/s3_bucket.h"
 
+// Implements Store on an S3 bucket; S3Bucket signs and retries the requests. Objects are created
+// with `If-None-Match: *`, which keeps two archivers from overwriting each other. Not all servers
+// support that header, so the store records what test_exclusive_create() has found.
 namespace truss::archive {
 namespace {
 

@@ -24,6 +24,8 @@ std::vector<std::string> signed_headers(const HttpRequest& request,
   headers.push_back("X-Amz-Date: " + time);
   if (!credentials.token.empty()) headers.push_back("x-amz-security-token: " + credentials.token);
 
+  // The signature is computed in three steps: the canonical request, the string to sign, and a
+  // chain of HMACs. The last HMAC, over the string to sign, is the signature.
   std::map<std::string, std::string> by_name;
   for (const std::string& header : headers) {
     const std::size_t colon = header.find(": ");

@@ -47,8 +47,8 @@ Result<> Appender::append(ResumePoint next, ByteView bytes, const std::function<
     }
     context_.warn(error.message + "; retrying");
     if (on_retry) on_retry();
-    // A frozen archiver can hold the lock of the unfinished file. Without the file, its rename
-    // fails.
+    // A suspended archiver can hold the lock of the unfinished file. Removing that file is safe,
+    // because the other archiver's rename then fails.
     if (error.code == Code::kUnavailable &&
         context_.now() - start > silence_timeout(context_.options.every))
       (void)context_.store.remove(name + std::string(kUnfinishedSuffix));

@@ -14,10 +14,10 @@ struct ResumePoint {
   std::string digest;  ///< The segment's last digest. Empty if the segment could not be read.
   /// The content digests of the last revisions. Only the process that wrote the segment has them.
   std::string witnesses{};
-  std::optional<StateCheckpoint> anchor{};  ///< With encryption, only that process has this too.
+  std::optional<StateCheckpoint> anchor{};  ///< If encrypted, only its writer has the anchor.
 };
 
-/// Stores segments, and fences writers by doing so.
+/// Stores segments, and thereby keeps out other writers (fencing). The "tip" is the last segment.
 ///
 /// Invariant: segment N + 1 is created only if it does not exist and segment N is the one that it
 /// continues. A new timeline begins only after a closing segment has taken the old timeline's next
@@ -42,7 +42,8 @@ class Appender {
   /// destination has changed; the store's error at a stop, or at startup if retrying cannot fix it.
   /// After any error, is_writer() is false.
   Result<> append(ResumePoint next, ByteView bytes, const std::function<void()>& on_retry = {});
-  /// Appends a segment without records. \param number  the segment's number in tip()'s timeline
+  /// Appends a marker, which is a segment without records that only updates the head.
+  /// \param number  the segment's number in tip()'s timeline
   Result<> append_marker(std::uint64_t number, WriterState state, const std::string& alert);
   /// Records that the revisions after `revision` in tip()'s timeline must not be restored.
   Result<> withdraw(std::int64_t revision);
@@ -50,6 +51,7 @@ class Appender {
   Result<> confirm_writer();
 
  private:
+  /// Fails with kAlreadyExists if the store no longer holds the tip.
   Result<> check_tip();
   Result<> test_store(const std::string& name, ByteView bytes);
   void set_writer(bool writer);

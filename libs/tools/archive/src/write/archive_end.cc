@@ -4,6 +4,8 @@
 
 #include "format/object.h"
 
+// The archive's end is its last readable segment, which becomes the appender's tip. A "defect" is a
+// property of the archive, such as a corrupt segment or a changed key, that forces a new timeline.
 namespace truss::archive {
 
 Result<> ArchiveEnd::read() {
@@ -31,13 +33,15 @@ Result<> ArchiveEnd::read() {
   const auto digest = check_object(context_.store, last->id);
   if (!digest && digest.error().code != Code::kCorruption) return Unexpected(digest.error());
   if (!digest) defect = digest.error().message;
+  // The witnesses and the anchor in memory remain valid if the last segment has not changed.
   const bool same = before && digest && before->digest == *digest;
   appender_.reset(ResumePoint{*last, digest.value_or(""), same ? before->witnesses : "",
                               same ? before->anchor : decode_anchor(last->anchor)});
   return {};
 }
 
-/// A forgotten flag must not put secrets into the store unencrypted.
+/// Rejects an encrypted archive if this archiver has no key. Otherwise a forgotten flag would put
+/// unencrypted secrets into the store.
 Result<> ArchiveEnd::check_encryption(const Head& head) const {
   if (head.key_id.empty() || !context_.options.key.id().empty()) return {};
   return fail(Code::kFailedPrecondition, context_.store.address() +

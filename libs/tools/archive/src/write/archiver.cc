@@ -11,6 +11,10 @@
 
 // The archiver's main loop. Each round finds the archive's end, chooses an endpoint, and then does
 // one of four things: continue the timeline, begin a new one, stand by, or reject the cluster.
+//
+// An endpoint has "diverged" if its cluster contradicts the archive's end. A connection has a
+// `stream` if its cluster continues that end. The "writer" is the one archiver that stores
+// segments.
 namespace truss::archive {
 namespace {
 
@@ -53,6 +57,7 @@ class Archiver {
   }
 
  private:
+  /// Runs one round, which lasts for as long as the chosen endpoint stays usable.
   Result<> round() {
     lost_segment_ = false;
     TRUSS_TRY(appender_.confirm_writer());
@@ -129,7 +134,8 @@ class Archiver {
     return ended;
   }
 
-  /// Gives unreachable endpoints time to return, in case they still have the archived history.
+  /// Returns whether the unreachable endpoints have had enough time to return. They may still have
+  /// the archived history.
   bool waited_for_other_endpoints() {
     if (!diverged_since_) diverged_since_ = context_.now();
     return context_.now() - *diverged_since_ > silence_timeout(options_.every);
@@ -148,6 +154,7 @@ class Archiver {
     return {};
   }
 
+  /// Calls take_role(), and records whether the endpoint is rejected.
   /// \param skipped  the errors of the endpoints that this round has already tried
   Result<> use(Connection& connection, const std::vector<Error>& skipped) {
     for (const Error& error : skipped) context_.warn("skipped an endpoint: " + error.message);
@@ -157,7 +164,8 @@ class Archiver {
     auto used = take_role(connection);
     if (used || used.error().code == Code::kAlreadyExists) return used;
     if (used.error().code == Code::kInvalidArgument || (!continues && !committed_)) {
-      // A copy stays rejected, or it would take the archive when the original's archiver pauses.
+      // A copy of the cluster stays rejected. Otherwise it would take over the archive when the
+      // original's archiver pauses.
       rejections_.add(connection, used.error(), std::exchange(outlived_, false));
     } else {
       rejections_.remove(connection);
@@ -165,6 +173,7 @@ class Archiver {
     return used;
   }
 
+  /// Stands by if another archiver writes. Otherwise continues the timeline, or begins a new one.
   Result<> take_role(Connection& connection) {
     const std::optional<ResumePoint>& tip = appender_.tip();
     if (tip && !appender_.is_writer() && !standby_.is_vacant(tip->head))
@@ -200,6 +209,8 @@ class Archiver {
         "another archiver is still archiving a different cluster there, and must be stopped first");
   }
 
+  /// Downloads a snapshot, checks that the cluster belongs to this archive, closes the old
+  /// timeline, and follows the cluster with that snapshot as the first base.
   Result<> begin_timeline(Connection& connection) {
     Source& source = *connection.source;
     const MonoTime asked = context_.now();
@@ -261,10 +272,10 @@ class Archiver {
 
   bool started_ = false;  ///< This archiver has stood by, so its errors are no longer fatal.
   bool fatal_ = false;    ///< Retrying cannot fix the error of this round.
-  bool committed_ =
-      false;  ///< This round has closed the old timeline, so no other endpoint is tried.
+  /// This round has closed the old timeline, so no other endpoint is tried.
+  bool committed_ = false;
   bool lost_segment_ = false;  ///< This round ended with a segment that could not be stored.
-  bool outlived_ = false;      ///< This round has seen the archive advance without its cluster.
+  bool outlived_ = false;      ///< Another archiver kept writing although this cluster diverged.
   std::set<std::string> unusable_;  ///< The endpoints that have failed with a permanent error.
 };
 

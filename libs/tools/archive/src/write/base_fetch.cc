@@ -2,10 +2,18 @@
 
 #include "write/schedule.h"
 
+// A base goes through these states:
+// 1. `download_` is set while the snapshot is being downloaded.
+// 2. `snapshot_` holds the complete snapshot, and a hash of the cluster is requested.
+// 3. When the stored segments have reached both, on_stored() passes the snapshot to the uploader.
+//
+// A hash is also requested periodically, and when the anchor is stale. `hash_call_` is set until
+// the response arrives, and `audit_` is set while the old anchor is being proved.
 namespace truss::archive {
 namespace {
 
-/// Before an anchor is renewed, the member rests for this multiple of the last hash's duration.
+/// An anchor is not renewed until this multiple of the last hash's duration has passed. That pause
+/// is limited to kLongestRestPeriods times --every.
 constexpr int kRestPerHash = 10;
 constexpr int kLongestRestPeriods = 12;
 
@@ -22,7 +30,8 @@ void BaseFetch::on_stored() {
   if (download_ || hash_call_ || (audit_ && !snapshot_)) return;
   const Head& end = writer_.last();
   if (snapshot_) {
-    // A rewound base is older than its snapshot, but its time claims all of the snapshot's writes.
+    // A rewound base has an older revision than its snapshot, but has the snapshot's time. The
+    // segments must therefore reach the snapshot's revision.
     if (end.id.number >= head_.id.number &&
         end.revision >= std::max(snapshot_->revision(), hashed_revision_))
       state_.bases.upload(std::move(snapshot_), head_, end);
@@ -68,6 +77,7 @@ Result<bool> BaseFetch::step() {
   if (!received)
     context_.warn("failed to record the cluster's hash (HashKV) for `snapctl drill`: " +
                   received.error().message);
+  // After a failure, the next hash is due after a tenth of the interval.
   state_.next_hash = context_.now() + context_.options.hash_every / (received ? 1 : 10);
   const Duration longest = kLongestRestPeriods * context_.options.every;
   const Duration rest = kRestPerHash * (context_.now() - hash_requested_);
@@ -112,7 +122,8 @@ void BaseFetch::accept(std::unique_ptr<Snapshot> snapshot) {
   request_hash(true);
 }
 
-/// A hash can be compared only until the next compaction, and a long chain is slow to check.
+/// Whether the anchor needs renewal. Its hash can be compared only until the next compaction, and a
+/// long chain of revisions is slow to check.
 bool BaseFetch::anchor_is_stale() {
   const std::optional<StateCheckpoint>& anchor = writer_.anchor();
   const std::int64_t revision = writer_.head().revision;
@@ -142,7 +153,8 @@ Result<> BaseFetch::continue_audit() {
 }
 
 void BaseFetch::request_hash(bool with_audit) {
-  // The first hash of a connection closely follows the proof that the connection began with.
+  // The first hash of a connection needs no audit, because the connection has just begun with a
+  // proof.
   audit_wanted_ = (++hashes_ > 1 && with_audit) || unobserved_;
   if (std::exchange(unobserved_, false))
     state_.next_early_audit = context_.now() + context_.options.hash_every / 10;

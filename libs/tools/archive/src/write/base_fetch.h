@@ -32,8 +32,8 @@ struct ArchiverState {
 ///
 /// Invariant: a base is uploaded only after stored segments have reached its revision and their
 /// continuity has been checked. So a base is always a state of its timeline.
-/// When a new hash replaces the anchor, an *audit* proves the old anchor. This links the two, and
-/// detects a restore behind a proxy that has hidden it from the Sentinel.
+/// When a new hash replaces the anchor (see StateCheckpoint), an *audit* proves the old anchor.
+/// This links the two, and detects a restore behind a proxy that has hidden it from the Sentinel.
 /// All arguments are borrowed. *Thread:* the archiver's.
 class BaseFetch {
  public:

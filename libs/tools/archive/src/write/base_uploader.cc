@@ -7,8 +7,10 @@
 namespace truss::archive {
 namespace {
 
+/// The stored objects are checked after this many --every periods, or after kLongestUnchecked.
 constexpr int kPeriodsPerPresenceCheck = 24;
 constexpr Duration kLongestUnchecked = std::chrono::seconds(30);
+/// Only every third call of reason_for_base() reads the store to look for an operator's request.
 constexpr std::uint64_t kTicksPerRequestCheck = 3;
 constexpr Duration kLongestBackoff = std::chrono::minutes(10);
 
@@ -139,7 +141,7 @@ void BaseUploader::upload(std::unique_ptr<Snapshot> snapshot, Head head, const H
   });
 }
 
-/// Keeps a base out of a destination that was replaced during the upload.
+/// Fails if the destination was replaced during the upload, so that the base is not stored there.
 Result<> BaseUploader::check_timeline_present(const Head& base) const {
   TRUSS_ASSIGN(const Head first, read_head(context_.store, {base.id.timeline, base.id.number}));
   if (first.timeline_uid == base.timeline_uid) return {};

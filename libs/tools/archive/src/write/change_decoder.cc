@@ -70,6 +70,7 @@ Result<> ChangeDecoder::take(ByteView response, MonoTime arrived, std::deque<Cha
                 "the member canceled the archiver's watch: " + std::string(decoded.cancel_reason));
   created_ = created_ || decoded.created;
   if (decoded.events.empty()) return {};
+  // A response is historical if its header is already beyond the revision that it begins with.
   if (!std::exchange(in_fragments_, decoded.fragment))
     open_.from_history = decoded.revision > open_.revision;
   for (const ByteView event : decoded.events) TRUSS_TRY(take_event(event, arrived, out));

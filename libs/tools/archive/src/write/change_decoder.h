@@ -38,9 +38,9 @@ class ChangeDecoder {
   Result<> take_event(ByteView event, MonoTime arrived, std::deque<Change>& out);
   void close_revision(std::deque<Change>& out);
 
-  Change open_;
+  Change open_;  ///< The revision whose events are being collected.
   bool created_ = false;
-  bool in_fragments_ = false;
+  bool in_fragments_ = false;  ///< The last response was a fragment, which the next one continues.
   std::string buffer_;
 };
 

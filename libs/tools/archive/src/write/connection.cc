@@ -5,6 +5,13 @@
 #include "write/proof.h"
 #include "write/schedule.h"
 
+// connect() reads the cluster's position, and resume() tries to continue the archive's end:
+// 1. The cluster must not be behind the last segment.
+// 2. Feed::resume() fetches the last archived revisions again and compares them.
+// 3. A Proof compares the cluster's whole state with the archive.
+//
+// kDataLoss means that the histories differ, and kOutOfRange that they cannot be compared. Neither
+// is an error of connect(), which returns a Connection with an `obstacle` instead.
 namespace truss::archive {
 
 Result<Connection> Connector::connect(const std::string& address) {
@@ -86,8 +93,8 @@ Result<> Connector::prove(Connection& connection, Stream& stream) {
 
 void Connector::note_break(const Error& error) {
   if (error.code != Code::kDataLoss && error.code != Code::kOutOfRange) return;
-  // The next round normally finds the break by itself. If the same break recurs although the
-  // archive's end checks out, the watch cannot get past it.
+  // The next round normally detects the discontinuity automatically. If the same error recurs
+  // although the archive's end passes its checks, the watch cannot get past that point.
   if (std::exchange(last_break_, error.message) == error.message) repeated_break_ = error;
 }
 

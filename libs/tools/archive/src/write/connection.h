@@ -33,7 +33,8 @@ class Connector {
   void note_break(const Error& error);
 
  private:
-  /// A proof loads the member, so its error is repeated for a while instead.
+  /// A proof puts load on the member, so a failed proof is not repeated before `until`. Its error
+  /// is returned again instead.
   struct FailedProof {
     std::string timeline_uid;
     Error error;
@@ -48,7 +49,8 @@ class Connector {
   const Appender& appender_;
   Standby& standby_;
   std::map<std::string, FailedProof> failed_proofs_;  ///< By endpoint.
-  std::string last_break_;
+  std::string last_break_;  ///< The message of the last error that note_break() recorded.
+  /// Set if that error occurred twice; the next resume() returns it.
   std::optional<Error> repeated_break_;
 };
 

@@ -23,8 +23,8 @@ class ContinuityCheck {
  private:
   void select_recent();
 
-  std::deque<Checkpoint> recent_;
-  std::map<std::int64_t, Checkpoint> selected_;
+  std::deque<Checkpoint> recent_;                ///< The checkpoints of the last revisions.
+  std::map<std::int64_t, Checkpoint> selected_;  ///< The checkpoints that run() will read back.
   MonoTime last_arrival_;
 };
 

@@ -4,6 +4,9 @@
 
 #include "format/crypto.h"
 
+// A "witness" is a short digest of one of the last archived revisions. resume() starts the watch at
+// the oldest witness that the cluster has not compacted, and compares each delivered revision with
+// its witness. The same watch then continues with the new revisions.
 namespace truss::archive {
 namespace {
 

@@ -42,6 +42,8 @@ class Feed {
   Feed(const Clock& clock, Source& source, std::int64_t first_revision);
   Result<> decode_waiting();
   Result<Change> await_next();
+  /// Fails if a compaction may have removed deletions from `change`. See
+  /// Source::compaction_loses_deletions().
   Result<> check_deletions_kept(const Change& change);
 
   const Clock& clock_;

@@ -3,6 +3,13 @@
 #include "format/crypto.h"
 #include "write/schedule.h"
 
+// The main loop, follow(), adds the watch's revisions to the open segment and runs two timers:
+// - A *probe*, at least once a second, reads the cluster's revision and queues it as a Barrier.
+//   When the watch reaches that revision, the archive is complete up to the time of the probe.
+// - A *tick*, slightly more often than --every, probes, records the leases, verifies that the
+//   cluster still has the same history, and stores the segment.
+//
+// If the connection fails, run() sets `flushing_` and stores the revisions that have arrived.
 namespace truss::archive {
 namespace {
 
@@ -15,7 +22,10 @@ constexpr Duration kTimeoutAtStop = std::chrono::seconds(5);
 /// A response that takes longer than this no longer shows when a revision was written.
 constexpr Duration kPromptResponse = std::chrono::milliseconds(250);
 
+/// If a probe is this much overdue, the cluster may have been replaced unnoticed, so an audit
+/// follows.
 constexpr Duration kLongestUnobserved = std::chrono::seconds(1);
+/// A warning is logged if the watch has not reached a barrier after this long.
 constexpr Duration kLongestQuietLag = std::chrono::seconds(10);
 
 /// Leaves a tenth of --every for storing the segment.
@@ -112,6 +122,7 @@ Result<> Follower::follow() {
   return tick(true);
 }
 
+/// \param last  the archiver is stopping, so this segment releases the archive to other archivers
 Result<> Follower::tick(bool last) {
   const Duration every = context_.options.every;
   const auto complete_before = complete_at_;
@@ -182,8 +193,8 @@ Result<> Follower::take_changes(MonoTime until, MonoTime cutoff) {
       batch.push_back(std::move(**next));
     }
     if (!flushing_) leases_.prefetch(batch);
-    // Checked after the batch has arrived, so that no revision after a jump gets a time from before
-    // it.
+    // The clock is checked after the batch has arrived, so that no revision after a clock jump gets
+    // a time from before the jump.
     auto added = flushing_ ? Result<>() : check_clock();
     for (auto change = batch.begin(); added && change != batch.end(); ++change)
       added = add_change(*change);
@@ -259,6 +270,7 @@ Result<> Follower::poll_leases(Duration budget) {
   return {};
 }
 
+/// Records the member list, and updates Head::access if users or roles have changed.
 Result<> Follower::poll_settings() {
   last_request_ = context_.now();
   TRUSS_ASSIGN(const Source::Access access, source_.access());

@@ -25,8 +25,9 @@ class Follower {
  public:
   Follower(Context& context, ArchiverState& state, Source& source, Stream& stream);
 
-  /// Prepares a new timeline. \param complete  the snapshot has every write acknowledged before
-  /// this time \param surplus  see Head::surplus
+  /// Prepares a new timeline whose first base is `snapshot`.
+  /// \param complete  the snapshot has every write that was acknowledged before this time
+  /// \param surplus  see Head::surplus
   Result<> begin_with(std::unique_ptr<Snapshot> snapshot, MonoTime complete, std::string reason,
                       bool surplus);
   /// Runs until the archiver is stopped or an error occurs. Stores the received revisions before it
@@ -69,13 +70,14 @@ class Follower {
   LeaseFollower leases_;
   BaseFetch fetch_;
   std::deque<Barrier> barriers_;  ///< The barriers that the watch has not reached yet.
-  std::optional<MonoTime>
-      complete_at_;  ///< `asked` of the last barrier that the watch has reached.
+  /// `asked` of the last barrier that the watch has reached.
+  std::optional<MonoTime> complete_at_;
   MonoTime last_request_;
   MonoTime last_probe_;  ///< When the last successful probe was sent.
   MonoTime last_stored_;
   Time last_stamp_;
   std::uint64_t ticks_ = 0;
+  /// The last segment could not be stored, so run() must not try again.
   bool store_failed_ = false;
   bool flushing_ = false;  ///< The connection has failed, so no more requests are sent.
 };

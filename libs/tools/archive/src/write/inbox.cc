@@ -8,6 +8,8 @@
 namespace truss::archive {
 
 struct Inbox::Queue final : net::ClientStreamHandler {
+  /// wait() returns once kWakeBytes are queued. Receiving pauses at kPauseBytes, and resumes below
+  /// kWakeBytes.
   static constexpr std::size_t kWakeBytes = 256 << 10;
   static constexpr std::size_t kPauseBytes = 1 << 20;
 

@@ -49,6 +49,7 @@ void LeaseFollower::on_listed(const std::vector<std::int64_t>& ids, Time time, M
   }
 }
 
+/// Writes a lease record if the lease is new or its TTL has become known. A `ttl` of 0 is unknown.
 void LeaseFollower::record(std::int64_t id, std::int64_t ttl) {
   // A TTL of 0 can mean that the leader has not applied the grant yet, so the lease is queried
   // again.

@@ -28,7 +28,7 @@ class LeaseFollower {
   const Clock& clock_;
   Source& source_;
   SegmentWriter& writer_;
-  bool listed_ = false;
+  bool listed_ = false;   ///< on_listed() has been called.
   bool failing_ = false;  ///< A query has failed, so none is sent until the next listing.
   LeaseTtls prefetched_;
   absl::btree_set<std::int64_t> recorded_;

@@ -8,6 +8,11 @@
 #include "truss/common/message.h"
 #include "write/snapshot.h"
 
+// An "ancestor" is the last timeline, or a timeline from which it descends. check_lineage() first
+// rejects a probable copy of a cluster that is still running. It then accepts a candidate if:
+// 1. its RestoreMarker shows that it was restored from an ancestor and has replaced it; or
+// 2. it has not diverged, and shares records with the last timeline; or
+// 3. it contains an archived state of an ancestor, as after a restore from an ordinary snapshot.
 namespace truss::archive {
 namespace {
 
@@ -16,15 +21,16 @@ constexpr std::size_t kBaseSamples = 32;
 /// If the archived cluster ran on for longer than this after a restore, the restored one is a copy.
 constexpr auto kLongestOverlap = std::chrono::hours(1);
 
+/// A key's creation revision and its key_digest().
 using Sample = std::pair<std::int64_t, std::string>;
 
 /// The result of comparing a candidate's records with one fingerprint.
 struct Comparison {
   const Head* head;
   Fingerprint fingerprint;
-  std::size_t matches = 0;
+  std::size_t matches = 0;  ///< The number of the candidate's puts that the fingerprint has.
   bool shares_key = false;
-  bool contradicted = false;
+  bool contradicted = false;  ///< The fingerprint covers a record's revision, but lacks the record.
 
   void add(const schema::KeyValueView& kv) {
     const Detail detail = detail_of(*head);
@@ -48,7 +54,7 @@ struct Ancestor {
   const Head* end;
   const Head* base = nullptr;  ///< The newest one.
   std::vector<Comparison> comparisons{};
-  std::size_t witnesses = 0;
+  std::size_t witnesses = 0;  ///< The number of the candidate's puts for which is_witness() holds.
 
   void compare_with(const Head& head) {
     if (head.fingerprint.empty()) return;
@@ -82,7 +88,8 @@ std::vector<Ancestor> ancestors_of(const Catalog& catalog, const Head& end) {
   return out;
 }
 
-/// Returns whether `kv` alone is one of the last revisions that `end` has content digests of.
+/// Returns whether the put `kv` is the only change of one of the last revisions, according to the
+/// content digests in `end`.
 bool is_witness(const Head& end, const Key& key, schema::KeyValueView kv) {
   const auto count = static_cast<std::int64_t>(end.witnesses.size() / kShortDigestBytes);
   const std::int64_t index = kv.mod_revision - (end.revision - count) - 1;
@@ -95,7 +102,7 @@ bool is_witness(const Head& end, const Key& key, schema::KeyValueView kv) {
       .starts_with(short_digest(end.key_id.empty() ? Key{} : key, records));
 }
 
-/// Returns whether the candidate has taken the place of the archived cluster.
+/// Returns whether the candidate is at the endpoints of the archived cluster.
 bool is_in_place(const Head& end, const Candidate& candidate) {
   return candidate.at_known_endpoints || candidate.site == end.site;
 }
@@ -107,7 +114,8 @@ bool may_have_a_rival(const Head& end, const Candidate& candidate) {
          end.alert.empty();
 }
 
-/// A cluster that was restored elsewhere is a copy if the original accepted writes afterwards.
+/// Returns whether a restored candidate has replaced the archived cluster. A cluster that was
+/// restored elsewhere is only a copy if the original accepted writes afterwards.
 bool is_successor(const Head& end, const RestoreMarker& marker, const Candidate& candidate) {
   return end.steady_time - marker.steady_time <= kLongestOverlap &&
          (marker.revision == end.revision || is_in_place(end, candidate));
@@ -153,8 +161,8 @@ std::string why_rejected(const Ancestor& last, const Candidate& candidate) {
 
 Result<Fingerprint> fingerprint_of(bolt::DB& db, std::int64_t revision, Detail detail) {
   Fingerprint out{{.from = 1}, {.from = 1}, {.from = 1, .to = revision}};
-  std::set<Sample>
-      keys;  // Holds one more than the window, which shows where the window is complete.
+  // `keys` holds one more sample than the window, which shows up to where the window is complete.
+  std::set<Sample> keys;
   std::deque<std::int64_t> newest;
   TRUSS_TRY(for_each_put(db, [&](const schema::KeyValueView& kv) {
     if (kv.mod_revision > revision) return;

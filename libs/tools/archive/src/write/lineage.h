@@ -12,7 +12,7 @@ namespace truss::archive {
 /// Samples a database up to `revision`, for the head of its base. *Errors:* kCorruption.
 Result<Fingerprint> fingerprint_of(bolt::DB& db, std::int64_t revision, Detail detail);
 
-/// A cluster that cannot continue the archive's last timeline, and wants to begin a new one.
+/// A cluster that cannot continue the archive's last timeline, and would begin a new one.
 struct Candidate {
   bolt::DB& db;  ///< Its snapshot.
   std::uint64_t cluster_id = 0;
@@ -32,15 +32,17 @@ struct Candidate {
 
 /// Decides whether a candidate is the archived cluster or was restored from it. The evidence is a
 /// RestoreMarker, or records that the candidate shares with the fingerprints of the last timeline
-/// or of the timelines from which that one descends. Returns: why the candidate is a different
-/// cluster, or "" if it is accepted. \param end  the archive's last readable segment. *Errors:*
-/// kCorruption of the snapshot.
+/// or of the timelines from which that one descends.
+/// Returns: why the candidate is a different cluster, or "" if it is accepted.
+/// \param end  the archive's last readable segment
+/// *Errors:* kCorruption of the snapshot.
 Result<std::string> check_lineage(const Catalog& catalog, const Head& end,
                                   const Candidate& candidate);
 
 /// Marks `first` as the start of a timeline that automatically succeeds the one that ends with
-/// `end`. \param reproduces_end  see Candidate; only then may a later timeline end the hold on
-/// `end`
+/// `end`.
+/// \param reproduces_end  see Candidate. If false, retention keeps the last backup of the old
+/// timeline even after further timelines have begun.
 void succeed(Head& first, const Head& end, bool reproduces_end);
 
 }  // namespace truss::archive

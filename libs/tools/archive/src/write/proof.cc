@@ -4,6 +4,8 @@
 
 #include "write/schedule.h"
 
+// A proof has two phases. First, read_chain() recomputes the anchor's chain of revision digests
+// from a watch. Then request_hash() sets `hash_call_`, and compare_hash() checks its response.
 namespace truss::archive {
 namespace {
 
@@ -64,8 +66,9 @@ Result<bool> Proof::read_chain() {
 }
 
 Result<> Proof::request_hash() {
-  // A later compaction changes the hash, so the member is spared the scan. The exception is a
-  // compaction at exactly the hashed revision, for which the member may have kept the earlier hash.
+  // A later compaction changes the hash, so the request would scan the database in vain. The
+  // exception is a compaction at exactly the hashed revision, for which the member may have kept
+  // the earlier hash.
   const ClusterHash& hash = archived_.hash;
   TRUSS_ASSIGN(const bool unchanged, source_.has(std::max<std::int64_t>(hash.compact_revision, 1)));
   TRUSS_ASSIGN(const bool compacted_earlier,

@@ -7,8 +7,8 @@
 namespace truss::archive {
 
 /// Proves that the cluster's whole state at a revision is the archived one. It fetches the
-/// revisions since an anchor again, and then makes the member repeat the anchor's HashKV, which
-/// reads the whole database. `clock` and `source` are borrowed.
+/// revisions since an anchor (see StateCheckpoint) again, and then makes the member repeat the
+/// anchor's HashKV, which reads the whole database. `clock` and `source` are borrowed.
 /// *Errors:* kDataLoss if the histories differ; kOutOfRange if they cannot be compared, usually
 /// because of a compaction; the member's errors. *Thread:* one.
 class Proof {
@@ -34,8 +34,10 @@ class Proof {
         archived_(std::move(archived)),
         end_(end),
         reached_(archived_.after) {}
+  /// Adds the revisions that have arrived to `found_`. Returns true once it has reached `end_`.
   Result<bool> read_chain();
   Result<> request_hash();
+  /// Returns true if the hashes are equal, and false if the response has not arrived yet.
   Result<bool> compare_hash();
   Unexpected refute(std::int64_t revision);
 

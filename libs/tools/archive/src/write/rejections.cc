@@ -19,6 +19,8 @@ Result<> Rejections::check(const Connection& connection) {
   if (found == rejections_.end()) return {};
   const Rejection& known = found->second;
   const Position& now = connection.position;
+  // A rejection applies only to the same cluster and timeline. If the cluster now continues the
+  // timeline, only a configuration error still applies.
   const bool same = (!connection.stream || known.error.code == Code::kInvalidArgument) &&
                     end_.timeline_uid() == known.timeline_uid &&
                     now.cluster_id == known.position.cluster_id &&

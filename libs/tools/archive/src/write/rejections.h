@@ -7,9 +7,9 @@
 
 namespace truss::archive {
 
-/// Remembers the attempts that failed after they had downloaded a snapshot, or tried to. Snapshots
-/// load the cluster, so the error is repeated for a while instead of the attempt.
-/// All arguments are borrowed. *Thread:* the archiver's.
+/// Remembers the endpoints whose attempts failed during or after the download of a snapshot.
+/// Snapshots put load on the cluster, so check() returns the same error for a while instead of
+/// allowing another attempt. All arguments are borrowed. *Thread:* the archiver's.
 class Rejections {
  public:
   Rejections(const Context& context, const ArchiveEnd& end) : context_(context), end_(end) {}

@@ -5,9 +5,13 @@
 
 #include "format/object.h"
 
+// plan_prune() estimates the age of each base and finds the oldest base that must stay. All objects
+// before that base expire, except the held backups (see Catalog::held_bases()). prune() deletes
+// them.
 namespace truss::archive {
 namespace {
 
+/// prune() checks after this many deletions that the destination has not been replaced.
 constexpr std::uint64_t kDeletionsPerCheck = 256;
 
 /// What retention knows about one listed base.
@@ -18,7 +22,8 @@ struct BaseFacts {
   Time::duration age{};  ///< A lower bound.
 };
 
-/// An unreadable base is dated by the first known time at or after it.
+/// Returns the facts of all listed bases, oldest first. An unreadable base is dated by the first
+/// known time at or after it.
 std::vector<BaseFacts> facts_of_bases(const Catalog& catalog, const PruneOptions& options) {
   const Time steady_now =
       options.steady_now.value_or(catalog.last_segment ? catalog.last_segment->steady_time
@@ -60,8 +65,9 @@ std::optional<std::size_t> oldest_needed(const std::vector<BaseFacts>& bases,
     if (bases[i].counts) --remaining;
   }
   if (!oldest_usable || oldest_usable == oldest) return oldest;
-  // The base may be lost for good, so the last usable one stands in for it. A fault that hits
-  // every old base must not stop retention, so that ends after a second retention period.
+  // The oldest needed base is unreadable and may be lost, so the last usable base stays instead.
+  // This exception ends after a second retention period, because a failure of all old bases must
+  // not stop retention.
   const std::size_t next = *oldest_usable + 1;
   return next == oldest || bases[next].age < 2 * keep ? oldest_usable : oldest;
 }
@@ -106,6 +112,7 @@ void thin_base_times(BaseTimes& times, Time horizon) {
   const auto live =
       std::ranges::find_if(times, [&](const BaseTime& base) { return base.steady_time > horizon; });
   if (live != times.begin()) times.erase(times.begin(), live - 1);
+  // Repeatedly drop the entry whose neighbors are closest in time.
   while (times.size() > kMaxBaseTimes) {
     const auto gap_without = [](auto entry) {
       return entry[1].steady_time - entry[-1].steady_time;

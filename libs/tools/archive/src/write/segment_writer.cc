@@ -96,11 +96,13 @@ Result<> SegmentWriter::close_block() {
 }
 
 Result<std::string> SegmentWriter::close() {
+  // A head is never encrypted, so an encrypted archive keeps content digests only in its blocks.
   const bool encrypted = !head_.key_id.empty();
   if (encrypted && head_.revision > head_.revision_before)
     note(Tag::kWitnesses, ByteView(witnesses_));
   head_.witnesses = encrypted ? "" : witnesses_;
   head_.shapes = shapes_;
+  // The next anchor takes effect once its hash has arrived and this segment includes its revision.
   if (next_anchor_ && next_anchor_->after <= next_anchor_->hash.revision &&
       next_anchor_->hash.revision <= head_.revision)
     anchor_ = std::exchange(next_anchor_, std::nullopt);

@@ -11,7 +11,9 @@
 
 namespace truss::archive {
 
-/// Collects records and encodes them as consecutive segments of a timeline. *Thread:* one.
+/// Collects records and encodes them as consecutive segments of a timeline. It also maintains the
+/// evidence by which a later archiver recognizes the cluster: the witnesses (digests of the last
+/// revisions), the anchor (see StateCheckpoint) and the Fingerprint. *Thread:* one.
 class SegmentWriter {
  public:
   /// Continues after the segment that has the head `last` and the final digest `digest`. For a new

@@ -7,10 +7,10 @@ namespace truss::archive {
 /// A call that stays open for as long as the member process that received it is reachable.
 ///
 /// A gRPC proxy resumes a watch on whatever cluster it reaches next, and the client library
-/// reconnects by itself. Neither resumes an Election/Observe call, so this call ends at every
+/// reconnects automatically. Neither resumes an Election/Observe call, so this call ends at every
 /// restore. While it is open, all responses come from one history, however long the archiver was
-/// suspended. The call observes an election that nobody uses, so it writes and receives nothing.
-/// `clock` and `member` are borrowed. *Thread:* one.
+/// suspended. The call observes an unused election, so it writes and receives nothing. `clock` and
+/// `member` are borrowed. *Thread:* one.
 class Sentinel {
  public:
   Sentinel(const Clock& clock, client::Client& member);

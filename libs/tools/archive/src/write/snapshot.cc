@@ -43,6 +43,8 @@ Result<ByteView> blob_in(ByteView snapshot_response) {
 }
 
 /// Returns checkpoints for the newest puts: a few live keys at `revision`, or else one deleted key.
+/// It reads the records from newest to oldest, so the first record of each key is its current
+/// state.
 Result<std::vector<Checkpoint>> newest_checkpoints(bolt::DB& db, std::int64_t revision) {
   constexpr std::size_t kLiveKeys = 4, kMaxRecords = 10'000;
   TRUSS_ASSIGN(bolt::Tx tx, db.begin_read());

@@ -76,6 +76,8 @@ class SnapshotDownload {
 class ResidentLimit {
  public:
   explicit ResidentLimit(const bolt::Tx& tx) : tx_(tx) {}
+  /// Call this for each record that the scan reads. It releases the mapped pages after every second
+  /// move to another 2 MiB region.
   void touched(const char* address) {
     const std::uintptr_t region = reinterpret_cast<std::uintptr_t>(address) >> 21;
     if (region != region_ && ++regions_ % 2 == 0) tx_.drop_resident();

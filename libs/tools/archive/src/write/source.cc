@@ -98,11 +98,12 @@ Result<Position> Source::position() {
 }
 
 Result<> Source::open_sentinel() {
-  // One refusal can be an accident, such as a token that has just expired.
+  // One rejection can be transient, for example if a token has just expired.
   for (int attempt = 0; attempt < 2; ++attempt) {
     TRUSS_TRY(revision());  // This waits for the connection, which a stream does not.
     sentinel_.emplace(clock_, *member_);
-    // A refusal takes about as long as one linearizable read, however slow the cluster is.
+    // Two more reads give a rejection time to arrive, because it takes about as long as one
+    // linearizable read, however slow the cluster is.
     for (int read = 0; read < 2; ++read) TRUSS_TRY(revision());
     if (!sentinel_->is_refused()) return sentinel_->check();
   }
@@ -213,6 +214,7 @@ Result<Source::Access> Source::access() {
         std::to_string(status.enabled) + " " + std::to_string(status.revision);
     return Access{counters, counters};
   }
+  // On older releases, a read without a token shows whether authentication is enabled.
   const auto anonymous = member_->call("/etcdserverpb.KV/Range", request_naming(kProbeKey),
                                        client::Client::Token::kLeftOut);
   const bool rejected = !anonymous && (anonymous.error().code == Code::kPermissionDenied ||

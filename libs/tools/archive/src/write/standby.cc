@@ -5,12 +5,16 @@
 #include "write/appender.h"
 #include "write/schedule.h"
 
+// The archive's end is "vacant" if this archiver may try to write after it. That is the case if the
+// writer has released the archive, has stored no segment for silence_timeout(), or has lagged
+// behind the cluster for lag_timeout(). A wrong decision is safe, because Appender admits only one
+// writer.
 namespace truss::archive {
 
 void Standby::observe(const Head& end) {
   if (seen_ && seen_->id == end.id && seen_->timeline_uid == end.timeline_uid) return;
-  // The wall clock only shortens the wait at startup. If it is wrong, the writer loses its role
-  // once.
+  // The wall clock only shortens the wait at startup. If that clock is wrong, the only effect is
+  // one unnecessary takeover.
   const auto silence = std::chrono::ceil<Time::duration>(silence_timeout(writer_interval(end)));
   const bool abandoned = !seen_ && (end.writer == context_.options.name ||
                                     time_now(context_.host.clock) - end.time > silence);

@@ -32,8 +32,8 @@ class Standby {
   std::optional<Head> seen_;
   MonoTime seen_at_;
   std::optional<MonoTime> behind_since_;  ///< Since when the cluster has been ahead of seen_.
-  bool vacant_ = false;
-  std::string announced_;
+  bool vacant_ = false;                   ///< The writer of seen_ is presumed gone.
+  std::string announced_;                 ///< The writer that the last "standing by" message named.
 };
 
 }  // namespace truss::archive

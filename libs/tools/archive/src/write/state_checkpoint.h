@@ -7,8 +7,9 @@
 
 namespace truss::archive {
 
-/// A description of a cluster's whole state at the end of a segment. The HashKV value covers the
-/// state up to its revision, and the chain covers every archived revision since then.
+/// A description of a cluster's whole state at the end of a segment, which other files call the
+/// "anchor". The HashKV value covers the state up to its revision. The chain is a running digest of
+/// every archived revision since then.
 struct StateCheckpoint {
   ClusterHash hash{};
   std::int64_t after = 0;  ///< The chain begins after this revision, which is at most the hash's.

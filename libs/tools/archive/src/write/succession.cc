@@ -27,7 +27,8 @@ Result<> Succession::admit(const Connection& connection, Snapshot& snapshot) {
     return {};
   std::string reason = "no segment can be read, so the archived cluster is unknown";
   if (appender_.tip()) {
-    // A snapshot restore restarts the raft log, but keeps the revision.
+    // A snapshot restore restarts the raft log, but keeps the revision. A log that is long enough
+    // for all revisions therefore suggests that clients have refilled an empty cluster.
     const bool may_be_rebuilt =
         seen_empty && connection.diverged &&
         std::cmp_greater_equal(connection.position.committed_index, connection.position.revision);
@@ -41,8 +42,9 @@ Result<> Succession::admit(const Connection& connection, Snapshot& snapshot) {
   return not_this_cluster(connection, reason);
 }
 
-/// A snapshot holds the cluster's history back to its last compaction. The new timeline can
-/// therefore begin where the archive ends, and still takes all of its data from one cluster.
+/// Makes the new timeline begin where the archive ends, and returns whether that was possible. A
+/// snapshot holds the cluster's history back to its last compaction, so the timeline still takes
+/// all of its data from one cluster.
 Result<bool> Succession::rewind(Connection& connection, Snapshot& snapshot) const {
   if (connection.diverged || end_.catalog.spans.empty()) return false;
   const std::int64_t restorable = end_.catalog.spans.back().end.revision;

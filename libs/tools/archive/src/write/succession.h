@@ -7,11 +7,12 @@
 
 namespace truss::archive {
 
-/// The `sys_errno` of Succession::not_this_cluster(). A member can return the same code.
+/// The `sys_errno` that identifies the error of Succession::not_this_cluster(). Its Code is not
+/// enough, because a member can return the same one.
 inline constexpr int kOtherClusterErrno = EXDEV;
 
-/// The steps by which a new timeline succeeds the archive's last one.
-/// All arguments are borrowed. *Thread:* the archiver's.
+/// The steps by which a new timeline succeeds the archive's last one. Call admit(), open_stream()
+/// and close_timeline() in this order. All arguments are borrowed. *Thread:* the archiver's.
 class Succession {
  public:
   Succession(Context& context, ArchiveEnd& end, Appender& appender)

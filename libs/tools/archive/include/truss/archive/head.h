@@ -84,8 +84,8 @@ struct Head {
   WriterState writer_state = WriterState::kActive;
   bool unfenced = false;  ///< The writer found that the store ignores conditional writes.
   std::string alert{};    ///< Why the writer cannot continue. Empty in normal operation.
-  std::string
-      anchor{};  ///< Without encryption: an encoded StateCheckpoint, which proves continuity.
+  /// Without encryption: an encoded StateCheckpoint, which proves continuity.
+  std::string anchor{};
   /// The timeline from which this one descends through automatically begun timelines, or 0 if none.
   std::uint64_t first_timeline = 0;
   /// The timeline began automatically, and no operator has confirmed it. Retention then keeps the

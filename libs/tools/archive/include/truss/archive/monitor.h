@@ -40,7 +40,8 @@ class Monitor {
   /// Returns why the backup is not current, or "" if it is. A standby reports on the writer's work.
   std::string health_problem() const;
   /// Returns false if the archiver's thread has been blocked for longer than any request may take.
-  /// A restart fixes only that. It would undo a slow start, and cannot end an outage of the store.
+  /// A restart fixes only that problem. It would discard the progress of a slow start, and cannot
+  /// end an outage of the store.
   bool is_responsive() const;
   /// Returns the metrics in the Prometheus text format.
   std::string metrics_text() const;
