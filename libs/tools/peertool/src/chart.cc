@@ -10,6 +10,7 @@
 namespace truss::peertool {
 namespace {
 
+/// The edges of a chart's plot area, and the heights of the heading and of one chart, in pixels.
 constexpr double kLeft = 80;
 constexpr double kRight = 780;
 constexpr double kTop = 66;
@@ -21,8 +22,9 @@ constexpr std::array<const char*, kMaxChartCurves> kColours = {"#1f77b4", "#d627
 /// Curves often coincide, so each is thinner than the one that it may cover.
 constexpr std::array<double, kMaxChartCurves> kLineWidths = {4, 2.5, 1.3, 1};
 
-/// Returns the multiples of a round step, from the last one up to `low` to the first from `high`
-/// on.
+/// Returns the multiples of a round step, from the last one at or below `low` to the first one at
+/// or above `high`. The step grows through 1, 2, 5 and 10 times a power of ten until at most 8
+/// steps span the range.
 std::vector<double> evenly_spaced(double low, double high) {
   double step = std::pow(10, std::floor(std::log10((high - low) / 8)));
   for (const double factor : {2.0, 2.5, 2.0}) {
@@ -35,7 +37,7 @@ std::vector<double> evenly_spaced(double low, double high) {
   return out;
 }
 
-/// Returns powers of ten, with their doubles and fivefolds if there is space for them.
+/// Returns powers of ten that cover the range, and also 2 and 5 times each power if there is space.
 std::vector<double> by_decades(double low, double high) {
   const double decades = std::log10(high / low);
   const double stride = std::pow(10, std::ceil(decades / 8));
@@ -51,6 +53,7 @@ std::vector<double> by_decades(double low, double high) {
   }
 }
 
+/// Returns the position of `value` on the logarithmic axis, from 0 to 1.
 double share_of(const ChartAxis& axis, double value) {
   return value > axis.low
              ? std::min(1.0, std::log(value / axis.low) / std::log(axis.high / axis.low))

@@ -8,6 +8,12 @@
 #include "path_verdict.h"
 #include "truss/net/connection_failure.h"
 
+// Measures the network path to a running member without saturating it for long. A "burst" is one
+// padded request (outbound) or one large response (inbound). PathProbe::run() has three steps:
+// 1. Small requests measure the round trip.
+// 2. In each direction, climb() doubles the burst size until the link delays or drops the bursts.
+//    Delayed bursts give the bandwidth. If none is delayed, `bytes_per_second` stays 0.
+// 3. count_losses() sends smaller bursts with pauses, and counts the lost packets.
 namespace truss::peertool {
 namespace {
 
@@ -15,6 +21,8 @@ using namespace std::chrono_literals;
 
 constexpr std::uint64_t kFirstBurstBytes = 896;  // With its headers, this fits into any packet.
 constexpr std::uint64_t kJumboBurstBytes = 14U << 10;
+/// After this many consecutive slow bursts, a shorter delay is enough to show saturation. This is
+/// also the number of small requests that measure the round trip.
 constexpr int kSlowBursts = 5;
 constexpr int kBurstsPerSize = 8;
 constexpr int kMaxRepeats = 40;
@@ -36,8 +44,9 @@ class PathProbe {
     }
     climb(false, out_.outbound);
     if (out_.outbound.blocked_bytes == 0) climb(true, out_.inbound);
-    // The requests for large responses are large too, so a slow outbound path hides the other.
-    // Its rate limiter may have set in only now.
+    // The requests for large responses are large too, so a slow outbound path can look like a slow
+    // inbound path. The outbound path is measured again, because its rate limiter may have only
+    // just taken effect. An inbound rate that the outbound limit can explain is then discarded.
     if (out_.inbound.bytes_per_second > 0 && out_.outbound.bytes_per_second == 0)
       climb(false, out_.outbound);
     if (const double outbound = out_.outbound.bytes_per_second;
@@ -47,6 +56,8 @@ class PathProbe {
   }
 
  private:
+  /// Sends one request and counts it. Ends the test after a cancellation, after too many failures,
+  /// or if a proxy rejects padded requests.
   Result<ProbedPath::Exchange> exchange(std::uint64_t out_bytes, std::uint64_t in_bytes) {
     if (over_) return fail(Code::kCanceled, "the test has ended");
     auto result = path_.exchange(out_bytes, in_bytes);
@@ -85,8 +96,8 @@ class PathProbe {
     if (found.bytes_per_second > 0) confirm(inbound, bytes / 2, found);
   }
 
-  /// On a fast link with a short queue, each burst may lose its tail and wait for TCP's timer.
-  /// Smaller bursts then carry far more.
+  /// Checks a measured rate with smaller bursts, and discards it if they are 8 times as fast. On a
+  /// fast link with a short queue, each large burst may lose its tail and wait for TCP's timer.
   void confirm(bool inbound, std::uint64_t bytes, PathFindings& found) {
     elapsed_ = {};
     int bursts = 0;
@@ -106,8 +117,10 @@ class PathProbe {
            elapsed_ > std::max(duration_, kMinSustainedTime);
   }
 
-  /// A busy CPU, a lost packet or slow start delays single bursts. Only a narrow link delays all.
-  /// Each size is repeated without pauses, so that a rate limiter's allowance runs out early.
+  /// Repeats bursts of one size, and returns whether a larger size may be tried. If the link delays
+  /// all bursts, this function sets `bytes_per_second` and returns false. A busy CPU, a lost packet
+  /// or slow start delays only single bursts. There are no pauses, so that a rate limiter's burst
+  /// allowance runs out early.
   bool passes_quickly(bool inbound, std::uint64_t bytes, PathFindings& found) {
     // TCP's window or its pacing may spread a burst over one more round trip.
     const Duration allowed = (bytes < kMaxBurstBytes ? 50ms : adequate_time(bytes)) + round_trip_;
@@ -153,8 +166,9 @@ class PathProbe {
     return false;
   }
 
-  /// These requests are too small to overflow a queue themselves. A lost outbound packet is
-  /// retransmitted by this host, and a lost inbound packet makes later ones arrive out of order.
+  /// Counts the lost packets in both directions. The requests are too small to overflow a queue
+  /// themselves. A lost outbound packet is retransmitted by this host, and a lost inbound packet
+  /// makes later ones arrive out of order.
   void count_losses() {
     const auto size = [](const PathFindings& found) {
       return std::min(found.passed_bytes / 2, kJumboBurstBytes);
@@ -165,7 +179,8 @@ class PathProbe {
     for (int i = 0; i < kLossRequests && !over_; ++i) {
       const std::uint64_t packets =
           std::min(now.sent - before.sent, now.received - before.received);
-      // The first lost packet calls for a sample that can tell chance from a fault.
+      // After the first lost packet, a larger sample is needed to distinguish chance from a real
+      // problem.
       const bool suspect =
           now.retransmitted > before.retransmitted || out_.inbound.lost_packets > 0;
       if (elapsed_ > duration_ + (packets < (suspect ? 10 : 1) * kMinPacketsForLoss ? 10s : 0s))
@@ -191,10 +206,11 @@ class PathProbe {
   Duration round_trip_ = 1h;
   Duration elapsed_{};
   int failures_ = 0;
-  bool over_ = false;
+  bool over_ = false;  ///< the test has ended, so no more requests are sent
 };
 
-/// A member ignores the body of a GET. No route of a peer port has a large response, but the
+/// Sends bursts to a member's peer port. An outbound burst is the body of a GET, which the member
+/// ignores. No route of a peer port has a large response, so an inbound burst is a redirect: the
 /// redirect from an unclean path repeats the query in its header and, HTML-escaped, in its body.
 /// Neither request reaches raft, the disk or the log.
 class MemberPath final : public ProbedPath {

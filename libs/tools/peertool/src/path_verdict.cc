@@ -6,6 +6,9 @@
 #include "truss/common/log_text.h"
 #include "words.h"
 
+// judge_path() applies three rules to each direction: large packets, packet loss and bandwidth.
+// Each rule adds a Measure with warning and failure thresholds, or reports that data is missing. A
+// higher value is always worse, so bandwidth is expressed in seconds per megabyte.
 namespace truss::peertool {
 namespace {
 
@@ -16,6 +19,8 @@ constexpr std::uint64_t kEthernetMtu = 1500;
 /// Fewer lost packets can be chance.
 constexpr std::uint64_t kMinLostPackets = 3;
 
+/// Keeps the worse of the two directions' measures, and adds advice if this one exceeds its warning
+/// threshold.
 void add_path_measure(const Measure& measure, const char* fault, const std::string& advice,
                       PathVerdict& out) {
   const auto other = std::ranges::find(out.measures, measure.unit, &Measure::unit);
@@ -30,7 +35,7 @@ void add_path_measure(const Measure& measure, const char* fault, const std::stri
 }
 
 void add_packet_size(bool blocked, const std::string& evidence, PathVerdict& out) {
-  constexpr double kAny = 0.001;  // This gives the fault a higher severity than its symptoms.
+  constexpr double kAny = 0.001;  // These tiny thresholds rank the fault above its symptoms.
   add_path_measure(
       {"large packets", blocked ? 1.0 : 0.0, "blocked", kAny, kAny}, "large packets dropped",
       evidence + ", so check the MTU of both hosts and of any tunnel, and allow ICMP", out);
@@ -66,8 +71,9 @@ bool loses_packets(const PathFindings& path) {
 }
 
 /// Bursts that the link did not slow down give no rate, because a rate limiter may have let them
-/// through. If it did slow them down, it was idle for a round trip after each, so its rate lies
-/// between the two measured ones. The lower one is shown, and both must be too low for a failure.
+/// through. If the link did slow them down, it was idle for a round trip after each burst. Its true
+/// rate is then between the average rate and the rate within a burst. The lower rate is shown, and
+/// both must be too low for a failure.
 void judge_bandwidth(const PathFindings& path, const std::string& direction, PathVerdict& out) {
   const double rate = path.bytes_per_second;
   const bool blocked = path.blocked_bytes > 0;

@@ -9,7 +9,9 @@
 
 namespace truss::peertool {
 
-/// The client's two control connections. Thread: that of the HTTP client.
+/// The client's two control connections (see control.h). open() starts the GET that receives
+/// records. Once the listener accepts it, on_head() starts the POST that sends records. Thread:
+/// that of the HTTP client.
 class ControlClient final : public net::HttpResponseHandler,
                             public net::HttpBodySource,
                             public std::enable_shared_from_this<ControlClient> {

@@ -8,6 +8,13 @@
 #include "remote/snapshot_search.h"
 #include "truss/common/log_text.h"
 
+// Every workload first measures the idle round trip and the snapshot throughput. Then:
+// - `channels` finds the highest rate of each channel and message size, and measures the latency at
+//   a fraction of that rate;
+// - `heartbeat` measures the gaps between heartbeats during a snapshot;
+// - `mix` sends the traffic of a profile.
+//
+// The "rig" is the session with the listener. A "row" is the result for one channel and size.
 namespace truss::peertool {
 namespace {
 
@@ -45,6 +52,8 @@ std::uint64_t mean_append_bytes(const Profile& profile) {
   return static_cast<std::uint64_t>(bytes / weights);
 }
 
+/// Compares by verdict, and then by the longest gap. Verdicts below kUnaffected rank as
+/// kUnaffected.
 bool is_worse(const HeartbeatReport& a, const HeartbeatReport& b) {
   const auto rank = [](const HeartbeatReport& h) {
     return std::pair(std::max(h.verdict, HeartbeatVerdict::kUnaffected), h.gap_max_ms);
@@ -89,6 +98,7 @@ Result<> DirectionRun::operator()(HeartbeatOptions options) {
                    ChannelsOptions{}.append_bytes));
   if (!rig_.carries(Channel::kSnapshot)) return {};
   options.one_connection = false;
+  // Make the snapshot last 10% longer than the required number of heartbeats takes.
   if (options_.fit_snapshots)
     options.snapshot_bytes = snapshot_size(summary_.bulk_mb_per_second * 1e6 * needed * 1.1);
   auto part = measure_heartbeats(rig_, runtime_, options, second_half());
@@ -162,8 +172,9 @@ Result<> DirectionRun::measure_idle(Duration duration) {
   return {};
 }
 
-/// A snapshot of one byte gives the time for connecting and confirming, which does not grow with
-/// the database.
+/// Measures the snapshot throughput, and predicts the transfer time of the database. A snapshot of
+/// one byte gives the time for connecting and confirming, which does not grow with the database.
+/// \param fit  choose the snapshot's size with SnapshotSearch, instead of taking it from `options`
 Result<> DirectionRun::measure_snapshots(const ChannelsOptions& options, bool fit) {
   if (!rig_.carries(Channel::kSnapshot)) {
     skip(Channel::kSnapshot, 0, kNoCallBack);
@@ -245,7 +256,8 @@ Result<ChannelReport> DirectionRun::measure_capacity(Channel channel, std::uint6
   return row;
 }
 
-/// Latency is measured well below the capacity, where it does not depend on the length of the run.
+/// Measures the capacity and then the latency for one channel and message size. Latency is measured
+/// well below the capacity, where it does not depend on the length of the run.
 Result<> DirectionRun::measure_size(Channel channel, std::uint64_t bytes,
                                     const ChannelsOptions& options) {
   // Four concurrent POSTs must finish well within the pipeline's timeout.
@@ -277,7 +289,7 @@ Result<> DirectionRun::measure_size(Channel channel, std::uint64_t bytes,
   return {};
 }
 
-/// Adds to `row` what both ends have counted since `before`.
+/// Adds to `row` what both ends have counted since `before`, and what has limited the rate.
 Result<> DirectionRun::account(const RemoteTarget::Usage& before, std::size_t max_in_flight,
                                ChannelReport& row) {
   TRUSS_ASSIGN(const RemoteTarget::Usage after, rig_.usage());
@@ -305,6 +317,7 @@ Result<> DirectionRun::account(const RemoteTarget::Usage& before, std::size_t ma
   return {};
 }
 
+/// Sends messages at a fixed rate, whether or not they arrive (an open loop).
 Result<measure::OpenLoopResult> DirectionRun::drive(Channel channel, std::uint64_t bytes,
                                                     double per_second, Duration duration) {
   on_executor(rig_.executor(), [this] { rig_.reset_waits(); });

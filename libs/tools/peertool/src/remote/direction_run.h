@@ -43,8 +43,8 @@ class DirectionRun {
   Report& report_;
   DirectionReport& summary_;
   double& done_;
-  Duration round_trip_{};
-  double best_bytes_per_second_ = 0;
+  Duration round_trip_{};             ///< the median on the idle link
+  double best_bytes_per_second_ = 0;  ///< the highest rate that any channel has reached
 };
 
 }  // namespace truss::peertool

@@ -9,6 +9,9 @@
 #include "truss/net/resolver.h"
 #include "truss/raft/codec.h"
 
+// The measured traffic consists of real raft messages and snapshots, which the production transport
+// sends. Their payload is random bytes ("noise"), and each message carries a number by which its
+// arrival is reported.
 namespace truss::peertool {
 namespace {
 
@@ -59,8 +62,9 @@ class NoiseSnapshot final : public cluster::SnapshotSource {
   const std::uint64_t size_;
 };
 
-/// The commit index carries the number, because every encoding has that field. An append with a
-/// context cannot use the msgapp stream, so it takes the message stream like a forwarded proposal.
+/// Builds the raft message for `number`. The commit index carries the number, because every
+/// encoding has that field. An append with a context cannot use the msgapp stream, so it takes the
+/// message stream like a forwarded proposal.
 raft::Message numbered_message(Channel channel, std::uint64_t number, std::uint64_t index,
                                const SharedBytes& payload) {
   raft::Message out;
@@ -136,7 +140,8 @@ void LinkEnd::disconnect() {
   sending_snapshot_ = false;
 }
 
-/// A snapshot's connection closes when the transfer ends, and takes its statistics with it.
+/// Samples the TCP statistics periodically during a snapshot transfer. The snapshot's connection
+/// closes when the transfer ends, and its statistics are then lost.
 void LinkEnd::keep_sampling() {
   sampling_ = peer_ != raft::kNoNode;
   if (!sampling_) return;

@@ -58,20 +58,21 @@ class LinkEnd final : private cluster::TransportSink {
   const raft::NodeId self_;
   const std::uint64_t snapshot_rate_;
   const Events events_;
-  const SharedBytes noise_;  ///< is random, so that a link that compresses gains nothing
+  const SharedBytes noise_;  ///< random, so that a link that compresses gains nothing
   NullLogger logger_;
   LocalStub local_;
   net::IoThread thread_;
   net::IoThread bulk_;
   std::unique_ptr<peer::Transport> transport_;
-  std::unique_ptr<peer::Transport> pipeline_;  ///< is never started, so it has no streams
+  /// never started, so it has no streams and sends only POSTs
+  std::unique_ptr<peer::Transport> pipeline_;
   net::Server server_;
 
   raft::NodeId peer_ = raft::kNoNode;
   TcpMeter tcp_;
   SharedBytes payload_;
-  std::uint64_t last_append_ = 0;
-  std::uint64_t last_other_ = 0;
+  std::uint64_t last_append_ = 0;  ///< the last entry index sent on the msgapp stream
+  std::uint64_t last_other_ = 0;   ///< the last entry index sent on any other channel
   bool sending_snapshot_ = false;
   bool sampling_ = false;
 };

@@ -13,15 +13,16 @@ struct FullLoad {
   double bytes_per_second = 0;
   double in_flight = 0;  ///< the rate of messages times the idle round trip
   std::size_t max_in_flight = 0;
-  double snapshot_rate = 0;  ///< the sender's limit in bytes per second, or 0
-  double window_limited = 0;
-  double buffer_limited = 0;
+  double snapshot_rate = 0;   ///< the sender's limit in bytes per second, or 0
+  double window_limited = 0;  ///< the share of time spent waiting for the receiver's window
+  double buffer_limited = 0;  ///< the share of time spent waiting for space in the send buffer
   double sender_cpu = 0;
   double receiver_cpu = 0;
 };
 
 /// Returns what held a channel back, or kLink if nothing on the two hosts did.
 inline RateLimit find_limit(const FullLoad& load) {
+  // A resource is the limit if it is kNearly exhausted, or if TCP waits for it kOften of the time.
   constexpr double kNearly = 0.8;
   constexpr double kOften = 0.25;
   if (load.channel == "snapshot" && load.snapshot_rate > 0 &&
@@ -46,8 +47,8 @@ inline bool shows_sustained_rate(const DirectionReport& way) {
          kind == RateLimit::kSendBuffer;
 }
 
-/// A row is measured briefly and after a pause, so a rate limiter may let it exceed the link's
-/// rate.
+/// Lowers the rate of `row` to the sustained rate of the snapshot. A row is measured briefly and
+/// after a pause, so a rate limiter may let it exceed the link's rate.
 inline void cap_at_sustained_rate(const DirectionReport& way, ChannelReport& row) {
   if (!shows_sustained_rate(way) || row.most_mb_per_second <= way.bulk_mb_per_second) return;
   row.most_messages_per_second *= way.bulk_mb_per_second / row.most_mb_per_second;
@@ -55,7 +56,9 @@ inline void cap_at_sustained_rate(const DirectionReport& way, ChannelReport& row
   row.limit = way.bulk_limit;
 }
 
-/// The link is not the limit of a row if another row of that direction was much faster.
+/// Corrects the rows that blame the link although another row of that direction was much faster.
+/// The cause is then the overhead of headers, TCP's backoff if over 0.5% of the packets were
+/// retransmitted, or unknown.
 inline void revise_limits(std::vector<ChannelReport>& rows, DirectionReport& way) {
   double best = 0;
   for (const ChannelReport& row : rows) {

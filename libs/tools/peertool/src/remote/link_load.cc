@@ -32,6 +32,7 @@ class AdaptiveWindow {
     if (!sent) return;
     const Duration latency = at - sent.mapped();
     fastest_ = std::min(fastest_, latency);
+    // A latency far above the fastest one shows that messages are queuing.
     const bool queues = latency > 3 * fastest_ + kQueueAllowance;
     window_ = std::clamp(queues ? window_ - 1 : window_ + 1, kMinWindow, limit_);
     last_arrival_ = at;
@@ -48,7 +49,8 @@ class AdaptiveWindow {
   static constexpr std::size_t kMinWindow = 4;
   static constexpr Duration kQueueAllowance = std::chrono::milliseconds(50);
 
-  /// The interval begins and ends with an arrival, so a few large messages give an exact rate.
+  /// Counts an arrival after the warm-up, and sets `per_second_` when enough time has passed. The
+  /// interval begins and ends with an arrival, so a few large messages give an exact rate.
   void count(MonoTime at) {
     if (at < warm_at_ || per_second_ > 0) return;
     if (counted_++ == 0) counted_from_ = at;
@@ -66,10 +68,11 @@ class AdaptiveWindow {
   Duration fastest_ = Duration::max();
   MonoTime counted_from_{};
   std::uint64_t counted_ = 0;
-  double per_second_ = 0;
+  double per_second_ = 0;  ///< 0 until the measurement is complete; no message is sent afterwards
 };
 
-/// Opens a line whose callback may refer to local variables.
+/// Opens a line, which is a series of messages with one arrival callback. The destructor closes the
+/// line, so the callback may refer to local variables.
 class ScopedLine {
  public:
   ScopedLine(Rig& rig, Rig::Arrived arrived) : rig_(rig), id_(rig.open_line(std::move(arrived))) {}

@@ -1,4 +1,9 @@
-// `peerbench serve`: confirms the messages that arrive, and sends those that the client requests.
+// Implements `peerbench serve`, which confirms the messages that arrive and sends those that the
+// client requests. control.h describes the protocol. A session has these steps:
+// 1. The client's GET opens the session. Its response carries the records to the client.
+// 2. call_back() checks whether the listener can connect to the client's port.
+// 3. The client's POST delivers records, which obey() executes.
+// 4. close() ends the session when either connection ends.
 #include "drive.h"
 #include "driving_rig.h"
 #include "remote/link_end.h"
@@ -17,7 +22,8 @@ std::string source_host(const net::HttpRequest& request) {
   return std::string(host);
 }
 
-/// The client's port has a self-signed certificate, and proves itself by knowing the session's ID.
+/// Returns the options for connections to the client's port. That port has a self-signed
+/// certificate, and proves its identity by knowing the session's ID.
 peer::Options call_back_options(const ListenerOptions& options) {
   const UrlParts url = split_url(options.url);
   peer::Options out = transport_options(
@@ -75,8 +81,8 @@ class LinkListener final : public RemoteListener {
   struct Client {
     std::uint64_t id = 0;
     std::string host{};
-    net::HttpReply output{};
-    std::optional<net::HttpReply> input{};
+    net::HttpReply output{};                ///< the response to the GET
+    std::optional<net::HttpReply> input{};  ///< the POST
     net::HttpExchange call_back{};
     TimerId deadline{};  ///< ends a session whose `input` never comes
     control::Reader reader{};
@@ -107,8 +113,9 @@ class LinkListener final : public RemoteListener {
     reply.on_disconnect([this, id] { close_later(id); });
   }
 
-  /// Behind NAT or a tunnel, the port may belong to another program, and even to a member. Such a
-  /// program must not receive any request of the raft protocol.
+  /// Connects to the client's port only if that port confirms the session's ID. Behind NAT or a
+  /// tunnel, the port may belong to another program, and even to a member. Such a program must not
+  /// receive any request of the raft protocol.
   void call_back(std::uint64_t id, std::uint16_t port) {
     if (port == 0) return tell(control::Kind::kCalledBack, 0);
     const std::string back = scheme_ + address_with_port(client_->host, std::to_string(port));
@@ -147,7 +154,7 @@ class LinkListener final : public RemoteListener {
     tell(control::Kind::kArrived, record.number);
   }
 
-  /// The records of one turn of the event loop are written together.
+  /// Queues a record for the client. The records of one event loop iteration are written together.
   void tell(control::Kind kind, std::uint64_t number, std::uint64_t size = 0) {
     if (!client_) return;
     if (client_->unsent.empty()) end_.thread().post([this] { flush(); });
@@ -181,8 +188,8 @@ class LinkListener final : public RemoteListener {
   std::string url_;
   LinkEnd end_;
   std::unique_ptr<net::HttpClient> http_;
-  std::unique_ptr<Client>
-      client_;  ///< A second client would share the link and spoil both results.
+  /// The only client, or null. A second client would share the link and distort both results.
+  std::unique_ptr<Client> client_;
 };
 
 }  // namespace

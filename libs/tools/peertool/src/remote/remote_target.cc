@@ -11,6 +11,11 @@
 #include "truss/peer/text.h"
 #include "truss/tool/next.h"
 
+// The client's side of the protocol in control.h. connect() has these steps:
+// 1. greet() checks that the server is a listener, and learns this host's address from it.
+// 2. listen() opens the port to which the listener connects back.
+// 3. open_session() opens the control connections, and the listener reports whether it got through.
+// 4. connect_streams() waits for the raft streams.
 namespace truss::peertool {
 namespace {
 
@@ -75,7 +80,9 @@ Result<> RemoteTarget::connect() {
   return connect_streams();
 }
 
-/// Even a rejected stream request tells a member that it has a peer, so this request comes first.
+/// Checks that the server is a listener, and returns this host's address as the listener sees it.
+/// This request comes first, because even a rejected stream request tells a member that it has a
+/// peer.
 Result<std::string> RemoteTarget::greet() {
   Getter getter(runtime_, "hello", control::kConnectLimit, {.tls = net::always(options_.tls)});
   const MonoTime start = clock().now();
@@ -144,6 +151,8 @@ Result<> RemoteTarget::connect_streams() {
   on_executor(executor(), [this] { end_.connect(control::kListenerId, {options_.url}); });
   for (;;) {
     TRUSS_ASSIGN(const Usage now, usage());
+    // Both ends count each stream. There are two streams, or four if the listener has connected
+    // back.
     if (attached(now) - attached(before) >= (*called_back_ ? 4U : 2U)) return {};
     if (now.time - before.time > kSessionPatience)
       return fail(Code::kUnavailable, subject() + ": the streams did not connect within 15 s");
@@ -229,6 +238,7 @@ Result<RemoteTarget::Usage> RemoteTarget::usage() {
 void RemoteTarget::send(Channel channel, std::uint64_t line, std::uint64_t index,
                         std::size_t payload_bytes) {
   const std::uint64_t number = number_of(line, index);
+  // Without a connection for the channel, a ping on the control connection replaces the message.
   if (!carries(channel)) {
     control_->send({.kind = control::Kind::kPing, .number = number});
   } else if (direction_ == Direction::kInbound) {

@@ -25,7 +25,7 @@ class RemoteTarget final : public Rig {
     MonoTime time{};
   };
 
-  /// `go_on` is called on the owner's thread while it waits, and returns false to cancel.
+  /// `go_on` is called on the owner's thread while that thread waits, and returns false to cancel.
   RemoteTarget(Runtime& runtime, const RemoteOptions& options, std::function<bool()> go_on);
   ~RemoteTarget() override;
 
@@ -90,8 +90,8 @@ class RemoteTarget final : public Rig {
   // Only executor() changes these.
   std::shared_ptr<ControlClient> control_;
   Direction direction_ = Direction::kOutbound;
-  std::optional<bool> called_back_;
-  control::Counters far_counters_{};
+  std::optional<bool> called_back_;   ///< whether the listener can connect to this host, once known
+  control::Counters far_counters_{};  ///< the listener's counters
   std::function<void(bool)> snapshot_done_;
 };
 

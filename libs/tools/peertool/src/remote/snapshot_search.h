@@ -24,12 +24,14 @@ class SnapshotSearch {
   /// Records the time that the snapshot of next_bytes() took.
   void add(Duration took) {
     const auto bytes = static_cast<double>(next_.value_or(0));
+    // `full` is the size that this transfer's rate would carry in `length_`.
     const double full = bytes * (std::chrono::duration<double>(length_) / took);
     const bool is_long = took > length_ / 3 || next_ == control::kMaxSnapshotBytes;
     const bool settled = is_long && long_transfers_ > 0 && full > 0.95 * previous_full_;
     if (is_long || long_transfers_ > 0) ++long_transfers_;
     previous_full_ = full;
-    // A step beyond a rate limiter's allowance takes long, so the steps are small.
+    // A transfer beyond a rate limiter's burst allowance takes long, so the size grows in small
+    // steps.
     const double wanted = std::min(4 * bytes, long_transfers_ > 0 ? full : full / 2);
     next_ = static_cast<std::uint64_t>(
         std::clamp(wanted, 1.0, static_cast<double>(control::kMaxSnapshotBytes)));
