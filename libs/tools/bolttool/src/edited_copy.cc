@@ -25,6 +25,7 @@ Result<> finish_edited_copy(FileSystem& fs, const Image& source, Edit edit, File
   if (snap::has_image_hash(size)) size -= snap::kImageHashBytes;
   if (Result<> hash = check_snapshot_hash(fs, source); !hash) {
     if (hash.error().code != Code::kCorruption) return hash;
+    // Copy the wrong hash, so that the copy is still recognized as corrupt.
     const char* end = source.view().base + source.file_bytes();
     return copy.pwrite({end - snap::kImageHashBytes, end}, size);
   }

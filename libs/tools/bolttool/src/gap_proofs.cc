@@ -3,6 +3,9 @@
 #include <algorithm>
 #include <string>
 
+// A "gap" is the key range below a broken link of the tree. An "orphan" is a leaf page that the
+// tree does not reach. by_elimination() accepts orphans that can belong nowhere else.
+// by_older_state() looks up the same bucket and key range in the tree of the older meta page.
 namespace truss::bolttool {
 namespace {
 

@@ -22,7 +22,7 @@ struct Mover {
   const Image& image;
   bolt::Tx& tx;
   std::vector<std::string> source;  ///< path of the bucket being read
-  std::uint64_t stayed = 0;
+  std::uint64_t stayed = 0;  ///< the number of keys that remain in the source because of a conflict
 
   Result<> copy_contents(const FoundBucket& from, bolt::Bucket to, bool flatten) {
     if (from.sequence > to.sequence()) TRUSS_TRY(to.set_sequence(from.sequence));
@@ -48,6 +48,7 @@ struct Mover {
   Result<> pair(const bolt::KeyValue& kv, bolt::Bucket to) {
     TRUSS_ASSIGN(const auto there, to.get(kv.key));
     if (there && *there != kv.value) {
+      // The source bucket has already been removed, so it is created again for the conflicting key.
       ++stayed;
       TRUSS_ASSIGN(to, make_buckets(tx, source));
     }

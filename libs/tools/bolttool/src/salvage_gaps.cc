@@ -4,6 +4,11 @@
 #include "salvager.h"
 #include "truss/schema/revision.h"
 
+// The part of Salvager that handles lost pages. A "gap" is the key range of a page that is
+// unreadable or misplaced. An "orphan" is a leaf page that the tree does not reach.
+// 1. During the tree walk, is_misplaced() rejects valid pages that belong elsewhere.
+// 2. gap() fills a gap with the orphans that provably belong there, or records the loss.
+// 3. After the walk, write_lost_found() saves the remaining orphans that might belong in a gap.
 namespace truss::bolttool {
 namespace {
 
@@ -14,6 +19,7 @@ std::int64_t last_revision_before(ByteView key) {
   return at->revision.sub == 0 && at->revision.main > 0 ? at->revision.main - 1 : at->revision.main;
 }
 
+/// Whether one flipped bit, in the bytes or in the length, can explain a difference between keys.
 bool one_bit_apart(ByteView a, ByteView b) {
   // A flipped bit in the length.
   if (a.size() != b.size()) return a.starts_with(b) || b.starts_with(a);
@@ -31,6 +37,7 @@ std::string padded(std::uint64_t number, std::uint64_t largest) {
 
 }  // namespace
 
+/// Counts the keys that fit neither the parent's bounds nor, in order, the wider bounds.
 std::uint32_t Salvager::keys_out_of_place(const bolt::PageRef& page, const Place& place) const {
   std::uint32_t count = 0;
   for (std::uint32_t i = 0; i < page.count; ++i) {
@@ -63,6 +70,7 @@ bool Salvager::is_misplaced(std::uint64_t id, const Place& place) const {
       orphans_.begins(place.first, place.bounds, place.kind))
     return true;
   if (place.kind == LeafKind::kRevisions && schema::decode_revision(first)) return false;
+  // One bad key suggests corruption inside the right page, rather than a page from elsewhere.
   return (!begins && !one_bit_apart(first, place.first)) || keys_out_of_place(page, place) > 1;
 }
 
@@ -97,6 +105,8 @@ void Salvager::end_loss(ByteView next_key) {
   lost.back().second = last;
 }
 
+/// Returns the pairs of the orphan pages that provably belong at `place`. Also records whether the
+/// gap may still lack pages, which makes write_lost_found() necessary.
 Orphans::Gathered Salvager::proved_for(const Place& place) {
   if (proves_bucket(place.kind)) {
     auto found = Orphans::gather(orphans_.inside(place.bounds, place.kind));
@@ -166,6 +176,7 @@ Result<> Salvager::rootless_revisions() {
 }
 
 /// Returns the orphan leaves that have not been written to the result and may belong in a gap.
+/// \param with_buckets  selects the leaves that contain buckets, or else those that do not
 Salvager::Pages Salvager::unplaced(bool with_buckets) {
   Pages out;
   for (Orphans::Page& page : orphans_.pages()) {

@@ -10,6 +10,10 @@
 #include "truss/waltool/evidence.h"
 #include "truss/waltool/newer_entries.h"
 
+// salvage_history() runs after the page-level salvage, and changes its result in these steps:
+// 1. It removes the records that cannot be decoded, if there are any.
+// 2. It replays the member's WAL to restore missing records (see waltool/refill.h).
+// 3. It marks the revisions that are still missing as compacted, and reports them.
 namespace truss::bolttool {
 namespace {
 
@@ -114,7 +118,8 @@ Result<> drop_invalid_records(FileSystem& fs, const std::string& path, SalvageRe
   return tx.commit();
 }
 
-/// Other programs may have a bucket `key` too.
+/// Whether the file has etcd's bucket `members_removed`. Other programs may have a bucket `key`
+/// too.
 bool has_etcd_buckets(FileSystem& fs, const std::string& path) {
   const auto db = bolt::DB::open(fs, path, {.read_only = true, .low_memory = true});
   if (!db) return false;

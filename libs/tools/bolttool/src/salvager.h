@@ -23,6 +23,7 @@ class Salvager {
   Result<SalvageReport> run();
 
  private:
+  /// The position of a page in the tree, as its parent describes it.
   struct Place {
     bolt::KeyBounds bounds;  ///< key range according to the parent branch
     bolt::KeyBounds outer;   ///< wider range, used if the parent's keys are corrupt
@@ -77,13 +78,13 @@ class Salvager {
   Orphans orphans_;
   GapProofs proofs_;
   bolt::PageSet written_;
-  bolt::PageSet corrupt_;  ///< pages that do not match the checksums in their parents
-  std::vector<ByteView> names_;
-  std::vector<ByteView> last_;  ///< last key written to each bucket in names_
+  bolt::PageSet corrupt_;        ///< pages that do not match the checksums in their parents
+  std::vector<ByteView> names_;  ///< the path of the bucket that is being written
+  std::vector<ByteView> last_;   ///< last key written to each bucket in names_
   std::set<ByteView> top_names_;
   std::deque<std::string> own_names_;  ///< generated bucket names, which the builder borrows
-  std::vector<bolt::KeyBounds>
-      open_ranges_;  ///< key ranges of the gaps that may still be missing pages
+  /// The key ranges of the gaps that may still be missing pages.
+  std::vector<bolt::KeyBounds> open_ranges_;
   /// True if entire buckets may be lost, so that any page may be needed.
   bool buckets_lost_ = false;
   bool in_lost_found_ = false;  ///< true while writing the lost+found buckets

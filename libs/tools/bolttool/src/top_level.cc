@@ -12,6 +12,10 @@
 #include "truss/schema/buckets.h"
 #include "truss/schema/revision.h"
 
+// find_top_level() takes the first root that is available:
+// 1. the root of the newest meta page, or else that of the older one;
+// 2. if both meta pages are lost, the most likely intact tree in the file;
+// 3. the largest tree that has etcd's top-level buckets, even if it is not intact.
 namespace truss::bolttool {
 namespace {
 
@@ -53,11 +57,12 @@ bool load_last_leaf(const UntrustedPages& pages, const bolt::KeyValue& bucket,
   return false;
 }
 
-/// How far a state of an etcd database has come. The fields are stored bytes, which are big-endian.
+/// The progress of one state of an etcd database. The fields are the stored big-endian bytes, so
+/// they compare like numbers.
 struct EtcdPosition {
   ByteView compacted{};
   ByteView revision{};
-  ByteView index{};  ///< counts last, because a restore resets it
+  ByteView index{};  ///< compared last, because a restore resets the consistent index
 
   auto order() const { return std::tie(compacted, revision, index); }
 };
@@ -88,7 +93,8 @@ std::vector<std::uint64_t> likely_roots(const UntrustedPages& pages, Subtrees& s
     const auto position = etcd_position(pages, id);
     if (!position && is_etcd_root(pages, id)) continue;  // Its pages have been reused.
     if (position && !compacted) compacted = position->compacted;
-    // A much smaller tree is otherwise a nested bucket or a very old state.
+    // Unless a compaction explains its size, a much smaller tree is a nested bucket or a very old
+    // state.
     const bool shrunk = position && position->compacted > *compacted;
     if (subtrees.below(id).intact && (shrunk || elements >= found.front().first / 2))
       ranked.emplace_back(position.value_or(EtcdPosition()), id);
@@ -121,6 +127,7 @@ TopLevel guess_top_level(const UntrustedPages& pages, Subtrees& subtrees, bool m
 Subtrees::Size Subtrees::below_element(const bolt::PageRef& page, std::uint32_t i, int depth) {
   bolt::PageRef child;
   if (!page.leaf) {
+    // The link is intact only if the child starts with the key that the branch records.
     const bool meant =
         pages_.view().load(page.child(i), child) && key_at(child, 0) == key_at(page, i);
     return meant ? below(page.child(i), depth + 1) : Size();

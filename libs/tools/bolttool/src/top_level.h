@@ -42,8 +42,7 @@ struct TopLevel {
 };
 
 /// Finds the root page to salvage from.
-/// \param guess  whether to search the file for a root if neither meta page references a readable
-/// one
+/// \param guess  search the file for a root if neither meta page references a readable one
 TopLevel find_top_level(const UntrustedPages& pages, Subtrees& subtrees, bool guess);
 
 }  // namespace truss::bolttool

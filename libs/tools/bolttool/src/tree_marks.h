@@ -48,7 +48,7 @@ class TreeMarks {
   const UntrustedPages& pages_;
   bolt::PageSet reached_;
   std::vector<Link> breaks_;
-  std::set<BucketMark> nesting_;
+  std::set<BucketMark> nesting_;  ///< the buckets that contain nested buckets
   /// For each page that was reached twice, the strength of each bucket's claim to it.
   std::map<std::uint64_t, std::map<BucketMark, int>> claims_;
 };

@@ -10,6 +10,7 @@ namespace {
 
 /// Resolves `word` and then `more` as a bucket path under `from`, and appends the bucket names to
 /// `names`. A name may itself contain slashes, so the longest match is tried first.
+/// Returns false if there is no such path.
 Result<bool> resolve_path(const Image& image, const FoundBucket& from, const std::string& word,
                           std::span<const std::string> more, std::vector<std::string>& names) {
   if (names.size() > bolt::kMaxNesting) return false;

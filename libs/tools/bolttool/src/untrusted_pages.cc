@@ -33,8 +33,10 @@ bool UntrustedPages::load_valid(std::uint64_t id, const bolt::KeyBounds& bounds,
     }
     if (bounds.has_high && kv.key >= bounds.high) return false;
     if (page.leaf && bounds.has_low && kv.key < bounds.low) return false;
+    // bolt stores the keys and values contiguously, in the order of their elements.
     if (kv.key.data() != data) return false;
     data = page.leaf ? kv.value.data() + kv.value.size() : kv.key.data() + kv.key.size();
+    // The only valid flag of a leaf element is the one that marks a bucket.
     if (page.leaf && load_le<std::uint32_t>(page.data + page.element_at(i)) >
                          static_cast<std::uint32_t>(kv.is_bucket)) {
       return false;

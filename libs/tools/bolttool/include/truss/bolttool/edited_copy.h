@@ -7,8 +7,8 @@ namespace truss::bolttool {
 
 /// Errors: kCorruption if `image` is a snapshot whose SHA-256 hash is wrong; I/O.
 Result<> check_snapshot_hash(FileSystem& fs, const Image& image);
-/// Also rejects a file that ends neither with a page nor with a hash, because its copy would not
-/// show that damage.
+/// Like check_snapshot_hash(), but also rejects a file that ends neither with a page nor with a
+/// hash, because its copy would not show that corruption.
 Result<> check_size_and_hash(FileSystem& fs, const Image& image);
 
 enum class Edit : std::uint8_t {

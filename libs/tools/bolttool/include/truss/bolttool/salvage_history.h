@@ -23,7 +23,7 @@ enum class SnapshotHash { kNone, kValid, kWrong };
 struct Salvaged {
   SalvageReport report;
   waltool::Refill refilled;
-  bool has_log = false;
+  bool has_log = false;         ///< the member's WAL was found and could be processed
   bool has_older_loss = false;  ///< only the versions of the keys show that something is wrong
   std::string newer_entries;    ///< why the database may lack writes of a WAL that was not found
   std::optional<schema::MissingHistory> missing;  ///< set for every etcd database

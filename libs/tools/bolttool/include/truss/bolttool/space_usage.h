@@ -11,7 +11,7 @@
 
 namespace truss::bolttool {
 
-/// Sums over the tree.
+/// The sums of the page and element counts of all buckets.
 struct TreeTotals {
   std::uint64_t pairs = 0, leaf = 0, branch = 0, overflow = 0, leaf_used = 0, branch_used = 0;
   std::uint64_t inlined = 0, inline_bytes = 0, buckets = 0;
@@ -32,12 +32,12 @@ struct TreeTotals {
   }
 };
 
-/// Bytes of elements with key and value.
+/// The bytes that a group of elements occupies, including their keys and values.
 struct Weight {
-  std::uint64_t live = 0;     ///< newest revisions of keys that are there
-  std::uint64_t history = 0;  ///< older revisions, and all of deleted keys
-  std::uint64_t vacant = 0;   ///< of pages that hold nothing
-  std::uint64_t keys = 0;     ///< that are there
+  std::uint64_t live = 0;     ///< the newest revisions of existing keys
+  std::uint64_t history = 0;  ///< older revisions, and all revisions of deleted keys
+  std::uint64_t vacant = 0;   ///< pages that hold no data
+  std::uint64_t keys = 0;     ///< the number of existing keys
   std::uint64_t revisions = 0;
 
   std::uint64_t total() const { return live + history + vacant; }
@@ -86,7 +86,8 @@ struct StoredRevision {
 Result<> for_each_revision(const Image& image,
                            const std::function<void(const StoredRevision&)>& visit);
 
-/// What fills a file. It holds about 60 bytes for each key, and borrows the image and the census.
+/// Describes what uses the space in a file. It holds about 60 bytes for each key, and borrows the
+/// image and the census.
 class SpaceUsage {
  public:
   /// With `etcd`, reads every revision once. Errors: kCorruption, kNotFound.
