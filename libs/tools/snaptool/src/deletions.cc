@@ -9,10 +9,15 @@
 #include "truss/display/object_metadata.h"
 #include "truss/proto/rpc.pb.h"
 
+// Reads a running cluster's history with a watch that starts at the oldest available revision and
+// ends at the current one. If the member reports a compaction, the watch starts again after it.
+// find_deletions() keeps only the deletions. keys_before() then reads each deleted key at the
+// revision before its deletion.
 namespace truss::snaptool {
 namespace {
 
-/// Earlier releases answer a progress request before they have sent the older events.
+/// Whether a progress response from this etcd release proves that all older events have been sent.
+/// Earlier releases respond to a progress request before they have sent those events.
 bool reports_progress_in_order(const std::string& version) {
   std::vector<int> numbers;
   for (const absl::string_view part : absl::StrSplit(version, absl::ByAnyChar(".-"))) {
@@ -73,6 +78,7 @@ class HistoryWatch final : public net::ClientStreamHandler {
     }
     if (response.canceled())
       return finish(fail(Code::kFailedPrecondition, response.cancel_reason()));
+    // The revision that the watch has reached. A response without events reports progress.
     std::int64_t passed = response.created() ? 0 : response.header().revision();
     for (const auto& event : response.events()) {
       passed = event.kv().mod_revision();
@@ -101,8 +107,8 @@ class HistoryWatch final : public net::ClientStreamHandler {
   std::optional<Result<>> outcome_;
 };
 
-/// Without progress requests, only a watch of all events shows when the history has been sent,
-/// because every revision has an event.
+/// Runs one watch until it has reached `search.revision`. Without progress requests, it watches all
+/// keys: every revision has an event, so only that shows when the history has been sent.
 Result<> watch_history(client::Client& member, bool with_progress, HistorySearch& search) {
   const auto bound = [&](const std::string& key) {
     return key.empty() || !with_progress ? std::string(1, '\0') : key;
@@ -151,7 +157,8 @@ Result<> search_history(MemberReader member, HistorySearch& search,
   return {};
 }
 
-/// Reads neighboring keys that one revision deleted as one range.
+/// Returns each deleted key as it was before its deletion. Neighboring keys that one revision
+/// deleted form a "run", which is read with one range request.
 class KeysBeforeDeletion final : public KeySource {
  public:
   KeysBeforeDeletion(MemberReader member, Deletions& deletions)
@@ -174,6 +181,7 @@ class KeysBeforeDeletion final : public KeySource {
     return metadata && metadata->marked;
   }
 
+  /// Goes back to the version of a Kubernetes object from before it got a deletionTimestamp.
   Result<std::optional<schema::KeyValueView>> before_mark(schema::KeyValueView kv) {
     while (kv.version > 1 && kv.mod_revision > deletions_.compacted && is_marked(kv.value)) {
       TRUSS_ASSIGN(auto earlier,
@@ -224,7 +232,7 @@ Result<std::int64_t> live_history(MemberReader member, const KeySet& range, cons
 
 Result<Deletions> find_deletions(MemberReader member, const KeySet& range) {
   constexpr std::uint64_t kMaxKeyMemory = 256 << 20;
-  constexpr std::uint64_t kNodeBytes = 80;
+  constexpr std::uint64_t kNodeBytes = 80;  // the estimated overhead of one map entry
   std::map<std::string, std::int64_t> keys;
   std::uint64_t bytes = 0;
   const auto add = [&](const schema::KeyValueView& kv, bool deleted) -> Result<> {

@@ -2,6 +2,10 @@
 
 #include "truss/snaptool/diff.h"
 
+// Compares the keys of two running members. Unless the user names revisions, both members are read
+// at one common revision, so that concurrent writes do not appear as differences. If there is none,
+// each is read at its newest revision. After a compaction, the comparison starts again, unless it
+// has already reported a difference.
 namespace truss::snaptool {
 namespace {
 

@@ -35,8 +35,8 @@ Result<snap::ImageInfo> copy_without_free_pages(FileSystem& fs, const std::strin
                                                 const std::string& to) {
   // Open without a lock: on NFS it would conflict with the lock of the save that created the file.
   TRUSS_ASSIGN(DbFile source, DbFile::open(fs, from, DbFile::Lock::kNone));
-  TRUSS_TRY(check_pages(source));  // copying a corrupt file would hide the corruption and drop data
-                                   // that free pages still hold
+  // Copying a corrupt file would hide the corruption, and drop data that free pages still hold.
+  TRUSS_TRY(check_pages(source));
   TRUSS_ASSIGN(const auto file, create_anew(fs, to));
   bolt::Builder builder(*file, to, {.page_size = source.db().page_size(), .fill = 1.0});
   MemorySparer memory(source.tx());

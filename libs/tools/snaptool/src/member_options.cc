@@ -101,7 +101,8 @@ Result<Endpoint> MemberOptions::endpoint(const std::string& address) const {
   return out;
 }
 
-/// As etcdctl: with --password the whole of --user is the name.
+/// Sets the user and the password, and prompts for the password if none was given. As in etcdctl,
+/// --user is not split at a colon if --password is given.
 Result<> MemberOptions::log_in_as(Endpoint& out) const {
   const std::size_t colon = password_.empty() ? user_.find(':') : std::string::npos;
   out.user = user_.substr(0, colon);

@@ -8,11 +8,17 @@
 #include "truss/common/json_writer.h"
 #include "truss/snaptool/deletions.h"
 
+// Each key that may be the namespace is a Candidate, with one Life for each time that it was
+// created. add() builds these from the history. choose() then selects the only plausible candidate,
+// and end_of() finds the revision at which its deletion started. The "mark" is the
+// deletionTimestamp. If encryption hides the mark, its revision is inferred from the deletion of
+// the namespace's ServiceAccount `default`.
 namespace truss::snaptool {
 namespace {
 
 constexpr std::size_t kMaxRemembered = 1000;
 
+/// Returns the API server's prefix: `/registry` for `/registry/namespaces/shop`.
 ByteView root_of(ByteView namespace_key) {
   return without_last_segment(without_last_segment(namespace_key));
 }
@@ -131,6 +137,8 @@ std::int64_t NamespaceSearch::Candidate::end_of(const Life& life) const {
   return *std::prev(later);
 }
 
+/// Returns the key of the only matching candidate. With `only_deleted`, it considers only the
+/// candidates whose deletion has started.
 Result<std::string> NamespaceSearch::choose(bool only_deleted) const {
   std::vector<std::string> keys;
   for (const auto& [key, candidate] : candidates_) {

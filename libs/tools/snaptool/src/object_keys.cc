@@ -40,6 +40,7 @@ std::vector<Container> containers_of(ByteView key, const display::ObjectMetadata
   const bool namespaced = !metadata.readable || name == metadata.namespace_name;
   const ByteView resource = namespaced ? without_last_segment(directory) : directory;
   const ByteView above = without_last_segment(resource);
+  // The key of an encrypted object does not show whether its resource has one segment or two.
   if (!metadata.readable)
     return {namespace_container(above, name, false),
             namespace_container(without_last_segment(above), name, false)};
@@ -59,6 +60,8 @@ std::vector<Container> containers_of(ByteView key, const display::ObjectMetadata
 
 bool may_be_owner(ByteView key, const display::OwnerReference& owner, ByteView namespace_name) {
   if (last_segment(key) != owner.name) return false;
+  // Derive the start of the resource's name from the kind. Nodes and ReplicationControllers are
+  // stored as `minions` and `controllers`, and a final `y` becomes `ies` in the plural.
   std::string stem = ascii_lower(owner.kind);
   if (stem == "node") stem = "minion";
   if (stem == "replicationcontroller") stem = "controller";

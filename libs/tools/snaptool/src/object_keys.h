@@ -6,9 +6,8 @@
 #include "truss/display/object_metadata.h"
 
 /// The keys under which kube-apiserver stores objects: `ROOT/RESOURCE/[NAMESPACE/]NAME`. ROOT is
-/// its
-/// --etcd-prefix. RESOURCE is one segment, or `GROUP/PLURAL`, or `services/specs` and
-/// `services/endpoints`.
+/// the value of its --etcd-prefix. RESOURCE is one segment, or `GROUP/PLURAL`, or `services/specs`
+/// and `services/endpoints`.
 namespace truss::snaptool {
 
 /// Returns the part after the last slash.
@@ -25,6 +24,7 @@ struct Container {
   std::string key;
   bool required = false;  ///< If false, the key is a guess, and its absence means nothing.
 };
+/// Returns the namespace and the resource definition that the object at `key` belongs to.
 std::vector<Container> containers_of(ByteView key, const display::ObjectMetadata& metadata);
 
 /// Returns whether an object whose metadata cannot be read may be `owner`, judging by its key.

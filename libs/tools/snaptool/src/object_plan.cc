@@ -10,6 +10,9 @@
 namespace truss::snaptool {
 namespace {
 
+/// Sorts the objects topologically, so that each follows its containers and its owners. Among the
+/// objects that are ready, the oldest comes first. An object's fate is decided when it is placed,
+/// because it depends on the fates of those earlier objects.
 class ObjectPlanner {
  public:
   ObjectPlanner(std::vector<PlannedObject>& objects, const ExistingObjects& existing)
@@ -79,6 +82,8 @@ class ObjectPlanner {
     return out;
   }
 
+  /// Whether the owner may exist in the cluster. It is assumed to exist if some keys were
+  /// unreadable.
   bool exists(const display::OwnerReference& owner, ByteView namespace_name) const {
     if (!existing_.complete || existing_uids_.contains(owner.uid)) return true;
     const auto named = existing_unreadable_.find(owner.name);
@@ -163,8 +168,9 @@ class ObjectPlanner {
   std::vector<std::string> notes_;
 };
 
-/// Adds the keys in the cluster that have the name of an owner that is not being restored. An owner
-/// reference names a kind, from which the key's resource cannot be derived.
+/// Adds the keys in the cluster that have the name of an owner that is not being restored. A search
+/// by name is necessary, because an owner reference has a kind, from which the key cannot be
+/// derived.
 Result<> add_possible_owners(const KeyReader& cluster, const std::vector<PlannedObject>& objects,
                              std::set<std::string>& keys) {
   std::set<ByteView> uids, names;

@@ -44,18 +44,20 @@ class NamespaceSearch {
   Result<std::string> key() const;
 
  private:
-  /// The time from one creation of the namespace to its removal.
+  /// The time from one creation of the namespace to its removal. The numbers are revisions, and 0
+  /// means that the event has not been seen.
   struct Life {
     std::int64_t created = 0;
     std::int64_t marked = 0;
     std::int64_t removed = 0;
     std::uint64_t timeline = 0;
-    bool readable = false;
-    std::vector<std::int64_t> puts{};  ///< the latest ones
+    bool readable = false;             ///< false if the object is encrypted
+    std::vector<std::int64_t> puts{};  ///< the revisions of the latest puts
   };
+  /// The history of one key that may be the namespace.
   struct Candidate {
     std::vector<Life> lives;  ///< the latest ones
-    std::int64_t seen = 0;
+    std::int64_t seen = 0;    ///< the revision of the last change that was added
     std::uint64_t timeline = 0;
     std::int64_t account_deleted = 0;  ///< the latest deletion of the ServiceAccount `default`
     std::map<std::string, std::int64_t> outside;  ///< later deletions that may be consequences
