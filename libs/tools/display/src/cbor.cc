@@ -5,6 +5,9 @@
 
 #include "truss/common/base64.h"
 
+// A CBOR item (RFC 8949) starts with a head. The top three bits of its first byte are the type. The
+// low five bits are the argument itself if below 24, and the values 24 to 27 mean that the argument
+// follows in 1, 2, 4 or 8 bytes. Each function returns an absent node for invalid input.
 namespace truss::display {
 namespace {
 
@@ -25,6 +28,7 @@ struct CborHead {
   std::uint64_t argument = 0;
 };
 
+/// Converts an IEEE 754 16-bit float, which has 1 sign bit, 5 exponent bits and 10 fraction bits.
 double half_precision(std::uint64_t bits) {
   const int exponent = static_cast<int>(bits >> 10 & 31);
   const auto fraction = static_cast<double>(bits & 1023);
@@ -45,7 +49,8 @@ Node simple_node(const CborHead& head) {
   return head.argument == 22 ? Node{Node::Kind::kLiteral, "null"} : Node();
 }
 
-/// Nothing is allocated for a length that the input states, only for the bytes that it has.
+/// Reads items recursively. It allocates memory only for bytes that are present, never for a length
+/// that the input merely states.
 class CborReader {
  public:
   explicit CborReader(ByteView bytes) : rest_(bytes) {}
@@ -107,6 +112,8 @@ class CborReader {
     return out;
   }
 
+  /// Returns the item after a tag. Tag 22 asks for a byte string (type bits 0x40) to be shown as
+  /// base64, and all other tags are ignored.
   Node tagged(std::uint64_t tag, std::size_t depth) {
     constexpr std::uint64_t kShownAsBase64 = 22;
     const bool is_bytes = !rest_.empty() && (rest_.front() & 0xE0) == 0x40;

@@ -21,7 +21,7 @@ constexpr char kDeflatedFrame = 1;
 
 /// Format: the length of the object as a varint, and a raw DEFLATE stream.
 std::optional<std::string> inflate_body(ByteView body) {
-  constexpr std::uint64_t kBestDeflateRatio = 1032;
+  constexpr std::uint64_t kBestDeflateRatio = 1032;  // DEFLATE cannot compress more than this.
   const auto* bytes = reinterpret_cast<const std::uint8_t*>(body.data());
   google::protobuf::io::CodedInputStream in(bytes, static_cast<int>(body.size()));
   std::uint64_t size = 0;

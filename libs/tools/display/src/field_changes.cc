@@ -8,6 +8,9 @@
 #include "kubernetes.h"
 #include "truss/common/join.h"
 
+// Compares two decoded objects recursively. Fields are matched by name. List items are matched by
+// an identifying field if they have one, and otherwise by position. A change that may involve a
+// Secret is reported without its values.
 namespace truss::display {
 namespace {
 
@@ -23,6 +26,7 @@ std::string field_path(const std::string& parent, ByteView name) {
                  kMaxPathBytes);
 }
 
+/// Whether the node may hold the contents of a Secret, such as kubectl's copy of an applied object.
 bool is_embedded_secret(const Node& node) {
   if (node.name == "kubectl.kubernetes.io/last-applied-configuration") return true;
   return may_contain_secret(node.text) ||
@@ -33,7 +37,8 @@ bool has_embedded_secret(const Node& node) {
   return is_embedded_secret(node) || std::ranges::any_of(node.children, has_embedded_secret);
 }
 
-/// Without a descriptor, a list with one item looks like a single value.
+/// Returns the items of a list, or else the node itself as the only item. Without a descriptor, a
+/// list with one item looks like a single value.
 std::span<const Node> items_of(const Node& node) {
   return node.kind == Node::Kind::kList ? std::span(node.children) : std::span(&node, 1);
 }
@@ -79,7 +84,8 @@ std::map<ByteView, std::set<std::string>> owned_paths(const Node& managed_fields
   return out;
 }
 
-/// Kubernetes records by name which client has set which field, so this note needs no descriptor.
+/// Describes the fields that each client has newly taken over, according to `managedFields`.
+/// Kubernetes records those fields by name, so this note needs no descriptor.
 std::string ownership_note(const Node& before, const Node& after) {
   auto earlier = owned_paths(before);
   std::vector<std::string> notes;
@@ -108,6 +114,7 @@ class FieldComparison {
     if (path == "metadata.managedFields")
       return add({.path = path, .verb = verb, .note = ownership_note(a, b)});
     if (objects) return fields(a, b, path);
+    // A field that is known only by its number may be a list although it has a single value.
     const bool numbered =
         !a.name.empty() && a.name.find_first_not_of("0123456789") == ByteView::npos;
     const bool lists = numbered && b.exists() ? a.kind == kList || b.kind == kList
@@ -146,6 +153,7 @@ class FieldComparison {
     const auto item_path = [&](ByteView id) {
       return clipped(path + "[" + printable(id) + "]", kMaxPathBytes);
     };
+    // "1" is the first field of a protobuf message without a descriptor.
     for (const ByteView field : {"name", "type", "1"}) {
       const auto in_a = index_items(a, field);
       const auto in_b = index_items(b, field);
@@ -153,6 +161,7 @@ class FieldComparison {
       if (common_order(a, field, *in_b) != common_order(b, field, *in_a)) add({path, "reordered"});
       return match(*in_a, *in_b, item_path);
     }
+    // Otherwise skip the common end, and compare the remaining items by position.
     while (!a.empty() && !b.empty() && a.back().same_as(b.back())) {
       a = a.first(a.size() - 1);
       b = b.first(b.size() - 1);

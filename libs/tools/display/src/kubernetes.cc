@@ -10,6 +10,9 @@
 #include "truss/common/spelling.h"
 #include "truss/display/object_metadata.h"
 
+// identify() removes any compression frame, and recognizes the encoding by its prefix: encrypted,
+// protobuf, CBOR or JSON. It decodes enough for a summary, and decode_object() decodes all fields.
+// A malformed value that may be a Secret keeps the flag `secret`, so that its bytes are not shown.
 namespace truss::display {
 namespace {
 
@@ -44,7 +47,8 @@ constexpr FieldType kSummarized[] = {{1, "metadata", Form::kMessage, false, &kMe
 
 bool contains(ByteView text, ByteView part) { return text.find(part) != ByteView::npos; }
 
-/// A corrupt length makes a field include its neighbors, whose tags fail this test.
+/// Whether `text` can be a name, a UID or a time. A corrupt length makes a field include its
+/// neighbors, whose protobuf tags fail this test.
 bool is_identifier(ByteView text) {
   const auto allowed = [](char c) {
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
@@ -93,6 +97,8 @@ StoredValue identify_object(ByteView value) {
   return {.encoding = StoredValue::Encoding::kJson, .header = parse_json_object(value)};
 }
 
+/// Whether the header looks intact. The fields that a Secret's summary shows are checked too,
+/// because a corrupt field could include the Secret's data.
 bool is_well_formed(const StoredValue& stored) {
   for (const char* name : {"apiVersion", "kind"}) {
     const Node& field = stored.header[name];
@@ -112,6 +118,7 @@ bool is_encrypted(ByteView value) { return value.starts_with(kEncryptedPrefix); 
 bool may_contain_secret(ByteView bytes) {
   if (contains(bytes, "/registry/secrets/")) return true;
   if (!contains(bytes, "Secret")) return false;
+  // Look for the kind `Secret` as protobuf (after its length, 6), YAML, JSON and CBOR encode it.
   return contains(bytes, "\x06Secret") || contains(bytes, "kind: Secret") ||
          (contains(bytes, "\"kind") && contains(bytes, "\"Secret")) ||
          (contains(bytes, "Dkind") && contains(bytes, "FSecret")) ||  // byte strings of CBOR

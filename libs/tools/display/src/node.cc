@@ -78,6 +78,8 @@ void append_lines(std::string& out, const Node& node, std::size_t indent) {
   const bool is_list = node.kind == Node::Kind::kList;
   for (const Node& child : node.children) {
     if (is_list && !child.children.empty()) {
+      // Indent the item's lines, and then put the list's dash into the indentation of the first
+      // one.
       const std::size_t line = out.size() + 1;
       append_lines(out, child, indent + 2);
       out[line + indent] = '-';

@@ -3,7 +3,7 @@
 namespace truss::display {
 
 std::optional<std::string> PreviousValues::exchange(ByteView key, std::optional<ByteView> value) {
-  constexpr std::size_t kEntryBytes = 128;
+  constexpr std::size_t kEntryBytes = 128;  // the estimated overhead of one map entry
   const std::size_t overhead = kEntryBytes + key.size();
   std::optional<std::string> previous;
   if (const auto found = values_.find(key); found != values_.end()) {

@@ -10,6 +10,10 @@
 #include "truss/common/coding.h"
 #include "truss/common/format.h"
 
+// Decodes protobuf without generated code. message() parses one level into an UnknownFieldSet and
+// groups its values by field number. Each field's type comes from the user's descriptor or from a
+// FieldType table. Without either, the form is guessed. An absent Node means malformed input, which
+// makes the enclosing message absent too.
 namespace truss::display {
 namespace {
 
@@ -46,7 +50,8 @@ FieldType field_type(const FieldType& parent, int number) {
   return {};
 }
 
-/// A leading newline is more often the tag of field 1.
+/// Whether the bytes are printable UTF-8. A leading newline does not count as text, because that
+/// byte is more often the tag of field 1 in a nested message.
 bool looks_like_text(ByteView bytes) {
   const auto is_control = [](unsigned char c) {
     return c < ' ' && c != '\n' && c != '\t' && c != '\r';
@@ -120,7 +125,8 @@ class ProtoDecoder {
  public:
   explicit ProtoDecoder(UnknownFields unknown) : unknown_(unknown) {}
 
-  /// The Protobuf library copies the bytes at each level of nesting.
+  /// Whether the limits on memory are exceeded. The copied bytes are limited too, because the
+  /// Protobuf library copies the bytes at each level of nesting.
   bool exhausted() const { return nodes_ > kMaxNodes || copied_bytes_ > 4 * kMaxValueBytes; }
 
   Node message(ByteView bytes, const FieldType& type, std::size_t depth) {
@@ -144,7 +150,8 @@ class ProtoDecoder {
   }
 
  private:
-  /// Counts the fields before the library allocates them. Groups could hide any number of fields.
+  /// Returns whether `bytes` are a well-formed message within the limits. It counts the fields
+  /// before the library allocates them, and rejects groups, which could hide any number of fields.
   bool admit(ByteView bytes) {
     PbReader in(bytes);
     std::size_t count = 0;

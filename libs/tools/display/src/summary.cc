@@ -14,7 +14,7 @@ const char* encoding_name(StoredValue::Encoding encoding) {
   return encoding == StoredValue::Encoding::kCbor ? "cbor" : "protobuf";
 }
 
-/// Returns the children that are text. A custom resource could have anything there.
+/// Keeps only the children that are text, because a custom resource can have values of any type.
 Node texts_of(Node node) {
   std::erase_if(node.children, [](const Node& child) { return child.kind != Node::Kind::kText; });
   return node;

@@ -6,8 +6,8 @@
 
 namespace truss::display {
 
-/// Selects what a summary may show. It has no annotation, and for a Secret no text but its
-/// identity and its times. The text and the JSON form both come from this node.
+/// Selects what a summary may show. A summary includes no annotations. For a Secret, its only texts
+/// are the identity and the timestamps. The text and the JSON output both come from this node.
 Node summarize(const StoredValue& stored);
 
 /// Returns a text such as `apps/v1 Deployment default/web` or `encrypted by aescbc v1, key "k1"`.

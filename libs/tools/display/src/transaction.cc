@@ -16,7 +16,7 @@ constexpr std::array kBranchNames = {"", "then", "else", "rejected"};
 constexpr std::array kBranchTexts = {"branch unknown", "then ran", "else ran", "rejected"};
 constexpr std::array kRequestNames = {"empty", "range", "put", "delete-range", "txn"};
 
-/// A client can send any number for an enumeration.
+/// Returns the name of an enumerator. A client can send any number, so the value may be unknown.
 std::string name_in(const auto& names, auto value) {
   const auto index = static_cast<std::size_t>(value);
   return index < names.size() ? names[index] : "unknown-" + std::to_string(static_cast<int>(value));
@@ -37,7 +37,8 @@ std::string comparison_text(const mvcc::Compare& compare, const ValueDisplay& di
   return left + std::to_string(compare.number);
 }
 
-/// The decoder of requests bounds the depth of nested transactions.
+/// Formats a request as text. The recursion is bounded, because the request decoder limits the
+/// depth of nested transactions.
 struct RequestText {
   std::string operator()(std::monostate) const { return "empty"; }
   std::string operator()(const mvcc::PutRequest& put) const { return put_text(put, display); }

@@ -26,7 +26,7 @@ struct ValueDisplay {
   tool::Values values = tool::Values::kShown;  ///< With kHidden, nothing is decoded.
   bool readable = false;  ///< Summaries replace the bytes of Kubernetes objects.
   bool objects = false;   ///< All fields are shown, including the contents of Secrets.
-  bool changes = false;
+  bool changes = false;   ///< The changed fields are listed.
   bool one_line = false;  ///< for the cells of a table
   std::shared_ptr<const Descriptors> descriptors{};
   /// Is called with the API version and kind of each object whose fields are shown by number.
