@@ -13,6 +13,10 @@
 #include "truss/tool/piped_input.h"
 #include "typed.h"
 
+// recognize_file() reads the first mebibyte. If that has a bolt page, the file is a corrupt bolt
+// file, unless its page size is unsupported or a terminal has changed its line endings. Otherwise
+// the function tries known signatures, a bolt file after other data, and a scan of the whole file.
+// Each `by_*` function returns nullopt if its case does not apply.
 namespace truss::tool {
 namespace {
 
@@ -58,7 +62,9 @@ bool has_at(ByteView bytes, std::size_t offset, ByteView part) {
   return bytes.size() >= offset && bytes.substr(offset).starts_with(part);
 }
 
-/// Format: a page starts with its ID and its type. In a meta page, the magic number follows.
+/// Whether `page`, which is at `offset` in the file, starts like a bolt page.
+/// Format: a page starts with its ID and its type: 1 for a branch, 2 for a leaf and 4 for a meta
+/// page. In a meta page, the magic number follows. `offset / id` must be a possible page size.
 bool is_bolt_page(ByteView page, std::uint64_t offset) {
   if (offset == 0) return has_at(page, 16, "\xed\xda\x0c\xed");
   if (page.size() < 16) return false;

@@ -11,6 +11,7 @@
 namespace truss::tool {
 namespace {
 
+/// Whether any process holds a write lock from fcntl() on the file.
 bool has_record_lock(const std::string& path) {
   const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
   if (fd < 0) return false;
@@ -21,8 +22,9 @@ bool has_record_lock(const std::string& path) {
   return locked;
 }
 
-/// /proc/locks omits the database lock of a member in another container or on another NFS client,
-/// but the kernel answers queries about the lock on its WAL.
+/// Whether a member that /proc/locks does not show is using `db`. That file omits the database lock
+/// of a member in another container or on another NFS client, but the kernel still responds to
+/// queries about the lock on the member's WAL.
 bool has_hidden_member(FileSystem& fs, const std::string& db) {
   const datadir::DataDir dir = datadir::find(fs, db);
   if (dir.db != db || dir.wal.empty()) return false;
@@ -42,7 +44,8 @@ class LocklessReader final : public ForwardingFile {
 
   Result<> try_lock(LockKind kind, bool exclusive) override {
     if (exclusive) return file_->try_lock(kind, true);
-    // Reading /proc/locks takes about 10 ms. A snapshot, which ends with a hash, has no writer.
+    // Reading /proc/locks takes about 10 ms, so it is skipped for a snapshot, which has no writer.
+    // A snapshot ends with a hash, so its size is not a multiple of a sector.
     constexpr std::uint64_t kSectorBytes = 512;
     if (size().value_or(0) % kSectorBytes != 0) return {};
     if (std::ranges::any_of(lock_holders(path_), &LockHolder::exclusive) ||

@@ -18,6 +18,9 @@
 #include "truss/tool/piped_input.h"
 #include "typed.h"
 
+// A suggestion travels inside an error's message, as a line that starts with `next: `. This file
+// quotes commands for the shell, records which such lines are genuine, and derives new commands
+// from the command line that the user typed (see typed.h).
 namespace truss::tool {
 namespace {
 
@@ -25,8 +28,9 @@ constexpr std::string_view kNext = "\nnext: ";
 
 bool is_control(char c) { return static_cast<unsigned char>(c) < ' ' || c == '\x7f'; }
 
-/// Keeps the command on one line, and keeps the terminal from interpreting it. A shell that lacks
-/// the `$'...'` form reads a wrong but harmless word, because the quotes inside are escaped too.
+/// Quotes a word as `$'...'` with octal escapes. That keeps the command on one line, and keeps the
+/// terminal from interpreting control characters. A shell that lacks this form reads a wrong but
+/// harmless word, because the quotes inside are escaped too.
 std::string escaped_word(const std::string& word) {
   std::string out = "$'";
   for (const char c : word) {
@@ -38,7 +42,8 @@ std::string escaped_word(const std::string& word) {
   return out + "'";
 }
 
-/// Suggestions end up in logs and tickets. A command without its password prompts for it.
+/// Appends a typed argument without its password, because suggestions end up in logs and tickets.
+/// The suggested command then prompts for the password.
 void append_without_password(std::vector<std::string>& out, const TypedPart& part) {
   if (part.option == "--password") return;
   out.insert(out.end(), part.words.begin(), part.words.end());
@@ -58,7 +63,7 @@ std::string shell_word(const std::string& word) {
 }
 
 /// The suggestions that this process has made. Error has no field for a suggestion, so the message
-/// holds a copy, and this list tells such a copy from text that only looks like one.
+/// holds a copy. This list distinguishes such a copy from text that only looks like one.
 class Suggestions {
  public:
   void add(const std::string& line) {

@@ -35,7 +35,7 @@ std::vector<std::string> wrap_cell(std::string_view text, std::size_t width) {
   return lines;
 }
 
-/// Returns the widths that the columns need if their titles wrap, and cells wider than `limit` do.
+/// Returns the widths that the columns need if all titles wrap, and cells wider than `limit` wrap.
 Widths limited_widths(const TableText& table, Widths cells, std::size_t limit) {
   for (std::size_t i = 0; i < cells.size(); ++i) {
     cells[i] = std::min(cells[i], limit);

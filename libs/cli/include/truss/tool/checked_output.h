@@ -23,6 +23,8 @@ class CheckedOutput final : private std::streambuf {
   std::streamsize xsputn(const char* bytes, std::streamsize size) override;
   int_type overflow(int_type c) override;
   int sync() override;
+  /// Prints the first `bytes` of `held_` if they are valid. Returns false once output is being
+  /// dropped.
   bool release(std::size_t bytes);
 
   Console& console_;

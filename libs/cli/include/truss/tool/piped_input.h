@@ -28,6 +28,7 @@ class PipedInput final : public ForwardingFileSystem, public HostPaths {
   Result<FileInfo> stat(const std::string& path) override;
 
  private:
+  /// Returns a path at which the input can be opened. Copies a pipe at its first use.
   Result<std::string> resolve(const std::string& path);
 
   std::string scratch_;
