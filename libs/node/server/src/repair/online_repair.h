@@ -19,7 +19,7 @@ namespace truss::server {
 /// PeerRpcService.
 class OnlineRepair {
  public:
-  /// Failed attempts, with all peers responding, before the process ends.
+  /// The process ends after this many failed attempts that an unreachable peer cannot explain.
   static constexpr int kMaxAttempts = 5;
 
   struct Dependencies {

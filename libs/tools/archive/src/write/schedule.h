@@ -4,8 +4,9 @@
 
 #include "truss/archive/head.h"
 
-// The timeouts that writers and standbys derive from the writer's --every. They affect only how
-// soon a standby takes over. Safety comes from conditional writes, not from timing.
+// The timeouts of writers and standbys, most of which derive from the writer's --every. They decide
+// when a standby takes over and when the health check fails. Safety comes from conditional writes,
+// not from timing.
 namespace truss::archive {
 
 /// Returns the --every of the archiver that wrote `head`.
