@@ -94,6 +94,24 @@ TEST_CASE_FIXTURE(ClientMemoryLab, "client memory: a client that reads gets ever
   CHECK(rejected.empty());
 }
 
+TEST_CASE_FIXTURE(ClientMemoryLab, "client memory: requests count until their calls end") {
+  free = 0;
+  testing::Echo net;
+  net.table.set_client_memory(memory);
+  for (int round = 0; round < 2; ++round) {
+    for (int i = 0; i < 100; ++i) {
+      net.client.call(testing::kHold, std::string(15'000, 'x'));
+      net.pump();
+    }
+    // A sixteenth of the limit is always accepted, and each request counts four times.
+    CHECK(net.held.size() > 60);
+    CHECK(net.held.size() < 75);
+    for (auto& reply : net.held) reply.finish(SharedBytes::copy("r"));
+    net.held.clear();
+    net.pump();
+  }
+}
+
 TEST_CASE_FIXTURE(ClientMemoryLab, "client memory: unanswered calls and unread responses count") {
   free = 0;
   testing::Echo net({}, 0);  // The client's window lets no response pass.

@@ -121,10 +121,11 @@ struct CallState final : Http2Stream, CommandTarget, std::enable_shared_from_thi
   std::shared_ptr<StreamHandler> handler;
   absl::AnyInvocable<void()> on_cancel;
   GrpcDeframer deframer;
-  std::string held;               ///< bytes of a stream that are received but not delivered
-  std::size_t held_from = 0;      ///< so many of them have been delivered since
-  std::size_t charged_bytes = 0;  ///< what its waiting messages weigh on the connection's account
-  std::size_t request_share = 0;  ///< of the RequestAccount
+  std::string held;                ///< bytes of a stream that are received but not delivered
+  std::size_t held_from = 0;       ///< so many of them have been delivered since
+  std::size_t request_memory = 0;  ///< what a unary request holds while its handler runs
+  std::size_t charged_bytes = 0;   ///< what its waiting messages weigh on the connection's account
+  std::size_t request_share = 0;   ///< of the RequestAccount
   RequestHead head;
   bool packs = false;       ///< the client packs its messages by gzip, and gets ours so
   bool dispatched = false;  ///< the handler has got a message

@@ -284,6 +284,17 @@ void GrpcServerSession::deliver_message(CallState& call, SharedBytes message) {
   const bool first = !std::exchange(call.dispatched, true);
   if (call.handler != nullptr) return call.handler->on_message(std::move(message));
   if (call.method->stream || !first) return;
+  // A write is copied into the log, the WAL's buffer and the database's batch. The handler must
+  // limit larger requests.
+  constexpr std::size_t kCopiesOfRequest = 4;
+  constexpr std::size_t kMaxCountedBytes = 64 << 10;
+  if (message.size() > kOpenCallBytes && message.size() <= kMaxCountedBytes) {
+    const std::size_t bytes = kCopiesOfRequest * message.size();
+    if (!call_memory_.grow_to(call_bytes() + bytes))
+      return fail_call(call, call_memory_.rejection());
+    call.request_memory = bytes;
+    request_memory_ += bytes;
+  }
   call.method->unary(CallContext(call.self), std::move(message), UnaryReply(call.self));
 }
 

@@ -99,6 +99,7 @@ void GrpcServerSession::forget(CallState& call, const Error& why) {
   call.out().clear();
   weigh(call);
   if (call.handler != nullptr) stream_memory_.shrink_to(--open_streams_ * kOpenStreamBytes);
+  request_memory_ -= std::exchange(call.request_memory, 0);
   call_memory_.shrink_to(call_bytes());
   if (auto cancel = std::exchange(call.on_cancel, nullptr); cancel && !call.finished) cancel();
   if (const auto handler = std::move(call.handler)) handler->on_done(why);

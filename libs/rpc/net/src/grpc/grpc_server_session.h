@@ -131,7 +131,8 @@ class GrpcServerSession final : public Session, private Http2Handler, private Ht
   static constexpr std::size_t kMemoryStepBytes = 64 << 10;
   /// Returns the memory of the calls that are not gRPC streams, with their unsent responses.
   std::size_t call_bytes() const {
-    return (http2_.stream_count() - open_streams_) * kOpenCallBytes + unary_reply_bytes_;
+    return (http2_.stream_count() - open_streams_) * kOpenCallBytes + request_memory_ +
+           unary_reply_bytes_;
   }
 
   using DeadlineKey = std::pair<MonoTime, std::int32_t>;
@@ -149,6 +150,7 @@ class GrpcServerSession final : public Session, private Http2Handler, private Ht
   absl::btree_map<DeadlineKey, CallState*> deadlines_;
   RequestAccount account_{options_, table_.lent_bytes()};
   std::size_t header_share_ = 0;         ///< of `account_`, for an incomplete header field
+  std::size_t request_memory_ = 0;       ///< sum of CallState::request_memory
   std::size_t queued_reply_bytes_ = 0;   ///< sum of CallState::charged_bytes
   std::size_t leading_reply_bytes_ = 0;  ///< the same, but at most 64 KiB of each call
   std::size_t unary_reply_bytes_ = 0;    ///< the part of the latter that is not of gRPC streams
