@@ -39,8 +39,9 @@ bool shorten(const HpackString& string, std::string& out, std::optional<std::str
   constexpr ByteView kLength4096 = "\x7f\x81\x1f";
   out.append(kLength4096).append(4096, 'x');
   std::optional<std::string> decoded = string.decode();
-  if (decoded) real.emplace(*std::move(decoded));
-  return decoded.has_value();
+  if (!decoded) return false;
+  real.emplace(*std::move(decoded));
+  return true;
 }
 
 }  // namespace
