@@ -10,6 +10,7 @@
 #include "truss/snap/snap_file.h"
 #include "truss/test_support/source_dir.h"
 #include "truss/wal/copy.h"
+#include "truss/wal/sync_record.h"
 #include "wal_cluster.h"
 
 /// One damaged directory for each row of the recovery table.
