@@ -13,7 +13,7 @@ from harness.polling import TIMEOUT
 HYBRID, X25519 = 0x11EC, 0x001D
 SUPPORTED_GROUPS, SIGNATURE_ALGORITHMS, SUPPORTED_VERSIONS, KEY_SHARE = 10, 13, 43, 51
 AUTO_TLS = types.SimpleNamespace(flags=["--auto-tls", "--peer-auto-tls"], client=ClientTls(None), peer=ClientTls(None))
-DEFAULTS = {"OPENSSL_CONF": os.devnull}  # The system's policy may choose other groups.
+OTHER_GROUPS = "openssl_conf = init\n[init]\nssl_conf = ssl\n[ssl]\nsystem_default = tls\n[tls]\nGroups = P-384:P-521\n"
 
 
 @pytest.fixture(scope="module")
@@ -23,8 +23,16 @@ def expected_group():
 
 
 @pytest.fixture(scope="module")
-def member(module_lab):
-    return module_lab.member(tls=AUTO_TLS, env=DEFAULTS)
+def environment(tmp_path_factory):
+    """Like etcd, a member ignores the groups in the system's OpenSSL configuration."""
+    path = tmp_path_factory.mktemp("openssl") / "openssl.cnf"
+    path.write_text(OTHER_GROUPS)
+    return {"OPENSSL_CONF": str(path)}
+
+
+@pytest.fixture(scope="module")
+def member(module_lab, environment):
+    return module_lab.member(tls=AUTO_TLS, env=environment)
 
 
 def sized(data, width=2):
@@ -71,10 +79,10 @@ def test_a_port_prefers_the_hybrid_group_and_still_accepts_x25519(member, expect
     assert chosen_group(number, X25519) == X25519
 
 
-def test_a_member_that_dials_sends_a_key_share_for_the_hybrid_group_first(lab, expected_group):
+def test_a_member_that_dials_sends_a_key_share_for_the_hybrid_group_first(lab, expected_group, environment):
     with socket.create_server(("127.0.0.1", lab.port())) as peer:
         peer.settimeout(TIMEOUT)
-        dialer = lab.member(tls=AUTO_TLS, env=DEFAULTS, start=False)
+        dialer = lab.member(tls=AUTO_TLS, env=environment, start=False)
         dialer.initial_cluster = f"{dialer.name}={dialer.peer_url},other=https://127.0.0.1:{peer.getsockname()[1]}"
         dialer.launch()
         with peer.accept()[0] as connection:

@@ -1,5 +1,7 @@
 #include "tls/cipher_suites.h"
 
+#include <openssl/err.h>
+
 #include <algorithm>
 #include <string_view>
 
@@ -77,6 +79,19 @@ Result<> set_cipher_suites(SSL_CTX* ssl, const std::vector<std::string>& names) 
   if (SSL_CTX_set_cipher_list(ssl, list.c_str()) == 1) return {};
   return fail(Code::kInvalidArgument,
               "OpenSSL supports none of the requested TLS cipher suites: " + list);
+}
+
+void set_key_exchange_groups(SSL_CTX* ssl) {
+  // Since OpenSSL 3.5, "?" marks an optional group, "*" one for which a client sends a key share,
+  // and "/" ends the groups that a server prefers even at the cost of a round trip.
+  constexpr unsigned long kOpenSsl35 = 0x30500000;
+  const char* const groups = OpenSSL_version_num() >= kOpenSsl35
+                                 ? "?*X25519MLKEM768:?SecP256r1MLKEM768:?SecP384r1MLKEM1024/"
+                                   "?*X25519:?P-256:?P-384:?P-521"
+                                 : "X25519:P-256:P-384:P-521";
+  // A FIPS provider may lack X25519. The system's list then stays in effect.
+  if (SSL_CTX_ctrl(ssl, SSL_CTRL_SET_GROUPS_LIST, 0, std::string(groups).data()) != 1)
+    ERR_clear_error();
 }
 
 }  // namespace truss::net

@@ -15,4 +15,8 @@ namespace truss::net {
 /// supports none of the suites.
 Result<> set_cipher_suites(SSL_CTX* ssl, const std::vector<std::string>& names);
 
+/// Selects Go's key exchange groups, in Go's order. The list in `openssl.cnf` could omit the
+/// post-quantum group, or prefer P-384, which triples the CPU time of a handshake.
+void set_key_exchange_groups(SSL_CTX* ssl);
+
 }  // namespace truss::net

@@ -82,6 +82,7 @@ Result<> set_rules(SSL_CTX* ssl, const TlsOptions& options) {
   SSL_CTX_set_min_proto_version(ssl, number_of(options.least, TLS1_2_VERSION));
   SSL_CTX_set_max_proto_version(ssl, number_of(options.greatest, 0));
   TRUSS_TRY(set_cipher_suites(ssl, options.cipher_suites));
+  set_key_exchange_groups(ssl);
   SSL_CTX_set_options(ssl, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION | SSL_OP_NO_TICKET);
   SSL_CTX_set_num_tickets(ssl, 0);
   SSL_CTX_set_mode(ssl, SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER |
