@@ -208,7 +208,9 @@ void Server::Impl::guard(ConnectionHooks& hooks, const Asked& port, const std::s
     log->add(port->rejection, peer, why);
   };
   const std::string host(split_host_port(peer).host);
-  hooks.run_handshake = [this, host](Task step) { handshakes.run(host, std::move(step)); };
+  hooks.run_handshake = [this, host, first = true](Task step) mutable {
+    handshakes.run(host, std::exchange(first, false), std::move(step));
+  };
   if (!port->check) return;
   hooks.admit = [port, host](const ByteStream& stream, auto done) {
     if (!stream.common_name()) return done({});

@@ -145,8 +145,8 @@ void HttpClient::Impl::connected(const Exchange& exchange, SocketPtr socket) {
   ConnectionHooks hooks;
   if (exchange->url.tls) {
     hooks.handshake_timeout = std::max(exchange->call.times.connect, kTlsHandshakeTimeout);
-    hooks.run_handshake = [this, host = exchange->url.host](Task step) {
-      handshakes.run(host, std::move(step));
+    hooks.run_handshake = [this, host = exchange->url.host, first = true](Task step) mutable {
+      handshakes.run(host, std::exchange(first, false), std::move(step));
     };
   }
   hooks.closed = [self = shared_from_this(), raw] { self->forget(raw); };

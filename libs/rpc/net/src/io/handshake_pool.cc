@@ -6,13 +6,13 @@
 
 namespace truss::net {
 
-void HandshakePool::run(std::string_view host, Task step) {
+void HandshakePool::run(std::string_view host, bool is_first_step, Task step) {
   std::unique_lock lock(mutex_);
   if (stopped_ || !provide_thread()) {
     lock.unlock();
     return step();
   }
-  steps_.push({std::hash<std::string_view>()(host)}, std::move(step));
+  steps_.push({std::hash<std::string_view>()(host), is_first_step ? 1U : 0U}, std::move(step));
   changed_.notify_one();
 }
 
