@@ -149,6 +149,16 @@ void Wire::dial(const std::string& from, const std::string& to) {
 
 void Wire::stream(const std::string& from, const std::string& to, raft::Message message,
                   std::unique_ptr<cluster::SnapshotSource> db) {
+  // Like peer::Peer, a sender runs one transfer for each peer, and cancels that of an earlier term.
+  const auto running = std::ranges::find_if(
+      transfers_, [&](const auto& t) { return !t->over && t->from == from && t->to == to; });
+  if (running != transfers_.end()) {
+    if (message.term > (*running)->message.term) end(**running, false);
+    return after(kDelay, [this, from, id = message.to] {
+      if (const auto sender = endpoints_.find(from); sender != endpoints_.end())
+        sender->second.sink->report_snapshot(id, false);
+    });
+  }
   if (tap) tap(message);
   if (change_snapshot) change_snapshot(message.snapshot);
   ++counts_.snapshots_begun;
