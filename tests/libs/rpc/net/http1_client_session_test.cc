@@ -320,6 +320,15 @@ TEST_CASE("a TLS handshake outlasts the timeout of its request, which is then no
   CHECK(wire.sent().starts_with("GET /next "));
 }
 
+TEST_CASE("the read timeout of a new TLS connection allows for the server's handshake") {
+  ClientWire wire;
+  wire.begin(Kind::kOpen, {.url = "https://server:1/", .times = {.read = 5s}});
+  CHECK_FALSE(wire.sent().empty());
+  CHECK(wire.session.next_time() == wire.clock.now() + 10s);
+  wire.say("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n");
+  CHECK(wire.session.next_time() == wire.clock.now() + 5s);
+}
+
 TEST_CASE("a new TLS connection discards a late response, but a used one closes") {
   ClientWire wire;
   const auto time_out = [&] {

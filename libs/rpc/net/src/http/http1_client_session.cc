@@ -11,7 +11,7 @@ namespace {
 /// As many as Go's transport takes.
 constexpr int kMaxInformational = 5;
 
-/// How long a new TLS connection waits for a response that its caller no longer needs.
+/// How long a new TLS connection waits for its first response, even if its caller has given up.
 constexpr Duration kLateResponseTimeout = std::chrono::seconds(10);
 
 class DiscardResponse final : public HttpResponseHandler {
@@ -256,7 +256,10 @@ std::optional<MonoTime> Http1ClientSession::next_time() const {
   if (!response_due()) return next;
   if (times.response > Duration::zero()) consider(*sent_at_ + times.response);
   if (times.read > Duration::zero() && !exchange_->paused.load()) {
-    consider(last_heard_ + times.read);
+    // In TLS 1.3, the client sends its request before the server has finished the handshake.
+    const bool server_in_handshake = exchange_->url.tls && !reused_ && !heard_;
+    consider(last_heard_ +
+             (server_in_handshake ? std::max(times.read, kLateResponseTimeout) : times.read));
   }
   return next;
 }
