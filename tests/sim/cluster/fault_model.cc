@@ -56,6 +56,8 @@ constexpr FaultClass kClasses[] = {
     {Fault::kSlowApply, "slow-apply", Timing::kRandom, kSurvived},
     {Fault::kShrink, "shrink", Timing::kOther, kSurvived},
     {Fault::kEtcdLeader, "etcd-leader", Timing::kOther, kSurvived},
+    {Fault::kSlowConnect, "slow-connect", Timing::kRandom, kSurvived},
+    {Fault::kUnreachableUrl, "unreachable-url", Timing::kRandom, kSurvived},
 };
 static_assert(std::size(kClasses) == kFaultCount);
 static_assert(std::ranges::is_sorted(kClasses, {}, &FaultClass::fault));

@@ -58,6 +58,8 @@ enum class Fault : std::uint8_t {
   kSlowApply,
   kShrink,
   kEtcdLeader,
+  kSlowConnect,
+  kUnreachableUrl,
   kCount,
 };
 inline constexpr std::size_t kFaultCount = static_cast<std::size_t>(Fault::kCount);

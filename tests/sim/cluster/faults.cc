@@ -214,6 +214,11 @@ Faults::Undo Faults::apply(Fault fault, Host& host) {
     case kLargeMessageLoss:
     case kLastingLargeMessageLoss:
       return break_both_ways({&host}, all_except({&host}), &Link::drops_large);
+    case kSlowConnect:
+      return break_both_ways(dice_.one_in(3) ? all_except({}) : std::vector{&host}, all_except({}),
+                             &Link::slow_connect);
+    case kUnreachableUrl:
+      return break_links(all_except({&host}), {&host}, &Link::unreachable_url);
     case kSlowDisk:
     case kLastingSlowDisk:
       return slow_down(dice_.one_in(3) ? host.database : host.wal, election_timeout / 2);

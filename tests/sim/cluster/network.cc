@@ -8,6 +8,10 @@ namespace {
 /// A message with more payload than this does not fit into one packet.
 constexpr std::size_t kPacketBytes = 1400;
 constexpr Duration kDialInterval = std::chrono::milliseconds(100);
+constexpr Duration kDialTimeout = std::chrono::seconds(2);
+constexpr Duration kSlowestConnect = std::chrono::seconds(5);
+/// The messages that would wait longer than this for a connection overflow the sender's queue.
+constexpr Duration kLongestQueueing = std::chrono::milliseconds(200);
 
 bool is_large(const raft::Message& message) {
   std::size_t bytes = message.context.size();
@@ -38,7 +42,9 @@ Network::Network(testing::SimRuntime& world, Trace& trace, const Configuration& 
   };
   wire_.route = std::bind_front(&Network::route, this);
   wire_.connects = std::bind_front(&Network::connects, this);
-  wire_.query_delay = std::bind_front(&Network::distance, this);
+  wire_.query_delay = [this](const std::string& from, const std::string& to) {
+    return time_to_connect(from, to) + distance(from, to);
+  };
   wire_.pace(latency_);
   dial_peers();
 }
@@ -46,6 +52,11 @@ Network::Network(testing::SimRuntime& world, Trace& trace, const Configuration& 
 void Network::detach(const std::string& url) {
   wire_.detach(url);
   etcd_leader_check_.forget(url);
+  for (auto& [from, paths] : links_) {
+    for (auto& [to, path] : paths) {
+      if (from == url || to == url) path.connected_at.reset();
+    }
+  }
 }
 
 void Network::check_delivery(const std::string& to, const raft::Message& message) {
@@ -92,13 +103,15 @@ std::optional<Duration> Network::route(const std::string& from, const std::strin
   Link& path = link(from, to);
   if (path.cut > 0 || (path.drops_large > 0 && is_large(message))) return std::nullopt;
   if (path.lossy > 0 && dice_.one_in(5)) return std::nullopt;
+  const Duration queueing = time_to_connect(from, to);
+  if (queueing > (path.unreachable_url > 0 ? Duration() : kLongestQueueing)) return std::nullopt;
   check_delivery(to, message);
   if (path.lossy > 0 && dice_.one_in(4)) {
     return distance(from, to) +
            dice_.between(latency_, std::chrono::milliseconds(dice_.one_in(5) ? 3000 : 200));
   }
-  path.last_arrival =
-      std::max(path.last_arrival, now + distance(from, to) + dice_.between(latency_ / 2, latency_));
+  const Duration delay = queueing + distance(from, to) + dice_.between(latency_ / 2, latency_);
+  path.last_arrival = std::max(path.last_arrival, now + delay);
   return path.last_arrival - now;
 }
 
@@ -106,9 +119,25 @@ Duration Network::distance(const std::string& from, const std::string& to) {
   return std::max({round_trips_[from] / 2, round_trips_[to] / 2, latency_}) - latency_;
 }
 
+Duration Network::time_to_connect(const std::string& from, const std::string& to) {
+  Link& path = link(from, to);
+  if (path.slow_connect == 0 && path.unreachable_url == 0) {
+    path.connected_at.reset();
+    return {};
+  }
+  const MonoTime now = clock_.now();
+  MonoTime ready = now + (path.unreachable_url > 0 ? kDialTimeout : Duration());
+  if (!path.connected_at && path.slow_connect > 0)
+    ready += dice_.between(latency_, kSlowestConnect);
+  ready = path.connected_at.value_or(ready);
+  path.connected_at = ready;
+  return std::max(ready, now) - now;
+}
+
 bool Network::connects(const std::string& from, const std::string& to, bool bulk) {
   const Link& out = link(from, to);
   if (out.cut > 0 || link(to, from).cut > 0 || (bulk && out.drops_large > 0)) return false;
+  if (out.unreachable_url > 0 && time_to_connect(from, to) > Duration()) return false;
   // The host of a dead process refuses the connection, but a paused process never responds.
   return wire_.reach(from, to) == nullptr || is_running_(to);
 }

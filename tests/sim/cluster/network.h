@@ -2,6 +2,7 @@
 
 #include <functional>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 
@@ -22,6 +23,9 @@ struct Link {
   int cut = 0;
   int lossy = 0;  ///< some messages are lost, and others are delayed and reordered
   int drops_large = 0;
+  int slow_connect = 0;     ///< the connection breaks, and a new one takes up to several seconds
+  int unreachable_url = 0;  ///< a new connection loses a dial timeout at the peer's first URL
+  std::optional<MonoTime> connected_at;  ///< set only during those two faults
   MonoTime last_arrival{};
 };
 
@@ -54,6 +58,8 @@ class Network {
                                 const raft::Message& message);
   /// Returns the one-way delay that distance adds to the latency between nearby hosts.
   Duration distance(const std::string& from, const std::string& to);
+  /// Returns the time until the link has a connection. The first call starts to establish it.
+  Duration time_to_connect(const std::string& from, const std::string& to);
   void check_delivery(const std::string& to, const raft::Message& message);
   bool connects(const std::string& from, const std::string& to, bool bulk);
 
