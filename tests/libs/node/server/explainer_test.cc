@@ -41,7 +41,8 @@ TEST_CASE("a leader says why it stopped, and which follower is gone and back") {
   const MemoryLogger& log = cluster[leader].logger();
   cluster.kill(gone);
   cluster.world.run_for(std::chrono::seconds(10));
-  CHECK_MESSAGE(count(log, "a follower is lagging") == 1, log.text());
+  CHECK_MESSAGE(count(log, "a follower does not respond") == 1, log.text());
+  CHECK(count(log, "a follower is lagging") == 0);
   CHECK(log.contains("the follower has not responded"));
   cluster.start(gone);
   cluster.world.run_for(std::chrono::seconds(10));
@@ -83,5 +84,6 @@ TEST_CASE("a snapshot on its way is worth one word, whoever was heard since the 
     for (int i = 0; i < 3; ++i) explainer.look(status, now += kTimeout);
   }
   CHECK_MESSAGE(log.lines().size() == 1, log.text());
+  CHECK(log.contains("a follower is lagging"));
   CHECK(log.contains("a snapshot is being sent"));
 }

@@ -35,7 +35,8 @@ void Explainer::look_at_peer(const raft::PeerStatus& peer) {
   if (why == raft::LagReason::kNone) {
     logger_.info("a follower has caught up", {{"remote-peer-id", id}});
   } else {
-    logger_.warn("a follower is lagging behind the leader",
+    logger_.warn(why == raft::LagReason::kInactive ? "a follower does not respond to the leader"
+                                                   : "a follower is lagging behind the leader",
                  {{"remote-peer-id", id}, {"reason", raft::reason(why)}, {"entries", peer.behind}});
   }
 }

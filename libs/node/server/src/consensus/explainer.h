@@ -8,8 +8,8 @@
 
 namespace truss::server {
 
-/// Logs which follower lags and why: one line when a state has lasted, and one when the follower
-/// has caught up.
+/// Logs which follower does not respond, or lags and why: one line when a state has lasted, and one
+/// when the follower has caught up.
 ///
 /// Lives on: raft thread.
 class Explainer {
