@@ -124,12 +124,27 @@ TEST_CASE("delay log: a leader that was suspended logs that, and its late heartb
   c[c.first].pause(false);
   c.run_seconds(2);
   CHECK(c.lines_with(c.first, "failed to send out heartbeat on time") == 2);
-  CHECK(c.lines_with(c.first, "did not run for a while") == 0);
+  CHECK(c.lines_with(c.first, "on time; took too long") == 2);
+  CHECK(c.lines_with(c.first, "did not run") == 0);
   c[c.first].pause(true);
   c.run_seconds(3);
   c[c.first].pause(false);
   c.run_seconds(3);
   CHECK(c.lines_with(c.first, "did not run for a while") == 1);
+}
+
+TEST_CASE("delay log: a heartbeat that a stall has delayed is not blamed on the disk") {
+  LoggedCluster c;
+  for (const std::string& name : c.names()) c[name].pause(true);
+  c.run_seconds(3);
+  c[c.first].pause(false);
+  c.world.run_for(std::chrono::milliseconds(200));
+  for (const std::string& name : {c.second, c.third}) c[name].pause(false);
+  INFO(c.log(c.first));
+  const auto late = c.lines_with(c.first, "warn: leader failed to send out heartbeat on time");
+  CHECK(late > 0);
+  CHECK(c.lines_with(c.first, "on time, because this member did not run") == late);
+  CHECK(c.lines_with(c.first, "leader is overloaded likely from slow disk") == late);
 }
 
 TEST_CASE("delay log: reads that get no read index are logged with etcd's messages") {
@@ -141,4 +156,5 @@ TEST_CASE("delay log: reads that get no read index are logged with etcd's messag
   INFO(c.log(c.third));
   CHECK(c.lines_with(c.third, "waiting for ReadIndex response took too long, retrying") == 1);
   CHECK(c.lines_with(c.third, "(local node might have slow network) timeout=7s reads=1") == 1);
+  CHECK(c.lines_with(c.third, "reads=1 has-leader=false") == 1);
 }

@@ -2,12 +2,17 @@
 
 #include <chrono>
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include "truss/common/log_text.h"
 
 namespace truss::server {
 namespace {
+
+constexpr std::string_view kEtcdLateHeartbeat =
+    "leader failed to send out heartbeat on time; took too long, leader is overloaded likely from "
+    "slow disk";
 
 std::string delay_text(Duration delay) {
   return duration_text(std::chrono::round<std::chrono::milliseconds>(delay));
@@ -19,16 +24,21 @@ void DelayLog::on_late_heartbeat(raft::NodeId to, Duration gap, MonoTime now) {
   const auto suppressed = heartbeat_limit_.admit(now);
   if (!suppressed) return;
   const Duration interval = member_.config.heartbeat_interval;
-  member_.logger().warn(
-      "leader failed to send out heartbeat on time; took too long, leader is overloaded likely "
-      "from slow disk",
-      {{"to", id_text(to)},
-       {"heartbeat-interval", duration_text(interval)},
-       {"expected-duration", duration_text(2 * interval)},
-       {"exceeded-duration", delay_text(gap - 2 * interval)},
-       {"hint", std::string_view("heartbeats do not wait for the WAL in Truss; check for CPU "
-                                 "starvation, swapping or a suspended process")},
-       {"suppressed", *suppressed}});
+  // A gap of this length is a stall; see StallRecord.
+  const bool stalled = gap > interval + member_.config.election_timeout;
+  constexpr std::string_view kAfterStall =
+      "leader failed to send out heartbeat on time, because this member did not run";
+  constexpr std::string_view kHint =
+      "heartbeats do not wait for the WAL in Truss; check for CPU starvation, swapping or a "
+      "suspended process";
+  member_.logger().warn(stalled ? kAfterStall : kEtcdLateHeartbeat,
+                        {{"to", id_text(to)},
+                         {"heartbeat-interval", duration_text(interval)},
+                         {"expected-duration", duration_text(2 * interval)},
+                         {"exceeded-duration", delay_text(gap - 2 * interval)},
+                         {"hint", kHint},
+                         {"suppressed", *suppressed},
+                         {"etcd-message", stalled ? kEtcdLateHeartbeat : std::string_view()}});
 }
 
 void DelayLog::check(MonoTime now) {
@@ -52,7 +62,8 @@ void DelayLog::check(MonoTime now) {
       total != failed_reads_ && now >= next_failed_reads_) {
     logger.warn("timed out waiting for read index response (local node might have slow network)",
                 {{"timeout", duration_text(member_.config.request_timeout())},
-                 {"reads", total - std::exchange(failed_reads_, total)}});
+                 {"reads", total - std::exchange(failed_reads_, total)},
+                 {"has-leader", status.leader != 0}});
     next_failed_reads_ = now + LogRateLimit::kInterval;
   }
 }
