@@ -67,6 +67,7 @@ TEST_CASE("leader log: a lost leader is logged once, with the cause") {
     INFO(c.log(name));
     CHECK(c.lines_with(name, "warn: lost leader leader=" + c.hex(c.first)) == 1);
     CHECK(c.lines_with(name, cause) == 2);
+    CHECK(c.lines_with(name, "the quorum is restored") == 0);
     CHECK(c.unplanned(name) == 1);
   }
 }
@@ -101,6 +102,19 @@ TEST_CASE(
   CHECK(c.lines_with(c.third, "") == before);
   c.run_seconds(200);
   CHECK(c.lines_with(c.third, line) == 2);
+}
+
+TEST_CASE("leader log: a restored quorum gives one line with the members that are still missing") {
+  LoggedCluster c;
+  c.kill(c.first);
+  c.kill(c.second);
+  c.run_seconds(10);
+  CHECK(c.lines_with(c.third, "the quorum is restored") == 0);
+  c.start(c.second);
+  c.run_seconds(10);
+  INFO(c.log(c.third));
+  CHECK(c.lines_with(c.third, "info: the quorum is restored") == 1);
+  CHECK(c.lines_with(c.third, "s missing-member-ids=[" + c.hex(c.first) + "] local-member") == 1);
 }
 
 TEST_CASE("leader log: a leader that loses its quorum is not said to have handed over") {

@@ -53,12 +53,13 @@ void LeaderLog::on_status(const raft::BasicStatus& status, MonoTime now) {
   if (has_leader_) {
     cause_ = cause_of_loss(status);
     log_loss(status);
-    if (current.leader == raft::kNoNode && !outage_) outage_ = Outage{now};
+    if (current.leader == raft::kNoNode && !outage_)
+      outage_ = Outage{now, cause_ == Cause::kNoQuorum};
   }
   if (current.leader != raft::kNoNode) {
     log_leader(current, now);
     last_ = current;
-    outage_.reset();
+    end_outage(now);
   }
   has_leader_ = current.leader != raft::kNoNode;
 }
@@ -156,7 +157,7 @@ void LeaderLog::check(const raft::Status& status, MonoTime now) {
   const std::size_t voters = status.config.voters.size();
   const bool no_quorum = !missing.empty() && voters - missing.size() <= voters / 2;
   // A member that cannot campaign, such as a learner, never forgets its leader.
-  if (has_leader_ && (!no_quorum || is_connected(last_.leader))) return outage_.reset();
+  if (has_leader_ && (!no_quorum || is_connected(last_.leader))) return end_outage(now);
   if (!outage_) outage_ = Outage{now};
   const bool lasted = std::exchange(outage_->missing, missing) == missing;
   const bool urgent = no_quorum && last_.leader != raft::kNoNode;
@@ -165,6 +166,7 @@ void LeaderLog::check(const raft::Status& status, MonoTime now) {
   if (outage_->logged == missing && now - outage_->logged_at < kReminderInterval) return;
   outage_->logged = missing;
   outage_->logged_at = now;
+  if (no_quorum) outage_->lost_quorum = true;
   const std::string reason = no_quorum ? "this member has no quorum, because it cannot reach " +
                                              std::to_string(missing.size()) + " of the " +
                                              std::to_string(voters) + " voting members"
@@ -179,6 +181,19 @@ void LeaderLog::check(const raft::Status& status, MonoTime now) {
                          {"votes", std::uint64_t{status.votes.granted}},
                          {"refusals", std::uint64_t{status.votes.refused}},
                          {"local-member-id", id_text(member_.id)}});
+}
+
+void LeaderLog::end_outage(MonoTime now) {
+  const std::optional<Outage> outage = std::exchange(outage_, std::nullopt);
+  if (!outage || !outage->lost_quorum) return;
+  std::vector<std::string> missing;
+  for (const auto members = member_.members(); const Member& other : *members) {
+    if (!other.is_learner && !is_connected(other.id)) missing.push_back(id_text(other.id));
+  }
+  const auto duration = std::chrono::round<std::chrono::milliseconds>(now - outage->since);
+  member_.logger().info("the quorum is restored", {{"duration", duration_text(duration)},
+                                                   {"missing-member-ids", missing},
+                                                   {"local-member-id", id_text(member_.id)}});
 }
 
 bool LeaderLog::is_connected(raft::NodeId id) const {

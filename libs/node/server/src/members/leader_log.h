@@ -11,8 +11,9 @@
 
 namespace truss::server {
 
-/// Logs each leader with its term, why a leader was lost, and why this member still has none. It
-/// also counts the leader changes that nobody asked for. It only observes raft.
+/// Logs each leader with its term, why a leader was lost, why this member still has none, and when
+/// a lost quorum is restored. It also counts the leader changes that nobody asked for. It only
+/// observes raft.
 ///
 /// The field `etcd-message` holds the sentence that etcd logs for the same event, so that a search
 /// for that sentence finds exactly one line.
@@ -54,7 +55,8 @@ class LeaderLog {
   /// A period without a leader.
   struct Outage {
     MonoTime since;
-    std::vector<std::string> missing{};                ///< the unreachable voters at the last check
+    bool lost_quorum = false;            ///< the log has reported that the quorum is lost
+    std::vector<std::string> missing{};  ///< the unreachable voters at the last check
     std::optional<std::vector<std::string>> logged{};  ///< `missing` at the last warning
     MonoTime logged_at{};
   };
@@ -65,6 +67,7 @@ class LeaderLog {
   Cause cause_of_loss(const raft::BasicStatus& status) const;
   void log_loss(const raft::BasicStatus& status);
   void log_leader(const Leadership& elected, MonoTime now);
+  void end_outage(MonoTime now);
   bool is_connected(raft::NodeId id) const;
   bool reaches_quorum() const;
   std::string etcd_message(const std::string& event, raft::Term term) const;
