@@ -11,6 +11,7 @@ namespace truss::peer {
 namespace {
 
 constexpr std::size_t kMaxReasonBytes = 1024;
+constexpr const char* kEstablished = "established";
 /// Two that dial each other and fail must not do it without a pause.
 constexpr auto kCallBackInterval = std::chrono::milliseconds(10);
 /// After a stream has ended, this many failed dials are repeated after kCallBackInterval.
@@ -106,7 +107,7 @@ class StreamReader::Stream final : public net::HttpResponseHandler {
     reader.urls_->confirm(url_);
     reader.activity_->stream_opened();
     reader.activity_->works(reader.context_->now());
-    reader.log_change("established");
+    reader.log_change(kEstablished, LogLevel::kInfo);
   }
 
   const std::string url_;
@@ -184,11 +185,12 @@ void StreamReader::ended(Stream& stream, const Result<void>& how) {
       urls_->failed(stream.url());
     activity_->failed(reader_kind(kind_), how.error().message);
     const int sys_errno = how.error().sys_errno;
-    log_change("lost: " + how.error().message, sys_errno == ECONNREFUSED ||
-                                                   sys_errno == ECONNRESET || sys_errno == EPIPE ||
-                                                   how.error().code == Code::kDeadlineExceeded);
+    const bool is_down = sys_errno == ECONNREFUSED || sys_errno == ECONNRESET ||
+                         sys_errno == EPIPE || how.error().code == Code::kDeadlineExceeded;
+    const std::string what = stream.was_established() ? "lost: " : "unreachable: ";
+    log_change(what + how.error().message, is_down ? level_while_down() : LogLevel::kWarn);
   } else {
-    log_change("closed by the peer");
+    log_change("closed by the peer", LogLevel::kInfo);  // A crash does not end a stream cleanly.
   }
   const bool repairs = stream.status() == 503 && stream.reason() == kRepairingReason;
   stream_.reset();
@@ -216,27 +218,31 @@ void StreamReader::refused(int status, std::string_view body) {
   if (status == 404) why = "peer failed to find local node";
   if (status == 410) why = "the member has been permanently removed from the cluster";
   activity_->failed(reader_kind(kind_), why);
-  log_change("refused: " + why, status == 503 && body != kRepairingReason);
+  LogLevel level = status == 503 && body != kRepairingReason ? level_while_down() : LogLevel::kWarn;
+  if (status == 410) level = LogLevel::kDebug;  // The member logs its removal once for all peers.
+  log_change("refused: " + why, level);
   if (status == 410) context_->report_removed();
+}
+
+/// A peer that has not started yet is normal, and the prober warns if it stays away.
+LogLevel StreamReader::level_while_down() const {
+  if (last_log_ == kEstablished) return LogLevel::kWarn;
+  return last_log_.empty() ? LogLevel::kInfo : LogLevel::kDebug;
 }
 
 /// Dials repeat ten times a second: only what is new goes to the log. A peer's two streams share
 /// their fate, so one of them is logged at the debug level.
-void StreamReader::log_change(std::string what, bool is_down) {
+void StreamReader::log_change(std::string what, LogLevel level) {
   if (what == last_log_) return;
-  const bool was_established = last_log_ == "established";
-  const bool follows_failure = !was_established && !last_log_.empty();
-  const bool is_news = kind_ == StreamKind::kMessage && !(is_down && follows_failure);
-  const LogLevel level = what == "established" ? LogLevel::kInfo : LogLevel::kWarn;
   const std::string id = id_text(peer_.value());
   std::vector<LogField> fields = {{"stream-reader-type", std::string_view(reader_kind(kind_))},
                                   {"remote-peer-id", id},
                                   {"state", what}};
-  if (was_established) {
+  if (last_log_ == kEstablished) {
     fields.push_back(
         {"etcd-message", std::string_view("lost TCP streaming connection with remote peer")});
   }
-  if (const LogLevel chosen = is_news ? level : LogLevel::kDebug;
+  if (const LogLevel chosen = kind_ == StreamKind::kMessage ? level : LogLevel::kDebug;
       context_->logger.enabled(chosen)) {
     context_->logger.write(chosen, "stream from remote peer", fields, LogCaller::here());
   }

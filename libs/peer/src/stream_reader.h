@@ -40,8 +40,9 @@ class StreamReader final : public std::enable_shared_from_this<StreamReader> {
   void refused(int status, std::string_view body);
   void ended(Stream& stream, const Result<void>& how);
   void look_for_crash(const Stream& stream, const Result<void>& how);
-  /// `is_down`: the failure only says that the peer's process is not there.
-  void log_change(std::string what, bool is_down = false);
+  /// Returns the level for a failure that only shows that the peer's process is not there.
+  LogLevel level_while_down() const;
+  void log_change(std::string what, LogLevel level);
 
   std::shared_ptr<Context> context_;
   const raft::NodeId peer_;

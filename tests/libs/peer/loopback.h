@@ -15,6 +15,7 @@
 
 #include "truss/common/executor.h"
 #include "truss/common/file_system.h"
+#include "truss/common/testing/memory_logger.h"
 #include "truss/net/http_client.h"
 #include "truss/net/io_thread.h"
 #include "truss/net/server.h"
@@ -173,7 +174,7 @@ struct Station {
   }
 
   ThreadRuntime runtime;
-  NullLogger logger;
+  truss::testing::MemoryLogger logger{LogLevel::kInfo};
   net::IoThread thread{"peer", runtime.clock()};
   net::IoThread bulk{"bulk", runtime.clock()};
   RecordingSink sink;

@@ -71,6 +71,29 @@ TEST_CASE("a peer whose port refuses dials is not reported down while it has a s
   CHECK(a.sink.down == before);
 }
 
+TEST_CASE("a peer that has not started yet causes no warning about its streams") {
+  Station a(1);
+  Station b(2);  // It responds with 503, because its transport has not started.
+  b.server->start();
+  a.knows(2, b.url);
+  a.start();
+  REQUIRE(eventually([&] { return a.logger.contains("stream from remote peer"); }));
+  CHECK_MESSAGE(!a.logger.contains("warn: stream from remote peer"), a.logger.text());
+}
+
+TEST_CASE("a stream that a peer closes cleanly causes no warning, and keeps etcd's message") {
+  Pair pair;
+  const auto& log = pair.a.logger;
+  REQUIRE(eventually([&] { return log.contains("state=established"); }));
+  pair.b.local.removed = 1;  // The next dial is rejected, because the caller has been removed.
+  pair.b.transport.remove_peer(raft::NodeId(1));
+  REQUIRE(eventually([&] { return pair.a.sink.removals > 3; }));
+  INFO(log.text());
+  CHECK(log.contains("state=closed by the peer etcd-message=lost TCP streaming connection"));
+  CHECK_FALSE(log.contains("warn: stream from remote peer"));
+  CHECK_FALSE(log.contains("state=refused"));
+}
+
 TEST_CASE("messages of every kind arrive, in order on each stream") {
   Pair pair;
   std::vector<raft::Message> appends;
