@@ -90,7 +90,6 @@ void Prober::note_round_trip(Duration round_trip) {
 }
 
 void Prober::watch() {
-  const std::string rtt = duration_text(status_.smoothed_rtt());
   if (status_.healthy()) next_unhealthy_line_ = {};
   if (!status_.healthy()) {
     // The last probe may be older than the peer's return.
@@ -103,14 +102,13 @@ void Prober::watch() {
                          "prober detected unhealthy status",
                          {{"round-tripper-name", channel_},
                           {"remote-peer-id", id_text(peer_.value())},
-                          {"rtt", rtt},
                           {"error", status_.last_error()}});
   } else if (status_.clock_difference() > kMaxClockDifference) {
     context_->logger.warn("prober found high clock drift",
                           {{"round-tripper-name", channel_},
                            {"remote-peer-id", id_text(peer_.value())},
                            {"clock-drift", duration_text(status_.clock_difference())},
-                           {"rtt", rtt}});
+                           {"rtt", duration_text(status_.smoothed_rtt())}});
   }
   after(status_.healthy() ? kWatchHealthy : kWatchUnhealthy, &Prober::watch);
 }
