@@ -249,11 +249,26 @@ class Recovery {
   RecoveryProgress progress_;
 };
 
+/// Whether the WAL has a preallocated next segment. A clean stop deletes that file, unless the disk
+/// is full.
+bool has_next_segment(FileSystem& files, const std::string& wal_dir) {
+  return exists(files, join_path(wal_dir, "0.tmp")) || exists(files, join_path(wal_dir, "1.tmp"));
+}
+
 }  // namespace
 
 Result<> recover_and_start(const Settings& config, const Services& env, Executor& helper,
                            PeerRpcService& peer_rpc, const StartSteps& steps) {
-  return Recovery(config, env, helper, peer_rpc, steps).run({});
+  const bool was_left_open = has_next_segment(env.files, config.dir().wal);
+  TRUSS_TRY(Recovery(config, env, helper, peer_rpc, steps).run({}));
+  // Only a successful start shows that no running member owns the file.
+  if (was_left_open) {
+    env.logger.warn(
+        "the previous run did not stop cleanly; it crashed, was killed, lost power or had a full "
+        "disk",
+        {{"data-dir", config.data_dir}});
+  }
+  return {};
 }
 
 Result<> repair_data_dir(const Settings& config, const Services& env, bool undecodable) {

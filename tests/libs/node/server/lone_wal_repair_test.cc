@@ -65,6 +65,18 @@ TEST_CASE_FIXTURE(LoneMember, "a stale block after the end of the WAL loses noth
   check_serves("a", {"applied", "k0", "k19"});
 }
 
+TEST_CASE_FIXTURE(LoneMember, "a start logs whether the previous run has stopped cleanly") {
+  const auto warns = [&] { return cluster["a"].logger().contains("did not stop cleanly"); };
+  cluster.world.run_for(1s);
+  cluster.kill("a");
+  start({"a"});
+  CHECK(warns());
+  cluster.world.run_for(1s);
+  cluster.stop("a");
+  start({"a"});
+  CHECK_FALSE(warns());
+}
+
 TEST_CASE_FIXTURE(LoneMember, "the only member names its lost entries and changes nothing") {
   put("a", "kept");
   const std::string older = read_file(cluster.disk("a"), tail_segment(cluster.disk("a"))).value();
