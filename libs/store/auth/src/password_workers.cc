@@ -175,9 +175,10 @@ void PasswordWorkers::hash(std::string password, HashDone done, Duration* work) 
   std::unique_lock lock(impl_->mutex);
   auto rejected =
       impl_->enqueue({}, {significant_part(password), {}, {}, std::move(done), {}, work});
+  const bool stopping = impl_->stopping;
   lock.unlock();
   OPENSSL_cleanse(password.data(), password.size());
-  if (rejected) impl_->reject(*rejected, too_many());
+  if (rejected) impl_->reject(*rejected, stopping ? stopped() : too_many());
 }
 
 void PasswordWorkers::check(std::string_view user, std::string_view hash, std::string password,
@@ -198,8 +199,9 @@ void PasswordWorkers::check(std::string_view user, std::string_view hash, std::s
     return done(true);
   }
   impl_->waiters[mac].push_back({std::move(done), work});
+  const bool stopping = impl_->stopping;
   lock.unlock();
-  if (rejected) impl_->reject(*rejected, too_many());
+  if (rejected) impl_->reject(*rejected, stopping ? stopped() : too_many());
 }
 
 void PasswordWorkers::stop() {

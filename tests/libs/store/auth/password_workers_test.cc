@@ -132,3 +132,16 @@ TEST_CASE("a login passes a flood of others, even when the queue is full") {
   CHECK(checked == 7);
   CHECK(rejected == 13);
 }
+
+TEST_CASE("requests after the stop fail because the server has stopped") {
+  truss::testing::SimRuntime runtime(1);
+  PasswordWorkers workers(runtime, cheap());
+  workers.stop();
+  std::vector<std::string> errors;
+  const auto note = [&](const auto& result) {
+    errors.push_back(result ? "none" : result.error().message);
+  };
+  workers.hash("x", note);
+  workers.check("alice", "", "x", note);
+  CHECK(errors == std::vector<std::string>(2, "etcdserver: server stopped"));
+}
