@@ -233,6 +233,26 @@ TEST_CASE("a revocation that waits during a leadership transfer does not reach t
   CHECK(cluster.renew(cluster.other) == 5);
 }
 
+TEST_CASE("leases that a client is revoking do not delay the next batch of expired leases") {
+  PeerCluster cluster(1);
+  SimServer& member = cluster[cluster.leader()];
+  cluster.settle();
+  constexpr auto kBatch = static_cast<std::int64_t>(lease::kExpiredPerTick);
+  const auto ignore = [](const Result<ApplyResponse>&) {};
+  for (std::int64_t id = 1; id <= kBatch; ++id) member->leases().grant(id, 5, ignore);
+  member->leases().grant(kBatch + 1, 6, ignore);
+  cluster.world.run_for(1s);
+  member.upkeep_thread().hang(true);  // All leases expire before the next tick.
+  cluster.world.run_for(6s);
+  member.apply_thread().hang(true);
+  for (std::int64_t id = 1; id <= kBatch; ++id) member->leases().revoke(id, ignore);
+  cluster.world.run_for(50ms);
+  member.upkeep_thread().hang(false);
+  cluster.world.run_for(50ms);
+  CHECK(member->maintenance().counters().leases_expired == 1);
+  member.apply_thread().hang(false);
+}
+
 TEST_CASE("leadership transfers neither shorten nor extend a lease") {
   LeasedCluster cluster;
   const MonoTime granted = cluster.world.clock().now() - 20ms;

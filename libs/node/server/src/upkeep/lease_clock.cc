@@ -56,12 +56,16 @@ void LeaseClock::confirm_and_revoke(Sweep sweep) {
 
 void LeaseClock::revoke_batch(Sweep sweep) {
   if (!p_.member.status.is_leader || p_.member.status.term != sweep.term.value()) return;
-  const auto expired = p_.lessor.take_expired(lease::kExpiredPerTick, sweep.cutoff);
+  auto expired = p_.lessor.take_expired(lease::kExpiredPerTick, sweep.cutoff);
+  const bool full = expired.size() == lease::kExpiredPerTick;
+  // A second revocation could hit a new lease that has the same ID.
+  std::erase_if(expired, [this](lease::LeaseId id) {
+    return p_.leases.is_being_revoked(static_cast<std::int64_t>(id));
+  });
+  if (full && expired.empty()) return expire();
   for (std::size_t i = 0; i < expired.size(); ++i) {
-    // A second revocation could hit a new lease that has the same ID.
-    if (p_.leases.is_being_revoked(static_cast<std::int64_t>(expired[i]))) continue;
     p_.member.status.leases_expired.fetch_add(1, std::memory_order_relaxed);
-    const bool fills_batch = i + 1 == lease::kExpiredPerTick;
+    const bool fills_batch = full && i + 1 == expired.size();
     p_.leases.revoke_expired(expired[i], sweep.term,
                              fills_batch ? then(&LeaseClock::expire)
                                          : ApplyCallback([](const Result<ApplyResponse>&) {}));
