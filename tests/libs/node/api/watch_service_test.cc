@@ -1,4 +1,5 @@
 #include "api_fixture.h"
+#include "endpoints/metrics.h"
 
 using namespace truss;
 using namespace truss::api;
@@ -293,6 +294,29 @@ TEST_CASE("a stream that its client ends is counted as handled, once") {
   renewed->on_done({Code::kOk, ""});
   CHECK(handled(kKeepAlive, Code::kOk) == 1);
   api.handlers.clear();
+}
+
+TEST_CASE("a stream counts as failed only if a message cannot be received or sent") {
+  SimApi api;
+  const auto exports = [&](const std::string& sample) {
+    const HealthCounters health;
+    return metrics_scrape(api.services->context, api.services->dispatcher, health)
+               .find("etcd_network_server_stream_failures_total" + sample) != std::string::npos;
+  };
+  constexpr auto kWatch = "/etcdserverpb.Watch/Watch";
+  const auto port = std::make_shared<FakePort>();
+  api.open(kWatch, port)->on_done({Code::kCanceled, "context canceled"});
+  CHECK_FALSE(exports(""));
+  api.open(kWatch, port)->on_done({Code::kResourceExhausted, "the request is too large"});
+  CHECK(exports(R"({API="watch",Type="receive"} 1)"));
+  const auto unread = api.open(kWatch, port);
+  port->queued = 1;
+  unread->on_done({Code::kResourceExhausted, "the client is not reading its responses"});
+  CHECK(exports(R"({API="watch",Type="send"} 1)"));
+  api.handlers.clear();
+  api.open("/etcdserverpb.Lease/LeaseKeepAlive", std::make_shared<FakePort>())
+      ->on_message(SharedBytes::copy("\x0a\xff"));
+  CHECK(exports(R"({API="lease-keepalive",Type="receive"} 1)"));
 }
 
 TEST_CASE("watch: a client that does not read is not read, and gets every response later") {

@@ -143,6 +143,7 @@ class CheckedStream final : public net::StreamHandler {
     if (canonical) return inner_->on_message(*std::move(canonical));
     Error error = std::move(canonical).error();
     error.message.insert(0, "grpc: failed to unmarshal the received message ");
+    ++method_.counters.receive_failures;
     port_->finish(std::move(error));
   }
   void on_half_close() override { inner_->on_half_close(); }
@@ -151,7 +152,12 @@ class CheckedStream final : public net::StreamHandler {
     inner_->on_writable();
   }
   void on_done(const Error& why) override {
-    port_->record().settle(port_->queued_bytes());
+    const std::size_t unsent = port_->queued_bytes();
+    port_->record().settle(unsent);
+    // These are the transport's own errors. Its status for a bad request follows all responses.
+    if (why.code == Code::kInternal || why.code == Code::kResourceExhausted) {
+      ++(unsent > 0 ? method_.counters.send_failures : method_.counters.receive_failures);
+    }
     inner_->on_done(why);
     port_->ended(why);
   }

@@ -125,6 +125,8 @@ struct MethodCounters {
   std::atomic<std::uint64_t> sent{0};
   std::atomic<std::uint64_t> received_bytes{0};  // of messages, without their framing
   std::atomic<std::uint64_t> sent_bytes{0};
+  std::atomic<std::uint64_t> receive_failures{0};  // streams that an unreadable request has ended
+  std::atomic<std::uint64_t> send_failures{0};     // streams that a response could not be sent on
   std::array<std::atomic<std::uint64_t>, 17> handled{};  // by gRPC code
   HandlingTimes times;                                   // only with --metrics=extensive
   DurationCounts good;                                   // unary calls that succeeded,

@@ -294,6 +294,18 @@ void add_requests(MetricsText& out, const Dispatcher& dispatcher, bool extensive
   }
 }
 
+/// As in etcd, a sample appears with its first failure, and a client that leaves is not a failure.
+void add_stream_failures(MetricsText& out, const Method* method, std::string_view api) {
+  if (method == nullptr) return;
+  for (const auto& [type, count] : {std::pair("receive", method->counters.receive_failures.load()),
+                                    {"send", method->counters.send_failures.load()}}) {
+    if (count == 0) continue;
+    out.counter("etcd_network_server_stream_failures_total",
+                "The total number of stream failures from the local server.", num(count),
+                {{"API", api}, {"Type", type}});
+  }
+}
+
 void add_features(MetricsText& out, const Context& context) {
   constexpr std::string_view kHelp = "Whether or not a feature is enabled. 1 is enabled, 0 is not.";
   if (context.level() < server::CompatLevel::k36) return;
@@ -454,6 +466,9 @@ std::string metrics_scrape(const Context& context, const Dispatcher& dispatcher,
   counters.slow_applies += dispatcher.slow_calls().slow_reads();
   const mvcc::Store& store = context.server.store();
   add_requests(out, dispatcher, context.options.extensive_metrics, context.level());
+  const MethodTable& methods = dispatcher.methods();
+  add_stream_failures(out, methods.find("/etcdserverpb.Lease/LeaseKeepAlive"), "lease-keepalive");
+  add_stream_failures(out, methods.find("/etcdserverpb.Watch/Watch"), "watch");
   add_http(out, health);
   add_checks(out, context.observed);
   add_watch_sends(out, context);
