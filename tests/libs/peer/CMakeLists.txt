@@ -23,3 +23,4 @@ truss_test(peer_loopback
     transport_test.cc
   LINK peer common_testing truss_test_support
   LABELS threads)
+target_include_directories(tests-peer_loopback PRIVATE ${PROJECT_SOURCE_DIR}/libs/peer/src)

@@ -4,6 +4,7 @@
 #include <future>
 
 #include "loopback.h"
+#include "peer_urls.h"
 #include "truss/test_support/localhost.h"
 
 using namespace truss;
@@ -130,4 +131,28 @@ TEST_CASE("a query does not return to the URL of a peer that has failed") {
   own.transport.update_peer(raft::NodeId(1), {refusing.url, a.station.url});
   CHECK(renews());
   CHECK(renews());
+}
+
+TEST_CASE("a 404 from a URL that may not be the peer's is not taken for the peer's response") {
+  Asker a;
+  Station stranger(3);
+  stranger.start();
+  Station own(2);
+  own.transport.add_peer(raft::NodeId(1), {a.station.url, stranger.url});
+  const UrlChoice choice = own.transport.url_choice();
+  own.transport.answer_by(own.local);  // This call waits for the previous ones.
+  const auto urls = choice.directory->alternatives_to(a.station.url);
+  REQUIRE(urls != nullptr);
+  urls->confirm(a.station.url);
+  urls->failed(a.station.url);
+  Queries queries(own.thread, own.runtime, nullptr, {}, choice);
+  const auto renew_unknown_lease = [&] {
+    std::promise<Code> code;
+    queries.lease_renew(a.station.url, 404, seconds(10), [&](const Result<std::int64_t>& ttl) {
+      code.set_value(ttl ? Code::kOk : ttl.error().code);
+    });
+    return code.get_future().get();
+  };
+  CHECK(renew_unknown_lease() == Code::kUnavailable);
+  CHECK(renew_unknown_lease() == Code::kNotFound);  // This response comes from the confirmed URL.
 }
