@@ -142,6 +142,43 @@ TEST_CASE("a canceled search has closed its channels when the next task runs") {
   CHECK(closed.get_future().get());
 }
 
+TEST_CASE("a search finds a member that recovers while another one does not respond") {
+  SystemClock clock;
+  NullLogger logger;
+  constexpr auto kCheck = "/grpc.health.v1.Health/Check";
+  net::Server recovering({}, clock, logger);
+  recovering.add_unary(kCheck, [probes = std::make_shared<std::atomic<int>>()](auto, auto,
+                                                                               auto reply) {
+    reply.finish(SharedBytes::copy(++*probes == 1 ? "\x08\x02" : "\x08\x01"));  // NOT_SERVING first
+  });
+  net::Server silent({}, clock, logger);  // It listens, but never accepts a connection.
+  const std::string first = recovering.listen({.address = "127.0.0.1:0"}).value();
+  const std::string second = silent.listen({.address = "127.0.0.1:0"}).value();
+  recovering.start();
+  std::promise<bool> serves;
+  net::IoThread thread("proxy", clock);
+  constexpr Duration kNever = std::chrono::hours(1);
+  const auto candidate = [&](const std::string& address) {
+    const net::ChannelOptions options{.connect_timeout = kNever};
+    return MemberSearch::Candidate{{address},
+                                   std::make_shared<net::Channel>(thread, clock, address, options)};
+  };
+  std::shared_ptr<MemberSearch> search;
+  thread.post([&] {
+    search =
+        std::make_shared<MemberSearch>(std::vector{candidate(first), candidate(second)},
+                                       MemberSearch::Timing{kNever, kNever}, thread, clock, logger);
+    search->start([&](const Result<MemberSearch::Candidate>& found) {
+      release_later(thread, std::move(search));
+      thread.post(
+          [&serves, ok = found && found->endpoint.address == first] { serves.set_value(ok); });
+    });
+  });
+  auto result = serves.get_future();
+  REQUIRE(result.wait_for(std::chrono::seconds(60)) == std::future_status::ready);
+  CHECK(result.get());
+}
+
 TEST_CASE("an unreachable member is skipped, and the proxy reports when none is left") {
   SystemClock clock;
   auto first = std::make_unique<FakeMember>(clock);
