@@ -2,6 +2,7 @@
 
 #include <doctest/doctest.h>
 
+#include <cerrno>
 #include <map>
 
 #include "truss/common/testing/sim_file_system.h"
@@ -169,6 +170,18 @@ TEST_CASE_FIXTURE(StoppedMember, "an inspection scans a corrupt WAL once") {
   const auto helper = runtime.make_executor("helper");
   CHECK(inspect_directory(config, services(disk), *helper, {}).wal_repair.has_value());
   CHECK(passes == 2);  // The first pass is the attempt to open the WAL as it is.
+  disk.inject({});
+}
+
+TEST_CASE_FIXTURE(StoppedMember, "segments that cannot be opened are not treated as lost") {
+  disk.inject([](const testing::SimOp& op) -> std::optional<testing::SimFault> {
+    if (op.kind != testing::OpKind::kOpen || !op.path.ends_with(".wal")) return std::nullopt;
+    return testing::SimFault::error(ENOENT);  // This is the error for a dangling link.
+  });
+  const auto helper = runtime.make_executor("helper");
+  const Inspection found = inspect_directory(config, services(disk), *helper, {});
+  CHECK_FALSE(found.opening.has_value());
+  CHECK_FALSE(found.wal_repair.has_value());
   disk.inject({});
 }
 
