@@ -59,10 +59,13 @@ class TestClusterLog(Scenario):
 
     def test_a_lost_quorum_names_the_missing_members(self):
         survivor, stopped, killed = self.cluster
+        earlier = len(logged(survivor, "this member has no leader"))  # The survivor may have started long before the others.
         stopped.stop()
         killed.kill()
         assert stopped.records[-1]["msg"] == "closed etcd server"
         wait_for(lambda: any(set(record.get("missing-member-names", ())) == {stopped.name, killed.name}
-                             for record in logged(survivor, "this member has no leader")), "the line about the quorum")
+                             for record in logged(survivor, "this member has no leader")[earlier:]), "the line about the quorum")
+        # A follower logs that line after one election timeout, but it keeps its leader for up to two.
+        wait_for(lambda: survivor.status()[1] == 0, "the survivor to forget its leader")
         assert survivor.http("/health").status == 503
         expect([survivor], "serving /health false; no leader")
