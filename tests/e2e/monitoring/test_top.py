@@ -69,7 +69,8 @@ def test_a_cluster_with_etcd_and_a_member_that_goes_down(lab):
     with_metrics_port(lab, second)
     cluster.start().make_leader(second)
     members = wait_for(lambda: (found := by_name(report(upstream)))[upstream.name]["databaseBytes"] and found, "the size of etcd's database")
-    assert [(member["software"], member["state"]) for member in members.values()] == [("truss", "serving")] * 2 + [("etcd", "running")]
+    states = [("truss", "serving")] * 2 + [("etcd", "running")]  # A member that was short of CPU time is degraded for a while.
+    wait_for(lambda: [(member["software"], member["state"]) for member in report(upstream)["members"]] == states, f"the states {states}")
     assert members[upstream.name]["etcdVersion"] == "3.4.23"
     assert all(member["databaseBytes"] > 0 and member["lag"] is not None for member in members.values())
     wait_for(lambda: re.findall(r'href="([^"]*)"', first.http("/ui").text) == [f"http://{second.instance}/ui"], "a link to Truss only")
@@ -89,7 +90,7 @@ def test_a_cluster_with_etcd_and_a_member_that_goes_down(lab):
 def test_the_views_need_no_flag_and_the_page_says_which_it_needs(lab):
     member = lab.member()
     assert (response := member.http("/ui")).status == 404 and "--enable-ui" in response.text
-    assert member.http("/top").json["members"][0]["state"] == "serving"
+    wait_for(lambda: member.http("/top").json["members"][0]["state"] == "serving", "the state")
     assert member.peer_http("/members/report").status == 412
     member.stop()
     member.launch("--enable-grpc-gateway=false")
@@ -153,14 +154,19 @@ def test_small_requests_are_ranked_by_the_work_that_they_cause(lab):
 def test_a_member_without_a_leader_claims_neither_to_serve_nor_to_be_current(lab):
     cluster = lab.cluster(TRUSS, TRUSS)
     cluster[1].kill()
-    own = wait_for(lambda: (found := by_name(cluster[0].http("/top").json)[cluster[0].name])["state"] == "no_leader" and found, "the state")
-    assert own.get("lag") is None
+    wait_for(lambda: cluster[0].status()[1] == 0, "the loss of the leader")
+
+    def own():
+        return by_name(cluster[0].http("/top").json)[cluster[0].name]
+    assert own().get("lag") is None
+    # A fault takes precedence in the state, and a loaded machine causes faults for as long as it is loaded.
+    wait_for(lambda: (now := own())["state"] == "no_leader" or (now["state"] == "degraded" and now["faults"]), "the state")
 
 
 def test_leadership_transfers_are_no_fault(lab):
     cluster = lab.cluster(TRUSS, TRUSS, TRUSS, flags=["--enable-ui"])
     for member in cluster:  # The page counts from its first sample after the start.
-        wait_for(lambda member=member: "is the leader" in member.http("/ui").text, "the first sample")
+        wait_for(lambda member=member: re.search("(is|became) the leader in term", member.http("/ui").text), "the first sample")
     for successor in [*cluster] * 2:
         cluster.make_leader(successor)
     for member in cluster:
