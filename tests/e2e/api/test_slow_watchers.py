@@ -120,19 +120,20 @@ def test_a_watch_cache_is_told_of_a_revision_that_follows_its_progress_request(l
     writer = connect(lab, member.endpoint)
     channel = grpc.insecure_channel(member.endpoint, [NO_PROXY])
     lab.defer(channel.close)
-    requests, reports = SimpleQueue(), SimpleQueue()
-    lab.defer(lambda: requests.put(None))
-    responses = channel.stream_stream("/etcdserverpb.Watch/Watch")(iter(requests.get, None), TIMEOUT, [("source", "cache")])
-    requests.put(part(1, part(1, b"quiet")))
-    assert etcdrpc.WatchResponse.FromString(next(responses)).created
 
-    def collect():
+    def collect(responses, reports):
         with suppress(grpc.RpcError):
             for response in responses:
                 reports.put(etcdrpc.WatchResponse.FromString(response).header.revision)
 
     def is_followed_up():
-        """A loaded machine can miss the period that follows a request, so this is repeated."""
+        """A loaded machine can miss the period that follows a request. Each attempt has its own stream, so a late report cannot reach the next."""
+        requests, reports = SimpleQueue(), SimpleQueue()
+        lab.defer(requests.put, None)
+        responses = channel.stream_stream("/etcdserverpb.Watch/Watch")(iter(requests.get, None), TIMEOUT, [("source", "cache")])
+        requests.put(part(1, part(1, b"quiet")))
+        assert etcdrpc.WatchResponse.FromString(next(responses)).created
+        Thread(target=collect, args=(responses, reports), daemon=True).start()
         requests.put(part(3, b""))
         reports.get(timeout=TIMEOUT)
         revision = put_many(writer, 1, b"v")
@@ -140,5 +141,4 @@ def test_a_watch_cache_is_told_of_a_revision_that_follows_its_progress_request(l
             return reports.get(timeout=1) == revision
         return False
 
-    Thread(target=collect, daemon=True).start()
     wait_for(is_followed_up, "a progress report that was not requested")
