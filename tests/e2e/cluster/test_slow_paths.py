@@ -61,6 +61,6 @@ def test_a_follower_renews_leases_although_the_first_url_of_the_leader_drops_pac
         member.flags.append("--initial-advertise-peer-urls=" + ",".join(urls))
         entries += [f"{member.name}={url}" for url in urls]
     cluster.start("--initial-cluster=" + ",".join(entries))
-    cluster[0].call("lease/grant", ID=1, TTL=600)
+    lease = wait_for(lambda: cluster[0].call("lease/grant", TTL=600), "a lease")["ID"]  # The short timeouts can cause an election.
     for member in cluster:
-        wait_for(lambda member=member: "result" in member.call("lease/keepalive", ID=1), "a renewal")
+        wait_for(lambda member=member: "result" in member.call("lease/keepalive", ID=lease), "a renewal")
