@@ -16,7 +16,9 @@ def test_a_member_without_a_quorum_is_read_with_a_warning(lab, kind):
     for command in "get", "history":
         result = snapctl(command, survivor.endpoint, "greeting")
         assert "hello" in result.out and "not linearizable" in result.err
-    assert "accepts no writes" in snapctl("undelete", "greeting", "--endpoints", survivor.endpoint, "--command-timeout=1s", code=3).err
+    # On a loaded machine, the short timeout can also end the requests that need no quorum.
+    undelete = "undelete", "greeting", "--endpoints", survivor.endpoint, "--command-timeout=1s"
+    wait_for(lambda: "accepts no writes" in snapctl(*undelete, code=3).err, "the message about the quorum")
 
 
 def test_a_trial_learner_is_compared_with_etcd(lab):
