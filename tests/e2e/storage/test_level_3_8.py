@@ -24,8 +24,10 @@ def test_a_directory_is_raised_to_3_8_and_lowered_again(lab):
 
     member.start().call("maintenance/downgrade", action="ENABLE", version="3.7")
     wait_for_version(member, "3.8.0", "3.7.0")
+    lowered = int(member.call("maintenance/status")["raftAppliedIndex"])
     for _ in range(3):
         member.put("key", "newest")
+    wait_for(lambda: any(record["msg"] == "saved snapshot" and record["snapshot-index"] >= lowered for record in member.records), "a snapshot")
     member.stop()
     for snap in member.data.glob("member/snap/*.snap"):  # etcd 3.8 keeps none.
         snap.unlink()
