@@ -42,7 +42,7 @@ class TestEvaluation(Scenario):
             machine.shell("sed '/ALLOWED_CN/d; s|/var/lib/truss|/var/lib/etcd|; $a ETCD_BCRYPT_COST=4' /etc/truss/member.conf >/etc/default/etcd\n"
                           "systemctl start --no-block etcd")
         ca.profile += "ROOT_PASSWORD=secret\n" + block("tls-client").text
-        wait_for(lambda: ca.attempt("etcdctl endpoint health")[0] == 0, "a quorum")
+        wait_for(lambda: ca.attempt("etcdctl endpoint health --cluster")[1].count("is healthy") == 3, "three healthy members")
         ca.follow("auth-root", "auth-enable")
         self.m4.profile += "ROOT_PASSWORD=secret\n" + block("evaluate-access").text + block("evaluate-functions").text
         self.m4.follow("evaluate-settings")
