@@ -5,14 +5,20 @@
 // 3. Unless the input is replaced in place, seal() turns an etcd database into a snapshot.
 // The other functions format the report: write_*() as JSON, and the rest as text.
 
+#include <algorithm>
+#include <string>
+
 #include "output_file.h"
 #include "session.h"
-#include "snapshots.h"
 #include "truss/bolt/bolt.h"
+#include "truss/bolt/meta_pages.h"
+#include "truss/bolt/unused_space.h"
 #include "truss/bolttool/salvage_history.h"
 #include "truss/cluster/revision_bump.h"
+#include "truss/common/file_system.h"
 #include "truss/common/join.h"
 #include "truss/schema/history.h"
+#include "truss/snap/image.h"
 #include "truss/tool/member_files.h"
 #include "truss/tool/next.h"
 #include "truss/tool/size_option.h"
@@ -23,6 +29,19 @@
 
 namespace truss::boltctl {
 namespace {
+
+/// Cuts off the unused end, and appends the SHA-256 hash that turns a database file into a
+/// snapshot.
+Result<> seal(File& image) {
+  TRUSS_ASSIGN(const std::string head, bolt::read_head(image));
+  TRUSS_ASSIGN(const auto choice, bolt::choose_meta(head, "the salvaged file"));
+  const std::uint64_t size = choice.meta.high_water * choice.meta.page_size;
+  TRUSS_TRY(image.truncate(size));
+  // A compaction among the replayed WAL entries may have left deleted data in free pages.
+  const Result<bool> erased = bolt::erase_unused_space(image, "the salvaged file");
+  if (!erased && erased.error().code != Code::kCorruption) return Unexpected(erased.error());
+  return snap::write_image_hash(image, size).map([](const snap::ImageHash&) {});
+}
 
 struct SalvageArguments {
   std::string file;

@@ -17,7 +17,7 @@ target_compile_definitions(truss_member_options PRIVATE
   TRUSS_ARCH="${TRUSS_ARCH}")
 
 truss_command(member
-  SOURCES discover.cc main.cc member.cc member_tls.cc cpu_profile.cc profiles.cc sd_notify.cc
+  SOURCES discover.cc main.cc member.cc member_tls.cc profiles.cc sd_notify.cc
     level_stamp.cc renewed_tls.cc certificate_expiry.cc secrets.cc signals.cc restart.cc
   LINK member_options ui api disk rejoin server peer net common)
 if(NOT TRUSS_SANITIZE)  # sanitizers bring an allocator of their own

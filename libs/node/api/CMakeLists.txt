@@ -2,7 +2,6 @@ truss_library(api
   SOURCES
     src/api.cc
     src/services/auth_service.cc
-    src/services/campaign_call.cc
     src/services/cluster_service.cc
     src/calls/drain_policy.cc
     src/calls/dispatcher.cc

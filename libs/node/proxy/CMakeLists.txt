@@ -12,7 +12,6 @@ truss_library(proxy
     src/leader_watch.cc
     src/leased_write.cc
     src/member_probes.cc
-    src/own_address.cc
     src/forwarded_call.cc
     src/range_cache.cc
     src/registry.cc

@@ -49,7 +49,6 @@ truss_library(archive
     src/write/monitor.cc
     src/write/proof.cc
     src/write/pruner.cc
-    src/write/rejections.cc
     src/write/retention.cc
     src/write/segment_writer.cc
     src/write/sentinel.cc

@@ -5,9 +5,7 @@ truss_library(display
     src/protobuf_log.cc
     src/proto_decoder.cc
     src/cbor.cc
-    src/compression.cc
     src/kubernetes.cc
-    src/summary.cc
     src/field_changes.cc
     src/value_display.cc
     src/display_options.cc

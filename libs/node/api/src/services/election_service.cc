@@ -6,15 +6,48 @@
 
 #include <utility>
 
-#include "services/campaign_call.h"
 #include "services/observe_call.h"
 #include "services/recipe_keys.h"
+#include "services/waiting_call.h"
+#include "truss/proto/election.pb.h"
+#include "truss/proto/rpc.pb.h"
 
 namespace truss::api {
 namespace {
 
 namespace pb = etcdserverpb;
 using v3electionpb::LeaderKey;
+
+/// One Election.Campaign call. It waits until its key is the oldest in the election.
+/// Lives on: the watch executor.
+class CampaignCall final : public WaitingCall {
+ public:
+  CampaignCall(const Context& context, const MethodTable& methods, const CallInfo& info,
+               std::shared_ptr<StreamPort> port, GrantedKeys& granted)
+      : WaitingCall(context, methods, info, std::move(port), granted, "election: not leader") {}
+
+ private:
+  void begin(ByteView request) override;
+  SharedBytes response(const Place& place,
+                       const etcdserverpb::ResponseHeader& header) const override;
+};
+
+void CampaignCall::begin(ByteView request) {
+  const auto r = parse<v3electionpb::CampaignRequest>(request);
+  queue_up(r.name(), r.lease(), r.value());
+}
+
+/// As in etcd, the header is that of the transaction that queued the key.
+SharedBytes CampaignCall::response(const Place& place, const etcdserverpb::ResponseHeader&) const {
+  v3electionpb::CampaignResponse elected;
+  *elected.mutable_header() = place.header;
+  auto& leader = *elected.mutable_leader();
+  leader.set_name(place.name);
+  leader.set_key(place.key);
+  leader.set_rev(place.create_revision);
+  leader.set_lease(place.lease);
+  return serialize(elected);
+}
 
 // The TTL of the lease that Proclaim grants if the leader key names none.
 constexpr std::int64_t kNewSessionSeconds = 60;

@@ -2,10 +2,13 @@
 
 #include <absl/strings/str_split.h>
 
+#include <algorithm>
+#include <map>
 #include <set>
+#include <string>
 #include <utility>
 
-#include "write/rejections.h"
+#include "write/connection.h"
 #include "write/schedule.h"
 #include "write/succession.h"
 
@@ -17,6 +20,59 @@
 // segments.
 namespace truss::archive {
 namespace {
+
+/// Remembers the endpoints whose attempts failed during or after the download of a snapshot.
+/// Snapshots put load on the cluster, so check() returns the same error for a while instead of
+/// allowing another attempt. All arguments are borrowed. *Thread:* the archiver's.
+class Rejections {
+ public:
+  Rejections(const Context& context, const ArchiveEnd& end) : context_(context), end_(end) {}
+
+  /// \param for_good  the rejection lasts until the cluster or the timeline is replaced
+  void add(const Connection& connection, const Error& error, bool for_good);
+  void remove(const Connection& connection) { rejections_.erase(connection.address); }
+  /// Repeats the error of a rejection that still applies.
+  Result<> check(const Connection& connection);
+
+ private:
+  struct Rejection {
+    Position position;
+    std::string timeline_uid;
+    Error error;
+    Duration backoff{};
+    MonoTime until;
+  };
+
+  const Context& context_;
+  const ArchiveEnd& end_;
+  std::map<std::string, Rejection> rejections_;  ///< By endpoint.
+};
+
+void Rejections::add(const Connection& connection, const Error& error, bool for_good) {
+  Rejection& known = rejections_[connection.address];
+  // An empty cluster's snapshot is cheap, and the operator is probably about to restore it.
+  const Duration previous = connection.position.revision == 1 ? Duration() : known.backoff;
+  const Duration backoff =
+      std::min<Duration>(std::max(2 * previous, context_.options.every), std::chrono::minutes(5));
+  const MonoTime until = for_good ? MonoTime::max() : context_.now() + backoff;
+  known = {connection.position, end_.timeline_uid(), error, backoff, until};
+}
+
+Result<> Rejections::check(const Connection& connection) {
+  const auto found = rejections_.find(connection.address);
+  if (found == rejections_.end()) return {};
+  const Rejection& known = found->second;
+  const Position& now = connection.position;
+  // A rejection applies only to the same cluster and timeline. If the cluster now continues the
+  // timeline, only a configuration error still applies.
+  const bool same = (!connection.stream || known.error.code == Code::kInvalidArgument) &&
+                    end_.timeline_uid() == known.timeline_uid &&
+                    now.cluster_id == known.position.cluster_id &&
+                    now.revision >= known.position.revision;
+  if (same && context_.now() < known.until) return Unexpected(known.error);
+  if (!same) rejections_.erase(found);
+  return {};
+}
 
 class Archiver {
  public:
