@@ -3,12 +3,7 @@
 #include <algorithm>
 
 #include "go_args.h"
-#include "options/access.h"
-#include "options/log.h"
-#include "options/observation.h"
-#include "options/process.h"
-#include "options/server.h"
-#include "options/tls.h"
+#include "options/groups.h"
 #include "options/urls.h"
 
 namespace truss::member {

@@ -1,7 +1,6 @@
-#include "options/access.h"
-
 #include <sys/resource.h>
 
+#include "options/groups.h"
 #include "truss/auth/password.h"
 
 namespace truss::member {

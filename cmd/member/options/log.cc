@@ -1,14 +1,13 @@
 // The first half of this file reads and validates the flags of the diagnostic log and the audit
 // log. The second half, from Fields on, builds the startup line that lists the configuration.
 
-#include "options/log.h"
-
 #include <yaml-cpp/yaml.h>
 
 #include <algorithm>
 #include <deque>
 #include <type_traits>
 
+#include "options/groups.h"
 #include "truss/common/log_text.h"
 #include "truss/common/spelling.h"
 #include "truss/common/version.h"

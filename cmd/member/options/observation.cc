@@ -1,6 +1,5 @@
-#include "options/observation.h"
-
 #include "feature_gates.h"
+#include "options/groups.h"
 #include "options/urls.h"
 #include "truss/common/join.h"
 #include "truss/common/spelling.h"

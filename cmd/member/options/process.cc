@@ -1,8 +1,7 @@
-#include "options/process.h"
-
 #include <algorithm>
 
 #include "go_args.h"
+#include "options/groups.h"
 
 namespace truss::member {
 namespace {

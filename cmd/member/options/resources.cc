@@ -1,13 +1,12 @@
 // Derives thread counts and buffer sizes from the CPUs and the memory that the process may use. See
 // docs/decisions/0028-container-limits.md.
 
-#include "options/resources.h"
-
 #include <algorithm>
 #include <functional>
 #include <memory>
 #include <mutex>
 
+#include "options/groups.h"
 #include "truss/common/memory_ceiling.h"
 
 /// jemalloc defines this function. It is null in a program that uses another allocator.

@@ -1,8 +1,6 @@
 // Converts the flags into a server::Config. set_server(), at the end of this file, calls one
 // set_*() function for each topic and stops at the first invalid value.
 
-#include "options/server.h"
-
 #include <arpa/inet.h>
 #include <ifaddrs.h>
 
@@ -12,6 +10,7 @@
 
 #include "feature_gates.h"
 #include "go_args.h"
+#include "options/groups.h"
 #include "options/urls.h"
 #include "truss/cluster/revision_bump.h"
 #include "truss/cluster/urls.h"

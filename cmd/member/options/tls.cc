@@ -2,10 +2,9 @@
 // connections from peers, and connections to peers (both set_peers()). No file is read here; see
 // MemberTls.
 
-#include "options/tls.h"
-
 #include <algorithm>
 
+#include "options/groups.h"
 #include "options/urls.h"
 #include "truss/common/url.h"
 

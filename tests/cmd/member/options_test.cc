@@ -3,7 +3,7 @@
 #include <doctest/doctest.h>
 
 #include "made_options.h"
-#include "options/log.h"
+#include "options/groups.h"
 
 using namespace truss;
 using namespace truss::member;

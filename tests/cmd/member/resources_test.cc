@@ -1,6 +1,5 @@
-#include "options/resources.h"
-
 #include "made_options.h"
+#include "options/groups.h"
 #include "truss/common/testing/memory_logger.h"
 
 namespace truss::member {
