@@ -35,7 +35,6 @@ truss_library(bolt
     src/open.cc
     src/sound_root.cc
     src/db.cc
-    src/batch.cc
     src/tree_survey.cc
     src/sequential_verifier.cc
     src/skim.cc

@@ -3,7 +3,6 @@
 #include <thread>
 
 #include "support.h"
-#include "truss/bolt/batch.h"
 #include "truss/bolt/check.h"
 #include "truss/bolt/walk.h"
 #include "truss/common/executor.h"
@@ -68,86 +67,6 @@ TEST_CASE("bolt threads: writers wait for each other and lose nothing") {
   }
   Tx tx = must(db->begin_read());
   CHECK(get(bucket_of(tx, "key"), key_of(0)) == "200");
-}
-
-TEST_CASE("bolt threads: changes of a batch all count, but for those that fail") {
-  TempDir dir;
-  auto db = open_db(dir.fs, dir.file("db"), {.no_sync = true});
-  fill(*db, "key", 0, 1, "0");
-  Batch batch(*db);
-  const auto add_one = [](Tx& tx, bool well) -> Result<> {
-    TRUSS_ASSIGN(auto bucket, tx.bucket("key"));
-    TRUSS_ASSIGN(const auto value, bucket->get(key_of(0)));
-    TRUSS_TRY(bucket->put(key_of(0), std::to_string(std::stoi(std::string(*value)) + 1)));
-    return well ? Result<>() : fail(Code::kAborted, "changed its mind");
-  };
-  std::atomic<int> kept{0}, refused{0};
-  {
-    std::vector<Thread> writers;
-    for (int t = 0; t < 4; ++t) {
-      writers.emplace_back("writer", [&] {
-        for (int i = 0; i < 50; ++i) {
-          const auto done = batch.run([&](Tx& tx) { return add_one(tx, i % 5 != 0); });
-          kept += done ? 1 : 0;
-          refused += !done && done.error().code == Code::kAborted ? 1 : 0;
-        }
-      });
-    }
-  }
-  CHECK(kept == 160);
-  CHECK(refused == 40);
-  Tx tx = must(db->begin_read());
-  CHECK(get(bucket_of(tx, "key"), key_of(0)) == "160");
-}
-
-TEST_CASE("bolt threads: changes that wait for a batch to end are committed at once") {
-  TempDir dir;
-  auto db = open_db(dir.fs, dir.file("db"), {.no_sync = true});
-  Batch batch(*db);
-  std::vector<Thread> others;
-  must(batch.run([&](Tx& tx) -> Result<> {
-    for (int t = 0; t < 3; ++t) {
-      others.emplace_back("writer", [&, t] {
-        static_cast<void>(batch.run([&](Tx& own) -> Result<> {
-          TRUSS_ASSIGN(auto bucket, own.create_bucket_if_absent("b"));
-          return bucket.put(key_of(t), "v");
-        }));
-      });
-    }
-    while (batch.waiting() < 3) std::this_thread::yield();
-    return tx.create_bucket_if_absent("b").map([](const Bucket&) {});
-  }));
-  others.clear();
-  CHECK(db->stats().commits == 2);
-  Tx tx = must(db->begin_read());
-  CHECK(pairs_of(bucket_of(tx, "b")).size() == 3);
-}
-
-TEST_CASE("bolt threads: who is too much for the file doesn't keep a batch from those who fit") {
-  TempDir dir;
-  auto db = open_db(dir.fs, dir.file("db"), {.no_sync = true, .max_size_bytes = 1 << 20});
-  Batch batch(*db);
-  std::vector<Thread> others;
-  std::array<std::atomic<bool>, 3> kept{};
-  must(batch.run([&](Tx& tx) -> Result<> {
-    for (std::size_t t = 0; t < kept.size(); ++t) {
-      others.emplace_back("writer", [&, t] {
-        const std::string value(t == 1 ? 2U << 20 : 10, 'v');
-        kept[t] = batch
-                      .run([&](Tx& own) -> Result<> {
-                        TRUSS_ASSIGN(auto bucket, own.create_bucket_if_absent("b"));
-                        return bucket.put(key_of(static_cast<int>(t)), value);
-                      })
-                      .has_value();
-      });
-    }
-    while (batch.waiting() < kept.size()) std::this_thread::yield();
-    return tx.create_bucket_if_absent("b").map([](const Bucket&) {});
-  }));
-  others.clear();
-  CHECK(kept[0]);
-  CHECK_FALSE(kept[1]);
-  CHECK(kept[2]);
 }
 
 TEST_CASE("bolt threads: a transaction may end on another thread than it began on") {
