@@ -9,16 +9,9 @@ Error make(Code code, std::string_view text) {
 
 }  // namespace
 
-Error compacted() { return make(Code::kOutOfRange, "mvcc: required revision has been compacted"); }
-Error future_revision() {
-  return make(Code::kOutOfRange, "mvcc: required revision is a future revision");
-}
 Error too_many_requests() { return make(Code::kUnknown, "too many requests"); }
 Error request_too_large() { return make(Code::kInvalidArgument, "request is too large"); }
-Error key_not_found() { return make(Code::kInvalidArgument, "key not found"); }
 Error lease_not_found() { return make(Code::kNotFound, "requested lease not found"); }
-Error lease_exists() { return make(Code::kFailedPrecondition, "lease already exists"); }
-Error lease_ttl_too_large() { return make(Code::kOutOfRange, "too large lease TTL"); }
 Error disk_dead() {
   return make(Code::kUnavailable, "the disk of the write-ahead log does not answer");
 }

@@ -23,6 +23,5 @@ Error lease_not_found() { return {Code::kNotFound, "etcdserver: requested lease 
 Error lease_exists() { return {Code::kFailedPrecondition, "etcdserver: lease already exists"}; }
 Error lease_ttl_too_large() { return {Code::kOutOfRange, "etcdserver: too large lease TTL"}; }
 Error not_primary_lessor() { return {Code::kUnknown, "not a primary lessor"}; }
-Error no_space() { return {Code::kResourceExhausted, "etcdserver: mvcc: database space exceeded"}; }
 
 }  // namespace truss::mvcc::errors

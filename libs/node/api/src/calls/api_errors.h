@@ -12,23 +12,6 @@ namespace truss::api::errors {
 
 inline Error make(Code code, const char* text) { return Error{code, text}; }
 
-inline Error empty_key() { return make(Code::kInvalidArgument, "etcdserver: key is not provided"); }
-inline Error key_not_found() { return make(Code::kInvalidArgument, "etcdserver: key not found"); }
-inline Error value_provided() {
-  return make(Code::kInvalidArgument, "etcdserver: value is provided");
-}
-inline Error lease_provided() {
-  return make(Code::kInvalidArgument, "etcdserver: lease is provided");
-}
-inline Error too_many_ops() {
-  return make(Code::kInvalidArgument, "etcdserver: too many operations in txn request");
-}
-inline Error duplicate_key() {
-  return make(Code::kInvalidArgument, "etcdserver: duplicate key given in txn request");
-}
-inline Error invalid_sort_option() {
-  return make(Code::kInvalidArgument, "etcdserver: invalid sort option");
-}
 inline Error invalid_client_api_version() {
   return make(Code::kInvalidArgument, "etcdserver: invalid client api version");
 }
@@ -47,12 +30,6 @@ inline Error no_memory(std::string_view what, std::size_t bytes) {
 inline bool is_passing(const Error& error) {
   return error.code == Code::kResourceExhausted &&
          error.message.starts_with("etcdserver: too many requests");
-}
-inline Error auth_not_enabled() {
-  return make(Code::kFailedPrecondition, "etcdserver: authentication is not enabled");
-}
-inline Error invalid_auth_token() {
-  return make(Code::kUnauthenticated, "etcdserver: invalid auth token");
 }
 
 }  // namespace truss::api::errors

@@ -10,17 +10,12 @@ namespace truss::server::errors {
 
 using namespace apply::rejections;
 
-Error compacted();            ///< OutOfRange
-Error future_revision();      ///< OutOfRange
-Error too_many_requests();    ///< Unknown on the wire, as etcd's own mapping has it
-Error request_too_large();    ///< InvalidArgument
-Error key_not_found();        ///< InvalidArgument
-Error lease_not_found();      ///< NotFound
-Error lease_exists();         ///< FailedPrecondition
-Error lease_ttl_too_large();  ///< OutOfRange
-Error no_leader();            ///< Unavailable
-Error disk_dead();            ///< Unavailable; ours, etcd has none
-Error not_leader();           ///< FailedPrecondition
+Error too_many_requests();  ///< Unknown on the wire, as etcd's own mapping has it
+Error request_too_large();  ///< InvalidArgument
+Error lease_not_found();    ///< NotFound
+Error no_leader();          ///< Unavailable
+Error disk_dead();          ///< Unavailable; ours, etcd has none
+Error not_leader();         ///< FailedPrecondition
 /// The error for a request that was dropped because `requester` has left.
 Error abandoned(const Requester& requester, MonoTime now);
 Error leader_changed();             ///< Unavailable

@@ -18,7 +18,6 @@ Error lease_not_found();      ///< NotFound: requested lease not found
 Error lease_exists();         ///< FailedPrecondition: lease already exists
 Error lease_ttl_too_large();  ///< OutOfRange: too large lease TTL
 Error not_primary_lessor();   ///< Unknown: not a primary lessor
-Error no_space();             ///< ResourceExhausted: database space exceeded
 
 /// True if `error` has the code and text of `other`.
 inline bool is(const Error& error, const Error& other) {
