@@ -70,34 +70,15 @@ void Snapshotter::set_aside(const std::string& name, const Error& why) {
   }
 }
 
-Result<raft::Snapshot> Snapshotter::load_matching(
-    const std::function<bool(raft::SnapshotMark)>& wanted) {
+Result<raft::Snapshot> Snapshotter::load_newest() {
   TRUSS_ASSIGN(const auto marks, list());
   for (const raft::SnapshotMark& mark : marks) {
     const std::string name = snap_file_name(mark);
     auto snapshot = read(name);
-    if (!snapshot && snapshot.error().code != Code::kCorruption) return snapshot;
-    if (!snapshot) {
-      set_aside(name, snapshot.error());
-    } else if (wanted({snapshot->metadata.index, snapshot->metadata.term})) {
-      return snapshot;
-    }
+    if (snapshot || snapshot.error().code != Code::kCorruption) return snapshot;
+    set_aside(name, snapshot.error());
   }
   return fail(Code::kNotFound, dir_ + ": no usable .snap file");
-}
-
-Result<raft::Snapshot> Snapshotter::load_newest(std::span<const raft::SnapshotMark> valid) {
-  return load_matching([&](raft::SnapshotMark mark) {
-    return std::find(valid.begin(), valid.end(), mark) != valid.end();
-  });
-}
-
-Result<raft::Snapshot> Snapshotter::load_newest() {
-  return load_matching([](raft::SnapshotMark) { return true; });
-}
-
-std::string Snapshotter::db_path(raft::Index index) const {
-  return join_path(dir_, snap_db_file_name(index));
 }
 
 Result<> Snapshotter::remove_orphans() {

@@ -79,16 +79,13 @@ TEST_CASE("a crash inside a save leaves the older snapshot to start from") {
   CHECK(judged >= 150);
 }
 
-TEST_CASE("the newest snapshot that the log vouches for is chosen") {
+TEST_CASE("the newest snapshot is chosen") {
   Dir dir;
   dir.save(100, 1);
   dir.save(200, 1);
   dir.save(150, 2);  // newer: the higher term
   CHECK(dir.snapshotter.load_newest()->metadata.index == raft::Index(150));
-  const std::vector valid{mark(0, 0), mark(100, 1), mark(200, 1), mark(150, 3)};
-  CHECK(dir.snapshotter.load_newest(valid)->metadata.index == raft::Index(200));
   CHECK(dir.names().size() == 3);
-  CHECK(dir.snapshotter.load_newest(std::vector{mark(7, 7)}).error().code == Code::kNotFound);
   CHECK(dir.snapshotter.list().value() == std::vector{mark(150, 2), mark(200, 1), mark(100, 1)});
 }
 
@@ -127,7 +124,6 @@ TEST_CASE("orphans and old databases go") {
   REQUIRE(dir.snapshotter.remove_orphans().has_value());
   REQUIRE(dir.snapshotter.release_databases(raft::Index(200)).has_value());
   CHECK(dir.names() == Names{"00000000000000c8.snap.db", "db"});
-  CHECK(dir.snapshotter.db_path(raft::Index(200)) == "/snap/00000000000000c8.snap.db");
 }
 
 TEST_CASE("purge keeps the newest, and one at or below the older root") {

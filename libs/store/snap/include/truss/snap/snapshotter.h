@@ -33,19 +33,13 @@ class Snapshotter {
   /// *Durability:* file and name are on disk (etcd leaves the name to chance).
   Result<> save(const raft::Snapshot& snapshot);
 
-  /// The newest readable snapshot among `valid` (see wal::valid_snapshots). A bad file is renamed
-  /// to `NAME.snap.broken` and the next older one is tried; one that is merely not in `valid` is
-  /// passed over.
+  /// The newest readable snapshot. A bad file is renamed to `NAME.snap.broken` and the next older
+  /// one is tried.
   /// *Errors:* kNotFound if there is none; I/O.
-  Result<raft::Snapshot> load_newest(std::span<const raft::SnapshotMark> valid);
-  /// The newest readable snapshot of all.
   Result<raft::Snapshot> load_newest();
 
   /// Marks of all `.snap` files by name, newest first.
   Result<std::vector<raft::SnapshotMark>> list();
-
-  /// Path of the database received with the snapshot at `index`.
-  std::string db_path(raft::Index index) const;
 
   /// Deletes what a broken-off run leaves: `tmp*` (half-received) and `db.tmp*`
   /// (half-defragmented).
@@ -59,7 +53,6 @@ class Snapshotter {
   Result<std::vector<std::string>> purge(std::uint32_t max_files, raft::Index older_root);
 
  private:
-  Result<raft::Snapshot> load_matching(const std::function<bool(raft::SnapshotMark)>& wanted);
   Result<raft::Snapshot> read(const std::string& name);
   Result<> write_file(const std::string& path, ByteView bytes);
   ScopedTime timed(DurationCounts SnapMetrics::*counts) const;
