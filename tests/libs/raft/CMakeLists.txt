@@ -2,8 +2,11 @@ truss_test(raft_codec
   SOURCES codec_test.cc
   LINK raft truss_test_support)
 
+add_library(truss_raft_trace_text STATIC trace_text.cc)
+target_link_libraries(truss_raft_trace_text PUBLIC truss_raft PRIVATE truss_flags)
+
 add_library(truss_raft_test_support STATIC cluster.cc elections.cc simulation.cc)
-target_link_libraries(truss_raft_test_support PUBLIC truss_raft PRIVATE truss_flags)
+target_link_libraries(truss_raft_test_support PUBLIC truss_raft truss_raft_trace_text PRIVATE truss_flags)
 truss_test(raft
   SOURCES
     confchange_test.cc

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
+#include "trace_text.h"
 #include "truss/common/random.h"
 #include "truss/raft/membership.h"
-#include "truss/raft/text.h"
 
 using namespace truss::raft;
 

@@ -2,10 +2,10 @@
 
 #include <algorithm>
 
+#include "trace_text.h"
 #include "truss/common/check.h"
 #include "truss/raft/codec.h"
 #include "truss/raft/membership.h"
-#include "truss/raft/text.h"
 
 namespace truss::raft {
 

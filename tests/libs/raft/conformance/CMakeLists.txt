@@ -4,7 +4,7 @@ add_library(truss_conformance STATIC
   harness.cc
   interaction.cc
   quorum_cases.cc)
-target_link_libraries(truss_conformance PUBLIC truss_raft PRIVATE truss_flags)
+target_link_libraries(truss_conformance PUBLIC truss_raft truss_raft_trace_text PRIVATE truss_flags)
 
 truss_command(raft_conformance SOURCES main.cc LINK conformance truss_test_support)
 add_test(NAME raft_conformance COMMAND raft_conformance --or-skip)

@@ -1,6 +1,6 @@
+#include "../trace_text.h"
 #include "interaction.h"
 #include "truss/raft/membership.h"
-#include "truss/raft/text.h"
 
 namespace truss::conformance {
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "../trace_text.h"
 #include "truss/raft/codec.h"
-#include "truss/raft/text.h"
 
 namespace truss::conformance {
 

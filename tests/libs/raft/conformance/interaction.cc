@@ -6,8 +6,8 @@
 #include <map>
 #include <sstream>
 
+#include "../trace_text.h"
 #include "harness.h"
-#include "truss/raft/text.h"
 
 namespace truss::conformance {
 
