@@ -134,12 +134,4 @@ const Row& decide_recovery(const TableInputs& inputs) {
   return *std::ranges::find_if(rows::kTable, [&](const Row& row) { return row.applies(inputs); });
 }
 
-std::string recovery_table_markdown() {
-  std::string text = "| Case | The directory | What the member does |\n|---|---|---|\n";
-  for (const Row& row : recovery_table()) {
-    text += std::string("| `") + row.name + "` | " + row.condition + " | " + row.response + " |\n";
-  }
-  return text;
-}
-
 }  // namespace truss::recovery

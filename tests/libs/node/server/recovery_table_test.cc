@@ -326,6 +326,15 @@ TEST_CASE("recovery table: a repair of both files survives a power failure at ev
   }
 }
 
+/// Returns the table as docs/internals/recovery-table.md shows it.
+std::string recovery_table_markdown() {
+  std::string text = "| Case | The directory | What the member does |\n|---|---|---|\n";
+  for (const recovery::Row& row : recovery::recovery_table()) {
+    text += std::string("| `") + row.name + "` | " + row.condition + " | " + row.response + " |\n";
+  }
+  return text;
+}
+
 TEST_CASE("recovery table: the manual has the same table") {
   PosixFileSystem files;
   const std::string path = test_support::source_dir() + "/docs/internals/recovery-table.md";

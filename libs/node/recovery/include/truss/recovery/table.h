@@ -99,7 +99,4 @@ bool is_usable(const TableInputs& inputs);
 /// Whether a new WAL is needed, allowed and possible.
 bool can_rewrite(const TableInputs& inputs);
 
-/// Returns the table as docs/internals/recovery-table.md shows it.
-std::string recovery_table_markdown();
-
 }  // namespace truss::recovery
