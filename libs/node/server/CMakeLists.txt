@@ -46,6 +46,7 @@ truss_library(server
     src/consensus/link_watch.cc
     src/consensus/lost_data_machine.cc
     src/consensus/lost_data_guard.cc
+    src/consensus/lost_data_peers.cc
     src/consensus/outdated_acks.cc
     src/consensus/planned_stop.cc
     src/consensus/proposal_queue.cc
