@@ -14,6 +14,7 @@ namespace {
 
 Unexpected bad(std::string text) { return fail(Code::kInvalidArgument, std::move(text)); }
 Unexpected syntax() { return bad("parse error"); }
+Unexpected out_of_range() { return fail(Code::kOutOfRange, "value out of range"); }
 
 std::optional<unsigned> digit_of(char c) {
   if (c >= '0' && c <= '9') return static_cast<unsigned>(c - '0');
@@ -44,7 +45,7 @@ Result<Integer> or_size(Result<Integer> integer, std::string_view text) {
   if (!has_unit || !bytes) {
     return bad(integer.error().message + " (examples: 1048576, 2Gi, 8GB)");
   }
-  if (*bytes > std::numeric_limits<std::int64_t>::max()) return bad("value out of range");
+  if (*bytes > std::numeric_limits<std::int64_t>::max()) return out_of_range();
   return static_cast<Integer>(*bytes);
 }
 
@@ -101,7 +102,7 @@ Result<std::uint64_t> parse_go_uint(std::string_view text) {
     const auto digit = digit_of(c);
     if (!digit || *digit >= base) return syntax();
     if (value > (std::numeric_limits<std::uint64_t>::max() - *digit) / base) {
-      return bad("value out of range");
+      return out_of_range();
     }
     value = value * base + *digit;
   }
@@ -113,7 +114,7 @@ Result<std::int64_t> parse_go_int(std::string_view text) {
   if (negative || text.starts_with('+')) text.remove_prefix(1);
   TRUSS_ASSIGN(const std::uint64_t value, parse_go_uint(text));
   const auto most = static_cast<std::uint64_t>(std::numeric_limits<std::int64_t>::max());
-  if (value > most + (negative ? 1 : 0)) return bad("value out of range");
+  if (value > most + (negative ? 1 : 0)) return out_of_range();
   return negative ? static_cast<std::int64_t>(~value + 1) : static_cast<std::int64_t>(value);
 }
 

@@ -30,6 +30,7 @@ Result<GoArgs> read_go_args(const std::vector<std::string>& words,
 /// As strconv.ParseBool: 1, t, T, TRUE, true, True and their opposites.
 Result<bool> parse_go_bool(std::string_view text);
 /// As strconv.ParseInt(text, 0, 64): decimal, 0x, 0o, 0b, leading 0 as octal, underscores.
+/// Errors: kOutOfRange if the number is too large, and kInvalidArgument for any other text.
 Result<std::int64_t> parse_go_int(std::string_view text);
 Result<std::uint64_t> parse_go_uint(std::string_view text);
 /// These accept what parse_go_int and parse_go_uint accept, and also a size with a unit, such as

@@ -24,7 +24,7 @@ Result<> one_of(std::string_view text, std::span<const std::string_view> choices
 Result<> check_uint32(std::string_view text) {
   const auto number = parse_go_uint(text);
   if (number && *number <= UINT32_MAX) return {};
-  const bool too_large = number || number.error().message != "parse error";
+  const bool too_large = number || number.error().code == Code::kOutOfRange;
   return refused("strconv.ParseUint: parsing " + truss::quoted(text) + ": " +
                  (too_large ? "value out of range" : "invalid syntax"));
 }

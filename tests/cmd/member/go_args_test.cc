@@ -58,7 +58,8 @@ TEST_CASE("go args: integers") {
   }
   CHECK(parse_go_uint("18446744073709551616").error().message == "value out of range");
   CHECK(parse_go_int("9223372036854775808").error().message == "value out of range");
-  CHECK(!parse_go_uint("-1"));
+  CHECK(parse_go_uint("18446744073709551616").error().code == Code::kOutOfRange);
+  CHECK(parse_go_uint("-1").error().code == Code::kInvalidArgument);
 }
 
 TEST_CASE("go args: durations") {
