@@ -2,12 +2,12 @@
 
 #include <cctype>
 #include <limits>
-#include <optional>
 
 #include "truss/common/byte_size.h"
 #include "truss/common/bytes.h"
 #include "truss/common/go_bool.h"
 #include "truss/common/go_duration.h"
+#include "truss/common/text.h"
 
 namespace truss::member {
 namespace {
@@ -15,13 +15,6 @@ namespace {
 Unexpected bad(std::string text) { return fail(Code::kInvalidArgument, std::move(text)); }
 Unexpected syntax() { return bad("parse error"); }
 Unexpected out_of_range() { return fail(Code::kOutOfRange, "value out of range"); }
-
-std::optional<unsigned> digit_of(char c) {
-  if (c >= '0' && c <= '9') return static_cast<unsigned>(c - '0');
-  if (c >= 'a' && c <= 'f') return static_cast<unsigned>(c - 'a' + 10);
-  if (c >= 'A' && c <= 'F') return static_cast<unsigned>(c - 'A' + 10);
-  return std::nullopt;
-}
 
 // Takes the base prefix off; underscores are allowed only after one.
 unsigned take_base(std::string_view& text, bool& underscores) {
@@ -99,12 +92,12 @@ Result<std::uint64_t> parse_go_uint(std::string_view text) {
   std::uint64_t value = 0;
   for (const char c : text) {
     if (c == '_' && underscores) continue;
-    const auto digit = digit_of(c);
-    if (!digit || *digit >= base) return syntax();
-    if (value > (std::numeric_limits<std::uint64_t>::max() - *digit) / base) {
+    const auto digit = static_cast<unsigned>(hex_digit_value(c));  // -1 exceeds every base
+    if (digit >= base) return syntax();
+    if (value > (std::numeric_limits<std::uint64_t>::max() - digit) / base) {
       return out_of_range();
     }
-    value = value * base + *digit;
+    value = value * base + digit;
   }
   return value;
 }

@@ -29,12 +29,6 @@ namespace {
 
 using namespace truss;
 
-int leave(const member::Exit& exit) {
-  std::fputs(exit.out.c_str(), stdout);
-  std::fputs(exit.err.c_str(), stderr);
-  return exit.code;
-}
-
 /// etcd's code 1 stands for wrong settings and for failures alike. A supervisor that restarts after
 /// the latter alone asks for the two to be told apart.
 member::Exit of_settings(member::Exit exit) {
@@ -57,7 +51,7 @@ int refuse(const member::Exit& exit, const LogOptions& log, Logger& logger) {
   if (!log.on_stderr() && !line.empty()) {
     logger.log(LogLevel::kFatal, "refused to start", {{"error", line.substr(0, line.size() - 1)}});
   }
-  return leave(of_settings(exit));
+  return member::leave(of_settings(exit));
 }
 
 Result<> open_audit_log(member::Options& options) {
@@ -98,10 +92,11 @@ int run(const member::DiscoveryOptions& discovery, member::Options options, bool
   member::log_configuration(options, logger);
   // Pages are locked as they are first used: not all that is mapped is there.
   if (options.memory_mlock && ::mlockall(MCL_CURRENT | MCL_FUTURE | MCL_ONFAULT) != 0) {
-    return leave(member::refusal(fail_errno("--memory-mlock: cannot lock memory (raise the limit "
-                                            "with ulimit -l or systemd's LimitMEMLOCK=)",
-                                            errno)
-                                     .value()));
+    return member::leave(
+        member::refusal(fail_errno("--memory-mlock: cannot lock memory (raise the limit "
+                                   "with ulimit -l or systemd's LimitMEMLOCK=)",
+                                   errno)
+                            .value()));
   }
   auto started = start(discovery, options, restarted, logger);
   if (!started) {
@@ -157,14 +152,14 @@ int main(int argc, char** argv) {
   if (member::is_proxy_command(words)) return member::run_proxy_command(words);
   PosixFileSystem files;
   auto read = member::read_settings(words, environment(), files, member::stamped_level());
-  if (auto* exit = std::get_if<member::Exit>(&read)) return leave(of_settings(*exit));
+  if (auto* exit = std::get_if<member::Exit>(&read)) return member::leave(of_settings(*exit));
   auto& settings = std::get<member::Settings>(read);
   settings.default_host = member::default_host();
   const auto log = member::log_options(settings);
-  if (!log) return leave(of_settings(member::refusal(log.error())));
+  if (!log) return member::leave(of_settings(member::refusal(log.error())));
   member::block_stop_signals();  // before the first thread, which may be the log's
   const auto logger = open_queued_log(*log);
-  if (!logger) return leave(member::refusal(logger.error()));
+  if (!logger) return member::leave(member::refusal(logger.error()));
   log_crashes(*log);
   const auto discovery = member::discovery_options(settings);
   if (!discovery) return refuse(member::refusal(discovery.error()), *log, **logger);

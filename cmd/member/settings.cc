@@ -1,6 +1,7 @@
 #include "settings.h"
 
 #include <algorithm>
+#include <cstdio>
 
 #include "feature_gates.h"
 #include "flags/groups.h"
@@ -315,6 +316,12 @@ Result<> settle(Settings& settings) {
 }
 
 Exit refusal(const Error& error) { return {1, "", "member: " + error.message + "\n"}; }
+
+int leave(const Exit& exit) {
+  std::fputs(exit.out.c_str(), stdout);
+  std::fputs(exit.err.c_str(), stderr);
+  return exit.code;
+}
 
 Unexpected refused(std::string text) { return fail(Code::kInvalidArgument, std::move(text)); }
 

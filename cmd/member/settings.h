@@ -22,6 +22,8 @@ struct Exit {
 
 /// Code 1 and `member: ` with the error.
 Exit refusal(const Error& error);
+/// Prints the output of `exit`, and returns its exit code.
+int leave(const Exit& exit);
 
 /// Something to log once the logger is up.
 struct Warning {

@@ -7,7 +7,6 @@
 #include <unistd.h>
 
 #include <array>
-#include <cstdio>
 #include <memory>
 
 #include "options/urls.h"
@@ -92,13 +91,6 @@ Result<> ProxyTls::load(const GrpcProxySettings& settings) {
   }
   renewal_.start();
   return {};
-}
-
-/// Prints the output of `exit`, and returns its exit code.
-int leave(const Exit& exit) {
-  std::fputs(exit.out.c_str(), stdout);
-  std::fputs(exit.err.c_str(), stderr);
-  return exit.code;
 }
 
 int fail_start(const Error& error) { return leave(refusal(error)); }
