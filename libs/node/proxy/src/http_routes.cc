@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "messages.h"
+#include "truss/api/http_text.h"
 #include "truss/client/error_kind.h"
 #include "truss/common/json_writer.h"
 #include "truss/common/text.h"
@@ -24,19 +25,11 @@ void answer_metrics(net::HttpReply reply, std::string text) {
   reply.send(200, {{"Content-Type", "text/plain; version=0.0.4"}}, std::move(text));
 }
 
-/// Sends an error response in the format of Go's http.Error.
-void http_error(net::HttpReply reply, int status, const std::string& text,
-                net::Metadata headers = {}) {
-  headers.emplace_back("Content-Type", "text/plain; charset=utf-8");
-  headers.emplace_back("X-Content-Type-Options", "nosniff");
-  reply.send(status, std::move(headers), text + "\n");
-}
-
 void answer_health(net::HttpReply reply, const std::string& failure) {
   const std::string text = json_object([&](JsonWriter& json) {
     json.field("health", failure.empty() ? "true" : "false").field("reason", failure);
   });
-  if (!failure.empty()) return http_error(std::move(reply), 503, text);
+  if (!failure.empty()) return api::http_error(reply, 503, text);
   reply.send(200, {{"Content-Type", "text/plain; charset=utf-8"}}, text);
 }
 
@@ -75,10 +68,8 @@ HttpRoutes::HttpRoutes(Upstream& upstream, const KeySpace& space, SharedWatches&
 
 void HttpRoutes::install(net::Server& server) {
   const auto health = [](auto check) {
-    return [check](const net::HttpRequest& request, const net::HttpReply& reply) {
-      if (request.method != "GET") {
-        return http_error(reply, 405, "Method Not Allowed", {{"Allow", "GET"}});
-      }
+    return [check](const net::HttpRequest& request, net::HttpReply reply) {
+      if (!api::allow_method(request, reply, "GET")) return;
       check([reply](const std::string& failure) { answer_health(reply, failure); });
     };
   };
@@ -149,9 +140,9 @@ void HttpRoutes::pass_metrics(const net::HttpReply& reply) {
   call.url = upstream_.url() + "/metrics";
   call.times.connect = call.times.whole = std::chrono::seconds(10);
   call.max_response_bytes = 64u << 20;
-  client_->fetch(std::move(call), [reply](Result<net::HttpResponse> answer) {
-    if (!answer) return http_error(reply, 500, "Internal server error");
-    answer_metrics(reply, std::move(answer->body));
+  client_->fetch(std::move(call), [pending = reply](Result<net::HttpResponse> answer) mutable {
+    if (!answer) return api::http_error(pending, 500, "Internal server error");
+    answer_metrics(pending, std::move(answer->body));
   });
 }
 

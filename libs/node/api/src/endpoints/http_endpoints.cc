@@ -9,10 +9,10 @@
 
 #include "admission/request_cost.h"
 #include "calls/drain_policy.h"
-#include "codec/http_text.h"
 #include "endpoints/browser_rules.h"
 #include "endpoints/probes.h"
 #include "endpoints/process_stats.h"
+#include "truss/api/http_text.h"
 #include "truss/common/json_writer.h"
 #include "truss/common/spelling.h"
 #include "truss/mvcc/store.h"

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "calls/drain_policy.h"
-#include "codec/http_text.h"
+#include "truss/api/http_text.h"
 #include "truss/mvcc/store.h"
 
 namespace truss::api {

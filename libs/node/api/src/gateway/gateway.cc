@@ -13,12 +13,12 @@
 #include <utility>
 
 #include "admission/request_cost.h"
-#include "codec/http_text.h"
 #include "gateway/gateway_json.h"
 #include "gateway/gateway_socket.h"
 #include "gateway/gateway_stream.h"
 #include "gateway/gateway_timeout.h"
 #include "gateway/large_response.h"
+#include "truss/api/http_text.h"
 
 namespace truss::api {
 namespace {
