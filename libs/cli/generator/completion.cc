@@ -63,7 +63,7 @@ std::string fish_action(const Option& option) {
 
 std::string bash_words(const std::vector<Located>& all, const Located& located) {
   std::string out;
-  for (const Command* sub : listed_commands(*located.command)) out += sub->name() + " ";
+  for (const auto& sub : located.command->commands()) out += sub->name() + " ";
   for (const Option* option : options_of(all, located)) out += "--" + option->long_name() + " ";
   return out + (has_help_all(*all.front().command) ? "--help --help-all" : "--help");
 }
@@ -138,7 +138,7 @@ std::string zsh_completion(const Command& root) {
     }
     if (!located.command->commands().empty()) {
       out += "    '1:command:((";
-      for (const Command* sub : listed_commands(*located.command))
+      for (const auto& sub : located.command->commands())
         out += sub->name() + "\\:\"" + zsh_text(sub->summary()) + "\" ";
       out += "))' \\\n";
     } else if (word_hint(*located.command) != Hint::kNone) {
@@ -158,7 +158,7 @@ std::string fish_completion(const Command& root) {
     const bool top = located.path.empty();
     std::string condition;
     if (!top) condition = " -n '__fish_seen_subcommand_from " + located.command->name() + "'";
-    for (const Command* sub : listed_commands(*located.command))
+    for (const auto& sub : located.command->commands())
       out += "complete -c " + name + (top ? " -n __fish_use_subcommand" : condition) + " -a " +
              sub->name() + " -d '" + fish_text(sub->summary()) + "'\n";
     for (const Option* option : listed_options(*located.command)) {

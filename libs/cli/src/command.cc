@@ -140,11 +140,6 @@ Command& Command::alias(std::string name) {
   return *this;
 }
 
-Command& Command::hidden() {
-  hidden_ = true;
-  return *this;
-}
-
 Command& Command::task(std::string usage, std::string text) {
   first_screen_.push_back({std::move(usage), std::move(text)});
   return *this;

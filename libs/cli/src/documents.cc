@@ -12,13 +12,6 @@ const std::string kToolVersion = std::string(release_version()) +
                                  "\nTruss Commit: " + std::string(release_commit()) +
                                  "\netcd Levels: 3.4, 3.5, 3.6, 3.7, 3.8";
 
-std::vector<const Command*> listed_commands(const Command& command) {
-  std::vector<const Command*> out;
-  for (const auto& sub : command.commands())
-    if (!sub->is_hidden()) out.push_back(sub.get());
-  return out;
-}
-
 std::vector<const Option*> listed_options(const Command& command) {
   std::vector<const Option*> out;
   for (const Option& option : command.options())
@@ -31,8 +24,8 @@ std::vector<Located> all_commands(const Command& root) {
   for (std::size_t i = 0; i < out.size(); ++i) {
     const Located at = out[i];
     auto position = static_cast<std::ptrdiff_t>(i);
-    for (const Command* sub : listed_commands(*at.command))
-      out.insert(out.begin() + ++position, {sub, at.words()});
+    for (const auto& sub : at.command->commands())
+      out.insert(out.begin() + ++position, {sub.get(), at.words()});
   }
   return out;
 }
@@ -150,8 +143,7 @@ std::string help_text(const Command& command, const std::string& path,
   for (const Argument& argument : command.positionals())
     append_entry(out, argument_text(argument), argument.help);
   if (!command.commands().empty()) out += "\nCOMMANDS\n";
-  for (const Command* sub : listed_commands(command))
-    append_entry(out, sub->name(), sub->summary());
+  for (const auto& sub : command.commands()) append_entry(out, sub->name(), sub->summary());
   out += "\nOPTIONS\n";
   bool left_out = append_options(out, command, detail);
   for (const Command* outer : around) left_out = append_options(out, *outer, detail) || left_out;

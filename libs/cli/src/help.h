@@ -21,10 +21,8 @@ struct Located {
     return path.empty() ? command->name() : path + " " + command->name();
   }
 };
-/// Returns `root` and every documented command below it, depth first.
+/// Returns `root` and every command below it, depth first.
 std::vector<Located> all_commands(const Command& root);
-/// Returns the documented subcommands of `command`.
-std::vector<const Command*> listed_commands(const Command& command);
 /// Returns the documented options of `command`.
 std::vector<const Option*> listed_options(const Command& command);
 

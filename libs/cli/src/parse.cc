@@ -316,7 +316,7 @@ class Parser {
 
   static std::vector<std::string> names_below(const Command& command) {
     std::vector<std::string> out;
-    for (const Command* sub : listed_commands(command)) out.push_back(sub->name());
+    for (const auto& sub : command.commands()) out.push_back(sub->name());
     return out;
   }
 

@@ -91,7 +91,6 @@ TEST_CASE("the first screen lists tasks, --help-all lists the rest, and aliases 
       .hide("--oldhidden")
       .run(succeed);
   root.command("surgery", "cut").run(succeed);
-  root.command("oldcommand", "print").hidden().run(succeed);
   const auto printed = [&](const std::vector<std::string>& words, int code = 0) {
     std::ostringstream out;
     Console console{out, out};
@@ -105,10 +104,9 @@ TEST_CASE("the first screen lists tasks, --help-all lists the rest, and aliases 
   CHECK(printed({"get", "--help"}).find("--rare") == std::string::npos);
   CHECK(printed({"get", "--help-all"}).find("--rare") != std::string::npos);
   CHECK(printed({"oldname", "-z", "1", "--oldflag=1", "--oldhidden=1"}).empty());
-  CHECK(printed({"oldcommand"}).empty());
   std::string all = printed({"--help-all"}) + printed({"get", "--help-all"});
   for (const Document& document : documents(root)) all += document.text;
-  for (const char* alias : {"oldname", "oldflag", "oldhidden", "oldcommand", "-z"})
+  for (const char* alias : {"oldname", "oldflag", "oldhidden", "-z"})
     CHECK_MESSAGE(all.find(alias) == std::string::npos, alias);
 }
 

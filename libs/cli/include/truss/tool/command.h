@@ -136,8 +136,6 @@ class Command {
   Command& command(std::string name, std::string summary);
   /// Adds another name for this command. No document lists it.
   Command& alias(std::string name);
-  /// Removes this command from all documents. The command keeps working.
-  Command& hidden();
   /// Adds a task to the first screen, which --help then prints in place of the complete help.
   /// `usage` starts with the name of a subcommand.
   Command& task(std::string usage, std::string text);
@@ -165,7 +163,6 @@ class Command {
   const std::function<int(Console&)>& body() const { return body_; }
   const std::vector<std::string>& aliases() const { return aliases_; }
   const std::vector<ScreenLine>& first_screen() const { return first_screen_; }
-  bool is_hidden() const { return hidden_; }
   bool is_run_elsewhere() const { return run_elsewhere_; }
   /// Whether it does something, or only names its subcommands.
   bool runs() const { return run_elsewhere_ || body_; }
@@ -177,7 +174,6 @@ class Command {
   std::string name_;
   std::vector<std::string> aliases_;
   std::vector<ScreenLine> first_screen_;
-  bool hidden_ = false;
   std::string summary_;
   std::vector<std::string> paragraphs_;
   std::vector<Argument> arguments_;

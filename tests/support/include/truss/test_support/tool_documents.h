@@ -15,7 +15,6 @@ namespace truss::test_support {
 
 /// Every command that does something shows how it is used.
 inline void check_examples(const tool::Command& command) {
-  if (command.is_hidden()) return;
   if (command.runs()) CHECK_MESSAGE(!command.examples().empty(), command.name(), " has no example");
   for (const auto& sub : command.commands()) check_examples(*sub);
 }
@@ -31,7 +30,7 @@ inline void check_first_screen(const tool::Command& root) {
     if (line.usage.empty()) continue;
     ++tasks;
     const bool exists = std::ranges::any_of(root.commands(), [&](const auto& command) {
-      return !command->is_hidden() && (line.usage + " ").starts_with(command->name() + " ");
+      return (line.usage + " ").starts_with(command->name() + " ");
     });
     CHECK_MESSAGE(exists, line.usage, " names no documented command");
   }
