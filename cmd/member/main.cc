@@ -1,4 +1,5 @@
 // The member: reads its flags, starts, serves until it is told to stop.
+#include <pthread.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
@@ -19,7 +20,6 @@
 #include "restart.h"
 #include "secrets.h"
 #include "signals.h"
-#include "stack_size.h"
 #include "truss/common/crash_log.h"
 #include "truss/common/go_bool.h"
 #include "truss/mvcc/checkpoint.h"
@@ -28,6 +28,21 @@
 namespace {
 
 using namespace truss;
+
+/// Gives all later threads at least the usual stack of 8 MiB. The C library would take their size
+/// from `ulimit -s`, which does not limit the stacks of etcd, and a deeply nested transaction would
+/// then crash every member that applies it.
+void raise_thread_stack_size() {
+  constexpr std::size_t kStackBytes = 8u << 20;
+  pthread_attr_t attributes;
+  if (::pthread_getattr_default_np(&attributes) != 0) return;
+  std::size_t bytes = 0;
+  if (::pthread_attr_getstacksize(&attributes, &bytes) == 0 && bytes < kStackBytes &&
+      ::pthread_attr_setstacksize(&attributes, kStackBytes) == 0) {
+    (void)::pthread_setattr_default_np(&attributes);
+  }
+  ::pthread_attr_destroy(&attributes);
+}
 
 /// etcd's code 1 stands for wrong settings and for failures alike. A supervisor that restarts after
 /// the latter alone asks for the two to be told apart.
@@ -146,7 +161,7 @@ int main(int argc, char** argv) {
   member::ignore_unused_signals();
   member::fill_standard_descriptors();
   member::raise_descriptor_limit();
-  member::raise_thread_stack_size();
+  raise_thread_stack_size();
   member::hide_passwords({argv, argv + argc});
   member::forbid_cores();
   if (member::is_proxy_command(words)) return member::run_proxy_command(words);

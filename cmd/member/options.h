@@ -1,18 +1,30 @@
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <variant>
 #include <vector>
 
 #include "settings.h"
-#include "tls_settings.h"
 #include "truss/api/api.h"
 #include "truss/common/log.h"
 #include "truss/net/server.h"
+#include "truss/net/tls.h"
 #include "truss/rejoin/membership_client.h"
 #include "truss/server/config.h"
 
 namespace truss::member {
+
+/// The TLS settings from the flags. The file names of self-signed certificates are filled in later.
+struct TlsSettings {
+  net::TlsOptions peers;       ///< for connections from other members
+  net::TlsOptions peer_calls;  ///< for connections to other members
+  /// Whether a peer's certificate must be valid for the address that it connects from.
+  bool check_peer_addresses = true;
+  bool auto_clients = false;
+  bool auto_peers = false;
+  std::uint64_t self_signed_years = 1;
+};
 
 /// Everything a member is started with.
 struct Options {

@@ -25,7 +25,6 @@ truss_library(api
     src/services/lease_service.cc
     src/calls/local_calls.cc
     src/services/lock_service.cc
-    src/calls/login.cc
     src/services/maintenance_service.cc
     src/calls/method.cc
     src/endpoints/metrics.cc

@@ -8,14 +8,29 @@
 #include "calls/tracer.h"
 #include "services/auth_service.h"
 #include "services/cluster_service.h"
-#include "services/composite_services.h"
+#include "services/election_service.h"
 #include "services/health_service.h"
 #include "services/kv_service.h"
 #include "services/lease_service.h"
+#include "services/lock_service.h"
 #include "services/maintenance_service.h"
+#include "services/range_stream.h"
 #include "services/watch_service.h"
 
 namespace truss::api {
+
+/// The services that are implemented by calling other services. `table` must outlive them.
+struct CompositeServices {
+  CompositeServices(Context& context, MethodTable& table) : lock(context), election(context) {
+    lock.register_methods(table);
+    election.register_methods(table);
+    // etcd has this method only since 3.7. Kubernetes detects it by calling it, so every level
+    // serves it.
+    register_range_stream(context, table);
+  }
+  LockService lock;
+  ElectionService election;
+};
 
 /// Every service with its threads, in start order: the API without any network.
 struct Services {
