@@ -83,7 +83,6 @@ TEST_CASE("usage: requests leave the minute and then the hour, even on an idle m
   CHECK(report.minutes[0].latency_p50 >= 50ms);
   CHECK(report.minutes[0].latency_p50 <= 63ms);
   CHECK(report.minutes[0].latency_p99 >= 99ms);
-  CHECK(report.minutes[0].latency_max == 100ms);
   CHECK(report.minutes[1].latency_p99 == 0ms);
   m.clock.advance(1h);
   m.read("b", "/k", 1);

@@ -156,7 +156,6 @@ std::vector<MinuteUsage> UsageMeter::minutes(Duration uptime) const {
     minute.total = period.total;
     minute.latency_p50 = period.latency.percentile(50);
     minute.latency_p99 = period.latency.percentile(99);
-    minute.latency_max = period.latency.max();
   }
   return out;
 }

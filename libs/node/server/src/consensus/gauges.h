@@ -40,8 +40,6 @@ class StallGauge {
     allowed_ = std::max(slow_, work);
   }
 
-  /// How long the current operation has run.
-  Ticks stalled() const { return stalled_; }
   /// The duration of the current operation or of the last slow one, whichever is longer.
   Ticks delay() const { return std::max(stalled_, last_slow_); }
   bool is_slow() const { return excess_ >= sustained_; }

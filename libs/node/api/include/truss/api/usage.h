@@ -110,7 +110,6 @@ struct MinuteUsage {
   Usage total;
   Duration latency_p50{0};
   Duration latency_p99{0};
-  Duration latency_max{0};
 };
 
 struct UsageReport {
