@@ -32,8 +32,8 @@ class ResizableCeiling {
       unsampled_bytes_ = limit_bytes_;  // forces a sample
     }
     unsampled_bytes_ += bytes;
-    if (unsampled_bytes_ < limit_bytes_ / 64 && had_room_ == ceiling_->has_room(bytes)) {
-      return had_room_;
+    if (unsampled_bytes_ < limit_bytes_ / 64 && had_capacity_ == ceiling_->has_room(bytes)) {
+      return had_capacity_;
     }
     if (sample(bytes)) return true;
     // The allocator may still hold what an earlier burst has freed. 4096 stands for all arenas.
@@ -46,8 +46,8 @@ class ResizableCeiling {
   bool sample(std::size_t bytes) {
     ceiling_ = std::make_unique<MemoryCeiling>(limit_bytes_, clock_, anonymous_memory);
     unsampled_bytes_ = 0;
-    had_room_ = ceiling_->has_room(bytes);
-    return had_room_;
+    had_capacity_ = ceiling_->has_room(bytes);
+    return had_capacity_;
   }
 
   const std::function<std::uint64_t()> limit_;
@@ -56,7 +56,7 @@ class ResizableCeiling {
   MonoTime next_check_{};
   std::uint64_t limit_bytes_ = 0;
   std::uint64_t unsampled_bytes_ = 0;
-  bool had_room_ = true;  ///< at the last sample
+  bool had_capacity_ = true;  ///< at the last sample
   std::unique_ptr<MemoryCeiling> ceiling_;
 };
 

@@ -233,9 +233,9 @@ std::uint64_t Defragmentation::limit_for(const Freelist& list) {
   return used + used / 16 + kMinSlackPages;
 }
 
-/// Whether at least `least_free_` pages and a fifth of the file are free or pending.
+/// Whether at least `min_free_` pages and a fifth of the file are free or pending.
 bool Defragmentation::worthwhile(const Freelist& list) const {
-  return spare(list) >= least_free_ && spare(list) * 5 >= list.high_water() &&
+  return spare(list) >= min_free_ && spare(list) * 5 >= list.high_water() &&
          limit_for(list) < list.high_water();
 }
 

@@ -18,10 +18,10 @@ namespace truss::bolt {
 /// Thread: the writer's.
 class Defragmentation {
  public:
-  /// If `pages` (per commit) is not 0, a pass starts automatically once at least `least_free` pages
+  /// If `pages` (per commit) is not 0, a pass starts automatically once at least `min_free` pages
   /// are free.
-  Defragmentation(std::uint64_t pages, std::uint64_t least_free)
-      : by_itself_(pages > 0), least_free_(least_free) {}
+  Defragmentation(std::uint64_t pages, std::uint64_t min_free)
+      : by_itself_(pages > 0), min_free_(min_free) {}
 
   /// Starts a pass, regardless of the number of free pages.
   void begin(Freelist& list);
@@ -51,7 +51,7 @@ class Defragmentation {
   void settle(Freelist& list);
 
   const bool by_itself_;  ///< passes start automatically
-  const std::uint64_t least_free_;
+  const std::uint64_t min_free_;
   std::uint64_t limit_ = 0;       ///< the page limit, or 0 if no pass is active
   std::uint64_t high_water_ = 0;  ///< the high-water mark at the start of the pass
   std::string tree_;              ///< the current bucket, or empty for the top level

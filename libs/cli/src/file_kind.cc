@@ -151,9 +151,9 @@ std::optional<OtherFile> by_leading_bytes(ByteView head, const std::string& path
 /// Recognizes a bolt file in which a terminal, such as that of `docker exec -t`, has put a carriage
 /// return before every line feed. Every etcd record starts with a line feed byte.
 std::optional<OtherFile> by_line_endings(ByteView head, const std::string& path) {
-  constexpr std::ptrdiff_t kLeastLineFeeds = 4;
+  constexpr std::ptrdiff_t kMinLineFeeds = 4;
   const auto lone = [](char before, char c) { return c == '\n' && before != '\r'; };
-  if (std::ranges::count(head, '\n') < kLeastLineFeeds ||
+  if (std::ranges::count(head, '\n') < kMinLineFeeds ||
       std::ranges::adjacent_find(head, lone) != head.end())
     return std::nullopt;
   return OtherFile{

@@ -69,7 +69,7 @@ class Suggestions {
   void add(const std::string& line) {
     const std::lock_guard lock(mutex_);
     std::erase(lines_, line);
-    if (lines_.size() == kMostLines) lines_.pop_front();
+    if (lines_.size() == kMaxLines) lines_.pop_front();
     lines_.push_back(line);
   }
 
@@ -85,7 +85,7 @@ class Suggestions {
   }
 
  private:
-  static constexpr std::size_t kMostLines = 256;
+  static constexpr std::size_t kMaxLines = 256;
   std::mutex mutex_;
   std::deque<std::string> lines_;
 };

@@ -18,7 +18,7 @@ namespace {
 
 constexpr Duration kBatchDelay = std::chrono::milliseconds(100);
 constexpr Duration kLossReportRetry = std::chrono::seconds(1);
-constexpr Duration kFlushPatience = std::chrono::seconds(1);
+constexpr Duration kFlushTimeout = std::chrono::seconds(1);
 /// A batch of this size is written without further delay.
 constexpr std::size_t kFullBatchBytes = 256U << 10;
 constexpr std::size_t kMaxWaitingBytes = 8U << 20;
@@ -141,7 +141,7 @@ class ThreadedBatchLog final : public BatchLog {
     const std::uint64_t next = queue.batches_taken + 1;
     queue.urgent = true;
     queue.has_work.notify_one();
-    return queue.has_written.wait_for(lock, kFlushPatience,
+    return queue.has_written.wait_for(lock, kFlushTimeout,
                                       [&] { return queue.batches_done >= next; });
   }
 

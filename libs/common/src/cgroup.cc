@@ -140,7 +140,7 @@ class CgroupReader {
     return text;
   }
 
-  void note_malformed(const std::string& path, std::string_view text, std::string_view expected) {
+  void record_malformed(const std::string& path, std::string_view text, std::string_view expected) {
     std::string line = path + " contains " + truss::quoted(text.substr(0, 64)) + " instead of " +
                        std::string(expected);
     if (std::ranges::count(limits_.problems, line) == 0) limits_.problems.push_back(line);
@@ -149,7 +149,7 @@ class CgroupReader {
   void take_bytes(const std::string& path, std::string_view text, ResourceLimit& limit) {
     if (text == "max" || text == "-1") return;
     const auto bytes = parse_cgroup_number(text);
-    if (!bytes) return note_malformed(path, text, "a number of bytes");
+    if (!bytes) return record_malformed(path, text, "a number of bytes");
     if (*bytes < kUnlimitedCgroupBytes) limit.lower_to({*bytes, path});
   }
 
@@ -172,7 +172,7 @@ class CgroupReader {
     if (!words.empty() && (words[0] == "max" || words[0] == "-1")) return;
     const std::uint64_t quota = words.size() == 2 ? parse_cgroup_number(words[0]).value_or(0) : 0;
     const std::uint64_t period = quota != 0 ? parse_cgroup_number(words[1]).value_or(0) : 0;
-    if (period == 0) return note_malformed(path, text, "a CPU quota and its period");
+    if (period == 0) return record_malformed(path, text, "a CPU quota and its period");
     limits_.cpus.lower_to({(quota - 1) / period + 1, path});
   }
 

@@ -117,7 +117,7 @@ void LogFileSink::tidy() {
   tidying_ = std::async(std::launch::async, [path = path_, rotation = *rotation_] {
     PosixFileSystem files;
     // A failure cannot be logged from here.
-    (void)tidy_backups(files, path, rotation, SystemClock().wall());
+    (void)prune_backups(files, path, rotation, SystemClock().wall());
   });
 }
 

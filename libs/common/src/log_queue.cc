@@ -19,7 +19,7 @@ LogQueue::~LogQueue() {
   shared.stopping = true;
   shared.changed.notify_all();
   const bool stopped =
-      shared.changed.wait_for(lock, shared.limits.last_patience, [&] { return shared.stopped; });
+      shared.changed.wait_for(lock, shared.limits.stop_timeout, [&] { return shared.stopped; });
   lock.unlock();
   stopped ? thread_.join() : thread_.detach();
 }
@@ -37,7 +37,7 @@ void LogQueue::push(LogLevel level, std::string line) {
   const std::uint64_t number = ++shared.pushed;
   shared.changed.notify_all();
   if (shared.stalled && !is_last) return;
-  const Duration patience = is_last ? shared.limits.last_patience : shared.limits.patience;
+  const Duration patience = is_last ? shared.limits.stop_timeout : shared.limits.patience;
   if (!shared.changed.wait_for(lock, patience, [&] { return shared.written >= number; })) {
     shared.stalled = true;
   }
@@ -56,7 +56,7 @@ void LogQueue::Shared::drain() {
     lock.unlock();
     const MonoTime began = clock.now();
     output.write(level, line);
-    if (lost > 0) output.note_loss(lost);
+    if (lost > 0) output.record_loss(lost);
     const bool quick = clock.now() - began < limits.patience / 10;
     lock.lock();
     ++written;

@@ -23,11 +23,11 @@ class LogQueue {
   struct Output {
     std::function<void(LogLevel, const std::string& line)> write;
     /// Runs when the output has caught up after `lines` lines were dropped.
-    std::function<void(std::uint64_t lines)> note_loss;
+    std::function<void(std::uint64_t lines)> record_loss;
   };
   struct Limits {
     Duration patience = std::chrono::milliseconds(100);  ///< an output that takes longer is stalled
-    Duration last_patience = std::chrono::seconds(2);    ///< for fatal lines and the destructor
+    Duration stop_timeout = std::chrono::seconds(2);     ///< for fatal lines and the destructor
     std::size_t queued_bytes = 4U << 20;
   };
 

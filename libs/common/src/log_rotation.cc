@@ -82,8 +82,8 @@ std::string backup_name(const std::string& path, WallTime now, bool local_time) 
          parts.after;
 }
 
-Result<> tidy_backups(FileSystem& files, const std::string& path, const LogRotation& rotation,
-                      WallTime now) {
+Result<> prune_backups(FileSystem& files, const std::string& path, const LogRotation& rotation,
+                       WallTime now) {
   TRUSS_ASSIGN(const auto backups, list_backups(files, path));
   const std::string oldest =
       rotation.max_age_days == 0

@@ -13,8 +13,8 @@ namespace truss {
 std::string backup_name(const std::string& path, WallTime now, bool local_time);
 
 /// Deletes and compresses the rotated files of the log at `path`, according to `rotation`.
-Result<> tidy_backups(FileSystem& files, const std::string& path, const LogRotation& rotation,
-                      WallTime now);
+Result<> prune_backups(FileSystem& files, const std::string& path, const LogRotation& rotation,
+                       WallTime now);
 
 /// Compresses the file `from` into the gzip file `to`, which gets the same permissions.
 Result<> gzip_file(FileSystem& files, const std::string& from, const std::string& to);

@@ -89,12 +89,12 @@ void SnapshotArrival::hand_over(const std::string& path, std::function<void(bool
 }
 
 void SnapshotArrival::answer(const Result<>& fit, std::function<void(bool)> outcome) {
-  const bool delivered = note_verdict(fit);
+  const bool delivered = record_verdict(fit);
   if (outcome) outcome(delivered);
   if (delivered) reply_.send(204, cluster_header(context_.identity), {});
 }
 
-bool SnapshotArrival::note_verdict(const Result<>& fit) {
+bool SnapshotArrival::record_verdict(const Result<>& fit) {
   if (!fit) {
     context_.refusals.refused(context_.now(), fit.error().message);
     refuse_with(500, not_processed(fit.error().message));

@@ -50,7 +50,7 @@ class SnapshotArrival : public std::enable_shared_from_this<SnapshotArrival> {
   void answer(const Result<>& fit, std::function<void(bool)> outcome);
   /// Records the result of the validation. Returns true if raft has received the snapshot, and
   /// otherwise rejects the request.
-  bool note_verdict(const Result<>& fit);
+  bool record_verdict(const Result<>& fit);
 
   ImplPtr impl_;
   Context& context_;

@@ -17,7 +17,7 @@ namespace truss::raft {
 namespace {
 
 /// The wait for the remaining voters, and the additional wait for each rejection.
-constexpr std::uint64_t kPollPatienceTicks = 2;
+constexpr std::uint64_t kPollTimeoutTicks = 2;
 
 }  // namespace
 
@@ -72,12 +72,12 @@ void Core::decide_crash_poll() {
   const CrashPoll& poll = *crash_poll();
   if (tracker_.result(poll.votes) != VoteResult::kWon) return;
   bool unanimous = true;
-  std::uint64_t patience = kPollPatienceTicks;
+  std::uint64_t patience = kPollTimeoutTicks;
   for (NodeId voter : all_voters(tracker_.config())) {
     const bool* granted = poll.votes.find(voter);
     if (voter == leader() || (granted != nullptr && *granted)) continue;
     unanimous = false;
-    if (granted != nullptr) patience += kPollPatienceTicks;
+    if (granted != nullptr) patience += kPollTimeoutTicks;
   }
   if (!unanimous && poll.ticks < patience) return;
   logger_.info("a quorum has lost its connections to the leader",

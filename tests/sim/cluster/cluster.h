@@ -29,7 +29,7 @@ inline bool is_usable(const Connection& connection) {
 class Cluster {
  public:
   template <class T>
-  using Call = std::function<void(server::Server&, server::AnswerCallback<T>)>;
+  using Call = std::function<void(server::Server&, server::ResponseCallback<T>)>;
 
   /// Draws the configuration and creates the hosts of the initial members.
   Cluster(std::uint64_t seed, const FaultSelection& faults, TraceSink sink);

@@ -16,7 +16,7 @@ server::Config draw_member_settings(Dice& dice) {
   using enum server::CompatLevel;
   server::Config config;
   config.data_dir = "/data";
-  config.repair_patience = 15s;
+  config.repair_timeout = 15s;
   config.max_repairs = 1000;  // A run corrupts a disk more often than a member would tolerate.
   config.compat = dice.one_of({k34, k35, k36, k36, k37});
   config.heartbeat_interval = dice.one_of({50ms, 100ms, 100ms, 200ms});

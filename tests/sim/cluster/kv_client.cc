@@ -124,7 +124,7 @@ Result<Response> KvClient::send(Host& host, const Request& request, Duration tim
 }
 
 void KvClient::start_write(Host& host, const Request& request,
-                           server::AnswerCallback<Response> done) {
+                           server::ResponseCallback<Response> done) {
   if (!accepts_clients(host)) return done(Cluster::connection_lost());
   Operation& operation = record_request(host, request);
   host.process()->call([&] {
@@ -189,7 +189,7 @@ Result<Response> KvClient::write(const Connection& connection, const Request& re
 }
 
 void KvClient::propose(server::Server& server, const Request& request,
-                       server::AnswerCallback<Response> done) {
+                       server::ResponseCallback<Response> done) {
   const bool txn = !request.comparisons.empty();
   const bool put = !txn && request.success.front().kind == Step::Kind::kPut;
   const server::Op op = txn ? server::Op::kTxn : put ? server::Op::kPut : server::Op::kDeleteRange;

@@ -26,13 +26,13 @@ class KvClient {
   Result<Response> send(Host& host, const Request& request, Duration timeout);
   /// Sends a write and returns immediately. `done` runs on a thread of the member, and this object
   /// must live until then.
-  void start_write(Host& host, const Request& request, server::AnswerCallback<Response> done);
+  void start_write(Host& host, const Request& request, server::ResponseCallback<Response> done);
 
  private:
   Operation& record_request(const Host& host, const Request& request);
   void record_result(Operation& operation, const Result<Response>& result);
   void propose(server::Server& server, const Request& request,
-               server::AnswerCallback<Response> done);
+               server::ResponseCallback<Response> done);
   Result<Response> read(const Connection& connection, const Request& request, Duration timeout);
   Result<Response> write(const Connection& connection, const Request& request, Duration timeout);
 

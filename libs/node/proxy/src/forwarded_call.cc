@@ -136,7 +136,7 @@ void ForwardedCall::client_writable() {
 
 void ForwardedCall::ended(const Error& status, const net::Metadata& trailers) {
   if (over_) return;
-  const bool misdirected = is_learner_refusal(status) && upstream_.may_find_voter(++refusals_);
+  const bool misdirected = is_learner_rejection(status) && upstream_.may_find_voter(++refusals_);
   if ((net::never_sent(status) || misdirected) && !answers_ && stream_) {
     stream_ = {};
     return open();

@@ -79,7 +79,7 @@ class KeepAlives::UpstreamStream final
     if (rejected) complete_oldest(Unexpected(status));
     const bool broke = client::is_transport_error(status) && ++attempts_ < kAttempts;
     const bool misdirected =
-        is_learner_refusal(status) && owner_.upstream_.may_find_voter(++refusals_);
+        is_learner_rejection(status) && owner_.upstream_.may_find_voter(++refusals_);
     if (!waiting_.empty() && (rejected || broke || misdirected)) return open();
     end(status);
   }

@@ -6,7 +6,7 @@ namespace {
 constexpr Duration kRestartDelay = std::chrono::seconds(1);
 /// Retry delay after the watch is rejected. With authentication enabled, a watch without a token is
 /// always rejected, but opening a stream periodically still detects a lost leader.
-constexpr Duration kAfterRefusal = std::chrono::seconds(5);
+constexpr Duration kAfterRejection = std::chrono::seconds(5);
 
 }  // namespace
 
@@ -18,7 +18,7 @@ class LeaderWatch::Watch final : public Watcher {
   }
   const net::Metadata& metadata() const override { return metadata_; }
   bool deliver(const WatchUpdate& update) override {
-    if (update.canceled) owner_.restart_after(kAfterRefusal);
+    if (update.canceled) owner_.restart_after(kAfterRejection);
     return true;
   }
   /// Upstream has already seen the error and switches to another member.

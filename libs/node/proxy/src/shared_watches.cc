@@ -282,7 +282,7 @@ void SharedWatches::broken(const std::shared_ptr<UpstreamWatchStream>& line,
     if (source->closed) continue;
     Watcher& oldest = *source->watchers.begin()->second;
     const bool permanent =
-        is_learner_refusal(why) ? !upstream_.may_find_voter(++oldest.refusals_) : is_final(why);
+        is_learner_rejection(why) ? !upstream_.may_find_voter(++oldest.refusals_) : is_final(why);
     // A request that is too large for the member would break every stream that it is resent on.
     const bool too_large = why.code == Code::kResourceExhausted && !oldest.acknowledged;
     if (source->mid_fragment) {

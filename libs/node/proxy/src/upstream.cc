@@ -35,7 +35,7 @@ bool suggests_isolation(const Error& error) {
 /// Whether the member has certainly not executed the request.
 bool never_began(const Error& error) {
   return net::never_sent(error) || error.message.starts_with(api::kNotServing) ||
-         is_learner_refusal(error);
+         is_learner_rejection(error);
 }
 
 auto has_address(const std::string& address) {
@@ -44,7 +44,7 @@ auto has_address(const std::string& address) {
 
 }  // namespace
 
-bool is_learner_refusal(const Error& error) {
+bool is_learner_rejection(const Error& error) {
   return client::kind_of(error) == client::ErrorKind::kUnsupportedByLearner;
 }
 
@@ -181,7 +181,7 @@ void Upstream::note_end(const Error& status, std::uint64_t selection) {
   if (client::is_transport_error(status)) return connect(candidates());
   if (endpoints_.size() == 1) return;
   // Leave a learner immediately, unless the rejection came from a member that was selected earlier.
-  if (is_learner_refusal(status) && selection == selection_) return switch_member();
+  if (is_learner_rejection(status) && selection == selection_) return switch_member();
   const MonoTime now = clock_.now();
   if (!suggests_isolation(status) || now < moved_ + kMinSwitchInterval) return;
   moved_ = now;

@@ -27,7 +27,7 @@ void name_client(net::Metadata& metadata, const net::CallContext& call);
 
 /// Whether the member rejected the request because it is a learner. The code depends on its
 /// version.
-bool is_learner_refusal(const Error& error);
+bool is_learner_rejection(const Error& error);
 
 /// The connection to the cluster behind the proxy. All calls go to the same member, so that a
 /// client reads its own writes even with serializable reads. When that member fails or stops

@@ -11,7 +11,7 @@ namespace {
 constexpr std::size_t kMaxNamedPages = 8;
 constexpr std::size_t kMaxKeptPages = 1024;
 
-std::string page_dump(File& file, const DatabaseDamage& damage) {
+std::string page_dump(File& file, const DatabaseCorruption& damage) {
   const auto choice = bolt::read_head(file).and_then(
       [](const std::string& head) { return bolt::choose_meta(head, ""); });
   const std::uint64_t size = choice ? choice->meta.page_size : bolt::kDefaultPageSize;
@@ -30,7 +30,7 @@ std::string page_dump(File& file, const DatabaseDamage& damage) {
 
 }  // namespace
 
-DatabaseDamage damage_of(std::vector<bolt::Corruption> pages) {
+DatabaseCorruption corruption_of(std::vector<bolt::Corruption> pages) {
   std::string summary = pages.front().message;
   for (std::size_t i = 1; i < std::min(pages.size(), kMaxNamedPages); ++i) {
     summary += "; " + pages[i].message;
@@ -42,7 +42,7 @@ DatabaseDamage damage_of(std::vector<bolt::Corruption> pages) {
 }
 
 Result<std::string> keep_corrupt_pages(Quarantine& quarantine, File* file,
-                                       const DatabaseDamage& damage) {
+                                       const DatabaseCorruption& damage) {
   return quarantine.keep("db-pages",
                          damage.summary + (file != nullptr ? page_dump(*file, damage) : "\n"));
 }

@@ -112,10 +112,10 @@ void DatabaseRebuild::advance() {
     const bool last = bucket_ + 1 == schema::kBucketCount;
     if (Result<> ended = end_bucket(); last || !ended) return finish(std::move(ended));
   }
-  ask_next_supplier();
+  query_next_supplier();
 }
 
-void DatabaseRebuild::ask_next_supplier() {
+void DatabaseRebuild::query_next_supplier() {
   RecordQuery query{target_, bucket(), position_, bucket_end()};
   for (Supplier& supplier : suppliers_) {
     if (supplier.usable_from > position_) {

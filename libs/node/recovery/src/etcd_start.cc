@@ -36,7 +36,7 @@ std::string db_state(const StoredFiles& e) {
          std::to_string(e.db ? e.db->meta.consistent_index : 0);
 }
 
-std::string db_refusal(const StoredFiles& e, const Start& start) {
+std::string db_rejection(const StoredFiles& e, const Start& start) {
   if (!e.db_is_other.empty()) return "the database file " + e.db_is_other;
   if (e.db_lost()) return "the database is corrupt: " + e.db_error;
   const Index applied(e.db ? e.db->meta.consistent_index : 0);
@@ -50,7 +50,7 @@ std::string db_refusal(const StoredFiles& e, const Start& start) {
   return e.has_db ? "" : "database file of the backend is missing";
 }
 
-std::string log_refusal(const StoredFiles& e, Index from) {
+std::string log_rejection(const StoredFiles& e, Index from) {
   const Index first = e.segments.front().name.first_index;
   if (first > from)
     return "wal: file not found: the WAL starts at entry " + std::to_string(first.value()) +
@@ -65,7 +65,7 @@ std::string log_refusal(const StoredFiles& e, Index from) {
          std::to_string(gaps.front().last.value() + 1);
 }
 
-std::string version_refusal(const StoredFiles& e, const std::string& release) {
+std::string version_rejection(const StoredFiles& e, const std::string& release) {
   if (!e.db) return {};
   const auto newer = [&](const std::string& version) { return version.substr(0, 3) > release; };
   // etcd 3.4 reads the cluster version from the .snap file, and a restore writes no version there.
@@ -89,8 +89,8 @@ Start start_of(const StoredFiles& e, Bootstrap bootstrap) {
   const Index applied(e.db ? e.db->meta.consistent_index : 0);
   out.received_db = out.snapshot.index > applied &&
                     std::ranges::find(e.received_dbs, out.snapshot.index) != e.received_dbs.end();
-  out.refusal = db_refusal(e, out);
-  if (out.refusal.empty()) out.refusal = log_refusal(e, out.snapshot.index);
+  out.refusal = db_rejection(e, out);
+  if (out.refusal.empty()) out.refusal = log_rejection(e, out.snapshot.index);
   const auto file = std::ranges::find(e.snaps, out.snapshot, &SnapFacts::mark);
   if (out.refusal.empty() && bootstrap == Bootstrap::kSnapFiles && file != e.snaps.end() &&
       file->bare) {
@@ -130,7 +130,7 @@ std::string before_3_7(const StoredFiles& e, Index snapshot) {
 
 std::string release_refusal(const StoredFiles& files, const std::string& release) {
   const Start start = start_of_release(files, release);
-  return start.refusal.empty() ? version_refusal(files, release) : start.refusal;
+  return start.refusal.empty() ? version_rejection(files, release) : start.refusal;
 }
 
 Index unreadable_v2_request(const StoredFiles& files, const std::string& release) {

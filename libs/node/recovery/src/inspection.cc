@@ -208,7 +208,7 @@ class Inspector {
     TRUSS_ASSIGN(const auto db, bolt::DB::open(env_.files, dir_.db, options));
     TRUSS_ASSIGN(const bolt::Tx tx, db->begin_read());
     std::vector<bolt::Corruption> corrupt = bolt::verify(tx, file.get());
-    if (!corrupt.empty()) return fail(Code::kCorruption, damage_of(std::move(corrupt)).summary);
+    if (!corrupt.empty()) return fail(Code::kCorruption, corruption_of(std::move(corrupt)).summary);
     if (progress_.undecodable && !state.older) return fail(Code::kCorruption, undecodable_text());
     return {};
   }
@@ -229,50 +229,51 @@ class Inspector {
         found_.wal_repair && found_.wal_repair->obstacle() == WalRepair::Obstacle::kDatabaseTooOld;
     if (fault.needs_peer_state) replayable.intact = false;
     fault.peers = known_peers(dir_, config_, env_.files, replayable);
-    std::optional<DatabaseDamage> damage = find_damage(replayable);
+    std::optional<DatabaseCorruption> damage = find_corruption(replayable);
     if (!damage && fault.needs_peer_state && !fault.peers.empty()) {
-      damage = DatabaseDamage{dir_.db + ": the database is too old to repair the corrupt WAL"};
+      damage = DatabaseCorruption{dir_.db + ": the database is too old to repair the corrupt WAL"};
     }
     if (!damage && !progress_.undecodable) return;
     if (const auto newest = read_db_summary(env_.files, dir_.db); newest && found_.belongs) {
       found_.belongs = check_database_belongs(*newest, replayable, dir_, env_.files);
     }
     fault.trusts_own_file = damage.has_value();
-    fault.damage = damage.value_or(DatabaseDamage{undecodable_text()});
+    fault.damage = damage.value_or(DatabaseCorruption{undecodable_text()});
     fault.wal = std::move(replayable);
     found_.database_fault = std::move(fault);
   }
 
   /// Returns nullopt if the database is usable, or if it fails for a reason other than corruption.
-  std::optional<DatabaseDamage> find_damage(const ReplayableWal& wal) const {
+  std::optional<DatabaseCorruption> find_corruption(const ReplayableWal& wal) const {
     auto found = bolt::verify_file(env_.files, dir_.db);
     if (!found) {
       const Error& error = found.error();
       if (error.code == Code::kNotFound) {
         // An ordinary start replays such a WAL, so something else has failed.
         if (wal.has_first_segment && wal.snapshots.empty()) return std::nullopt;
-        return DatabaseDamage{dir_.db + ": the database is missing"};
+        return DatabaseCorruption{dir_.db + ": the database is missing"};
       }
       if (error.code != Code::kCorruption && error.sys_errno != EIO) return std::nullopt;
-      return DatabaseDamage{error.message};
+      return DatabaseCorruption{error.message};
     }
-    if (!found->empty()) return damage_of(*std::move(found));
+    if (!found->empty()) return corruption_of(*std::move(found));
     const auto views = DatabaseView::of_file(env_.files, dir_.db);
-    if (views.empty()) return DatabaseDamage{dir_.db + ": the bucket meta cannot be decoded"};
+    if (views.empty()) return DatabaseCorruption{dir_.db + ": the bucket meta cannot be decoded"};
     if (env_.files.stat(dir_.db).value_or(FileInfo()).size < views.front()->state().size_bytes) {
-      return DatabaseDamage{dir_.db + ": the file is truncated"};
+      return DatabaseCorruption{dir_.db + ": the file is truncated"};
     }
     if (const auto root = bolt::find_sound_root(env_.files, dir_.db);
         !root && root.error().code == Code::kCorruption) {
-      return DatabaseDamage{root.error().message};
+      return DatabaseCorruption{root.error().message};
     }
     const std::uint64_t index = views.front()->state().index;
     if (!wal.intact || wal.snapshots.empty() ||
         WalCoverage(wal, dir_, env_.files).replays_from(index)) {
       return std::nullopt;
     }
-    return DatabaseDamage{dir_.db + ": the database's consistent index " + std::to_string(index) +
-                          " is older than every snapshot from which the WAL can be replayed"};
+    return DatabaseCorruption{dir_.db + ": the database's consistent index " +
+                              std::to_string(index) +
+                              " is older than every snapshot from which the WAL can be replayed"};
   }
 
   std::string undecodable_text() const { return dir_.db + ": the records cannot be decoded"; }
@@ -335,7 +336,7 @@ TableInputs Inspection::table_inputs(const Settings& config) const {
           .force_new_cluster = config.force_new_cluster};
 }
 
-Error refusal_for(Case row, const Inspection& found, const Settings& config) {
+Error rejection_for(Case row, const Inspection& found, const Settings& config) {
   switch (row) {
     case Case::kWiped:
       return {Code::kFailedPrecondition,

@@ -209,7 +209,7 @@ Result<> check_log(const DataDir& dir, const Settings& config, FileSystem& files
   }
   TRUSS_TRY(raise_level(config.compat, log.entries, dir.wal, plan));
   if (plan.level < CompatLevel::k36) return {};
-  return refuse_v2_keys(log.entries, dir.wal);
+  return reject_v2_keys(log.entries, dir.wal);
 }
 
 Result<> check_pieces(const DataDir& dir, FileSystem& files, OpenPlan& plan) {

@@ -39,7 +39,7 @@ std::vector<Quarantine::Kept> Quarantine::list() const {
   return out;
 }
 
-void Quarantine::note_rollback() {
+void Quarantine::record_rollback() {
   if (!make_dirs(files_, dir_)) return;
   (void)remove_own_files(files_, dir_, OwnFile::kRollbackRecord);
   const std::string name = std::string(kRollbackPrefix) + std::to_string(now_seconds());

@@ -8,8 +8,8 @@ namespace {
 using DatabaseReply = absl::AnyInvocable<void(Result<DatabaseResponse>)>;
 
 /// Sends one repair request to a peer (the donor). `done` runs on the PeerRpcService's executor.
-void ask_donor(const RepairPeers& peers, const Member& peer, DatabaseRequest request,
-               DatabaseReply done) {
+void query_donor(const RepairPeers& peers, const Member& peer, DatabaseRequest request,
+                 DatabaseReply done) {
   request.requester = peers.self.value();
   const bool reads = request.kind == DatabaseRequest::Kind::kRead;
   peers.peer_rpc.ask(peer, {peers.cluster, kDatabaseExtension, encode(request)},
@@ -26,11 +26,11 @@ RecordSource peer_source(const RepairPeers& peers, const Member& peer, const Dat
   const std::string name = peer.id == raft::kNoNode ? peer.name : id_text(peer.id);
   return {"member " + name, state,
           [peers, peer](const RecordQuery& query, RecordSource::Done done) {
-            ask_donor(peers, peer, {DatabaseRequest::Kind::kRead, 0, query},
-                      [done = std::move(done)](Result<DatabaseResponse> response) mutable {
-                        if (!response) return done(Unexpected(response.error()));
-                        done(std::move(response->chunk));
-                      });
+            query_donor(peers, peer, {DatabaseRequest::Kind::kRead, 0, query},
+                        [done = std::move(done)](Result<DatabaseResponse> response) mutable {
+                          if (!response) return done(Unexpected(response.error()));
+                          done(std::move(response->chunk));
+                        });
           }};
 }
 
@@ -88,7 +88,7 @@ void pin_peers(const RepairPeers& peers, absl::AnyInvocable<void(PeerOffers)> do
   const auto poll =
       std::make_shared<OfferPoll>(OfferPoll{peers, std::move(done), peers.members.size()});
   for (const Member& peer : peers.members) {
-    ask_donor(
+    query_donor(
         peers, peer, {DatabaseRequest::Kind::kPin},
         [poll, peer](const Result<DatabaseResponse>& response) { poll->note(peer, response); });
   }
@@ -96,7 +96,7 @@ void pin_peers(const RepairPeers& peers, absl::AnyInvocable<void(PeerOffers)> do
 
 void release_peers(const RepairPeers& peers) {
   for (const Member& peer : peers.members) {
-    ask_donor(peers, peer, {DatabaseRequest::Kind::kRelease}, [](const auto&) {});
+    query_donor(peers, peer, {DatabaseRequest::Kind::kRelease}, [](const auto&) {});
   }
 }
 

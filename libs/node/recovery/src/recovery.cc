@@ -19,7 +19,7 @@ Result<> follow_table(Inspection& found, const Settings& config, Steps& steps) {
     steps.enter(row);
     switch (row.action) {
       case Action::kRefuse:
-        return Unexpected(refusal_for(row.id, found, config));
+        return Unexpected(rejection_for(row.id, found, config));
       case Action::kStart: {
         TRUSS_ASSIGN(const bool started, steps.start(found));
         if (started) return {};
@@ -79,7 +79,7 @@ class Rehearsal {
     if (row.action != Action::kStart) out_.outcome = std::max(out_.outcome, kRepairs);
   }
   Result<bool> start(const Inspection& found) {
-    if (found.wal_repair) note_result(*found.wal_repair);
+    if (found.wal_repair) record_result(*found.wal_repair);
     if (found.marker == TableInputs::Marker::kBehind && out_.outcome <= kRepairs)
       conclude(kNeedsPeers, "the member has lost data earlier");
     return true;
@@ -97,7 +97,7 @@ class Rehearsal {
     found = usable_after(found, found.wal_repair->identity());
   }
   Result<> rewrite_wal(Inspection& found) {
-    note_result(*found.wal_repair);
+    record_result(*found.wal_repair);
     found = usable_after(found, found.wal_repair->identity());
     return {};
   }
@@ -117,7 +117,7 @@ class Rehearsal {
   void conclude(StartForecast::Outcome outcome, std::string detail) {
     out_ = {outcome, out_.cases, std::move(detail), {}, out_.opens};
   }
-  void note_result(const WalRepair& repair) {
+  void record_result(const WalRepair& repair) {
     out_.last_index = repair.kept_end().index;
     if (repair.has_lost())
       conclude(repair.gives_up() ? kStartsIncomplete : kNeedsPeers, repair.lost_text());
@@ -178,7 +178,7 @@ class Recovery {
 
   Result<> rewrite_wal(Inspection& found) {
     WalRepair& repair = *found.wal_repair;
-    TRUSS_TRY(repair.ask_peers(env_, peer_rpc_, found.restored_backup));
+    TRUSS_TRY(repair.query_peers(env_, peer_rpc_, found.restored_backup));
     if (repair.obstacle() != WalRepair::Obstacle::kNone) return {};
     if (repair.is_copy()) warn_of_copy(repair);
     TRUSS_TRY(repair.write(env_));

@@ -36,7 +36,7 @@ class StartupRepair {
         dir_(config.dir()),
         fault_(fault),
         wal_(fault.wal),
-        damage_(fault.damage),
+        corruption_(fault.damage),
         coverage_(wal_, dir_, env_.files),
         quarantine_(env_.files, env_.runtime.clock(), config),
         fetched_(env_.files, dir_.snap,
@@ -49,7 +49,7 @@ class StartupRepair {
   }
 
   Result<> repair() {
-    env_.logger.warn("the database is unusable; repairing it", {{"error", damage_.summary}});
+    env_.logger.warn("the database is unusable; repairing it", {{"error", corruption_.summary}});
     TRUSS_TRY(make_dirs(env_.files, dir_.snap));
     const ClusterId cluster(wal_.identity->cluster_id);
     TRUSS_TRY(peer_rpc_.open_early(cluster));
@@ -97,8 +97,8 @@ class StartupRepair {
   /// Returns how long to keep trying. Waiting is useless if no peer supports repairs.
   Duration patience(const RepairPeers& peers, const PeerOffers& offers) const {
     if (offers.unsupported == peers.members.size()) return {};
-    if (offers.unreachable > 0 || failure_->code != Code::kDataLoss) return config_.repair_patience;
-    return std::min(kRepairGrace, config_.repair_patience);
+    if (offers.unreachable > 0 || failure_->code != Code::kDataLoss) return config_.repair_timeout;
+    return std::min(kRepairGrace, config_.repair_timeout);
   }
 
   std::string advice(const RepairPeers& peers, const PeerOffers& offers) const {
@@ -255,7 +255,7 @@ class StartupRepair {
   Result<> put_in_place(std::string path, std::optional<raft::SnapshotMark> snapshot,
                         const std::string& suppliers) {
     TRUSS_TRY(vacate_pages(env_.files, env_.process, path,
-                           unreadable_pages(open_corrupt({.direct = true}).get(), damage_)));
+                           unreadable_pages(open_corrupt({.direct = true}).get(), corruption_)));
     if (snapshot) {
       // Once the WAL has the snapshot, this file must survive a crash.
       const std::string received = received_db_path(dir_.snap, snapshot->index);
@@ -271,10 +271,11 @@ class StartupRepair {
     const auto corrupt = open_corrupt({});
     TRUSS_TRY(env_.files.rename(path, dir_.db));
     TRUSS_TRY(env_.files.sync_dir(dir_.snap));
-    const std::string kept = keep_corrupt_pages(quarantine_, corrupt.get(), damage_).value_or("");
+    const std::string kept =
+        keep_corrupt_pages(quarantine_, corrupt.get(), corruption_).value_or("");
     ++peer_rpc_.counts().database_repairs;
     env_.logger.warn("repaired the database",
-                     {{"error", damage_.summary}, {"records", suppliers}, {"set-aside", kept}});
+                     {{"error", corruption_.summary}, {"records", suppliers}, {"set-aside", kept}});
     return {};
   }
 
@@ -305,7 +306,7 @@ class StartupRepair {
   const DataDir dir_;
   const DatabaseFault& fault_;
   const ReplayableWal& wal_;
-  const DatabaseDamage& damage_;
+  const DatabaseCorruption& corruption_;
   const WalCoverage coverage_;
   Quarantine quarantine_;
   FetchedRecords fetched_;

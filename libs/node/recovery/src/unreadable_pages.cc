@@ -46,7 +46,7 @@ Result<> rewrite_pair(bolt::Tx& tx, const std::string& bucket_name, const std::s
 
 }  // namespace
 
-std::set<std::uint64_t> unreadable_pages(File* file, const DatabaseDamage& damage) {
+std::set<std::uint64_t> unreadable_pages(File* file, const DatabaseCorruption& damage) {
   std::set<std::uint64_t> pages;
   if (file == nullptr) return pages;
   const auto buffer = std::make_unique<AlignedPage>();

@@ -32,7 +32,7 @@ WalRepair::WalRepair(Remains remains, const Settings& config)
     log_.corruption.clear();
     return;
   }
-  is_copy_ = remains.looks_copied && !config.force_new_cluster && is_alone();
+  is_copy_ = remains.looks_copied && !config.force_new_cluster && is_single_member();
   if (!log_.identity) log_.identity = remains.recorded_identity;
   if (!log_.identity) {
     obstruct(Obstacle::kNoIdentity, "the member's ID is lost; " + replace_advice(config));
@@ -49,7 +49,7 @@ WalRepair::WalRepair(Remains remains, const Settings& config)
       obstruct(Obstacle::kDatabaseCorrupt,
                "the term in the database contradicts the WAL; " + replace_advice(config));
     }
-    if (!has_lost() || !is_alone() || gives_up()) return;
+    if (!has_lost() || !is_single_member() || gives_up()) return;
     obstruct(Obstacle::kNoCopy,
              lost_text() + ", and no other member has a copy; " +
                  (salvage_keeps_more() ? salvage_advice(config) : give_up_advice(config)));
@@ -65,7 +65,7 @@ std::optional<WalRepair> WalRepair::plan(Remains remains, const Settings& config
 /// Returns whether there is anything that a new WAL could repair.
 bool WalRepair::diagnose() {
   if (lacks_database()) return !gives_up() && !log_.corruption.empty();
-  if (applied_ > log_.last.index) note_database_ahead();
+  if (applied_ > log_.last.index) record_database_ahead();
   if (log_.corruption.empty() && applied_ <= log_.last.index && !snapshot_leads_to_database() &&
       !record_leads_to_database() && consecutive_end(applied_) == log_.last.index) {
     log_.corruption = config_->dir().snap + ": no intact .snap file matches the start of the WAL";
@@ -75,7 +75,7 @@ bool WalRepair::diagnose() {
 
 /// An applied entry had been synced, so the end of the WAL is lost. A database that does not list
 /// this member was probably copied from elsewhere.
-void WalRepair::note_database_ahead() {
+void WalRepair::record_database_ahead() {
   log_.end_known = false;
   const auto is_self = [&](const Member& m) { return m.id == log_.identity->node_id; };
   if (!log_.corruption.empty() || !log_.identity) return;
@@ -112,7 +112,7 @@ void WalRepair::keep_bootstrap_recognizable() {
                     entries.size() == log_.last.index.value();
   if (only_bootstrap_) {
     log_.entries = std::move(entries);
-  } else if (!is_alone()) {
+  } else if (!is_single_member()) {
     log_.end_known = false;
   }
 }
@@ -150,7 +150,7 @@ void WalRepair::choose_base() {
     term = db_term;
   }
   // No other log exists that could disagree about the term.
-  if (!term && gives_up() && is_alone() && !log_.state.empty()) term = log_.state.term;
+  if (!term && gives_up() && is_single_member() && !log_.state.empty()) term = log_.state.term;
   const bool can_snapshot = term && database_knows_members();
   // Releases before 0.4.0 refuse a WAL that has neither segment 0 nor a snapshot.
   const bool needs_first =
@@ -191,9 +191,10 @@ void WalRepair::split_entries() {
 
 /// Returns whether no other member can supply lost entries. A learner counts only if the end of the
 /// log is known: it can return entries that are known to be lost, but cannot prove that none are.
-bool WalRepair::is_alone() const {
-  const bool bootstraps_alone = config_->new_cluster && config_->initial_cluster.size() <= 1;
-  if (db_.membership.members.empty() && !bootstraps_alone) return false;
+bool WalRepair::is_single_member() const {
+  const bool bootstraps_single_member =
+      config_->new_cluster && config_->initial_cluster.size() <= 1;
+  if (db_.membership.members.empty() && !bootstraps_single_member) return false;
   return std::ranges::none_of(members_after_replay(), [&](const auto& member) {
     const auto& [id, is_learner] = member;
     return id != log_.identity->node_id.value() && (log_.end_known || !is_learner);
@@ -218,16 +219,17 @@ raft::HardState WalRepair::hard_state() const {
   raft::HardState state = wal::merge_states(log_.state, {base().term, raft::kNoNode, applied_});
   state.commit = std::min(state.commit, kept_end().index);
   // The only voter has committed whatever it has synced.
-  if (has_lost() && is_alone()) state.commit = kept_end().index;
+  if (has_lost() && is_single_member()) state.commit = kept_end().index;
   // The first of several bootstrap entries would make this member the only voter.
-  if (has_lost() && !is_alone() && applied_ == raft::Index() && kept_.size() == 1) {
+  if (has_lost() && !is_single_member() && applied_ == raft::Index() && kept_.size() == 1) {
     state.commit = raft::Index();
   }
   return state;
 }
 
 /// A member that cannot tell what it has lost, or who its peers are, finds out after its start.
-Result<> WalRepair::ask_peers(const Services& env, PeerRpcService& peer_rpc, bool restored_backup) {
+Result<> WalRepair::query_peers(const Services& env, PeerRpcService& peer_rpc,
+                                bool restored_backup) {
   const std::vector<Member>& members = db_.membership.members;
   const bool changing = std::ranges::any_of(log_.entries, [this](const raft::Entry& entry) {
     return entry.index > applied_ && entry.type != raft::EntryType::kNormal;
@@ -240,7 +242,7 @@ Result<> WalRepair::ask_peers(const Services& env, PeerRpcService& peer_rpc, boo
                   {{"corruption", log_.corruption}, {"lost", lost_text()}});
   // Only the responses of all voters can show that the whole cluster was rolled back. A member
   // that recorded a loss before then would wait for entries that no longer exist.
-  const Duration patience = restored_backup ? config_->repair_patience : Duration();
+  const Duration patience = restored_backup ? config_->repair_timeout : Duration();
   TRUSS_ASSIGN(const auto lost, find_entries_without_copy(log_, kept_end(), members, patience,
                                                           *config_, env.runtime.clock(), peer_rpc));
   if (!lost) return {};
@@ -254,7 +256,7 @@ Result<> WalRepair::ask_peers(const Services& env, PeerRpcService& peer_rpc, boo
 Result<> WalRepair::write(const Services& env) const {
   TRUSS_CHECK(obstacle_ == Obstacle::kNone, why_);
   const raft::HardState state = hard_state();
-  const bool records_loss = has_lost() && !is_alone();
+  const bool records_loss = has_lost() && !is_single_member();
   TRUSS_CHECK(keeps_term_and_vote(log_.state, state), "a repair would lose the term or the vote");
   TRUSS_CHECK(state.commit >= applied_, "a repair would drop an applied entry");
   TRUSS_CHECK(

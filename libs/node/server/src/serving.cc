@@ -43,7 +43,7 @@ std::string_view state_name(ServingState state) {
 }
 
 std::string describe(const ActiveFault& fault) {
-  const Evidence& evidence = fault.evidence;
+  const FaultDetails& evidence = fault.evidence;
   std::string text(words_of(fault.fault).phrase);
   if (evidence.peer != raft::kNoNode) text += " to member " + cluster::id_text(evidence.peer);
   std::string figures;

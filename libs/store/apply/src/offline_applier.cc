@@ -42,9 +42,9 @@ class OfflineApplier {
                           {.users = {.level = level},
                            .keys = {.compaction_pause = {}, .level = level},
                            .assumed_leases = start_.rollback.leases}));
-    applier_.emplace(Applier::Parts{level, *state_.store, *state_.lessor, *state_.users,
-                                    state_.alarms, *state_.quota, db_.logger,
-                                    [this] { return membership_.version(); }});
+    applier_.emplace(Applier::Dependencies{level, *state_.store, *state_.lessor, *state_.users,
+                                           state_.alarms, *state_.quota, db_.logger,
+                                           [this] { return membership_.version(); }});
     cluster_.emplace(membership_, *state_.backend, level);
     if (start_.rollback.clears_alarms) {
       for (const AlarmMember& alarm : state_.alarms.list()) state_.alarms.deactivate(alarm);

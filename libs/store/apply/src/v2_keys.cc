@@ -19,7 +19,7 @@ bool writes_v2_key(const LegacyRequest& request) {
          request.path.starts_with("/2/roles/");
 }
 
-Result<> refuse_v2_keys(const std::vector<raft::Entry>& entries, const std::string& where) {
+Result<> reject_v2_keys(const std::vector<raft::Entry>& entries, const std::string& where) {
   for (const raft::Entry& entry : entries) {
     if (!may_be_legacy(entry)) continue;
     const auto request = decode_log_request(entry.data.view());

@@ -71,7 +71,7 @@ MonoTime IoBudget::charge(Priority priority, IoCost cost, MonoTime start, MonoTi
   return std::max(paid_until_, routine_paid_until_);
 }
 
-void IoBudget::note_wal_sync(MonoTime start, MonoTime end) {
+void IoBudget::record_wal_sync(MonoTime start, MonoTime end) {
   const Duration took = end - start;
   const std::lock_guard lock(mutex_);
   wal_active_until_ = end + kWalActiveTime;

@@ -108,7 +108,7 @@ class Adviser {
       return restore(s_.db);
     }
     // A salvage only writes a new file, and may find the list of members.
-    if (s_.first_lost == raft::Index() || !s_.members.is_alone()) return salvage();
+    if (s_.first_lost == raft::Index() || !s_.members.is_single_member()) return salvage();
     // Unlike a salvage, a repair can also restore records by their checksums.
     note("to keep every entry before entry " + number(s_.first_lost) +
          ", run the next command, or " + forced_start() +
@@ -126,7 +126,7 @@ class Adviser {
       if (const std::string next = restore(s_.db); !next.empty()) note("run `" + next + "`");
       return {};
     }
-    if (s_.replay != Situation::Replay::kIncomplete && s_.members.is_alone()) {
+    if (s_.replay != Situation::Replay::kIncomplete && s_.members.is_single_member()) {
       std::string replay = move_aside() + " && " + walctl({"repair"});
       note("the WAL holds the whole history of this member; to recover its keys, run `" + replay +
            "`");
@@ -145,7 +145,7 @@ class Adviser {
   std::string without_wal() {
     note("the following lines apply only if the WAL is lost");
     if (s_.database == Database::kMissing) return restore_backup();
-    if (s_.members.is_alone()) {
+    if (s_.members.is_single_member()) {
       note(
           "the last writes are then missing, and the database's values could not be compared with "
           "the WAL. To check it and get the snapctl restore command, run `" +
@@ -234,14 +234,14 @@ class Adviser {
 
   /// Every command that creates a cluster passes through here before it becomes the next command.
   std::string new_cluster(const std::string& command) {
-    if (s_.members.is_alone()) return command;
+    if (s_.members.is_single_member()) return command;
     if (s_.finding != Finding::kBestSurvivor) warn_of_peers();
     note(last_resort(command));
     return {};
   }
 
   void warn_of_peers() {
-    if (s_.members.is_alone()) return;
+    if (s_.members.is_single_member()) return;
     note((has_peers() ? "this data comes from a cluster of several members"
                       : "the files do not show whether the cluster has other members") +
          (". If other members still have a quorum, restore nothing, but " + replacement()));

@@ -38,7 +38,7 @@ bool sets_rules(const LoggedRequest& op) {
 }
 
 /// Whether authentication or an active alarm can reject a put.
-Result<bool> may_refuse_puts(bolt::Tx& tx) {
+Result<bool> may_reject_puts(bolt::Tx& tx) {
   TRUSS_ASSIGN(const bool auth, schema::read_auth_enabled(tx));
   TRUSS_ASSIGN(const auto alarms, schema::read_alarms(tx));
   return auth || !alarms.empty();
@@ -103,7 +103,7 @@ Result<LoggedChanges> read_changes(FileSystem& fs, const DataDir& dir, bolt::Tx&
     return true;
   });
   if (!read) return LoggedChanges{after, after};
-  TRUSS_ASSIGN(const bool refuses, may_refuse_puts(tx));
+  TRUSS_ASSIGN(const bool refuses, may_reject_puts(tx));
   for (LoggedChange& change : out.changes) {
     if (!refuses && change.index > last_rules) break;
     change.sure = false;

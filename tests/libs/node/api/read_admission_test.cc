@@ -91,7 +91,7 @@ TEST_CASE("admission: large reads run on several threads, in fair order") {
 
 TEST_CASE_FIXTURE(LargeReads, "admission: a backlog of small reads waits in fair order") {
   constexpr std::size_t kReads = 2 * ReadAdmission::kMaxQueuedSmallReads;
-  services->read_admission.note_small_read(std::chrono::seconds(1));  // No read runs inline now.
+  services->read_admission.record_small_read(std::chrono::seconds(1));  // No read runs inline now.
   for (std::size_t i = 0; i < kReads; ++i) get("small", "10.0.0.1:1");
   get("small", "10.0.0.2:1");
   const std::size_t queued = services->short_reads.queued();
@@ -115,7 +115,7 @@ TEST_CASE("admission: a serializable read leaves the network thread after anothe
   LargeReads api;
   api.get("small", "10.0.0.1:1");
   CHECK(api.responses.size() == 1);
-  api.services->read_admission.note_small_read(std::chrono::milliseconds(5));
+  api.services->read_admission.record_small_read(std::chrono::milliseconds(5));
   api.get("small", "10.0.0.1:1");
   CHECK(api.responses.size() == 1);
   api.settle();

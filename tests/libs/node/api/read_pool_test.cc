@@ -61,9 +61,9 @@ TEST_CASE_FIXTURE(PoolLab, "read pool: the threads are bounded, and no read is l
 }
 
 TEST_CASE_FIXTURE(PoolLab, "read pool: stalls are expected until enough reads were fast") {
-  pool.note_duration(kPatience / 2);
+  pool.record_duration(kPatience / 2);
   CHECK_FALSE(pool.expects_stalls());
-  pool.note_duration(kPatience);
+  pool.record_duration(kPatience);
   for (int i = 0; i < ReadPool::kReadsAfterStall; ++i) {
     REQUIRE(pool.expects_stalls());
     add_cached();
@@ -86,7 +86,7 @@ TEST_CASE_FIXTURE(PoolLab, "read pool: a read that takes about its estimated tim
 }
 
 TEST_CASE_FIXTURE(PoolLab, "read pool: stopping runs the queued reads, and drops later ones") {
-  pool.note_duration(kPatience);
+  pool.record_duration(kPatience);
   for (int i = 0; i < 3; ++i) add_cached();
   pool.stop();
   add_cached();

@@ -22,7 +22,7 @@ inline std::string key_of(int n) { return "key" + std::to_string(1000 + n); }
 inline std::string marker_of(int n) { return "<value of " + key_of(n) + ">"; }
 inline std::string value_of(int n) { return marker_of(n) + std::string(900, 'x'); }
 
-inline void keep_whole_wal(Config& config) { config.repair_patience = 20s; }
+inline void keep_whole_wal(Config& config) { config.repair_timeout = 20s; }
 
 inline void purge_wal(Config& config) {
   keep_whole_wal(config);

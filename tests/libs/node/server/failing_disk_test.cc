@@ -92,7 +92,7 @@ TEST_CASE("database repair: the time of the last repair or rollback outlives the
   CHECK(reopened().last_repair_seconds() == repaired);
   for (const int seconds : {10, 20}) {
     world.run_for(10s);
-    reopened().note_rollback();
+    reopened().record_rollback();
     CHECK(reopened().last_repair_seconds() == repaired + seconds);
   }
   CHECK(disk.list("/data/member/quarantine").value().size() == 2);

@@ -62,8 +62,8 @@ constexpr std::array<FaultRow, 15> kFaultRows = {{
     {Fault::kApplyBacklog, Condition::kFailing, true, 200ms, false, false},
 }};
 
-HealthFacts policy_facts(const FaultRow& row, const std::vector<PeerKind>& peers) {
-  HealthFacts facts{.self = raft::NodeId(1), .heartbeat = 100ms, .election_timeout = 1s};
+HealthInputs policy_facts(const FaultRow& row, const std::vector<PeerKind>& peers) {
+  HealthInputs facts{.self = raft::NodeId(1), .heartbeat = 100ms, .election_timeout = 1s};
   facts.faults.at(static_cast<std::size_t>(row.fault)) = row.condition;
   facts.disk_full = row.fault == Fault::kDiskFull && row.condition == Condition::kFailing;
   facts.delay = 1s;
@@ -96,7 +96,7 @@ bool outdoes(const PeerKind& peer, const FaultRow& row) {
 
 TEST_CASE("health policy: leadership goes only to voters that are clearly better off") {
   for_each_situation([](const FaultRow& row, const PeerKind& a, const PeerKind& b, auto facts) {
-    const HealthVerdict::Leadership verdict = decide_health(facts).leadership;
+    const HealthDecision::Leadership verdict = decide_health(facts).leadership;
     CHECK(verdict.yields == row.yields);
     CHECK(verdict.wait == row.wait);
     CHECK(verdict.needs_quorum == row.needs_quorum);
@@ -123,7 +123,7 @@ TEST_CASE("health policy: clients are away only while a majority can do better")
     CHECK(decide_health(facts).condition == Condition::kFailing);
     CHECK(decide_health(facts).clients.turn_away == (a.serves && b.serves));
     facts.caught_up = true;
-    const HealthVerdict::Clients verdict = decide_health(facts).clients;
+    const HealthDecision::Clients verdict = decide_health(facts).clients;
     CHECK(verdict.turn_away == (failing && a.serves && b.serves));
     CHECK(verdict.wait == (failing ? 2s : 0s));
   });
@@ -135,7 +135,7 @@ TEST_CASE("health policy: a delay turns clients away only when their requests ti
                                                       {6s, 6000ms, false},
                                                       {7s, 500ms, true},
                                                       {0s, 7000ms, true}}) {
-      HealthFacts facts = policy_facts(row, {kPeerKinds[0], kPeerKinds[0]});
+      HealthInputs facts = policy_facts(row, {kPeerKinds[0], kPeerKinds[0]});
       facts.present_delay = delay;
       facts.read_wait = read_wait;
       CHECK(decide_health(facts).clients.turn_away ==
@@ -148,7 +148,7 @@ TEST_CASE("health policy: a delay turns clients away only when their requests ti
 
 TEST_CASE("health policy: only a cluster without a quorum that has space gets an alarm") {
   for_each_situation([](const FaultRow&, const PeerKind& a, const PeerKind& b, auto facts) {
-    const HealthVerdict::Writes verdict = decide_health(facts).writes;
+    const HealthDecision::Writes verdict = decide_health(facts).writes;
     const bool known = a.health.known && b.health.known;
     const bool others = a.has_space && b.has_space;
     CHECK(verdict.others_have_space == (known ? std::optional(others) : std::nullopt));
@@ -167,7 +167,7 @@ TEST_CASE("health policy: only a cluster without a quorum that has space gets an
 }
 
 TEST_CASE("health policy: neither a single voter nor a learner raises an alarm") {
-  HealthFacts facts =
+  HealthInputs facts =
       policy_facts({Fault::kDiskFull, Condition::kFailing, true, {}, false, true}, {});
   CHECK(decide_health(facts).writes.alarms.value().empty());
   facts.voters = 2;

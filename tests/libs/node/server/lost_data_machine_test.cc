@@ -105,7 +105,8 @@ std::vector<raft::Message> all_messages() {
   return messages;
 }
 
-Facts facts_of(const State& state, const raft::Message& message, const raft::ConfState& conf) {
+Observations facts_of(const State& state, const raft::Message& message,
+                      const raft::ConfState& conf) {
   return {.message = message,
           .conf = conf,
           .self = kSelf,
@@ -120,42 +121,42 @@ Facts facts_of(const State& state, const raft::Message& message, const raft::Con
           .peers = conf.voters.size() - 1};
 }
 
-const std::vector<std::function<void(Facts&)>> kSituations{
-    [](Facts&) {},
-    [](Facts& f) { f.applied = Index(1); },
-    [](Facts& f) { f.applied = kEnd; },
-    [](Facts& f) {
+const std::vector<std::function<void(Observations&)>> kSituations{
+    [](Observations&) {},
+    [](Observations& f) { f.applied = Index(1); },
+    [](Observations& f) { f.applied = kEnd; },
+    [](Observations& f) {
       f.applied = kEnd;
       f.has_own_requests = f.leads = f.sole_voter;
       f.uptime = seconds(100);
     },
-    [](Facts& f) {
+    [](Observations& f) {
       f.leader = kPeer;
       f.term = Term(5);
       f.durable_end = kExactFloor;
       f.last_index = kExactFloor.index;
       f.only_bootstrap = false;
     },
-    [](Facts& f) { f.sender_is_removed = f.is_removed = true; },
-    [](Facts& f) { f.awaits_sender = true; }};
+    [](Observations& f) { f.sender_is_removed = f.is_removed = true; },
+    [](Observations& f) { f.awaits_sender = true; }};
 
-const std::vector<std::function<void(Facts&)>> kResponses{
-    [](Facts&) {},
-    [](Facts& f) { f.listing_peers = f.peers; },
-    [](Facts& f) { f.connected_peers = f.peers; },
-    [](Facts& f) { f.listing_peers = f.peer_knows_run = true; },
-    [](Facts& f) { f.peer_knows_removal = true; },
-    [](Facts& f) { f.gap_is_uncommitted = true; },
-    [](Facts& f) { f.gap_is_uncommitted = f.conf_change_pending = true; },
-    [](Facts& f) { f.gap_has_no_copy = true; }};
+const std::vector<std::function<void(Observations&)>> kResponses{
+    [](Observations&) {},
+    [](Observations& f) { f.listing_peers = f.peers; },
+    [](Observations& f) { f.connected_peers = f.peers; },
+    [](Observations& f) { f.listing_peers = f.peer_knows_run = true; },
+    [](Observations& f) { f.peer_knows_removal = true; },
+    [](Observations& f) { f.gap_is_uncommitted = true; },
+    [](Observations& f) { f.gap_is_uncommitted = f.conf_change_pending = true; },
+    [](Observations& f) { f.gap_has_no_copy = true; }};
 
-using Visit = std::function<void(const State&, Event, const Facts&)>;
+using Visit = std::function<void(const State&, Event, const Observations&)>;
 
 void for_each_event(const State& state, const raft::ConfState& conf,
-                    const std::function<void(Facts&)>& situation, const Visit& visit) {
+                    const std::function<void(Observations&)>& situation, const Visit& visit) {
   static const std::vector<raft::Message> messages = all_messages();
   for (const raft::Message& message : messages) {
-    Facts facts = facts_of(state, message, conf);
+    Observations facts = facts_of(state, message, conf);
     situation(facts);
     visit(state, Event::kMessage, facts);
   }
@@ -166,7 +167,7 @@ void for_each_event(const State& state, const raft::ConfState& conf,
     for (const raft::Message& message :
          {raft::Message(), message_of(MessageType::kApp, kPeer, Term(4), kExactFloor)}) {
       for (const auto& response : kResponses) {
-        Facts facts = facts_of(state, message, conf);
+        Observations facts = facts_of(state, message, conf);
         situation(facts);
         response(facts);
         visit(state, event, facts);
@@ -184,7 +185,7 @@ bool same_marker(const std::optional<LostData>& a, const std::optional<LostData>
 }
 
 /// Whether the candidate has every committed entry that a member with this marker can have lost.
-bool has_lost_entries(const LostData& loss, const Facts& f) {
+bool has_lost_entries(const LostData& loss, const Observations& f) {
   const raft::Message& m = f.message;
   if (loss.has_floor() && !wal::is_behind({m.index, m.log_term}, loss.floor)) return true;
   if (loss.is_exact() || m.index < loss.index) return false;
@@ -193,7 +194,7 @@ bool has_lost_entries(const LostData& loss, const Facts& f) {
 }
 
 /// Whether the step proves that the marker is no longer needed.
-bool may_remove_marker(const State& s, Event event, const Facts& f) {
+bool may_remove_marker(const State& s, Event event, const Observations& f) {
   if (s.phase == Phase::kContested) {
     const bool forked = f.has_own_requests || s.marker->index != Index();
     return event == Event::kTick ? f.uptime >= seconds(10) : !asks_vote(f.message) && !forked;
@@ -208,7 +209,7 @@ bool may_remove_marker(const State& s, Event event, const Facts& f) {
 }
 
 /// Returns the first invariant that the step breaks, or nullptr.
-const char* broken_invariant(const State& s, Event event, const Facts& f, const Step& next) {
+const char* broken_invariant(const State& s, Event event, const Observations& f, const Step& next) {
   const State& after = next.state;
   const Permissions& may = next.may;
   const raft::Message& m = f.message;
@@ -280,7 +281,7 @@ TEST_CASE("every step of the lost-data machine keeps the safety invariants") {
   std::set<std::string> broken;
   std::set<Action> actions;
   std::set<Phase> voting;
-  const Visit check = [&](const State& state, Event event, const Facts& facts) {
+  const Visit check = [&](const State& state, Event event, const Observations& facts) {
     const Step next = step(state, event, facts);
     for (const Action action : next.actions) actions.insert(action);
     if (next.may.vote) voting.insert(next.state.phase);
@@ -307,7 +308,7 @@ TEST_CASE("a read does not end a loss if a leader has revealed missing entries s
   const raft::ConfState conf = voters(3);
   const raft::Message heartbeat = message_of(MessageType::kHeartbeat, kPeer, Term(4), kExactFloor);
   State state = start(started_with(LostData{Kind::kBehind, kPeer, kEnd, kTermFloor}), false).state;
-  Facts facts = facts_of(state, heartbeat, conf);
+  Observations facts = facts_of(state, heartbeat, conf);
   facts.term = Term(4);
   facts.leader = kPeer;
   const Step reading = step(state, Event::kTick, facts);
@@ -321,7 +322,7 @@ TEST_CASE("the end of a contest does not remove the marker of a later loss") {
   const raft::ConfState conf = voters(3);
   const raft::Message heartbeat = message_of(MessageType::kHeartbeat, kPeer, Term(4), kExactFloor);
   State state = start(started_with(LostData{Kind::kContested, kPeer}), false).state;
-  Facts facts = facts_of(state, heartbeat, conf);
+  Observations facts = facts_of(state, heartbeat, conf);
   state = step(state, Event::kMessage, facts).state;
   REQUIRE(state.phase == Phase::kUnknownLoss);
   facts.uptime = seconds(100);

@@ -77,7 +77,7 @@ struct StoppingCluster : PeerCluster {
 TEST_CASE("planned stop: successors are ranked by health, progress and connection time") {
   using enum Condition;
   const auto voter = [](std::uint64_t id, std::optional<Condition> condition, bool keeps_up) {
-    return SuccessorFacts{raft::NodeId(id), condition, keeps_up, MonoTime{} + 1s * id};
+    return SuccessorInputs{raft::NodeId(id), condition, keeps_up, MonoTime{} + 1s * id};
   };
   std::string order;
   for (const raft::NodeId id : rank_successors(

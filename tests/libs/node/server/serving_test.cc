@@ -337,10 +337,10 @@ TEST_CASE("serving: a full member learns whether a majority has space") {
 
 TEST_CASE("serving: a healthy member polls its peers only while a disk alarm is active") {
   ServingRig rig;
-  rig.health.note_disk_alarm(true);
+  rig.health.record_disk_alarm(true);
   CHECK(rig.state_after(10ms) == ServingState::kServing);
   CHECK(rig.health.verdict().writes.alarms.has_value());
-  rig.health.note_disk_alarm(false);
+  rig.health.record_disk_alarm(false);
   rig.world.run_for(1s);
   const std::uint64_t questions = rig.wire.questions;
   rig.world.run_for(1min);
@@ -351,7 +351,7 @@ TEST_CASE("serving: a healthy member polls its peers only while a disk alarm is 
 
 /// A member whose detector sees the work that a test describes.
 struct LoadRig : ServingRig {
-  LoadRig() { health.note_ready(); }
+  LoadRig() { health.record_ready(); }
   ~LoadRig() { backend->stop(); }
 
   void tick(int count = 1, Duration lateness = {}) {

@@ -309,10 +309,10 @@ TEST_CASE("throttle: the pause after refused entries doubles up to two election 
   for (Duration time{}; time < 8s; time += 10ms) {
     if (throttle.respond(MonoTime() + time, false) != AppendThrottle::Response::kInvite) continue;
     invited_ms.push_back(time / 1ms);
-    throttle.note_refused();
+    throttle.record_refused();
   }
   CHECK(invited_ms == std::vector<std::int64_t>{0, 50, 150, 350, 750, 1550, 3150, 5150, 7150});
-  throttle.note_space();
+  throttle.record_space();
   CHECK(throttle.respond(MonoTime() + 8s, true) == AppendThrottle::Response::kDecline);
   CHECK(throttle.respond(MonoTime() + 8s, false) == AppendThrottle::Response::kInvite);
   CHECK(throttle.respond(MonoTime() + 8s, false) == AppendThrottle::Response::kTooSoon);

@@ -20,7 +20,7 @@ struct BudgetedJobs {
       MonoTime& job = *std::ranges::min_element(next);
       now = std::max(now, job) + step;
       job = budget.charge(priority, cost, now - step, now);
-      if (sync > 0s) budget.note_wal_sync(now, now + sync);
+      if (sync > 0s) budget.record_wal_sync(now, now + sync);
     }
     return steps / 60;
   }
@@ -49,7 +49,7 @@ TEST_CASE("I/O budget: jobs yield to the WAL, never stop, and recover") {
 
 TEST_CASE("I/O budget: slow WAL syncs are not blamed on reads from the page cache") {
   BudgetedJobs jobs;
-  jobs.budget.note_wal_sync(jobs.now, jobs.now + 1ms);
+  jobs.budget.record_wal_sync(jobs.now, jobs.now + 1ms);
   CHECK(jobs.rate(IoBudget::Priority::kPrompt, {8, 0}, 1ms, 100ms) > 100);
   CHECK(jobs.budget.step_operations(jobs.now) == 64);
 }

@@ -49,7 +49,7 @@ TEST_CASE("advice: no situation splits a cluster, renames a member, or ends with
     REQUIRE((!next.empty() || !advice.notes.empty()));
     REQUIRE_FALSE(has(advice.text(), "secret"));
     const bool bootstraps = has(next, "restore /") || has(next, "reset-members");
-    if (bootstraps || has(next, "--discard-lost")) REQUIRE(s->members.is_alone());
+    if (bootstraps || has(next, "--discard-lost")) REQUIRE(s->members.is_single_member());
     if (bootstraps) REQUIRE((has(next, "m1=https://m1:1") && has(next, "--bump-revision")));
     if (has(advice.text(), "restore nothing"))
       REQUIRE_FALSE(has(advice.text(), "\nafter the restore"));
@@ -74,10 +74,10 @@ TEST_CASE("known members: each source alone reveals a peer that an unreadable en
   };
   add_change(1, raft::ConfChangeType::kAddNode, 1);
   e.entries.put(Index(1), raft::Term(1));
-  CHECK(known_members(e).is_alone());
+  CHECK(known_members(e).is_single_member());
   e.entries.put(Index(9), raft::Term(2));
   e.faults.push_back({FaultKind::kZeroFill});
-  CHECK_FALSE(known_members(e).is_alone());
+  CHECK_FALSE(known_members(e).is_single_member());
   CHECK(known_members(e).peers.empty());
 
   const raft::ConfState both = cluster::conf_state_of({numbered(1), numbered(2)});

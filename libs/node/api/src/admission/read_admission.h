@@ -72,7 +72,7 @@ class ReadAdmission {
   /// Returns a fixed executor of the pool for `cost`, for work that must run in order.
   Executor& executor_of(Duration cost) const { return pool_of(cost).serial_executor(); }
   /// Records how long a read of at most kSmallRead took, wherever it ran.
-  void note_small_read(Duration took) { executors_.short_reads.note_duration(took); }
+  void record_small_read(Duration took) { executors_.short_reads.record_duration(took); }
   /// Whether small reads have recently waited for the disk. While that holds, they must not run on
   /// an event loop.
   bool expects_stalls() const { return executors_.short_reads.expects_stalls(); }

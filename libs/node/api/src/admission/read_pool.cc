@@ -45,7 +45,7 @@ void ReadPool::attend_to_queue(MonoTime now) {
     if (runner.state == Runner::State::kIdle || now - runner.since < options_.patience) continue;
     ++stalled;
     if (runner.state == Runner::State::kReading)
-      note_duration(now - runner.since - runner.allowance);
+      record_duration(now - runner.since - runner.allowance);
   }
   const bool is_long = now - queue_.front().since >= options_.patience;
   const std::size_t moving = std::max(stalled, is_long ? options_.cpus : 1);
@@ -90,7 +90,7 @@ void ReadPool::run(Runner& runner) {
     lock.lock();
     now = clock_.now();
     if (expects_stalls()) stalls_expected_.fetch_sub(1, std::memory_order_relaxed);
-    note_duration(now - runner.since - runner.allowance);
+    record_duration(now - runner.since - runner.allowance);
     if (!stopping_ && (--left == 0 || expects_stalls())) break;
   }
   runner.state = Runner::State::kIdle;

@@ -68,7 +68,7 @@ class ReadPool {
   Executor& serial_executor() const { return *runners_.back().executor; }
 
   /// Records the duration of a read that ran outside the pool.
-  void note_duration(Duration took) {
+  void record_duration(Duration took) {
     if (took >= options_.patience) expect_stalls();
   }
   bool expects_stalls() const { return stalls_expected_.load(std::memory_order_relaxed) > 0; }

@@ -91,12 +91,12 @@ constexpr ProfileRow kProfiles[] = {
 /// Finds the first key of a transaction, and stops at its first write. The depth of the recursion
 /// is bounded by WireSchema::kMaxDepth.
 void summarize_txn(ByteView txn, RequestSummary& out) {
-  const auto note_key = [&out](ByteView message, std::uint32_t field) {
+  const auto record_key = [&out](ByteView message, std::uint32_t field) {
     if (out.first_key.empty()) out.first_key = peek_text(message, field);
   };
   for (PbReader in(txn); out.kind == RequestKind::kRead && in.next();) {
     if (in.field() == txn_field::kCompare) {
-      note_key(in.bytes(), 3);
+      record_key(in.bytes(), 3);
       continue;
     }
     PbReader op(in.bytes());
@@ -105,7 +105,7 @@ void summarize_txn(ByteView txn, RequestSummary& out) {
       summarize_txn(op.bytes(), out);
       continue;
     }
-    note_key(op.bytes(), 1);
+    record_key(op.bytes(), 1);
     if (op.field() != txn_field::kRange) out.kind = RequestKind::kWrite;
   }
 }

@@ -67,12 +67,12 @@ std::string unknown_host_text(std::string_view host) {
 }
 
 /// This function and the next return true, as an HTTP filter does after it has sent the response.
-bool refuse_host(const net::HttpRequest& request, net::HttpReply& reply) {
+bool reject_host(const net::HttpRequest& request, net::HttpReply& reply) {
   http_error(reply, 421, unknown_host_text(host_name(request.header("host"))));
   return true;
 }
 
-bool refuse_origin(const net::HttpRequest& request, net::HttpReply& reply) {
+bool reject_origin(const net::HttpRequest& request, net::HttpReply& reply) {
   http_error(reply, 403,
              "origin " + truss::quoted(request.header("origin")) +
                  " is not allowed; add it to --cors to allow it");
@@ -115,9 +115,9 @@ bool HttpEndpoints::is_peer_host(std::string_view host) const {
 /// to be listed.
 bool HttpEndpoints::filter_metrics(const net::HttpRequest& request, net::HttpReply& reply) const {
   if (!is_listed_host(request) && !is_ip_or_localhost(host_name(request.header("host")))) {
-    return refuse_host(request, reply);
+    return reject_host(request, reply);
   }
-  return has_foreign_origin(request, context_.options.cors) && refuse_origin(request, reply);
+  return has_foreign_origin(request, context_.options.cors) && reject_origin(request, reply);
 }
 
 bool HttpEndpoints::filter_peers(const net::HttpRequest& request, net::HttpReply& reply) const {
@@ -128,7 +128,7 @@ bool HttpEndpoints::filter_peers(const net::HttpRequest& request, net::HttpReply
   }
   const std::string_view host = host_name(request.header("host"));
   if (is_listed_host(request) || is_ip_or_localhost(host) || is_peer_host(host)) return false;
-  return refuse_host(request, reply);
+  return reject_host(request, reply);
 }
 
 /// The JSON gateway identifies users only by token. A client whose certificate has a common name
@@ -142,8 +142,8 @@ bool HttpEndpoints::would_mistake_user(const net::HttpRequest& request) const {
 
 bool HttpEndpoints::filter(const net::HttpRequest& request, net::HttpReply& reply,
                            net::Metadata& extra) {
-  if (!is_listed_host(request)) return refuse_host(request, reply);
-  if (has_foreign_origin(request, context_.options.cors)) return refuse_origin(request, reply);
+  if (!is_listed_host(request)) return reject_host(request, reply);
+  if (has_foreign_origin(request, context_.options.cors)) return reject_origin(request, reply);
   if (would_mistake_user(request)) {
     http_error(reply, 400,
                "CommonName of client sending a request against gateway will be ignored and not "

@@ -151,12 +151,12 @@ Result<SharedBytes> decode_body(const Method& method, ByteView body, JsonDialect
   return fail(Code::kInvalidArgument, "unexpected EOF");
 }
 
-void refuse_method(const net::HttpRequest&, net::HttpReply& reply, CompatLevel level) {
+void reject_method(const net::HttpRequest&, net::HttpReply& reply, CompatLevel level) {
   if (dialect_of(level) == JsonDialect::kV1) return http_error(reply, 405, "Method Not Allowed");
   reply_error(reply, {Code::kUnimplemented, "Method Not Allowed"}, level, false);
 }
 
-void refuse_path(net::HttpReply& reply, CompatLevel level) {
+void reject_path(net::HttpReply& reply, CompatLevel level) {
   if (dialect_of(level) == JsonDialect::kV1) return http_error(reply, 404, "Not Found");
   reply_error(reply, {Code::kNotFound, "Not Found"}, level, false);
 }
@@ -225,7 +225,7 @@ void Gateway::install(net::Server& net) {
   }
   for (const char* prefix : {"/v3/", "/v3beta/"}) {
     net.add_http({.path = prefix, .handler = [this](net::HttpRequest, net::HttpReply reply) {
-                    refuse_path(reply, context_.level());
+                    reject_path(reply, context_.level());
                   }});
   }
 }
@@ -238,7 +238,7 @@ void Gateway::add_route(net::Server& net, const std::string& path, const Method&
   route.handler = [this, &method](net::HttpRequest request, net::HttpReply reply) {
     const CompatLevel level = context_.level();
     const bool socket = net::asks_for_websocket(request);
-    if (request.method != "POST" && !socket) return refuse_method(request, reply, level);
+    if (request.method != "POST" && !socket) return reject_method(request, reply, level);
     const auto timeout = gateway_timeout(request.header("grpc-timeout"));
     if (!timeout) return reply_error(reply, timeout.error(), level, false);
     const MonoTime deadline = deadline_after(context_.clock.now(), *timeout);

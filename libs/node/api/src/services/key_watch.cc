@@ -5,9 +5,9 @@
 namespace truss::api {
 
 std::shared_ptr<KeyWatch> KeyWatch::start(const Context& context, const mvcc::WatchRequest& request,
-                                          OnResponse on_response, HasRoom has_room) {
+                                          OnResponse on_response, HasCapacity has_room) {
   std::shared_ptr<KeyWatch> watch(new KeyWatch(std::move(on_response)));
-  watch->has_room_ = std::move(has_room);
+  watch->has_capacity_ = std::move(has_room);
   watch->queue_ = std::make_shared<mvcc::WatchQueue>(
       [weak = std::weak_ptr(watch), &executor = context.watches](std::size_t) {
         executor.post([weak] {
@@ -21,7 +21,7 @@ std::shared_ptr<KeyWatch> KeyWatch::start(const Context& context, const mvcc::Wa
 
 void KeyWatch::drain() {
   const auto self = shared_from_this();  // the callback may release the last owner
-  while (on_response_ && (!has_room_ || has_room_())) {
+  while (on_response_ && (!has_capacity_ || has_capacity_())) {
     const auto response = queue_->take();
     if (!response) return;
     if (response->created && !response->canceled) continue;

@@ -18,10 +18,10 @@ class KeyWatch final : public std::enable_shared_from_this<KeyWatch> {
   using OnResponse = std::function<void(const mvcc::WatchResponse&)>;
 
   /// While this returns false, responses stay queued until drain() is called.
-  using HasRoom = std::function<bool()>;
+  using HasCapacity = std::function<bool()>;
 
   static std::shared_ptr<KeyWatch> start(const Context& context, const mvcc::WatchRequest& request,
-                                         OnResponse on_response, HasRoom has_room = nullptr);
+                                         OnResponse on_response, HasCapacity has_room = nullptr);
   void drain();
   void stop();
 
@@ -29,7 +29,7 @@ class KeyWatch final : public std::enable_shared_from_this<KeyWatch> {
   explicit KeyWatch(OnResponse on_response) : on_response_(std::move(on_response)) {}
 
   OnResponse on_response_;  ///< null after stop()
-  HasRoom has_room_;
+  HasCapacity has_capacity_;
   std::shared_ptr<mvcc::WatchQueue> queue_;
   std::unique_ptr<mvcc::WatchStream> watches_;
 };

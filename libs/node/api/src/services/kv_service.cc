@@ -266,7 +266,7 @@ KvService::Shortage KvService::respond_range(const Attempt& attempt, MonoTime st
   Observed::Ranges& times = context_.observed.ranges;
   const Duration took = context_.clock.now() - start;
   (result ? times.good : times.failed).add(took);
-  if (attempt.cost <= ReadAdmission::kSmallRead) context_.read_admission.note_small_read(took);
+  if (attempt.cost <= ReadAdmission::kSmallRead) context_.read_admission.record_small_read(took);
   if (auto status = still_permitted(context_, attempt.by); failed(status, done)) return {};
   if (failed(result, done)) return {};
   count_scanned(attempt.account, result->keys_scanned);

@@ -50,7 +50,7 @@ std::string status_text(const Error& error) {
 
 // Returns how many bytes of events a stream may queue. Streams that catch up at the same time fill
 // the memory faster than it is sampled, so they divide a fixed part of the limit among themselves.
-std::size_t watch_queue_room(const Context& context) {
+std::size_t watch_queue_capacity(const Context& context) {
   const std::size_t room = context.unsent_limit(mvcc::WatchQueue::kRoom);
   const MemoryGate& gate = context.memory_gate;
   const std::size_t total = gate.is_set() ? gate.limit() / 32 : kAllQueuedWatchBytes;
@@ -129,7 +129,7 @@ class WatchSession final : public net::StreamHandler,
     ++context_.watch_streams;
     queue_ = std::make_shared<mvcc::WatchQueue>(
         [this](std::size_t bytes) { notify(bytes, [](Inbox&) {}); }, mvcc::WatchQueue::kLimit,
-        [&context = context_] { return watch_queue_room(context); }, std::move(bursts));
+        [&context = context_] { return watch_queue_capacity(context); }, std::move(bursts));
     watches_ = context_.server.store().watch_stream(queue_);
     schedule_progress();
   }
@@ -163,7 +163,7 @@ class WatchSession final : public net::StreamHandler,
     if (is_large_round) std::this_thread::yield();  // lets writers run first
     if (more_output && sender_.has_large_response())
       return large_round_.add(handle(), sender_.response_bytes());
-    const bool has_room = !closed_ && has_room_for_responses();
+    const bool has_room = !closed_ && has_capacity_for_responses();
     end_slice(more_output || (has_room && (more_requests || more_progress)));
   }
 
@@ -221,13 +221,13 @@ class WatchSession final : public net::StreamHandler,
   }
 
   DrainRound::Handle handle() { return {weak_from_this(), client_, connection_}; }
-  bool has_room_for_responses() const { return queue_->size() < kMaxQueuedWatchResponses; }
+  bool has_capacity_for_responses() const { return queue_->size() < kMaxQueuedWatchResponses; }
 
   // Returns whether requests may be left. Requests wait while the user of a new watch is being
   // identified.
   bool handle_requests() {
     for (std::size_t left = kWatchRequestsPerSlice; !identifying_; --left) {
-      if (left == 0 || !has_room_for_responses()) return true;
+      if (left == 0 || !has_capacity_for_responses()) return true;
       const std::optional<SharedBytes> message = next_request();
       if (!message) break;
       take(parse<WatchRequest>(message->view()));

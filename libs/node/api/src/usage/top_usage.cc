@@ -20,11 +20,11 @@ TopUsage::Entry& TopUsage::insert(std::uint64_t hash, const Usage& usage) {
 // Ranks the entries by the most load that they can have had. The heaviest evicted one bounds the
 // earlier load of every later entry.
 void TopUsage::evict_lighter_half() {
-  const auto most_load = [](const Entry& entry) { return entry.earlier_load + entry.usage.load(); };
+  const auto max_load = [](const Entry& entry) { return entry.earlier_load + entry.usage.load(); };
   const std::size_t kept = capacity_ / 2;
   std::ranges::nth_element(entries_, entries_.begin() + static_cast<std::ptrdiff_t>(kept),
-                           std::greater(), most_load);
-  const std::uint64_t evicted_load = most_load(entries_[kept]);
+                           std::greater(), max_load);
+  const std::uint64_t evicted_load = max_load(entries_[kept]);
   clear();
   evicted_load_ = evicted_load;
   for (std::uint32_t i = 0; i < kept; ++i) positions_.emplace(entries_[i].hash, i);

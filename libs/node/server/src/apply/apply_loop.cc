@@ -246,7 +246,7 @@ void ApplyLoop::apply_normal(const raft::Entry& entry, const Result<LogRequest>&
   const Duration took = member_.clock().now() - start;
   status_.apply_times.add(op_of(*request), succeeded, took);
   bound_replay_time(took);
-  if (took > member_.config.warning_apply_duration) note_slow(entry, *request, took);
+  if (took > member_.config.warning_apply_duration) record_slow(entry, *request, took);
   origin_.reset();
 }
 
@@ -262,7 +262,7 @@ void ApplyLoop::bound_replay_time(Duration took) {
   if (stored <= std::exchange(checked_at_, applied_)) p_.backend.commit([] {});
 }
 
-void ApplyLoop::note_slow(const raft::Entry& entry, const LogRequest& request, Duration took) {
+void ApplyLoop::record_slow(const raft::Entry& entry, const LogRequest& request, Duration took) {
   const std::size_t op = op_of(request);
   status_.slow_applies.fetch_add(1, std::memory_order_relaxed);
   if (member_.health.explains_delays()) return;
@@ -291,7 +291,7 @@ void ApplyLoop::note_slow(const raft::Entry& entry, const LogRequest& request, D
 /// Returns whether the request succeeded.
 bool ApplyLoop::apply_request(const LogRequest& request, bool fresh) {
   if (!MembershipApplier::handles(request)) return !fresh || apply_to_data(request);
-  if (const auto* legacy = std::get_if<LegacyRequest>(&request.op)) note_legacy(*legacy);
+  if (const auto* legacy = std::get_if<LegacyRequest>(&request.op)) record_legacy(*legacy);
   const std::string before = membership_.version();
   const std::string version = version_set_by(request);
   if (!version.empty()) check_version(version);
@@ -385,7 +385,7 @@ void ApplyLoop::on_became_leader() {
   p_.listener.leads();
 }
 
-void ApplyLoop::note_legacy(const LegacyRequest& request) {
+void ApplyLoop::record_legacy(const LegacyRequest& request) {
   legacy_seen_ = true;
   if (!writes_v2_key(request) || std::exchange(v2_key_seen_, true)) return;
   logger_.warn("ignoring v2 API keys in the raft log: Truss does not store or serve them",
@@ -422,7 +422,7 @@ void ApplyLoop::apply_conf_change(const raft::Entry& entry, bool fresh) {
   log_members(fresh);
   if (context.is_promote && !cluster_.attached()) promoted_before_.insert(change.node_id);
   context.member.id = change.node_id;
-  if (!context.is_promote) note_peer(change, context.member);
+  if (!context.is_promote) record_peer(change, context.member);
   if (fresh && change.node_id != member_.id &&
       needs_listing(member_.config, *membership_.members(), change.node_id, snapshot_index_)) {
     status_.snapshot_wanted = true;
@@ -441,7 +441,7 @@ void ApplyLoop::log_members(bool fresh) {
 }
 
 /// Notifies the transport that a peer was added or removed, or that its URLs changed.
-void ApplyLoop::note_peer(const raft::ConfChange& change, const Member& peer) {
+void ApplyLoop::record_peer(const raft::ConfChange& change, const Member& peer) {
   Transport& transport = member_.env.transport;
   const bool removed = change.type == raft::ConfChangeType::kRemoveNode;
   if (peer.id == member_.id) {

@@ -104,16 +104,16 @@ class ApplyLoop final : public StateMachine {
   void enter_fresh(const raft::Entry& entry);
   void log_promotions(const std::vector<raft::NodeId>& stale);
   void apply_normal(const raft::Entry& entry, const Result<LogRequest>& request, bool fresh);
-  void note_slow(const raft::Entry& entry, const LogRequest& request, Duration took);
+  void record_slow(const raft::Entry& entry, const LogRequest& request, Duration took);
   bool apply_request(const LogRequest& request, bool fresh);
   bool apply_to_data(const LogRequest& request);
   Change prepare_change(const LogRequest& request) const;
   void report_change(ChangeLog& log, const LogRequest& request, Change change);
   void on_became_leader();
   void apply_conf_change(const raft::Entry& entry, bool fresh);
-  void note_peer(const raft::ConfChange& change, const Member& peer);
+  void record_peer(const raft::ConfChange& change, const Member& peer);
   void replace_peers(const std::vector<Member>& before);
-  void note_legacy(const LegacyRequest& request);
+  void record_legacy(const LegacyRequest& request);
   void snapshot_if_due();
   void bound_replay_time(Duration took);
 

@@ -42,10 +42,10 @@ class AppendThrottle {
   }
   /// The disk had no space for the leader's entries. Only another attempt shows whether they fit
   /// later, so the invitations continue with growing pauses.
-  void note_refused() { backoff_ = std::max(backoff_, shortest_pause_); }
+  void record_refused() { backoff_ = std::max(backoff_, shortest_pause_); }
   bool lacks_space() const { return backoff_ > Duration{}; }
   /// The log has grown, or the disk has space again.
-  void note_space() { backoff_ = {}; }
+  void record_space() { backoff_ = {}; }
 
  private:
   const Duration shortest_pause_;

@@ -151,7 +151,7 @@ bool DiskAdmission::admit_append(raft::Message& message) {
   });
   if (refused == message.entries.end()) return true;
   refused_append_ = true;
-  note_blocked(message, refused->index);
+  record_blocked(message, refused->index);
   message.entries.erase(refused, message.entries.end());
   return !message.entries.empty();
 }
@@ -159,7 +159,7 @@ bool DiskAdmission::admit_append(raft::Message& message) {
 /// A leader with a larger disk can append puts that no majority has space for. No deletion behind
 /// them could ever commit. The full members therefore stop listening to that leader and elect one
 /// of themselves, which discards those puts. To raft, this is merely a network partition.
-void DiskAdmission::note_blocked(const raft::Message& message, raft::Index refused) {
+void DiskAdmission::record_blocked(const raft::Message& message, raft::Index refused) {
   const MonoTime now = clock_.now();
   if (std::exchange(blocked_at_, refused) != refused) blocked_since_ = now;
   const bool takes_deletions =

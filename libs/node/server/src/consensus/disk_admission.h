@@ -97,7 +97,7 @@ class DiskAdmission {
   bool admit(ByteView data, bool is_request, std::int64_t put_budget);
   bool admit_append(raft::Message& message);
   bool ignores(const raft::Message& message, raft::NodeId leader);
-  void note_blocked(const raft::Message& message, raft::Index refused);
+  void record_blocked(const raft::Message& message, raft::Index refused);
   std::int64_t total_at(raft::Index index) const;
   void request_measurement();
 

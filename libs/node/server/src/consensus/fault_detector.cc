@@ -89,7 +89,7 @@ void FaultDetector::check_wal(const UnsyncedAppends& unsynced) {
               time_to_store(unsynced.bytes_in_sync()) / tick_);
   member_.status.disk_dead = wal_.is_hung();
   const bool failing = wal_.is_hung() || (wal_.is_slow() && unsynced.over_limit());
-  Evidence evidence{.delay = wal_.delay() * tick_};
+  FaultDetails evidence{.delay = wal_.delay() * tick_};
   if (failing) evidence.detail = binary_size_text(unsynced.bytes()) + " are not synced";
   member_.health.report(Fault::kSlowWal, condition_of(wal_.is_slow(), failing),
                         std::move(evidence));
@@ -144,7 +144,7 @@ void FaultDetector::check_backlog(const Sample& sample) {
   entries_missing_ = age > 0 && committed < apply_.mark() && !local_cause && !busy;
   const Ticks limit = disk_fault ? ticks_to_fault(election_ticks_) : 3 * election_ticks_;
   const bool failing = age >= limit && !entries_missing_ && !busy;
-  Evidence evidence{.delay = age * tick_};
+  FaultDetails evidence{.delay = age * tick_};
   if (failing) evidence.detail = std::to_string(target - applied) + " entries are not applied";
   member_.health.report(Fault::kApplyBacklog, condition_of(false, failing), std::move(evidence));
 }

@@ -12,10 +12,10 @@ constexpr Ticks kPauseTicks = 2;
 /// The time for a transfer to a voter that acknowledges within a tick.
 constexpr Ticks kAttemptTicks = 3;
 /// A pause doubles at most this many times.
-constexpr int kMostDoublings = 5;
+constexpr int kMaxDoublings = 5;
 
 /// Returns `ticks` doubled `times` times, up to the limit.
-Ticks doubled(Ticks ticks, int times) { return ticks << std::min(times, kMostDoublings); }
+Ticks doubled(Ticks ticks, int times) { return ticks << std::min(times, kMaxDoublings); }
 
 }  // namespace
 
@@ -84,7 +84,7 @@ void FaultyLeaderTransfer::lead(raft::RawNode& node, bool link_is_broken) {
 }
 
 void FaultyLeaderTransfer::stop_leading() {
-  if (target_ != raft::kNoNode) member_.health.note_handover();
+  if (target_ != raft::kNoNode) member_.health.record_handover();
   leading_for_ = next_attempt_ = rounds_ = 0;
   target_ = raft::kNoNode;
   lags_.clear();

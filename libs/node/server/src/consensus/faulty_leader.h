@@ -57,7 +57,7 @@ class FaultyLeaderTransfer {
   ThisMember& member_;
   const Ticks election_ticks_;
   Ticks now_ = 0;
-  HealthVerdict::Leadership verdict_;  ///< the policy's decision at the last tick
+  HealthDecision::Leadership verdict_;  ///< the policy's decision at the last tick
   bool holds_back_ = false;
   bool needed_ = false;  ///< this member must campaign, because a candidate lacks its entries
 

@@ -78,17 +78,17 @@ void LocalProposals::detect_stall() {
 void LocalProposals::record_new_leader() {
   if (raft_.term() == leader_term_) return;
   leader_term_ = raft_.term();
-  queue_.mark_stranded();
+  queue_.mark_orphaned();
   const MonoTime now = raft_.now();
   const Duration timeout = raft_.member.config.election_timeout;
-  stranded_until_ = now - leader_down_at_ < timeout ? now : now + timeout;
+  orphaned_until_ = now - leader_down_at_ < timeout ? now : now + timeout;
 }
 
 /// Once an entry of the new term is applied, no further entry of an earlier leader can follow.
-void LocalProposals::fail_stranded(MonoTime now) {
-  if (!queue_.has_stranded() || now < stranded_until_) return;
+void LocalProposals::fail_orphaned(MonoTime now) {
+  if (!queue_.has_orphaned() || now < orphaned_until_) return;
   if (raft_.node->term_at(raft_.applied) < leader_term_) return;
-  raft_.member.status.proposals_failed.fetch_add(queue_.fail_stranded(), std::memory_order_relaxed);
+  raft_.member.status.proposals_failed.fetch_add(queue_.fail_orphaned(), std::memory_order_relaxed);
 }
 
 }  // namespace truss::server

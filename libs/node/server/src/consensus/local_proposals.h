@@ -37,7 +37,7 @@ class LocalProposals {
   void record_leader_down() { leader_down_at_ = raft_.now(); }
   void record_new_leader();
   /// Fails the proposals that were sent to earlier leaders, once they can no longer be applied.
-  void fail_stranded(MonoTime now);
+  void fail_orphaned(MonoTime now);
 
   bool empty() const { return queue_.empty(); }
   /// Whether proposals are delayed because the member has just returned from a stall.
@@ -59,7 +59,7 @@ class LocalProposals {
   bool resuming_ = false;
   raft::Term leader_term_;   // the last term in which a leader was known
   MonoTime leader_down_at_;  // the last report that the leader is down
-  MonoTime stranded_until_;  // proposals that were sent to earlier leaders fail after this time
+  MonoTime orphaned_until_;  // proposals that were sent to earlier leaders fail after this time
 };
 
 }  // namespace truss::server

@@ -27,7 +27,7 @@ void LogRetention::install(const raft::Snapshot& snapshot) {
   snapshot_ = std::max(snapshot_, snapshot.metadata.index);
 }
 
-void LogRetention::note_saved(const raft::Snapshot& snapshot, const raft::ConfState& conf) {
+void LogRetention::record_saved(const raft::Snapshot& snapshot, const raft::ConfState& conf) {
   const raft::Index index = snapshot.metadata.index;
   (void)log_.create_snapshot(index, snapshot.metadata.conf_state, snapshot.data);
   snapshot_ = std::max(snapshot_, index);

@@ -21,7 +21,7 @@ class LogRetention {
   /// Replaces the log with a snapshot from the leader.
   void install(const raft::Snapshot& snapshot);
   /// A snapshot of this member is on disk. `conf` is the current membership.
-  void note_saved(const raft::Snapshot& snapshot, const raft::ConfState& conf);
+  void record_saved(const raft::Snapshot& snapshot, const raft::ConfState& conf);
   /// Takes an in-memory snapshot if one is due. Returns whether it did.
   bool note_applied(const raft::RawNode& node, const raft::ConfState& conf, raft::Index applied);
   /// Drops a limited number of old entries. Call it on every tick and after a snapshot.

@@ -102,7 +102,7 @@ LostDataGuard::LostDataGuard(RaftContext& raft, Removal& removal, History histor
   state.forced = config.force_new_cluster && !history.fresh;
   state.restored = starts_at_restore(log_);
   state.authoritative = update_authoritative_marker(member_, history.fresh, state.restored);
-  state.bootstraps_alone = config.new_cluster && config.initial_cluster.size() <= 1;
+  state.bootstraps_single_member = config.new_cluster && config.initial_cluster.size() <= 1;
   state.marker = history.loss;
   state.blank = history.blank;
   // A member with the default peer URL has never had peers.
@@ -140,23 +140,23 @@ void LostDataGuard::report_removal() {
   removal_.leave("a peer reported the removal", Duration{});
 }
 
-lost_data::Facts LostDataGuard::observe(const raft::Message& message) const {
+lost_data::Observations LostDataGuard::observe(const raft::Message& message) const {
   const raft::BasicStatus own = raft_.node->basic_status();
-  lost_data::Facts facts{.message = message,
-                         .conf = raft_.conf,
-                         .self = member_.id,
-                         .uptime = member_.clock().now() - started_,
-                         .election_timeout = member_.config.election_timeout,
-                         .term = own.hard_state.term,
-                         .leader = own.soft_state.leader,
-                         .applied = raft_.applied,
-                         .last_index = own.last_index,
-                         .durable_end = last_entry_of(log_),
-                         .only_bootstrap = holds_only_bootstrap_entries(log_),
-                         .sole_voter = raft_.is_sole_voter(),
-                         .leads = member_.status.is_leader,
-                         .is_removed = removed_.contains(member_.id),
-                         .sender_is_removed = removed_.contains(message.from)};
+  lost_data::Observations facts{.message = message,
+                                .conf = raft_.conf,
+                                .self = member_.id,
+                                .uptime = member_.clock().now() - started_,
+                                .election_timeout = member_.config.election_timeout,
+                                .term = own.hard_state.term,
+                                .leader = own.soft_state.leader,
+                                .applied = raft_.applied,
+                                .last_index = own.last_index,
+                                .durable_end = last_entry_of(log_),
+                                .only_bootstrap = holds_only_bootstrap_entries(log_),
+                                .sole_voter = raft_.is_sole_voter(),
+                                .leads = member_.status.is_leader,
+                                .is_removed = removed_.contains(member_.id),
+                                .sender_is_removed = removed_.contains(message.from)};
   // The remaining facts are expensive, and only matter in rare cases.
   if (facts.sole_voter && message.term != raft::Term()) {
     facts.sender_is_removed |= member_.membership.is_removed(message.from);
@@ -176,7 +176,7 @@ lost_data::Facts LostDataGuard::observe(const raft::Message& message) const {
 
 /// An action may cause a further event, so the new state is adopted first.
 lost_data::Permissions LostDataGuard::handle(lost_data::Event event,
-                                             const lost_data::Facts& facts) {
+                                             const lost_data::Observations& facts) {
   const lost_data::Step next = step(state_, event, facts);
   adopt(next);
   for (const lost_data::Action action : next.actions) perform(action, facts);
@@ -192,7 +192,7 @@ void LostDataGuard::adopt(const lost_data::Step& next) {
 
 // --- Actions ---------------------------------------------------------------------------------
 
-void LostDataGuard::perform(lost_data::Action action, const lost_data::Facts& facts) {
+void LostDataGuard::perform(lost_data::Action action, const lost_data::Observations& facts) {
   using enum lost_data::Action;
   const Config& config = member_.config;
   const raft::Message& message = facts.message;
@@ -218,7 +218,7 @@ void LostDataGuard::perform(lost_data::Action action, const lost_data::Facts& fa
       return ask_members(member_.other_members(), lost_data::Event::kPollResponse);
     case kHold:
       if (held_.empty())
-        ask_members(members_to_ask(member_, message), lost_data::Event::kQueryResponse);
+        ask_members(members_to_query(member_, message), lost_data::Event::kQueryResponse);
       if (held_.size() < kMaxHeldMessages) held_.push_back(message);
       return;
     case kProbe:
@@ -321,7 +321,7 @@ void LostDataGuard::ask_members(std::vector<Member> members, lost_data::Event ev
           restored_peer_ = url;
           if (!member_.stopping) handle(lost_data::Event::kRestoredPeer, observe());
         };
-        ask_list_and_origin(
+        request_list_and_origin(
             member_, url, [this, report] { raft_.mailbox.run(report); }, std::move(answer));
       },
       [this, event](std::vector<Result<PeerMembers>> lists) {
@@ -335,7 +335,7 @@ void LostDataGuard::on_member_lists(lost_data::Event event,
   std::vector<raft::Message> held;
   if (event == lost_data::Event::kQueryResponse) held.swap(held_);
   const auto from_leader = std::ranges::find_if_not(held, asks_vote);
-  lost_data::Facts facts = observe(from_leader != held.end() ? *from_leader : no_message_);
+  lost_data::Observations facts = observe(from_leader != held.end() ? *from_leader : no_message_);
   for (const Result<PeerMembers>& list : lists) {
     if (!list || list->cluster != member_.cluster) continue;
     const auto own = std::ranges::find(list->members, member_.id, &Member::id);
@@ -425,7 +425,7 @@ void LostDataGuard::fetch_entries() {
     if (member_.clock().now() >= next_fetch_[peer.id]) fetch_from(peer);
   }
   if (gap_->end().index != log_.last_index()) return;
-  lost_data::Facts facts = observe();
+  lost_data::Observations facts = observe();
   facts.gap_is_uncommitted = gap_->is_uncommitted(facts.conf);
   facts.gap_has_no_copy = gap_->has_no_copy(facts.conf);
   facts.conf_change_pending = any_entry_after(log_, facts.applied, is_membership_change);

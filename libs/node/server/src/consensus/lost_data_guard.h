@@ -64,11 +64,11 @@ class LostDataGuard {
   Result<std::string> respond(ByteView body) const;
 
  private:
-  lost_data::Facts observe(const raft::Message& message) const;
-  lost_data::Facts observe() const { return observe(no_message_); }
-  lost_data::Permissions handle(lost_data::Event event, const lost_data::Facts& facts);
+  lost_data::Observations observe(const raft::Message& message) const;
+  lost_data::Observations observe() const { return observe(no_message_); }
+  lost_data::Permissions handle(lost_data::Event event, const lost_data::Observations& facts);
   void adopt(const lost_data::Step& next);
-  void perform(lost_data::Action action, const lost_data::Facts& facts);
+  void perform(lost_data::Action action, const lost_data::Observations& facts);
 
   void ask_members(std::vector<Member> members, lost_data::Event event);
   void on_member_lists(lost_data::Event event, const std::vector<Result<PeerMembers>>& lists);

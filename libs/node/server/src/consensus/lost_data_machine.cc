@@ -26,7 +26,7 @@ constexpr Duration kStrangerWindow = std::chrono::minutes(1);
 constexpr Duration kListeningTime = std::chrono::milliseconds(300);
 /// The number of election timeouts that a condition must last before the member acts on it: the
 /// silence of strangers, the lack of a leader, or the lack of a copy of a lost entry.
-constexpr int kTimeoutsOfPatience = 10;
+constexpr int kElectionTimeoutsToWait = 10;
 constexpr int kTimeoutsBetweenAdvice = 60;
 
 Phase phase_of(const LostData& marker) {
@@ -56,7 +56,7 @@ Permissions permissions(const State& s) {
 /// Computes one step: changes a copy of the state, and collects the actions.
 struct Rules {
   State& s;
-  const Facts& f;
+  const Observations& f;
   const raft::Message& m;  ///< the event's message, which is `f.message`
   std::vector<Action>& actions;
 
@@ -89,7 +89,7 @@ struct Rules {
     // The transport rejects removed members too, but only after their removal has been replayed.
     if (f.sender_is_removed) return false;
     if (m.term == raft::Term()) return admit_dial();
-    if (!is_catching_up(s) && is_alone()) return admit_stranger();
+    if (!is_catching_up(s) && is_single_member()) return admit_stranger();
     if (m.to != f.self) return true;  // Raft rejects the message.
     if (s.phase == kUnproven) return admit_unproven();
     // A leader never sends a commit index that the follower has not acknowledged.
@@ -320,8 +320,8 @@ struct Rules {
   // member from acknowledging writes, and the only evidence is a stranger.
 
   /// Whether the member is the only voter, or will be when it has replayed its log.
-  bool is_alone() const {
-    return f.sole_voter || (f.conf.voters.empty() && !has_replayed() && s.bootstraps_alone);
+  bool is_single_member() const {
+    return f.sole_voter || (f.conf.voters.empty() && !has_replayed() && s.bootstraps_single_member);
   }
 
   /// Only a running cluster that has a member at this peer URL dials a blank member.
@@ -378,7 +378,7 @@ struct Rules {
   // --- Helpers ---------------------------------------------------------------------------------
 
   void act(Action action) { actions.push_back(action); }
-  Duration patience() const { return kTimeoutsOfPatience * f.election_timeout; }
+  Duration patience() const { return kElectionTimeoutsToWait * f.election_timeout; }
   /// Whether the member knows every membership change that was committed before its start.
   bool has_replayed() const { return f.applied >= s.initial.commit; }
   /// Whether the message is a heartbeat that commits entries beyond the end of this member's log.
@@ -405,7 +405,7 @@ Step start(State state, bool only_bootstrap) {
   return {state, permissions(state)};
 }
 
-Step step(const State& state, Event event, const Facts& facts) {
+Step step(const State& state, Event event, const Observations& facts) {
   Step out{state};
   const bool admitted = Rules{out.state, facts, facts.message, out.actions}.handle(event);
   out.may = permissions(out.state);

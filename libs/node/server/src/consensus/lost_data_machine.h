@@ -65,12 +65,12 @@ enum class Phase : std::uint8_t {
 
 struct State {
   // These fields describe the start of the process, and never change.
-  raft::HardState initial{};      ///< the term and the commit index in the WAL
-  raft::Index initial_end{};      ///< the last index of the log
-  bool forced = false;            ///< --force-new-cluster was set for an existing directory
-  bool restored = false;          ///< the log starts at the snapshot that a restore wrote
-  bool authoritative = false;     ///< a restore or --force-new-cluster has ever chosen this data
-  bool bootstraps_alone = false;  ///< the flags describe a new cluster of one
+  raft::HardState initial{};   ///< the term and the commit index in the WAL
+  raft::Index initial_end{};   ///< the last index of the log
+  bool forced = false;         ///< --force-new-cluster was set for an existing directory
+  bool restored = false;       ///< the log starts at the snapshot that a restore wrote
+  bool authoritative = false;  ///< a restore or --force-new-cluster has ever chosen this data
+  bool bootstraps_single_member = false;  ///< the flags describe a new cluster of one
 
   Phase phase = Phase::kTrusted;
   std::optional<LostData> marker{};  ///< the marker file; absent in kTrusted and kUnproven
@@ -104,7 +104,7 @@ enum class Event : std::uint8_t {
 };
 
 /// What the member observes at the time of an event.
-struct Facts {
+struct Observations {
   const raft::Message& message;  ///< empty unless the event has a message
   const raft::ConfState& conf;   ///< as of the applied entries
   raft::NodeId self{};
@@ -186,7 +186,7 @@ struct Step {
 
 /// Returns the first step. `state` holds the constant fields, `marker`, `blank` and `listening`.
 Step start(State state, bool only_bootstrap);
-Step step(const State& state, Event event, const Facts& facts);
+Step step(const State& state, Event event, const Observations& facts);
 
 /// Whether the phase is kUnknownLoss, kBoundedLoss or kExactLoss.
 bool is_catching_up(const State& state);

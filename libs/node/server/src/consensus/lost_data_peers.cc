@@ -20,7 +20,7 @@ std::vector<Member> peers_after_loss(const ThisMember& member) {
   return peers;
 }
 
-std::vector<Member> members_to_ask(const ThisMember& member, const raft::Message& message) {
+std::vector<Member> members_to_query(const ThisMember& member, const raft::Message& message) {
   std::vector<Member> others = member.other_members();
   for (const Member& other : others) {
     if (other.id == message.from && !asks_vote(message)) return {other};
@@ -33,8 +33,8 @@ std::vector<Member> members_to_ask(const ThisMember& member, const raft::Message
   return others;
 }
 
-void ask_list_and_origin(const ThisMember& member, const std::string& url, Task on_restored,
-                         PeerPoll<PeerMembers>::Answer answer) {
+void request_list_and_origin(const ThisMember& member, const std::string& url, Task on_restored,
+                             PeerPoll<PeerMembers>::Answer answer) {
   auto on_list = [&member, url, on_restored = std::move(on_restored),
                   answer = std::move(answer)](Result<PeerMembers> list) mutable {
     if (!list || list->cluster != member.cluster) return answer(std::move(list));

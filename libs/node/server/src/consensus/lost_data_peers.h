@@ -16,12 +16,12 @@ std::vector<Member> peers_after_loss(const ThisMember& member);
 /// A leader has every committed entry, so its response is enough. A candidate may lack the entry
 /// that published this member, and a leader that joined later has no known URL. In those cases,
 /// all other initial members are asked.
-std::vector<Member> members_to_ask(const ThisMember& member, const raft::Message& message);
+std::vector<Member> members_to_query(const ThisMember& member, const raft::Message& message);
 
 /// Asks a peer for its member list, and then for its origin. Calls `on_restored` before `answer` if
 /// the peer has restored keys. Both must only post. etcd does not report its origin.
-void ask_list_and_origin(const ThisMember& member, const std::string& url, Task on_restored,
-                         PeerPoll<PeerMembers>::Answer answer);
+void request_list_and_origin(const ThisMember& member, const std::string& url, Task on_restored,
+                             PeerPoll<PeerMembers>::Answer answer);
 
 /// Asks the peers for the voters that this member does not know as voters, because it has lost the
 /// entries that added or promoted them. `done` must only post.

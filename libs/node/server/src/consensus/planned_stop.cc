@@ -18,13 +18,13 @@ constexpr ByteView kFlushPrefix = "stopping ";
 
 }  // namespace
 
-std::vector<raft::NodeId> rank_successors(std::vector<SuccessorFacts> voters) {
-  std::ranges::stable_sort(voters, {}, [](const SuccessorFacts& voter) {
+std::vector<raft::NodeId> rank_successors(std::vector<SuccessorInputs> voters) {
+  std::ranges::stable_sort(voters, {}, [](const SuccessorInputs& voter) {
     return std::tuple(voter.condition == Condition::kFailing, !voter.keeps_up, !voter.condition,
                       voter.condition == Condition::kDegraded, voter.connected_since);
   });
   std::vector<raft::NodeId> ranked;
-  for (const SuccessorFacts& voter : voters) ranked.push_back(voter.id);
+  for (const SuccessorInputs& voter : voters) ranked.push_back(voter.id);
   return ranked;
 }
 
@@ -51,7 +51,7 @@ void PlannedStop::choose_successors(const std::vector<Member>& voters,
                                     const PolledVersions& reports) {
   polling_ = false;
   const raft::Status status = raft_.node->status();
-  std::vector<SuccessorFacts> facts;
+  std::vector<SuccessorInputs> facts;
   for (const raft::PeerStatus& peer : status.peers) {
     const raft::Progress& progress = peer.progress;
     const auto voter = std::ranges::find(voters, progress.id, &Member::id);

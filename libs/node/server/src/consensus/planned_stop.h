@@ -12,7 +12,7 @@
 namespace truss::server {
 
 /// What a stopping leader knows about a voter that could succeed it.
-struct SuccessorFacts {
+struct SuccessorInputs {
   raft::NodeId id;
   std::optional<Condition> condition;  ///< nullopt if the voter has not reported it in time
   bool keeps_up = false;               ///< it replicates, and lacks few entries
@@ -22,7 +22,7 @@ struct SuccessorFacts {
 /// Returns the voters in the order in which a stopping leader tries them: healthy ones, degraded
 /// ones, those that did not report in time, those that lag, and failing ones. Within each group,
 /// the voter that has been connected longest comes first, as in etcd.
-std::vector<raft::NodeId> rank_successors(std::vector<SuccessorFacts> voters);
+std::vector<raft::NodeId> rank_successors(std::vector<SuccessorInputs> voters);
 
 /// Lets a member stop without losing a write. See docs/decisions/0026-failover-and-leases.md.
 ///

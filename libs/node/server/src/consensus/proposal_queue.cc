@@ -10,7 +10,7 @@
 namespace truss::server {
 
 void ProposalQueue::add(std::vector<Proposal> fresh) {
-  // A request is registered before it arrives here, so mark_stranded() may have recorded it.
+  // A request is registered before it arrives here, so mark_orphaned() may have recorded it.
   for (const Proposal& p : fresh) stranded_.erase(p.id);
   std::move(fresh.begin(), fresh.end(), std::back_inserter(fresh_));
 }
@@ -84,7 +84,7 @@ void ProposalQueue::propose_changes(raft::RawNode& node) {
   }
 }
 
-void ProposalQueue::mark_stranded() {
+void ProposalQueue::mark_orphaned() {
   const std::vector<std::uint64_t> ids = waiters_.unapplied();
   stranded_ = {ids.begin(), ids.end()};
   for (const Proposal& p : fresh_) stranded_.erase(p.id);
@@ -92,7 +92,7 @@ void ProposalQueue::mark_stranded() {
   for (const Change& c : changes_) stranded_.erase(c.change.id);
 }
 
-std::size_t ProposalQueue::fail_stranded() {
+std::size_t ProposalQueue::fail_orphaned() {
   const std::set<std::uint64_t> stranded = std::exchange(stranded_, {});
   std::size_t failed = 0;
   for (const std::uint64_t id : waiters_.unapplied()) {

@@ -20,7 +20,7 @@ namespace truss::server {
 ///   long as its client waits.
 /// - Accepted: raft has appended or forwarded it, and the queue forgets it.
 /// - Stranded: it was accepted, but a new leader was elected before it was applied. The queue
-///   records only its ID. It fails in fail_stranded() unless it has been applied by then.
+///   records only its ID. It fails in fail_orphaned() unless it has been applied by then.
 ///
 /// Invariants:
 /// - Entries are proposed in arrival order. Membership changes wait in a separate list.
@@ -53,11 +53,11 @@ class ProposalQueue {
   void park();
 
   /// Records the requests that were sent to earlier leaders. Call it when a new term has a leader.
-  void mark_stranded();
-  bool has_stranded() const { return !stranded_.empty(); }
+  void mark_orphaned();
+  bool has_orphaned() const { return !stranded_.empty(); }
   /// Fails the recorded requests that are still unanswered, and returns their number. They cannot
   /// be proposed again, because a copy may still be on its way to the new leader.
-  std::size_t fail_stranded();
+  std::size_t fail_orphaned();
 
  private:
   struct Change {

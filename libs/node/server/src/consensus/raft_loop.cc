@@ -283,7 +283,7 @@ void RaftLoop::apply_conf_change(raft::ConfChange change) {
 
 void RaftLoop::snapshot_saved(raft::Snapshot snapshot) {
   mailbox_.run([this, saved = std::move(snapshot)] {
-    policies_.retention.note_saved(saved, raft_.conf);
+    policies_.retention.record_saved(saved, raft_.conf);
     policies_.retention.compact(*raft_.node, raft_.applied);
   });
 }

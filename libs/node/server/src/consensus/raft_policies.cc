@@ -133,7 +133,7 @@ bool RaftPolicies::admit_forwarded(raft::Message& proposal) {
 bool RaftPolicies::admit_append(raft::Message& append) {
   if (is_backlogged()) return false;
   if (disk_admission.admit_message(append, raft_.soft.leader)) return true;
-  responder.throttle().note_refused();
+  responder.throttle().record_refused();
   return false;
 }
 
@@ -163,7 +163,7 @@ void RaftPolicies::after_input(std::vector<ProposalQueue::Proposal> fresh, bool 
 void RaftPolicies::before_tick(MonoTime now, Duration lateness) {
   LiveStatus& status = raft_.member.status;
   faults.tick(now, lateness, backlog.unsynced(), retention.sends().is_sending());
-  if (!status.disk_full) responder.throttle().note_space();
+  if (!status.disk_full) responder.throttle().record_space();
   status.raft_queued_bytes = backlog.unsynced().bytes() + raft_.log->payload_bytes();
   lost_data.tick();
   read_quorum.tick();
@@ -176,7 +176,7 @@ void RaftPolicies::after_tick(MonoTime now) {
   proposals.tick(now);
   forwarded.tick(now, raft_.is_leader());
   release_forwarded();
-  proposals.fail_stranded(now);
+  proposals.fail_orphaned(now);
   // The held proposals have been appended before the next transfer begins.
   planned_stop.advance();
   retention.compact(*raft_.node, raft_.applied);
@@ -221,7 +221,7 @@ void RaftPolicies::on_append(const WalThread::Job& job) {
   disk_admission.appended(job.entries);
   if (raft_.is_leader()) raft_.member.status.revocations.appended(job.entries, raft_.applied);
   backlog.add(job.entries, !job.snapshot.empty());
-  if (!job.entries.empty() || !job.snapshot.empty()) responder.throttle().note_space();
+  if (!job.entries.empty() || !job.snapshot.empty()) responder.throttle().record_space();
   raft_.mailbox.record_append(raft_.is_leader() && !raft_.is_sole_voter() && !job.entries.empty());
 }
 

@@ -166,7 +166,7 @@ void WalThread::sync() {
   synced_state_ = last_state_;
   const Duration took = clock_.now() - start;
   status_.wal_sync_durations.add(took);
-  owner_.io_budget->note_wal_sync(start, start + took);
+  owner_.io_budget->record_wal_sync(start, start + took);
   const auto suppressed = took > kSlowSync ? slow_syncs_.admit(start + took) : std::nullopt;
   if (!suppressed) return;
   logger_.warn("slow fdatasync",

@@ -22,21 +22,21 @@ Condition Health::Record::held(MonoTime now) const {
 
 Health::Health(const Clock& clock, raft::NodeId self, const Config& config)
     : clock_(clock),
-      least_hold_(kHoldTimeouts * config.election_timeout),
+      min_hold_(kHoldTimeouts * config.election_timeout),
       stored_{.self = self,
               .heartbeat = config.heartbeat_interval,
               .election_timeout = config.election_timeout,
               .request_timeout = config.request_timeout(),
               .may_turn_away = config.turn_clients_away} {}
 
-void Health::report(Fault fault, Condition condition, Evidence evidence) {
+void Health::report(Fault fault, Condition condition, FaultDetails evidence) {
   const std::lock_guard lock(mutex_);
   const MonoTime now = clock_.now();
   Record& record = records_.at(static_cast<std::size_t>(fault));
   if (record.reported >= Condition::kDegraded) record.degraded_until = now + record.hold;
   if (record.reported == Condition::kFailing) {
     // The failing condition is held only for a fault that has returned, and so has a longer hold.
-    const Duration hold = record.hold > least_hold_ ? record.hold : Duration{};
+    const Duration hold = record.hold > min_hold_ ? record.hold : Duration{};
     record.failing_until = std::max(record.failing_until, now + hold);
   }
   const Condition before = record.held(now);
@@ -48,7 +48,7 @@ void Health::report(Fault fault, Condition condition, Evidence evidence) {
   }
   record.reported = condition;
   record.latest = evidence.delay;
-  if (evidence.delay >= record.peak || now - record.peak_at > least_hold_) {
+  if (evidence.delay >= record.peak || now - record.peak_at > min_hold_) {
     record.peak = evidence.delay;
     record.peak_at = now;
   }
@@ -70,31 +70,31 @@ void Health::begin(Record& record, Condition condition, MonoTime now) const {
   if (state() == ServingState::kNotServing && relapse) return;
   // A fault that begins as degraded and then gets worse has returned only once.
   if (relapse && (is_new || ended > record.since)) {
-    record.hold = std::min(2 * record.hold, kLongestHoldFactor * least_hold_);
+    record.hold = std::min(2 * record.hold, kLongestHoldFactor * min_hold_);
   } else if (is_new) {
-    record.hold = least_hold_;
+    record.hold = min_hold_;
   }
 }
 
-void Health::note_handover() {
+void Health::record_handover() {
   const std::lock_guard lock(mutex_);
   const MonoTime now = clock_.now();
-  stored_.handovers = facts_at(now).handovers + 1;
+  stored_.handovers = inputs_at(now).handovers + 1;
   last_handover_ = now;
 }
 
-void Health::note_disk_alarm(bool active) {
+void Health::record_disk_alarm(bool active) {
   const std::lock_guard lock(mutex_);
   if (!disk_alarm_.exchange(active) && active && worsened_) worsened_();
 }
 
-HealthFacts Health::facts_at(MonoTime now) const {
-  HealthFacts facts = stored_;
+HealthInputs Health::inputs_at(MonoTime now) const {
+  HealthInputs facts = stored_;
   facts.turns_away = state() == ServingState::kNotServing;
   if (now - last_handover_ > kTimeoutsToForget * facts.election_timeout) facts.handovers = 0;
   for (std::size_t i = 0; i < kFaults.size(); ++i) {
     const Record& record = records_[i];
-    const Duration recent = now - record.peak_at <= least_hold_ ? record.peak : record.latest;
+    const Duration recent = now - record.peak_at <= min_hold_ ? record.peak : record.latest;
     facts.faults[i] = record.held(now);
     facts.delay = std::max(facts.delay, recent);
     facts.present_delay = std::max(facts.present_delay, record.latest);
@@ -105,9 +105,9 @@ HealthFacts Health::facts_at(MonoTime now) const {
   return facts;
 }
 
-HealthFacts Health::facts() const {
+HealthInputs Health::facts() const {
   const std::lock_guard lock(mutex_);
-  return facts_at(clock_.now());
+  return inputs_at(clock_.now());
 }
 
 ServingStatus Health::status() const {
@@ -134,7 +134,7 @@ void Health::set_peers(std::size_t voters, std::vector<PeerHealth> peers) {
   stored_.voters = voters;
   stored_.peers = std::move(peers);
   const MonoTime now = clock_.now();
-  const HealthFacts facts = facts_at(now);
+  const HealthInputs facts = inputs_at(now);
   for (const Fault fault : kFaults) {
     Record& record = records_.at(static_cast<std::size_t>(fault));
     for (MonoTime* until : {&record.failing_until, &record.degraded_until}) {

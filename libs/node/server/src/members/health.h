@@ -25,17 +25,17 @@ class Health {
 
   /// Records the latest measurement for `fault`, which holds until the next one. Healthy
   /// measurements should be reported too, because the peers compare their delays with them.
-  void report(Fault fault, Condition condition, Evidence evidence = {});
+  void report(Fault fault, Condition condition, FaultDetails evidence = {});
   void clear(Fault fault) { report(fault, Condition::kHealthy); }
   /// Records that this member has given up leadership because of a fault.
-  void note_handover();
+  void record_handover();
   /// Records that the member has begun to accept clients.
-  void note_ready() { ready_.store(true, std::memory_order_relaxed); }
+  void record_ready() { ready_.store(true, std::memory_order_relaxed); }
   /// Records whether an automatic NOSPACE alarm is active, which even a healthy member can clear.
-  void note_disk_alarm(bool active);
+  void record_disk_alarm(bool active);
 
-  HealthFacts facts() const;
-  HealthVerdict verdict() const { return decide_health(facts()); }
+  HealthInputs facts() const;
+  HealthDecision verdict() const { return decide_health(facts()); }
   Condition condition() const { return verdict().condition; }
   Duration delay() const { return facts().delay; }
   bool has(Fault fault) const { return facts().has(fault); }
@@ -52,7 +52,7 @@ class Health {
   /// Whether any decision depends on the peers.
   bool needs_peers() const { return state() != ServingState::kServing || disk_alarm_; }
   void set_state(ServingState state) { state_ = state; }
-  /// See HealthFacts::voters and HealthFacts::peers.
+  /// See HealthInputs::voters and HealthInputs::peers.
   void set_peers(std::size_t voters, std::vector<PeerHealth> peers);
 
  private:
@@ -61,10 +61,10 @@ class Health {
     Condition reported = Condition::kHealthy;  ///< the latest report
     MonoTime degraded_until{};                 ///< the fault is held as degraded until this time
     MonoTime failing_until{};                  ///< the fault is held as failing until this time
-    Duration hold{};   ///< how long the fault still counts after its last report
-    MonoTime since{};  ///< when the fault began
-    Evidence worst{};  ///< the evidence of the worst report since then
-    Duration peak{};   ///< the longest delay since `peak_at`
+    Duration hold{};       ///< how long the fault still counts after its last report
+    MonoTime since{};      ///< when the fault began
+    FaultDetails worst{};  ///< the evidence of the worst report since then
+    Duration peak{};       ///< the longest delay since `peak_at`
     MonoTime peak_at{};
     Duration latest{};  ///< the delay of the latest report
 
@@ -73,17 +73,17 @@ class Health {
   };
 
   void begin(Record& record, Condition condition, MonoTime now) const;
-  HealthFacts facts_at(MonoTime now) const;
+  HealthInputs inputs_at(MonoTime now) const;
 
   const Clock& clock_;
-  const Duration least_hold_;
+  const Duration min_hold_;
   std::atomic<ServingState> state_{ServingState::kServing};
   std::atomic<bool> ready_{false};
   std::atomic<bool> disk_alarm_{false};
 
   mutable std::mutex mutex_;  // guards the rest
   std::array<Record, kFaults.size()> records_{};
-  HealthFacts stored_;  ///< the facts that do not come from `records_`
+  HealthInputs stored_;  ///< the facts that do not come from `records_`
   MonoTime last_handover_{};
   std::function<void()> worsened_;
 };

@@ -17,7 +17,7 @@ bool has_disk_space(const PeerHealth& peer) { return peer.reachable && !peer.dis
 /// Whether the peers for which `counts` holds, and this member if `with_self`, are a majority of
 /// the voters. Returns nullopt if that can still depend on a response.
 template <class Predicate>
-std::optional<bool> is_majority(const HealthFacts& f, Predicate counts, bool with_self = false) {
+std::optional<bool> is_majority(const HealthInputs& f, Predicate counts, bool with_self = false) {
   if (f.voters == 0) return std::nullopt;
   const bool self_votes = with_self && f.voters > f.peers.size();
   const auto counted = static_cast<std::size_t>(std::ranges::count_if(f.peers, counts));
@@ -26,13 +26,13 @@ std::optional<bool> is_majority(const HealthFacts& f, Predicate counts, bool wit
 }
 
 /// A member that turns clients away counts as failing until it has caught up.
-Condition own_condition(const HealthFacts& f) {
+Condition own_condition(const HealthInputs& f) {
   return f.turns_away ? Condition::kFailing : std::ranges::max(f.faults);
 }
 
 /// Returns whether `peer` is clearly healthier than this member. If this member's worst faults are
 /// all delays, the peer must have both a better condition and much shorter delays.
-bool is_better_off(const HealthFacts& f, const PeerHealth& peer) {
+bool is_better_off(const HealthInputs& f, const PeerHealth& peer) {
   // Members that share an overloaded machine or disk cross a threshold at different moments, but
   // their delays are similar. A peer's delays must therefore be this many times shorter.
   constexpr int kClearlyShorterFactor = 4;
@@ -50,7 +50,7 @@ bool is_better_off(const HealthFacts& f, const PeerHealth& peer) {
 
 // --- The policy ------------------------------------------------------------------------------
 
-HealthVerdict::Leadership decide_leadership(const HealthFacts& f) {
+HealthDecision::Leadership decide_leadership(const HealthInputs& f) {
   // These faults are certainly local. The other delays may move with the leadership.
   const bool unable = f.has(Fault::kCorruption) || f.has(Fault::kRecovery) ||
                       f.has(Fault::kDiskFull) || f.of(Fault::kSlowWal) == Condition::kFailing;
@@ -58,7 +58,7 @@ HealthVerdict::Leadership decide_leadership(const HealthFacts& f) {
   const bool slow = f.has(Fault::kSlowWal) || f.has(Fault::kSlowDatabase) ||
                     f.has(Fault::kCpuStarved) || f.has(Fault::kApplyBacklog) ||
                     f.of(Fault::kSlowLink) == Condition::kFailing;
-  HealthVerdict::Leadership out{.yields = unable || slow};
+  HealthDecision::Leadership out{.yields = unable || slow};
   std::ranges::copy_if(f.peers, std::back_inserter(out.successors),
                        [&](const PeerHealth& peer) { return is_better_off(f, peer); });
   // A successor needs this member's vote if the others are no quorum. That vote takes a WAL sync
@@ -80,7 +80,7 @@ HealthVerdict::Leadership decide_leadership(const HealthFacts& f) {
 
 /// A serving member turns clients away if it fails requests and a majority is better off. It
 /// accepts them again when it has caught up, or when the other voters cannot serve them.
-HealthVerdict::Clients decide_clients(const HealthFacts& f) {
+HealthDecision::Clients decide_clients(const HealthInputs& f) {
   if (!f.may_turn_away) return {};
   const bool failing = fails_requests(f);
   if (!f.turns_away) {
@@ -94,8 +94,8 @@ HealthVerdict::Clients decide_clients(const HealthFacts& f) {
 }
 
 /// A voter that does not respond counts neither as full nor as having space.
-HealthVerdict::Writes decide_writes(const HealthFacts& f) {
-  HealthVerdict::Writes out{.others_have_space = is_majority(f, has_disk_space)};
+HealthDecision::Writes decide_writes(const HealthInputs& f) {
+  HealthDecision::Writes out{.others_have_space = is_majority(f, has_disk_space)};
   out.dispensable = f.disk_full && out.others_have_space.value_or(false);
   out.majority_is_full =
       f.disk_full && is_majority(f, &PeerHealth::disk_full, true).value_or(false);
@@ -118,7 +118,7 @@ HealthVerdict::Writes decide_writes(const HealthFacts& f) {
 /// A delay alone proves nothing: applying entries before their sync hides a stalled disk, and
 /// etcd's clients tolerate any delay below the request timeout. A delay therefore counts only if it
 /// reaches that timeout and a read is actually waiting.
-bool fails_requests(const HealthFacts& f) {
+bool fails_requests(const HealthInputs& f) {
   const bool times_out = f.read_wait >= f.election_timeout / 2 &&
                          std::max(f.read_wait, f.present_delay) >= f.request_timeout;
   return std::ranges::any_of(kFaults, [&](Fault fault) {
@@ -126,14 +126,14 @@ bool fails_requests(const HealthFacts& f) {
   });
 }
 
-HealthVerdict decide_health(const HealthFacts& facts) {
+HealthDecision decide_health(const HealthInputs& facts) {
   return {own_condition(facts), decide_leadership(facts), decide_clients(facts),
           decide_writes(facts)};
 }
 
 /// A failing peer can turn its clients away only if a majority can serve them. If that majority
 /// needs this member, a long hold does more harm than flapping would.
-Duration longest_hold(const HealthFacts& facts, Fault fault) {
+Duration longest_hold(const HealthInputs& facts, Fault fault) {
   const bool needed = std::ranges::any_of(facts.peers, cannot_serve) &&
                       !is_majority(facts, can_serve).value_or(true);
   if (!needed) return Duration::max();

@@ -18,11 +18,11 @@ struct PeerHealth {
   bool reachable = false;
   Condition condition = Condition::kHealthy;
   bool disk_full = false;
-  Duration delay{};  ///< its HealthFacts::delay
+  Duration delay{};  ///< its HealthInputs::delay
 };
 
 /// The input of the policy.
-struct HealthFacts {
+struct HealthInputs {
   raft::NodeId self;
   Duration heartbeat{};
   Duration election_timeout{};
@@ -47,7 +47,7 @@ struct HealthFacts {
 };
 
 /// The output of the policy.
-struct HealthVerdict {
+struct HealthDecision {
   struct Leadership {
     bool yields = false;  ///< the member should leave leadership to one of `successors`
     std::vector<PeerHealth> successors{};  ///< the voters that are clearly better off
@@ -80,9 +80,9 @@ struct HealthVerdict {
 inline constexpr int kHoldTimeouts = 3;
 
 /// Whether requests to this member fail, so that its clients lose nothing by being turned away.
-bool fails_requests(const HealthFacts& facts);
-HealthVerdict decide_health(const HealthFacts& facts);
+bool fails_requests(const HealthInputs& facts);
+HealthDecision decide_health(const HealthInputs& facts);
 /// For how long after its end `fault` may still be held.
-Duration longest_hold(const HealthFacts& facts, Fault fault);
+Duration longest_hold(const HealthInputs& facts, Fault fault);
 
 }  // namespace truss::server

@@ -34,7 +34,7 @@ std::string LeaderLog::cause_text(Cause cause, const std::string& leader) {
 }
 
 /// Records whether the election that `message` belongs to was caused by a leadership transfer.
-void LeaderLog::note_campaign(const raft::Message& message) {
+void LeaderLog::record_campaign(const raft::Message& message) {
   if (message.term.value() < status_.term) return;
   if (message.type == raft::MessageType::kTimeoutNow) {
     transfer_ = {member_.id, message.term + 1};

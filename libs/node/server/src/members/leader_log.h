@@ -29,7 +29,7 @@ class LeaderLog {
   /// Call it with each message before raft steps it. Only two types of messages cost any work.
   void on_message(const raft::Message& message) {
     using enum raft::MessageType;
-    if (message.type == kVote || message.type == kTimeoutNow) note_campaign(message);
+    if (message.type == kVote || message.type == kTimeoutNow) record_campaign(message);
   }
   /// Call it whenever raft's soft state has changed.
   void on_status(const raft::BasicStatus& status, MonoTime now);
@@ -63,7 +63,7 @@ class LeaderLog {
 
   /// `leader` is how the sentence refers to the leader that was lost.
   static std::string cause_text(Cause cause, const std::string& leader);
-  void note_campaign(const raft::Message& message);
+  void record_campaign(const raft::Message& message);
   Cause cause_of_loss(const raft::BasicStatus& status) const;
   void log_loss(const raft::BasicStatus& status);
   void log_leader(const Leadership& elected, MonoTime now);

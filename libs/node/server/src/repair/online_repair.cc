@@ -57,7 +57,7 @@ void OnlineRepair::note(const bolt::Corruption& corruption) {
   }
   corrupt_.push_back(corruption);
   if (corrupt_.size() > 1) return;
-  const std::string summary = damage_of(corrupt_).summary;
+  const std::string summary = corruption_of(corrupt_).summary;
   member_.health.report(Fault::kCorruption, Condition::kFailing, {.detail = summary});
   if (!member_.config.auto_repair) {
     member_.logger().error(
@@ -132,7 +132,7 @@ void OnlineRepair::rebuilt(DatabaseRebuild::Outcome outcome, std::size_t unreach
   release_peers(peers());
   const auto kept = outcome.status.and_then([this]() -> Result<std::string> {
     TRUSS_ASSIGN(const auto pinned, p_.backend.committed());
-    const DatabaseDamage damage = damage_of(corrupt_);
+    const DatabaseCorruption damage = corruption_of(corrupt_);
     TRUSS_TRY(vacate_pages(member_.env.files, member_.env.process,
                            rebuilt_db_path(member_.dir.snap),
                            unreadable_pages(pinned.readers().direct.get(), damage)));
@@ -142,7 +142,7 @@ void OnlineRepair::rebuilt(DatabaseRebuild::Outcome outcome, std::size_t unreach
   (void)member_.env.files.remove(rebuilt_db_path(member_.dir.snap));
   const Error& error = kept.error();
   // Further commits would take away the older root, from which a start can replay the WAL.
-  if (error.code == Code::kDataLoss) member_.restart_if_alone(damage_of(corrupt_).summary);
+  if (error.code == Code::kDataLoss) member_.restart_if_alone(corruption_of(corrupt_).summary);
   p_.resume(false);
   const bool may_return = unreachable > 0 && outcome.bucket == schema::BucketId::kKey;
   const bool futile = (error.code == Code::kDataLoss && !may_return) || error.sys_errno == EIO;
@@ -157,9 +157,9 @@ void OnlineRepair::install(const std::string& suppliers, const std::string& kept
     executor_.post([this, suppliers, kept] {
       p_.peer_rpc.counts().last_unix_seconds = quarantine_.last_repair_seconds();
       ++p_.peer_rpc.counts().database_repairs;
-      member_.logger().warn(
-          "repaired the database",
-          {{"error", damage_of(corrupt_).summary}, {"records", suppliers}, {"set-aside", kept}});
+      member_.logger().warn("repaired the database", {{"error", corruption_of(corrupt_).summary},
+                                                      {"records", suppliers},
+                                                      {"set-aside", kept}});
       finish();
     });
   });
@@ -187,7 +187,7 @@ void OnlineRepair::finish() {
 }
 
 void OnlineRepair::give_up(const std::string& why) const {
-  member_.env.process.fatal(damage_of(corrupt_).summary +
+  member_.env.process.fatal(corruption_of(corrupt_).summary +
                             "; the running member cannot repair its database: " + why +
                             "; start the member again to try the other kinds of repair");
 }

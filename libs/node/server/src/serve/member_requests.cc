@@ -102,7 +102,7 @@ void MemberRequests::promote(raft::NodeId id, ApplyCallback done, const Requeste
     promote_here(
         id,
         [this, id, answer = std::move(answer)](Result<ApplyResponse> result) mutable {
-          if (!result) note_failed_promotion(id, result.error());
+          if (!result) record_failed_promotion(id, result.error());
           answer(std::move(result));
         },
         requester);
@@ -128,7 +128,7 @@ void MemberRequests::promote(raft::NodeId id, ApplyCallback done, const Requeste
 }
 
 /// As in etcd, a request that only has to go to another leader has not failed.
-void MemberRequests::note_failed_promotion(raft::NodeId id, const Error& error) {
+void MemberRequests::record_failed_promotion(raft::NodeId id, const Error& error) {
   if (error == errors::not_leader()) return;
   member_.status.promotion_failures.add(error.message);
   const auto suppressed = promotion_lines_.admit(member_.clock().now());

@@ -36,7 +36,7 @@ class MemberRequests final : public Cluster {
   void propose_add(std::vector<std::string> peer_urls, bool learner, ApplyCallback done,
                    const Requester& requester);
   void promote_here(raft::NodeId id, ApplyCallback done, const Requester& requester);
-  void note_failed_promotion(raft::NodeId id, const Error& error);
+  void record_failed_promotion(raft::NodeId id, const Error& error);
   Result<> check_learner(raft::NodeId id);
 
   const Dependencies p_;

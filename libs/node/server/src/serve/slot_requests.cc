@@ -4,7 +4,7 @@
 
 namespace truss::server {
 
-void SlotRequests::hashes(std::int64_t revision, AnswerCallback<SlotHashes> done) {
+void SlotRequests::hashes(std::int64_t revision, ResponseCallback<SlotHashes> done) {
   executor_.post([this, revision, done = std::move(done)]() mutable {
     done(find(revision).map([this](SlotHashes found) {
       found.started = started_;
@@ -13,13 +13,13 @@ void SlotRequests::hashes(std::int64_t revision, AnswerCallback<SlotHashes> done
   });
 }
 
-void SlotRequests::keys(SlotKeysRequest request, AnswerCallback<SlotKeys> done) {
+void SlotRequests::keys(SlotKeysRequest request, ResponseCallback<SlotKeys> done) {
   executor_.post([this, request = std::move(request), done = std::move(done)]() mutable {
     done(store_.slot_keys(request.revision, request.slots, SlotKeys::kMost));
   });
 }
 
-void SlotRequests::records(StoredRecords request, AnswerCallback<StoredRecords> done) {
+void SlotRequests::records(StoredRecords request, ResponseCallback<StoredRecords> done) {
   executor_.post([this, request = std::move(request), done = std::move(done)]() mutable {
     std::erase_if(request.records, [](const StoredRecord& r) { return !r.value.empty(); });
     done(store_.stored_records(request));

@@ -19,10 +19,10 @@ class SlotRequests {
         store_(store),
         started_(static_cast<std::uint64_t>(member.clock().wall().time_since_epoch().count())) {}
 
-  void hashes(std::int64_t revision, AnswerCallback<SlotHashes> done);
-  void keys(SlotKeysRequest request, AnswerCallback<SlotKeys> done);
+  void hashes(std::int64_t revision, ResponseCallback<SlotHashes> done);
+  void keys(SlotKeysRequest request, ResponseCallback<SlotKeys> done);
   /// Ignores the values that a leader of an earlier release offers as those of the majority.
-  void records(StoredRecords request, AnswerCallback<StoredRecords> done);
+  void records(StoredRecords request, ResponseCallback<StoredRecords> done);
 
  private:
   Result<SlotHashes> find(std::int64_t revision);

@@ -69,7 +69,7 @@ void Snapshots::receive(raft::Message message, std::string path, DoneCallback do
   p_.executor.post([this, message = std::move(message), path = std::move(path),
                     done = OnceCallback<void>(std::move(done))]() mutable {
     // From here on the file stays. If it has been removed already, the validation fails.
-    note_offered(message);
+    record_offered(message);
     const bool ignored_by_raft =
         message.snapshot.metadata.index <= member_.status.committed_index();
     const auto check = [&]() -> Result<> {
@@ -87,7 +87,7 @@ void Snapshots::receive(raft::Message message, std::string path, DoneCallback do
   });
 }
 
-void Snapshots::note_offered(const raft::Message& message) {
+void Snapshots::record_offered(const raft::Message& message) {
   const std::lock_guard lock(offered_mutex_);
   raft::Term& offered = offered_[message.snapshot.metadata.index];
   offered = std::max(offered, message.term);

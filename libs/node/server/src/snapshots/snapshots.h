@@ -70,7 +70,7 @@ class Snapshots {
 
  private:
   Result<> send(raft::Message& message);
-  void note_offered(const raft::Message& message);
+  void record_offered(const raft::Message& message);
   void remove_abandoned_before(raft::Index newest);
 
   const Dependencies p_;

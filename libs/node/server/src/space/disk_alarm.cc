@@ -75,8 +75,8 @@ bool DiskAlarm::review() {
   }
   const auto members = member_.members();
   const std::vector<raft::NodeId> earlier = std::exchange(active_, automatic_alarms());
-  member_.health.note_disk_alarm(!active_.empty());
-  const HealthVerdict::Writes verdict = member_.health.verdict().writes;
+  member_.health.record_disk_alarm(!active_.empty());
+  const HealthDecision::Writes verdict = member_.health.verdict().writes;
   const auto is_needed = [&](raft::NodeId id) {
     return verdict.alarms && std::ranges::count(*verdict.alarms, id) > 0;
   };

@@ -47,7 +47,7 @@ void QuotaCompactor::review() {
       return report_live_data(state);
     case QuotaStep::kWaitForWatchers:
       if (!attempt_.waiting_since) attempt_.waiting_since = member_.clock().now();
-      return ask_peers();
+      return query_peers();
     case QuotaStep::kCompact:
       return compact(state);
   }
@@ -134,7 +134,7 @@ void QuotaCompactor::report_live_data(const QuotaState& state) {
       {{"live-size-bytes", state.plan->live_bytes}, {"quota-size-bytes", state.quota_bytes}});
 }
 
-void QuotaCompactor::ask_peers() {
+void QuotaCompactor::query_peers() {
   for (const Member& peer : member_.other_members()) {
     if (!asked_peers_.insert(peer.id).second) continue;
     p_.peer_rpc.ask(peer, {member_.cluster, kSlowWatchersExtension, {}}, member_.poll_timeout(),

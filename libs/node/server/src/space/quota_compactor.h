@@ -61,7 +61,7 @@ class QuotaCompactor {
   void measure();
   void continue_scan();
   void report_live_data(const QuotaState& state);
-  void ask_peers();
+  void query_peers();
   void compact(const QuotaState& state);
 
   const Dependencies p_;

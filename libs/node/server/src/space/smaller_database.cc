@@ -20,7 +20,7 @@ using NumberPair = std::pair<std::uint64_t, std::uint64_t>;
 constexpr Duration kBetweenRequests = std::chrono::seconds(1);
 /// After the leader has agreed to send a snapshot, the next request waits for this long, plus the
 /// time that the transfer takes at the following rate.
-constexpr Duration kSnapshotPatience = std::chrono::seconds(10);
+constexpr Duration kSnapshotTimeout = std::chrono::seconds(10);
 constexpr std::uint64_t kSlowestTransferBytesPerSecond = 4 << 20;
 
 std::string encode_pair(const NumberPair& pair) {
@@ -99,7 +99,7 @@ void SmallerDatabase::decide(const SpacePlan& plan, std::uint64_t leader_bytes,
       leader_bytes < std::exchange(last_leader_bytes_, leader_bytes).value_or(UINT64_MAX);
   if (snapshot_sent) {
     next_request_ +=
-        kSnapshotPatience + std::chrono::seconds(leader_bytes / kSlowestTransferBytesPerSecond);
+        kSnapshotTimeout + std::chrono::seconds(leader_bytes / kSlowestTransferBytesPerSecond);
     return member_.logger().info("asked the leader for its smaller database",
                                  {{"leader-db-size-bytes", leader_bytes}});
   }

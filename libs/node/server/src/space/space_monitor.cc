@@ -101,7 +101,7 @@ std::optional<SpacePlan> SpaceMonitor::measure() const {
 
 DiskAdmission::Allowance SpaceMonitor::allowance(const SpacePlan& plan, raft::Index stored,
                                                  raft::Index applied) {
-  const HealthVerdict::Writes verdict = member_.health.verdict().writes;
+  const HealthDecision::Writes verdict = member_.health.verdict().writes;
   return {plan.budget(!verdict.dispensable), stored, applied, plan.remeasure_bytes(),
           verdict.majority_is_full};
 }
@@ -161,7 +161,7 @@ void SpaceMonitor::publish(const SpacePlan& plan, const DiskAdmission::Activity&
   status_.disk_reserve_bytes = usage.held_bytes;
   status_.disk_low = low;
   status_.disk_full = full;
-  note_paused(full && (activity.refused_append || status_.appends_paused));
+  record_paused(full && (activity.refused_append || status_.appends_paused));
   report_waiting(usage, directory_of(file, member_.dir));
   if (full == was_full && low == was_low) return;
   log_change(plan, was_full || !low);
@@ -210,7 +210,7 @@ void SpaceMonitor::report_waiting(const DiskUsage& usage, const std::string& dir
     member_.health.report(Fault::kDiskFull, Condition::kFailing, {.detail = detail});
 }
 
-void SpaceMonitor::note_paused(bool paused) {
+void SpaceMonitor::record_paused(bool paused) {
   if (status_.appends_paused.exchange(paused) == paused) return;
   member_.logger().warn(paused ? "stopped accepting log entries; this member is taking no entries "
                                  "from other members until the disk has free space"

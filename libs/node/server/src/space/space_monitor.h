@@ -59,7 +59,7 @@ class SpaceMonitor {
   void publish(const SpacePlan& plan, const DiskAdmission::Activity& activity);
   void log_change(const SpacePlan& plan, bool improved);
   void report_waiting(const DiskUsage& usage, const std::string& dir);
-  void note_paused(bool paused);
+  void record_paused(bool paused);
   void review_cluster();
 
   const Dependencies p_;

@@ -10,7 +10,7 @@ namespace {
 
 constexpr Duration kBetweenShrinks = std::chrono::seconds(30);
 constexpr Duration kBetweenExpeditedShrinks = std::chrono::milliseconds(500);
-constexpr std::uint64_t kLeastShrinkBytes = 64 << 10;
+constexpr std::uint64_t kMinShrinkBytes = 64 << 10;
 /// A snapshot may have been skipped because its file did not fit.
 constexpr Duration kSnapshotRetry = std::chrono::seconds(5);
 
@@ -88,7 +88,7 @@ void SpaceReclaimer::shrink_database() {
   const MonoTime now = member_.clock().now();
   const std::uint64_t size = p_.backend.size_bytes();
   const std::uint64_t in_use = p_.backend.in_use_bytes();
-  const bool worthwhile = in_use + std::max(size / 16, kLeastShrinkBytes) <= size;
+  const bool worthwhile = in_use + std::max(size / 16, kMinShrinkBytes) <= size;
   const bool due = now >= next_shrink_ || in_use + size / 16 < in_use_at_shrink_;
   if (member_.config.auto_defrag_bytes == 0 || !worthwhile || !due) return;
   if (p_.backend.metrics().defragmenting) return;

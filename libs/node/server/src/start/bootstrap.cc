@@ -313,7 +313,7 @@ Result<> heal_db(const OpenPlan& plan, const DataDir& dir, FileSystem& files, Lo
   }
   const std::string aside = dir.db + ".broken";
   TRUSS_TRY(bolt::go_back_to(*plan.root, files, dir.db, aside));
-  quarantine.note_rollback();
+  quarantine.record_rollback();
   logger.warn(
       "the database's last transaction was corrupt; rolled back to the previous transaction and "
       "will recover the rest from the WAL",

@@ -9,7 +9,7 @@
 /// - check_compactions() compares the hashes of recent compactions, one compaction at a time.
 namespace truss::server {
 
-void CorruptionMonitor::ask_others(const mvcc::HashKv& own, Comparison compare) {
+void CorruptionMonitor::query_others(const mvcc::HashKv& own, Comparison compare) {
   poll_hashes(member_.env.queries, member_.other_members(), member_.cluster, own.hash_revision,
               member_.config.request_timeout(),
               continue_on(executor_, std::bind_front(compare, this, own)));
@@ -23,7 +23,7 @@ void CorruptionMonitor::check_data() {
   data_check_due_ = member_.status.leader == 0;
   if (!may_check() || std::exchange(checking_data_, true)) return;
   maintenance_.hash_kv(0, continue_on(executor_, [this](const Result<mvcc::HashKv>& own) {
-                         own ? ask_others(*own, &CorruptionMonitor::look_again)
+                         own ? query_others(*own, &CorruptionMonitor::look_again)
                              : give_up(own.error());
                        }));
 }
@@ -70,14 +70,14 @@ void CorruptionMonitor::check_compactions() {
   left_ = store_.compaction_hashes(checked_);
   if (left_.empty()) return;
   newest_ = left_.back().hash_revision;
-  ask_next_compaction();
+  request_next_compaction();
 }
 
 /// Compares compactions from newest to oldest, until it finds one that all members have completed.
-void CorruptionMonitor::ask_next_compaction() {
+void CorruptionMonitor::request_next_compaction() {
   checking_compactions_ = !left_.empty() && !member_.stopping;
   if (checking_compactions_) {
-    ask_others(left_.back(), &CorruptionMonitor::compare_compaction);
+    query_others(left_.back(), &CorruptionMonitor::compare_compaction);
     return left_.pop_back();
   }
   // A member whose compaction was interrupted has no hash for it, so the same compaction may be
@@ -104,7 +104,7 @@ void CorruptionMonitor::compare_compaction(const mvcc::HashKv& own,
     reported_ = 0;
     left_.clear();
   }
-  ask_next_compaction();
+  request_next_compaction();
 }
 
 }  // namespace truss::server

@@ -39,12 +39,12 @@ class CorruptionMonitor {
                                                  const std::vector<PeerHash>& others);
 
   bool may_check() const { return member_.status.is_leader && !member_.stopping; }
-  void ask_others(const mvcc::HashKv& own, Comparison compare);
+  void query_others(const mvcc::HashKv& own, Comparison compare);
   void look_again(const mvcc::HashKv& before, const std::vector<PeerHash>& others);
   void compare_data(const mvcc::HashKv& before, const mvcc::HashKv& after,
                     const std::vector<PeerHash>& others);
   void give_up(const Error& why);
-  void ask_next_compaction();
+  void request_next_compaction();
   void compare_compaction(const mvcc::HashKv& own, const std::vector<PeerHash>& others);
 
   ThisMember& member_;

@@ -10,7 +10,7 @@
 /// steps, each of which continues on the executor:
 /// 1. check() asks the peers for their slot hashes at one revision, and take_slots() collects them.
 /// 2. compare() finds the slots that differ, and reads this member's keys in some of them.
-/// 3. ask_keys() requests the same slots' keys from the peers.
+/// 3. request_keys() requests the same slots' keys from the peers.
 /// 4. compare_keys() reports the keys on which a member differs from the majority.
 namespace truss::server {
 namespace {
@@ -122,12 +122,12 @@ void DivergenceMonitor::compare(const SharedRound& round, Result<SlotHashes> own
   slots_.keys(request, continue_on(executor_, [this, round, request](Result<SlotKeys> keys) {
                 // Otherwise the revision was compacted, and the next round uses the compaction's
                 // revision.
-                if (keys) ask_keys(round, request, *std::move(keys));
+                if (keys) request_keys(round, request, *std::move(keys));
               }));
 }
 
-void DivergenceMonitor::ask_keys(const SharedRound& round, const SlotKeysRequest& request,
-                                 SlotKeys own) {
+void DivergenceMonitor::request_keys(const SharedRound& round, const SlotKeysRequest& request,
+                                     SlotKeys own) {
   std::erase_if(round->others, [&](const Member& other) {
     return std::ranges::count(round->slots, other.id, &MemberSlots::member) == 0;
   });

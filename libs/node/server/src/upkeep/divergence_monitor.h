@@ -49,7 +49,7 @@ class DivergenceMonitor {
   bool was_restarted(raft::NodeId member, std::uint64_t started);
   void take_slots(const SharedRound& round, std::vector<MemberAnswer<SlotHashes>> answers);
   void compare(const SharedRound& round, Result<SlotHashes> own);
-  void ask_keys(const SharedRound& round, const SlotKeysRequest& request, SlotKeys own);
+  void request_keys(const SharedRound& round, const SlotKeysRequest& request, SlotKeys own);
   void compare_keys(const Round& round, const std::vector<MemberKeys>& keys);
   void report(const Round& round, const Divergence& found, std::uint64_t keys);
   void finish(const Round& round, std::vector<DivergingKeys> found);

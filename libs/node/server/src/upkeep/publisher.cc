@@ -20,7 +20,7 @@ namespace {
 
 constexpr Duration kPublishRetry = std::chrono::milliseconds(500);
 /// The interval at which look() and announce() check their conditions again.
-constexpr Duration kLook = std::chrono::milliseconds(20);
+constexpr Duration kCheckInterval = std::chrono::milliseconds(20);
 constexpr Duration kLeaderCheck = std::chrono::milliseconds(50);
 
 }  // namespace
@@ -78,7 +78,7 @@ void Publisher::finish(const Result<ApplyResponse>& response) {
   if (!response) {
     member_.logger().warn("failed to publish local member to cluster through raft",
                           {{"error", response.error().message}});
-    return again(replaced_ ? kLook : kPublishRetry);
+    return again(replaced_ ? kCheckInterval : kPublishRetry);
   }
   succeed();
 }
@@ -94,7 +94,7 @@ void Publisher::log_replaced() {
 void Publisher::look() {
   if (member_.stopping || done_) return;
   if (known()) return succeed();
-  executor_.post_at(member_.clock().now() + kLook, [this] { look(); });
+  executor_.post_at(member_.clock().now() + kCheckInterval, [this] { look(); });
 }
 
 bool Publisher::known() const {
@@ -116,10 +116,10 @@ void Publisher::succeed() {
 void Publisher::announce() {
   if (member_.stopping) return;
   if (!member_.status.may_serve) {
-    executor_.post_at(member_.clock().now() + kLook, [this] { announce(); });
+    executor_.post_at(member_.clock().now() + kCheckInterval, [this] { announce(); });
     return;
   }
-  member_.health.note_ready();
+  member_.health.record_ready();
   member_.logger().info(
       "published local member to cluster through raft",
       {{"local-member-id", id_text(member_.id)},

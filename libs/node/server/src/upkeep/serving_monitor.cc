@@ -97,7 +97,7 @@ void ServingMonitor::review(bool caught_up) {
   if (member_.stopping) return;
   const MonoTime now = member_.clock().now();
   const ServingStatus before = health_.status();
-  HealthFacts facts = health_.facts();
+  HealthInputs facts = health_.facts();
   facts.caught_up = caught_up;
   facts.read_wait = now - unserved_since_.value_or(now);
   const bool away = confirm(decide_health(facts).clients, facts.turns_away, now);
@@ -108,7 +108,7 @@ void ServingMonitor::review(bool caught_up) {
 }
 
 /// Returns whether to turn clients away now. `away` says whether the member currently does so.
-bool ServingMonitor::confirm(const HealthVerdict::Clients& verdict, bool away, MonoTime now) {
+bool ServingMonitor::confirm(const HealthDecision::Clients& verdict, bool away, MonoTime now) {
   if (verdict.turn_away != away && now - change_since_.value_or(now) < verdict.wait) {
     if (!change_since_) executor_.post_at(now + verdict.wait, [this] { review(); });
     change_since_ = change_since_.value_or(now);

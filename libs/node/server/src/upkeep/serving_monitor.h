@@ -33,7 +33,7 @@ class ServingMonitor {
   void ask(const Member& peer);
   void publish_peers();
   void review(bool caught_up = false);
-  bool confirm(const HealthVerdict::Clients& verdict, bool away, MonoTime now);
+  bool confirm(const HealthDecision::Clients& verdict, bool away, MonoTime now);
   void check_progress();
   void change_to(ServingState state, bool merely_late);
   void log_faults(const std::vector<ActiveFault>& faults, MonoTime now);

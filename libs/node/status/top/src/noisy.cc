@@ -1,5 +1,5 @@
 // Finds noisy clients. Each Measure is one resource with two limits. A client exceeds a measure if
-// it is above `limit` and has at least kLeastShare of the total, or if it is above the lower
+// it is above `limit` and has at least kMinShare of the total, or if it is above the lower
 // `crowd_limit` and far above the median client (stands_out()). find_noisy() collects such clients
 // from the recent window and then from the last minute, and describes the first few.
 
@@ -47,7 +47,7 @@ constexpr Measure kMeasures[] = {
 };
 
 constexpr double kShortestSeconds = 10;  // A burst right after a start is not a rate.
-constexpr double kLeastShare = 0.2;      // Clients that share a load evenly are not noisy.
+constexpr double kMinShare = 0.2;        // Clients that share a load evenly are not noisy.
 constexpr std::size_t kCrowd = 10;       // the fewest clients whose median is meaningful
 constexpr double kStandsOut = 10;        // the factor by which a client must exceed the median
 
@@ -71,7 +71,7 @@ double excess(const Client& client, const Measure& measure, const Window& window
       measure.amount == &Usage::open_watches ? 1 : std::max(window.seconds, kShortestSeconds);
   const double rate = static_cast<double>(amount) / seconds;
   const bool noisy =
-      (rate >= measure.limit && part_of(amount, window.total.*measure.amount) >= kLeastShare) ||
+      (rate >= measure.limit && part_of(amount, window.total.*measure.amount) >= kMinShare) ||
       (rate >= measure.crowd_limit && stands_out(client, measure.amount, window));
   return noisy ? rate / measure.limit : 0;
 }

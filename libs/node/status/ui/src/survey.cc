@@ -112,10 +112,10 @@ void Survey::ask_without_report(const RoundPtr& round, const Target& target,
     if (has_status(response, 405)) status->software = "truss";
     if (has_status(response, 404)) status->software = "etcd";
   });
-  ask_for_metrics(round, target);
+  request_metrics(round, target);
 }
 
-void Survey::ask_for_metrics(const RoundPtr& round, const Target& target) {
+void Survey::request_metrics(const RoundPtr& round, const Target& target) {
   const auto url = std::ranges::find_if(
       target.client_urls, [](const std::string& one) { return split_url(one).is_http(); });
   if (url == target.client_urls.end() || next_scrape_.contains(target.id)) return;

@@ -47,7 +47,7 @@ class Survey {
   /// `attempt` is the number of the target's peer URLs that have failed in this round.
   void ask(const RoundPtr& round, const Target& target, std::size_t attempt);
   void ask_without_report(const RoundPtr& round, const Target& target, const std::string& url);
-  void ask_for_metrics(const RoundPtr& round, const Target& target);
+  void request_metrics(const RoundPtr& round, const Target& target);
 
   const Clock& clock_;
   const std::string cluster_;

@@ -12,7 +12,7 @@ namespace truss::net {
 namespace {
 
 /// How long IPv4 addresses wait for the IPv6 addresses. Some servers never answer those queries.
-constexpr Duration kIpv6Patience = std::chrono::seconds(1);
+constexpr Duration kIpv6Timeout = std::chrono::seconds(1);
 
 /// Returns the name under which DNS keeps the names of `address`, or "" if it is no IP address.
 std::string reverse_lookup_name(const std::string& address) {
@@ -58,7 +58,7 @@ std::vector<NameRecord> Lookup::search_hosts_file() const {
 void Lookup::advance(MonoTime now) {
   if (answer_) return;
   for (; !names_.empty(); names_.erase(names_.begin())) {
-    if (questions_.empty()) ask_next_name();
+    if (questions_.empty()) query_next_name();
     if (!advance_questions(now)) return;
     if (auto records = take_records(); !records.empty()) return finish(std::move(records));
   }
@@ -66,7 +66,7 @@ void Lookup::advance(MonoTime now) {
   finish(hosts_file_last ? search_hosts_file() : std::vector<NameRecord>());
 }
 
-void Lookup::ask_next_name() {
+void Lookup::query_next_name() {
   const auto ask = [this](RecordType type) {
     questions_.emplace_back(loop_, settings_.dns, names_.front(), type);
   };
@@ -85,7 +85,7 @@ bool Lookup::advance_questions(MonoTime now) {
   // For an address lookup, the first question is for IPv4 and the last one for IPv6.
   const auto& first = questions_.front().answer();
   if (!first) return false;
-  if (*first) ipv6_deadline_ = std::min(ipv6_deadline_, now + kIpv6Patience);
+  if (*first) ipv6_deadline_ = std::min(ipv6_deadline_, now + kIpv6Timeout);
   return questions_.back().answer() || now >= ipv6_deadline_;
 }
 

@@ -30,7 +30,7 @@ class Lookup {
 
  private:
   std::vector<NameRecord> search_hosts_file() const;
-  void ask_next_name();
+  void query_next_name();
   bool advance_questions(MonoTime now);
   std::vector<NameRecord> take_records();
   void finish(std::vector<NameRecord> records);

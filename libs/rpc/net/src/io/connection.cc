@@ -117,7 +117,7 @@ bool Connection::after_open(const IoOutcome& how) {
 
 bool Connection::opened() {
   if (hooks_.admit) {
-    ask_for_admission();
+    request_admission();
     return false;
   }
   open_ = true;
@@ -126,7 +126,7 @@ bool Connection::opened() {
   return true;
 }
 
-void Connection::ask_for_admission() {
+void Connection::request_admission() {
   asking_ = true;
   hooks_.admit(*stream_, [weak = weak_from_this(),
                           thread = thread_.shared_from_this()](const std::string& trouble) {
@@ -319,7 +319,7 @@ bool Connection::write_some(ByteView bytes, std::size_t& taken) {
   return true;
 }
 
-void Connection::await_room() {
+void Connection::await_capacity() {
   wait_writable();
   const Duration patience = session_->write_timeout();
   if (write_deadline_ || patience <= Duration::zero()) return;
@@ -337,7 +337,7 @@ bool Connection::write_held() {
   }
   const std::size_t left = stream_->held_bytes();
   if (left < held) write_deadline_.reset();
-  if (left > 0) await_room();
+  if (left > 0) await_capacity();
   return left == 0;
 }
 
@@ -349,7 +349,7 @@ bool Connection::write_pending() {
   if (!write_some(ByteView(pending_).substr(pending_from_), taken)) return false;
   pending_from_ += taken;
   if (pending_from_ < pending_.size()) {
-    await_room();
+    await_capacity();
     return false;
   }
   pending_.clear();
@@ -410,7 +410,7 @@ void Connection::write_output() {
   const std::size_t piece = pending_.empty() ? share : std::min(share, kSlowLinkPullBytes);
   for (std::size_t written = 0; write_pending();) {
     if (written >= share) {
-      if (hooks_.busy == nullptr) return await_room();
+      if (hooks_.busy == nullptr) return await_capacity();
       output_waits_ = true;
       return yield_turn();
     }

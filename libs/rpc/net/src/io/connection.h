@@ -97,7 +97,7 @@ class Connection final : public Flushable,
   void end_handshake_step(const IoOutcome& how);
   bool after_open(const IoOutcome& how);
   bool opened();
-  void ask_for_admission();
+  void request_admission();
   void admitted(const std::string& trouble);
   void turn_away(const Rejection& rejection, const Error& why);
   Error broken(const IoOutcome& how) const;
@@ -120,7 +120,7 @@ class Connection final : public Flushable,
   bool write_some(ByteView bytes, std::size_t& taken);
   bool write_held();
   bool write_pending();
-  void await_room();
+  void await_capacity();
   void write_broke(const Error& why);
   void finish_politely();
   void linger();

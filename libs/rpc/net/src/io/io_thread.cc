@@ -14,7 +14,7 @@ namespace truss::net {
 namespace {
 
 /// A longer queue wakes the loop, because the dispatching thread has its own work to continue.
-constexpr std::size_t kMostInlineTasks = 8;
+constexpr std::size_t kMaxInlineTasks = 8;
 /// Work that remains after this many rounds of an inline run wakes the loop.
 constexpr int kInlineRounds = 4;
 
@@ -60,7 +60,7 @@ void IoThread::Impl::add_handler(Task handler) {
 /// Arranges for newly dispatched work to run: inline if possible, and otherwise by a wake-up.
 void IoThread::Impl::announce_dispatch(Lock lock) {
   if (is_running() || woken_) return;
-  if (threads_ == nullptr || commands_.size() + tasks_.size() > kMostInlineTasks) {
+  if (threads_ == nullptr || commands_.size() + tasks_.size() > kMaxInlineTasks) {
     return wake_thread(std::move(lock));
   }
   lock.unlock();
@@ -93,7 +93,7 @@ void IoThread::Impl::run_inline() {
   for (int i = 0; i < kInlineRounds && run_queued(); ++i) flush_dirty();
   const MonoTime end = clock_.now();
   lock.lock();
-  load_.note_turn(start, end);
+  load_.record_turn(start, end);
   release(std::move(lock));
 }
 

@@ -29,7 +29,7 @@ namespace truss::net {
 /// than a fifth of the time.
 class LoadMeter {
  public:
-  void note_turn(MonoTime start, MonoTime end) {
+  void record_turn(MonoTime start, MonoTime end) {
     if (start - period_start_ > kPeriod) {
       period_start_ = start;
       busy_time_ = {};

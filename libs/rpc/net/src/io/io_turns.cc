@@ -92,7 +92,7 @@ void IoThread::Impl::finish_turn(InlineScope* scope, MonoTime start) {
     const MonoTime now = clock_.now();
     Lock lock(mutex_);
     if (round == kRoundsPerTurn || !has_work()) {
-      load_.note_turn(start, now);
+      load_.record_turn(start, now);
       return release(std::move(lock));
     }
   }

@@ -56,7 +56,7 @@ class NewLeaves final : public bolt::LeafVisitor {
 
 class CheckpointWriter::Impl {
  public:
-  Impl(Parts parts, LoadedIndex* loaded) : p_(std::move(parts)) {
+  Impl(Dependencies dependencies, LoadedIndex* loaded) : p_(std::move(dependencies)) {
     if (loaded != nullptr) {
       if (const auto pinned = p_.backend.committed()) file_ = pinned->readers().cached;
       catalog_ = std::move(loaded->catalog);
@@ -220,7 +220,7 @@ class CheckpointWriter::Impl {
     return {};
   }
 
-  const Parts p_;
+  const Dependencies p_;
   std::weak_ptr<File> file_;  ///< of the database that the catalog describes
   SegmentCatalog catalog_;
   std::uint64_t last_number_ = 0;
@@ -233,8 +233,8 @@ class CheckpointWriter::Impl {
   std::uint64_t put_bytes_ = 0;
 };
 
-CheckpointWriter::CheckpointWriter(Parts parts, LoadedIndex* loaded)
-    : impl_(std::make_unique<Impl>(std::move(parts), loaded)) {}
+CheckpointWriter::CheckpointWriter(Dependencies dependencies, LoadedIndex* loaded)
+    : impl_(std::make_unique<Impl>(std::move(dependencies), loaded)) {}
 CheckpointWriter::~CheckpointWriter() = default;
 
 void CheckpointWriter::discard(std::function<void(Result<>)> done) {

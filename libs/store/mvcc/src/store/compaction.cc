@@ -61,7 +61,7 @@ Result<> Store::Impl::compact(std::int64_t revision, CompactionCallback done) {
   if (allowed) compacted = revision;
   lock.unlock();
   if (!allowed) {
-    refuse_compaction(revision <= previous, allowed, std::move(done));
+    reject_compaction(revision <= previous, allowed, std::move(done));
     return allowed;
   }
   backend->put(schema::BucketId::kMeta, schema::kScheduledCompactKey, compaction_mark(revision));
@@ -71,7 +71,7 @@ Result<> Store::Impl::compact(std::int64_t revision, CompactionCallback done) {
 
 /// Rejects a compaction request. As in etcd, the error for an already compacted revision is
 /// delivered only after the running compactions finish.
-void Store::Impl::refuse_compaction(bool past, const Result<>& why, CompactionCallback done) {
+void Store::Impl::reject_compaction(bool past, const Result<>& why, CompactionCallback done) {
   if (!done) return;
   past ? enqueue_compaction({-1, -1}, {why, std::move(done)}) : done(why);
 }

@@ -131,7 +131,7 @@ struct Store::Impl final : WatchSource, std::enable_shared_from_this<Store::Impl
 
   // Compaction (compaction.cc and compaction_scan.cc).
   Result<> compact(std::int64_t revision, CompactionCallback done);
-  void refuse_compaction(bool past, const Result<>& why, CompactionCallback done);
+  void reject_compaction(bool past, const Result<>& why, CompactionCallback done);
   void enqueue_compaction(CompactionJob job, CompactionJob::Waiter waiter = {});
   /// Requires the lock. Errors: compacted, future_revision.
   Result<> check_compaction(std::int64_t revision) const;

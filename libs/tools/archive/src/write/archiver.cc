@@ -308,7 +308,7 @@ class Archiver {
     if (in_timeline && tip->head.alert.empty()) unusable_.erase(connection.address);
     if (!in_timeline)
       appender_.reset(tip);  // The new timeline has no segment, so the archive is read again.
-    if (!ended) connector_.note_break(ended.error());
+    if (!ended) connector_.record_break(ended.error());
     return ended;
   }
 

@@ -15,7 +15,7 @@ constexpr std::uint64_t kTicksPerRequestCheck = 3;
 constexpr Duration kLongestBackoff = std::chrono::minutes(10);
 
 /// Beyond this many bytes of changes, a new base saves enough restore time to justify its space.
-std::uint64_t most_changed_bytes(const Head& base) {
+std::uint64_t max_changed_bytes(const Head& base) {
   return std::max<std::uint64_t>(8 * base.db_bytes, 1 << 30);
 }
 
@@ -62,7 +62,7 @@ std::string BaseUploader::reason_for_base(const Head& end) {
   if (age >= std::chrono::ceil<Time::duration>(context_.options.base_every))
     return "the previous base was " + age_text(age) + " old";
   const std::uint64_t changed = end.changed_bytes - newest_->changed_bytes;
-  if (changed > most_changed_bytes(*newest_))
+  if (changed > max_changed_bytes(*newest_))
     return binary_size_text(changed) + " were written since the previous base";
   if (++ticks_ % kTicksPerRequestCheck == 0 && is_requested()) return "an operator requested it";
   return "";

@@ -91,7 +91,7 @@ Result<> Connector::prove(Connection& connection, Stream& stream) {
   return {};
 }
 
-void Connector::note_break(const Error& error) {
+void Connector::record_break(const Error& error) {
   if (error.code != Code::kDataLoss && error.code != Code::kOutOfRange) return;
   // The next round normally detects the discontinuity automatically. If the same error recurs
   // although the archive's end passes its checks, the watch cannot get past that point.

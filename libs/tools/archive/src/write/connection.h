@@ -30,7 +30,7 @@ class Connector {
   /// *Errors:* those of an endpoint that cannot be reached or cannot serve the archiver.
   Result<Connection> connect(const std::string& address);
   /// Records the error that ended a watch.
-  void note_break(const Error& error);
+  void record_break(const Error& error);
 
  private:
   /// A proof puts load on the member, so a failed proof is not repeated before `until`. Its error
@@ -49,7 +49,7 @@ class Connector {
   const Appender& appender_;
   Standby& standby_;
   std::map<std::string, FailedProof> failed_proofs_;  ///< By endpoint.
-  std::string last_break_;  ///< The message of the last error that note_break() recorded.
+  std::string last_break_;  ///< The message of the last error that record_break() recorded.
   /// Set if that error occurred twice; the next resume() returns it.
   std::optional<Error> repeated_break_;
 };

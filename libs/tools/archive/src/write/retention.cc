@@ -15,7 +15,7 @@ namespace {
 constexpr std::uint64_t kDeletionsPerCheck = 256;
 
 /// What retention knows about one listed base.
-struct BaseFacts {
+struct BaseInfo {
   ObjectId id;
   bool usable = false;  ///< A restore can use it, if necessary after a retrieval from cold storage.
   bool counts = false;  ///< It counts toward Retention::keep_bases.
@@ -24,7 +24,7 @@ struct BaseFacts {
 
 /// Returns the facts of all listed bases, oldest first. An unreadable base is dated by the first
 /// known time at or after it.
-std::vector<BaseFacts> facts_of_bases(const Catalog& catalog, const PruneOptions& options) {
+std::vector<BaseInfo> facts_of_bases(const Catalog& catalog, const PruneOptions& options) {
   const Time steady_now =
       options.steady_now.value_or(catalog.last_segment ? catalog.last_segment->steady_time
                                                        : catalog.spans.back().end.steady_time);
@@ -33,10 +33,10 @@ std::vector<BaseFacts> facts_of_bases(const Catalog& catalog, const PruneOptions
   for (const Problem& problem : catalog.problems) {
     if (problem.in_cold_storage()) cold.insert(problem.id);
   }
-  std::vector<BaseFacts> all;
+  std::vector<BaseInfo> all;
   for (const ObjectId& id : catalog.bases()) {
     const Span* span = catalog.span_of(id);
-    BaseFacts& base = all.emplace_back(BaseFacts{id, span || cold.contains(id)});
+    BaseInfo& base = all.emplace_back(BaseInfo{id, span || cold.contains(id)});
     // Only a base that began its timeline can be surplus.
     base.counts = base.usable && (span ? !span->base.surplus : id.number > 1);
     const auto taken = std::ranges::lower_bound(times, id, {}, &BaseTime::id);
@@ -53,11 +53,11 @@ std::vector<BaseFacts> facts_of_bases(const Catalog& catalog, const PruneOptions
 /// the retention period began, or an older one if the minimum number of bases requires it. That
 /// base stays even if its timeline had already ended, because it was the latest backup at that
 /// time.
-std::optional<std::size_t> oldest_needed(const std::vector<BaseFacts>& bases,
+std::optional<std::size_t> oldest_needed(const std::vector<BaseInfo>& bases,
                                          const Retention& retention) {
   const auto keep = std::chrono::ceil<Time::duration>(retention.keep);
   const std::uint64_t minimum = std::max<std::uint64_t>(retention.keep_bases, 1);
-  auto remaining = static_cast<std::uint64_t>(std::ranges::count_if(bases, &BaseFacts::counts));
+  auto remaining = static_cast<std::uint64_t>(std::ranges::count_if(bases, &BaseInfo::counts));
   std::optional<std::size_t> oldest, oldest_usable;
   for (std::size_t i = 0; i < bases.size() && remaining >= minimum && bases[i].age >= keep; ++i) {
     oldest = i;
@@ -128,7 +128,7 @@ void thin_base_times(BaseTimes& times, Time horizon) {
 PrunePlan plan_prune(const Catalog& catalog, const PruneOptions& options) {
   PrunePlan plan;
   if (catalog.spans.empty()) return plan;
-  const std::vector<BaseFacts> bases = facts_of_bases(catalog, options);
+  const std::vector<BaseInfo> bases = facts_of_bases(catalog, options);
   const auto needed = oldest_needed(bases, options.retention);
   // The newest readable base always stays, because no later base can be dated or verified.
   const ObjectId kept =

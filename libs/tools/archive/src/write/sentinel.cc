@@ -6,7 +6,7 @@
 namespace truss::archive {
 namespace {
 
-constexpr Duration kRefusalWait = std::chrono::milliseconds(20);
+constexpr Duration kRejectionWait = std::chrono::milliseconds(20);
 
 std::string observe_request() {
   return encode_proto("truss-archiver-sentinel-" + to_hex(random_bytes(8)), kSingleField);
@@ -20,7 +20,7 @@ Sentinel::Sentinel(const Clock& clock, client::Client& member)
 // Any status can be a refusal. For example, etcd's proxy does not pass on the user's token for this
 // call, so the member ends it with OK, which the proxy reports as an unknown error.
 bool Sentinel::is_refused() {
-  call_.wait(kRefusalWait);
+  call_.wait(kRejectionWait);
   const auto status = call_.status();
   return status && status->code != Code::kUnavailable;
 }

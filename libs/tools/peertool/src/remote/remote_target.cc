@@ -20,10 +20,10 @@ namespace truss::peertool {
 namespace {
 
 constexpr Duration kSessionPoll = std::chrono::milliseconds(10);
-constexpr Duration kSessionPatience = std::chrono::seconds(15);
-constexpr Duration kHandshakePatience = std::chrono::seconds(2);
+constexpr Duration kSessionTimeout = std::chrono::seconds(15);
+constexpr Duration kHandshakeTimeout = std::chrono::seconds(2);
 /// The listener may not have noticed yet that the previous client has left.
-constexpr Duration kBusyPatience = std::chrono::seconds(1);
+constexpr Duration kBusyTimeout = std::chrono::seconds(1);
 
 peer::Options dialing_options(const RemoteOptions& options) {
   peer::Options out;
@@ -74,7 +74,7 @@ Result<> RemoteTarget::connect() {
   TRUSS_TRY(open_session());
   executor().post([this] { keep_alive(); });
   TRUSS_ASSIGN(const bool known,
-               wait_until([this] { return called_back_.has_value(); }, kSessionPatience));
+               wait_until([this] { return called_back_.has_value(); }, kSessionTimeout));
   if (!known)
     return fail(Code::kUnavailable, subject() + ": the listener did not start the session");
   return connect_streams();
@@ -88,7 +88,7 @@ Result<std::string> RemoteTarget::greet() {
   const MonoTime start = clock().now();
   const auto response = getter.fetch(getter.call(options_.url + control::kHelloPath));
   if (!response && clock().now() - start >= control::kConnectLimit &&
-      handshake_stalls(runtime_, options_.url, options_.tls, kHandshakePatience)) {
+      handshake_stalls(runtime_, options_.url, options_.tls, kHandshakeTimeout)) {
     return fail(Code::kUnavailable, subject() +
                                         ": the link drops large packets: the port responds to "
                                         "small ones, but the TLS handshake stalls; check the MTU" +
@@ -129,14 +129,14 @@ Result<> RemoteTarget::listen() {
 Result<> RemoteTarget::open_session() {
   const std::string url =
       options_.url + control::kSessionPath + "?id=" + peer::id_text(id_) + "&port=" + port_;
-  const MonoTime deadline = clock().now() + kBusyPatience;
-  for (;; pause(executor(), clock(), kBusyPatience / 5)) {
+  const MonoTime deadline = clock().now() + kBusyTimeout;
+  for (;; pause(executor(), clock(), kBusyTimeout / 5)) {
     on_executor(executor(), [&] {
       control_ = std::make_shared<ControlClient>(
           *http_, url, [this](const control::Record& record) { receive(record); });
       control_->open();
     });
-    const auto accepted = wait_until([this] { return control_->was_accepted(); }, kSessionPatience);
+    const auto accepted = wait_until([this] { return control_->was_accepted(); }, kSessionTimeout);
     if (accepted) return {};
     if (clock().now() > deadline || !on_rig(*this, [this] { return control_->is_busy(); }))
       return Unexpected(accepted.error());
@@ -154,7 +154,7 @@ Result<> RemoteTarget::connect_streams() {
     // Both ends count each stream. There are two streams, or four if the listener has connected
     // back.
     if (attached(now) - attached(before) >= (*called_back_ ? 4U : 2U)) return {};
-    if (now.time - before.time > kSessionPatience)
+    if (now.time - before.time > kSessionTimeout)
       return fail(Code::kUnavailable, subject() + ": the streams did not connect within 15 s");
   }
 }
@@ -227,7 +227,7 @@ Result<RemoteTarget::Usage> RemoteTarget::usage() {
             asked || control_->send({.kind = control::Kind::kCount, .number = number_of(line, 0)});
         return out.has_value();
       },
-      4 * kSessionPatience);
+      4 * kSessionTimeout);
   on_executor(executor(), [&] { close_line(line); });
   if (!waited) return Unexpected(waited.error());
   if (!out) return fail(Code::kUnavailable, subject() + ": the listener is more than 60 s behind");

@@ -51,7 +51,7 @@ class DatabaseRebuild : public std::enable_shared_from_this<DatabaseRebuild> {
   schema::BucketId bucket() const { return static_cast<schema::BucketId>(bucket_); }
   BucketPosition bucket_end() const;
   void advance();
-  void ask_next_supplier();
+  void query_next_supplier();
   Result<> take(Supplier& supplier, const RecordQuery& query, Result<RecordChunk> chunk);
   Unexpected missing(const BucketPosition& end) const;
   void finish(Result<> status);

@@ -57,7 +57,7 @@ bool may_be_copy_of_only_member(const WalSummary& log, const DbSummary& db, raft
 std::optional<wal::Salvage> salvage_without_record(const WalSummary& summary);
 
 /// Returns the member's error message for a row that refuses to start.
-Error refusal_for(Case row, const Inspection& found, const Settings& config);
+Error rejection_for(Case row, const Inspection& found, const Settings& config);
 
 /// Returns the state in which all repairs have succeeded.
 Inspection usable_after(const Inspection& found, const wal::Identity& identity);

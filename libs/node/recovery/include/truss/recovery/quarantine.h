@@ -29,7 +29,7 @@ class Quarantine {
   Result<std::string> keep(const std::string& label, ByteView bytes);
   /// Records the time at which a corrupt database transaction was rolled back, in the name of an
   /// empty file. A rollback does not count toward Settings::max_repairs. Errors are ignored.
-  void note_rollback();
+  void record_rollback();
   /// Returns the Unix time of the last recorded repair or rollback, or 0 if there is none.
   std::int64_t last_repair_seconds() const;
 

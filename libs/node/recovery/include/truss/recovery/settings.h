@@ -54,7 +54,7 @@ struct Settings {
   bool auto_repair = true;             ///< replace corrupt data with good copies
   std::uint32_t max_repairs = 10;      ///< in 24 hours; after that, the disk is considered failing
   /// How long a start waits for unreachable peers that may have a good copy of its corrupt data.
-  Duration repair_patience = std::chrono::minutes(5);
+  Duration repair_timeout = std::chrono::minutes(5);
 
   DataDir dir() const { return DataDir::at(data_dir, wal_dir); }
   /// How long a proposal or a linearizable read may take: 5 s plus two election timeouts.

@@ -11,7 +11,7 @@ namespace truss::recovery {
 
 /// A database that is corrupt, unreadable, missing or too old for the WAL, and the means of repair.
 struct DatabaseFault {
-  DatabaseDamage damage;
+  DatabaseCorruption damage;
   ReplayableWal wal;  ///< it has an identity
   std::vector<Member> peers;
   bool trusts_own_file = true;    ///< false if records with valid checksums cannot be decoded

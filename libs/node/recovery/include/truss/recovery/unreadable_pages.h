@@ -13,7 +13,7 @@ namespace truss::recovery {
 
 /// Returns the pages of `damage` that the disk fails to read from `file`, which was opened for
 /// direct I/O. A null `file` has none.
-std::set<std::uint64_t> unreadable_pages(File* file, const DatabaseDamage& damage);
+std::set<std::uint64_t> unreadable_pages(File* file, const DatabaseCorruption& damage);
 
 /// Commits to the database at `path` so that `pages` become free. Does nothing if there are none.
 /// Errors: those of bolt. Durability: as for a commit.

@@ -67,8 +67,8 @@ class WalRepair {
 
   /// Waits for the peers if entries are lost; see find_entries_without_copy(). Records the obstacle
   /// kNoCopy if none of them can help. Changes no file. Errors: the peer port cannot be opened.
-  /// \param restored_backup  see Inspection; unreachable voters then get `repair_patience`
-  Result<> ask_peers(const Services& env, PeerRpcService& peer_rpc, bool restored_backup);
+  /// \param restored_backup  see Inspection; unreachable voters then get `repair_timeout`
+  Result<> query_peers(const Services& env, PeerRpcService& peer_rpc, bool restored_backup);
   /// Replaces the WAL. If entries are lost, the lost-data marker is saved first, so that the member
   /// catches up after it has started. Errors: I/O. Durability: as for wal::rewrite().
   Result<> write(const Services& env) const;
@@ -78,7 +78,7 @@ class WalRepair {
 
   raft::SnapshotMark base() const { return {snapshot_.metadata.index, snapshot_.metadata.term}; }
   bool diagnose();
-  void note_database_ahead();
+  void record_database_ahead();
   void keep_bootstrap_recognizable();
   void choose_base();
   void split_entries();
@@ -88,7 +88,7 @@ class WalRepair {
   bool snapshot_leads_to_database() const;
   bool record_leads_to_database() const;
   bool database_knows_members() const;
-  bool is_alone() const;
+  bool is_single_member() const;
   cluster::MemberIds members_after_replay() const;
   raft::HardState hard_state() const;
 

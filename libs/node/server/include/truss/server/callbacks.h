@@ -12,8 +12,8 @@ namespace truss::server {
 /// Receives the result of a request to the server. The callback runs once, on a server thread, or
 /// inside the call if the result is known immediately. It must not block or call Server::stop().
 template <class T>
-using AnswerCallback = absl::AnyInvocable<void(Result<T>)>;
-using ApplyCallback = AnswerCallback<ApplyResponse>;
-using DoneCallback = AnswerCallback<void>;
+using ResponseCallback = absl::AnyInvocable<void(Result<T>)>;
+using ApplyCallback = ResponseCallback<ApplyResponse>;
+using DoneCallback = ResponseCallback<void>;
 
 }  // namespace truss::server

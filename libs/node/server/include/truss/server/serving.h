@@ -35,7 +35,7 @@ inline constexpr std::array kFaults = {Fault::kCorruption, Fault::kRecovery,    
 constexpr bool is_delay_fault(Fault fault) { return fault >= Fault::kSlowWal; }
 
 /// The figures behind a report of a fault.
-struct Evidence {
+struct FaultDetails {
   Duration delay{};                   ///< how long the operation took, or has waited so far
   raft::NodeId peer = raft::kNoNode;  ///< the other end of a slow link
   std::string detail{};               ///< other facts, as a phrase: `/data has 0 bytes free`
@@ -45,7 +45,7 @@ struct Evidence {
 struct ActiveFault {
   Fault fault = Fault::kCorruption;
   Condition condition = Condition::kDegraded;
-  Evidence evidence{};  ///< of the worst report since the fault began
+  FaultDetails evidence{};  ///< of the worst report since the fault began
   MonoTime since{};
 };
 

@@ -37,7 +37,7 @@ namespace truss::apply {
 class Applier {
  public:
   using Answer = Result<ApplyResponse>;
-  struct Parts {
+  struct Dependencies {
     CompatLevel level;
     mvcc::Store& store;
     lease::Lessor& lessor;
@@ -47,8 +47,8 @@ class Applier {
     Logger& logger;
     std::function<std::string()> cluster_version;
   };
-  explicit Applier(Parts parts)
-      : p_(std::move(parts)),
+  explicit Applier(Dependencies dependencies)
+      : p_(std::move(dependencies)),
         permissions_(p_.auth_store, p_.lessor, Permissions::rule_of(p_.level)) {}
 
   /// Prefetches the keys of the requests that will be applied next. Affects only performance.
@@ -82,7 +82,7 @@ class Applier {
   template <class Change>
   Answer guarded(std::int64_t cost, Change change);
 
-  const Parts p_;
+  const Dependencies p_;
   const Permissions permissions_;
   mvcc::ResponseReads* reads_ = nullptr;  ///< the argument of the current call of apply()
 };

@@ -15,6 +15,6 @@ bool writes_v2_key(const LegacyRequest& request);
 
 /// Fails with kFailedPrecondition if an entry writes a v2 key, and names the first such entry. etcd
 /// 3.6 and later also reject a log that has such an entry after its snapshot.
-Result<> refuse_v2_keys(const std::vector<raft::Entry>& entries, const std::string& where);
+Result<> reject_v2_keys(const std::vector<raft::Entry>& entries, const std::string& where);
 
 }  // namespace truss::apply

@@ -37,7 +37,7 @@ std::string checkpoint_marker(const std::string& dir);
 class CheckpointWriter {
  public:
   /// All references must outlive the writer.
-  struct Parts {
+  struct Dependencies {
     FileSystem& fs;
     Executor& executor;  ///< Its tasks block. Stop it before the writer is destroyed.
     Clock& clock;
@@ -50,7 +50,7 @@ class CheckpointWriter {
 
   /// Starts the background work. It continues the checkpoint that `loaded` came from, or replaces
   /// any existing one if `loaded` is null.
-  CheckpointWriter(Parts parts, LoadedIndex* loaded);
+  CheckpointWriter(Dependencies dependencies, LoadedIndex* loaded);
   ~CheckpointWriter();
 
   /// Removes all segments, which may name deleted keys, and begins a new checkpoint. `done` runs on

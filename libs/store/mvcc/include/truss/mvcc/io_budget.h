@@ -35,7 +35,7 @@ class IoBudget {
   /// Charges a step that ran from `start` to `end`. Returns when the job may do its next step.
   MonoTime charge(Priority priority, IoCost cost, MonoTime start, MonoTime end);
   /// Reports a sync of the WAL. A sync that background jobs have delayed lowers their rate.
-  void note_wal_sync(MonoTime start, MonoTime end);
+  void record_wal_sync(MonoTime start, MonoTime end);
   /// Returns the number of operations that a step may issue at once, from 8 to 64.
   std::uint64_t step_operations(MonoTime now) const;
 

@@ -12,7 +12,7 @@ struct Evidence;
 /// has are empty.
 struct KnownMembers {
   /// Only such a member may become a new cluster without the operator's decision.
-  bool is_alone() const { return has_list && peers.empty(); }
+  bool is_single_member() const { return has_list && peers.empty(); }
   std::size_t other_voters() const;
 
   cluster::Member self{};
