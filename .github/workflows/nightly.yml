@@ -17,7 +17,7 @@ env:
     kill9 cluster
     e2e sanitized
     fuzz builds
-    upstream deploy
+    upstream kubernetes deploy
     anywhere guest
     tests busy
 jobs:

@@ -1,0 +1,1 @@
+"""Runs Kubernetes' tests of its storage layer against Truss. See the program `run`."""
