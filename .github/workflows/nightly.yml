@@ -16,7 +16,7 @@ env:
     crash simulate
     kill9 cluster
     e2e sanitized
-    fuzz builds
+    fuzz builds consistency
     upstream kubernetes deploy
     anywhere guest
     tests busy

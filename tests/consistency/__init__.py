@@ -1,0 +1,1 @@
+"""Checks the guarantees of a cluster under faults. See README.md."""
