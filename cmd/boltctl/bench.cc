@@ -1,6 +1,6 @@
 // `boltctl bench` runs one of three benchmarks on a temporary file, selected by its options:
-// - plain(): puts and reads, with --write-mode or --read-mode.
-// - populate(): opening and reading a file, with --map-populate.
+// - bench_puts_and_reads(): puts and reads, with --write-mode or --read-mode.
+// - bench_map_populate(): opening and reading a file, with --map-populate.
 // - churn(): overwriting keys while readers keep old pages in use. This is the default.
 
 #include "truss/bolttool/bench.h"
@@ -82,38 +82,38 @@ std::string draw(const std::vector<ChurnWindow>& windows, const std::string& tit
 
 /// Returns the path of a chart. If a run measures both settings, `.on` or `.off` is inserted before
 /// the extension.
-std::string svg_name(const std::string& to, const std::string& form, bool both) {
+std::string svg_name(const std::string& to, const std::string& setting, bool both) {
   const std::size_t dot = to.rfind('.');
   if (!both || dot == std::string::npos) return to;
-  return to.substr(0, dot) + "." + form + to.substr(dot);
+  return to.substr(0, dot) + "." + setting + to.substr(dot);
 }
 
 Result<int> churn(Session& session, const BenchWanted& wanted, tool::Console& console) {
   tool::Table table = churn_table();
   const bool both = wanted.no_freelist_sync.empty() || wanted.no_freelist_sync == "both";
-  for (const char* form : {"off", "on"}) {
-    if (!both && wanted.no_freelist_sync != form) continue;
+  for (const char* setting : {"off", "on"}) {
+    if (!both && wanted.no_freelist_sync != setting) continue;
     const Scratch file(session.files, unused_bench_path(session.files, wanted.folder));
     ChurnOptions options = wanted.churn;
-    options.bolt.no_freelist_sync = std::string(form) == "on";
+    options.bolt.no_freelist_sync = std::string(setting) == "on";
     options.bolt.no_sync = !wanted.sync;
     options.bolt.freelist_type =
         wanted.freelist_type == "array" ? bolt::FreelistType::kArray : bolt::FreelistType::kHashMap;
     tool::Progress progress(console, session.clock, !session.output.no_progress,
-                            std::string("NoFreelistSync ") + form, 0);
+                            std::string("NoFreelistSync ") + setting, 0);
     auto run =
         run_churn(session.files, session.clock, file.path(), options, [&](const ChurnWindow& w) {
-          table.add({std::string(form), w.commits, w.seconds, w.file_bytes, w.free_pages,
+          table.add({std::string(setting), w.commits, w.seconds, w.file_bytes, w.free_pages,
                      w.pending_pages, w.pages_per_commit, w.p50_ms, w.p99_ms});
           progress.update_share(static_cast<double>(w.commits) /
                                 static_cast<double>(options.commits));
         });
     if (!run) return Unexpected(std::move(run).error());
     if (!wanted.svg.empty()) {
-      const std::string picture = svg_name(wanted.svg, form, both);
-      TRUSS_TRY(waltool::check_output_path(session.files, picture));
-      TRUSS_TRY(write_svg(session.files, picture,
-                          draw(*run, std::string("NoFreelistSync ") + form + ", freelist " +
+      const std::string chart_path = svg_name(wanted.svg, setting, both);
+      TRUSS_TRY(waltool::check_output_path(session.files, chart_path));
+      TRUSS_TRY(write_svg(session.files, chart_path,
+                          draw(*run, std::string("NoFreelistSync ") + setting + ", freelist " +
                                          wanted.freelist_type)));
     }
   }
@@ -121,7 +121,8 @@ Result<int> churn(Session& session, const BenchWanted& wanted, tool::Console& co
   return tool::kFine;
 }
 
-Result<int> populate(Session& session, const BenchWanted& wanted, tool::Console& console) {
+Result<int> bench_map_populate(Session& session, const BenchWanted& wanted,
+                               tool::Console& console) {
   const Scratch file(session.files, unused_bench_path(session.files, wanted.folder));
   TRUSS_TRY(fill_file(session.files, file.path(), wanted.churn.keys, wanted.churn.value_bytes, {}));
   tool::Table table({{"map-populate", "mapPopulate"},
@@ -145,7 +146,8 @@ Result<int> populate(Session& session, const BenchWanted& wanted, tool::Console&
 }
 
 /// Measures puts and then reads, and prints one row for each.
-Result<int> plain(Session& session, const BenchWanted& wanted, tool::Console& console) {
+Result<int> bench_puts_and_reads(Session& session, const BenchWanted& wanted,
+                                 tool::Console& console) {
   const Scratch file(session.files, unused_bench_path(session.files, wanted.folder));
   PlainOptions options{.keys = wanted.churn.keys,
                        .value_bytes = wanted.churn.value_bytes,
@@ -175,8 +177,8 @@ Result<int> plain(Session& session, const BenchWanted& wanted, tool::Console& co
 
 Result<int> run_bench(Session& session, const BenchWanted& wanted, tool::Console& console) {
   if (!wanted.write_mode.empty() || !wanted.read_mode.empty())
-    return plain(session, wanted, console);
-  if (!wanted.map_populate.empty()) return populate(session, wanted, console);
+    return bench_puts_and_reads(session, wanted, console);
+  if (!wanted.map_populate.empty()) return bench_map_populate(session, wanted, console);
   return churn(session, wanted, console);
 }
 

@@ -73,6 +73,8 @@ Result<> check_image(Session& session, tool::Console& console, const CheckWanted
                                                  [&](double done) { progress.update_share(done); });
   if (faults > 0 || wanted.slot >= 0 || image.live()) return {};
   // A page of the last commit that never reached the disk can look valid in isolation.
+  // find_sound_root() detects such a page, but only in the newest commit of a file that is not
+  // being written.
   const auto root = bolt::find_sound_root(session.files, image.path(), threads);
   if (root && !root->damage.empty()) report(root->damage);
   return {};
@@ -84,7 +86,8 @@ bolt::FaultReport collect_into(Faults& faults, const CheckWanted& wanted) {
   };
 }
 
-/// Returns nothing if a commit during the check may have reused the pages that were read.
+/// Returns nullopt if another process has committed since `image` was opened (moved_on()), because
+/// that commit may have reused the pages that were read.
 Result<std::optional<Faults>> check_one_state(Session& session, tool::Console& console,
                                               const CheckWanted& wanted, const Image& image) {
   if (image.moved_on()) return std::nullopt;
@@ -105,8 +108,8 @@ Result<Faults> check_in_parts(Session& session, tool::Console& console, const Ch
   return faults;
 }
 
-/// Checks a single committed state if the writer leaves time for that, because only this check
-/// covers the freelist.
+/// Prefers the result of check_one_state(), which alone covers the freelist. If a writer is known
+/// or an attempt was interrupted, check_in_parts() runs first and provides the fallback result.
 Result<Faults> check_file(Session& session, tool::Console& console, const CheckWanted& wanted) {
   constexpr int kTries = 5;
   const bool whole_tree = !wanted.from_page && wanted.slot < 0;

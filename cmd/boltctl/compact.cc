@@ -41,8 +41,8 @@ Result<> check_numbers(const CompactWanted& wanted) {
   return fail(Code::kInvalidArgument, "--fill must be between 0.1 and 1.0");
 }
 
-/// Prints the result of --dry-run. The new size is estimated from the used bytes and the fill
-/// factor.
+/// Prints the result of --dry-run. The new size is estimated as the used bytes divided by the fill
+/// factor, plus the four pages of an empty bolt file.
 void show_plan(Session& session, const Image& image, const CompactWanted& wanted,
                tool::Console& console) {
   const Census census = census_of(session, console, image);
@@ -70,15 +70,15 @@ Result<int> run_compact(Session& session, const CompactWanted& wanted, tool::Con
     });
   }
   CompactReport report;
-  std::string doubt;
+  std::string meta_page_warning;
   const auto copy = [&](const std::string& path, Replacement& result) -> Result<> {
     TRUSS_ASSIGN(const Image image, Image::open(session.files, path, {}));
     if (!wanted.out.in_place) warn_of_newer_entries(session.files, console, image);
     TRUSS_TRY(check_size_and_hash(session.files, image));
-    doubt = doubt_about_state(image);
-    if (!doubt.empty() && wanted.out.in_place && wanted.out.discard) {
+    meta_page_warning = doubt_about_state(image);
+    if (!meta_page_warning.empty() && wanted.out.in_place && wanted.out.discard) {
       return fail(Code::kFailedPrecondition,
-                  "bolt " + path + ": " + doubt +
+                  "bolt " + path + ": " + meta_page_warning +
                       "; rerun without --discard-original to keep the original file" +
                       tool::next_line({"boltctl", "compact", wanted.file, "--in-place"}));
     }
@@ -99,7 +99,7 @@ Result<int> run_compact(Session& session, const CompactWanted& wanted, tool::Con
       .add("bytes before", "oldBytes", report.old_bytes)
       .add("bytes after", "newBytes", report.new_bytes)
       .add("pairs", "pairs", report.pairs);
-  if (!doubt.empty()) record.add("caution", "caution", doubt);
+  if (!meta_page_warning.empty()) record.add("caution", "caution", meta_page_warning);
   if (!written.original.empty()) record.add("original", "original", written.original);
   console.out << record.render(session.output.format());
   return tool::kFine;

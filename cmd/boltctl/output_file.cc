@@ -139,27 +139,28 @@ Result<Written> write_output(Session& session, tool::Console& console, const std
   TRUSS_ASSIGN(Written written, result_name(session, path, out).map([](std::string name) {
     return Written{std::move(name), {}};
   }));
-  TRUSS_ASSIGN(const auto held, lock_source(session, console, path, out.in_place));
+  TRUSS_ASSIGN(const auto source_file, lock_source(session, console, path, out.in_place));
   if (out.in_place && !out.discard) written.original = path + kOriginal;
   TRUSS_ASSIGN(Replacement result, Replacement::begin(session.files, written.path));
   // Never retry in place: a writer that bypassed the lock would keep writing to the replaced file.
-  TRUSS_TRY(
-      write_from_unchanged_source(*held, path, out.in_place ? 1 : kReadAttempts, result, write));
-  const tool::InterruptGuard steps;
+  TRUSS_TRY(write_from_unchanged_source(*source_file, path, out.in_place ? 1 : kReadAttempts,
+                                        result, write));
+  const tool::InterruptGuard uninterruptible;
   if (!written.original.empty()) TRUSS_TRY(keep_original(session, path, written.original));
   const auto& keep_owner = session.environment.keep_owner;
   TRUSS_TRY(result.commit(path, out.in_place ? keep_owner : where_allowed(keep_owner)));
   return written;
 }
 
+/// Performs only step 2, for --dry-run, and returns the temporary file.
 Result<Replacement> write_scratch(Session& session, tool::Console& console,
                                   const std::string& source, const OutputFile& out,
                                   const Write& write) {
   TRUSS_ASSIGN(const std::string path, tool::db_of(session.files, source));
-  TRUSS_ASSIGN(const auto held, lock_source(session, console, path, false));
+  TRUSS_ASSIGN(const auto source_file, lock_source(session, console, path, false));
   TRUSS_ASSIGN(Replacement scratch,
                Replacement::begin(session.files, out.to.empty() ? tool::beside(path, "") : out.to));
-  TRUSS_TRY(write_from_unchanged_source(*held, path, kReadAttempts, scratch, write));
+  TRUSS_TRY(write_from_unchanged_source(*source_file, path, kReadAttempts, scratch, write));
   return scratch;
 }
 

@@ -27,8 +27,8 @@ struct PairsWanted {
   bool hex = false;
   bool redact = false;
   std::vector<std::string> prefixes;
-  display::DisplayOptions forms{"boltctl"};
-  display::ValueDisplay shown;  ///< set from `forms` before the file is read
+  display::DisplayOptions forms{"boltctl"};  ///< the options that select how values are shown
+  display::ValueDisplay shown;               ///< set from `forms` before the file is read
 };
 
 std::vector<ByteView> views(const std::vector<std::string>& words) {
@@ -59,7 +59,7 @@ class Printer {
         nested.push_back(kv);
         return true;
       }
-      if (filter_.matches(decoded(path), kv)) print(path, kv);
+      if (filter_.matches(decoding_path(path), kv)) print(path, kv);
       return wanted_.limit == 0 || printed_ < wanted_.limit;
     }));
     for (const bolt::KeyValue& kv : nested) {
@@ -75,6 +75,7 @@ class Printer {
       }
       path.push_back(kv.key);
       if (format_ == tool::Format::kText) heading_ = "bucket " + shown_path(path) + "\n";
+      // If the bucket's name matches, print its heading now. Otherwise, its first match does that.
       if (filter_.matches(kv.key)) held_ += std::exchange(heading_, {});
       TRUSS_TRY(this->bucket(inside, path));
       path.pop_back();
@@ -98,6 +99,7 @@ class Printer {
                    << "\n";
       return tool::kFoundWrong;
     }
+    // Whether the walk covered etcd's `key` bucket. At the top level, only `dump` descends into it.
     const bool searched_records = path.empty() ? values_ : path[0] == "key";
     const bool reached_end = wanted_.limit == 0 || printed_ < wanted_.limit;
     // Checksums are verified only after a complete search, so that a command that reads a few pages
@@ -119,7 +121,7 @@ class Printer {
  private:
   /// Returns the bucket path that selects the decoding. It is empty, which disables decoding,
   /// unless the file is an etcd database.
-  const std::vector<ByteView>& decoded(const std::vector<ByteView>& path) const {
+  const std::vector<ByteView>& decoding_path(const std::vector<ByteView>& path) const {
     return etcd_ ? path : no_path_;
   }
 
@@ -128,17 +130,20 @@ class Printer {
     held_ += std::exchange(heading_, {});
     if (format_ == tool::Format::kJson) return print_json(path, kv);
     if (format_ == tool::Format::kText) return print_line(path, kv);
-    const PairText text = wanted_.raw ? raw_text(kv) : pair_text(decoded(path), kv, wanted_.shown);
+    const PairText text =
+        wanted_.raw ? raw_text(kv) : pair_text(decoding_path(path), kv, wanted_.shown);
     table_.add({shown_path(path), text.key + etcd_key_text(path, kv),
                 with_value(kv) ? text.value : std::string()});
   }
 
-  /// Returns the etcd key of a revision that `keys` lists. A plain list in a pipe omits it, because
-  /// scripts pass each line to `boltctl get`.
+  /// `keys` lists the `key` bucket by revision. Returns the etcd key to print next to a revision,
+  /// if the output is a terminal or --prefix is given. Otherwise, scripts pass each line to
+  /// `boltctl get`.
   std::optional<ByteView> etcd_key(const std::vector<ByteView>& path,
                                    const bolt::KeyValue& kv) const {
-    const bool named = !wanted_.prefixes.empty() || console_.out_is_tty;
-    if (!named || with_value(kv) || wanted_.raw || !etcd_ || path.size() != 1 || path[0] != "key")
+    const bool shows_etcd_keys = !wanted_.prefixes.empty() || console_.out_is_tty;
+    if (!shows_etcd_keys || with_value(kv) || wanted_.raw || !etcd_ || path.size() != 1 ||
+        path[0] != "key")
       return std::nullopt;
     const auto record = schema::decode_key_value(kv.value);
     return record ? std::optional(record->key) : std::nullopt;
@@ -160,9 +165,9 @@ class Printer {
       held_ += text.key;
       if (with_value(kv)) held_ += "  " + text.value;
     } else {
-      append_key_text(held_, decoded(path), kv);
+      append_key_text(held_, decoding_path(path), kv);
       held_ += etcd_key_text(path, kv);
-      if (with_value(kv)) append_value_text(held_ += "  ", decoded(path), kv, wanted_.shown);
+      if (with_value(kv)) append_value_text(held_ += "  ", decoding_path(path), kv, wanted_.shown);
     }
     held_ += '\n';
     if (held_.size() >= kHeldBytes) flush();
@@ -184,8 +189,8 @@ class Printer {
     } else if (values_) {
       tool::write_value(json, "value", kv.value, wanted_.raw ? shown_ : shown_values(kv, shown_));
     }
-    if (!wanted_.raw && values_) write_decoded(json, decoded(path), kv, wanted_.shown);
-    if (!wanted_.raw && !values_) write_decoded_key(json, decoded(path), kv);
+    if (!wanted_.raw && values_) write_decoded(json, decoding_path(path), kv, wanted_.shown);
+    if (!wanted_.raw && !values_) write_decoded_key(json, decoding_path(path), kv);
     if (const auto key = etcd_key(path, kv))
       json.key("keyValue").begin_object().bytes("key", *key).end_object();
     json.end_object();
@@ -195,12 +200,12 @@ class Printer {
   const Image& image_;
   const PairsWanted& wanted_;
   const tool::Format format_;
-  const bool values_;
-  const tool::Values shown_;
+  const bool values_;         ///< true for `dump`, false for `keys`
+  const tool::Values shown_;  ///< whether --redact hides the values
   tool::Console& console_;
-  const bool etcd_;
+  const bool etcd_;  ///< the file is an etcd database
   PrefixFilter filter_;
-  std::string heading_;  ///< of the current bucket; printed before its first pair
+  std::string heading_;  ///< the current bucket's heading, until it is printed
   const std::vector<ByteView> no_path_;
   tool::TableStream table_;
   std::string held_;  ///< output that has not been written yet
@@ -291,10 +296,10 @@ void finish(tool::Command& command, Session& session, const std::shared_ptr<Pair
 }
 
 /// Adds the arguments and options that `keys` and `dump` share.
-void add_walk(tool::Command& command, PairsWanted& wanted, std::size_t at_least) {
+void add_walk(tool::Command& command, PairsWanted& wanted, std::size_t min_buckets) {
   command.argument("FILE", "bolt file or data directory", &wanted.file, tool::Hint::kFile)
       .arguments("BUCKET", "bucket name, followed by the names of nested buckets", &wanted.words,
-                 at_least)
+                 min_buckets)
       .option("--limit", "N", "maximum number of keys to print; the default, 0, prints all keys",
               &wanted.limit)
       .option("--prefix", "PREFIX",

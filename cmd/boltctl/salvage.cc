@@ -1,5 +1,6 @@
 // `boltctl salvage`. run_salvage() works in these steps:
-// 1. salvage() copies all readable pairs into a new file.
+// 1. salvage() copies all readable pairs into a new file. It fills a "gap" (the keys below a lost
+//    page) from "orphans", which are leaf pages that the tree no longer references.
 // 2. For an etcd database, salvage_history() replays the WAL into that file ("refill") and finds
 //    the revisions that are still missing. Salvaged::missing is set for every etcd database.
 // 3. Unless the input is replaced in place, seal() turns an etcd database into a snapshot.
@@ -148,8 +149,9 @@ tool::Record summary(const Salvaged& salvaged) {
   return record;
 }
 
-/// Returns the command that renames a recovered bucket, whose real name only the user knows.
-/// Returns an empty string if no bucket needs renaming.
+/// Returns the command that renames a recovered bucket, whose real name only the user knows, or an
+/// empty string if there is none. `apart` lists the buckets made for pairs of unknown origin.
+/// `guessed` lists top-level buckets that no meta page confirms, which matters only outside etcd.
 std::string rename_command(const Salvaged& salvaged) {
   const SalvageReport& r = salvaged.report;
   if (r.apart.empty() && (r.guessed.empty() || salvaged.missing)) return {};
@@ -234,7 +236,9 @@ void show(const Salvaged& salvaged, const waltool::Advice& advice, tool::Format 
   console.out << text << "\n";
 }
 
-/// Returns the advice after a salvage.
+/// Returns the advice after a salvage, or none after a dry run, which leaves `made` empty. A
+/// database that was replaced in place is "unjudged": only `walctl fsck` can tell whether it needs
+/// a repair.
 waltool::Advice next_of(Session& session, const SalvageArguments& arguments,
                         const Salvaged& salvaged) {
   const std::string& made = salvaged.made;
@@ -283,6 +287,7 @@ Result<int> run_salvage(Session& session, const SalvageArguments& arguments,
       TRUSS_ASSIGN(salvaged.report, salvage(image, result.file(), result.path(), options));
       if (image.moved_on()) return Unexpected(moved_on(path));
     }
+    // lend() lets salvage_history() open and lock the temporary file by its path.
     TRUSS_TRY(result.lend([&](const std::string& made) {
       return salvage_history(
           session.temporaries,

@@ -47,6 +47,7 @@ int failed(Session& session, tool::Console& console, Error error, const std::str
   return tool::report_error(console, "boltctl", error);
 }
 
+/// "Moved on" means that another process has committed to the file since it was opened.
 Error moved_on(const std::string& path) {
   return {Code::kUnavailable,
           "bolt " + path + ": the file changed during every attempt to read it" +
@@ -75,6 +76,7 @@ int with_image(Session& session, tool::Console& console, const std::string& path
                 << "; reading the database as of transaction " << image->meta().txid
                 << " without a lock\n";
   }
+  // A page size of 0 means that neither meta page is valid, which only `pages_only` permits.
   if (image->meta().page_size == 0) {
     if (const auto other = tool::other_file(session.files, image->path()))
       console.err << "boltctl: " << image->path() << ": " << other->what << "\n";

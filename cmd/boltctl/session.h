@@ -73,7 +73,7 @@ int with_image(Session& session, tool::Console& console, const std::string& path
                const std::function<Result<int>(const Image&)>& body,
                const Image::Options& options = {});
 
-/// Runs take_census() with a progress bar.
+/// Walks the whole tree with a progress bar, and returns its page usage and errors (a census).
 Census census_of(Session& session, tool::Console& console, const Image& image);
 
 /// Prints the errors that the census found, and a suggested next command, to stderr. Returns the

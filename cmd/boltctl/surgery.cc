@@ -33,9 +33,9 @@ using Operation =
 
 /// Checks the file at `path` and adds the remaining errors to the report, because one surgery
 /// operation rarely repairs everything. Returns the exit code.
-int add_state(tool::Record& record, Session& session, const std::string& path) {
+int check_and_report(tool::Record& record, Session& session, const std::string& path) {
   std::string first;
-  std::uint64_t faults = 1;
+  std::uint64_t faults = 1;  // a file that cannot be opened counts as one error
   Result<> hash;
   if (auto image = Image::open(session.files, path, {})) {
     faults = bolt::check_state(image->view(), image->meta(), session.environment.threads,
@@ -64,6 +64,7 @@ Result<int> operate(Session& session, const SurgeryArguments& arguments, const O
     TRUSS_ASSIGN(const Image image, Image::open(session.files, path, {}));
     TRUSS_TRY(copy_file(session.files, path, result.file()));
     TRUSS_TRY(operation(session, image, arguments, result));
+    // A bucket operation erases the unused pages. A page operation keeps them for later repairs.
     const Edit edit = arguments.bucket.empty() ? Edit::kPages : Edit::kContents;
     return finish_edited_copy(session.files, image, edit, result.file(), result.path());
   };
@@ -76,13 +77,13 @@ Result<int> operate(Session& session, const SurgeryArguments& arguments, const O
     TRUSS_ASSIGN(Replacement scratch,
                  write_scratch(session, console, arguments.file, arguments.out, write));
     record.add("would write", "file", target);
-    code = add_state(record, session, scratch.path());
+    code = check_and_report(record, session, scratch.path());
   } else {
     TRUSS_ASSIGN(const Written written,
                  write_output(session, console, arguments.file, arguments.out, write));
     record.add("written", "file", written.path);
     if (!written.original.empty()) record.add("original", "original", written.original);
-    code = add_state(record, session, written.path);
+    code = check_and_report(record, session, written.path);
   }
   if (arguments.stayed > 0)
     record.add("pairs not moved because of key conflicts", "stayed", arguments.stayed);
@@ -209,8 +210,8 @@ void add_freelist_operations(tool::Command& surgery, Session& session) {
       .example("Repair a file for which `boltctl check` reports freelist errors:",
                "boltctl surgery abandon-freelist db --to repaired.db");
 
-  auto again = std::make_shared<SurgeryArguments>();
-  add(surgery, session, "rebuild-freelist", "scan for free pages and store a new freelist", again,
+  auto rebuilt = std::make_shared<SurgeryArguments>();
+  add(surgery, session, "rebuild-freelist", "scan for free pages and store a new freelist", rebuilt,
       [](Session& with, const Image& image, const SurgeryArguments&, Replacement& result) {
         return rebuild(with, image, result);
       })
