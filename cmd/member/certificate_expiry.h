@@ -19,7 +19,8 @@ class CertificateExpiry {
   /// Both arguments are borrowed and must outlive this object.
   CertificateExpiry(const Clock& clock, Logger& logger) : clock_(clock), logger_(logger) {}
 
-  /// Replaces the certificates of `use`, and logs the warnings that are due.
+  /// Replaces the certificates of `use`, a role such as `peer_ca`, and logs the warnings that are
+  /// due.
   void replace(const std::string& use, std::vector<net::LoadedCertificate> certificates);
   /// Logs the warnings that are due, in at most one line for each file. A certificate is due when
   /// it reaches a new stage. It is due again after a day, or after an hour from kImminent on.

@@ -5,6 +5,8 @@
 
 #include "truss/common/spelling.h"
 
+// Maps the keys of etcd's config file to flags. A path is a key with its enclosing maps, joined by
+// dots. A key is "misplaced" if it names a flag but is not at the path where etcd reads that flag.
 namespace truss::member {
 namespace {
 
@@ -57,7 +59,7 @@ constexpr KeyPlace kKeyPlaces[] = {
     {"raft-write-timeout", ""},
 };
 
-/// The prefix that turns a key in each section into the name of its flag.
+/// For misplaced keys: each row has a flag prefix and the section whose keys get that prefix.
 constexpr KeyPlace kFlagPrefixes[] = {{"", "client-transport-security."},
                                       {"peer-", "peer-transport-security."},
                                       {"discovery-", "discovery-config."}};
@@ -113,6 +115,8 @@ bool controls_tls_access(const Flag& flag) {
          flag.name != "peer-skip-client-san-verification";
 }
 
+/// etcd ignores a misplaced key. Truss applies it, unless that would lock out clients or peers that
+/// etcd serves with the same file. `in_place` holds the settings from correctly placed keys.
 bool applies_when_misplaced(const Flag& flag, const Settings& in_place) {
   if (in_place.given(flag.name) || place_of(flag) == flag.name) return false;
   if (controls_tls_access(flag)) return lacks_certificate(in_place, flag.name.starts_with("peer-"));

@@ -10,8 +10,9 @@
 
 namespace truss::member {
 
-/// Serves extension requests on the peer listeners before the server has started. The routes of
-/// started listeners cannot change, so close() replaces the listeners with new ones.
+/// Serves Truss's additions to the peer protocol (extension requests, such as repairs) before the
+/// server has started. The routes of started listeners cannot change, so close() replaces the
+/// listeners.
 class EarlyPeerPort final : public cluster::ExtensionPort {
  public:
   /// `bind` creates `listeners` and binds them to the peer URLs.

@@ -30,8 +30,10 @@ Result<> MemberTls::load(const Options& options) {
   if (!settings.peers.cert_file.empty()) {
     TRUSS_ASSIGN(peers_, renewal_.add(settings.peers, {"peer", ""}));
   }
-  // Both peer contexts have the same CA file, and usually the same certificate. An empty name keeps
-  // such a file from being listed twice.
+  // `peer_calls` is the context for outgoing peer connections. The names in braces label a
+  // certificate and a CA file in the list of loaded certificates, and an empty name omits the file.
+  // Both peer contexts have the same CA file, and usually the same certificate, which are listed
+  // only once.
   const bool separate = settings.peer_calls.cert_file != settings.peers.cert_file;
   TRUSS_ASSIGN(peer_calls_,
                renewal_.add(settings.peer_calls, {separate ? "peer_client" : "", "peer_ca"}));

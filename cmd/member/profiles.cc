@@ -69,7 +69,7 @@ void sample_stack(int /*signal*/) {
   std::array<void*, kMaxDepth + kOwnFrames> frames{};
   const int depth = ::backtrace(frames.data(), static_cast<int>(frames.size())) - kOwnFrames;
   if (samples != nullptr && depth > 0) {
-    const auto size = static_cast<std::size_t>(depth) + 2;
+    const auto size = static_cast<std::size_t>(depth) + 2;  // with the count and the depth
     const std::size_t at = samples->used.fetch_add(size);
     if (at + size <= samples->words.size()) {
       samples->words[at] = 1;  // sample count
@@ -122,7 +122,7 @@ std::string end_cpu_profile() {
   ::signal(SIGPROF, SIG_IGN);
   const Samples* const samples = running.load();
   std::string out;
-  put_words(out, {0, 3, 0, kPeriodMicros, 0});
+  put_words(out, {0, 3, 0, kPeriodMicros, 0});  // the header
   const std::size_t used = std::min(samples->used.load(), samples->words.size());
   for (std::size_t at = 0; at + 2 <= used;) {
     const std::uintptr_t depth = samples->words[at + 1];
@@ -131,7 +131,7 @@ std::string end_cpu_profile() {
                (depth + 2) * sizeof(std::uintptr_t));
     at += depth + 2;
   }
-  put_words(out, {0, 1, 0});
+  put_words(out, {0, 1, 0});  // the trailer
   running = nullptr;
   std::ostringstream maps;
   maps << std::ifstream("/proc/self/maps").rdbuf();

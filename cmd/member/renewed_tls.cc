@@ -6,6 +6,10 @@
 #include "truss/net/certificate_subject.h"
 #include "truss/net/revocation.h"
 
+// RenewedTls holds one TLS context and rebuilds it when its files change. TlsRenewal polls all
+// contexts. `seen_` holds the file contents that were last loaded successfully. `used_` adds the
+// CAs ("authorities") that were removed from the file, which stay trusted until a restart, as in
+// etcd.
 namespace truss::member {
 namespace {
 
@@ -92,7 +96,8 @@ void RenewedTls::reload_if_changed() {
     }
   }
   const char* message = "failed to reload TLS files; still using the previous certificates";
-  // Unlike a new certificate, a revocation must not wait until all files are usable again.
+  // A revocation must not wait until all files are usable again. If this reload or the previous one
+  // failed, the revocation list is therefore reloaded separately.
   if (!options_.crl_file.empty() && (!status || !last_error_.empty())) {
     if (auto revoked = net::reload_revocations(*current(), files_, options_.crl_file); !revoked) {
       message =

@@ -61,7 +61,7 @@ void restart_process(std::vector<std::string> words, std::string_view why, Logge
   variables.insert(variables.end(), {counter.data(), nullptr});
   std::vector<char*> arguments(words.size() + 1);
   for (std::size_t i = 0; i < words.size(); ++i) arguments[i] = words[i].data();
-  // Only the fatal level waits until the line has been written.
+  // The fatal level is used because only that level waits until the line has been written.
   logger.log(LogLevel::kFatal, "restarting in the same process to repair the database",
              {{"error", why}});
   // The program's original path is used, because /proc/self/exe would change the name of the

@@ -1,5 +1,5 @@
-// Each row has a flag's name, type, default, use and help text, optionally followed by the first
-// and the last etcd release that know the flag. See Flag in flag_table.h.
+// Each row has a flag's name, type, default, handling and help text, optionally followed by the
+// first and the last etcd release that know the flag (k36 is 3.6). See Flag in flag_table.h.
 
 #include "flags/groups.h"
 

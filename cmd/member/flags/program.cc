@@ -7,6 +7,8 @@ using enum FlagType;
 using enum FlagUse;
 using enum server::CompatLevel;
 
+// Each row has a flag's name, type, default, handling and help text, optionally followed by the
+// first and the last etcd release that know the flag.
 constexpr Flag kV2ProxyFlags[] = {
     {"proxy", kOffReadonlyOn, "off", kRefused,
      "Mode of etcd's v2 proxy: off, readonly or on. Truss refuses to start with any value but off.",

@@ -6,7 +6,7 @@ namespace truss::member {
 namespace {
 
 // Rejects a configuration that selects more than one way to find the initial members.
-Result<> check_one_way(const Settings& s, const DiscoveryOptions& out) {
+Result<> check_single_bootstrap_method(const Settings& s, const DiscoveryOptions& out) {
   const bool by_cluster = !out.where.endpoints.empty();
   const int ways =
       static_cast<int>(s.given("initial-cluster") && !s.text("initial-cluster").empty()) +
@@ -54,7 +54,7 @@ Result<DiscoveryOptions> discovery_options(const Settings& s) {
   out.where.client.channel.connect_timeout = Duration(s.duration("discovery-dial-timeout"));
   set_tls(s, out);
   set_user(s, out.where);
-  TRUSS_TRY(check_one_way(s, out));
+  TRUSS_TRY(check_single_bootstrap_method(s, out));
   if (out.where.token.empty() != out.where.endpoints.empty()) {
     return refused("both --discovery-token and --discovery-endpoints must be set");
   }

@@ -91,6 +91,7 @@ Result<std::optional<LogRotation>> rotation_of(const Settings& s, const LogOptio
   if (!s.flag("enable-log-rotation")) return std::nullopt;
   const auto files = std::count_if(log.outputs.begin(), log.outputs.end(),
                                    [](const auto& output) { return !is_stream(output); });
+  // Several outputs that are all streams are accepted, although there is no file to rotate.
   if (files > 1 || (files == 0 && log.outputs.size() == 1)) {
     return refused(
         "--log-outputs requires a single file path when --log-rotate-config-json is defined");

@@ -27,7 +27,8 @@ void set_process(const Settings& settings, Options& out) {
   out.server.auto_repair = settings.flag("auto-repair");
   out.enable_pprof = settings.flag("enable-pprof");
   constexpr std::string_view kThreshold = "bootstrap-defrag-threshold-megabytes";
-  const auto megabytes = parse_go_uint(settings.text(kThreshold));  // fails if there is a unit
+  // A bare number means MiB. A value with a unit fails this parse, and number() returns its bytes.
+  const auto megabytes = parse_go_uint(settings.text(kThreshold));
   out.bootstrap_defrag_threshold_bytes = megabytes ? *megabytes << 20 : settings.number(kThreshold);
 }
 

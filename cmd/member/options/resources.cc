@@ -15,15 +15,17 @@ extern "C" [[gnu::weak]] int mallctl(const char*, void*, std::size_t*, void*, st
 namespace truss::member {
 namespace {
 
-/// A MemoryCeiling that follows its limit when the container is resized, and that samples the
-/// memory use often enough to see a burst. Thread: any.
+/// Compares the process's memory use with a limit that changes when the container is resized. A
+/// MemoryCeiling has a fixed limit and samples at most ten times per second, which can miss a
+/// burst, so this class replaces its MemoryCeiling whenever it needs a new sample. Thread: any.
 class ResizableCeiling {
  public:
   explicit ResizableCeiling(std::function<std::uint64_t()> limit) : limit_(std::move(limit)) {}
 
-  // Whether `bytes` more fit below the limit. The memory use is sampled again when the limit is
-  // reread, which is once a second, after requests for 1/64 of the limit, and before the result
-  // changes.
+  // Whether `bytes` more fit below the limit. The memory use is sampled again in three cases:
+  // - A second has passed. The limit is then reread too.
+  // - The requests since the last sample add up to 1/64 of the limit.
+  // - The result would differ from that of the last sample.
   bool has_room(std::size_t bytes) {
     const std::lock_guard lock(mutex_);
     if (const MonoTime now = clock_.now(); !ceiling_ || now >= next_check_) {
@@ -42,7 +44,7 @@ class ResizableCeiling {
   }
 
  private:
-  // Replaces the ceiling, because a new one measures the memory use immediately.
+  // Measures the memory use now, and returns whether `bytes` more fit.
   bool sample(std::size_t bytes) {
     ceiling_ = std::make_unique<MemoryCeiling>(limit_bytes_, clock_, anonymous_memory);
     unsampled_bytes_ = 0;
@@ -64,7 +66,7 @@ class ResizableCeiling {
 /// etcd needs at least two copies of a request, so half of the memory covers any burst it serves.
 void limit_unfinished_requests(std::function<std::uint64_t()> limit, std::uint64_t share,
                                net::ServerOptions& net) {
-  // There must be room for an incoming database, and for the largest request as JSON.
+  // The minimum has room for an incoming snapshot, and for the largest request encoded as JSON.
   const std::size_t least = (8U << 20) + 2 * net.max_receive_message_bytes;
   net.max_unfinished_request_bytes =
       std::max(least, std::min<std::size_t>(share, net.max_unfinished_request_bytes));

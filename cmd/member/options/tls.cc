@@ -50,15 +50,15 @@ Result<net::TlsOptions> common_rules(const Settings& s) {
 }
 
 /// Validates certificate flags like etcd's TLSInfo.baseConfig, which runs only for TLS listeners.
-Result<> check_files(const net::TlsOptions& tls, const std::string& call_cert,
-                     const std::string& call_key) {
+Result<> check_files(const net::TlsOptions& tls, const std::string& outgoing_cert,
+                     const std::string& outgoing_key) {
   if (tls.cert_file.empty() || tls.key_file.empty()) {
     return refused("KeyFile and CertFile must both be present[key: " + tls.key_file +
                    ", cert: " + tls.cert_file + "]");
   }
-  if (call_cert.empty() != call_key.empty()) {
+  if (outgoing_cert.empty() != outgoing_key.empty()) {
     return refused("ClientKeyFile and ClientCertFile must both be present or both absent: key: " +
-                   call_key + ", cert: " + call_cert + "]");
+                   outgoing_key + ", cert: " + outgoing_cert + "]");
   }
   if (tls.allowed_common_names.empty() || tls.allowed_hosts.empty()) return {};
   return refused("AllowedCNs and AllowedHostnames are mutually exclusive (cns=" +
@@ -133,8 +133,7 @@ Result<> set_clients(Settings& s, Options& options) {
                  *secure + " with HTTPS scheme");
 }
 
-/// Sets the options for connections from peers, and derives those for connections to peers.
-
+/// Sets the options for connections from peers, and derives the outgoing ones (`peer_calls`).
 Result<> set_peers(Settings& s, Options& options) {
   TlsSettings& out = options.tls;
   net::TlsOptions& tls = out.peers;
@@ -142,11 +141,11 @@ Result<> set_peers(Settings& s, Options& options) {
   tls.allowed_common_names = s.list("peer-cert-allowed-cn");
   out.check_peer_addresses = !s.flag("peer-skip-client-san-verification",
                                      "experimental-peer-skip-client-san-verification");
-  const std::string call_cert = s.text("peer-client-cert-file");
-  const std::string call_key = s.text("peer-client-key-file");
+  const std::string outgoing_cert = s.text("peer-client-cert-file");
+  const std::string outgoing_key = s.text("peer-client-key-file");
   const std::string* secure = first_secure(options.listen_peer_urls);
   if (secure != nullptr && has_certificate(tls)) {
-    TRUSS_TRY(check_files(tls, call_cert, call_key));
+    TRUSS_TRY(check_files(tls, outgoing_cert, outgoing_key));
   } else if (secure != nullptr && !out.auto_peers) {
     return refused("cannot listen on TLS for " + std::string(split_url(*secure).rest) +
                    ": KeyFile and CertFile are not presented (--peer-cert-file, --peer-key-file)");
@@ -154,9 +153,9 @@ Result<> set_peers(Settings& s, Options& options) {
   out.peer_calls = tls;
   out.peer_calls.crl_file.clear();  // the CRL applies only to incoming connections
   out.peer_calls.demand_certificate = false;
-  if (!call_cert.empty()) {
-    out.peer_calls.cert_file = call_cert;
-    out.peer_calls.key_file = call_key;
+  if (!outgoing_cert.empty()) {
+    out.peer_calls.cert_file = outgoing_cert;
+    out.peer_calls.key_file = outgoing_key;
   }
   return {};
 }

@@ -51,14 +51,16 @@ Result<std::string> listen_address(const std::string& url) {
   return parsed.host;
 }
 
+/// Returns the first host in `urls` that is a specific, non-loopback IP address, or an empty
+/// string.
 std::string own_address(const std::vector<std::string>& urls) {
   for (const std::string& url : urls) {
     const auto parsed = cluster::parse_url(url);
     if (!parsed) continue;
     const std::string host = parsed->host.substr(0, parsed->host.rfind(':'));
-    const bool hidden = host.starts_with("127.") || host == "[::1]" || host == "0.0.0.0" ||
-                        host == "[::]" || !is_ip(host);
-    if (!hidden) return bare(host);
+    const bool unusable = host.starts_with("127.") || host == "[::1]" || host == "0.0.0.0" ||
+                          host == "[::]" || !is_ip(host);
+    if (!unusable) return bare(host);
   }
   return {};
 }

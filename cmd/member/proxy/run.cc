@@ -111,7 +111,7 @@ std::string host_name() {
 }
 
 auto discover_members(const ProxyFlags& flags, Logger& logger) {
-  const EndAtStopSignal interruptible;
+  const EndAtStopSignal interruptible;  // SIGINT and SIGTERM end the process during the lookup
   return discovered_endpoints(flags, logger);
 }
 
