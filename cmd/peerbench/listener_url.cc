@@ -19,10 +19,12 @@ bool is_host(const std::string& host) {
 
 }  // namespace
 
+/// Completes a host, HOST:PORT or URL to a URL. `tls` selects the scheme if `text` has none.
+/// `local` means that this process will listen on the address, which permits port 0.
 Result<std::string> listener_url(const std::string& text, bool tls, bool local) {
   const UrlParts url = split_url(text);
   HostPort address = url.host_port();
-  if (address.ambiguous) address = {url.authority, std::nullopt};
+  if (address.ambiguous) address = {url.authority, std::nullopt};  // IPv6 without brackets
   const std::string host(address.host);
   const auto port = parse_port(address.port.value_or(kListenerPort));
   if ((!url.scheme.empty() && !url.is_http()) || !is_host(host) || !port || (port == 0 && !local) ||

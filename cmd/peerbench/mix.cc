@@ -1,6 +1,7 @@
 #include "session.h"
 #include "typed_options.h"
 
+// A "rig" is the receiver of the load: a built-in server, or the member that --against starts.
 namespace truss::peerbench {
 namespace {
 

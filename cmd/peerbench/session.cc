@@ -10,6 +10,7 @@
 #include "truss/tool/next.h"
 #include "typed_options.h"
 
+// A "rig" is the receiver of the load: a built-in server, or the member that --against starts.
 namespace truss::peerbench {
 namespace {
 

@@ -37,7 +37,8 @@ bool lacks_credentials(const Error& error) {
          client::kind_of(error) == client::ErrorKind::kNoUser;
 }
 
-/// Whether another member may succeed. All members reject the same credentials and TLS files.
+/// Whether another member may succeed after this error of ask(). Other errors concern credentials
+/// or TLS files, which all members would reject.
 bool is_worth_another_member(const Error& error) {
   return error.code == Code::kDeadlineExceeded || error.code == Code::kUnimplemented;
 }
@@ -65,8 +66,9 @@ void TopSource::add_other_members() {
   }
 }
 
-/// Requests the report from one member. The error code tells fetch() how to continue:
-/// kUnimplemented and kDeadlineExceeded mean that another member may succeed.
+/// Requests the report from one member. Errors: kUnimplemented if the member has no reports (the
+/// other members of its cluster are then added to `addresses_`); kPermissionDenied for bad
+/// credentials; kDeadlineExceeded for any other failure of the call.
 Result<top::Report> TopSource::ask(const std::string& address) {
   if (!client_ || client_->endpoint() != address) {
     client_.reset();
@@ -116,6 +118,7 @@ const std::vector<std::string>& TopSource::warnings(const top::Report& report) {
   return warnings_;
 }
 
+/// Returns the first report of a member that reaches a majority, or else the most complete report.
 Result<top::Report> TopSource::fetch() {
   if (addresses_.empty()) return fail(Code::kInvalidArgument, "--endpoints: no address was given");
   std::optional<top::Report> best;

@@ -24,8 +24,9 @@ class TopSource {
   /// responds; those of reading the TLS files.
   Result<top::Report> fetch();
 
-  /// Returns a line for each given endpoint that `report` does not account for. The endpoints are
-  /// asked concurrently, and at most every 30 s. Blocks.
+  /// Returns a warning for each given endpoint that does not respond, is in another cluster, or is
+  /// unreachable according to `report`. The endpoints are asked concurrently, at most every 30 s.
+  /// Blocks.
   const std::vector<std::string>& warnings(const top::Report& report);
 
  private:

@@ -14,9 +14,9 @@ namespace {
 
 using TextRows = std::vector<std::vector<std::string>>;
 
-/// Renders rows of which the first has the titles. The first `figures` columns are right-aligned.
-std::string render_rows(TextRows rows, std::size_t figures, tool::Format format) {
-  for (std::size_t column = 0; column < figures; ++column) {
+/// Renders a table whose first row has the titles. The first `numeric_columns` are right-aligned.
+std::string render_rows(TextRows rows, std::size_t numeric_columns, tool::Format format) {
+  for (std::size_t column = 0; column < numeric_columns; ++column) {
     std::size_t width = 0;
     for (const auto& row : rows) width = std::max(width, row[column].size());
     for (auto& row : rows) row[column].insert(0, width - row[column].size(), ' ');
@@ -42,10 +42,10 @@ std::string quorum_problem(const top::Report& report) {
   }
   // A follower that reaches the leader needs no connection to the others. The leader needs a
   // majority.
-  const bool leads = std::ranges::any_of(report.members, [&](const top::Member& m) {
+  const bool reporter_is_leader = std::ranges::any_of(report.members, [&](const top::Member& m) {
     return m.role == "leader" && m.name == report.reported_by;
   });
-  if (leader && (!leads || 2 * connected > voters)) return {};
+  if (leader && (!reporter_is_leader || 2 * connected > voters)) return {};
   if (2 * connected > voters)
     return "No leader: writes and linearizable reads fail until an election succeeds.\n";
   return "No quorum: " + report.reported_by + " reaches " + std::to_string(connected) + " of " +
@@ -94,10 +94,10 @@ std::string usage_table(const char* title, const std::vector<Entry>& entries,
     rows.front().emplace_back(cells.front()[column].title);
     for (std::size_t i = 0; i < shown; ++i) rows[i + 1].push_back(cells[i][column].text);
   }
-  const std::size_t figures = rows.front().size();
+  const std::size_t numeric_columns = rows.front().size();
   rows.front().emplace_back(title);
   for (std::size_t i = 0; i < shown; ++i) rows[i + 1].push_back(entry_text(entries[i]));
-  return "\n" + render_rows(std::move(rows), figures, view.format);
+  return "\n" + render_rows(std::move(rows), numeric_columns, view.format);
 }
 
 }  // namespace

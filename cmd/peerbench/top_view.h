@@ -23,7 +23,8 @@ struct EndpointIdentity {
   std::string leader{};  ///< empty if the member has no leader
 };
 
-/// Returns a line about an endpoint that `report` does not account for, or else an empty string.
+/// Returns a warning if the endpoint is in another cluster than `report`, or if it responds
+/// although `report` lists it as unreachable. Returns an empty string otherwise.
 std::string endpoint_warning(const top::Report& report, const std::string& address,
                              const EndpointIdentity& identity);
 
