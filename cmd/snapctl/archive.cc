@@ -44,7 +44,8 @@ std::string host_name() {
   return host.data();
 }
 
-/// Returns the host, with the S3 flags taking precedence over their variables.
+/// Returns the archiver's environment (files, clock and variables), in which the S3 flags override
+/// the corresponding environment variables.
 archive::Host archiver_host(const Session& session, const ArchiveArguments& args) {
   archive::Host host = args.place.host(session);
   host.variable = [&args, variable = host.variable](const std::string& name) {

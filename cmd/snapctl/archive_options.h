@@ -11,11 +11,11 @@
 
 namespace truss::snapctl {
 
-/// The options that all commands that read or write an archive share.
+/// The options of all commands that read or write an archive, which is a continuous backup.
 struct ArchiveOptions {
-  std::string scratch;
+  std::string scratch;  ///< the directory for temporary files
   std::vector<std::string> key_files;
-  std::uint64_t timeline = 0;
+  std::uint64_t timeline = 0;  ///< selects one unbroken run of revisions; 0 if not given
   /// How long a request to an overloaded or interrupted S3 server is retried.
   Duration retry_for = std::chrono::minutes(10);
 
@@ -24,12 +24,14 @@ struct ArchiveOptions {
   /// Adds --timeline, --decrypt-with, --scratch and --retry-for.
   void add_to(tool::Command& command);
 
+  /// Returns the services that the archive library needs: files, clock and environment variables.
   archive::Host host(const Session& session) const;
   /// Opens an archive and reads its catalog. Warnings go to `console`.
   /// *Errors:* kNotFound if there is no archive; errors of the store and of the key files.
   Result<archive::Archive> open(const Session& session, const std::string& address,
                                 tool::Console& console) const;
-  /// \param at  the value of --at, which may be empty. *Errors:* kInvalidArgument.
+  /// Returns the state to read, selected by the time `at` (--at, which may be empty) or by
+  /// `revision`. *Errors:* kInvalidArgument.
   Result<archive::Point> point(const Session& session, const std::string& at,
                                std::int64_t revision) const;
   /// Builds the database of the state that `at` or `revision` selects.

@@ -1,7 +1,8 @@
 // The commands `status` and `verify` for a backup archive. Both print a table of spans and a list
-// of problems. A span is a base backup and the segments of changes that follow it without a gap, so
-// every revision in it can be restored. `status` uses the catalog; `verify` also checks the
-// objects.
+// of problems. A span is a base backup (a full copy of the database) and the segments of changes
+// that follow it without a gap, so every revision in it can be restored. A timeline is an unbroken
+// run of revisions. `status` uses the catalog, which is built from the objects' headers (Head);
+// `verify` also checks their contents.
 #include <algorithm>
 #include <ostream>
 
@@ -23,6 +24,7 @@ tool::Table span_table(const archive::Catalog& catalog) {
                      {"BASES", "bases"},
                      {"FIRST BASE TAKEN BECAUSE", "reason"}});
   for (const archive::Span& span : catalog.longest_spans()) {
+    // Each base starts a span, so the spans that share this end give the number of bases.
     const auto inside = [&](const archive::Span& other) { return other.end.id == span.end.id; };
     table.add({span.base.id.timeline, archive::time_text(span.base.time),
                archive::time_text(span.end.time), span.base.revision, span.end.revision,
@@ -87,6 +89,7 @@ int archive_status(const Session& session, const std::string& address, Duration 
   const auto opened = options.open(session, address, console);
   if (!opened) return report(console, opened.error());
   const archive::Catalog& catalog = opened->catalog;
+  // A timeline "withdraws" its last revisions if they may mix two histories.
   for (const archive::Head& end : catalog.withdrawals())
     opened->warn(archive::withdrawal_text(end));
   // Cold storage is a problem only if the latest state needs the object.

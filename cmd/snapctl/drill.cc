@@ -57,7 +57,8 @@ Result<archive::DrillResult> run_drill(const Session& session, const DrillArgume
   TRUSS_ASSIGN(archive::DrillResult drilled,
                archive::drill(from, process, *logger, program, bar.sink()));
   if (args.max_age == Duration()) return drilled;
-  // The archive was listed after `start`, so its end may be slightly later than that.
+  // The archive's end was read between `start` and `listed`, so its age is measured from the
+  // nearest time in that interval. The duration of the drill does not count.
   TRUSS_TRY(archive::check_age(drilled.end, std::clamp(drilled.end, start, std::max(start, listed)),
                                args.max_age));
   return drilled;

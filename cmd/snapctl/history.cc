@@ -1,5 +1,6 @@
 // The command `history`, which lists the changes of keys. run_history() reads them from a running
 // member, a database file or an archive, and ChangePrinter prints each one as it is found.
+// A timeline is an unbroken run of revisions in an archive; other sources report timeline 0.
 #include "truss/archive/history.h"
 
 #include <ostream>
@@ -139,7 +140,8 @@ Result<std::string> history_of_file(snaptool::DbFile& file, const snaptool::KeyS
   return compaction_remark(revisions.compact);
 }
 
-/// Returns a remark about the part of the history that could not be searched.
+/// Passes each change to `sink`. Returns a remark about the history that could not be searched,
+/// which completes the message "holds no matching change".
 Result<std::string> run_history(Session& session, const HistoryArguments& args,
                                 const archive::KeyChangeSink& sink, tool::Console& console) {
   prepare_sources(session, args.place, {args.source}, console);

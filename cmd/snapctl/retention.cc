@@ -1,4 +1,6 @@
 // The commands `prune` and `base-backup`, which let an operator manage an archive's contents.
+// An archive consists of bases (full copies of the database) and segments (the changes that follow
+// them). Each has a header (Head), in which a segment records the archiver's retention settings.
 #include <algorithm>
 #include <ostream>
 

@@ -13,6 +13,9 @@
 #include "truss/tool/unfinished.h"
 #include "truss/waltool/newer_entries.h"
 
+// Opens the sources that commands read: snapshots, data directories, backup archives and running
+// members. If a source is corrupt but still readable, `session.damage` describes the corruption,
+// and the command finishes its work but exits with an error code.
 namespace truss::snapctl {
 namespace {
 

@@ -63,7 +63,7 @@ void warn_of_newer_entries(Session& session, tool::Console& console, const std::
 /// Warns about every reason why the file may lack the latest writes, and sets Session::damage.
 void warn_of_missing_writes(Session& session, tool::Console& console, const std::string& path);
 
-/// Adds Session::damage to the report of a command that has finished its work.
+/// Adds Session::damage, the known corruption of a source that was read anyway, to a report.
 void add_damage(const Session& session, tool::Record& record);
 /// Returns the exit code of a command that has finished its work.
 int exit_after_work(const Session& session);

@@ -4,6 +4,10 @@
 // 2. add_namespace() finds the state of each Kubernetes namespace before its deletion.
 // 3. add_named_keys() adds the keys that are selected by name or prefix.
 // Steps 2 and 3 append to `parts_`, which source() merges into one sequence of keys.
+//
+// `to_` is the cluster that receives the keys. If the source is a running member, `history_` points
+// to it: to `to_`, or to `other_` with --from. Otherwise, `files_` holds the database file, or the
+// databases that were built from the archive (`archived_`).
 
 #include "undelete_source.h"
 
@@ -149,9 +153,10 @@ Result<snaptool::NamespaceState> SelectedKeys::find_namespace(const std::string&
   } else {
     TRUSS_TRY(search_history(search));
     state = search.before_deletion();
-    // A live history follows the cluster, and so does an archive if the namespace still exists in
-    // the cluster. The newest state then has nothing to add, so the one before the deletion is
-    // used. Other sources provide their last intact state.
+    // A running member's history is as new as the cluster. So is an archive, if the cluster still
+    // has the namespace. Their newest state has nothing to restore, so the state before the
+    // deletion is used. Any other source provides the newest state in which the namespace is
+    // intact.
     bool follows_cluster = history_ != nullptr;
     if (archived_ && state) {
       TRUSS_ASSIGN(const auto present, to_.client->get(state->key));
@@ -188,6 +193,7 @@ Result<> SelectedKeys::add_namespace(const std::string& name) {
                    " was already marked for deletion at the last compaction");
   TRUSS_ASSIGN(const snaptool::KeyReader reader, reader_at(state.revision, state.timeline));
   TRUSS_TRY(check_not_terminating(reader, state));
+  // Reading the namespace's own key resolves revision 0, which means the newest, to a number.
   TRUSS_ASSIGN(const auto own, reader(snaptool::single_key(state.key), state.revision,
                                       snaptool::Fields::kNoValues));
   state.revision = own->revision();
