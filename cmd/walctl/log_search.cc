@@ -6,6 +6,9 @@
 #include "truss/tool/progress.h"
 #include "truss/waltool/unread_input.h"
 
+// `coverage_` records which entries were read and which parts of the WAL were unreadable. In a WAL
+// that is in use, a write in progress looks like corruption, so drop_transient_faults() scans
+// again.
 namespace truss::walctl {
 
 void LogSearch::warn(const std::string& text) {
@@ -22,7 +25,7 @@ Result<> LogSearch::each_entry(const Visit& visit) {
   TRUSS_ASSIGN(const std::uint64_t total, session_.log_bytes(where_));
   tool::Progress progress(console_, session_.clock,
                           !session_.output.no_progress && !console_.out_is_tty, "reading",
-                          2 * total);
+                          2 * total);  // each_entry() reads the WAL twice
   const auto advance = [&](std::uint64_t done) { progress.update(done); };
   return waltool::each_entry(session_.files, where_, visit, advance, &coverage_);
 }

@@ -11,8 +11,8 @@ class LogSearch {
   /// Receives each entry. Returns false to stop.
   using Visit = std::function<bool(const waltool::LogEntry&)>;
 
-  /// Borrows its arguments, and names the process that has locked the WAL, unless the command
-  /// `follows` it.
+  /// Borrows its arguments. Prints which process has locked the WAL, unless the command `follows`
+  /// the WAL, that is, waits for new entries.
   LogSearch(Session& session, const datadir::DataDir& where, tool::Console& console,
             bool follows = false)
       : session_(session),

@@ -1,6 +1,8 @@
-// A command inspects a data directory at one of three depths, each of which includes the previous
-// one and returns a waltool::Evidence: gather() reads the files, examine() also checks the
-// database, and forecast() also predicts what a member would do at startup.
+// A command inspects a data directory at one of three depths. Each includes the previous one and
+// returns its findings as a waltool::Evidence:
+// 1. gather() reads the files. look() does the same, but first reports a process that uses them.
+// 2. examine() also checks the database.
+// 3. forecast() also predicts what a member would do at startup, in `evidence.member`.
 
 #include "session.h"
 
@@ -39,8 +41,10 @@ int Session::run(tool::Console& console, const std::function<Result<int>()>& bod
   const auto code = body();
   if (code) return *code;
   Error error = code.error();
-  const int end = tool::exit_code_of(error);
-  const bool refused = end == tool::kRefused || end == tool::kCorruptInput;
+  const int exit_code = tool::exit_code_of(error);
+  const bool refused = exit_code == tool::kRefused || exit_code == tool::kCorruptInput;
+  // Suggest `walctl fsck`, which is the advice for kUnjudged, unless the error has its own advice.
+  // `asked` is the directory that the user named, as recorded by locate().
   if (refused && suggest == SuggestFsck::kYes && !asked.empty() && tool::next_after(error).empty())
     error.message += advise(asked, waltool::Finding::kUnjudged).text();
   return tool::report_error(console, "walctl", error);
@@ -89,6 +93,8 @@ Result<waltool::Evidence> Session::forecast(const std::string& dir, tool::Consol
   return evidence;
 }
 
+/// Keeps the prediction only if the member would start without a repair. A command that edits but
+/// does not repair then accepts every directory that fsck reports as CLEAN.
 Result<waltool::Evidence> Session::examine_for_edit(const std::string& dir,
                                                     tool::Console& console) {
   TRUSS_ASSIGN(waltool::Evidence evidence, forecast(dir, console));

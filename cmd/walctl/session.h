@@ -28,7 +28,7 @@ struct Session : tool::Session {
   std::string wal_dir;
   std::string asked;  ///< the directory most recently passed to locate()
 
-  /// Returns the advice for `dir` after a finding or a verdict.
+  /// Returns the next command to suggest for `dir`, given what a check has `found`.
   template <class... Found>
   waltool::Advice advise(const std::string& dir, const Found&... found) const {
     return waltool::advise(waltool::situation_of(files, {dir, wal_dir}, found...));
@@ -49,7 +49,7 @@ struct Session : tool::Session {
   Result<datadir::DataDir> locate(const std::string& dir);
   /// Returns the total size of all WAL segments.
   Result<std::uint64_t> log_bytes(const datadir::DataDir& where);
-  /// Calls waltool::gather() and shows a progress bar.
+  /// Reads the directory's files, except for the database's keys, and returns the findings.
   Result<waltool::Evidence> gather(const std::string& dir, tool::Console& console);
   /// Calls report_lock_holder() and then gather(). Read-only commands use it.
   Result<waltool::Evidence> look(const std::string& dir, tool::Console& console);
