@@ -5,6 +5,9 @@
 #include "page_checksum.h"
 #include "tx_impl.h"
 
+// Adoption adds checksums to a tree that has none, such as one that etcd wrote. A page's checksum
+// is stored in its parent, so every page that refers to other pages is loaded into memory, and the
+// commit rewrites it. The other leaves are read once for their checksums, and stay where they are.
 namespace truss::bolt {
 namespace {
 
@@ -16,12 +19,10 @@ bool holds_buckets(const PageRef& leaf) {
   return false;
 }
 
-/// Recurses through all buckets. Branches, and leaves that hold buckets, become nodes in memory.
-/// Any other leaf stays on disk, and its parent only gets its checksum.
 class Adoption {
  public:
   Result<> bucket(Bucket::Impl& tree, int depth) {
-    if (tree.root == 0 && tree.root_node == nullptr) return {};  // its parent's page covers it
+    if (tree.root == 0 && tree.root_node == nullptr) return {};  // inline in its parent's page
     TRUSS_ASSIGN(Node * root, tree.root_in_memory());
     // A full branch page has to be split to make room for its checksum table.
     if (!root->leaf) tree.fill = std::max(tree.fill, 0.9);

@@ -6,14 +6,17 @@
 
 namespace truss::bolt {
 
-/// A TreeWalk over one bucket of a read transaction, which reports corrupt pages to its listener.
+/// A TreeWalk over one bucket of a read transaction. It reports corrupt pages to
+/// Options::on_corruption. A bucket whose `root` is 0 is stored inline in its parent's leaf.
 template <class Visitor>
 class BucketWalk : public TreeWalk<Visitor> {
  public:
   explicit BucketWalk(const Bucket::Impl& bucket)
       : TreeWalk<Visitor>(bucket.tx.view, nullptr, nullptr), bucket_(bucket) {}
 
-  Subtree root() const { return {bucket_.root, {}, 0, 1, bucket_.root_checksum, Verify::kAll}; }
+  Subtree root() const {
+    return {bucket_.root, {}, /*depth=*/0, /*nesting=*/1, bucket_.root_checksum, Verify::kAll};
+  }
   Result<> run() {
     TreeRef top;
     if (bucket_.root == 0 && !bucket_.top(top)) return Unexpected(bucket_.top_error());
@@ -21,7 +24,7 @@ class BucketWalk : public TreeWalk<Visitor> {
     return this->status();
   }
   void on_lost_page(const Subtree& at, const Error& error) {
-    static_cast<void>(bucket_.tx.corrupt_page(at.root));
+    static_cast<void>(bucket_.tx.corrupt_page(at.root));  // calls Options::on_corruption
     this->require(Unexpected(error));
   }
 

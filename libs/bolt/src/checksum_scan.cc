@@ -27,6 +27,11 @@ std::uint64_t consecutive_children(const PageRef& branch, std::uint32_t i) {
 /// Verifies pages from a position on, and records each corrupt page instead of stopping there. It
 /// stops when it has read `max_bytes`, and stores where the next step resumes. `nesting` is 0 among
 /// the bucket names, and 1 in a top-level bucket. Deeper buckets are never split between steps.
+///
+/// With `options_.wants`, the scan is selective: it skips the leaves for which that function
+/// returns false. A page's type is unknown until it is read, so the first child of a branch is
+/// always read. If that child is a leaf, so are its siblings (`among_leaves_`), and they can be
+/// skipped.
 class ChecksumScan : public TreeWalk<ChecksumScan> {
  public:
   ChecksumScan(const View& view, PageSet& seen, VerifyPosition& position,
@@ -37,7 +42,7 @@ class ChecksumScan : public TreeWalk<ChecksumScan> {
         options_(options) {}
 
   Verified run(const Meta& meta) {
-    position_ = {.bucket = {}, .key = {}, .done = true};
+    position_ = {.bucket = {}, .key = {}, .done = true};  // unless stops_at() overwrites it
     visit_subtree(PageWalk::whole(meta));
     return std::move(result_);
   }
@@ -63,7 +68,7 @@ class ChecksumScan : public TreeWalk<ChecksumScan> {
     // Skipping a leaf costs nothing, so a selective step does not end between two leaves.
     const bool may_stop = !among_leaves_ || !options_.wants;
     if (at.nesting <= 1) {
-      if (at.bounds.has_high && place_of(at, at.bounds.high) <= start()) return;
+      if (at.bounds.has_high && place_of(at, at.bounds.high) <= start()) return;  // already scanned
       if (may_stop && stops_at(place_of(at, at.bounds.low))) return;
     }
     if (options_.disk != nullptr && !options_.wants) run_ = consecutive_children(parent, i);

@@ -8,6 +8,16 @@
 #include "bucket_impl.h"
 #include "tx_impl.h"
 
+// Shrinks a file that is in use. A pass sets `limit_`, a page ID slightly above the number of pages
+// in use, and visits all leaves in key order over many commits. It merges sparse leaves, and loads
+// the leaves at or above the limit into memory, so that the commit rewrites them below it.
+//
+// Each commit calls advance(), which is in one of these states:
+// 1. Idle (`limit_` is 0): due() counts down `rest_`, the commits until the next pass may start.
+// 2. Moving: a Pass object does this commit's share, and saves its position in `tree_` and `key_`.
+// 3. Settling (`settling_` > 0): settle() counts the commits until the old pages are free.
+// `waited_` counts the commits spent waiting for freed pages to become reusable. `blocked_` means
+// that an old reader held pages during the pass; the rest then ends when that reader is gone.
 namespace truss::bolt {
 namespace {
 
@@ -56,15 +66,15 @@ class Defragmentation::Pass {
 
   Result<bool> run() {
     while (pages_ > 0 && scan_budget_ > 0) {
-      const auto tree = present_tree();
+      const auto tree = current_bucket();
       if (!tree || *tree == nullptr) {  // the pass is complete, or the file is corrupt
         pass_.settling_ = kSettling;
         break;
       }
       if (Branch branch; find(**tree, branch)) {
-        TRUSS_TRY(take(**tree, branch));
+        TRUSS_TRY(process_leaves(**tree, branch));
       } else {
-        next_tree();
+        next_bucket();
       }
     }
     return moved_;
@@ -72,7 +82,7 @@ class Defragmentation::Pass {
 
  private:
   /// Returns the current bucket, or the next one if it no longer exists. Returns null at the end.
-  Result<Bucket::Impl*> present_tree() {
+  Result<Bucket::Impl*> current_bucket() {
     if (pass_.tree_.empty()) return &tx_.root;
     Cursor buckets = Bucket(&tx_.root).cursor();
     TRUSS_ASSIGN(const auto found, buckets.seek(pass_.tree_));
@@ -82,7 +92,7 @@ class Defragmentation::Pass {
     return tx_.root.open(pass_.tree_);
   }
   /// Advances to the smallest name after the current bucket's.
-  void next_tree() {
+  void next_bucket() {
     pass_.tree_.push_back('\0');
     pass_.key_.clear();
   }
@@ -108,11 +118,11 @@ class Defragmentation::Pass {
   }
 
   /// Processes the leaves of `branch` that fit the budgets, and advances the current key past them.
-  Result<> take(Bucket::Impl& tree, const Branch& branch) {
+  Result<> process_leaves(Bucket::Impl& tree, const Branch& branch) {
     if (branch.at.leaf()) {
       --scan_budget_;
       if (branch.highest >= pass_.limit_) moved_ = tree.root_in_memory().has_value() || moved_;
-      next_tree();
+      next_bucket();
       return {};
     }
     std::vector<Leaf> leaves;
@@ -123,8 +133,9 @@ class Defragmentation::Pass {
     scan_budget_ -= std::min(scan_budget_, leaves.size() + 1);
     const bool branch_above_limit = branch.highest >= pass_.limit_;
     const std::optional<ByteView> next = key_after(branch, i);
+    // Rewriting any leaf also rewrites, and thus moves, the branches above it.
     if (branch_above_limit && !leaves.empty()) load_leaf(tree, leaves.front());
-    TRUSS_TRY(take(tree, leaves));
+    TRUSS_TRY(process_leaves(tree, leaves));
     go_to(next);
     return {};
   }
@@ -138,7 +149,7 @@ class Defragmentation::Pass {
   /// Advances to `key`. Skips to the next bucket if the key does not increase, because the pass
   /// would never end in a corrupt file.
   void go_to(const std::optional<ByteView>& key) {
-    if (!key || *key <= ByteView(pass_.key_)) return next_tree();
+    if (!key || *key <= ByteView(pass_.key_)) return next_bucket();
     pass_.key_ = *key;
   }
 
@@ -155,7 +166,7 @@ class Defragmentation::Pass {
 
   /// Merges runs of single-page leaves where that saves enough pages, and moves the other leaves if
   /// they are at or above the limit.
-  Result<> take(Bucket::Impl& tree, std::span<const Leaf> leaves) {
+  Result<> process_leaves(Bucket::Impl& tree, std::span<const Leaf> leaves) {
     while (!leaves.empty()) {
       const auto large = std::find_if(leaves.begin(), leaves.end(),
                                       [](const Leaf& leaf) { return leaf.pages > 1; });
@@ -180,10 +191,10 @@ class Defragmentation::Pass {
     }
     if (leaves.size() < 2 || bytes == 0) return false;
     const double room = static_cast<double>(tx_.view.page_size) * kFill - kHeaderBytes;
-    const auto in_page =
+    const auto items_per_page =
         static_cast<std::uint64_t>(room * static_cast<double>(items) / static_cast<double>(bytes));
-    if (in_page < kMinKeysPerPage) return false;
-    const std::uint64_t pages = (items + in_page - 1) / in_page;
+    if (items_per_page < kMinKeysPerPage) return false;
+    const std::uint64_t pages = (items + items_per_page - 1) / items_per_page;
     return pages < leaves.size() && (leaves.size() - pages) * 5 >= leaves.size();
   }
 
@@ -218,11 +229,11 @@ class Defragmentation::Pass {
     pages_ -= std::min(pages_, leaf.pages);
   }
 
-  Defragmentation& pass_;
+  Defragmentation& pass_;  ///< the state of the pass, which outlives this commit
   Tx::Impl& tx_;
   std::uint64_t pages_;        ///< pages that this commit may still move
   std::uint64_t scan_budget_;  ///< leaves that this commit may still examine
-  bool moved_ = false;
+  bool moved_ = false;         ///< a page was loaded for rewriting; the result of run()
 };
 
 /// The limit is slightly above the number of pages in use, because commits continue to write during
@@ -282,8 +293,8 @@ Result<bool> Defragmentation::advance(Tx::Impl& tx, std::uint64_t pages) {
   return Pass(*this, tx, pages).run();
 }
 
-/// Counts down the commits after a pass, and then ends it. Unless the file has shrunk by more than
-/// a sixteenth, the delay before the next pass doubles. A long reader can cause that.
+/// Counts down the commits after a pass, and then ends it. If the file has not shrunk by more than
+/// a sixteenth, for example because of a long reader, the delay before the next pass doubles.
 void Defragmentation::settle(Freelist& list) {
   if (--settling_ > 0) return;
   const bool smaller = list.high_water() < high_water_ - high_water_ / 16;

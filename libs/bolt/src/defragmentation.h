@@ -31,7 +31,8 @@ class Defragmentation {
   Result<bool> advance(Tx::Impl& tx, std::uint64_t pages);
   /// Whether a reader of `reader_txid` holds pages that would otherwise be free at `txid`.
   static bool is_old_reader(std::uint64_t reader_txid, std::uint64_t txid);
-  /// Call it before each commit. The delay after a pass that an old reader blocked ends with it.
+  /// Call it before each commit. If an old reader kept the last pass from shrinking the file, the
+  /// delay before the next pass ends as soon as no old reader is `present`.
   void note_old_reader(bool present);
   /// Whether a pass is running, or the pages that it released are not yet free.
   bool active() const { return limit_ > 0; }

@@ -6,6 +6,9 @@
 #include "truss/common/crc32c.h"
 #include "tx_impl.h"
 
+// Verifies a database file while it is streamed in chunks of any size. `pages_` lists the tree's
+// pages in file order. consume() accumulates the CRC of `pages_[current_]`, and `offset_` is the
+// file offset of the next expected byte.
 namespace truss::bolt {
 
 /// Collects the offset and checksum of each page from the branch pages.
@@ -13,7 +16,7 @@ Result<> ImageVerifier::list_pages() {
   std::vector<Page> pages;
   const auto note = [&](std::uint64_t id, PageChecksum checksum) {
     pages.push_back({id * tx_.view.page_size, *checksum});
-    return false;
+    return false;  // the scan need not read the leaf
   };
   const std::vector<Corruption> corrupt = scan_all(tx_.view, tx_.meta, {.wants = note});
   if (!corrupt.empty()) return Unexpected(tx_.corrupt_page(corrupt.front().page));
@@ -44,6 +47,8 @@ Result<> ImageVerifier::check(std::uint64_t offset, ByteView bytes) {
   return {};
 }
 
+/// Removes the bytes up to the end of the current page from `bytes`. Returns false if it is
+/// corrupt.
 bool ImageVerifier::consume(ByteView& bytes) {
   const auto take_until = [&](std::uint64_t end) {
     const ByteView piece = bytes.substr(0, end - std::min(end, offset_));
@@ -52,7 +57,7 @@ bool ImageVerifier::consume(ByteView& bytes) {
     return piece;
   };
   const Page& page = pages_[current_];
-  take_until(page.offset);  // free pages
+  take_until(page.offset);  // skips the free pages before this page
   header_ += take_until(page.offset + kHeaderBytes);
   if (header_.size() < kHeaderBytes) return true;
   if (offset_ == page.offset + kHeaderBytes) crc_ = crc32c(header_);

@@ -3,6 +3,10 @@
 #include "database.h"
 #include "tx_impl.h"
 
+// Looks up records whose values never change. Any intact record with the key is then the right one,
+// so only the record is verified, not the pages above it. On any failure, get() falls back to the
+// verifying Bucket::get(). `leaf_` and `next_` remember the position after the previous key. With
+// `is_exact_`, request() asks the kernel to read just the needed bytes of the mapping.
 namespace truss::bolt {
 namespace {
 

@@ -4,6 +4,10 @@
 #include "truss/bolt/tree_walk.h"
 #include "truss/common/crc32c.h"
 
+// Reads what is intact in a corrupt file. A page's checksum is stored in its parent. A page also
+// ends with a table of checksums, one for each record or child, and a trailer (see
+// page_checksum.h). A leaf with a wrong checksum can therefore still have records that are provably
+// intact.
 namespace truss::bolt {
 namespace {
 
@@ -51,8 +55,8 @@ class IntactWalk : public TreeWalk<IntactWalk> {
   Result<PageRef> load(const Subtree& at, std::string& storage) {
     auto loaded = TreeWalk::load(at, storage);
     if (loaded || !at.checksum) return loaded;
-    // `storage` holds whatever could be read of the page. A flipped bit in the overflow count adds
-    // pages that are not part of this one.
+    // `storage` holds whatever could be read. Try to restore all of it, and then only its first
+    // page, because a flipped bit in the overflow count adds pages that are not part of this one.
     const std::string as_read = storage;
     std::string first = storage.substr(0, view_.page_size);
     PageRef page;
@@ -71,21 +75,24 @@ class IntactWalk : public TreeWalk<IntactWalk> {
 
   void visit_branch(const PageRef& page, const Subtree& at) {
     TreeWalk::visit_branch(page, at, first_element(page));
+    // The last pair stops the walk, so a walk that is still running has found none.
     if (only_last_ && in_bucket_ && !stopped())
       on_fault(at, view_.corrupt_page(at.root, "the last leaf is empty"));
   }
   void visit_child(const PageRef&, std::uint32_t, const Subtree& at) {
-    if (!at.bounds.has_high || at.bounds.high > wanted()) visit_subtree(at);
+    if (!at.bounds.has_high || at.bounds.high > start_key()) visit_subtree(at);
   }
   void visit_leaf(const PageRef& page, const Subtree& at) {
     const auto error = std::exchange(record_error_, std::nullopt);
-    error ? intact_records(page, at, *error) : TreeWalk::visit_leaf(page, at, first_element(page));
+    error ? visit_intact_records(page, at, *error)
+          : TreeWalk::visit_leaf(page, at, first_element(page));
   }
 
   /// At the top level, looks for the bucket and enters it. Inside it, passes the pairs to the
-  /// visitor.
+  /// visitor. The walk stops after that bucket, when the visitor returns false, or after the
+  /// `only_last_` pair.
   void visit_pair(const PageRef&, std::uint32_t, const KeyValue& pair, const Subtree& at) {
-    if (pair.key < wanted()) return;
+    if (pair.key < start_key()) return;
     if (in_bucket_) {
       if ((pair.is_bucket || visit_(pair.key, pair.value)) && !only_last_) return;
     } else if (pair.key == bucket_ && pair.is_bucket) {
@@ -107,7 +114,7 @@ class IntactWalk : public TreeWalk<IntactWalk> {
 
  private:
   /// Returns the first key of interest at the current level of the walk.
-  ByteView wanted() const { return in_bucket_ ? from_ : bucket_; }
+  ByteView start_key() const { return in_bucket_ ? from_ : bucket_; }
   std::uint32_t first_element(const PageRef& page) const {
     return only_last_ && in_bucket_ && page.count > 0 ? page.count - 1 : 0;
   }
@@ -130,22 +137,23 @@ class IntactWalk : public TreeWalk<IntactWalk> {
 
   /// Visits the intact records of a corrupt leaf. At a corrupt record, reports only the keys
   /// between its intact neighbors as affected.
-  void intact_records(const PageRef& pairs, const Subtree& at, const Error& error) {
+  void visit_intact_records(const PageRef& pairs, const Subtree& at, const Error& error) {
     std::string first(at.bounds.low);
-    bool in_hole = false;
+    bool after_corrupt_record = false;
     for (std::uint32_t i = first_element(pairs); i < pairs.count && !stopped(); ++i) {
       KeyValue pair;
       if (!pairs.pair(i, pair) || !pairs.record_matches(i, pair)) {
-        in_hole = true;
+        after_corrupt_record = true;
         continue;
       }
-      if (in_hole && pair.key > wanted())
+      if (after_corrupt_record && pair.key > start_key())
         return on_fault({at.root, {first, pair.key, true, true}}, error);
-      in_hole = false;
+      after_corrupt_record = false;
       visit_pair(pairs, i, pair, at);
       first = std::string(pair.key) + '\0';
     }
-    if (in_hole) on_fault({at.root, {first, at.bounds.high, true, at.bounds.has_high}}, error);
+    if (after_corrupt_record)
+      on_fault({at.root, {first, at.bounds.high, true, at.bounds.has_high}}, error);
   }
 
   const ByteView bucket_;

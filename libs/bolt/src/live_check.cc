@@ -8,6 +8,7 @@
 #include "truss/bolt/meta_pages.h"
 #include "truss/bolt/walk.h"
 
+/// Checks a file to which another process commits, without a lock.
 /// Each pass walks one committed state, and skips what earlier passes have checked. It discards the
 /// result for a page, and ends, if the other process has committed in the meantime. Progress is
 /// kept as a position among the keys, because page numbers change with each commit.
@@ -68,13 +69,13 @@ class LiveChecker {
     const View& view;
     const CommitWatch& watch;
     PageSet seen;
-    TreePosition start;
+    TreePosition start;  ///< where the previous pass stopped
   };
 
   /// Returns the first position after a subtree. It is empty at the end of the whole tree.
   static TreePosition end_of(const PageWalk::Part& part, TreePosition bucket) {
     if (part.bounds.has_high) return extended(std::move(bucket), part.bounds.high);
-    if (!bucket.empty()) bucket.back() += '\0';
+    if (!bucket.empty()) bucket.back() += '\0';  // the smallest name after this bucket's
     return bucket;
   }
 
@@ -83,10 +84,10 @@ class LiveChecker {
     const TreePosition end = end_of(part, bucket);
     if (!end.empty() && end <= pass.start) return true;
     CheckedPage page;
-    PageWalk walk(pass.view, pass.seen, true, false,
+    PageWalk walk(pass.view, pass.seen, /*strict=*/true, /*stop_early=*/false,
                   [&](const Error& fault) { page.faults.push_back(fault.message); });
     walk.observe(&page);
-    page.children = walk.below(part);
+    page.children = walk.below(part);  // checks only the top page of `part`
     if (pass.watch.moved_on()) return false;
     TRUSS_TRY(record(pass, part, page, bucket));
     for (std::size_t i = 0; i < page.children.size(); ++i) {

@@ -5,6 +5,9 @@
 #include "truss/common/crc32c.h"
 #include "truss/common/zeros.h"
 
+// A page that Truss wrote consists of its header, elements and data, unused space (zeros), a table
+// with one checksum per element, and a trailer. The trailer's CRC covers the page up to the end of
+// the data. The checksum of the whole page is stored in the page's parent.
 namespace truss::bolt {
 namespace {
 
@@ -56,15 +59,17 @@ std::optional<std::uint64_t> locate_flipped_bit(std::uint64_t size, std::uint32_
   return std::nullopt;
 }
 
-/// The trailer does not cover the checksum table, so a leaf's record must confirm an entry.
+/// Whether table entry number `entry` matches its record. The trailer's CRC does not cover the
+/// table.
 bool confirms_checksum(const PageRef& page, std::uint64_t entry) {
   const auto i = static_cast<std::uint32_t>(entry);
   KeyValue pair;
   return i < page.count && page.pair(i, pair) && page.record_matches(i, pair);
 }
 
-/// Any corruption has a small chance to look like one flipped bit. The correction therefore counts
-/// only if the page's own trailer and its unused space confirm it.
+/// Corrects one flipped bit outside a leaf's records, so that the page has the checksum `expected`.
+/// Any corruption has a small chance to look like one flipped bit, so the correction is accepted
+/// only if the trailer is then valid and the unused space is zero.
 bool correct_flipped_bit(std::string& bytes, std::uint32_t expected) {
   const auto bit = locate_flipped_bit(bytes.size(), crc32c(bytes) ^ expected);
   if (!bit) return false;

@@ -6,6 +6,8 @@
 
 namespace truss::bolt {
 
+/// Reads and verifies page `id`. `run` is the number of consecutive pages that the caller will
+/// load.
 Result<PageRef> PageSource::load(std::uint64_t id, PageChecksum checksum, std::uint64_t run,
                                  std::string& storage) {
   constexpr std::uint64_t kLargePageBytes = 8 << 20;
@@ -16,7 +18,8 @@ Result<PageRef> PageSource::load(std::uint64_t id, PageChecksum checksum, std::u
   if (load_le<std::uint64_t>(storage.data()) != id || pages > view_.page_limit - id) {
     return Unexpected(view_.explain(id, storage.data()));
   }
-  // A corrupt overflow count must not cause an allocation as large as the file.
+  // Verify a large page before buffering it, so that a corrupt overflow count cannot cause an
+  // allocation as large as the file.
   if (checksum && pages * view_.page_size > kLargePageBytes)
     TRUSS_TRY(verify_in_pieces({id, pages}, *checksum));
   for (std::uint64_t i = 1; i < pages; ++i) {

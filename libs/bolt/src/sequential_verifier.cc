@@ -6,9 +6,13 @@
 #include "checksum_scan.h"
 #include "truss/common/crc32c.h"
 
-/// The phases are kList, which collects the expected checksum of each page in `unverified_`;
-/// kCompare, which reads the file in order and clears those that match; and kRecheck, which walks
-/// the tree for the rest. A scan with a budget of 0 bytes advances by one branch of leaves.
+/// Verifies a file in small steps, mostly with sequential reads, in three phases:
+/// 1. kList walks the branches and stores each page's expected checksum in `unverified_`.
+/// 2. kCompare reads the file in order and clears the entries that match.
+/// 3. kRecheck verifies the remaining "suspects" that are still in the tree. Others were reused.
+/// The options of scan() are a byte budget, a file, and a callback that returns whether a leaf must
+/// be read. A budget of 0 advances by one branch of leaves. `cached` and `disk` are two descriptors
+/// of the file: the first is for walking the tree, and the second for verifying.
 namespace truss::bolt {
 namespace {
 
@@ -72,6 +76,7 @@ SequentialVerifier::Step SequentialVerifier::compare(std::uint64_t page_size, Fi
 }
 
 /// Adds one page of the file to the checksum of the tree page that it starts or continues.
+/// `open_` is the tree page whose overflow pages are still being read.
 void SequentialVerifier::compare_page(std::uint64_t id, ByteView bytes) {
   if (unverified_[id]) open_ = OpenPage{id, id + PageRef{bytes.data()}.overflow()};
   if (!open_) return;

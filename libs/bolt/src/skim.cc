@@ -8,11 +8,12 @@
 #include "truss/common/crc32c_combine.h"
 #include "tx_impl.h"
 
-/// Lists and removes large records without reading their values.
+/// Skimming lists or removes large records without reading their values.
 ///
-/// A CRC is linear, so the checksum of a leaf can be computed from the stored checksums of its
-/// large records and from its other bytes. A match verifies everything except the large records
-/// themselves.
+/// Each leaf ends with a table of its records' checksums. A CRC is linear, so the checksum of the
+/// leaf can be computed from the table entries of its large records and from its other bytes. A
+/// match verifies everything except the large records. The Skimmer must confirm ("recognize") their
+/// keys from another source, or the whole leaf is read and verified.
 namespace truss::bolt {
 namespace {
 
@@ -80,11 +81,12 @@ class SkimWalk : public BucketWalk<SkimWalk> {
   SkimmedRecords records_;
 };
 
-/// If the page of `link` is a large leaf that holds exactly the first of `keys`, replaces it with
-/// an empty node and returns the number of its records. Otherwise returns 0.
+/// If the page of `link` is a large leaf whose keys are exactly a prefix of `keys`, replaces it
+/// with an empty node and returns the number of its records. Otherwise returns 0. `end` is the
+/// exclusive upper bound of the leaf's key range.
 ///
-/// The keys in the leaf are not verified, but its record count and its key range are. The caller's
-/// keys all exist. If as many of them as the leaf has records are below `end`, they are its keys.
+/// Skimming does not verify the leaf's keys, only their number N. That is enough: all of `keys`
+/// exist in the bucket, so if the first N are below `end`, they must be the keys of this leaf.
 std::size_t discard_leaf(Tx::Impl& tx, Item& link, std::span<const ByteView> keys,
                          std::optional<ByteView> end) {
   PageRef page;

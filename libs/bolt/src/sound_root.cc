@@ -17,9 +17,11 @@
 #include "truss/common/own_files.h"
 #include "truss/common/space_claims.h"
 
-/// A bolt file has two roots, one in each meta page. find_sound_root() walks the newest tree with
-/// pages_of(), and verifies the last commit with check_last_commit(). If either fails, take_older()
-/// validates the older root. go_back_to() then overwrites the corrupt root's meta page.
+/// A bolt file has two roots, one in each meta page ("slot"). find_sound_root() returns the newest
+/// usable one. It walks the newest tree with pages_of(), and verifies the last commit with
+/// check_last_commit(). If either fails, take_older() validates the older root. go_back_to() then
+/// overwrites the corrupt root's meta page. written_by() returns the transaction ID from a page's
+/// trailer, which only pages that Truss wrote have.
 namespace truss::bolt {
 namespace {
 
@@ -158,14 +160,14 @@ Result<SoundRoot> take_older(const Roots& roots, const std::string& path, unsign
   if (fault) return fail(Code::kCorruption, *fault);
   PageSet seen(view.page_limit);
   Untouched untouched(roots.older->txid);
-  PageWalk walk(view, seen, false, false, [](const Error&) {});
+  PageWalk walk(view, seen, /*strict=*/false, /*stop_early=*/false, [](const Error&) {});
   walk.observe(&untouched);
   walk.tree(roots.older->root);
   if (!untouched.intact())
     return fail(Code::kCorruption,
                 "cannot roll back to the previous transaction, because a later transaction "
                 "overwrote some of its pages");
-  SoundRoot out{*roots.older, 1 - roots.slot, true, {}, nullptr};
+  SoundRoot out{*roots.older, 1 - roots.slot, /*older=*/true, {}, nullptr};
   TRUSS_ASSIGN(out.pages, pages_of(view, out.meta, threads));
   return out;
 }
@@ -189,13 +191,14 @@ Result<SoundRoot> find_sound_root(FileSystem& fs, const std::string& path, unsig
       return older;
     }
   }
+  // No rollback is possible. A tree without checksums is still used if it can be walked.
   if (pages && !roots.newest.root_checksum) return newest;
   return Unexpected(status.error());
 }
 
 Result<SoundRoot> survey_file(FileSystem& fs, const std::string& path, ByteView bucket,
                               LeafVisitor& visitor) {
-  TRUSS_ASSIGN(const Roots roots, open_roots(fs, path, {}, false, false));
+  TRUSS_ASSIGN(const Roots roots, open_roots(fs, path, {}, /*populate=*/false, /*read_all=*/false));
   const View view = roots.view(roots.newest, path);
   if (view.page_limit < roots.newest.high_water) return truncated_error(roots.newest, view);
   TRUSS_ASSIGN(PageSet pages, survey_tree(view, roots.newest, *roots.file, bucket, visitor,
@@ -227,7 +230,7 @@ Result<> set_aside(const Roots& roots, const PageSet& kept, FileSystem& fs, cons
   PageSet pages(view.page_limit);
   pages.insert({0, kFirstDataPage});
   MissingPages holes(pages);
-  PageWalk walk(view, pages, false, false, [](const Error&) {});
+  PageWalk walk(view, pages, /*strict=*/false, /*stop_early=*/false, [](const Error&) {});
   walk.observe(&holes);
   walk.tree(roots.newest.root);
   TRUSS_ASSIGN(const auto file, create_anew(fs, aside));

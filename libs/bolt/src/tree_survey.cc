@@ -6,9 +6,10 @@
 #include "truss/bolt/tree_walk.h"
 #include "truss/common/crc32c.h"
 
-/// At each branch, the survey asks the visitor which children it recognizes, and then reads only
-/// the unknown ones. A "link" is a parent's reference to a child page. To "announce" a read is to
-/// ask the kernel to read those bytes ahead.
+/// A survey walks a tree but skips the leaves of one bucket that the visitor has seen before. At
+/// each branch, note() asks the visitor which children it recognizes, and visit_unknown() then
+/// reads the others. A "link" (LeafName) is a parent's reference to a child: its page ID and
+/// checksums. To "announce" a read is to ask the kernel to read those bytes ahead.
 namespace truss::bolt {
 namespace {
 
@@ -46,7 +47,8 @@ class TreeSurvey : public TreeWalk<TreeSurvey> {
         extent_(extent) {}
 
   void visit_page(const PageRef& page, const Subtree& at) {
-    // Siblings usually have the same size as the first one.
+    // If this is the first of several unknown siblings, announce the others, assuming the same
+    // size.
     announce_reads(file_, std::exchange(unannounced_, {}), view_.page_size,
                    std::min(page.bytes, PageSource::kMaxRun * view_.page_size));
     if (page.leaf && surveyed_) return static_cast<void>(require(visitor_.read(name_, page)));

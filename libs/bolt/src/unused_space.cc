@@ -9,6 +9,8 @@
 #include "truss/common/space_claims.h"
 #include "truss/common/zeros.h"
 
+// Overwrites unused pages with zeros, because they can hold deleted data. UnusedPages does that in
+// a copy or in a closed file, and OnlineErasure in an open database. A Run is a range of pages.
 namespace truss::bolt {
 namespace {
 
@@ -58,7 +60,7 @@ Result<UnusedPages> UnusedPages::of_tree(const View& view, const Meta& meta) {
 
 Result<UnusedPages> UnusedPages::of_newest(DB& db) {
   // The transaction only keeps other writers out while the freelist is read.
-  TRUSS_ASSIGN(const Tx turn, db.begin_write());
+  TRUSS_ASSIGN(const Tx writer_lock, db.begin_write());
   const Freelist& list = static_cast<Database&>(db).freelist();
   return UnusedPages(list.all_runs(), list.high_water(), db.page_size());
 }
@@ -110,13 +112,14 @@ Result<bool> erase_unused_space(File& file, const std::string& path) {
   return true;
 }
 
-/// A page that is not free when the sweep reaches it has been in use since the first step, or has
-/// been overwritten completely.
+/// The first step commits twice, so that neither meta page refers to deleted data. Once all older
+/// readers have finished, each step zeroes some free pages, in ascending order. A page that is not
+/// free at its turn can be skipped: it has stayed in use, or has been overwritten completely.
 Result<OnlineErasure::Status> OnlineErasure::step(DB& db) {
   if (!txid_) {
     TRUSS_ASSIGN(const auto newest,
                  db.begin_read().map([](const Tx& tx) { return tx.meta().txid; }));
-    TRUSS_TRY(db.rewrite_meta_pages());  // Neither root then has the deleted data.
+    TRUSS_TRY(db.rewrite_meta_pages());
     txid_ = newest;
   }
   auto& database = static_cast<Database&>(db);
@@ -129,7 +132,7 @@ Result<OnlineErasure::Status> OnlineErasure::step(DB& db) {
 /// Erases some free pages from the page `next` on, and advances it. Returns whether more remain.
 Result<bool> Database::erase_free_pages(std::uint64_t& next) {
   TRUSS_TRY(permit_rewrite(fs_, path_));
-  TRUSS_ASSIGN(const Tx turn, begin_write());
+  TRUSS_ASSIGN(const Tx writer_lock, begin_write());
   std::vector<Run> runs;
   const auto add = [&](Run run) {
     run = pages_between(std::max(run.first, next), run.first + run.count);

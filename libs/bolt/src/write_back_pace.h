@@ -9,11 +9,12 @@
 
 namespace truss::bolt {
 
-/// Decides how many bytes of a commit the device gets at a time.
+/// A commit writes its pages to the device in steps. This class chooses the size of a step.
 ///
-/// A sync of a WAL on the same device waits behind one step, and each step costs the commit one
-/// round trip to the device. A step is therefore a few times the bandwidth-delay product. The delay
-/// includes the time behind other writers, so a busy WAL cannot starve the commits.
+/// A WAL sync on the same device waits for the current step, which favors small steps. Each step
+/// costs the commit one round trip, which favors large ones. A step is therefore four times the
+/// bandwidth-delay product. The measured delay includes waiting for other writers, so the steps
+/// grow under a busy WAL, which then cannot starve the commits.
 class WriteBackPace {
  public:
   /// Cloud volumes count a write of up to this size as one operation.
@@ -27,7 +28,7 @@ class WriteBackPace {
   void note_write(std::uint64_t bytes, Duration took) {
     if (bytes < kMinStepBytes) return;
     const double rate = static_cast<double>(bytes) / std::max(seconds(took), 1e-6);
-    // A short write spends most of its time on the latency, and says little about the bandwidth.
+    // A write shorter than step_time() is dominated by latency, so it may only raise the estimate.
     if (rate > rate_ || took > step_time()) rate_ = std::min(rate, kMaxRate);
   }
 
@@ -40,7 +41,8 @@ class WriteBackPace {
   static constexpr double kMaxRate = 128 << 20;
 
   static double seconds(Duration time) { return std::chrono::duration<double>(time).count(); }
-  /// A single slow sync does not enlarge the steps.
+  /// Uses the lower of the last two latencies, so that a single slow sync does not enlarge the
+  /// steps.
   Duration step_time() const { return 4 * std::ranges::min(latencies_); }
 
   std::array<Duration, 2> latencies_{};  ///< the newest first

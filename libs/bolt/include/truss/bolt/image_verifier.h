@@ -8,9 +8,9 @@
 
 namespace truss::bolt {
 
-/// Verifies the bytes of a transaction's image (see Tx::write_to) while the caller copies them in
-/// file order. It accepts every image of a state without checksums, and does not cover the pages of
-/// buckets inside buckets. Memory: 16 bytes per page.
+/// Verifies page checksums while the caller copies a transaction's image, which is the database
+/// file as Tx::write_to() streams it. If the tree has no checksums, every image passes. Pages of
+/// nested buckets are not verified. Memory: 16 bytes per page.
 /// Thread: one at a time, while the read transaction is open.
 class ImageVerifier {
  public:

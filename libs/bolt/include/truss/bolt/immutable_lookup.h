@@ -37,8 +37,8 @@ class ImmutableLookup {
 
   Bucket bucket_;
   bool is_exact_;
-  PageRef leaf_;            ///< the leaf of the last key, which is not trusted
-  std::uint32_t next_ = 0;  ///< the element after the last key
+  PageRef leaf_;            ///< the leaf of the previous key; not necessarily verified
+  std::uint32_t next_ = 0;  ///< the index of the element after the previous key
   std::uint32_t leaf_checksum_ = 0;
   bool leaf_verified_ = false;
 };

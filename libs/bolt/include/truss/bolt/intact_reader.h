@@ -10,7 +10,7 @@
 
 namespace truss::bolt {
 
-/// Reads the intact pairs of one state of a file that may be corrupt, truncated or unreadable in
+/// Reads the intact pairs of one commit in a file that may be corrupt, truncated or unreadable in
 /// places. Every page is verified. The file is neither locked nor mapped, so a read error is
 /// reported like any other corrupt page. Nested buckets are skipped. A page that is corrupt only in
 /// its unused space, or in one bit outside its records, is restored in memory.

@@ -20,8 +20,8 @@ using LiveCheckProgress = std::function<Result<>(double done)>;
 
 /// Checks the tree of a file to which another process commits, without a lock or a copy. The walk
 /// goes in key order. After a commit, it continues in the new state at the key that it had reached,
-/// so it reads the file about once. A page counts, as intact or as corrupt, only if no commit
-/// happened until it had been read. Unlike check_state(), this function does not check the
+/// so it reads the file about once. The result for a page is discarded if a commit happened
+/// before the page was completely read. Unlike check_state(), this function does not check the
 /// freelist, and can miss a page that two distant parts of the tree share.
 /// Errors: kCorruption if no meta page is valid; kUnavailable if 1,000 commits in a row left no
 /// time to check a page; those of `progress`; I/O. Thread: any.

@@ -7,7 +7,8 @@
 
 namespace truss::bolt {
 
-/// Loads verified pages with reads from a file, so that a read error is not a signal. Thread: one.
+/// Loads and verifies pages with pread(). Unlike a memory mapping, it reports an I/O error as an
+/// error instead of raising SIGBUS. Thread: one.
 class PageSource {
  public:
   /// `view` needs no mapping. Both arguments are borrowed.
@@ -30,7 +31,7 @@ class PageSource {
   File& disk_;
   std::vector<char> buffer_;
   char* window_ = nullptr;  ///< an aligned address in `buffer_`
-  Run in_window_;
+  Run in_window_;           ///< the consecutive pages that `window_` holds
 };
 
 }  // namespace truss::bolt

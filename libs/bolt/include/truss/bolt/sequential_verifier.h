@@ -47,7 +47,7 @@ class SequentialVerifier {
 
   Phase phase_ = Phase::kList;
   VerifyPosition position_;
-  std::vector<std::optional<std::uint32_t>> unverified_;  ///< the checksums, by page ID
+  std::vector<std::optional<std::uint32_t>> unverified_;  ///< expected checksums, by page ID
   std::uint64_t next_page_ = 0;
   std::optional<OpenPage> open_;
 };

@@ -6,6 +6,8 @@
 
 #include "truss/bolt/bolt.h"
 
+/// Skimming lists a bucket's records without reading the large values. Each leaf ends with a table
+/// of its records' checksums, which stand in for those values when the leaf is verified.
 namespace truss::bolt {
 
 /// Records below this size are always read and verified by Bucket::skim() and Bucket::remove_all().

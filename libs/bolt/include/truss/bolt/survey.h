@@ -12,8 +12,8 @@
 /// mapping, so an unreadable page is an error and not a signal.
 namespace truss::bolt {
 
-/// Identifies the contents of a leaf by what its parent says about it. A page that is freed and
-/// used for another leaf gets another name.
+/// Identifies the contents of a leaf by the page ID, checksum and key that its parent stores. A
+/// page that is freed and reused for another leaf gets a different LeafName.
 struct LeafName {
   std::uint64_t page = 0;
   std::uint32_t checksum = 0;

@@ -9,8 +9,8 @@
 
 namespace truss::bolt {
 
-/// The only traversal of a stored tree. It passes each page's checksum and key bounds down from its
-/// parent, verifies the page, and terminates even on a corrupt file.
+/// The traversal on which all walks of a stored tree are built. It passes each page's checksum and
+/// key bounds down from its parent, verifies the page, and terminates even on a corrupt file.
 ///
 /// `Visitor` derives from this class, and redefines the steps that it needs. It calls the base
 /// version of a step to continue below it, or returns to skip that part. The steps nest in this
@@ -39,6 +39,7 @@ class TreeWalk {
                       " tree levels are above this page, so the page references must form a cycle");
     }
     ++pages_;
+    // Without `seen_`, a repeated reference shows only when more pages are visited than exist.
     if (seen_ != nullptr ? !seen_->insert({at.root, std::uint64_t{page->overflow()} + 1})
                          : pages_ > view_.page_limit) {
       return lose(at, "this page or one of its overflow pages is referenced twice");
@@ -53,6 +54,7 @@ class TreeWalk {
     if (source_) return source_->load(at.root, at.checksum, run, storage);
     PageRef page;
     if (!view_.load(at.root, page)) return Unexpected(view_.explain(at.root));
+    // kLinks does not verify the leaves inside buckets. Top-level leaves refer to buckets' pages.
     const bool exempt = at.verify == Verify::kNothing ||
                         (at.verify == Verify::kLinks && page.leaf && at.nesting > 0);
     if (exempt || page.matches(at.checksum)) return page;
@@ -63,7 +65,8 @@ class TreeWalk {
     page.leaf ? self().visit_leaf(page, at) : self().visit_branch(page, at);
   }
 
-  /// The child 0 inherits the lower bound of the branch.
+  /// Visits the children from index `first` on. Child i covers the keys from its own key up to that
+  /// of child i + 1. The first and the last child inherit the outer bounds of the branch.
   void visit_branch(const PageRef& page, const Subtree& at, std::uint32_t first = 0) {
     Subtree below = at;
     ++below.depth;
@@ -118,9 +121,9 @@ class TreeWalk {
     inlined != nullptr ? self().visit_leaf(*inlined, at) : self().visit_subtree(at);
   }
 
-  /// The root page of `at` is unusable.
+  /// Is called if the root page of `at` cannot be loaded, is too deep or is referenced twice.
   void on_lost_page(const Subtree& at, const Error& error) { self().on_fault(at, error); }
-  /// The root page of `at` is unusable or has a malformed element.
+  /// Is called for a lost page or a malformed element. By default, it ends the walk.
   void on_fault(const Subtree&, const Error& error) { require(Unexpected(error)); }
 
  protected:

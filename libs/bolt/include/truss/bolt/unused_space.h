@@ -43,8 +43,9 @@ class UnusedPages {
 /// Durability: none, and a crash can corrupt the file.
 Result<bool> erase_unused_space(File& file, const std::string& path);
 
-/// Erases what was deleted from an open database before the first step. Commits may run between
-/// the steps, and the file is intact after a crash. Thread: one without a write transaction.
+/// Zeroes the free pages of an open database in steps. It erases all data that was deleted before
+/// the first step. Commits may run between the steps, and the file is intact after a crash. Thread:
+/// one, which must not hold a write transaction.
 class OnlineErasure {
  public:
   enum class Status : std::uint8_t {
