@@ -3,6 +3,9 @@
 #include <ostream>
 #include <utility>
 
+// CheckedOutput replaces the stream buffer of `console.out`. It collects text in `held_`, and
+// release() passes whole lines to the original buffer only while `is_valid_` confirms that the
+// input is unchanged. After the first failed check, all output is dropped.
 namespace truss::tool {
 
 CheckedOutput::CheckedOutput(Console& console, std::function<bool()> is_valid)

@@ -117,6 +117,7 @@ std::optional<OtherFile> by_signature(ByteView head, const std::string& path) {
 /// Recognizes a bolt file whose page size bbolt accepts but Truss does not. A second meta page at
 /// that offset proves that the page size field is not just corrupt.
 std::optional<OtherFile> by_page_size(File& file, ByteView head, const std::string& path) {
+  // The 12 bytes from kMagicAt on are the meta page's magic number, version and page size.
   constexpr std::size_t kMagicAt = 16, kSizeAt = 24, kThroughSize = 12;
   constexpr std::uint64_t kLargestPage = 16 << 20;
   if (head.size() < kMagicAt + kThroughSize || !is_bolt_page(head, 0)) return std::nullopt;

@@ -1,4 +1,5 @@
-// Warnings about options that the user gave but that have no effect.
+// Warnings about options that the user gave but that have no effect. typed() holds the parsed
+// command line, and `names` is a comma-separated list of options.
 #include <absl/strings/str_split.h>
 
 #include <ostream>

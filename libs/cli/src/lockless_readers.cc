@@ -8,6 +8,8 @@
 #include "truss/datadir/data_dir.h"
 #include "truss/tool/lock_holder.h"
 
+// Lets tools read a file without keeping a member from starting. A request for a shared lock takes
+// no lock: it only fails if a writer holds the file.
 namespace truss::tool {
 namespace {
 
@@ -34,7 +36,7 @@ bool has_hidden_member(FileSystem& fs, const std::string& db) {
   const std::string newest = join_path(dir.wal, names.back());
   return has_record_lock(newest) &&
          std::ranges::all_of(lock_holders(newest),
-                             [](const LockHolder& by) { return by.pid == 0; });
+                             [](const LockHolder& by) { return by.pid == 0; });  // 0: not visible
 }
 
 class LocklessReader final : public ForwardingFile {

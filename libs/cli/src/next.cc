@@ -168,6 +168,8 @@ std::string message_of(const Error& error) {
   return out;
 }
 
+/// Returns the typed command line with `more` added before any `--`, replacing options of that
+/// name.
 std::vector<std::string> typed_with(const std::vector<std::string>& more) {
   std::vector<std::string> out;
   std::optional<std::size_t> end_of_options;
@@ -224,6 +226,8 @@ std::string next_or_help(const Error& error) {
   return next.empty() && (code == kRefused || code == kCorruptInput) ? typed().help : next;
 }
 
+/// Returns an output path such as `DIR.salvaged`. For the root of a volume, it is `DIR/salvaged`,
+/// which stays on that volume. On a read-only volume, it is a name in the working directory.
 std::string beside(std::string path, const std::string& ending) {
   if (names_piped_input(path)) path = "input";
   while (path.size() > 1 && path.ends_with('/')) path.pop_back();

@@ -10,9 +10,9 @@
 namespace truss::tool {
 namespace {
 
-/// Each line is one concept. The names after its first long name are hidden aliases. An old name
-/// that has another meaning elsewhere, such as `--key` for a prefix, belongs only in its command's
-/// definition.
+/// Each line lists the names of one option. The first long name is documented, and the later names
+/// are hidden aliases. An alias that has another meaning in another command, such as `--key` for a
+/// prefix, must not be listed here; it belongs in its own command's definition.
 constexpr std::array kConcepts = {
     "-n,--dry-run",
     "--limit,-n,--rows",

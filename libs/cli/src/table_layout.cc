@@ -74,6 +74,7 @@ std::string grid_text(const TableText& table, const Widths& widths) {
   std::string rule;
   for (const std::size_t width : widths) rule += "+" + std::string(width + 2, '-');
   rule = table.boxed ? rule + "+\n" : "";
+  // A long table comes in batches. Only the first has the titles, and only the last closes the box.
   std::string out = table.first ? rule + row_text(table, 0, widths) + rule : "";
   for (std::size_t row = 1; row < table.rows.size(); ++row) out += row_text(table, row, widths);
   return table.last ? out + rule : out;
@@ -113,6 +114,8 @@ Widths widest_cells(const TableText& table, std::size_t first_row) {
   return widths;
 }
 
+/// Uses the first layout that fits a terminal of `columns` characters (0 means unlimited): a grid,
+/// a grid with wrapped cells, or a block of `TITLE: value` lines for each row.
 std::string lay_out(const TableText& table, std::size_t columns) {
   const Widths natural = widest_cells(table, 0);
   if (columns == 0 || line_width(natural, table.boxed) <= columns) return grid_text(table, natural);

@@ -16,7 +16,7 @@
 
 // A signal handler cannot safely remove files, so on_signal() only writes one byte to a pipe. The
 // thread clean_up() reads that byte. It ignores the interruption if an InterruptGuard exists, and
-// otherwise removes all Unfinished paths and exits.
+// otherwise removes all Unfinished paths (incomplete output files and directories) and exits.
 namespace truss::tool {
 namespace {
 

@@ -22,8 +22,9 @@ void give_up(const std::string& why, int exit_code);
 class Unfinished {
  public:
   explicit Unfinished(std::string path);
-  /// Creates `path` with `claim`, a function from claim.h, and holds the claim. An interruption
-  /// during the call neither leaves the new path behind nor removes another process's file.
+  /// Creates and locks `path` by calling `claim`, a function from claim.h, and holds that lock. An
+  /// interruption during the call neither leaves the new path behind nor removes another process's
+  /// file.
   static Result<Unfinished> claimed(Result<Claim> (*claim)(FileSystem&, const std::string&),
                                     FileSystem& fs, const std::string& path);
   ~Unfinished();
