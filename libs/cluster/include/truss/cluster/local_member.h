@@ -54,14 +54,17 @@ class LocalMember {
     static_cast<void>(revision);
     done(fail(Code::kUnavailable, "this member does not store key-value data"));
   }
+  /// Returns the keys in the requested slots, which are hash partitions of the key space.
   virtual void slot_keys(SlotKeysRequest request, Done<SlotKeys> done) {
     static_cast<void>(request);
     done(fail(Code::kUnavailable, "this member does not store key-value data"));
   }
+  /// Returns or repairs this member's copies of database records (see StoredRecords).
   virtual void stored_records(StoredRecords request, Done<StoredRecords> done) {
     static_cast<void>(request);
     done(fail(Code::kUnavailable, "this member does not store key-value data"));
   }
+  /// Handles a request that Truss adds to the peer protocol (see extension.h).
   virtual void call_extension(ExtensionRequest, ExtensionReply done) {
     done(fail(Code::kUnavailable, "this member does not store key-value data"));
   }
