@@ -5,6 +5,7 @@
 
 namespace truss::cluster {
 
+/// MemberIds maps the ID of each member to whether that member is a learner.
 MemberIds member_ids(const std::vector<Member>& members) {
   MemberIds ids;
   for (const Member& member : members) ids[member.id.value()] = member.is_learner;
