@@ -71,10 +71,11 @@ void BatchQueue::write_batch(std::unique_lock<std::mutex>& lock) {
   ++batches_taken;
   lock.unlock();
 
-  // The report comes first. After a crash, no line then hides that earlier ones are missing.
+  // The report of dropped lines is written before the batch, and the batch only if the report
+  // succeeded. Even after a crash, the log then has no unreported gap between its lines.
   const bool reported = append(report) == report.size();
-  const std::string_view rest = std::string_view(batch).substr(reported ? append(batch) : 0);
-  failed.count = static_cast<std::uint64_t>(std::ranges::count(rest, '\n'));
+  const std::string_view unwritten = std::string_view(batch).substr(reported ? append(batch) : 0);
+  failed.count = static_cast<std::uint64_t>(std::ranges::count(unwritten, '\n'));
   batch.clear();
   if (batch.capacity() > 4 * kFullBatchBytes) batch.shrink_to_fit();
 

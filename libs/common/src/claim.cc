@@ -5,6 +5,7 @@
 namespace truss {
 namespace {
 
+/// A Claim is an open file whose lock tells other processes that this one is creating the path.
 /// Returns a null claim if the file cannot be opened. Fails only if another process holds the lock.
 Result<Claim> claim(FileSystem& fs, const std::string& path, OpenOptions options, LockKind kind) {
   auto file = fs.open(path, options);
@@ -33,9 +34,9 @@ Result<Claim> claim_directory(FileSystem& fs, const std::string& path) {
 }
 
 Result<Claim> claim_new_directory(FileSystem& fs, const std::string& path) {
-  Claim remains;
+  Claim leftover_claim;
   if (exists(fs, path)) {
-    TRUSS_ASSIGN(remains, claim_directory(fs, path));
+    TRUSS_ASSIGN(leftover_claim, claim_directory(fs, path));
     TRUSS_TRY(remove_own_directory(fs, path));
   }
   TRUSS_TRY(fs.make_dir(path, 0700));

@@ -6,8 +6,10 @@
 #include <numeric>
 #include <span>
 
-/// Orson Peters' pattern-defeating quicksort. Every threshold, sample and swap affects the order of
-/// equal items, so do not tune them or replace them with standard library algorithms.
+/// Sorts exactly as Go's sort.Sort does, because etcd's clients can see the order of equal items.
+/// The algorithm is Orson Peters' pattern-defeating quicksort. Every threshold, sample and swap
+/// affects the order of equal items, so do not tune them or replace them with standard library
+/// algorithms.
 namespace truss {
 namespace {
 
@@ -67,12 +69,15 @@ class GoOrder {
       --job.shuffles_left;
     }
     Sample pivot = sample(part);
+    // Every comparison was inverted, so the range is probably descending.
     if (pivot.inversions == kAllInverted) {
       std::reverse(part.begin(), part.end());
       pivot = {part.end() - 1 - (pivot.median - part.begin())};
     }
     if (pivot.inversions == 0 && !job.unbalanced && !job.disturbed && repair(part)) return;
     std::iter_swap(part.begin(), pivot.median);
+    // The item before the range is no greater than any item in the range. If that item is not less
+    // than the pivot either, the pivot is the minimum of the range.
     const bool is_least = part.data() != all_.data() && !less_(*(part.data() - 1), part.front());
     is_least ? skip_equal(job) : split(job);
   }

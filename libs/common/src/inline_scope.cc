@@ -1,3 +1,7 @@
+// A thread that dispatches a task to an idle executor (a "target") can run the task itself, which
+// saves a wake-up. Between open() and close(), such targets collect in `pending_`. run_pending()
+// runs those that never block, and may keep one that can block in `blocking_` for run_blocking().
+
 #include "truss/common/inline_scope.h"
 
 #include <algorithm>

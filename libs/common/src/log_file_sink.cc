@@ -45,6 +45,7 @@ std::size_t write_lines(int fd, std::string_view lines) {
     if (written <= 0) break;
     done += static_cast<std::size_t>(written);
   }
+  // This is 0 if no newline was written. A partly written last line is removed from a file.
   const std::size_t complete = lines.substr(0, done).rfind('\n') + 1;
   if (is_file && complete < done) {
     (void)!::ftruncate(fd, ::lseek(fd, -static_cast<off_t>(done - complete), SEEK_CUR));
@@ -68,13 +69,13 @@ LogFileSink::~LogFileSink() {
 
 Result<> LogFileSink::reopen() {
   struct stat before {};
-  const bool known = fd_ >= 0 && ::fstat(fd_, &before) == 0;
+  const bool had_file = fd_ >= 0 && ::fstat(fd_, &before) == 0;
   const int fd = ::open(path_.c_str(), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC,
-                        known ? before.st_mode & 07777 : 0600);
+                        had_file ? before.st_mode & 07777 : 0600);
   if (fd < 0) return fail_as_go("open " + path_, errno);
   struct stat now {};
   size_ = ::fstat(fd, &now) == 0 ? static_cast<std::uint64_t>(now.st_size) : 0;
-  if (known) {
+  if (had_file) {
     // Preserve the file's owner, as Go's lumberjack does.
     (void)!::fchown(fd, before.st_uid, before.st_gid);
     ::close(fd_);

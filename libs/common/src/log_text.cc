@@ -22,6 +22,7 @@ std::string below_a_second(std::uint64_t ns) {
 
 }  // namespace
 
+/// Formats a duration as Go does, for example `1h2m3.5s`.
 std::string duration_text(Duration time) {
   constexpr std::uint64_t kSecond = 1'000'000'000;
   const auto count = static_cast<std::uint64_t>(time.count());
@@ -37,7 +38,8 @@ std::string duration_text(Duration time) {
 }
 
 std::string seconds_text(double seconds) {
-  // The odd thresholds are the values that would round up to the next power of ten.
+  // `from_ten` is the number of decimals for values from 10 to 100. Thresholds such as 99.95 are
+  // the values that would round up to the next power of ten.
   const auto in = [](const char* unit, double value, int from_ten = 1) {
     const int decimals = value >= 99.95 ? 0 : value >= 9.995 ? from_ten : 2;
     char out[32];

@@ -22,6 +22,7 @@ std::string_view path_if_mapped_at(std::string_view line, std::uintptr_t address
 
 }  // namespace
 
+/// This function may run in a signal handler, so it allocates nothing and uses plain read().
 std::string_view file_mapped_at(const void* address, std::span<char> buffer) {
   const int fd = ::open("/proc/self/maps", O_RDONLY | O_CLOEXEC);
   if (fd < 0) return {};

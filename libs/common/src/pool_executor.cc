@@ -12,13 +12,16 @@ namespace truss {
 namespace {
 
 /// A thread runs at most this many batches of one queue in a row. A queue that never empties can
-/// therefore keep neither a poller from its sockets nor a worker from the other queues.
+/// therefore keep neither an event loop from its sockets nor a worker from the other queues.
 constexpr int kBatchesInARow = 4;
 
 /// The tasks and timers of one executor. At most one thread, the runner, runs them at a time.
 ///
 /// Invariant: queued work always has a thread that will look at it. That thread is the runner, a
 /// worker that has been requested, or a thread on whose InlineScope the queue is pending.
+///
+/// A worker enters through run(), and a dispatching thread through run_inline(). `needs_worker_`
+/// stops inline runs until a worker has come. `requested_for_` avoids asking the pool twice.
 class SerialQueue final : public ThreadPool::Job,
                           public InlineTarget,
                           public std::enable_shared_from_this<SerialQueue> {
@@ -85,7 +88,7 @@ class SerialQueue final : public ThreadPool::Job,
     dropped.swap(timers_);
   }
 
-  /// Runs on a worker. Returns when the queue needs a worker again.
+  /// Runs on a worker. Returns the time at which the queue needs a worker again.
   MonoTime run(InlineScope& scope) override {
     Lock lock(mutex_);
     requested_for_ = ThreadPool::kNever;
@@ -131,7 +134,7 @@ class SerialQueue final : public ThreadPool::Job,
     if (stopping_) drained_.notify_all();
   }
 
-  /// Returns when a worker must run the queue. Once it is needed now, no task runs inline.
+  /// Returns the time at which a worker must run the queue, and updates `needs_worker_`.
   MonoTime next_run() {
     needs_worker_ = !tasks_.empty() || (needs_worker_ && !stopping_);
     if (needs_worker_) return ThreadPool::kNow;
@@ -161,7 +164,8 @@ class SerialQueue final : public ThreadPool::Job,
     }
   }
 
-  /// With a `scope`, what a task dispatches runs or is woken before the next task, which may block.
+  /// Runs the queued tasks without the lock. With a `scope`, the executors to which a task has
+  /// dispatched work are run or woken before the next task starts, because that task may block.
   void run_batch(Lock& lock, InlineScope* scope) {
     batch_.swap(tasks_);
     lock.unlock();

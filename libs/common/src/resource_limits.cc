@@ -18,10 +18,10 @@ namespace {
 constexpr std::uint64_t kMaxUsableCpus = 256;
 constexpr std::size_t kMaxSystemFileBytes = 16 << 20;
 constexpr std::int64_t kNoGoMemoryLimit = std::numeric_limits<std::int64_t>::max();
-/// Go accepts any GOMEMLIMIT, including 0, but an idle process already needs a part of this.
+/// A lower GOMEMLIMIT is raised to this value, because even an idle process needs some memory.
 constexpr std::int64_t kMinGoMemoryLimit = 32 << 20;
 
-/// These files report no size, so they are read to their end.
+/// Files in /proc and /sys report no size, so they are read to their end.
 std::optional<std::string> read_system_file(const std::string& path) {
   std::ifstream in(path);
   if (!in) return std::nullopt;

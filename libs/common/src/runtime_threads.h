@@ -9,7 +9,8 @@
 
 namespace truss {
 
-/// The threads of one ThreadRuntime: its pool, and the inline scope of each worker and poller.
+/// The threads of one ThreadRuntime: its pool, and the InlineScope of each worker and of each
+/// event loop thread. A scope lets its thread run the tasks that it dispatches to idle executors.
 ///
 /// Thread: any.
 class Turns {

@@ -1,3 +1,8 @@
+// `entries_` holds the scheduled jobs and their due times. An idle worker sleeps until its
+// `deadline`, which is set to kNow to wake it. The pool starts a worker when a job is scheduled and
+// none is idle. Workers beyond kMinWorkers exit kShrinkDelay after `last_shortage_`, the last time
+// that a starting job left at most one worker idle.
+
 #include "thread_pool.h"
 
 #include <algorithm>
@@ -68,10 +73,10 @@ ThreadPool::Worker* ThreadPool::choose_worker() {
     if (punctual(worker)) continue;
     if (earliest == nullptr || worker->deadline < earliest->deadline) earliest = worker;
   }
-  const auto latest = std::find_if(idle_.rbegin(), idle_.rend(), [&](const Worker* worker) {
+  const auto most_recent = std::find_if(idle_.rbegin(), idle_.rend(), [&](const Worker* worker) {
     return !punctual(worker) && worker != earliest;
   });
-  return latest != idle_.rend() ? *latest : earliest;
+  return most_recent != idle_.rend() ? *most_recent : earliest;
 }
 
 /// Returns false if the system refuses the thread.

@@ -19,7 +19,8 @@ namespace truss {
 /// Thread: any. Durability: a crash loses the waiting lines, and the output is never synced.
 class BatchLog {
  public:
-  /// A range of positive serial numbers that lines are about. The default is the empty range.
+  /// The range of positive serial numbers that some lines describe, such as revisions in the audit
+  /// log. The default is the empty range.
   struct Serials {
     std::int64_t first = 0;
     std::int64_t last = 0;

@@ -7,6 +7,7 @@
 /// afterwards, which saves a wake-up. See docs/internals/threads.md.
 namespace truss {
 
+/// The threads of a runtime: its pool, and the InlineScope of each thread.
 class Turns;
 
 /// An executor whose dispatched tasks can run on other threads.
@@ -28,7 +29,8 @@ class InlineTarget {
 /// Thread: the one that constructs it.
 class InlineScope {
  public:
-  /// One task or turn runs at most this many targets, so that its own executor makes progress.
+  /// One task or event loop iteration runs at most this many targets, so that its own executor
+  /// makes progress.
   static constexpr int kMaxRuns = 16;
 
   /// Registers the calling thread with the runtime.

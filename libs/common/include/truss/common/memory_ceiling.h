@@ -54,8 +54,8 @@ class MemoryCeiling {
 ///
 /// Linux reports it in `statm`. gVisor reports no shared pages there, so mapped files would count.
 /// Its `meminfo` is exact, but covers the whole sandbox. Its `smaps` covers only this process, but
-/// rounds up, and takes milliseconds to read. Under gVisor, the meter therefore follows `meminfo`,
-/// and checks once per second how much of that `smaps` rules out.
+/// rounds up, and takes milliseconds to read. Under gVisor, the meter therefore reads `meminfo`,
+/// and subtracts the amount by which it exceeded `smaps` at the last check, made once per second.
 ///
 /// Thread: any.
 class MemoryMeter {

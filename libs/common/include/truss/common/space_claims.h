@@ -22,8 +22,9 @@ class SpaceClaims {
   /// there without changing the file's size. The first claim for a file must name the end of its
   /// present contents. Errors: is_out_of_space().
   virtual Result<> claim(const std::string& path, std::uint64_t end) = 0;
-  /// Fails if optional overwriting, such as a step of a defragmentation, would use up the reserve,
-  /// because the file shares its blocks with a copy. Errors: is_out_of_space().
+  /// Checks whether an optional overwrite, such as a step of a defragmentation, may proceed. If a
+  /// copy shares the file's blocks, overwriting needs free blocks, and must not use up the disk
+  /// reserve. Errors: is_out_of_space().
   virtual Result<> permit_rewrite(const std::string& path) = 0;
 };
 
