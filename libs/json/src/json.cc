@@ -54,6 +54,7 @@ class CheckedDocument : public rapidjson::Document {
 class LimitCheck : public rapidjson::BaseReaderHandler<rapidjson::UTF8<>, LimitCheck> {
  public:
   explicit LimitCheck(Json::Limits limits) : limits_(limits) {}
+  // RapidJSON calls Default() for each scalar value.
   bool Default() { return ++values_ <= limits_.values; }
   static bool Key(const char*, rapidjson::SizeType, bool) { return true; }
   bool StartObject() { return Default() && ++depth_ <= limits_.depth; }
@@ -80,6 +81,7 @@ std::string unescape_lone_low_surrogates(ByteView text) {
     const bool is_unit = text.starts_with("\\u") && text.size() >= 6 &&
                          std::from_chars(&text[2], &text[2] + 4, unit, 16).ptr == &text[2] + 4;
     const ByteView next = text.substr(0, is_unit ? 6 : text[0] == '\\' ? 2 : 1);
+    // Low surrogates are 0xDC00 to 0xDFFF, and high surrogates are 0xD800 to 0xDBFF.
     if (is_unit && unit >> 10 == 0xDC00 >> 10 && !after_high) {
       out += {'\xED', static_cast<char>(0x80 | (unit >> 6 & 0x3F)),
               static_cast<char>(0x80 | (unit & 0x3F))};
@@ -131,6 +133,7 @@ Result<Json> Json::parse_record(ByteView text, const std::string& what) {
                                      truss::quoted(text.substr(0, 80)));
 }
 
+/// The child points to `value`, but shares the ownership of the whole document.
 Json Json::child(const void* value) const {
   Json out;
   out.value_ = {value_, value};
