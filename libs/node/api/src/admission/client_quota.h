@@ -9,7 +9,7 @@
 
 namespace truss::api {
 
-/// Limits what each client holds in calls that can stay open for long after their admission.
+/// Limits the amount of a resource, such as bytes or calls, that each client holds in long calls.
 ///
 /// Thread: any.
 class ClientQuota {

@@ -1,3 +1,10 @@
+// A read's cost is its estimated running time, which selects one of four cost classes: below 0.25
+// ms, 2 ms, 16 ms, and above. run() waits in the AdmissionQueue of that class, whose budget limits
+// the total cost of the admitted reads, and then runs the read in a ReadPool. A scan of the whole
+// database waits in `scans_` instead. Client 0 (the member itself, or any client if fairness is
+// off) never waits. A connection's reads are paused while it has too many large responses in
+// `unsent_`.
+
 #include "admission/read_admission.h"
 
 #include <algorithm>
@@ -17,13 +24,16 @@ constexpr Duration kOneReadBudget = std::chrono::nanoseconds(1);
 constexpr Duration kScanCost = std::chrono::seconds(1);
 /// Nothing reports that a response was sent, so paused connections are checked this often.
 constexpr Duration kUnsentCheckInterval = std::chrono::milliseconds(10);
-/// The largest response of each cost class, according to response_cost(). The last class has no
-/// upper bound; its entry ensures that a single response never pauses a connection.
+/// The largest response of each cost class, according to response_cost(). When update_pause()
+/// decides on a class, each response counts at most this much, so large responses do not hold back
+/// smaller reads. The last class has no upper bound; its entry keeps a single response from pausing
+/// a connection.
 constexpr std::array<std::size_t, server::kCostClasses> kLargestResponseOfClass = {
     128 << 10, 1 << 20, 8 << 20, ReadAdmission::kMaxUnsentBytes / 2};
 
-/// A read finds its records before the memory gate sees the size of its response. A further large
-/// read therefore starts only while the running ones expect less than a sixteenth of the limit.
+/// A read holds its records in memory before the MemoryGate learns the size of its response.
+/// Another large read therefore starts only while the estimated responses of the running reads
+/// total less than a sixteenth of the memory limit.
 Duration large_reads_budget(std::uint64_t memory_limit) {
   return memory_limit == 0 ? Duration::max() : response_cost(memory_limit / 16);
 }
@@ -149,6 +159,7 @@ void ReadAdmission::update_pause(const Connection& connection, Unsent& unsent) {
   });
 }
 
+/// Updates all connections, and forgets those without unsent responses.
 void ReadAdmission::sweep() {
   for (auto& [connection, unsent] : unsent_) update_pause(connection, unsent);
   std::erase_if(unsent_, [](const auto& entry) { return entry.second.responses.empty(); });

@@ -1,3 +1,9 @@
+// A runner is one of the pool's executors, and takes reads from `queue_`. One runner suffices until
+// the queue is long (its first read has waited for `patience`) or a runner is stalled (its wake-up
+// or its read has taken `patience`). attend_to_queue() then wakes more runners. A read that takes
+// `patience` longer than its `allowance` has probably waited for the disk. record_duration() then
+// makes expects_stalls() true for the next kReadsAfterStall reads.
+
 #include "admission/read_pool.h"
 
 #include <algorithm>
@@ -37,8 +43,9 @@ void ReadPool::dispatch(Runner& runner) {
   runner.executor->dispatch([this, &runner] { run(runner); });
 }
 
-/// Each stalled runner is replaced by one more, so the number of runners doubles while the disk is
-/// the bottleneck.
+/// Wakes idle runners. In addition to the stalled runners, the pool wants one that makes progress,
+/// or one per CPU if the queue is long. It also wants at least one for each stalled runner, so the
+/// number of runners doubles while the disk is the bottleneck.
 void ReadPool::attend_to_queue(MonoTime now) {
   std::size_t stalled = 0;
   for (const Runner& runner : runners_) {
@@ -48,8 +55,8 @@ void ReadPool::attend_to_queue(MonoTime now) {
       record_duration(now - runner.since - runner.allowance);
   }
   const bool is_long = now - queue_.front().since >= options_.patience;
-  const std::size_t moving = std::max(stalled, is_long ? options_.cpus : 1);
-  const std::size_t wanted = stalled + std::min(moving, queue_.size());
+  const std::size_t progressing = std::max(stalled, is_long ? options_.cpus : 1);
+  const std::size_t wanted = stalled + std::min(progressing, queue_.size());
   for (auto runner = runners_.begin(); active_ < wanted && runner != runners_.end(); ++runner) {
     if (runner->state != Runner::State::kIdle) continue;
     activate(*runner, now);

@@ -12,7 +12,7 @@
 /// weights matter much, because admission corrects them with measured times.
 namespace truss::api {
 
-/// The lowest cost that keeps work away from the executor of small reads.
+/// Work of at least this cost does not run in the pool of small reads.
 inline constexpr Duration kMediumRead = std::chrono::milliseconds(2);
 
 /// Returns the time that encoding and sending a response of `bytes` takes.

@@ -16,8 +16,8 @@ namespace {
 constexpr std::size_t kMaxAuditLineBytes = 256U << 10;
 constexpr std::size_t kMaxAuditedKeyBytes = 4096;
 
-/// A range that contains the deletions that a line cannot list in full, so that a search finds
-/// them.
+/// One key range that covers all deletions that a truncated line omits or shortens. A search of the
+/// log for a deleted key can then still find the line.
 class UnlistedDeletions {
  public:
   void add(ByteView key, ByteView range_end) {
@@ -62,6 +62,7 @@ class AuditKeyList {
     const bool is_full = line_.view().size() >= kMaxAuditLineBytes;
     if (is_full || std::max(key.size(), range_end.size()) > kMaxAuditedKeyBytes) {
       truncated_ = true;
+      // `deleted` is nullopt without a response. Such a deletion may have been applied.
       if (op == "delete" && deleted != 0) unlisted_.add(key, range_end);
     }
     if (is_full) return;
@@ -93,6 +94,7 @@ class AuditKeyList {
   }
 
  private:
+  // Lists the operations of the branch that ran, or of both branches if there is no response.
   void add_txn(ByteView request, std::optional<ByteView> response) {
     const bool succeeded = response && peek_number(*response, 2) != 0;
     PbReader results(response.value_or(ByteView()));

@@ -1,3 +1,8 @@
+// Each revision that this member proposes appears in one line: `request` for a call, `late_write`
+// for a write that was applied after its call had failed, or `lease_expiry`. Otherwise a `gap` line
+// names a range of revisions that the log may lack. `covering_` is true between the gaps of the
+// start and the stop.
+
 #include "audit/audit_log.h"
 
 #include "audit/audit_fields.h"

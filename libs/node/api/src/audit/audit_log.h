@@ -14,7 +14,8 @@ namespace truss::api {
 /// Writes the audit log; see docs/guides/audit-log.md.
 ///
 /// Invariant: a revision that this member has proposed is in the field `revision` of exactly one
-/// line, or within the range of a `gap` line. No other member logs that revision.
+/// line, or within the range of a `gap` line, which names revisions that the log may lack. No other
+/// member logs that revision.
 ///
 /// Thread: any. Only stop() waits for the output.
 class AuditLog final : public server::ChangeLog {

@@ -35,9 +35,10 @@ void CallRecord::close(const FinishedCall& call) {
   if (audit_ != nullptr) {
     const std::lock_guard lock(mutex_);
     audit_->log_call(call, change_ ? &*change_ : nullptr);
+    // A failed write may still be applied later, so changed() needs the fields for its line.
     if (call.error != nullptr && !change_ && call.kind != RequestKind::kRead) {
       late_fields_ = AuditLog::late_write_fields(call);
-      // The server keeps this record, which must not keep the client's headers.
+      // The server keeps this record alive, so copy the names and release the client's headers.
       caller_ = Caller::copy_of(caller_.address, caller_.certificate, caller_.user_agent);
     }
   }

@@ -11,9 +11,9 @@
 
 namespace truss::api {
 
-/// The state of one unary call from its start to its audit line. The server shares the record of a
-/// write, to name its client and to report its revision, which can happen after the call has
-/// failed.
+/// The state of one unary call from its start to its audit line. For a write, the server also holds
+/// the record. It reads the client's names from the record and reports the revision to it, possibly
+/// after the call has failed.
 ///
 /// Thread: the one that currently works on the call; any for the functions of RequestOrigin.
 class CallRecord : public server::RequestOrigin {

@@ -3,6 +3,8 @@
 // and leader requirements, the method runs, and finish() records metrics, usage and logs.
 // A stream: open() runs admit() and wraps both directions. CheckedStream validates each request,
 // and CountingPort records each response and the end of the stream.
+// The canonical encoding is what etcd's encoder would write: ascending fields, no default values
+// and no unknown fields.
 
 #include "calls/dispatcher.h"
 
@@ -34,9 +36,9 @@ bool is_version(std::string_view text) {
          text.find_first_not_of("0123456789.-abcdefghijklmnopqrstuvwxyz") == kNone;
 }
 
-std::string version_label(const std::string& said) {
-  if (said.empty()) return "unknown";
-  return is_version(said) ? said : "other";
+std::string version_label(const std::string& reported) {
+  if (reported.empty()) return "unknown";
+  return is_version(reported) ? reported : "other";
 }
 
 Unexpected refuse(Error error) { return Unexpected(std::move(error)); }
@@ -154,7 +156,8 @@ class CheckedStream final : public net::StreamHandler {
   void on_done(const Error& why) override {
     const std::size_t unsent = port_->queued_bytes();
     port_->record().settle(unsent);
-    // These are the transport's own errors. Its status for a bad request follows all responses.
+    // These two codes are the transport's own errors. The transport reports a bad request only
+    // after it has sent all responses, so unsent bytes mean that sending failed.
     if (why.code == Code::kInternal || why.code == Code::kResourceExhausted) {
       ++(unsent > 0 ? method_.counters.send_failures : method_.counters.receive_failures);
     }
@@ -246,6 +249,7 @@ Result<> Dispatcher::admit(const Method& method, const CallInfo& info) {
   return {};
 }
 
+/// `last_clients_` caches the last counter for unary and for streaming calls, to save a lookup.
 void Dispatcher::count_client(const Method& method, const CallInfo& info) {
   const std::lock_guard lock(mutex_);
   LastClient& last = last_clients_[method.streaming() ? 1 : 0];

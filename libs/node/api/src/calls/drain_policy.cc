@@ -1,3 +1,6 @@
+// A member that cannot serve because of a local fault drains its clients: it turns their API calls
+// away, so that they use another member. Maintenance calls are exempt.
+
 #include "calls/drain_policy.h"
 
 #include <algorithm>

@@ -18,7 +18,8 @@ bool is_open(const Context& context, Need need) {
   return need == Need::kNothing || !context.server.auth_store().enabled();
 }
 
-/// Converts an error to etcd's internal form, such as `auth: permission denied` with code Unknown.
+/// Converts an error to the form in which etcd before 3.6 returns it from some RPCs, such as `auth:
+/// permission denied` with code Unknown.
 Error plain(const Error& refusal) {
   if (refusal == auth::errors::user_not_found()) return {Code::kUnknown, "auth: user not found"};
   const std::size_t colon = refusal.message.find(':');
@@ -49,8 +50,8 @@ CallInfo known_caller(const Context& context, const RpcNeeds& needs, const CallI
   return out;
 }
 
-/// Calls the method, unless the caller was rejected. A method with `service_tells` always runs, and
-/// reports the rejection itself.
+/// Calls the method, unless the caller was rejected. A method with `service_tells` runs even then:
+/// like etcd, it validates the request first, and then reports the rejection itself.
 void run(const CallInfo& known, const RpcNeeds& needs, const UnaryMethod& method,
          SharedBytes request, Done done) {
   if (known.refusal.code != Code::kOk && !needs.service_tells) {

@@ -3,6 +3,7 @@
 // The use is estimated as the last sample plus what was admitted since (in_use()). A large read
 // first calls try_encode(). If may_respond() declines, the read joins `waiters_` through wait(),
 // and serve() polls that queue until decide() resumes or rejects the read.
+// `unsent_` holds the size of each admitted response until its call is destroyed or reads again.
 
 #include "calls/memory_gate.h"
 
@@ -99,7 +100,8 @@ std::optional<Result<SharedBytes>> MemoryGate::try_encode(std::size_t bytes,
   refresh(bytes);
   if (has_waited) resuming_ = false;
   forget_response(call);  // A RangeStream requests a chunk when the previous one was sent.
-  // A new read is rejected only if it could never fit. One that has waited must fit now.
+  // A new read is rejected only if it could never fit. A read that has waited must fit now;
+  // otherwise it waits again if `may_wait_again` allows that, or is rejected.
   if (!below_hard_limit(has_waited ? in_use() + bytes : bytes)) {
     if (may_wait_again && below_hard_limit(bytes)) return std::nullopt;
     return Result<SharedBytes>(reject("response", bytes));
@@ -188,10 +190,10 @@ bool MemoryGate::below_hard_limit(std::uint64_t total) const {
 bool MemoryGate::may_respond(std::size_t bytes, const Waiter* waiter, MonoTime now) const {
   const std::uint64_t limit = limit_;
   const std::uint64_t total = in_use() + bytes;
-  // A sample may count the responses that are being encoded twice, and a read that has waited is
-  // rejected if it does not fit when it asks again.
+  // A resumed read may be rejected if it no longer fits when it calls try_encode() again. By then,
+  // a sample may count the responses that are being encoded twice, so a waiter needs that margin.
   if (!below_hard_limit(total + (waiter != nullptr ? encoding_bytes_ : 0))) return false;
-  // A page of a paginated list must not wait for complete lists.
+  // A small response skips the queue, so that a page of a list does not wait for complete lists.
   if (bytes <= limit / 64 && total <= limit / 8 * 7) return true;
   // Larger responses go one at a time and in order, except that one of at most half the size may
   // overtake a first read that is stuck.

@@ -36,6 +36,7 @@ Result<> permit(const Context& context, Need need, const auth::AuthInfo& by) {
   const auth::AuthStore& users = context.server.auth_store();
   if (need < Need::kUser || !users.enabled()) return {};
   if (need == Need::kRoot) return users.is_admin_permitted(by);
+  // `by.revision` is the auth store revision of the identity, or 0 if the call has no user.
   if (by.revision == 0) return Unexpected(auth::errors::user_empty());
   return {};
 }
@@ -89,6 +90,8 @@ Result<> may_renew_lease(const Context& context, const auth::AuthInfo& by, lease
   return check_lease_keys(context, by, lease, schema::PermissionType::kWrite);
 }
 
+/// Estimates the work of may_renew_lease(). No key needs a check of its own if the user may write
+/// the whole range that the lease's keys span, which is the permission that deleting it needs.
 std::size_t keys_to_check_for_renewal(const Context& context, const auth::AuthInfo& by,
                                       lease::LeaseId lease) {
   const auth::AuthStore& users = context.server.auth_store();

@@ -22,8 +22,8 @@ struct RpcNeeds {
   std::string_view path;
   Need need;
   Need until_35 = need;  ///< the requirement at compatibility level 3.4
-  /// The service reports the rejection itself, because etcd validates the request first. See
-  /// admitted().
+  /// The method runs even for a rejected caller. As in etcd, it validates the request first, and
+  /// then reports the rejection itself by calling admitted().
   bool service_tells = false;
   /// Before 3.6, etcd returns these rejections without their gRPC code and `etcdserver:` prefix.
   bool plain_until_36 = false;

@@ -1,3 +1,7 @@
+// One batch of spans is in flight at a time. flush() starts send_next(), which continues while full
+// batches are queued, or until the queue is empty if `flushing_` is set. `sending_` is true until
+// send_next() stops. tick() flushes periodically.
+
 #include "calls/span_exporter.h"
 
 #include <algorithm>

@@ -7,8 +7,10 @@
 namespace truss::api {
 namespace {
 
-/// The size of a response from this many bytes on stays pending. The value is no less than the
-/// server's `stream_high_water`, so on_writable() follows such a response.
+/// A response of at least this size may wait long for its client, or never be delivered. Its bytes
+/// are therefore kept in `pending_bytes_`, and settle() counts them later. The value is no less
+/// than the server's `stream_high_water`, so on_writable(), which calls settle(), follows such a
+/// response.
 constexpr std::size_t kPendingResponseBytes = 1U << 20;
 
 /// What accounting needs of a WatchResponse.
@@ -59,6 +61,7 @@ void StreamRecord::received(const SharedBytes& request, std::size_t bytes) {
   bytes_in_.fetch_add(bytes, std::memory_order_relaxed);
   const RequestSummary summary = summarize(method_.profile, request.view());
   Usage usage = usage_of_request(summary.kind, bytes);
+  // Field 1 of a WatchRequest is the create request.
   usage.watches = summary.kind == RequestKind::kWatch && peek_bytes(request.view(), 1) ? 1 : 0;
   add_usage(summary.first_key, usage);
   if (!method_.client_streaming) {
@@ -93,6 +96,7 @@ void StreamRecord::add_response(ByteView key, Usage usage) {
   add_usage(key, usage);
 }
 
+/// Counts the pending bytes, except for `discarded` bytes that the client will never receive.
 void StreamRecord::settle(std::size_t discarded) {
   if (pending_bytes_.load(std::memory_order_relaxed) == 0) return;
   const std::lock_guard lock(mutex_);
@@ -127,6 +131,7 @@ void StreamRecord::ended(const Error& status) {
   add_open_watches(-open_watches_);
   // Cancellation is the usual way for a client to end a stream.
   if (status.code != Code::kOk && status.code != Code::kCanceled) {
+    // A stream that fails before any request bytes have arrived counts as one request.
     add_usage({}, {.other_requests = bytes_in_ == 0, .failed = 1});
   }
   if (audit_ == nullptr) return;

@@ -127,16 +127,17 @@ Tracer::Tracer(const Tracing& options, Clock& clock, Logger& logger, std::uint64
       exporter_(options, resource_of(options), clock, logger) {}
 
 std::string Tracer::begin_span(std::string_view parent) {
-  const auto above = read_parent(parent);
+  const auto parent_span = read_parent(parent);
   const std::lock_guard lock(mutex_);
-  const bool sampled = above ? above->sampled : random_.below(kMillion) < sampling_per_million_;
+  const bool sampled =
+      parent_span ? parent_span->sampled : random_.below(kMillion) < sampling_per_million_;
   if (!sampled) return {};
   std::string span;
   PbWriter writer(span);
-  writer.put_bytes(1,
-                   above ? above->trace_id : id_bytes(random_.next()) + id_bytes(random_.next()));
+  writer.put_bytes(
+      1, parent_span ? parent_span->trace_id : id_bytes(random_.next()) + id_bytes(random_.next()));
   writer.put_bytes(2, id_bytes(random_.next()));
-  if (above) writer.put_bytes(4, above->span_id);
+  if (parent_span) writer.put_bytes(4, parent_span->span_id);
   return span;
 }
 

@@ -1,3 +1,8 @@
+// A state machine that validates one JSON value byte by byte, with Go's error texts. `next_` says
+// what the next byte should be. The states are ordered: between tokens (up to kCommaOrClose), in a
+// string (up to kHexDigit), in a literal (kLetter), in a number, and last kEnd and kInvalid. kPoint
+// follows a leading 0. `closers_` is the stack of the brackets that must still be closed.
+
 #include "codec/json_scanner.h"
 
 #include "codec/json_text.h"
@@ -25,6 +30,7 @@ std::string quote_char(char c) {
 
 }  // namespace
 
+/// Scans the new bytes of `input`. Returns true once the value has ended or is invalid.
 bool JsonScanner::settled(ByteView input) {
   while (next_ < Next::kEnd && scanned_ < input.size()) {
     const char c = input[scanned_++];

@@ -1,3 +1,9 @@
+// Two unrelated rewrites of KV requests:
+// - The open_* functions imitate etcd 3.4, which treats a present but empty `range_end` as
+//   unbounded in reads. `sent` is the request as the client encoded it.
+// - A "dated" range is one that specifies a revision. It is proposed inside a nested transaction,
+//   because etcd members up to 3.6 skip the top-level ranges of another member's transaction.
+
 #include "codec/kv_rewrite.h"
 
 #include <algorithm>

@@ -26,8 +26,9 @@ void add_list_lengths(ByteView txn, ListLengths& lengths) {
   }
 }
 
-/// Counts the transactions in an operation as one. The decoder merges a repeated member of a oneof,
-/// and builds a member in memory even if a later one replaces it.
+/// Returns the length of the longest list of the transaction nested in the RequestOp `op`. If the
+/// field is repeated, the lengths add up, because the decoder merges the occurrences. They count
+/// even if another member of the oneof replaces them, because the decoder has built them by then.
 std::uint64_t nested_op_count(ByteView op) {
   ListLengths lengths{};
   for (PbReader in(op); in.next();) {
@@ -36,8 +37,9 @@ std::uint64_t nested_op_count(ByteView op) {
   return std::ranges::max(lengths);
 }
 
-/// `count` is the length of the longest list of the transaction that `txn` is merged into. A nested
-/// transaction may use what its parent has left of the limit.
+/// `count` is the length of the longest list of `txn`, including the occurrences that are merged
+/// with it. A nested transaction may use what its parent has left of the limit. `depth` counts
+/// messages, and each level of nesting adds two: a RequestOp and a TxnRequest.
 bool exceeds_op_limit(ByteView txn, std::uint64_t count, std::uint64_t max_ops, int depth) {
   if (count > max_ops) return true;
   if (depth >= WireSchema::kMaxDepth) return false;
@@ -54,6 +56,8 @@ bool exceeds_op_limit(ByteView txn, std::uint64_t count, std::uint64_t max_ops, 
 
 }  // namespace
 
+/// Applies --max-txn-ops without decoding the request, which could take far more memory. A request
+/// with too many operations is replaced by the shortest one that fails with the same error.
 SharedBytes limit_txn(SharedBytes request, std::uint64_t max_ops) {
   if (request.size() <= kSmallTxnBytes) return request;
   ListLengths lengths{};

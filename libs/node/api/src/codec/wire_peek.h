@@ -6,7 +6,7 @@
 #include "truss/common/coding.h"
 
 /// Reads single fields of an encoded message without decoding it or allocating memory. The message
-/// must be canonical, because the first occurrence of a field is returned.
+/// must be canonical (as etcd's encoder writes it), because a field's first occurrence is returned.
 namespace truss::api {
 
 inline std::optional<ByteView> peek_bytes(ByteView message, std::uint32_t field) {

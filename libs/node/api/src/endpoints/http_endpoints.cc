@@ -100,15 +100,15 @@ bool HttpEndpoints::is_listed_host(const net::HttpRequest& request) const {
 }
 
 bool HttpEndpoints::is_peer_host(std::string_view host) const {
-  const auto names_it = [host](const std::vector<std::string>& urls) {
+  const auto lists_host = [host](const std::vector<std::string>& urls) {
     return std::any_of(urls.begin(), urls.end(), [host](const std::string& url) {
       return equals_ignoring_case(host_name(url), host);
     });
   };
   const auto members = context_.server.members();
-  return names_it(context_.server.config().advertise_peer_urls) ||
+  return lists_host(context_.server.config().advertise_peer_urls) ||
          std::any_of(members->begin(), members->end(),
-                     [&](const auto& m) { return names_it(m.peer_urls); });
+                     [&](const auto& m) { return lists_host(m.peer_urls); });
 }
 
 /// Also accepts IP addresses, because probes and scrapers use them and etcd does not require them
@@ -158,7 +158,8 @@ bool HttpEndpoints::filter(const net::HttpRequest& request, net::HttpReply& repl
     extra.emplace_back("Access-Control-Allow-Origin", origin);
   }
   if (request.drained) {
-    // Some gateway clients try another member only after a connection error, not after a 503.
+    // This member is turning clients away. It aborts the request, because some gateway clients try
+    // another member only after a connection error, not after a 503.
     reply.abort();
     return true;
   }

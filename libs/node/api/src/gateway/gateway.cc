@@ -4,6 +4,8 @@
 // - stream(): requests are parsed as the body arrives, and each response is a line of JSON.
 // - web_socket(): like stream(), but over WebSocket messages, and for any method.
 // All paths convert JSON to protobuf and then use the Dispatcher, like a gRPC call.
+// The last argument of reply_error() is true if the error counts as the gRPC method's, and false if
+// it is the gateway's own, such as a decoding error.
 
 #include "gateway/gateway.h"
 
@@ -355,8 +357,10 @@ std::shared_ptr<net::StreamHandler> Gateway::open_call(const Method& method, con
 /// response, including a timeout, and when the client disconnects.
 void Gateway::end_with(net::HttpReply& reply, const std::shared_ptr<net::StreamHandler>& handler) {
   // `end` exists only for its deleter, which runs when the callback is destroyed.
-  const auto tell = [handler](void*) { handler->on_done({Code::kCanceled, "context canceled"}); };
-  reply.on_disconnect([end = std::shared_ptr<void>(handler.get(), tell)] {});
+  const auto cancel_call = [handler](void*) {
+    handler->on_done({Code::kCanceled, "context canceled"});
+  };
+  reply.on_disconnect([end = std::shared_ptr<void>(handler.get(), cancel_call)] {});
 }
 
 /// Schedules a timeout response. Only the first response is sent, so the call may still complete
@@ -386,8 +390,8 @@ void Gateway::web_socket(const Method& method, net::HttpRequest request, net::Ht
   if (request.header("sec-websocket-protocol").starts_with("Bearer")) {
     fields->emplace_back("Sec-WebSocket-Protocol", "Bearer");
   }
-  if (std::string who = socket_authorization(request); !who.empty()) {
-    request.headers.insert(request.headers.begin(), {"authorization", std::move(who)});
+  if (std::string credentials = socket_authorization(request); !credentials.empty()) {
+    request.headers.insert(request.headers.begin(), {"authorization", std::move(credentials)});
   }
   reply.begin(101, *std::move(fields));
   const auto socket =

@@ -22,6 +22,8 @@ std::string_view cookie(std::string_view all, std::string_view name) {
 
 }  // namespace
 
+/// `socket_` decodes the WebSocket frames, and its callback appends each message to `received_`.
+/// The messages are passed to `call` without the lock.
 void GatewaySocket::receive(ByteView bytes, GatewayStream& call) {
   std::string received;
   bool finished = false;

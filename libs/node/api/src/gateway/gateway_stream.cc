@@ -1,3 +1,7 @@
+// feed() buffers the request body, and step() passes each complete JSON value to the handler. end()
+// half-closes the call, so responses still flow. done() and gone() end the whole call. `ended_`
+// means that no more input is read, and `first_` that no request has been passed on yet.
+
 #include "gateway/gateway_stream.h"
 
 #include <utility>
@@ -64,8 +68,9 @@ bool GatewayStream::step(ByteView& rest, bool last) {
   return true;
 }
 
-/// Handles an invalid value as grpc-gateway does. It ends a stream of requests. It rejects the
-/// whole call if the method takes one request, or if it is the first value and the dialect is v1.
+/// Handles an invalid value as grpc-gateway does. A stream of requests is normally just
+/// half-closed. The whole call is rejected if the method takes one request, or if the first value
+/// is invalid in the dialect of grpc-gateway v1.
 void GatewayStream::bad(Error error) {
   const bool v2 = dialect_of(rules_.level) == JsonDialect::kV2;
   if (method_.client_streaming && (v2 || !first_)) return end();

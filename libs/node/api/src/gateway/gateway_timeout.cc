@@ -38,6 +38,7 @@ Result<Duration> gateway_timeout(std::string_view header) {
   if (unit == 0 || error != std::errc() || end != digits.data() + digits.size()) {
     return fail(Code::kInvalidArgument, "invalid grpc-timeout: " + std::string(header));
   }
+  // Zero, or a value that overflows, means no limit. A negative timeout has already expired.
   if (count == 0 || count > std::numeric_limits<std::int64_t>::max() / unit) return Duration::max();
   return std::chrono::nanoseconds(count < 0 ? -1 : count * unit);
 }

@@ -1,3 +1,8 @@
+// Converts an encoded protobuf message to JSON in pieces, so that a large response is never held as
+// a whole. `open_` is the stack of messages whose closing brace is still due. In each of them,
+// `has_field` says that any field has been written, and `has_value` that a value of the current one
+// has.
+
 #include "gateway/json_pieces.h"
 
 #include <utility>

@@ -76,9 +76,9 @@ void Login::check() {
   context_.passwords.check(
       user_, stored->hash, password_,
       [self = shared_from_this(), revision = stored->revision,
-       refusal = stored->refusal](Result<bool> right) {
-        if (!right) return self->refuse(std::move(right).error());
-        if (*right) return self->assign(revision);
+       refusal = stored->refusal](Result<bool> matches) {
+        if (!matches) return self->refuse(std::move(matches).error());
+        if (*matches) return self->assign(revision);
         self->context_.logger.warn("invalid authentication was requested",
                                    {{"user", self->user_}, {"error", refusal.message}});
         self->refuse(refusal);
@@ -213,9 +213,11 @@ void AuthService::propose(Op op, const CallInfo& info, ByteView request, Fill fi
 
 // --- Validation before a request is proposed ---------------------------------------------------
 
-/// Late patches of etcd 3.4 reject an invalid request when they apply it, and early patches accept
-/// it. Keeping it out of the raft log prevents these members from diverging. A request from a user
-/// without the root role is still proposed and is rejected when it is applied, as in etcd.
+/// Whether this member rejects an invalid request instead of proposing it. `wrong` is the result of
+/// the validation. Late patches of etcd 3.4 reject an invalid request when they apply it, and early
+/// patches accept it. Keeping it out of the raft log prevents these members from diverging. A
+/// request from a user without the root role is still proposed and is rejected when it is applied,
+/// as in etcd.
 bool AuthService::rejects_locally(const CallInfo& info, const Result<>& wrong) const {
   return !wrong && context_.level() == server::CompatLevel::k34 &&
          context_.server.auth_store().is_admin_permitted(info.by);

@@ -1,3 +1,5 @@
+// A DrainRound shares one executor among watch streams. A slice is one short call of a stream's
+// drain(). Streams with little and with much ("heavy") output get equal shares of the executor.
 // add() collects slices in `added_` and schedules run(). Each run() moves them into a round-robin
 // queue, executes slices up to a budget, and posts itself again while any are left. The cache of
 // encoded responses is cleared whenever no slice is left.
@@ -12,9 +14,10 @@ namespace {
 
 /// A stream with this much pending output is in the heavy class.
 constexpr std::size_t kHeavyOutputBytes = 16 << 10;
-/// With this much pending output, the round does not wait for the end of the caller's task.
+/// With this much pending output, run() is posted to another thread. Otherwise it may run inline,
+/// after the caller's task has ended.
 constexpr std::size_t kUrgentOutputBytes = 64 << 10;
-/// A slice takes as long as sending this many bytes, in addition to what it sends.
+/// The fixed cost of a slice, expressed as the number of bytes that take as long to send.
 constexpr std::size_t kSliceOverheadBytes = 1 << 10;
 /// A task ends after slices of this cost, so that streams that were added meanwhile are seen.
 constexpr std::size_t kRoundTaskBytes = 8 * DrainRound::kSliceBytes;

@@ -14,8 +14,9 @@ namespace truss::api {
 
 /// Gives the watch streams that have work their turns on one executor.
 ///
-/// Streams with little and with much to send share the executor equally, and so do the clients
-/// within each class and the connections of a client. A light stream therefore passes any number of
+/// A turn is one call of Stream::drain(), called a slice. A stream is light or heavy, depending on
+/// how much it has to send. These two classes share the executor equally, and so do the clients
+/// within a class and the connections of a client. A light stream therefore overtakes any number of
 /// heavy ones, even on its own connection. Many streams run in one task, so that output for the
 /// same connection is sent in one write.
 class DrainRound {

@@ -1,4 +1,5 @@
-// An election is a queue of keys; see recipe_keys.h. Campaign and Observe are in their own files.
+// An election is a queue of keys; see recipe_keys.h. Campaign waits in that queue as a
+// WaitingCall, and Observe is in observe_call.cc.
 // The other RPCs are single KV calls: Leader reads the oldest key, and Proclaim and Resign put or
 // delete the caller's key in a transaction that checks its create revision.
 

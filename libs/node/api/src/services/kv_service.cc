@@ -6,6 +6,10 @@
 //    result and returns a Shortage. retry_read() then waits for admission or for the MemoryGate.
 // A write is validated and then proposed through raft. If its response may be large,
 // if_response_fits() first takes it through the same steps as a read.
+// A Shortage holds the bytes that the response needs. An empty one (`return {}`) means that the
+// call has been answered or passed on. ReadOptions are {serializable, estimated time, request
+// bytes}. admitted() returns the result of the authorization check, which etcd reports after
+// validation.
 
 #include "services/kv_service.h"
 
@@ -36,8 +40,8 @@ bool failed(Result<T>& result, Done& done) {
   return true;
 }
 
-/// Whether a response of `bytes` costs so much more than estimated that its read must be admitted
-/// again.
+/// Whether a read must be admitted again, because its response of `bytes` is large although the
+/// read was estimated as small, or costs over eight times the estimate.
 bool exceeds_estimate(std::size_t bytes, Duration cost) {
   return bytes > ReadAdmission::kSmallResponseBytes &&
          (cost <= ReadAdmission::kSmallRead || response_cost(bytes) > 8 * cost);
@@ -232,6 +236,7 @@ void KvService::retry_read(std::size_t bytes, std::unique_ptr<PendingRead<Read>>
                             });
 }
 
+/// Sends the response and returns true, unless the read must first wait for admission or memory.
 bool KvService::respond(const Attempt& attempt, std::size_t bytes,
                         absl::FunctionRef<SharedBytes()> encode, Done& done) {
   if (!attempt.has_waited && exceeds_estimate(bytes, attempt.cost)) return false;
@@ -319,19 +324,21 @@ void KvService::respond_applied(server::ApplyResponse applied, Duration encoding
       });
 }
 
+/// Proposes a write once its response is admitted and fits in memory. A write cannot wait or be
+/// rejected after it is applied, so the size of the response is predicted from the present state.
 template <class Propose>
 void KvService::if_response_fits(const CallInfo& info, const SharedBytes& request,
                                  mvcc::TxnRequest txn, const mvcc::Cost& cost, Done done,
                                  Propose propose) {
-  const bool measures = may_return_much(context_, cost);
+  const bool must_measure = may_return_much(context_, cost);
   // `propose` may hold another copy of the decoded transaction.
-  const ReadOptions options{true, measures ? read_cost(cost) : encoding_cost(cost),
+  const ReadOptions options{true, must_measure ? read_cost(cost) : encoding_cost(cost),
                             request.size() + 2 * decoded_bytes(txn)};
   when_readable(options, info, std::move(done),
-                [this, measures, cost, txn = std::move(txn), propose = std::move(propose),
+                [this, must_measure, cost, txn = std::move(txn), propose = std::move(propose),
                  known = info](const Attempt& attempt, Done& answer) -> Shortage {
                   const std::size_t bytes =
-                      measures ? response_memory(context_.server.store(), txn) : 0;
+                      must_measure ? response_memory(context_.server.store(), txn) : 0;
                   if (auto status = context_.memory_gate.admit_write(bytes); failed(status, answer))
                     return {};
                   context_.read_admission.note_response(
@@ -487,6 +494,8 @@ KvService::Shortage KvService::read_txn(const Attempt& attempt, const mvcc::TxnR
 }
 
 void KvService::compact(const CallInfo& info, SharedBytes request, Done done) {
+  // A physical compaction holds its write admission until it has finished, so each client may have
+  // only a few of them.
   constexpr std::uint32_t kPhysicalField = 2;
   ClientQuota::Share share;
   if (peek_number(request.view(), kPhysicalField) != 0) {

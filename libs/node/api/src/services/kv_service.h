@@ -42,7 +42,8 @@ class KvService {
     bool has_waited;    ///< the read has waited for memory
     bool may_wait_again = false;
   };
-  /// The size of a response that the read may not build yet, or nullopt if it has responded.
+  /// The result of one attempt at a read: the size of the response for which the read must wait, or
+  /// nullopt if the read has responded.
   using Shortage = std::optional<std::size_t>;
   template <class Read>
   struct PendingRead;

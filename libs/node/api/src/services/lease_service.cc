@@ -179,6 +179,8 @@ class KeepAlive final : public net::StreamHandler, public std::enable_shared_fro
     waiting_.pop_front();
     if (waiting_.size() < kMaxWaiting / 2 && std::exchange(held_back_, false))
       port_->pause_receiving(false);
+    // If no renewal of this lease is due or running, this one is due now. Otherwise the request
+    // joins the lease's next renewal, which complete() makes due.
     const auto [next, was_idle] = next_renewals_.try_emplace(id);
     started_.push_back(next->second ? next->second : std::make_shared<Renewal>(Renewal{id}));
     ++*total_;
@@ -307,6 +309,7 @@ void LeaseService::read_in_turn(const CallInfo& info, Duration cost, Done done, 
 }
 
 void LeaseService::time_to_live(const CallInfo& info, ByteView request, Done done) {
+  // `keys` is the request's flag that asks for the attached keys. Only they need a permission.
   const auto [id, keys] = read_numbers(request);
   if (keys != 0) {
     const Duration cost = listing_cost(context_.server.lessor().key_count(lease::LeaseId{id}));
@@ -329,6 +332,8 @@ void LeaseService::time_to_live(const CallInfo& info, ByteView request, Done don
       });
 }
 
+/// Asks the leader only for the TTL. After a read index and admission, add_keys() reads the keys on
+/// this member.
 void LeaseService::time_to_live_with_many_keys(const CallInfo& info, std::int64_t id, Duration cost,
                                                Done done) {
   const Header header = context_.header(context_.server.store().current_revision());

@@ -74,22 +74,22 @@ void ObserveCall::follow(const std::string& key, std::int64_t from) {
   watch({.key = key, .start_revision = from}, &ObserveCall::changed);
 }
 
-// Replaces the current watch with one that calls `look` for each event.
+// Replaces the current watch with one that calls `on_event` for each event.
 void ObserveCall::watch(const mvcc::WatchRequest& request,
-                        void (ObserveCall::*look)(const mvcc::Event&)) {
+                        void (ObserveCall::*on_event)(const mvcc::Event&)) {
   if (watch_ != nullptr) watch_->stop();
-  const auto hear = [weak = weak_from_this(), look](const mvcc::WatchResponse& response) {
+  const auto on_events = [weak = weak_from_this(), on_event](const mvcc::WatchResponse& response) {
     const auto self = weak.lock();
     if (self == nullptr || self->over_) return;
     if (response.canceled) return self->port_->finish({Code::kOk, ""});
     const auto watched = self->watch_;
     for (const mvcc::Event& event : response.events) {
-      (self.get()->*look)(event);
+      (self.get()->*on_event)(event);
       // The handler replaced the watch or ended the call.
       if (self->watch_ != watched || self->over_) return;
     }
   };
-  watch_ = KeyWatch::start(context_, request, hear, [port = port_, &context = context_] {
+  watch_ = KeyWatch::start(context_, request, on_events, [port = port_, &context = context_] {
     return port->queued_bytes() < context.unsent_limit(kMaxUnsentLeaderBytes);
   });
 }

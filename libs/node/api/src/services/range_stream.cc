@@ -67,8 +67,9 @@ struct RangeFields {
 
 /// One RangeStream call. It fetches chunks with KV/Range and pauses while the client is not
 /// reading.
+/// For each chunk, ask() starts the read, take() encodes the result, and send() sends it.
 /// Lives on: Context::calls. The StreamHandler callbacks only post tasks to it. A chunk is
-/// encoded on the thread that has read it, within the turn of that read.
+/// encoded on the thread that has read it, while that read still holds its admission.
 class RangeStreamCall final : public net::StreamHandler,
                               public std::enable_shared_from_this<RangeStreamCall> {
  public:
@@ -150,6 +151,7 @@ class RangeStreamCall final : public net::StreamHandler,
   /// Later chunks read the same revision, which is already applied, so they can be serializable.
   void continue_after(ByteView key, std::size_t chunk_bytes) {
     request_.set_key(std::string(key) + '\0');
+    // Field 3 of the response header is its revision.
     if (request_.revision() <= 0) request_.set_revision(peek_number(header_, 3));
     request_.set_serializable(true);
     const std::size_t target_bytes = context_.server.config().max_request_bytes;

@@ -1,3 +1,6 @@
+// Builds the requests of etcd's lock and election recipes. The queue for `name` has one key per
+// session, `name/LEASE`. The key with the lowest create revision holds the lock or leads.
+
 #include "services/recipe_keys.h"
 
 #include <array>
@@ -73,6 +76,8 @@ pb::RequestOp rewrite(const std::string& key) {
   return op;
 }
 
+/// Removes `key`, which was created at `revision`, from the queue. Calls with the same lease share
+/// the key, so the oldest key may have been granted to another call. Such a key must stay.
 pb::TxnRequest withdrawal(const std::string& name, const std::string& key, std::int64_t revision,
                           bool creator) {
   // The transaction is built from the inside out. It means:

@@ -52,6 +52,8 @@ std::shared_ptr<net::ClientMemory> make_client_memory(MemoryGate& gate, Clock& c
 
 }  // namespace
 
+/// A relay is an executor whose tasks may run inline on the dispatching thread. Lent::kNo declares
+/// that those tasks may block.
 Services::Services(server::Server& server, Runtime& runtime, Logger& logger, Options given)
     : options(std::move(given)),
       calls(runtime.make_relay("api-calls", Lent::kNo)),

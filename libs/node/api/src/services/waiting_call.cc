@@ -1,4 +1,6 @@
-// The steps of a call, in order:
+// A Lock or Campaign call waits until its key is the oldest in a queue of keys. Calls with the same
+// lease share one key: `created_` says that this call created it, and `modified_` that it has been
+// written since. `over_` means that the call has ended. The steps of a call, in order:
 // 1. queue_up() grants a lease if the request has none.
 // 2. put_key() creates the call's key unless it exists, and reads the oldest key of the queue.
 // 3. While older keys exist, wait_in_line() finds the preceding one and watch() awaits its
@@ -100,6 +102,7 @@ void WaitingCall::queued(const pb::TxnResponse& response) {
   wait_in_line();
 }
 
+/// Executes `op` and calls `then` if this call's key still exists. Otherwise fails the call.
 void WaitingCall::if_queued(pb::RequestOp op, std::function<void(const pb::TxnResponse&)> then) {
   pb::TxnRequest txn;
   *txn.add_compare() = created_at(place_.key, place_.create_revision);
@@ -139,9 +142,10 @@ void WaitingCall::watch(const std::string& key, std::int64_t from) {
   watch_ = KeyWatch::start(context_, {.key = key, .start_revision = from}, look);
 }
 
-/// Runs when this call's key is the oldest. Another call that created the key may still be pending
-/// on a stalled member. Its withdrawal deletes the oldest key only if that key is unmodified, so a
-/// call that did not create the key writes it before it succeeds.
+/// Runs when this call's key is the oldest. If another call created the key, that call may still be
+/// pending on a stalled member, and would delete the key on withdrawal unless the key is modified.
+/// This call therefore rewrites the key first. That is unnecessary if the key is already modified,
+/// or if it is in `granted_`, the keys that this member has granted to their creators.
 void WaitingCall::first(const pb::ResponseHeader& header) {
   if (created_) granted_.add(place_.create_revision);
   if (modified_ || granted_.contains(place_.create_revision)) return answer(header);

@@ -2,6 +2,8 @@
 // revisions of a response that is too large (`rest_`), and then sends the response to each of its
 // watches: `watch_id` first, then `others`. There are three ways to send it: as one encoding that
 // many watches share, as fragments, or encoded for a single watch.
+// `sent_` counts the watches that have received `sending_`. One call of send() is a slice: a
+// bounded amount of work, after which other streams get the executor.
 
 #include "services/watch_sender.h"
 
@@ -35,6 +37,7 @@ std::size_t watch_stream_share(const Context& context, std::size_t total) {
   return total / std::max<std::size_t>(context.watch_streams, 1);
 }
 
+/// Returns whether more can be sent right away.
 Result<bool> WatchSender::send(mvcc::WatchQueue& queue, mvcc::WatchStream& watches,
                                DrainRound& round, bool may_send_large) {
   const std::size_t max_bytes =
@@ -61,6 +64,8 @@ Result<bool> WatchSender::send(mvcc::WatchQueue& queue, mvcc::WatchStream& watch
   return false;
 }
 
+/// Whether the current response needs the executor for large responses. It does not once its shared
+/// encoding (`frame_`) exists, unless the gateway must still convert each copy to JSON.
 bool WatchSender::has_large_response() const {
   if (!sending_ || (frame_ && !from_gateway_)) return false;
   const mvcc::WatchResponse& response = *sending_;
@@ -115,11 +120,11 @@ void WatchSender::send_to_next_watches(DrainRound& round) {
 /// Sends one encoding to as many watches as there is room for.
 void WatchSender::send_shared_encoding(DrainRound& round) {
   if (!frame_) frame_ = round.frame_of(context_.header(), *sending_);
-  const std::size_t each = frame_->head.size() + frame_->tail.size();
+  const std::size_t bytes_per_watch = frame_->head.size() + frame_->tail.size();
   const std::size_t limit = send_limit();
   const std::size_t queued = std::min(port_.queued_bytes(), limit);
   const std::size_t room = from_gateway_ ? 0 : limit - queued;
-  const std::size_t end = sent_ + std::max<std::size_t>(1, room / each);
+  const std::size_t end = sent_ + std::max<std::size_t>(1, room / bytes_per_watch);
   net::MessageSeries::Marks ids;
   while (sent_ <= sending_->others.size() && sent_ < end) add_watch_id(ids, next_watch());
   port_.send_series({frame_->head, ids, frame_->tail});

@@ -26,7 +26,8 @@ struct WatchProgress {
 };
 
 /// Encodes the queued responses of one watch stream, and passes them to its connection in order. A
-/// response can be for many watches, so it may take several slices until all of them have it.
+/// response can be for many watches, so sending it may take several slices. A slice is one short
+/// turn of the stream on an executor that a DrainRound shares among streams.
 ///
 /// Executor: that of the DrainRound which runs the stream's current slice.
 class WatchSender {

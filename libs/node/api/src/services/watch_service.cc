@@ -30,6 +30,7 @@ constexpr std::size_t kAllQueuedWatchBytes = 256 << 20;
 /// A stream may queue this much, however many streams there are, unless memory is short.
 constexpr std::size_t kMinWatchShare = 256 << 10;
 constexpr std::size_t kMaxBurstBytes = 1u << 30;
+/// A slice is one short turn of a stream on a shared executor; see WatchSession.
 constexpr std::size_t kWatchRequestsPerSlice = 32;
 /// A stream with this many unhandled requests or bytes is not read.
 constexpr std::size_t kMaxWaitingWatchRequests = 1024;
@@ -57,7 +58,7 @@ std::size_t watch_queue_capacity(const Context& context) {
   return std::min(room, std::max(watch_stream_share(context, total), kMinWatchShare));
 }
 
-// Returns how many bytes of events all streams together may queue beyond their own room.
+// Returns how many bytes of events all streams together may queue beyond watch_queue_capacity().
 std::size_t watch_burst_limit(const Context& context) {
   if (!context.memory_gate.is_set()) return kMaxBurstBytes;
   if (context.memory.is_short()) return 0;
@@ -87,8 +88,8 @@ class WatchMemory {
   }
 
  private:
-  // Estimates the memory of a watch. The hub keeps three copies of the keys: in the watch's
-  // broadcast, in its group and in the index of groups.
+  // Estimates the memory of a watch: a fixed overhead, and the three copies of its keys that
+  // WatchHub keeps.
   static std::size_t bytes_of(const mvcc::WatchRequest& request) {
     return 768 + 3 * (request.key.size() + request.range_end.size());
   }
@@ -198,6 +199,7 @@ class WatchSession final : public net::StreamHandler,
     inbox_.woken.reset();
     const bool is_done = inbox_.is_done;
     const auto identity = std::exchange(inbox_.identity, std::nullopt);
+    // A periodic report starts at the lowest watch ID.
     if (std::exchange(inbox_.is_progress_due, false)) progress_from_ = INT64_MIN;
     const bool is_follow_up_due = std::exchange(inbox_.is_follow_up_due, false);
     lock.unlock();
@@ -206,6 +208,7 @@ class WatchSession final : public net::StreamHandler,
     if (identity && !closed_) create(*std::exchange(identifying_, std::nullopt), *identity);
   }
 
+  // Charges the client for the time that its watches spent reading events from history.
   void report_replay_time() {
     if (const Duration time = queue_->take_replay_time(); time > Duration::zero())
       port_->add_work(time);
@@ -289,10 +292,10 @@ class WatchSession final : public net::StreamHandler,
 
   void create(const WatchCreateRequest& r, const Result<auth::AuthInfo>& by) {
     const ByteView key = r.key().empty() ? ByteView("\0", 1) : ByteView(r.key());
-    const Result<> fine =
+    const Result<> permitted =
         by ? context_.server.auth_store().is_range_permitted(*by, key, r.range_end())
            : Result<>(Unexpected(by.error()));
-    if (!fine) return refuse(status_text(fine.error()));
+    if (!permitted) return refuse(status_text(permitted.error()));
     mvcc::WatchRequest request{.key = r.key(),
                                .range_end = r.range_end(),
                                .start_revision = r.start_revision(),

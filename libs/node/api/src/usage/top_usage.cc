@@ -17,8 +17,9 @@ TopUsage::Entry& TopUsage::insert(std::uint64_t hash, const Usage& usage) {
   return entry;
 }
 
-// Ranks the entries by the most load that they can have had. The heaviest evicted one bounds the
-// earlier load of every later entry.
+// This is the Space-Saving sketch. A name may have been evicted before, so its true load is at most
+// its counted load plus `earlier_load`. Entries are ranked by that bound. The highest bound among
+// the evicted entries becomes the `earlier_load` of the entries that are inserted later.
 void TopUsage::evict_lighter_half() {
   const auto max_load = [](const Entry& entry) { return entry.earlier_load + entry.usage.load(); };
   const std::size_t kept = capacity_ / 2;

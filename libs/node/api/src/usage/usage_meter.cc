@@ -1,3 +1,7 @@
+// Time is divided into numbered periods since the start: slots of ten seconds, and minutes. Each
+// thread counts the current slot in a shard. When the slot has ended, or for a report, archive()
+// merges the shard into two rings: `slots_` for the last minute and `minutes_` for the last hour.
+
 #include "usage/usage_meter.h"
 
 #include <absl/hash/hash.h>

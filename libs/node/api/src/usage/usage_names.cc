@@ -37,6 +37,8 @@ ClientUsage UsageClient::decode(std::string_view encoded, const Usage& usage) {
   return {next(), next(), next(), next(), usage};
 }
 
+/// Returns the first two directories of `key`, or three if the second has a dot, as a Kubernetes
+/// API group does. A key without a directory is cut before its first digit.
 ByteView usage_prefix(ByteView key) {
   key = key.substr(0, kMaxUsagePrefixBytes);
   std::size_t end = 0;
