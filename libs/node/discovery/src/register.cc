@@ -51,12 +51,12 @@ class Registration {
   /// members and the registry may start in any order.
   template <class Work>
   auto retry(Work work) -> decltype(work()) {
-    for (Duration rest = kInitialBackoff;; rest = std::min(2 * rest, kMaxBackoff)) {
+    for (Duration backoff = kInitialBackoff;; backoff = std::min(2 * backoff, kMaxBackoff)) {
       auto done = work();
       if (done || is_permanent(done.error())) return done;
       logger_.warn("request to the discovery service failed; retrying",
                    {{"error", std::string_view(done.error().message)}});
-      if (!pause_(rest)) return stopped();
+      if (!pause_(backoff)) return stopped();
     }
   }
 

@@ -50,33 +50,35 @@ struct Search {
   std::map<std::string, std::string> own_urls;  ///< keyed by resolved address
 };
 
-/// Returns the members in the SRV records of one service, each as `name=url`.
+/// Returns the members in the SRV records of one service, each as `name=url`. As in etcd, a record
+/// with this member's address gets its name, and the others are numbered. Unusable records are
+/// skipped. If none is left, the last error is returned.
 Result<std::vector<std::string>> members_of(Search& search, const std::string& service,
                                             const std::string& scheme) {
   TRUSS_ASSIGN(const auto records, search.lookup.look_up(service, search.domain));
   std::vector<std::string> out;
-  Error last{Code::kNotFound, "no SRV record of _" + service + " resolves to an address"};
+  Error last_error{Code::kNotFound, "no SRV record of _" + service + " resolves to an address"};
   int unnamed = 0;
   const auto targets = resolve_targets(records);
   for (std::size_t i = 0; i < records.size(); ++i) {
     const std::string host = joined(records[i].target, records[i].port);
     const auto address = resolved_address(targets[i], std::to_string(records[i].port));
     if (!address) {
-      last = address.error();
+      last_error = address.error();
       continue;
     }
     const auto own = search.own_urls.find(*address);
     const bool is_own = own != search.own_urls.end();
     const std::string name = is_own ? search.own_name : std::to_string(unnamed++);
     if (is_own && !own->second.starts_with(scheme + "://")) {
-      last = {Code::kInvalidArgument, "bootstrap at " + scheme + "://" + host + " from DNS for " +
-                                          service + " has scheme mismatch with expected peer " +
-                                          own->second};
+      last_error = {Code::kInvalidArgument,
+                    "bootstrap at " + scheme + "://" + host + " from DNS for " + service +
+                        " has scheme mismatch with expected peer " + own->second};
       continue;
     }
     out.push_back(name + "=" + scheme + "://" + host);
   }
-  if (out.empty()) return Unexpected(last);
+  if (out.empty()) return Unexpected(last_error);
   return out;
 }
 

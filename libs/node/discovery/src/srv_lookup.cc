@@ -27,6 +27,8 @@ void SrvLookup::order(std::vector<SrvRecord>& records) {
   std::stable_sort(records.begin(), records.end(), [](const SrvRecord& a, const SrvRecord& b) {
     return a.priority != b.priority ? a.priority < b.priority : a.weight < b.weight;
   });
+  // Each iteration picks one of the remaining records of the same priority, at random in proportion
+  // to its weight, and moves that record to `first`.
   for (auto first = records.begin(); first != records.end(); ++first) {
     const auto last = std::find_if(first, records.end(), [&](const SrvRecord& record) {
       return record.priority != first->priority;

@@ -39,6 +39,7 @@ auto V3Registry::with_failover(Work work) -> decltype(work(std::declval<client::
       client_ = std::make_unique<client::Client>(clock_, where_.endpoints[current_], options);
       if (!where_.user.empty()) ready = client_->authenticate(where_.user, where_.password);
     }
+    // `done` keeps the authentication error, unless `work` runs and replaces it.
     decltype(work(*client_)) done = Unexpected(ready ? Error{} : ready.error());
     if (ready) done = work(*client_);
     if (done) return done;
@@ -65,6 +66,7 @@ Result<std::vector<Registry::Entry>> V3Registry::entries() {
     TRUSS_ASSIGN(const auto found, client.range(members, prefix_ + "members0"));
     std::vector<Entry> out;
     for (const auto& kv : found.kvs) {
+      // A registration has the form `name=url`, so any other value is skipped.
       if (kv.value.find('=') == std::string::npos) continue;
       out.push_back({kv.key.substr(members.size()), kv.value, kv.create_revision});
     }
