@@ -13,7 +13,7 @@
 
 namespace truss::disk {
 
-/// Runs the allocations for one reserve on an executor of their own, one at a time, so that the
+/// Runs the allocations for one disk reserve on a dedicated executor, one at a time, so that the
 /// space monitor continues while a call of fallocate hangs. Thread: any that may block.
 class BackgroundAllocator {
  public:

@@ -4,6 +4,8 @@
 
 #include "truss/common/space_claims.h"
 
+/// The database and the last WAL segment each grow into preallocated blocks, so that they can still
+/// be written when the disk is full. `next_segments_` counts the blocks of future WAL segments.
 /// The reserve is the range of allocated blocks between `contents_end_` and `blocks_end_`. claim()
 /// moves the first bound as the file grows, hold() moves the second bound up to the target, and
 /// release() lowers it again for a write that needs free blocks. See
@@ -19,13 +21,15 @@ constexpr std::uint64_t kNeededInodes = 4;
 constexpr std::uint64_t kReleaseStepBytes = 256 << 10;
 
 /// Lowers `end` toward `kept_bytes` until some blocks have been freed. Returns whether they were.
+/// `& -kDirectAlign` rounds down to a whole block.
 bool release_last_blocks(FileBlocks& blocks, std::uint64_t kept_bytes, std::uint64_t& end) {
   kept_bytes = (kept_bytes + kDirectAlign - 1) & -kDirectAlign;
   const std::uint64_t before = blocks.allocated_bytes().value_or(0);
   while (end > kept_bytes) {
     const bool is_last = end - kept_bytes < 2 * kReleaseStepBytes;
     const std::uint64_t start = is_last ? kept_bytes : (end - kReleaseStepBytes) & -kDirectAlign;
-    // `end` is a lower bound, and btrfs frees an extent only when no part of it is left.
+    // The range extends past `end`, which is only a lower bound for the end of the blocks, because
+    // btrfs frees an extent only when no part of it is left.
     const std::uint64_t beyond = (end + kReleaseStepBytes + end / 2048) & -kDirectAlign;
     if (!blocks.release(start, beyond - start)) return false;
     end = start;
@@ -36,6 +40,7 @@ bool release_last_blocks(FileBlocks& blocks, std::uint64_t kept_bytes, std::uint
 
 }  // namespace
 
+/// Locks `mutex_`. On destruction, publish() copies the state to the atomics that need no lock.
 class GrowthReserve::Update {
  public:
   explicit Update(GrowthReserve& reserve) : reserve_(reserve), lock_(reserve.mutex_) {}
@@ -71,6 +76,7 @@ Result<> GrowthReserve::claim(const std::string& path, std::uint64_t end) {
   return {};
 }
 
+/// Moves the reserve to the file at `path`. `blocks_` is null if its blocks cannot be allocated.
 void GrowthReserve::follow(const std::string& path, std::uint64_t end) {
   path_ = path;
   blocks_ = volumes_.open_blocks(path).value_or(nullptr);
@@ -135,6 +141,8 @@ void GrowthReserve::grow_while_idle(std::unique_lock<std::mutex>& lock) {
   }
 }
 
+/// Extends the reserve by one step, and returns whether to try another. `over_quota_` records that
+/// the allocation failed although the volume reported free space.
 bool GrowthReserve::grow() {
   over_quota_ = false;
   const std::uint64_t wanted_end = contents_end_ + target_.held_bytes;
@@ -194,6 +202,8 @@ void GrowthReserve::forget(const std::string& path) {
   closed = std::move(blocks_);
 }
 
+/// Preallocates the next WAL segment, whose size is `bytes`. If the target defers it or space is
+/// short, only the first `held_bytes` get blocks, and complete_segment() adds the rest later.
 Result<> GrowthReserve::allocate_segment(File& file, const std::string& path, std::uint64_t bytes) {
   std::unique_lock lock(mutex_);
   const server::ReserveTarget target = target_;
@@ -218,6 +228,7 @@ void GrowthReserve::complete_segment(const std::string& path, std::uint64_t byte
   if (const auto blocks = volumes_.open_blocks(path)) (void)(*blocks)->allocate(0, bytes);
 }
 
+/// Counts the blocks of a next segment that an earlier process has preallocated.
 Result<> GrowthReserve::adopt_segment(const std::string& path) {
   TRUSS_ASSIGN(const auto blocks, volumes_.open_blocks(path));
   TRUSS_ASSIGN(std::uint64_t allocated, blocks->allocated_bytes());

@@ -107,7 +107,8 @@ class PosixFileBlocks final : public FileBlocks {
 };
 
 /// Root may also use the blocks that ext4 denies to other users, except for those that ext4 keeps
-/// for its own metadata: 2% of the volume, and at most 4096.
+/// for its own metadata: 2% of the volume, and at most 4096. Dividing by 45 gives slightly more
+/// than those 2%.
 std::uint64_t usable_blocks(const struct statfs& volume) {
   static const bool is_root = ::geteuid() == 0;
   if (volume.f_type != EXT4_SUPER_MAGIC || !is_root) return volume.f_bavail;

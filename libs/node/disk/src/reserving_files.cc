@@ -1,3 +1,9 @@
+// A file system that keeps disk space in reserve. The database and the WAL each have a
+// GrowthReserve, which is preallocated blocks after the file's contents, and a SmallFileReserve,
+// which is a few unnamed files. When an operation finds the disk full, retry() releases a part of a
+// reserve and repeats the operation. An expendable file is one that the member can do without; it
+// gets no reserve.
+
 #include "truss/disk/reserving_files.h"
 
 #include <algorithm>
@@ -60,10 +66,11 @@ CopyOnWrite ReservingFiles::copy_on_write(const std::string& path) {
   return volumes_.space(parent_path(path)).value_or(VolumeSpace()).copy_on_write;
 }
 
-/// The reserves are released in order of their value. The unnamed files go first, because a restart
-/// would lose them anyway. Only a copy-on-write volume then gets the database's blocks, those of
-/// the next WAL segment, and last those of the current segment. A repair at startup writes to files
-/// that have not been claimed yet.
+/// Frees a part of a reserve, and returns false if none is left. The least valuable reserve goes
+/// first: the unnamed files, which a restart would lose anyway. On a copy-on-write volume, where
+/// even an overwrite needs free blocks, the database's blocks follow, then those of the next WAL
+/// segment, and last those of the current segment. release_unclaimed() also covers a repair at
+/// startup, which writes to files that claim() has not seen yet.
 bool ReservingFiles::release_for(Kind kind, const Extent* written) {
   if ((kind == Kind::kSegment && small_wal_files_->release()) || small_files_->release())
     return true;
@@ -179,6 +186,8 @@ Result<> ReservingFiles::remove(const std::string& path) {
   return files_.remove(path);
 }
 
+/// Allocates the blocks of a growing file up to `end`. If that fails for the database on a volume
+/// that always copies on write, the unnamed files are released one by one.
 Result<> ReservingFiles::claim(const std::string& path, std::uint64_t end) {
   GrowthReserve* const growth = growth_of(kind_of(path));
   if (growth == nullptr) return {};
@@ -200,7 +209,8 @@ Result<server::DiskUsage> ReservingFiles::usage(server::GrowingFile file, const 
   const bool wal = file == server::GrowingFile::kWal;
   TRUSS_ASSIGN(server::DiskUsage out, (wal ? wal_ : database_)->usage(dir));
   out.write_waits = (wal ? waiting_wal_writes_ : waiting_database_writes_) > 0;
-  // The unnamed files are large on such a volume, and puts must not use what they have released.
+  // On a volume with snapshots, the unnamed files are large. The space that they have released is
+  // not reported as free, so that puts do not use it.
   if (out.supports_snapshots && !wal)
     out.free_bytes -= std::min(out.free_bytes, small_files_->missing_bytes());
   return out;

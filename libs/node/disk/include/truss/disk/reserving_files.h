@@ -32,9 +32,9 @@ class ReservingFiles final : public ForwardingFileSystem,
                              public SectorSizes,
                              public server::DiskReserve {
  public:
-  /// `pause` blocks the calling thread for a moment. Without it, no write waits for space.
-  /// With a `runtime`, which must use real threads, hold() does not wait long for an allocation
-  /// once allow_waiting() has shown that the member runs. usage() never waits for one.
+  /// `pause` blocks the calling thread for a moment. Without it, no write waits for space. With a
+  /// `runtime`, which must use real threads, allocations run in the background after
+  /// allow_waiting(true), and hold() waits only briefly for them. usage() never waits for them.
   ReservingFiles(FileSystem& files, Volumes& volumes, std::function<void()> pause = {},
                  Runtime* runtime = nullptr);
   ~ReservingFiles() override;
