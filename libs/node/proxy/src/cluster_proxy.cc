@@ -63,6 +63,7 @@ constexpr const char* kAuth[] = {"/etcdserverpb.Auth/AuthEnable",
 constexpr const char* kTimeToLive = "/etcdserverpb.Lease/LeaseTimeToLive";
 constexpr const char* kMemberList = "/etcdserverpb.Cluster/MemberList";
 
+/// Lists the registered proxies as members, or only this proxy if none is registered.
 pb::MemberListResponse proxies(const GrpcProxyOptions& options, const Registry& registry) {
   pb::MemberListResponse out;
   for (const auto& [key, entry] : registry.entries()) {
@@ -97,6 +98,8 @@ void install_forwarded_methods(net::Server& server, Traffic& traffic, Upstream& 
                                         });
                   });
   }
+  // If the proxy serves a namespace, leave() removes its prefix from the lease's keys, and drops
+  // the keys outside it.
   traffic.serve(server, kTimeToLive, "unary",
                 [&upstream, &space](const auto& call, Traffic::Port port) {
                   return forward_call(upstream, kTimeToLive, call, std::move(port), nullptr,

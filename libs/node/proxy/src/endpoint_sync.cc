@@ -18,6 +18,7 @@ void EndpointSync::wait() {
 }
 
 void EndpointSync::ask() {
+  // The arguments are the path, the request, the metadata, the deadline and `repeatable`.
   upstream_.call({"/etcdserverpb.Cluster/MemberList",
                   SharedBytes(),
                   {},
