@@ -129,7 +129,8 @@ class KeepAlives::UpstreamStream final
   std::deque<Renewal> waiting_;  ///< in the order in which the member responds
 };
 
-/// One client's stream.
+/// One client's LeaseKeepAlive call. All of its renewals use the same UpstreamStream, which
+/// `number_` selects from the shared ones in `lines_`, so the responses arrive in order.
 class KeepAlives::Client final : public net::StreamHandler,
                                  public std::enable_shared_from_this<KeepAlives::Client> {
  public:
@@ -204,10 +205,10 @@ std::shared_ptr<net::StreamHandler> KeepAlives::serve(const net::CallContext& ca
 void KeepAlives::renew(std::int64_t lease, const net::Metadata& metadata, Upstream::Done done,
                        std::uint64_t client) {
   const StreamKey key{metadata, client % kStreamsPerUser};
-  auto& line = lines_[key];
-  if (line == nullptr) line = std::make_shared<UpstreamStream>(*this, key);
+  auto& upstream_stream = lines_[key];
+  if (upstream_stream == nullptr) upstream_stream = std::make_shared<UpstreamStream>(*this, key);
   // Hold a reference, because renew() may end the stream and remove it from the map.
-  const std::shared_ptr<UpstreamStream> kept = line;
+  const std::shared_ptr<UpstreamStream> kept = upstream_stream;
   kept->renew(lease, std::move(done));
 }
 
@@ -217,9 +218,9 @@ void KeepAlives::leave(const net::Metadata& metadata) {
   for (std::uint64_t i = 0; i < kStreamsPerUser; ++i) {
     const auto found = lines_.find({metadata, i});
     if (found == lines_.end()) continue;
-    const std::shared_ptr<UpstreamStream> line = std::move(found->second);
+    const std::shared_ptr<UpstreamStream> upstream_stream = std::move(found->second);
     lines_.erase(found);
-    line->close();
+    upstream_stream->close();
   }
 }
 

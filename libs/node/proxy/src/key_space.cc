@@ -22,6 +22,8 @@ std::string end_of(std::string prefix) {
 
 }  // namespace
 
+/// A KeySpace is the keys under `prefix`. enter() adds the prefix to the keys of a request, and
+/// leave() removes it from the keys of a response. whole() means that the prefix is empty.
 KeySpace::KeySpace(std::string prefix) : prefix_(std::move(prefix)), end_(end_of(prefix_)) {}
 
 std::string KeySpace::inside(const std::string& key) const {

@@ -17,8 +17,8 @@ constexpr std::size_t kMaxCacheBytes = 64u << 20;
 /// Maximum age of a cached response. Writes that bypass this proxy become visible within this time.
 constexpr Duration kMaxCacheAge = std::chrono::seconds(1);
 
-/// Bounds the header that the cache stores. A RangeStream response starts with a chunk of the
-/// result where other responses have the header.
+/// Bounds the response header that the cache stores to detect changes in the cluster. The bound is
+/// needed because the first field of a RangeStream response is a chunk of the result instead.
 constexpr std::size_t kMaxHeaderBytes = 64;
 
 constexpr std::string_view kRange = "/etcdserverpb.KV/Range";
@@ -37,7 +37,8 @@ Upstream::Call make_call(std::string_view path, const net::CallContext& call, Sh
 
 /// Parses a request and drops unknown fields if a namespace is set. A member's decoder accepts more
 /// than this one (overlong tags, fields of later releases). Anything that the proxy does not
-/// understand could name keys outside the namespace, so it is never forwarded.
+/// understand could name keys outside the namespace, so it is never forwarded. `space` is the
+/// namespace: a key prefix that enter() adds and leave() removes. whole() means no prefix.
 template <class Request>
 Result<> read_request(Request& request, const SharedBytes& bytes, const KeySpace& space) {
   if (!parse(request, bytes.view())) {
@@ -133,6 +134,7 @@ void KvProxy::install(net::Server& server, Traffic& traffic) {
                 });
 }
 
+/// Sees every response from the cluster. A header that differs from the last one empties the cache.
 void KvProxy::observe(ByteView response) {
   highest_revision_ = std::max(highest_revision_, revision_of(response));
   cache_.observe(header_of(response).substr(0, kMaxHeaderBytes));
@@ -206,13 +208,15 @@ void KvProxy::change(std::string_view path, const net::CallContext& call, Shared
 template <class Request>
 bool KvProxy::change_leased(const net::CallContext& call, const Request& request,
                             Upstream::Done& done) {
+  // etcd's leasing proxies claim the keys that they cache under the prefix `leases_`. A LeasedWrite
+  // revokes those claims before it writes. The result is false if the request needs no LeasedWrite.
   pb::RequestOp op = op_of(request);
   if (leases_.whole() || !LeasedWrite::changes(op)) return false;
-  const Upstream::Call like = make_call("/etcdserverpb.KV/Txn", call, SharedBytes());
+  const Upstream::Call base_call = make_call("/etcdserverpb.KV/Txn", call, SharedBytes());
   const auto write = std::make_shared<LeasedWrite>(
       leases_,
-      [this, like](pb::TxnRequest txn, LeasedWrite::Answer answer) {
-        transact(like, std::move(txn), std::move(answer));
+      [this, base_call](pb::TxnRequest txn, LeasedWrite::Answer answer) {
+        transact(base_call, std::move(txn), std::move(answer));
       },
       [this](Duration pause, std::function<void()> then) {
         thread_.post_at(clock_.now() + pause,
@@ -227,9 +231,10 @@ bool KvProxy::change_leased(const net::CallContext& call, const Request& request
   return true;
 }
 
-void KvProxy::transact(const Upstream::Call& like, pb::TxnRequest txn, LeasedWrite::Answer answer) {
+void KvProxy::transact(const Upstream::Call& base_call, pb::TxnRequest txn,
+                       LeasedWrite::Answer answer) {
   space_.enter(txn);
-  Upstream::Call call = like;
+  Upstream::Call call = base_call;
   call.request = serialize(txn);
   upstream_.call(
       std::move(call), [this, answer = std::move(answer)](Result<SharedBytes> got) mutable {

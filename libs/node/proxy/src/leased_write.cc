@@ -3,6 +3,9 @@
 #include <algorithm>
 #include <string_view>
 
+/// While one of etcd's leasing proxies caches a key, it holds a "leasing key": the same key under
+/// the prefix `leases_`. It releases that key when its value becomes REVOKE. A write may run only
+/// if no leasing key exists in `held_by_`, the ranges that correspond to the written keys.
 namespace truss::proxy {
 namespace {
 
@@ -85,13 +88,13 @@ void LeasedWrite::answered(Result<pb::TxnResponse> answer) {
     return done_(fail(Code::kInternal,
                       "the member's Txn response does not contain the result of the write"));
   // The client receives the nested response, so that one needs the header of the transaction.
-  pb::ResponseOp mine = std::move(*answer->mutable_responses(0));
-  if (mine.has_response_put()) *mine.mutable_response_put()->mutable_header() = answer->header();
-  if (mine.has_response_delete_range()) {
-    *mine.mutable_response_delete_range()->mutable_header() = answer->header();
+  pb::ResponseOp inner = std::move(*answer->mutable_responses(0));
+  if (inner.has_response_put()) *inner.mutable_response_put()->mutable_header() = answer->header();
+  if (inner.has_response_delete_range()) {
+    *inner.mutable_response_delete_range()->mutable_header() = answer->header();
   }
-  if (mine.has_response_txn()) *mine.mutable_response_txn()->mutable_header() = answer->header();
-  done_(std::move(mine));
+  if (inner.has_response_txn()) *inner.mutable_response_txn()->mutable_header() = answer->header();
+  done_(std::move(inner));
 }
 
 /// Asks the holders to release their keys, then retries the write. This repeats until no key is
@@ -107,11 +110,10 @@ void LeasedWrite::revoke_holders(const pb::TxnResponse& held) {
   const auto again = [self = shared_from_this()] { self->attempt(); };
   const Duration pause = std::exchange(pause_, std::min(pause_ * 2, kMaxBackoff));
   if (txn.success_size() == 0) return later_(pause, again);
-  send_(std::move(txn),
-        [self = shared_from_this(), pause, again](Result<pb::TxnResponse> on_update) {
-          if (!on_update) return self->done_(Unexpected(std::move(on_update).error()));
-          self->later_(pause, again);
-        });
+  send_(std::move(txn), [self = shared_from_this(), pause, again](Result<pb::TxnResponse> revoked) {
+    if (!revoked) return self->done_(Unexpected(std::move(revoked).error()));
+    self->later_(pause, again);
+  });
 }
 
 }  // namespace truss::proxy

@@ -39,6 +39,9 @@ MemberSearch::MemberSearch(std::vector<Candidate> candidates, Timing timing, net
       clock_(clock),
       logger_(logger) {}
 
+/// Probes the candidates in order until one serves. The next probe begins when the previous one
+/// fails or has had its head start. A candidate that responds NOT_SERVING is the last resort.
+/// `found_` is null once the search has ended.
 void MemberSearch::start(Found found) {
   found_ = std::move(found);
   probe_next();

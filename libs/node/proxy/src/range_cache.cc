@@ -23,7 +23,8 @@ std::optional<SharedBytes> RangeCache::find(const std::string& key, MonoTime now
 }
 
 void RangeCache::add(std::string key, SharedBytes answer, Generation requested, MonoTime now) {
-  // The header of this response may itself have started one generation.
+  // Each clear() starts a generation, and `requested` is the one in which the request was sent.
+  // This response's own header may have caused one clear(). Any further one may have made it stale.
   if (generation_ > requested + 1) return;
   if (const auto old = by_key_.find(key); old != by_key_.end()) drop(old->second);
   Entry entry{std::move(key), std::move(answer), now};

@@ -65,6 +65,8 @@ Registry::Registry(const GrpcProxyOptions& options, Upstream& upstream, const Ke
       clock_(clock),
       logger_(logger) {}
 
+/// Registers this proxy in three steps: enter() grants a lease, write() puts the proxy's key, and
+/// keep() renews the lease. watch() and read() maintain the list of all registered proxies.
 void Registry::start() {
   if (options_.registration_prefix.empty()) return;
   // The registry counts as a permanent client without metadata, which keeps its renewal stream

@@ -1,6 +1,9 @@
 // Terms: a "watcher" is a client's watch, a "source" (Broadcast) is a watch in the cluster that
 // feeds one or more watchers, and a "line" (UpstreamWatchStream) is a stream that carries sources.
 // There is one line for each set of credentials.
+// `next` is the first revision that a watcher or source has not received; 0 means "from now on". A
+// watcher's `floor` is the highest revision that it has requested or received, below which it gets
+// no progress notification. It is `acknowledged` once it has received its `created` response.
 // The life of a source:
 // 1. begin() requests it on a line, and created() or refused() handles the member's response.
 // 2. on_update() passes its events to the watchers. It becomes "live" when it has caught up.
@@ -52,7 +55,8 @@ std::int64_t first_needed(const Broadcast& source) {
   return first;
 }
 
-/// Moves the watcher past the revision of its last progress notification; see Watcher::confirmed.
+/// Moves the watcher past `confirmed`, the revision of its stream's last progress notification.
+/// This is done only when a watch resumes, because etcd 3.4 sends that notification before events.
 void skip_confirmed(Watcher& watcher) {
   if (watcher.confirmed > 0) watcher.next = std::max(watcher.next, watcher.confirmed + 1);
 }
@@ -329,11 +333,14 @@ void SharedWatches::resume(const Source& source) {
   hand_over(source, begin(source->terms, first_needed(*source), metadata));
 }
 
-/// Whether the watcher has been attached to the same open upstream watch since the moment `since`.
+/// Whether the watcher has been attached to the same open source since `moment_` had the value
+/// `since`. `moment_` is a counter that advances with each attachment.
 bool SharedWatches::steady(const Watcher& watcher, std::uint64_t since) {
   return watcher.source_ != nullptr && watcher.source_->open && watcher.attached_ <= since;
 }
 
+/// Asks each line of `watchers` for a progress notification, and passes on the one with the lowest
+/// revision. Reports nothing if a watcher changes its source meanwhile or is beyond that revision.
 void SharedWatches::ask_progress(std::vector<std::shared_ptr<Watcher>> watchers,
                                  Progress progress) {
   std::set<std::shared_ptr<UpstreamWatchStream>> lines;
@@ -345,7 +352,7 @@ void SharedWatches::ask_progress(std::vector<std::shared_ptr<Watcher>> watchers,
     std::vector<std::shared_ptr<Watcher>> watchers;
     Progress progress;
     std::size_t missing = 0;
-    SharedBytes least;  ///< the lowest revision that any stream reports is complete for all
+    SharedBytes least;  ///< the response with the lowest revision so far
   };
   const auto gathered = std::make_shared<Gathered>(
       Gathered{std::move(watchers), std::move(progress), lines.size(), SharedBytes()});

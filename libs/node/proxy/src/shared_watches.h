@@ -45,9 +45,9 @@ class Watcher {
 
  private:
   friend class SharedWatches;
-  std::shared_ptr<Broadcast> source_;  ///< null if not attached yet, or paused
+  std::shared_ptr<Broadcast> source_;  ///< its upstream watch; null if unattached or paused
   std::uint64_t attached_ = 0;         ///< when it was attached; see SharedWatches::moment_
-  int refusals_ = 0;                   ///< by learners, since a member last created the watch
+  int refusals_ = 0;                   ///< rejections by learners since the watch was last created
   bool paused_ = false;
   bool over_ = false;  ///< the watch was removed or canceled
 };

@@ -176,6 +176,8 @@ bool Upstream::may_find_voter(int refusals) const {
   return refusals < kVoterSearchRounds * static_cast<int>(endpoints_.size());
 }
 
+/// Looks for another member if the final status of a call suggests that this one has failed.
+/// `selection_` counts the calls of use(), and `selection` is its value when the call was sent.
 void Upstream::note_end(const Error& status, std::uint64_t selection) {
   if (!reachable_) return;
   if (client::is_transport_error(status)) return connect(candidates());
@@ -272,6 +274,7 @@ void Upstream::stop_probes() {
   if (heartbeat_ != nullptr) std::exchange(heartbeat_, nullptr)->stop();
 }
 
+/// Stops using the current connection, but keeps it open for a while so that its calls can finish.
 void Upstream::retire_link() {
   if (link_ == nullptr) return;
   release_later(thread_, std::exchange(retired_, std::exchange(link_, nullptr)));

@@ -50,6 +50,8 @@ void UpstreamWatchStream::send(const pb::WatchRequest& request) {
   stream_.send(std::move(message));
 }
 
+/// A `source` (Broadcast) is one watch in the cluster, which several clients may share. It waits in
+/// `created_` until the member acknowledges it, and then moves to `sources_` under its watch ID.
 void UpstreamWatchStream::create(const std::shared_ptr<Broadcast>& source) {
   created_.push_back(source);
   send(create_request(*source));
@@ -68,6 +70,8 @@ void UpstreamWatchStream::cancel_id(std::int64_t id) {
   send(request);
 }
 
+/// One progress request is pending at a time, and the callbacks in `progress_` wait for it. A later
+/// callback needs a request that is sent after its arrival, so it waits in `next_progress_`.
 void UpstreamWatchStream::ask_progress(SharedWatches::Progress progress) {
   if (next_progress_.size() >= kMaxProgressWaiting) next_progress_.pop_front();
   next_progress_.push_back(std::move(progress));

@@ -33,6 +33,8 @@ void WatchBacklog::clear() {
   while (!empty()) pop();
 }
 
+/// Whether a watch may queue more responses for its slow client. A live watch, which has caught up,
+/// may queue more bytes than one that receives history. `budget_` is shared by all clients.
 bool WatchBacklog::has_room(bool is_live) const {
   if (over_budget_ > 0) return false;
   if (bytes_ < kMaxHistoryBytes) return entries_.size() < kMaxSmallResponses;
