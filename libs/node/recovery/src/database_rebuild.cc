@@ -5,10 +5,11 @@
 #include "truss/common/text.h"
 #include "truss/schema/revision.h"
 
-/// The buckets are copied one after another. advance() asks the first supplier that may have the
-/// records at `position_`. take() then either writes the returned chunk and moves `position_`, or
-/// records that the supplier lacks that range. The rebuild fails if no supplier is left for a
-/// range.
+/// Writes a new database in the state `target_`, one bucket after another. A "supplier" is a local
+/// file or a peer that may have the records. advance() asks the first supplier whose `usable_from`
+/// is not beyond `position_`. take() then either writes the returned chunk and moves `position_`,
+/// or moves `usable_from` past the range that the supplier lacks. The rebuild fails if no supplier
+/// is left for a range. With an empty `path_`, there is no `builder_`, and nothing is written.
 namespace truss::recovery {
 namespace {
 
@@ -56,6 +57,7 @@ void DatabaseRebuild::begin(const Services& environment, std::string path,
 }
 
 Result<> DatabaseRebuild::create(const Services& environment) {
+  // The revision is 0 if the page with the newest revision is corrupt.
   if (target_.revision == 0) {
     return fail(Code::kDataLoss, "no member has an intact copy of the newest revisions");
   }
@@ -84,7 +86,7 @@ Result<> DatabaseRebuild::begin_bucket() {
 Result<> DatabaseRebuild::end_bucket() {
   if (!builder_) return next_bucket();
   if (bucket() == schema::BucketId::kMeta) {
-    // The sources have left out what the compaction removes.
+    // The suppliers have omitted the compacted records, so the compaction is marked as finished.
     if (target_.compacted > 0) {
       meta_[std::string(schema::kFinishedCompactKey)] =
           schema::RevisionKey({target_.compacted, 0}).view();

@@ -7,10 +7,11 @@
 #include "truss/schema/records.h"
 #include "truss/schema/stored_term.h"
 
-/// read() limits the query to the range in which this view agrees with the target state (see
-/// usable_from()), and then scans until the chunk is full or a hole begins. A hole is a range of
-/// keys that a corrupt page makes unreadable. Records that the target's compaction removes are left
-/// out.
+/// A DatabaseView is one committed state of a database file. It supplies records to a repair, which
+/// rebuilds a possibly different state, the "target". read() limits the query to the range in which
+/// both states agree (see usable_from()), and then scans until the chunk is full or a hole begins.
+/// A hole is a range of keys that a corrupt page makes unreadable. Records that the target's
+/// compaction removes are left out. `RecordChunk{true, next}` means "unavailable up to `next`".
 namespace truss::recovery {
 namespace {
 
@@ -19,7 +20,8 @@ constexpr ByteView kKeyBucket = schema::bucket_name(schema::BucketId::kKey);
 
 BucketPosition start_of(const bolt::Corruption& hole) {
   if (hole.bucket.empty()) return {};
-  // A hole inside a leaf starts just after an intact key. No record precedes the next revision.
+  // A hole inside a leaf starts at an intact key plus a zero byte. No record can lie between that
+  // position and the next sub-revision, so the hole is narrowed to start there.
   if (hole.bucket == kKeyBucket && hole.first.ends_with('\0')) {
     const auto intact =
         schema::decode_revision(ByteView(hole.first).substr(0, hole.first.size() - 1));
@@ -67,6 +69,7 @@ std::vector<std::shared_ptr<DatabaseView>> DatabaseView::of_file(FileSystem& fil
   return views;
 }
 
+/// Commits the pending writes of a running member, and returns a view that keeps that state.
 void DatabaseView::pin(mvcc::Backend& backend, const mvcc::Store& store, Executor& executor,
                        Pinned done) {
   const std::uint64_t term = backend.term();
@@ -110,6 +113,7 @@ Result<> DatabaseView::load_state() {
                                    return loaded.has_value();
                                  });
   if (hole) return fail(Code::kCorruption, hole->message);
+  // A restore writes one entry per member, so the member count shows whether its term is outdated.
   std::uint64_t members = 0;
   std::string cluster_version;
   (void)reader_.scan(schema::bucket_name(schema::BucketId::kMembers), "",
@@ -133,6 +137,8 @@ Result<> DatabaseView::load_state() {
   return loaded;
 }
 
+/// Finds the newest revision of each key that changed between the last finished compaction and
+/// `at`. Changes before `complete_from`, the end of the last hole, may be missing.
 const DatabaseView::Changes& DatabaseView::changes_until(std::int64_t at) {
   if (changes_ && changes_->at == at) return *changes_;
   Changes& changes = changes_.emplace(Changes{at});
@@ -153,6 +159,10 @@ const DatabaseView::Changes& DatabaseView::changes_until(std::int64_t at) {
   return changes;
 }
 
+/// Returns the first position from which this view agrees with the target, or the end if it never
+/// does. Buckets other than `key` change in place, so they need the same consistent index. Key
+/// records differ only by compaction: this view must not have compacted them further than the
+/// target, and must know which ones survive the target's compaction, from `store_` or a scan.
 BucketPosition DatabaseView::usable_from(const RecordQuery& query) {
   const DatabaseState& target = query.target;
   if (query.bucket != schema::BucketId::kKey) {

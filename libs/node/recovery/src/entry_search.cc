@@ -40,6 +40,9 @@ bool can_catch_up_from(const Member& peer, const wal::Salvage& log, LogGap& gap,
 
 }  // namespace
 
+/// Asks the peers for the entries that a corrupt WAL has lost after `end` (the gap). Returns a text
+/// that names them if no voter has them and too few voters are intact to elect a leader. Returns
+/// nullopt if the member can catch up, the entries were uncommitted, or a voter does not respond.
 Result<std::optional<std::string>> find_entries_without_copy(
     const wal::Salvage& log, raft::SnapshotMark end, const std::vector<Member>& members,
     Duration patience, const Settings& config, Clock& clock, PeerRpcService& peer_rpc) {

@@ -12,8 +12,10 @@
 namespace truss::recovery {
 namespace {
 
-/// A frame is four little-endian words and an encoded DatabaseResponse, which has its own CRC. The
-/// words are Frame::first, Frame::next, Frame::length and the CRC-32C of those three.
+/// The file caches the chunks of key records that a repair has fetched from peers, so that an
+/// interrupted repair need not fetch them again. Each chunk is one frame: four little-endian words
+/// and an encoded DatabaseResponse, which has its own CRC. The words are the first revision, the
+/// revision at which the next chunk starts, the length, and the CRC-32C of those three.
 constexpr std::size_t kFrameWordBytes = 8;
 constexpr std::size_t kFrameHeaderBytes = 4 * kFrameWordBytes;
 constexpr std::uint64_t kMaxFrameBytes = 256 << 20;
@@ -40,6 +42,7 @@ FetchedRecords::FetchedRecords(FileSystem& files, const std::string& snap_dir,
                                std::optional<std::uint64_t> free_bytes)
     : files_(files), path_(join_path(snap_dir, "db.tmp.fetched")) {
   load_frames();
+  // The cache and the new database can also use the space of their files from an earlier attempt.
   if (free_bytes) {
     disk_bytes_ =
         *free_bytes + end_ + files_.stat(rebuilt_db_path(snap_dir)).value_or(FileInfo()).size;
@@ -61,10 +64,12 @@ void FetchedRecords::load_frames() {
     frames_.push_back(frame);
     end_ = frame.offset + frame.length;
   }
-  // Without a frame, nothing shows that the name is not a link to another file.
+  // A file without a valid frame is not reused, because its name could be a link to another file.
   if (end_ > 0) file_ = *std::move(file);
 }
 
+/// Limits the cache to the disk space that remains after a new database of `bytes` plus 25%. A
+/// cache of twice the database's size holds mostly compacted records, so it is emptied.
 void FetchedRecords::set_database_size(std::uint64_t bytes) {
   bytes = std::min(bytes, UINT64_MAX / 2);
   max_bytes_ = disk_bytes_ - std::min(disk_bytes_, bytes + bytes / 4);

@@ -22,11 +22,14 @@
 /// 4. Whether the limit on repairs allows another one.
 ///
 /// The "record" is the sync record `wal/last-sync` (see docs/decisions/0023-wal-repair.md). A
-/// database is "foreign" if another program, such as etcd, has written it last.
+/// database is "foreign" if another program, such as etcd, has written it last. The sync record
+/// says how far the WAL was synced, and it is "stale" if another program has run since it was
+/// written. The "takeover" is the end of the log at which Truss took over from etcd.
+/// `found.opening` is the plan for opening the files without a repair, or why that fails.
 namespace truss::recovery {
 namespace {
 
-/// If the WAL is corrupt too, only a second repair can fit the database to the repaired WAL.
+/// If the WAL is corrupt too, the database may need a second repair after that of the WAL.
 constexpr int kMaxDatabaseRepairs = 2;
 
 /// The state of the database that a start would use. Most of its leaves are not verified yet.
@@ -125,12 +128,14 @@ class Inspector {
     found_.admitted = Quarantine(env_.files, env_.runtime.clock(), config_).admit();
   }
 
-  /// Plans the repair of the WAL for the database `db`. For `salvageable`, see WalRepair::Remains.
+  /// Plans the repair of the WAL for the database `db`. If `db` is to replace a corrupt database,
+  /// `salvageable` is the last entry that the corrupt one may contain.
   void inspect_wal(const StartingDb& db, raft::Index salvageable = {}) {
     const raft::Index applied(db.summary.meta.consistent_index);
     WalRepair::Remains remains{{}, db.summary, covered_snapshot(dir_, env_.files, applied)};
     remains.salvageable = salvageable;
-    // Another program may have moved the WAL, or given it a new identity, without recording that.
+    // `member/wal-location` records the member and cluster IDs, but another program may have moved
+    // the WAL or changed its IDs without updating that file.
     const auto recorded = db.is_foreign() ? std::nullopt : recorded_identity(dir_, env_);
     const std::vector<Member>& members = db.summary.membership.members;
     if (recorded &&
@@ -176,10 +181,11 @@ class Inspector {
     return *summary_;
   }
 
-  /// A member adds checksums to a foreign database before it acknowledges anything. The sync record
-  /// is therefore older than such a database, and may describe a history that the cluster has
-  /// abandoned. It is then used only if the WAL alone does not show its owner or its end, or if
-  /// this may be the only member that was put back to a backup.
+  /// Returns what is left of the WAL, and decides whether the sync record is stale. A member adds
+  /// checksums to a foreign database before it acknowledges anything, so the sync record is older
+  /// than such a database, and may describe an abandoned history. The record is then used only if:
+  /// - the WAL alone does not show its member ID or its end, or
+  /// - this member alone may have been restored from a backup (`restored_backup`).
   wal::Salvage salvage(const StartingDb& db) {
     if (record_ && (db.is_foreign() || found_.stale_record)) {
       if (auto log = salvage_without_record(summary())) {
@@ -305,6 +311,7 @@ TableInputs::Wal kind_of(const std::optional<WalRepair>& repair) {
 
 }  // namespace
 
+/// Whether the files name no other member, and the WAL ends as a copy of a running member's can.
 bool may_be_copy_of_only_member(const WalSummary& log, const DbSummary& db, raft::NodeId self) {
   const std::vector<Member>& members = db.membership.members;
   const auto pending = std::ranges::count_if(log.conf_changes, [&](const ConfChangeAt& at) {
@@ -388,6 +395,7 @@ Inspection inspect_directory(const Settings& config, const Services& env, Execut
   return found;
 }
 
+/// Predicts the inspection that would follow a repair of the database to `state`.
 Inspection inspect_after_repair(const Inspection& found, const DatabaseState& state,
                                 const Settings& config, const Services& env) {
   const DatabaseFault& fault = *found.database_fault;

@@ -74,6 +74,8 @@ std::vector<Member> known_peers(const DataDir& dir, const Settings& config, File
     if (entry.index <= roster.index) continue;
     apply_to_roster(entry.change, entry.index <= wal.hard_state.commit, roster);
   }
+  // The roster is complete if the WAL continues its snapshot without a gap, and it lists this
+  // member. Otherwise the database and --initial-cluster add to it.
   const bool complete = wal.intact && wal.identity && wal.first <= roster.index + 1 &&
                         roster.members.contains(wal.identity->node_id);
   if (!complete) {

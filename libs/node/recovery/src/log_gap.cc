@@ -54,6 +54,9 @@ Result<EntryResponse> EntryResponse::decode(ByteView bytes) {
       std::move(message.entries), {message.index, message.log_term}, message.reject};
 }
 
+/// Runs on the peer: `log`, `stranded` and `floor` are its own. The requester wants the entries
+/// after `request.after`, and once had the entry `request.later`. Two logs that both had an entry
+/// of one term agree up to the earlier of the two, because both are prefixes of one leader's log.
 std::vector<raft::Entry> entries_for(const EntryRequest& request, const raft::MemoryStorage& log,
                                      std::span<const raft::Entry> stranded,
                                      raft::SnapshotMark floor) {
@@ -121,6 +124,7 @@ bool LogGap::is_exhausted(raft::NodeId peer) const {
   return exhausted_.contains(peer) && exhausted_.at(peer);
 }
 
+/// Whether all other voters have responded without entries. Learners count only for a sole voter.
 bool LogGap::have_all_responded(const raft::ConfState& conf) const {
   const auto responded = [this](raft::NodeId id) {
     return id == self_ || (responses_.contains(id) && is_exhausted(id));
@@ -129,6 +133,7 @@ bool LogGap::have_all_responded(const raft::ConfState& conf) const {
          (conf.voters.size() > 1 || std::ranges::all_of(conf.learners, responded));
 }
 
+/// Whether no other voter has ever had the first lost entry, so that it cannot be committed.
 bool LogGap::is_uncommitted(const raft::ConfState& conf) const {
   const auto had_it = [this](raft::NodeId id) {
     return id != self_ && wal::is_behind(end_, responses_.at(id).last);
@@ -137,6 +142,7 @@ bool LogGap::is_uncommitted(const raft::ConfState& conf) const {
          std::ranges::none_of(conf.voters, had_it);
 }
 
+/// Whether no peer has the first lost entry, and too few voters are intact to elect a leader.
 bool LogGap::has_no_copy(const raft::ConfState& conf) const {
   const auto intact = [this](raft::NodeId id) {
     return id != self_ && !responses_.at(id).has_lost;

@@ -17,6 +17,11 @@ namespace truss::recovery {
 
 namespace {
 
+/// The marker file records a loss of data across restarts. Its kinds are "wiped" (the member
+/// bootstrapped again after losing its directory), "behind" (the log may lack acknowledged entries)
+/// and "contested" (an unknown member has the cluster ID of this sole voter). A log that reaches
+/// the "floor" has every committed entry that was lost. The floor is "exact" if it is the last
+/// entry that the member had. "Stranded" entries are the intact ones after a gap.
 constexpr std::uint64_t kMaxMarkerBytes = 4096;
 
 /// The file holds a CRC-32C, and a raft message with the floor and the entries.
@@ -104,7 +109,7 @@ Result<> save_lost_data(FileSystem& files, const Settings& config, const LostDat
   const std::string stranded = config.dir().stranded_entries();
   std::string text;
   if (loss.kind != LostData::Kind::kWiped) {
-    // This file tells a marker that has lost its contents from that of a wiped directory.
+    // The file of stranded entries distinguishes a truncated marker from an empty, "wiped" one.
     if (!exists(files, stranded)) TRUSS_TRY(replace_file(files, stranded, {}));
     text = (loss.kind == LostData::Kind::kBehind ? "behind " : "contested ") +
            id_text(loss.leader) + " " + id_text(loss.index.value()) + " " +

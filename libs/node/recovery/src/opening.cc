@@ -143,8 +143,9 @@ Result<> check_end(const DataDir& dir, const wal::ReadResult& log, raft::Snapsho
                              "; put the missing log files back, or restore from a snapshot");
 }
 
-/// Checks that the WAL contains the entry of OpenPlan::unreached, which it does if this member took
-/// that snapshot itself. The entries before a received snapshot exist only in its database.
+/// `plan.unreached` is the newest snapshot that no database covers. Checks that the WAL contains
+/// its entry, which it does if this member took that snapshot itself. The entries before a snapshot
+/// from a leader exist only in the database that came with it.
 Result<> check_unreached(const DataDir& dir, const wal::ReadResult& log, const OpenPlan& plan) {
   const raft::SnapshotMark& mark = plan.unreached;
   const auto covers = [&](const raft::Entry& entry) {
@@ -247,6 +248,8 @@ wal::ReadLimits read_limits(const Settings& config, CompatLevel level, Executor&
           config.processors > 1 ? &helper : nullptr};
 }
 
+/// Removes the entries from the first one with an earlier term than the snapshot `from`. They come
+/// from a former leader, and were never committed.
 void drop_overtaken(std::vector<raft::Entry>& entries, const std::optional<raft::Snapshot>& from) {
   if (!from) return;
   const auto overtaken = [&](const raft::Entry& e) { return e.term < from->metadata.term; };
@@ -289,6 +292,8 @@ Result<> examine_rest(const DataDir& dir, const Settings& config, FileSystem& fi
                decide_level(config.compat, plan.db, version, plan.db_exists ? dir.db : dir.wal));
   plan.level_known = config.compat || plan.db.meta.storage_version || !version.empty() ||
                      !plan.db.membership.cluster_version.empty();
+  // The read above collected the entries after `likely`. If they are unusable, the WAL is read
+  // again, except after a partial read, where the missing `plan.log` ends examine_needed().
   if (whole.contents && plan.start() == likely) {
     TRUSS_TRY(check_log(dir, config, files, *whole.contents, plan));
     if (!plan.wal_in_doubt) plan.log = std::move(whole.contents);
@@ -331,8 +336,9 @@ Result<OpenPlan> examine_from(std::uint64_t txid, OpenPlan plan, const DataDir& 
   return plan;
 }
 
-/// Reads the WAL from its resume point. Returns nullopt unless the directory needs no recovery, so
-/// that every refusal and repair rests on the whole WAL.
+/// Reads the WAL only from its resume point, a recorded position before which the replay needs no
+/// record. Returns nullopt unless the directory needs no recovery, so that every refusal and repair
+/// rests on the whole WAL.
 std::optional<OpenPlan> examine_needed(OpenPlan plan, const DataDir& dir, const Settings& config,
                                        FileSystem& files, Executor& helper) {
   const bolt::Meta meta = plan.root->meta;
@@ -357,7 +363,7 @@ Result<OpenPlan> examine(const DataDir& dir, const Settings& config, FileSystem&
   }
   auto root = find_starting_root(dir, config, files);
   if (!root) return Unexpected(explain_lock(dir.db, std::move(root).error()));
-  OpenPlan plain = plan;
+  OpenPlan plan_without_root = plan;
   plan.root = *std::move(root);
   if (extent == WalExtent::kNeeded) {
     if (auto usual = examine_needed(plan, dir, config, files, helper)) return *std::move(usual);
@@ -366,8 +372,9 @@ Result<OpenPlan> examine(const DataDir& dir, const Settings& config, FileSystem&
   const bool older = plan.root->older;
   auto found = examine_from(txid, std::move(plan), dir, config, files, helper);
   if (found || !older) return found;
-  // The older root is unusable, for example because the WAL does not reach back to it.
-  auto newest = examine_from(0, std::move(plain), dir, config, files, helper);
+  // The older root is unusable, for example because the WAL does not reach back to it. The
+  // transaction ID 0 selects the newest root instead.
+  auto newest = examine_from(0, std::move(plan_without_root), dir, config, files, helper);
   return newest ? std::move(newest) : std::move(found);
 }
 

@@ -14,6 +14,8 @@ constexpr std::string_view kRollbackPrefix = "rollback-";
 
 }  // namespace
 
+/// The quarantine directory keeps the corrupt bytes that each repair has replaced, in a file named
+/// `<sequence>-<Unix time>-<label>`. admit() counts these files to limit the repairs per day.
 Quarantine::Quarantine(FileSystem& files, Clock& clock, const Settings& config)
     : files_(files),
       clock_(clock),

@@ -95,10 +95,12 @@ class PatchedFile final : public File {
   std::map<std::uint64_t, std::string> patches_;
 };
 
-/// Serves one query at a time. A hole is a range of keys that a corrupt page makes unreadable. If a
+/// Recovers corrupt records through their checksums, which a corrupt leaf page still holds. It
+/// serves one query at a time. A hole is a range of keys that a corrupt page makes unreadable. If a
 /// query starts at a hole, the matcher loads the corrupt leaf and collects candidate records: first
 /// from each donor (another source of records), and then from the WAL. A candidate that has the
-/// stored checksum is patched into `file_`, and the scan is repeated.
+/// stored checksum is patched into `file_` in memory, and the scan is repeated. A result of `{true,
+/// next}` means that the records before `next` are unavailable.
 class RecordMatcher : public std::enable_shared_from_this<RecordMatcher> {
  public:
   RecordMatcher(std::unique_ptr<File> file, const std::string& path, const bolt::Meta& meta,
@@ -186,7 +188,8 @@ class RecordMatcher : public std::enable_shared_from_this<RecordMatcher> {
            leaf_.read_header(leaf_bytes_.data(), bytes) && leaf_.leaf;
   }
 
-  /// Reads the records that the donors have in the hole, each in its own state.
+  /// Completes the query if the hole has been filled. Otherwise passes the next chunk of `donor`,
+  /// in whatever state that donor has, to offer(), and repeats. The WAL is tried last.
   void ask(std::size_t donor, const BucketPosition& from) {
     RecordChunk chunk = scan();
     if (!chunk.unavailable) return std::exchange(done_, nullptr)(std::move(chunk));
@@ -208,7 +211,8 @@ class RecordMatcher : public std::enable_shared_from_this<RecordMatcher> {
                         });
   }
 
-  /// A put lacks the revisions and the version of its record, so those must still be intact.
+  /// Builds candidates from the puts in the WAL. A put has no revisions or version, so those come
+  /// from the corrupt record, whose key or value must also match the put's.
   void offer_wal_puts() {
     if (wal_dir_.empty() || query_.bucket != schema::BucketId::kKey) return;
     for_each_wal_put(files_, wal_dir_, [this](const mvcc::PutRequest& put) {

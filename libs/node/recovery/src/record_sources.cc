@@ -66,6 +66,9 @@ RecordSource local_source(PeerRpcService& peer_rpc, std::string name,
           }};
 }
 
+/// A source supplies a bucket other than `key` only for its own consistent index. If the WAL shows
+/// that no entry between that index and the target's changes the bucket, the query asks for the
+/// source's index instead. Key records never change, so they need no such help.
 RecordSource bridged_by_wal(RecordSource source, std::function<const ReplayableWal&()> wal) {
   source.read = [read = std::move(source.read), own = source.state, wal = std::move(wal)](
                     RecordQuery query, RecordSource::Done done) {
@@ -81,6 +84,7 @@ RecordSource bridged_by_wal(RecordSource source, std::function<const ReplayableW
   return source;
 }
 
+/// Asks each peer to "pin" its database: to keep its current state readable until release_peers().
 void pin_peers(const RepairPeers& peers, absl::AnyInvocable<void(PeerOffers)> done) {
   if (peers.members.empty()) {
     return peers.peer_rpc.executor().post([done = std::move(done)]() mutable { done({}); });

@@ -10,8 +10,9 @@ namespace {
 
 using enum StartForecast::Outcome;
 
-/// The only interpreter of the table. `steps` is a Recovery, which carries the actions out, or a
-/// Rehearsal, which predicts them. Each action replaces `found` with the state that it leads to.
+/// Runs the recovery table (table.cc), which maps the state of a data directory, `found`, to the
+/// next action, until the member starts or refuses. `steps` is a Recovery, which carries the
+/// actions out, or a Rehearsal, which predicts them. Each action updates `found`.
 template <class Steps>
 Result<> follow_table(Inspection& found, const Settings& config, Steps& steps) {
   for (;;) {
@@ -69,8 +70,8 @@ class Rehearsal {
 
   /// Records the row in the forecast.
   void enter(const Row& row) {
-    // A start that follows a repair is not listed, unless it explains a loss that the repair did
-    // not.
+    // A start is listed if it is the first row. It is also listed if it reports lost data and
+    // follows an interrupted repair, whose own row does not show that loss.
     const bool ordinary =
         row.action == Action::kStart && row.id != Case::kCopy && row.id != Case::kCatchingUp;
     if (out_.cases.empty() || row.action != Action::kStart ||
@@ -206,7 +207,8 @@ class Recovery {
   }
 
   /// A repair can take the database back to an earlier state, which discards the only copy of later
-  /// writes if the WAL has lost them. Returns the refusal that would follow the repair in any case.
+  /// writes if the WAL has lost them. This function therefore rehearses the repair first, and fails
+  /// if the member would refuse to start afterwards, whatever its peers have.
   Result<> check_start_after_repair(const Inspection& found) {
     if (found.database_fault->wal.intact) return {};
     Rehearsal rehearsal(config_, env_, peer_rpc_, false);
@@ -217,8 +219,9 @@ class Recovery {
     return peers_may_help ? Result<>() : follow_table(*after, config_, rehearsal);
   }
 
-  /// Removes a sync record that predates another program's writes. This cannot wait, because once
-  /// the database has checksums again, nothing would show that the record is stale.
+  /// Removes a sync record (`wal/last-sync`) that predates another program's writes. This cannot
+  /// wait: once the database has checksums again, nothing would show that the record is
+  /// stale.
   Result<> remove_stale_record(const Inspection& found) {
     if (!found.stale_record) return {};
     const DataDir dir = config_.dir();

@@ -58,6 +58,8 @@ std::optional<raft::Term> ReplayableWal::term_of(raft::Index index) const {
   return std::prev(terms.upper_bound(index))->second;
 }
 
+/// Whether a replay on an empty database yields all data. It does not if segments were purged, or
+/// if a snapshot came from a restore or from a leader, whose keys are in no entry of this WAL.
 bool ReplayableWal::is_complete() const {
   if (!intact || !has_first_segment || first > raft::Index(1)) return false;
   return std::ranges::all_of(snapshots, [this](const raft::SnapshotMark& mark) {
@@ -66,6 +68,8 @@ bool ReplayableWal::is_complete() const {
   });
 }
 
+/// Whether the entries in (older, newer] are present, committed, and leave `bucket` unchanged.
+/// `subjects` holds the group of buckets that each entry can change. A term of 0 is unknown.
 bool ReplayableWal::leaves_unchanged(schema::BucketId bucket, raft::Index older,
                                      raft::SnapshotMark newer) const {
   const auto term = term_of(newer.index);

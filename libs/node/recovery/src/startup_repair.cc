@@ -21,11 +21,14 @@ namespace {
 constexpr Duration kRepairGrace = std::chrono::seconds(10);
 
 /// Repairs the database in rounds, until one succeeds or patience() has passed. Each round asks the
-/// peers for their database states, which become sources of records. It then tries to rebuild one
-/// target state after another, in the order that startup_repair.h lists. A rehearsal runs one round
-/// without peers, and writes nothing.
+/// peers to pin (keep readable) their database states, which become sources of records. It then
+/// tries to rebuild these target states in order:
+/// 1. The member's own state, with the corrupt ranges filled in from other sources.
+/// 2. An empty database, if the WAL is complete and can be replayed on it.
+/// 3. The state of a peer (adopt()).
 ///
-/// A function that attempts a repair returns true on success, and otherwise sets `failure_`.
+/// A rehearsal runs one round without peers, and writes nothing. A function that attempts a repair
+/// returns true on success, and otherwise sets `failure_`.
 class StartupRepair {
  public:
   StartupRepair(const DatabaseFault& fault, const Settings& config, const Services& environment,
@@ -168,7 +171,8 @@ class StartupRepair {
     return note(no_usable_copy());
   }
 
-  /// The repair of the WAL needs a state whose term is known. The first `own` sources are local.
+  /// Adopts a state that is at least as new as the member's own, and whose term is known, as the
+  /// repair of a corrupt WAL requires. The first `own` sources are the member's own states.
   bool adopt_newer_state(std::size_t own) {
     const std::uint64_t least = own == 0 ? 0 : sources_.front().state.index;
     for (std::size_t i = own; i < sources_.size(); ++i) {
@@ -220,13 +224,15 @@ class StartupRepair {
   }
 
   bool attempt(DatabaseState target, std::optional<raft::SnapshotMark> snapshot) {
+    // The revision is 0 if its page is corrupt, but another source at the same index may know it.
     for (const RecordSource& source : sources_) {
       if (source.state.index != target.index) continue;
       target.revision = std::max(target.revision, source.state.revision);
     }
     const std::string path = rehearsed_ ? "" : rebuilt_db_path(dir_.snap);
     std::vector<RecordSource> sources = sources_;
-    // A complete WAL is replayed instead.
+    // The last source recovers corrupt records by their checksums. It searches the WAL for them
+    // only if the WAL is incomplete, because a complete one is replayed instead.
     auto matching = matching_source(peer_rpc_, env_.files, dir_.db, target, sources_,
                                     wal_.is_complete() ? "" : dir_.wal);
     if (matching && fault_.trusts_own_file) sources.push_back(*std::move(matching));
@@ -267,7 +273,8 @@ class StartupRepair {
       if (!recorded && is_new) (void)env_.files.remove(received);
       TRUSS_TRY(recorded);
     }
-    // The record counts toward the limit of repairs, so an interrupted attempt must not leave one.
+    // The corrupt pages are saved only after the rename, through this handle, because their
+    // quarantine file counts toward the limit of repairs. An interrupted attempt must leave none.
     const auto corrupt = open_corrupt({});
     TRUSS_TRY(env_.files.rename(path, dir_.db));
     TRUSS_TRY(env_.files.sync_dir(dir_.snap));
@@ -284,8 +291,9 @@ class StartupRepair {
   bool note(const Result<>& status) {
     if (status) return true;
     if (is_out_of_space(status.error())) fetched_.discard();
-    const bool passing = status.error().code != Code::kDataLoss;
-    if (!failure_ || (passing && failure_->code == Code::kDataLoss)) failure_ = status.error();
+    const bool may_be_temporary = status.error().code != Code::kDataLoss;
+    if (!failure_ || (may_be_temporary && failure_->code == Code::kDataLoss))
+      failure_ = status.error();
     return false;
   }
 

@@ -12,11 +12,14 @@ using Marker = TableInputs::Marker;
 using Opening = TableInputs::Opening;
 using Wal = TableInputs::Wal;
 
+/// Whether the member may start without its lost entries.
 bool gives_up(const TableInputs& f) { return f.is_copy || f.force_new_cluster; }
 bool may_repair_database(const TableInputs& f) { return f.corrupt_database && f.auto_repair; }
 
 // The first row that applies is chosen, so each condition omits the cases of the rows above it. A
-// WAL is rejected only after the database has been repaired, which may cover its lost entries.
+// WAL is rejected only after the database has been repaired, which may cover its lost entries. A
+// row holds its ID, its name, the condition and the response as documentation, the action, and the
+// condition as code.
 constexpr auto kTable = std::to_array<Row>({
     {Case::kInUse, "in-use", "Another process has locked the database or the WAL.", "Exits.",
      kRefuse, [](const TableInputs& f) { return f.in_use; }},

@@ -57,6 +57,8 @@ std::set<std::uint64_t> unreadable_pages(File* file, const DatabaseCorruption& d
   return pages;
 }
 
+/// Moves the records of a rebuilt database out of `pages`, which the disk failed to read in the old
+/// file. The storage may have mapped the new file to the same bad blocks.
 Result<> vacate_pages(FileSystem& files, Process& process, const std::string& path,
                       const std::set<std::uint64_t>& pages) {
   if (pages.empty()) return {};

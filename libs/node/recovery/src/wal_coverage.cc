@@ -84,8 +84,9 @@ bool has_unexplained_keys(std::uint64_t index, const ReplayableWal& wal, const D
   });
 }
 
-/// Whether the database is as a restore leaves it, and the WAL goes on without that restore's
-/// snapshot record. This also holds for a WAL that is corrupt or has lost its first entries.
+/// Whether the database is as a restore leaves it (one entry of term 1 per member), and the WAL
+/// continues without that restore's snapshot record. This also holds for a WAL that is corrupt or
+/// has lost its first entries.
 bool is_restored_without_wal(const DbSummary& db, const ReplayableWal& wal, const DataDir& dir,
                              FileSystem& files) {
   const raft::Index index(db.meta.consistent_index);
@@ -112,7 +113,8 @@ bool ignores_restored_wal(const DbSummary& db, const ReplayableWal& wal, const D
       wal.hard_state.commit <= index)
     return false;
   // etcd 3.4 can run on a copy of the restored WAL without raising the index, until a key changes.
-  // Each term after the first begins with an empty entry.
+  // The WAL has key writes if it has more entries than those for other buckets (`subjects`) plus
+  // the empty entry with which each term after the first begins.
   const bool has_writes =
       wal.first != raft::Index(1) || wal.last.value() >= wal.subjects.size() + wal.terms.size();
   if (!has_writes) return false;
@@ -123,6 +125,9 @@ bool ignores_restored_wal(const DbSummary& db, const ReplayableWal& wal, const D
 
 }  // namespace
 
+/// Decides on which database states the member can start with this WAL. `starts_` holds the indexes
+/// from which a replay can begin. `superseded_` is the newest committed snapshot whose entry is not
+/// in the WAL, so that no replay can begin before it.
 WalCoverage::WalCoverage(const ReplayableWal& wal, const DataDir& dir, FileSystem& files)
     : wal_(wal) {
   if (wal.is_complete()) starts_.emplace_back();
@@ -147,6 +152,7 @@ bool WalCoverage::replays_from(std::uint64_t index) const {
   });
 }
 
+/// Whether the WAL has a committed entry of another term at the index of `state`.
 bool WalCoverage::contradicts(const DatabaseState& state) const {
   const raft::Index index(state.index);
   const auto term = wal_.term_of(index);
@@ -154,6 +160,7 @@ bool WalCoverage::contradicts(const DatabaseState& state) const {
          index <= wal_.hard_state.commit;
 }
 
+/// Whether a replay can reach `state`, and its last entry is committed or has the WAL's term.
 bool WalCoverage::fits(const DatabaseState& state) const {
   const raft::Index index(state.index);
   const bool committed =
@@ -161,6 +168,7 @@ bool WalCoverage::fits(const DatabaseState& state) const {
   return replays_from(state.index) && (committed || wal_.term_of(index) == raft::Term(state.term));
 }
 
+/// Returns the snapshot with which the member could start on `state`, as if a leader had sent it.
 std::optional<raft::SnapshotMark> WalCoverage::snapshot_for(const DatabaseState& state) const {
   const raft::Index index(state.index);
   const auto own = wal_.term_of(index);
@@ -210,7 +218,8 @@ Result<> record_snapshot(raft::SnapshotMark mark, const std::string& db_path,
   TRUSS_ASSIGN(const auto snapshot, snapshot_of(mark, db, wal.identity->node_id));
   snap::Snapshotter snapshotter(environment.files, environment.logger, dir.snap);
   if (!wal.intact) return snapshotter.save(snapshot);
-  // The snapshot hides the only sign that this member may have been wiped; see LostDataGuard.
+  // A log with only bootstrap entries (term 1) is the only sign that this member may have lost its
+  // directory. The snapshot would hide that sign, so a loss is recorded first; see LostDataGuard.
   if (wal.snapshots.empty() && wal.term_of(wal.last) == raft::Term{1}) {
     TRUSS_TRY(record_lost_entries(environment.files, config, {}, {}));
   }

@@ -5,12 +5,16 @@
 #include "truss/common/own_files.h"
 #include "truss/wal/segment.h"
 
+/// A missing WAL may only be hidden by a wrong --wal-dir or an unmounted volume, and must then not
+/// be replaced. `member/wal-location` therefore identifies the directory that contained the WAL
+/// (the "holder") by its inode and creation time. If they still match, a missing WAL was really
+/// deleted, and the recorded member and cluster IDs may be used to repair it.
 namespace truss::recovery {
 namespace {
 
 constexpr std::uint64_t kMaxWalLocationBytes = 512;
 
-/// Returns the parent of the WAL directory, unless the WAL directory is a volume of its own.
+/// Returns the holder: the parent of the WAL directory, or that directory if it is a mount point.
 std::optional<FileIdentity> holder_of_wal(const std::string& wal, const IdentifyFile& identify) {
   const auto own = identify(wal);
   const auto parent = identify(parent_path(wal));

@@ -18,6 +18,10 @@
 /// 3. split_entries() keeps the consecutive entries after the base. Entries after a gap are
 ///    "stranded": they are saved separately until the gap is filled from the peers.
 ///
+/// `log_` is what is left of the old WAL. `log_.last` is its end before the corruption, and
+/// `log_.end_known` is false if it may have had later entries or votes. has_lost() means that the
+/// new WAL lacks something that may have been acknowledged. gives_up() means that the member may
+/// start anyway, because of --force-new-cluster or because it is a copy of the only member.
 /// write() carries out the plan. See docs/decisions/0023-wal-repair.md.
 namespace truss::recovery {
 
@@ -62,7 +66,7 @@ std::optional<WalRepair> WalRepair::plan(Remains remains, const Settings& config
   return repair;
 }
 
-/// Returns whether there is anything that a new WAL could repair.
+/// Returns whether there is anything that a new WAL could repair. `log_.corruption` then names it.
 bool WalRepair::diagnose() {
   if (lacks_database()) return !gives_up() && !log_.corruption.empty();
   if (applied_ > log_.last.index) record_database_ahead();
@@ -73,8 +77,9 @@ bool WalRepair::diagnose() {
   return !log_.corruption.empty();
 }
 
-/// An applied entry had been synced, so the end of the WAL is lost. A database that does not list
-/// this member was probably copied from elsewhere.
+/// Handles a database that is ahead of the WAL. Applied entries were synced, so the end of the WAL
+/// is lost. That is not reported as corruption if the database does not list this member, because
+/// it was then probably copied from elsewhere.
 void WalRepair::record_database_ahead() {
   log_.end_known = false;
   const auto is_self = [&](const Member& m) { return m.id == log_.identity->node_id; };
@@ -107,7 +112,7 @@ void WalRepair::keep_bootstrap_recognizable() {
   if (log_.last.term != kBootstrapTerm || log_.last.index == raft::Index(1)) return;
   if (!snapshot_.empty() || refers_to_snapshots()) return;
   auto entries = bootstrap_entries(*config_, ClusterId(log_.identity->cluster_id));
-  // The log of a restored member begins after these entries.
+  // The sync record must show entry 1, because a restored member's log begins after these entries.
   only_bootstrap_ = log_.end_known && log_.record && log_.record->log.term_at(raft::Index(1)) &&
                     entries.size() == log_.last.index.value();
   if (only_bootstrap_) {
@@ -141,6 +146,8 @@ bool WalRepair::record_leads_to_database() const {
 }
 
 /// Keeps the existing snapshot if possible, because older entries can rebuild a corrupt database.
+/// Otherwise makes a snapshot at the applied index, whose `term` comes from the WAL. The database's
+/// term is used instead if the WAL lacks it, or disagrees and may have lost its end.
 void WalRepair::choose_base() {
   std::optional<raft::Term> term = log_.term_at(applied_);
   const bool term_in_snapshot = db_.meta.term == 0 && base().index == applied_;
@@ -220,14 +227,15 @@ raft::HardState WalRepair::hard_state() const {
   state.commit = std::min(state.commit, kept_end().index);
   // The only voter has committed whatever it has synced.
   if (has_lost() && is_single_member()) state.commit = kept_end().index;
-  // The first of several bootstrap entries would make this member the only voter.
+  // Committing only the first of several bootstrap entries would make this member the only voter.
   if (has_lost() && !is_single_member() && applied_ == raft::Index() && kept_.size() == 1) {
     state.commit = raft::Index();
   }
   return state;
 }
 
-/// A member that cannot tell what it has lost, or who its peers are, finds out after its start.
+/// Checks that a peer has the lost entries. The check is skipped if the member cannot tell what it
+/// has lost or who its peers are. It then finds out after its start.
 Result<> WalRepair::query_peers(const Services& env, PeerRpcService& peer_rpc,
                                 bool restored_backup) {
   const std::vector<Member>& members = db_.membership.members;
@@ -285,6 +293,7 @@ Result<> WalRepair::write(const Services& env) const {
   if (db_.meta.conf_state && !snapshot_.empty()) {
     contents.snapshot.conf_state = snapshot_.metadata.conf_state;
   }
+  // The corrupt segments are kept as *.corrupt. If entries are lost, all later segments are too.
   std::vector<wal::SegmentName> keep = log_.corrupt_segments;
   if (has_lost()) keep = wal::list_segments(env.files, dir.wal).value_or(keep);
   if (has_lost() && !log_.corrupt_segments.empty()) {

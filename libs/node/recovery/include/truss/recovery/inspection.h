@@ -24,7 +24,7 @@ struct RecoveryProgress {
 
 /// What a data directory holds, and the plans for its repair.
 struct Inspection {
-  /// Returns the values by which the table decides. Does no I/O.
+  /// Returns the values by which the recovery table (table.h) chooses an action. Does no I/O.
   TableInputs table_inputs(const Settings& config) const;
 
   Result<OpenPlan> opening;  ///< how to open the files as they are, or why that is impossible
@@ -33,12 +33,12 @@ struct Inspection {
   // The remaining facts are gathered only if the directory cannot be opened or its WAL is in doubt.
   bool in_use = false;
   bool rewrite_interrupted = false;
-  /// Another program has written the directory since the sync record was written. All other facts
-  /// disregard that record.
+  /// Another program has written the directory after the sync record (`wal/last-sync`), which says
+  /// how far the WAL was synced. All other facts disregard such a stale record.
   bool stale_record = false;
   bool record_is_ahead = false;  ///< the stale record describes entries that the WAL lacks
-  /// The files can be an unused backup from before the takeover from etcd, on a member with peers.
-  /// The sync record then counts.
+  /// This member has peers, and its files may be a backup from before Truss took over from etcd, on
+  /// which no program has run since. The sync record is then not treated as stale.
   bool restored_backup = false;
   Result<> belongs{};   ///< an error if the database has not resulted from this WAL
   Result<> admitted{};  ///< an error if the member has used up its repairs

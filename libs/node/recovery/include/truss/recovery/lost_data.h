@@ -37,7 +37,7 @@ struct LostData {
     /// part of the cluster's history, so the member refuses to start and needs a new ID.
     kWiped,
     /// The log may lack entries that the member acknowledged. The member does not campaign until it
-    /// has caught up, and votes only for a log that has reached `floor`.
+    /// has caught up, and votes only for a candidate whose log has reached `floor` (see below).
     kBehind,
     /// The member considers itself the only voter, but an unknown member has its cluster ID. It
     /// does not lead while that lasts. `index` is 0 unless its log has forked from the cluster's.
@@ -49,8 +49,8 @@ struct LostData {
   bool is_exact() const { return floor.index != raft::Index(); }
 
   Kind kind = Kind::kWiped;
-  /// With an exact floor, the first leader that has changed the log since the loss. Otherwise the
-  /// leader that has revealed the loss or has set the floor.
+  /// If is_exact(), the first leader that has changed the log since the loss. Otherwise the leader
+  /// that has revealed the loss or has set `floor`.
   raft::NodeId leader{};
   raft::Index index{};  ///< a vote for `leader` requires a log that reaches this index
   /// A log that is at least this up to date has every committed entry that the member has lost.

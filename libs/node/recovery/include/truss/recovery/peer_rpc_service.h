@@ -24,7 +24,7 @@ struct RepairCounts {
   std::atomic<std::int64_t> last_unix_seconds{0};
 };
 
-/// Responds to the extension requests of peers, and sends this member's requests. It exists before
+/// Serves and sends extension requests, Truss's additions to etcd's peer protocol. It exists before
 /// the data directory is opened, so that a member which cannot start still serves its intact data.
 /// Thread: any, unless stated otherwise.
 class PeerRpcService {

@@ -34,10 +34,10 @@ struct TableInputs {
   Marker marker = Marker::kNone;
   bool in_use = false;
   bool rewrite_interrupted = false;
-  bool is_copy = false;          ///< see WalRepair::is_copy()
-  bool record_is_ahead = false;  ///< a stale sync record describes entries that the WAL lacks
-  bool restored_backup = false;  ///< see Inspection
-  bool foreign_database = false;
+  bool is_copy = false;           ///< the directory is a copy of the only member's
+  bool record_is_ahead = false;   ///< a stale sync record describes entries that the WAL lacks
+  bool restored_backup = false;   ///< the files may be a backup from before Truss replaced etcd
+  bool foreign_database = false;  ///< the database has not resulted from this WAL
   bool corrupt_database = false;  ///< or missing, or too old for the WAL
   bool repairs_used_up = false;
   bool auto_repair = true;

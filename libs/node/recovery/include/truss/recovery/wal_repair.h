@@ -24,7 +24,7 @@ class WalRepair {
     wal::Salvage log;
     DbSummary db;
     raft::Snapshot snapshot;  ///< the newest readable one that the database covers, or empty
-    /// The sync record came from another file, and may_be_copy_of_only_member() holds.
+    /// The files seem to be a copy of the only member's directory; see is_copy().
     bool looks_copied = false;
     std::optional<wal::Identity> recorded_identity{};  ///< from `member/wal-location`
     /// If `db` is to replace a corrupt database, the last entry that the corrupt one may contain.

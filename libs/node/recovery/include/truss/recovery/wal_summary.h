@@ -21,8 +21,8 @@ struct WalSummary : wal::LogSummary {
   std::map<raft::Index, Subject> subjects;  ///< of the entries in `readable`, if requested
   /// The last v2 request, or 0. Releases up to 3.5 write them for versions and members' addresses.
   raft::Index last_v2_request{};
-  raft::Index last_v2_of_client{};  ///< the last one of another kind, as /health of 3.4 writes it
-  raft::Index last_v2_of_key{};     ///< the last of those that names a key
+  raft::Index last_v2_of_client{};  ///< the last v2 request of a client, such as 3.4's /health
+  raft::Index last_v2_of_key{};     ///< the last v2 request of a client that names a key
   std::map<raft::NodeId, PublishedAt> published;
   std::map<std::string, raft::Index> versions;  ///< the last entry that sets each cluster version
 };
