@@ -11,12 +11,13 @@
 #include "truss/common/own_files.h"
 #include "truss/recovery/lost_data.h"
 
-/// prepare() finds the cluster, checks the preconditions, writes the marker file, removes the old
-/// identity, adds a new one, and configures the member to join. finish() then requests the
-/// promotion.
+/// Implements --rejoin for a member that has lost its data. prepare() finds the cluster, checks the
+/// preconditions, writes the marker file, removes the old identity, adds a new one, and configures
+/// the member to join. finish() then requests the promotion.
 ///
 /// An identity is a member ID with its peer URLs. A directory is "wiped" if the member bootstrapped
-/// it again after losing its data (see LostData::Kind::kWiped).
+/// it again after losing its data (see LostData::Kind::kWiped). A member "has run" once it has
+/// published its client URLs. `claim_resources` binds the ports, and runs before any change.
 namespace truss::rejoin {
 namespace {
 
@@ -164,6 +165,7 @@ std::optional<cluster::PeerMembers> Rejoin::find_cluster() const {
   for (const auto& [name, urls] : config_.initial_cluster) {
     if (name != config_.name) others.insert(others.end(), urls.begin(), urls.end());
   }
+  // A member that is joining or rejoining accepts a cluster with any ID.
   const bool expects_any = !config_.new_cluster || has_begun() || is_marked_wiped();
   std::optional<cluster::PeerMembers> found;
   for (cluster::PeerMembers& list : member_lists_at(others)) {
@@ -238,6 +240,7 @@ Result<> Rejoin::check_can_return(const std::vector<client::Member>& members,
     return refuse("the cluster has no free learner slot (the limit is " + std::to_string(limit) +
                   "); promote or remove a learner");
   }
+  // Unless all voters are needed, those that respond must be a majority even with one more member.
   const bool needs_all =
       (level == cluster::CompatLevel::k34 && config_.strict_reconfig_check) || voters == 1;
   const std::size_t needed = needs_all ? voters : (voters + 1) / 2 + 1;
@@ -299,9 +302,10 @@ Result<> Rejoin::prepare(const std::function<Result<>()>& claim_resources) {
                   "`etcdctl member add`");
   }
   const bool lost = self == nullptr || is_old_identity(*self);
-  // An initial member that starts late joins with an empty log. A restored cluster has the same IDs
-  // as a new one, and its leader would take the bootstrap entries for the restored snapshot. The
-  // member bootstraps only if it cannot join, as when a new cluster has no version yet.
+  // An initial member that has never run normally joins with an empty log instead of bootstrapping.
+  // A restored cluster has the same IDs as a new one, and its leader would mistake bootstrap
+  // entries for the restored snapshot. The condition below is the exception: such a member
+  // bootstraps if check_version() says that it cannot join, as when the cluster has no version.
   if (!lost && !has_begun() && !is_marked_wiped() && config_.new_cluster &&
       known->cluster == bootstrap_cluster_id(config_) &&
       self->id == cluster::compute_member_id(self->peer_urls, config_.initial_cluster_token) &&
@@ -439,7 +443,7 @@ Result<> Rejoin::watch_bootstrap(server::Server& self) {
   while (has_nothing() && env_.sleep(kRejoinPause)) {
     const auto known = find_cluster();
     if (!known || known->cluster == self.cluster_id() || !has_nothing()) continue;
-    TRUSS_TRY(server::save_lost_data(env_.files, config_, {}));
+    TRUSS_TRY(server::save_lost_data(env_.files, config_, {}));  // marks the directory as wiped
     return refuse(
         "--rejoin: this member bootstrapped a new cluster while no other member "
         "responded, but it belongs to cluster " +
