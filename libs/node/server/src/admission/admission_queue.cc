@@ -10,6 +10,9 @@
 #include "admission/fair_order.h"
 #include "truss/server/errors.h"
 
+/// Each request has a cost, its expected running time, and the budget limits the total cost of the
+/// started requests. A "flow" is the requests of one client connection that have a similar cost.
+///
 /// A request starts in one of two ways. It starts "in turn" if the budget has space and no waiting
 /// request precedes it in the fair order. It starts out of turn if its flow has nothing waiting and
 /// stays within its own share of the budget. The fair order has two levels: State::order chooses
@@ -119,8 +122,8 @@ struct AdmissionQueue::State {
   Duration running{0};
   std::size_t running_in_turn = 0;
   std::size_t waiting_bytes = 0;
-  std::uint32_t generation = 0;
-  bool starting = false;  ///< a thread is in start_waiting()
+  std::uint32_t generation = 0;  ///< forget_running() advances it, which voids earlier tickets
+  bool starting = false;         ///< a thread is in start_waiting()
   bool stopped = false;
   absl::flat_hash_map<FlowId, Flow> flows;
   absl::flat_hash_map<std::uint64_t, Client> clients;

@@ -6,7 +6,8 @@ namespace truss::server {
 namespace {
 
 constexpr Duration kAdmissionCheckInterval = std::chrono::milliseconds(100);
-/// The budget opens when no write has waited for this long.
+/// The budget limits the writes in flight, measured as their estimated processing time. It "opens",
+/// which means that it returns to its maximum, when no write has waited for this long.
 constexpr Duration kOpenAfter = std::chrono::milliseconds(500);
 /// A forwarded write can be lost, and then holds its budget until it times out. When nothing has
 /// started for this long, the writes in flight no longer count.
@@ -22,7 +23,7 @@ void WriteAdmission::Permit::finish(bool succeeded) {
   ticket_.finish();
 }
 
-/// The budget is sized so that a leader with as much memory can hold those of four followers.
+/// The budget is sized so that a leader with the same memory can hold the writes of four followers.
 WriteAdmission::WriteAdmission(ThisMember& member, Executor& executor)
     : member_(member),
       executor_(executor),
@@ -64,6 +65,7 @@ void WriteAdmission::check() {
   const MonoTime now = member_.clock().now();
   const bool has_waiting = queue_.load().has_waiting;
   const std::uint64_t throttled = queue_.stats().throttled;
+  // `throttled` counts the writes that started after a wait, so a change shows progress.
   const bool moved = std::exchange(throttled_before_, throttled) != throttled;
   if (moved || !has_waiting) moved_at_ = now;
   if (moved || has_waiting) busy_at_ = now;

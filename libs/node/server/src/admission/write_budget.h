@@ -8,12 +8,13 @@
 
 namespace truss::server {
 
-/// Decides how much write work may be between proposal and apply.
+/// Decides how much write work, measured as estimated processing time, may be proposed but not yet
+/// applied. The "base latency" is that of a write that does not queue, including network and sync.
 ///
-/// The budget starts open, and shrinks only for a standing queue: a round of writes of which even
-/// the fastest took several times the base latency. A burst or a stall of the disk leaves some
-/// writes fast, and distance and slow syncs are part of the base latency. The writes that remain
-/// in flight still fill several base latencies, so the log is never idle.
+/// The budget starts open (at its maximum), and shrinks only for a standing queue: a round of
+/// writes (kRound) of which even the fastest took several times the base latency. A burst or a disk
+/// stall does not shrink it, because some writes stay fast. The reduced budget still holds several
+/// base latencies of work, so the log is never idle.
 ///
 /// If the latency stays high although little is in flight, the queue was not its cause. That
 /// latency then becomes the base.
@@ -66,8 +67,8 @@ class WriteBudget {
     Duration in_flight;
   };
 
-  /// A window far above the bandwidth-delay product gains nothing, and would let a flood fill the
-  /// log before its harm can be measured. It is at least about 8 MB or 5,000 small writes.
+  /// Returns the open budget: 32 base latencies, but at least about 8 MB or 5,000 small writes.
+  /// More would gain nothing, and would let a flood fill the log before its harm can be measured.
   Duration widest() const {
     constexpr int kWindowLatencies = 32;
     constexpr Duration kNarrowest = std::chrono::milliseconds(125);

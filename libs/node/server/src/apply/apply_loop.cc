@@ -15,6 +15,10 @@
 #include "truss/server/errors.h"
 #include "truss/snap/v2_store.h"
 
+/// Raft queues jobs, each of which holds committed entries or a snapshot. turn() serves the queued
+/// requests to send a snapshot (`sends_`), and then applies one job. `scheduled_` means that a turn
+/// is posted, running or waiting. An entry is "fresh" if the database does not contain it yet.
+/// Other entries are replayed after a restart, and change only the in-memory membership.
 namespace truss::server {
 namespace {
 
@@ -168,8 +172,8 @@ void ApplyLoop::apply_job(ApplyJob& job) {
   }
   if (several) p_.store.gather_events(false);
   p_.raft.applied(applied_, std::move(job.responses));
-  // Recovery from a corrupt WAL depends on the member list in the database. The flags describe
-  // the list of the first term.
+  // A membership change is committed to the database promptly, because recovery from a corrupt WAL
+  // needs that member list. The bootstrap changes (term 1) are exempt, because the flags list them.
   if (!conf_responses_.empty() && cluster_.attached() && term_ > raft::Term{1})
     p_.backend.commit([] {});
   for (auto& [id, response] : std::exchange(conf_responses_, {})) {
@@ -180,8 +184,8 @@ void ApplyLoop::apply_job(ApplyJob& job) {
 
 void ApplyLoop::apply_entries(std::span<const raft::Entry> entries) {
   for (const raft::Entry& entry : entries) {
-    const bool asks = entry.type == raft::EntryType::kNormal && !entry.data.empty();
-    requests_.push_back(asks ? decode_log_request(entry.data.view()) : Result<LogRequest>());
+    const bool has_request = entry.type == raft::EntryType::kNormal && !entry.data.empty();
+    requests_.push_back(has_request ? decode_log_request(entry.data.view()) : Result<LogRequest>());
   }
   if (entries.size() > 1) applier_.expect(requests_);
   for (std::size_t i = 0; i < entries.size(); ++i) apply_entry(entries[i], requests_[i]);
@@ -251,7 +255,8 @@ void ApplyLoop::apply_normal(const raft::Entry& entry, const Result<LogRequest>&
 }
 
 /// A restart repeats the work since the last database commit. Small requests can be expensive, so
-/// the size of the backend's batch does not bound that work.
+/// the size of the backend's batch does not bound that work. After each kWorkPerCommit of work,
+/// this function commits the database unless a commit has passed the previously checked index.
 void ApplyLoop::bound_replay_time(Duration took) {
   constexpr Duration kWorkPerCommit = std::chrono::milliseconds(150);
   work_since_check_ += took;
@@ -324,7 +329,8 @@ bool ApplyLoop::apply_to_data(const LogRequest& request) {
     });
     return true;
   }
-  // A response that exhausts the memory would otherwise end every member, and every restart.
+  // Only a member with a waiting client reads the data for the response. A response that exhausts
+  // the memory would otherwise crash every member, and again after each restart.
   using enum mvcc::ResponseReads::Mode;
   mvcc::ResponseReads reads(may_read(request) && p_.waiters.waiting(request.id) ? kDeferLarge
                                                                                 : kSkip);
@@ -366,8 +372,8 @@ Change ApplyLoop::prepare_change(const LogRequest& request) const {
   return change;
 }
 
-/// The response does not show whether there is a new revision: a deletion may find no key, and a
-/// write that exceeds the quota is applied although it fails.
+/// Reports the revision that this member's request has created, if any. The response does not show
+/// that: a deletion may find no key, and a write over the quota is applied although it fails.
 void ApplyLoop::report_change(ChangeLog& log, const LogRequest& request, Change change) {
   if (p_.store.current_revision() < change.revision) return;
   if (origin_ != nullptr) return origin_->changed(std::move(change));
@@ -414,7 +420,7 @@ void ApplyLoop::apply_conf_change(const raft::Entry& entry, bool fresh) {
       "a membership change would be applied before its commit is synced");
   const std::uint64_t id = change.id;
   if (const auto allowed = cluster_.apply(*decoded); !allowed) {
-    change.node_id = raft::kNoNode;
+    change.node_id = raft::kNoNode;  // tells raft that the change was rejected
     p_.raft.apply_conf_change(std::move(change));
     conf_responses_.emplace_back(id, Unexpected(allowed.error()));
     return;
@@ -462,10 +468,10 @@ void ApplyLoop::record_peer(const raft::ConfChange& change, const Member& peer) 
 /// downgrade, so that the next release never replays entries that it cannot read. A snapshot that
 /// was asked for waits for the end of the replay, so that it covers all replayed entries.
 void ApplyLoop::snapshot_if_due() {
-  const bool raised = legacy_seen_ && cluster_.attached() && level_ >= CompatLevel::k36;
+  const bool upgraded = legacy_seen_ && cluster_.attached() && level_ >= CompatLevel::k36;
   const bool wanted = status_.snapshot_wanted && applied_.value() >= p_.backend.consistent_index();
   const std::uint64_t most = wanted ? 0 : snapshot_count_;
-  if (applied_ - snapshot_index_ <= most && !raised && !lowered_) return;
+  if (applied_ - snapshot_index_ <= most && !upgraded && !lowered_) return;
   if (wanted) status_.snapshot_wanted = false;
   snapshot_index_ = applied_;
   legacy_seen_ = lowered_ = false;

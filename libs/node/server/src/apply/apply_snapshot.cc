@@ -122,7 +122,8 @@ void ApplyLoop::begin_install(raft::Snapshot snapshot) {
   });
 }
 
-/// The snapshot may contain the effects of this member's proposals, which are then never applied.
+/// Tells the change log, which records the revisions that this member's proposals create, that it
+/// may have missed some: the snapshot may contain pending proposals, which are then never applied.
 void ApplyLoop::report_skipped_revisions(std::int64_t first) {
   ChangeLog* const log = p_.waiters.change_log();
   const std::int64_t last = p_.store.current_revision();

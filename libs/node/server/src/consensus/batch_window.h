@@ -13,8 +13,8 @@ namespace truss::server {
 ///
 /// Nothing waits while the log is committed, so batches form only when requests arrive faster than
 /// they commit. While entries are uncommitted:
-/// - On every member, proposals start no iteration while the WAL syncs. An iteration that runs for
-///   another reason takes them.
+/// - On every member, proposals do not wake the raft loop while the WAL syncs. An iteration that
+///   runs for another reason takes them.
 /// - A leader keeps a small batch back even then, for up to twice the time of its own sync and at
 ///   most kMaxWait. The wait thus does not grow with the distance to the peers.
 ///
@@ -41,7 +41,7 @@ class BatchWindow {
   void record_uncommitted(bool uncommitted) { has_uncommitted_ = uncommitted; }
 
   bool has_uncommitted() const { return has_uncommitted_; }
-  /// Whether proposals start no iteration. The end of the sync starts one.
+  /// Whether a new proposal must not wake the raft loop. The end of the sync wakes it instead.
   bool awaits_sync() const { return has_uncommitted_ && unsynced_appends_ > 0; }
   /// Whether an iteration must leave a batch of this size in the mailbox. That ends at ends().
   bool holds(MonoTime now, std::size_t proposals, std::size_t bytes) const {

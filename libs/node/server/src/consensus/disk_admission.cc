@@ -55,6 +55,11 @@ bool holds_request(const raft::Entry& entry) {
 
 }  // namespace
 
+/// Adopts a new measurement of the disks, which gives budgets in bytes. `total_bytes_` is the
+/// running size of all appended entries, and `marks_` holds its value after each append.
+/// `stored_bytes_` and `applied_bytes_` are its values at the last stored and the last applied
+/// entry. Entries after the former count against the budget for puts, and those after the latter
+/// against the one for deletions. If `remeasure_` is not set, the checks are disabled.
 void DiskAdmission::allow(const Allowance& allowance) {
   allowance_ = allowance;
   measurement_requested_ = false;
@@ -162,6 +167,8 @@ bool DiskAdmission::admit_append(raft::Message& message) {
 void DiskAdmission::record_blocked(const raft::Message& message, raft::Index refused) {
   const MonoTime now = clock_.now();
   if (std::exchange(blocked_at_, refused) != refused) blocked_since_ = now;
+  // The leader is ignored only if the full voters form a majority, this member has space for 64 KiB
+  // of deletions, and the rejected entry is uncommitted.
   const bool takes_deletions =
       total_bytes_ - applied_bytes_ + (64 << 10) < allowance_.budget.deletions;
   if (!allowance_.full_majority || !takes_deletions || refused <= message.commit) return;
@@ -174,7 +181,8 @@ bool DiskAdmission::ignores(const raft::Message& message, raft::NodeId leader) {
   using enum raft::MessageType;
   const bool campaigns = message.type == kPreVote || message.type == kVote;
   if (ignored_ == raft::kNoNode) {
-    // A member that is blocked further back joins in when another one campaigns.
+    // A blocked member also starts to ignore the leader when another member campaigns. A vote
+    // request with a context belongs to a leadership transfer, and does not count.
     if (campaigns && allowance_.full_majority && blocked_at_ != raft::Index{} &&
         message.from != leader && message.context.empty()) {
       ignored_ = leader;

@@ -57,16 +57,16 @@ void FaultDetector::tick(const Sample& sample) {
   check_backlog(sample);
 }
 
-/// `load_` grows by the time that a modest machine needs to store the new WAL bytes, and shrinks as
-/// time passes. A delay that is shorter than `load_` is attributed to load.
+/// `load_` grows by the time that a slow but healthy machine (16 MiB/s) needs to store the new WAL
+/// bytes, and shrinks as time passes. A shorter delay than `load_` is blamed on load, not a fault.
 void FaultDetector::measure_load(Duration elapsed) {
   const std::uint64_t written = member_.status.wal_bytes.load(std::memory_order_relaxed);
   load_ += time_to_store(written - std::exchange(wal_bytes_, written)) - elapsed;
   load_ = std::clamp(load_, Duration{}, time_to_store(UINT64_MAX));
 }
 
-/// A single pause is not starvation, however long it is, so each late tick counts only up to a
-/// limit.
+/// `time_lost_` grows with each late tick and shrinks with each punctual one. The CPU is starved at
+/// `limit`. A single pause is not starvation, so one tick adds at most three fifths of that.
 void FaultDetector::check_cpu(Duration lateness, Duration elapsed) {
   const MonoTime now = last_tick_;
   const Duration limit = ticks_to_fault(election_ticks_) * tick_;
@@ -74,7 +74,9 @@ void FaultDetector::check_cpu(Duration lateness, Duration elapsed) {
   time_lost_ += late ? std::min(lateness, limit * 3 / 5) : -elapsed;
   time_lost_ = std::clamp(time_lost_, Duration{}, 2 * limit);
   const bool starved = time_lost_ >= limit;
-  // The member has recovered once it has run for as long as it was last paused.
+  // Starvation with long pauses stalls clients, and makes the member "failing" instead of
+  // "degraded". That lasts until the member has run for as long as its last pause, at most an
+  // election timeout.
   const Duration timeout = member_.config.election_timeout;
   if (starved && late && lateness >= timeout / 5) {
     stalls_clients_until_ = now + std::min(lateness, timeout);
@@ -105,9 +107,10 @@ void FaultDetector::check_database(bool sends_snapshot) {
                         {.delay = backend_.delay() * tick_});
 }
 
-/// An overdue commit does not prove a slow disk: the batch may be waiting for the WAL, or the
-/// entries may have changed nothing. An empty task shows whether the backend's thread is blocked.
-/// Sending a snapshot needs that thread too, even while the cluster cannot commit any entry.
+/// If a commit is overdue, posts a "probe", an empty task, to see whether the backend's thread is
+/// blocked. The overdue commit alone does not prove a slow disk: the batch may be waiting for the
+/// WAL, or the entries may have changed nothing. Sending a snapshot needs that thread too, even
+/// while the cluster cannot commit any entry.
 void FaultDetector::probe_database(bool sends_snapshot) {
   const raft::Index applied = member_.status.applied_index();
   const std::uint64_t commits = count_of(database_.metrics.commits);
@@ -122,8 +125,11 @@ void FaultDetector::probe_database(bool sends_snapshot) {
   database_.executor.post([this] { ++probes_run_; });
 }
 
-/// A backlog without a slow disk is tolerated for longer, because an expensive request delays all
-/// members alike. A member that replays its log at startup has no clients yet.
+/// `apply_` remembers a commit index (its mark), and its age is the number of ticks for which that
+/// entry has stayed unapplied. An old backlog is a fault unless the entries have not arrived
+/// (`entries_missing_`) or load explains it (`busy`). A backlog without a slow disk is tolerated
+/// for longer, because an expensive request delays all members alike. The replay at startup does
+/// not count (`caught_up_`), because the member has no clients yet.
 void FaultDetector::check_backlog(const Sample& sample) {
   const raft::Index committed = member_.status.committed_index();
   const raft::Index applied = member_.status.applied_index();
@@ -136,11 +142,11 @@ void FaultDetector::check_backlog(const Sample& sample) {
   if ((marked && apply_.age() == 0) || member_.health.is_ready()) caught_up_ = true;
   const Ticks age = caught_up_ ? apply_.age() : 0;
   const bool disk_fault = wal_.is_slow() || backend_.is_slow() || member_.status.appends_paused;
-  // A member that catches up after a local fault is behind because of neither links nor load.
+  // After a local fault, the backlog is not blamed on the network or on load.
   const bool local_cause = disk_fault || member_.health.has(Fault::kDiskFull) ||
                            member_.health.has(Fault::kApplyBacklog);
   next_entry_.sample(std::min(target, applied + 1), applied);
-  const bool busy = is_working_off(apply_.age()) && !local_cause;
+  const bool busy = is_working_off(apply_.age()) && !local_cause;  // load explains the backlog
   entries_missing_ = age > 0 && committed < apply_.mark() && !local_cause && !busy;
   const Ticks limit = disk_fault ? ticks_to_fault(election_ticks_) : 3 * election_ticks_;
   const bool failing = age >= limit && !entries_missing_ && !busy;

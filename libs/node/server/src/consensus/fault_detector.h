@@ -77,7 +77,7 @@ class FaultDetector {
 
   MonoTime last_tick_{};
   std::uint64_t wal_bytes_ = 0;
-  Duration load_{};  ///< the time that such a machine would still need for the written entries
+  Duration load_{};  ///< the time that a slow but healthy machine would need to catch up
 
   Duration time_lost_{};  ///< grows with each late tick, and shrinks with each punctual one
   MonoTime stalls_clients_until_{};

@@ -4,6 +4,10 @@
 #include <tuple>
 #include <utility>
 
+/// The health policy (`verdict_`) says whether this member should yield because of a fault, and
+/// lists healthier voters (successors). A leader that yields attempts a transfer to one successor
+/// (`target_`) at a time, each with a deadline. A "round" tries each successor once, and the
+/// deadlines and pauses double with each round. A follower "holds back": it does not campaign.
 namespace truss::server {
 namespace {
 
@@ -34,9 +38,11 @@ void FaultyLeaderTransfer::tick(raft::RawNode& node, bool link_is_broken, Ticks 
   if (leading_for_ > 0) stop_leading();
 }
 
-/// A member that can still serve accepts a transfer, because a refusal would stall the writes. It
-/// also campaigns at once if it has to reject a candidate that needs its vote, unless its links are
-/// the problem: its log is then longer only because it could not replicate.
+/// Ends the holding back in two cases:
+/// - A transfer arrives and the member can still serve. A refusal would stall the writes.
+/// - The member must reject a candidate that is behind and needs its vote (`needed_`). That does
+///   not apply if its links are the problem: its log is then longer only because it could not
+///   replicate.
 void FaultyLeaderTransfer::on_election_message(const raft::RawNode& node,
                                                const raft::Message& message) {
   if (!holds_back_) return;
@@ -63,13 +69,13 @@ void FaultyLeaderTransfer::lead(raft::RawNode& node, bool link_is_broken) {
     LagGauge& lag = lags_[peer.progress.id];
     Ticks& slowest = slowest_acks_[peer.progress.id];
     lag.sample(status.last_index, peer.progress.match);
-    // The peak decays by one for every two ticks.
+    // `slowest` is the peer's peak acknowledgment delay. It decays by one every two ticks.
     slowest = std::max(lag.age(), now_ % 2 == 0 ? slowest - 1 : slowest);
   }
   ++leading_for_;
   if (target_ != raft::kNoNode) {
-    // A target with all entries has been told to campaign. A write that this member accepted during
-    // that election would be lost.
+    // Raft tells the target to campaign once it has all entries. The deadline is then extended
+    // once, by `vote_time_`, because a write accepted during that election would be lost.
     const bool campaigns = std::ranges::any_of(status.peers, [&](const raft::PeerStatus& peer) {
       return peer.progress.id == target_ && peer.progress.match == status.last_index;
     });

@@ -117,7 +117,7 @@ class ForwardedProposals {
   MonoTime last_tick_;
   MonoTime doubt_until_;  ///< after a pause, this member's leadership is unconfirmed until then
   MonoTime relay_until_;  ///< proposals may be passed to another leader until then
-  std::vector<raft::Message> held_;
+  std::vector<raft::Message> held_;  ///< these wait for a transfer to end, or for space in the log
   std::uint64_t held_bytes_ = 0;
   std::deque<Kept> kept_;  // These may not be relayed, and wait for this member's next term.
 };

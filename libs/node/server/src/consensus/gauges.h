@@ -14,8 +14,8 @@ namespace truss::server {
 /// A number of heartbeat intervals.
 using Ticks = std::int64_t;
 
-/// The time in which even a modest healthy machine stores `bytes`. A delay up to this long is load,
-/// not a fault. The limit on the size bounds how long load can hide a hung disk.
+/// The time in which even a slow but healthy machine stores `bytes`. A delay up to this long is
+/// load, not a fault. The limit on the size bounds how long load can hide a hung disk.
 constexpr Duration time_to_store(std::uint64_t bytes) {
   constexpr std::int64_t kBytesPerSecond = 16 << 20;
   const auto counted = static_cast<std::int64_t>(std::min<std::uint64_t>(bytes, 64 << 20));
@@ -43,7 +43,8 @@ class StallGauge {
   /// The duration of the current operation or of the last slow one, whichever is longer.
   Ticks delay() const { return std::max(stalled_, last_slow_); }
   bool is_slow() const { return excess_ >= sustained_; }
-  /// One operation can consist of several syncs, so a disk that is known to be slow gets more time.
+  /// Whether the current operation is slow and has lasted for `sustained` ticks. An operation can
+  /// consist of several syncs, so it also gets four times the duration of the last slow operation.
   bool is_hung() const {
     constexpr Ticks kSyncsPerOperation = 4;
     return stalled_ >= allowed_ &&
@@ -53,7 +54,8 @@ class StallGauge {
  private:
   void continue_operation() {
     if (++stalled_ < allowed_) return;
-    // The first ticks of an operation count only once it has turned out to be slow.
+    // When an operation turns out to be slow, all its ticks so far are added, including the one in
+    // which it began. The cap lets is_slow() end about `sustained_` ticks after the last slow one.
     excess_ = std::min(excess_ + (stalled_ == allowed_ ? allowed_ + 1 : 1), 2 * sustained_);
   }
   void end_operation() {
@@ -71,12 +73,13 @@ class StallGauge {
   Ticks allowed_ = slow_;  ///< the current operation is slow if it spans this many ticks
   bool was_busy_ = false;
   std::uint64_t finished_ = 0;
-  Ticks stalled_ = 0;
-  Ticks last_slow_ = 0;
-  Ticks excess_ = 0;  ///< the ticks in slow operations minus those outside them
+  Ticks stalled_ = 0;    ///< the ticks since the current operation was first seen
+  Ticks last_slow_ = 0;  ///< the duration of the last slow operation; 0 once `excess_` is 0
+  Ticks excess_ = 0;     ///< the ticks in slow operations minus those outside them
 };
 
-/// Measures how long one log index takes to reach the place where another index was.
+/// Measures how long the index `reached` takes to catch up with `target`. The gauge remembers a
+/// value of `target` as its mark, and counts ticks until `reached` gets there. It then starts over.
 class LagGauge {
  public:
   void sample(raft::Index target, raft::Index reached) {

@@ -55,8 +55,8 @@ class HeartbeatResponder {
                         AppendThrottle::Response::kInvite;
       return true;
     }
-    // The leader needs a quorum for one and the same heartbeat, so heartbeats share one response
-    // only after a stall or on a full disk.
+    // An etcd leader needs a quorum of responses to the same heartbeat, so each response is
+    // normally kept. Only after a stall, on a full disk or at kMaxHeld is only the newest kept.
     if (load.resuming || throttle_.lacks_space() || held_.size() == kMaxHeld) held_.clear();
     if (!load.blocked) held_.push_back(std::move(response));
     return false;

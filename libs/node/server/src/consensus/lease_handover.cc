@@ -48,6 +48,8 @@ void LeaseHandover::note_transfer(raft::Term term) {
   transfer_at_ = member_.clock().now();
 }
 
+/// Called when this member does not lead. After a leadership transfer, it sends the remaining TTLs
+/// of the leases to the new leader, which would otherwise restart them all.
 void LeaseHandover::follow(raft::NodeId leader, raft::Term term) {
   if (term != unsent_.term) unsent_ = {};
   if (was_planned(term) && !sending_) unsent_ = {term, lessor_.hand_over()};
@@ -102,9 +104,9 @@ void LeaseHandover::continue_sending(const Member& successor, MonoTime deadline,
   sent_();
 }
 
-/// The read completes when this member has applied an entry of its own term, which starts the time
-/// of the leases. Every lease keeps an election timeout, so that a renewal that the transfer
-/// delayed is in time.
+/// Runs on the new leader, and shortens the leases to the predecessor's TTLs. The linearizable read
+/// waits until an entry of the new term is applied, which restarts the leases. Every lease keeps at
+/// least an election timeout, so that a renewal that the transfer delayed is in time.
 void LeaseHandover::take_over(ByteView message, cluster::ExtensionReply reply) {
   auto decoded = decode_lease_times(message);
   if (!decoded) return reply(fail(Code::kInvalidArgument, "malformed times of leases"));

@@ -7,7 +7,8 @@
 
 #include "consensus/heartbeat_mark.h"
 
-/// Each role detects a bad link differently:
+/// Detects links that carry heartbeats but not entries. A "probe" is a heartbeat with a context of
+/// several packets, which the follower echoes. Each role detects a bad link differently:
 /// - A leader whose commits are slow sends probes. Its link is degraded if the echoes are slow. It
 ///   is broken if the probes are lost, or if no voter acknowledges entries for `patience_`.
 /// - A follower reports a failing link if heartbeats arrive but committed entries do not.
@@ -102,6 +103,7 @@ void LinkWatch::watch_progress(const raft::Status& status) {
   const bool advanced = std::exchange(matches_, matches) != matches;
   if (advanced) stalled_ = 0;
   if (behind == nullptr || ++stalled_ > 1) return;
+  // A stall has just begun. It may last as long as a reconnection plus a transfer on a slow link.
   slow_peer_ = behind->id;
   const Duration transfer =
       std::chrono::seconds(bytes_before_ack(*behind) / kSlowestBytesPerSecond);

@@ -66,9 +66,10 @@ void LogRetention::release_before(raft::Index snapshot, const raft::ConfState& c
   if (snapshot.value() > keep) compact_to_ = std::max(compact_to_, snapshot - keep);
 }
 
-/// Entries that a snapshot in transit needs (`floor`) normally stay. If the log is still too large,
-/// applied entries are dropped down to the hard limit `max_log_bytes`, and the entries that all
-/// members have are dropped down to max_bytes().
+/// Compacts the log in three steps, and never beyond `most`:
+/// 1. Up to `compact_to_`, but not beyond `floor`, after which a snapshot in transit needs entries.
+/// 2. If the log is still large, applied entries go until it fits the hard limit `max_log_bytes`.
+/// 3. Entries that all members have go until the log fits max_bytes().
 void LogRetention::compact(const raft::RawNode& node, raft::Index applied) {
   const raft::Index most = log_.first_index() + kMaxEntriesPerCompaction;
   const auto floor = sends_.floor(member_.clock().now());

@@ -11,6 +11,14 @@
 #include "truss/datadir/data_dir.h"
 #include "truss/recovery/peer_poll.h"
 
+/// Keeps a member that may have lost acknowledged entries or votes from breaking raft's guarantees.
+/// The state machine lost_data::step() makes all decisions. This file does its I/O: observe()
+/// gathers the facts for an event, handle() runs one step, and perform() carries out the actions.
+///
+/// The "marker" is the file that records a loss across restarts. `gap_` tracks the entries that a
+/// corrupt WAL has lost, between the end of the log and the "floor", the last entry that it had.
+/// "Stranded" entries are the intact ones after the gap. A "stranger" is an unknown member with
+/// this cluster's ID. A "blank" log bootstraps a cluster of one, and has no client request.
 namespace truss::server {
 namespace {
 
@@ -105,7 +113,8 @@ LostDataGuard::LostDataGuard(RaftContext& raft, Removal& removal, History histor
   state.bootstraps_single_member = config.new_cluster && config.initial_cluster.size() <= 1;
   state.marker = history.loss;
   state.blank = history.blank;
-  // A member with the default peer URL has never had peers.
+  // A blank member listens for strangers before it leads, unless it has the default peer URL and so
+  // has never had peers.
   state.listening = state.blank && !state.authoritative && config.advertise_peer_urls_given;
   adopt(lost_data::start(state, holds_only_bootstrap_entries(log_)));
   if (restores_log(state_)) {
@@ -343,8 +352,8 @@ void LostDataGuard::on_member_lists(lost_data::Event event,
       ++facts.listing_peers;
       facts.peer_knows_run |= has_run(*own);
     } else {
-      // A peer that knows of any member's run has applied all bootstrap entries, so its list lacks
-      // an initial member only after that member's removal.
+      // A member "has run" once it has published its client URLs. A peer that knows of that has
+      // applied all bootstrap entries, so its list lacks an initial member only after its removal.
       facts.peer_knows_removal |= std::ranges::any_of(list->members, has_run);
     }
   }
@@ -353,6 +362,7 @@ void LostDataGuard::on_member_lists(lost_data::Event event,
     if (member_.env.transport.active_since(other.id) != MonoTime{}) ++facts.connected_peers;
   }
   handle(event, facts);
+  // The held messages are dropped while it is still unknown whether this member is new or wiped.
   if (state_.phase == lost_data::Phase::kUnproven) return;
   for (raft::Message& message : held) raft_.step(std::move(message));
 }
@@ -420,7 +430,7 @@ void LostDataGuard::send_transfer_request(raft::NodeId leader, raft::Term term,
 // --- Lost entries ----------------------------------------------------------------------------
 
 void LostDataGuard::fetch_entries() {
-  restore({});
+  restore({});  // appends the stranded entries, if they continue the log
   for (const Member& peer : peers_after_loss(member_)) {
     if (member_.clock().now() >= next_fetch_[peer.id]) fetch_from(peer);
   }
