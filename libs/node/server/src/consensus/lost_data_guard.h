@@ -97,7 +97,7 @@ class LostDataGuard {
   MonoTime next_probe_;
   MonoTime next_transfer_;
   std::size_t transfers_ = 0;  ///< the number of transfer requests; rotates the successor
-  std::optional<LogGap> gap_;  ///< set while lost_data::restores_log()
+  std::optional<LogGap> gap_;  ///< the lost entries, while they are fetched from the peers
   /// When each peer may next be asked for lost entries. The time is MonoTime::max() while a request
   /// to that peer is in flight.
   std::map<raft::NodeId, MonoTime> next_fetch_;

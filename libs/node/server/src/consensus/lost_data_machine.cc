@@ -5,10 +5,19 @@
 
 #include "truss/wal/sync_record.h"
 
-/// The phases, events, actions and terms are described in lost_data_machine.h. Rules::handle()
-/// dispatches each event. The sections of Rules cover the three ways in which a loss shows: a log
-/// with only the bootstrap entries, a log that lacks acknowledged entries, and a stranger that
-/// contacts the only voter. Each admit*() function returns whether raft may process the message.
+/// Decides what a member may do if it may have lost entries or votes that it had acknowledged.
+/// Rules::handle() dispatches each event, and each admit*() function returns whether raft may
+/// process the message. The sections of Rules cover the three ways in which a loss shows:
+/// 1. The log has only the bootstrap entries (kUnproven). The member is new (kTrusted), unless a
+///    peer knows that it "has run", that is, published its client URLs (kWiped).
+/// 2. The log lacks acknowledged entries. The floor is the index and term from which on a log has
+///    every committed entry that was lost. It is unknown (kUnknownLoss), derived from a leader's
+///    term (kBoundedLoss), or the member's own former last entry (kExactLoss).
+/// 3. A stranger, which is an unknown member with this cluster's ID, contacts the only voter
+///    (kContested).
+///
+/// The marker is the file that records a loss across restarts. A blank member has bootstrapped a
+/// cluster of one, and has stored no request since. See lost_data_machine.h for each field.
 namespace truss::server::lost_data {
 namespace {
 
@@ -164,6 +173,7 @@ struct Rules {
     if (!s.awaits_quorum || is_catching_up(s)) return;
     if (f.peer_knows_run) return on_earlier_run(raft::kNoNode);
     if (f.peer_knows_removal) return act(kLeave);
+    // Both sides count this member in addition to its peers.
     const auto is_quorum = [&](std::size_t peers) { return 2 * (peers + 1) > f.peers + 1; };
     s.failed_polls = is_quorum(f.connected_peers) ? s.failed_polls + 1 : 0;
     s.awaits_quorum = !is_quorum(f.listing_peers) && s.failed_polls <= kMaxFailedPolls;
@@ -254,7 +264,8 @@ struct Rules {
     return true;
   }
 
-  /// Whether the heartbeat shows that the member has acknowledged more than its floor admits.
+  /// Whether the heartbeat shows that the member had acknowledged entries beyond the recorded
+  /// floor.
   bool exceeds_floor() const {
     if (s.phase == kExactLoss) return m.commit > s.marker->floor.index;
     return s.phase == kBoundedLoss && m.term >= s.marker->floor.term;
@@ -268,8 +279,9 @@ struct Rules {
            (s.marker->leader == raft::kNoNode || s.marker->leader == m.from);
   }
 
-  /// Whatever this member has acknowledged dates from the sender's term or earlier. An entry of a
-  /// later term therefore follows all of it that is committed.
+  /// Sets the floor to the term after the sender's. Everything that this member has acknowledged is
+  /// from the sender's term or earlier, so a log with a later entry has all of it that is
+  /// committed.
   void bound_loss(raft::Index commit) {
     const raft::SnapshotMark floor{raft::Index(), m.term + 1};
     record({LostData::Kind::kBehind, m.from, std::max(commit, s.marker->index), floor});
@@ -324,7 +336,8 @@ struct Rules {
     return f.sole_voter || (f.conf.voters.empty() && !has_replayed() && s.bootstraps_single_member);
   }
 
-  /// Only a running cluster that has a member at this peer URL dials a blank member.
+  /// Handles a connection from a stranger. A blank member receives one only if a running cluster
+  /// already has a member at this peer URL, which means that this directory was wiped.
   bool admit_dial() {
     if (s.listening && f.sole_voter && m.from != f.self && !is_catching_up(s)) {
       act(kReportDial);
@@ -342,6 +355,8 @@ struct Rules {
     // An entry that is not applied yet may add or promote the sender. A learner can apply its
     // promotion before the leader does.
     if ((f.applied < s.initial_end || f.conf_change_pending) && !contested) return false;
+    // A leader's message is always evidence. A vote request is evidence only if it comes early,
+    // from a candidate that has more than the bootstrap entries.
     const bool recent = contested || f.uptime < kStrangerWindow;
     const bool is_evidence = !asks_vote(m) || (recent && m.log_term > kBootstrapTerm);
     if (s.authoritative || !is_evidence) {

@@ -25,10 +25,14 @@ inline bool asks_vote(const raft::Message& message) {
 ///
 /// Terms:
 /// - The marker is the file that records a loss across restarts (see LostData).
-/// - The floor is an index and a term. A log that reaches it has every committed entry that was
-///   lost.
+/// - The floor is an index and a term. A log that is at least this up to date has every committed
+///   entry that this member has lost.
+/// - The bootstrap entries are the membership changes with which a new cluster's log begins.
 /// - A stranger is an unknown member that has this cluster's ID.
 /// - A member "has run" once it has published its client URLs (see has_run()).
+/// - A member is blank if it has bootstrapped a cluster of one, and its log holds no later
+///   membership change and no client request.
+/// - The gap is the range of entries that a corrupt WAL has lost.
 namespace truss::server::lost_data {
 
 /// | Phase        | Votes for                                         | Campaigns  | Serves |
@@ -50,14 +54,14 @@ enum class Phase : std::uint8_t {
   kUnproven,
   /// The member has lost entries, terms or votes, and does not know which. It follows no leader.
   kUnknownLoss,
-  /// A leader has proved to have a quorum without this member. The floor is the term after that
-  /// leader's. A linearizable read ends the phase.
+  /// A leader has proved that it has a quorum without this member, which bounds the loss: the floor
+  /// is any entry of the term after that leader's. A linearizable read ends the phase.
   kBoundedLoss,
-  /// The member knows its term, its vote and the last entry that it had, which is the floor. The
-  /// phase ends when the log has reached the floor.
+  /// The member knows its term, its vote and its last entry before the loss. That entry serves as
+  /// the floor, and the phase ends when the log has reached it.
   kExactLoss,
-  /// The member considers itself the only voter, but a stranger (an unknown member that has the
-  /// cluster's ID) suggests otherwise. The phase ends when the strangers are silent.
+  /// The member considers itself the only voter, but a stranger suggests otherwise. The phase ends
+  /// when the strangers are silent.
   kContested,
   /// The directory is not part of the cluster's history. The process is about to end.
   kWiped,
@@ -75,12 +79,12 @@ struct State {
   Phase phase = Phase::kTrusted;
   std::optional<LostData> marker{};  ///< the marker file; absent in kTrusted and kUnproven
   bool awaits_first_entry = false;   ///< the log holds only the bootstrap of several members
-  bool awaits_quorum = false;        ///< and no quorum has said yet that this member has never run
-  bool blank = false;                ///< see LostDataGuard::History; ends with a second voter
+  bool awaits_quorum = false;        ///< no quorum has confirmed yet that this member is new
+  bool blank = false;                ///< the member is blank and has no second voter yet
   bool listening = false;            ///< a blank member listens for strangers before it leads
   bool polling = false;              ///< a kPollPeers is in flight
   bool reading = false;              ///< a kRead is in flight
-  bool read_is_outdated = false;     ///< and there is new evidence of a loss since it began
+  bool read_is_outdated = false;     ///< new evidence of a loss arrived during that kRead
   int failed_polls = 0;              ///< consecutive polls while a quorum has raft connections
   int failed_queries = 0;            ///< kHold queries that no peer has confirmed
   raft::Term ignored_term{};         ///< the leader of this term expects entries that the log lacks
@@ -91,9 +95,9 @@ struct State {
 enum class Event : std::uint8_t {
   kTick,
   kAppend,         ///< the durable log has changed
-  kMessage,        ///< a message from a leader or a candidate; term 0 reports a stranger's dial
+  kMessage,        ///< from a leader or a candidate; term 0 means that a stranger has connected
   kPollResponse,   ///< completes kPollPeers
-  kQueryResponse,  ///< completes kHold; the message is a held one from a leader, or empty
+  kQueryResponse,  ///< completes kHold; carries the postponed message if a leader sent it
   kProbeResponse,  ///< completes kProbe; the message holds the leader's read index
   kFetchProgress,  ///< follows kFetchEntries, if all entries that were fetched are durable
   kReadSucceeded,  ///< completes kRead
@@ -115,7 +119,7 @@ struct Observations {
   raft::Index applied{};
   raft::Index last_index{};          ///< includes the entries that are not durable yet
   raft::SnapshotMark durable_end{};  ///< the last durable entry
-  raft::Index restored_end{};        ///< see LogGap::end()
+  raft::Index restored_end{};        ///< the last entry before the gap
   bool only_bootstrap = false;       ///< the durable log holds only the bootstrap entries
   bool sole_voter = false;
   bool leads = false;
@@ -132,8 +136,8 @@ struct Observations {
   std::size_t connected_peers = 0;  ///< those that have a raft connection to this member
 
   // These fields are set for kFetchProgress.
-  bool gap_is_uncommitted = false;  ///< see LogGap::is_uncommitted()
-  bool gap_has_no_copy = false;     ///< see LogGap::has_no_copy()
+  bool gap_is_uncommitted = false;  ///< no other voter ever had the first lost entry
+  bool gap_has_no_copy = false;     ///< no peer has that entry, and no leader can be elected
 
   /// The log holds a membership change that is not applied. This is set for kFetchProgress, and for
   /// a message to the only voter.
@@ -146,7 +150,7 @@ struct Permissions {
   bool campaign = false;
   bool propose = false;
   bool apply_early = false;  ///< apply committed entries before they are durable on this member
-  bool state_term = false;   ///< count toward the quorum of its own linearizable reads
+  bool state_term = false;   ///< put its term in read requests, to count toward their quorum
   bool serve = false;        ///< become ready for clients
 };
 
@@ -155,7 +159,7 @@ enum class Action : std::uint8_t {
   kRemoveMarker,
   kStepDown,
   kPollPeers,        ///< ask all peers for their member lists
-  kHold,             ///< hold the message, and ask its sender or all peers for their member lists
+  kHold,             ///< postpone the message, and ask its sender or all peers for member lists
   kProbe,            ///< ask the sender for a read index
   kRequestTransfer,  ///< ask the sender to hand over its leadership
   kFetchEntries,     ///< ask the peers for the lost entries

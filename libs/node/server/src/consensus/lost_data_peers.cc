@@ -9,6 +9,8 @@
 
 namespace truss::server {
 
+/// Adds the members of --initial-cluster if no known member has published its client URLs, because
+/// the log may then have lost its first entries.
 std::vector<Member> peers_after_loss(const ThisMember& member) {
   std::vector<Member> peers = member.other_members();
   if (std::ranges::any_of(*member.members(), has_run)) return peers;
@@ -20,6 +22,7 @@ std::vector<Member> peers_after_loss(const ThisMember& member) {
   return peers;
 }
 
+/// A leader has every committed entry, so it alone is asked. Otherwise all members are asked.
 std::vector<Member> members_to_query(const ThisMember& member, const raft::Message& message) {
   std::vector<Member> others = member.other_members();
   for (const Member& other : others) {
@@ -33,6 +36,7 @@ std::vector<Member> members_to_query(const ThisMember& member, const raft::Messa
   return others;
 }
 
+/// A peer's origin says whether its log starts at a restored backup.
 void request_list_and_origin(const ThisMember& member, const std::string& url, Task on_restored,
                              PeerPoll<PeerMembers>::Answer answer) {
   auto on_list = [&member, url, on_restored = std::move(on_restored),

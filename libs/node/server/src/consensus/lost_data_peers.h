@@ -13,13 +13,15 @@ namespace truss::server {
 /// Returns the other members. If the log has lost its first entries, they come from the flags.
 std::vector<Member> peers_after_loss(const ThisMember& member);
 
-/// A leader has every committed entry, so its response is enough. A candidate may lack the entry
-/// that published this member, and a leader that joined later has no known URL. In those cases,
-/// all other initial members are asked.
+/// Returns the members to ask whether this member has run before. If a leader sent `message`, its
+/// response is enough, because it has every committed entry. A candidate may lack the entry that
+/// published this member, and a leader that joined later has no known URL. In those cases, all
+/// other initial members are asked.
 std::vector<Member> members_to_query(const ThisMember& member, const raft::Message& message);
 
-/// Asks a peer for its member list, and then for its origin. Calls `on_restored` before `answer` if
-/// the peer has restored keys. Both must only post. etcd does not report its origin.
+/// Asks a peer for its member list, and then whether its log starts at a restored backup, which
+/// etcd does not report. If it does, calls `on_restored` before `answer`. Both callbacks must only
+/// post a task to an executor.
 void request_list_and_origin(const ThisMember& member, const std::string& url, Task on_restored,
                              PeerPoll<PeerMembers>::Answer answer);
 

@@ -8,6 +8,13 @@
 #include "consensus/heartbeat_mark.h"
 #include "truss/server/errors.h"
 
+/// Lets a member stop without losing a write. After begin(), proceed() passes through these states:
+/// 1. Polling: a leader asks the other voters for their health, and ranks them as successors.
+/// 2. Transferring: transfer() tries each successor once, until one takes over.
+/// 3. Draining: drain() waits while this member relays the writes that followers still forward to
+///    it. A follower is drained once it has responded in a later term than this member led.
+/// 4. Flushing: flush() sends a read-index request after those writes. Its response shows that the
+///    new leader has received them.
 namespace truss::server {
 namespace {
 
@@ -18,6 +25,7 @@ constexpr ByteView kFlushPrefix = "stopping ";
 
 }  // namespace
 
+/// The order is: healthy, degraded, without a health report, lagging, failing.
 std::vector<raft::NodeId> rank_successors(std::vector<SuccessorInputs> voters) {
   std::ranges::stable_sort(voters, {}, [](const SuccessorInputs& voter) {
     return std::tuple(voter.condition == Condition::kFailing, !voter.keeps_up, !voter.condition,
@@ -136,8 +144,8 @@ bool PlannedStop::drain() {
     flush(leader);
   }
   if (peers.empty() || now < next_probe_) return true;
-  // To a peer, this is a late heartbeat. In a later term, every raft implementation responds to it
-  // with a MsgAppResp of that term.
+  // The probe is a heartbeat of the term that this member led. A peer that is in a later term
+  // responds with a MsgAppResp of that term, in every raft implementation.
   next_probe_ = now + raft_.member.config.heartbeat_interval / 2;
   std::vector<raft::Message> probes;
   for (const Member& peer : peers) {

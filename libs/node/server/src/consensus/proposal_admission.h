@@ -11,10 +11,11 @@
 
 namespace truss::server {
 
-/// Passes the proposals of local clients to the queue if the disk has space for them. While the
-/// other members have space, this member is about to send its clients to them. Until then, it
-/// treats their puts like those of any other member's clients, and holds the puts that do not fit.
-/// See docs/decisions/0016-full-disk.md. Lives on: raft executor.
+/// Passes the proposals of local clients to the queue if the disk has space for them. If this disk
+/// is full and the other members have space, this member will soon send its clients to them (the
+/// failover). Until then, it admits their puts against the larger disk budget for replicated
+/// entries, and holds the puts that still do not fit. See docs/decisions/0016-full-disk.md.
+/// Executor: raft.
 class ProposalAdmission {
  public:
   ProposalAdmission(const ThisMember& member, DiskAdmission& gate, Waiters& waiters,

@@ -7,6 +7,9 @@
 #include "truss/server/admission_queue.h"
 #include "truss/server/errors.h"
 
+/// A proposal is fresh until the next propose() or park(), and parked while raft cannot accept it,
+/// for example without a leader. It is stranded, or orphaned, if raft accepted it but the leader
+/// changed before it was applied. Each fail_if_*() function returns whether it failed the request.
 namespace truss::server {
 
 void ProposalQueue::add(std::vector<Proposal> fresh) {

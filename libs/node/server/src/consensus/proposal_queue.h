@@ -19,8 +19,8 @@ namespace truss::server {
 /// - Parked: it cannot be proposed now, for example because no leader is reachable. It stays for as
 ///   long as its client waits.
 /// - Accepted: raft has appended or forwarded it, and the queue forgets it.
-/// - Stranded: it was accepted, but a new leader was elected before it was applied. The queue
-///   records only its ID. It fails in fail_orphaned() unless it has been applied by then.
+/// - Stranded, or orphaned: it was accepted, but a new leader was elected before it was applied.
+///   The queue records only its ID. It fails in fail_orphaned() unless it has been applied by then.
 ///
 /// Invariants:
 /// - Entries are proposed in arrival order. Membership changes wait in a separate list.

@@ -18,7 +18,8 @@ struct RaftContext {
   RaftMailbox& mailbox;
   /// Passes a message to the inbound policies, and then to raft.
   const std::function<void(raft::Message)> step;
-  /// Hands out raft's pending output. The loop does so after each iteration and each tick.
+  /// Passes raft's pending output to the WAL, the transport and the state machine. The loop does so
+  /// after each iteration and each tick.
   const std::function<void()> hand_out;
 
   const std::unique_ptr<raft::MemoryStorage> log;  ///< holds only synced entries

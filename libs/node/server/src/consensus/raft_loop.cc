@@ -6,6 +6,10 @@
 
 #include "requests/once_callback.h"
 
+/// Drives the raft core, like etcd's raftNode. iterate() steps the input from the mailbox, and
+/// tick() drives the timers. Both end in hand_out(), which routes raft's output to the WAL, the
+/// transport and the state machine. `policies_` holds everything beyond plain raft, and may drop or
+/// delay messages. `reads_` runs the read-index rounds.
 namespace truss::server {
 namespace {
 
@@ -81,6 +85,7 @@ void RaftLoop::iterate() {
 
   // 4. Hand out the appends, the committed entries and the messages that result.
   hand_out();
+  // No admitted proposal is waiting any more, so the count of admitted bytes can be reset.
   if (policies_.proposals.empty()) policies_.disk_admission.settled();
 }
 
@@ -248,8 +253,9 @@ void RaftLoop::on_persisted(WalThread::Job& job) {
   if (!job.state.empty()) raft_.log->set_hard_state(job.state);
 }
 
-/// The commit index usually reaches the disk with the next entries. After a tick without any, it is
-/// synced by itself, because --force-new-cluster drops the entries beyond the stored commit index.
+/// The commit index usually reaches the disk with the next entries. If it has not changed for a
+/// tick, it gets a sync of its own, because --force-new-cluster drops the entries beyond the stored
+/// commit index.
 void RaftLoop::sync_commit_index() {
   const raft::Index commit = status_.committed_index();
   const bool quiet = std::exchange(commit_at_tick_, commit) == commit;
@@ -314,6 +320,7 @@ void RaftLoop::prepare_stop(DoneCallback done) {
 void RaftLoop::advance_election() {
   mailbox_.run([this] {
     if (raft_.soft.leader != raft::kNoNode) return;
+    // Skips all but two ticks of an election timeout.
     for (std::uint64_t i = 2; i < raft_.member.config.election_ticks(); ++i) raft_.node->tick();
   });
 }

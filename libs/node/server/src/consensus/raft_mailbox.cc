@@ -21,6 +21,9 @@ bool claims_local_origin(const raft::Message& message, raft::NodeId self) {
 
 }  // namespace
 
+/// Calls `add` under the lock, and schedules an iteration of the raft loop as `schedule` says.
+/// Returns false if the mailbox is closed. With kAfterBatch, proposals wait so that they share a
+/// batch: until the WAL's current sync ends, or until a timer marks the end of `window_`.
 template <class Add>
 bool RaftMailbox::put(Schedule schedule, Add add) {
   std::unique_lock lock(mutex_);
@@ -94,6 +97,7 @@ void RaftMailbox::receive_snapshot(raft::Message message) {
 }
 
 void RaftMailbox::queue(raft::Message message) {
+  // A snapshot is accepted only through receive_snapshot(), when its database is on disk.
   if (message.type == raft::MessageType::kSnap || claims_local_origin(message, self_)) return;
   std::size_t bytes = 0;
   for (const raft::Entry& entry : message.entries) bytes += entry.data.size();

@@ -17,7 +17,8 @@ namespace truss::server {
 ///
 /// Invariants:
 /// - At most one iteration is scheduled at a time.
-/// - Proposals wait for the previous batch only for as long as BatchWindow says.
+/// - Proposals may wait for the previous batch to commit, so that they share messages and syncs.
+///   BatchWindow limits that wait.
 /// - The mailbox rejects local proposals beyond kMaxQueuedBytes. It drops and counts messages
 ///   beyond kMaxQueuedMessages or kMaxQueuedBytes, which raft treats as a loss in the network.
 ///

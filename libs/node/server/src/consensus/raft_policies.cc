@@ -2,6 +2,10 @@
 
 #include <utility>
 
+/// A policy is a class that adds one behavior to plain raft. This file passes each event of
+/// RaftLoop to the policies, and defines their order. Each admit*() function returns whether the
+/// message proceeds now. If it does not, a policy has dropped it, or holds it for a release_*()
+/// function.
 namespace truss::server {
 
 RaftPolicies::RaftPolicies(RaftContext& raft, Dependencies dependencies)
@@ -37,8 +41,8 @@ RaftPolicies::RaftPolicies(RaftContext& raft, Dependencies dependencies)
 
 bool RaftPolicies::admit_inbound(raft::Message& message) {
   using enum raft::MessageType;
-  // 1. Safety comes first, because a member that may have lost data must not act on the message in
-  //    any way. The transfer waits until `lost_data` has seen a heartbeat.
+  // 1. Safety comes first, because a member that may have lost data must not act on the message. A
+  //    leadership transfer to this member waits for the first heartbeat, which can reveal a loss.
   if (!early_transfer.admit(message, raft_.term())) return false;
   if (lost_data.intercepts(message)) return false;
   // 2. The observers precede the limits, because a message that is dropped for lack of memory or
@@ -52,16 +56,15 @@ bool RaftPolicies::admit_inbound(raft::Message& message) {
   if (message.type == kTimeoutNow || (message.type == kVote && !message.context.empty())) {
     record_transfer();
   }
-  // 3. The limits come last. Within them, the disk space comes last, because `disk_admission`
-  // counts
-  //    what it admits, so raft must then get the message.
+  // 3. The limits come last. The disk space is the last limit, because `disk_admission` counts what
+  //    it admits, so raft must then get the message.
   if (message.type == kProp && !admit_forwarded(message)) return false;
   if (message.type == kApp) return admit_append(message);
   return disk_admission.admit_message(message, raft_.soft.leader);
 }
 
-/// Each message type has its own policies. A heartbeat is marked before it can be held, and it is
-/// counted only if it is sent.
+/// A Truss leader marks its heartbeats, so that followers can tell it from an etcd leader. A
+/// heartbeat is marked before `read_quorum` can hold it, and is counted only if it is sent.
 bool RaftPolicies::admit_outbound(raft::Message& message) {
   using enum raft::MessageType;
   if (message.type == kSnap) {
@@ -98,9 +101,10 @@ void RaftPolicies::send(std::vector<raft::Message> messages) {
   if (!messages.empty()) raft_.member.env.transport.send(std::move(messages));
 }
 
-/// An etcd leader steps down at the end of the first election timeout in which it has heard no
-/// quorum. That is up to two timeouts after its last heartbeat, also if it has transferred its
-/// leadership. The additional ticks cover a heartbeat that only other members received.
+/// Records until when an etcd leader can still confirm lease renewals. It steps down at the end of
+/// the first election timeout in which it has heard no quorum. That is up to two timeouts after its
+/// last heartbeat, even after a leadership transfer. The two additional intervals cover a heartbeat
+/// that only other members received.
 void RaftPolicies::record_heartbeat(const raft::Message& heartbeat) {
   responder.record_heartbeat(heartbeat);
   if (is_marked(heartbeat)) return;
@@ -207,7 +211,7 @@ void RaftPolicies::on_role_change(const raft::SoftState& previous) {
   if (leader != raft::kNoNode && leader != previous.leader) {
     proposals.record_new_leader();
     if (leader == raft_.member.id) forwarded.elected(raft_.now(), raft_.term());
-    // That iteration also proposes the waiting local proposals.
+    // The iteration that runs this task also proposes the waiting local proposals.
     raft_.mailbox.run([this] { release_forwarded(); });
   }
   if (!raft_.is_leader()) {

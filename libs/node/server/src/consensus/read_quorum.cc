@@ -3,6 +3,10 @@
 #include <algorithm>
 #include <utility>
 
+/// Lets a leader of five or more voters confirm a read-index round with only its fastest followers.
+/// After each tick, one round asks all followers, and the first quorum to respond becomes
+/// `fastest_`. Later rounds hold the heartbeats to the others, and send them only if the round is
+/// overdue.
 namespace truss::server {
 
 bool ReadQuorum::admit(raft::Message& heartbeat) {

@@ -19,8 +19,8 @@ class UnsyncedAppends {
   /// only after they are durable.
   explicit UnsyncedAppends(std::uint64_t max_bytes) : max_bytes_(max_bytes) {}
 
-  /// The same limit for the number of appends, because one without entries still holds its
-  /// responses.
+  /// The number of appends is limited too, because an append without entries still holds its
+  /// responses in memory.
   static constexpr std::size_t kMaxAppends = 1 << 16;
   /// Appends share a sync only up to this size. A working disk then shows progress every second,
   /// so a long queue does not delay the detection of a hung one.

@@ -119,13 +119,13 @@ void WalThread::turn() {
   TRUSS_CHECK(executor_.is_current());
   raft::HardState noted;
   std::vector<Job> jobs;
-  bool has_more = false;
+  bool jobs_remain = false;
   {
     std::lock_guard lock(mutex_);
     std::swap(noted, noted_);
     jobs = take_jobs_of_one_sync(jobs_);
-    has_more = !jobs_.empty();
-    scheduled_ = has_more;
+    jobs_remain = !jobs_.empty();
+    scheduled_ = jobs_remain;
     for (Gate& gate : new_gates_) gates_.push_back(std::move(gate));
     new_gates_.clear();
   }
@@ -144,7 +144,9 @@ void WalThread::turn() {
     const std::lock_guard lock(mutex_);
     jobs_.insert(jobs_.begin(), std::make_move_iterator(job), std::make_move_iterator(jobs.end()));
     jobs.erase(job, jobs.end());
-    if (!std::exchange(scheduled_, true) || has_more)
+    // Retry after a pause, unless another thread has scheduled a turn. If jobs remained above, this
+    // turn set `scheduled_` itself, so no other turn is scheduled.
+    if (!std::exchange(scheduled_, true) || jobs_remain)
       executor_.post_at(clock_.now() + kPauseOnFullDisk, [this] { turn(); });
   }
   if (must_sync) sync();
@@ -157,7 +159,7 @@ void WalThread::turn() {
   note_counts();
   // This is a separate task, so that finished jobs do not wait for a sync that only a gate needs.
   if (!gates_.empty()) executor_.post([this] { open_gates(); });
-  if (has_more && !lacks_space) schedule();
+  if (jobs_remain && !lacks_space) schedule();
 }
 
 void WalThread::sync() {
@@ -167,6 +169,7 @@ void WalThread::sync() {
   const Duration took = clock_.now() - start;
   status_.wal_sync_durations.add(took);
   owner_.io_budget->record_wal_sync(start, start + took);
+  // The rate limit returns the number of suppressed warnings, or nullopt to suppress this one.
   const auto suppressed = took > kSlowSync ? slow_syncs_.admit(start + took) : std::nullopt;
   if (!suppressed) return;
   logger_.warn("slow fdatasync",
@@ -215,6 +218,7 @@ bool WalThread::entries_are_queued() {
   return std::any_of(jobs_.begin(), snapshot, [](const Job& job) { return !job.entries.empty(); });
 }
 
+/// Runs the callbacks of the gates whose index is durable, after a sync if some gate needs one.
 void WalThread::open_gates() {
   TRUSS_CHECK(executor_.is_current());
   if (gates_.empty()) return;
@@ -255,6 +259,7 @@ void WalThread::note_counts() {
   status_.wal_syncs.store(wal_->syncs(), std::memory_order_relaxed);
   const std::uint64_t written = wal_->bytes_written();
   const std::uint64_t before = status_.wal_bytes.exchange(written, std::memory_order_relaxed);
+  // The step is 8 to 16 MiB, depending on how much log the member keeps for slow followers.
   const std::uint64_t step = std::clamp(2 * owner_.config.snapshot_catchup_bytes,
                                         kWalBytesPerSnapshot / 2, kWalBytesPerSnapshot);
   if (written / step > before / step) status_.snapshot_wanted = true;

@@ -79,6 +79,8 @@ bool ClusterInquiry::downgrade_enabled(const std::vector<Member>& members, Durat
   return false;
 }
 
+/// Compares the URLs as text, and then by their resolved addresses. A pod's DNS records appear
+/// after the pod, so the lookups are repeated while a name is unknown, for up to kResolveLimit.
 InitialCluster::const_iterator ClusterInquiry::find_by_urls(const InitialCluster& cluster,
                                                             const std::vector<std::string>& urls) {
   auto found = std::find_if(cluster.begin(), cluster.end(), [&](const auto& member) {

@@ -24,7 +24,7 @@ void DelayLog::on_late_heartbeat(raft::NodeId to, Duration gap, MonoTime now) {
   const auto suppressed = heartbeat_limit_.admit(now);
   if (!suppressed) return;
   const Duration interval = member_.config.heartbeat_interval;
-  // A gap of this length is a stall; see StallRecord.
+  // After such a long gap, the process itself was not running; see StallRecord.
   const bool stalled = gap > interval + member_.config.election_timeout;
   constexpr std::string_view kAfterStall =
       "leader failed to send out heartbeat on time, because this member did not run";

@@ -21,8 +21,8 @@ using StoredChanges = std::vector<StoredChange>;
 /// Identifies a key by its first bytes and the hash of the whole key.
 using SlotKeyName = std::pair<std::string, std::uint32_t>;
 
-/// The first key beyond the end of a truncated list: from there on, absence from a list proves
-/// nothing. nullopt: no list was truncated.
+/// Returns the lowest key at which a member's list was truncated, or nullopt if none was. From that
+/// key on, absence from a list does not show that the member lacks a key.
 std::optional<std::string> first_unknown(const std::vector<MemberKeys>& members) {
   std::optional<std::string> first;
   for (const MemberKeys& m : members) {
@@ -67,6 +67,7 @@ std::int64_t first_change(const StoredChanges& changes) {
 
 }  // namespace
 
+/// A slot is one of the fixed groups into which keys are hashed.
 std::vector<std::uint32_t> differing_slots(const std::vector<MemberSlots>& members) {
   std::vector<std::uint32_t> out;
   for (std::uint32_t slot = 0; slot < cluster::kSlots; ++slot) {
@@ -80,15 +81,17 @@ std::vector<std::uint32_t> differing_slots(const std::vector<MemberSlots>& membe
 
 std::vector<Divergence> find_divergences(const std::vector<MemberKeys>& members,
                                          std::size_t cluster_size) {
+  // The first revision and the name of each differing key, by the member that is wrong. Keys
+  // without a majority are listed under kNoNode.
   std::map<raft::NodeId, std::vector<std::pair<std::int64_t, std::string>>> found;
   for (const auto& [name, changes] : changes_by_key(members)) {
-    const bool alike = std::equal(changes.begin() + 1, changes.end(), changes.begin());
-    if (alike) continue;
+    const bool all_agree = std::equal(changes.begin() + 1, changes.end(), changes.begin());
+    if (all_agree) continue;
     const std::pair<std::int64_t, std::string> key = {first_change(changes), name.first};
-    const auto right = majority_change(changes, cluster_size);
-    if (!right) found[raft::kNoNode].push_back(key);
-    for (std::size_t i = 0; right && i < members.size(); ++i) {
-      if (changes[i] == *right) continue;
+    const auto majority = majority_change(changes, cluster_size);
+    if (!majority) found[raft::kNoNode].push_back(key);
+    for (std::size_t i = 0; majority && i < members.size(); ++i) {
+      if (changes[i] == *majority) continue;
       found[members[i].member].push_back(key);
     }
   }

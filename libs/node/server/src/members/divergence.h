@@ -8,7 +8,7 @@
 #include "truss/raft/types.h"
 
 /// Finds the keys on which members differ at one revision. For each key, the majority decides which
-/// members are wrong.
+/// members are wrong. A slot is one of the fixed groups into which keys are hashed.
 namespace truss::server {
 
 struct MemberSlots {

@@ -3,6 +3,10 @@
 #include <algorithm>
 #include <utility>
 
+/// Each kind of fault has a Record, whose condition is healthy, degraded or failing. A fault still
+/// counts for some time after its last report, which is called its hold. A fault that returns soon
+/// (a relapse) doubles the hold, so that leadership and clients do not move back and forth. A
+/// handover is a leadership transfer because of a fault.
 namespace truss::server {
 namespace {
 

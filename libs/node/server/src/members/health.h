@@ -14,9 +14,9 @@ namespace truss::server {
 /// Collects the measurements of this member and its peers, and applies the health policy to them.
 ///
 /// This class holds the only hysteresis of faults. A fault counts from its first report until some
-/// time after its last. That hold doubles whenever the fault comes back soon, so that an
-/// intermittent fault does not make leadership flap. A hold keeps clients away only if a fault that
-/// is more than a delay has returned.
+/// time after its last, which is called its hold. The hold doubles whenever the fault returns soon,
+/// so that an intermittent fault does not make leadership flap. A hold keeps clients away only for
+/// a fault that has returned and is not a mere delay.
 ///
 /// Thread: any. No method does I/O, logs, or waits for a thread that does.
 class Health {

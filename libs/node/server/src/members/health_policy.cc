@@ -3,6 +3,10 @@
 #include <algorithm>
 #include <iterator>
 
+/// Decides from the health of this member and its peers whether the member should hand over
+/// leadership, turn clients away, or raise a NOSPACE alarm. Conditions are ordered: healthy,
+/// degraded, failing. A delay fault, such as a slow disk, is a matter of degree, unlike corruption.
+/// A hold is the time for which a fault still counts after it has ended.
 namespace truss::server {
 namespace {
 
@@ -17,97 +21,106 @@ bool has_disk_space(const PeerHealth& peer) { return peer.reachable && !peer.dis
 /// Whether the peers for which `counts` holds, and this member if `with_self`, are a majority of
 /// the voters. Returns nullopt if that can still depend on a response.
 template <class Predicate>
-std::optional<bool> is_majority(const HealthInputs& f, Predicate counts, bool with_self = false) {
-  if (f.voters == 0) return std::nullopt;
-  const bool self_votes = with_self && f.voters > f.peers.size();
-  const auto counted = static_cast<std::size_t>(std::ranges::count_if(f.peers, counts));
-  if (counted + (self_votes ? 1 : 0) > f.voters / 2) return true;
-  return std::ranges::all_of(f.peers, &PeerHealth::known) ? std::optional(false) : std::nullopt;
+std::optional<bool> is_majority(const HealthInputs& inputs, Predicate counts,
+                                bool with_self = false) {
+  if (inputs.voters == 0) return std::nullopt;
+  const bool self_votes = with_self && inputs.voters > inputs.peers.size();
+  const auto counted = static_cast<std::size_t>(std::ranges::count_if(inputs.peers, counts));
+  if (counted + (self_votes ? 1 : 0) > inputs.voters / 2) return true;
+  return std::ranges::all_of(inputs.peers, &PeerHealth::known) ? std::optional(false)
+                                                               : std::nullopt;
 }
 
 /// A member that turns clients away counts as failing until it has caught up.
-Condition own_condition(const HealthInputs& f) {
-  return f.turns_away ? Condition::kFailing : std::ranges::max(f.faults);
+Condition own_condition(const HealthInputs& inputs) {
+  return inputs.turns_away ? Condition::kFailing : std::ranges::max(inputs.faults);
 }
 
 /// Returns whether `peer` is clearly healthier than this member. If this member's worst faults are
 /// all delays, the peer must have both a better condition and much shorter delays.
-bool is_better_off(const HealthInputs& f, const PeerHealth& peer) {
+bool is_better_off(const HealthInputs& inputs, const PeerHealth& peer) {
   // Members that share an overloaded machine or disk cross a threshold at different moments, but
   // their delays are similar. A peer's delays must therefore be this many times shorter.
   constexpr int kClearlyShorterFactor = 4;
   // A thread that waits for the CPU looks like one that waits for its disk. It can wait this many
   // times longer than the raft thread, whose waits are measured, because it runs for longer.
   constexpr int kCpuWaitFactor = 8;
-  const Condition own = own_condition(f);
+  const Condition own = own_condition(inputs);
   if (!peer.reachable || peer.condition >= own) return false;
-  const bool beyond_comparison = std::ranges::any_of(
-      kFaults, [&](Fault fault) { return !is_delay_fault(fault) && f.of(fault) == own; });
-  if (beyond_comparison || f.delay == Duration{}) return true;
-  const Duration certain = std::max(f.cpu_wait, f.delay - kCpuWaitFactor * f.cpu_wait);
-  return peer.delay * kClearlyShorterFactor <= certain;
+  const bool worst_is_not_a_delay = std::ranges::any_of(
+      kFaults, [&](Fault fault) { return !is_delay_fault(fault) && inputs.of(fault) == own; });
+  if (worst_is_not_a_delay || inputs.delay == Duration{}) return true;
+  // Subtract the part of the delay that waiting for the CPU could explain.
+  const Duration certain_delay =
+      std::max(inputs.cpu_wait, inputs.delay - kCpuWaitFactor * inputs.cpu_wait);
+  return peer.delay * kClearlyShorterFactor <= certain_delay;
 }
 
 // --- The policy ------------------------------------------------------------------------------
 
-HealthDecision::Leadership decide_leadership(const HealthInputs& f) {
+HealthDecision::Leadership decide_leadership(const HealthInputs& inputs) {
   // These faults are certainly local. The other delays may move with the leadership.
-  const bool unable = f.has(Fault::kCorruption) || f.has(Fault::kRecovery) ||
-                      f.has(Fault::kDiskFull) || f.of(Fault::kSlowWal) == Condition::kFailing;
+  const bool unable = inputs.has(Fault::kCorruption) || inputs.has(Fault::kRecovery) ||
+                      inputs.has(Fault::kDiskFull) ||
+                      inputs.of(Fault::kSlowWal) == Condition::kFailing;
   // A link that is merely slow is as slow from its other end, so it is no reason to hand over.
-  const bool slow = f.has(Fault::kSlowWal) || f.has(Fault::kSlowDatabase) ||
-                    f.has(Fault::kCpuStarved) || f.has(Fault::kApplyBacklog) ||
-                    f.of(Fault::kSlowLink) == Condition::kFailing;
+  const bool slow = inputs.has(Fault::kSlowWal) || inputs.has(Fault::kSlowDatabase) ||
+                    inputs.has(Fault::kCpuStarved) || inputs.has(Fault::kApplyBacklog) ||
+                    inputs.of(Fault::kSlowLink) == Condition::kFailing;
   HealthDecision::Leadership out{.yields = unable || slow};
-  std::ranges::copy_if(f.peers, std::back_inserter(out.successors),
-                       [&](const PeerHealth& peer) { return is_better_off(f, peer); });
+  std::ranges::copy_if(inputs.peers, std::back_inserter(out.successors),
+                       [&](const PeerHealth& peer) { return is_better_off(inputs, peer); });
   // A successor needs this member's vote if the others are no quorum. That vote takes a WAL sync
   // and some CPU time, and every commit would still wait for them afterwards.
-  out.needs_quorum = f.has(Fault::kSlowWal) || f.has(Fault::kCpuStarved) || f.has(Fault::kSlowLink);
-  // All peers need this long to report their health, and their lag needs this long to show.
-  out.wait = 2 * f.heartbeat;
-  out.longest_ack = f.election_timeout - f.heartbeat;
+  out.needs_quorum =
+      inputs.has(Fault::kSlowWal) || inputs.has(Fault::kCpuStarved) || inputs.has(Fault::kSlowLink);
+  // The leader waits this long before it hands over, so that the peers' health and lag are known.
+  out.wait = 2 * inputs.heartbeat;
+  // A successor must acknowledge entries within this time.
+  out.longest_ack = inputs.election_timeout - inputs.heartbeat;
   if (unable) return out;
   // A member of etcd does not report a slow disk, so its acknowledgements must be prompt.
-  out.longest_ack = std::min(f.delay / 4, f.election_timeout / 2);
-  // Clients do not notice a slow WAL, so there is time to see whether the peers' disks are slow
-  // too.
-  if (f.has(Fault::kSlowWal)) out.wait = std::max(out.wait, f.election_timeout * 3 / 5);
+  out.longest_ack = std::min(inputs.delay / 4, inputs.election_timeout / 2);
+  // Clients do not notice a slow WAL, so there is time to see if the peers' disks are slow too.
+  if (inputs.has(Fault::kSlowWal)) out.wait = std::max(out.wait, inputs.election_timeout * 3 / 5);
   // If leading is what makes a member slow, leadership must not circle through the cluster.
-  if (f.handovers > 1) out.wait = f.election_timeout * (1 << std::min(f.handovers, 5));
+  if (inputs.handovers > 1)
+    out.wait = inputs.election_timeout * (1 << std::min(inputs.handovers, 5));
   return out;
 }
 
-/// A serving member turns clients away if it fails requests and a majority is better off. It
-/// accepts them again when it has caught up, or when the other voters cannot serve them.
-HealthDecision::Clients decide_clients(const HealthInputs& f) {
-  if (!f.may_turn_away) return {};
-  const bool failing = fails_requests(f);
-  if (!f.turns_away) {
+/// Returns whether to turn clients away, and how long that verdict must last to take effect. A
+/// serving member turns them away if it fails requests and a majority is better off. It accepts
+/// them again when it has caught up, or when the other voters cannot serve them.
+HealthDecision::Clients decide_clients(const HealthInputs& inputs) {
+  if (!inputs.may_turn_away) return {};
+  const bool failing = fails_requests(inputs);
+  if (!inputs.turns_away) {
     // The peers must look better in two polls, because a shared fault reaches them a moment later.
-    const auto better = [&](const PeerHealth& peer) { return is_better_off(f, peer); };
-    return {failing && is_majority(f, better).value_or(false), 3 * f.heartbeat};
+    const auto better = [&](const PeerHealth& peer) { return is_better_off(inputs, peer); };
+    return {failing && is_majority(inputs, better).value_or(false), 3 * inputs.heartbeat};
   }
-  if (!failing && f.caught_up) return {false, Duration{}};
+  if (!failing && inputs.caught_up) return {false, Duration{}};
   // A failing member is better than none, but one lost query must not bring the clients back.
-  return {is_majority(f, can_serve).value_or(false), 2 * f.election_timeout};
+  return {is_majority(inputs, can_serve).value_or(false), 2 * inputs.election_timeout};
 }
 
 /// A voter that does not respond counts neither as full nor as having space.
-HealthDecision::Writes decide_writes(const HealthInputs& f) {
-  HealthDecision::Writes out{.others_have_space = is_majority(f, has_disk_space)};
-  out.dispensable = f.disk_full && out.others_have_space.value_or(false);
+HealthDecision::Writes decide_writes(const HealthInputs& inputs) {
+  HealthDecision::Writes out{.others_have_space = is_majority(inputs, has_disk_space)};
+  out.dispensable = inputs.disk_full && out.others_have_space.value_or(false);
   out.majority_is_full =
-      f.disk_full && is_majority(f, &PeerHealth::disk_full, true).value_or(false);
-  out.all_reachable = std::ranges::all_of(f.peers, &PeerHealth::reachable);
-  const std::optional<bool> quorum_has_space = is_majority(f, has_disk_space, !f.disk_full);
+      inputs.disk_full && is_majority(inputs, &PeerHealth::disk_full, true).value_or(false);
+  out.all_reachable = std::ranges::all_of(inputs.peers, &PeerHealth::reachable);
+  const std::optional<bool> quorum_has_space =
+      is_majority(inputs, has_disk_space, !inputs.disk_full);
   if (!quorum_has_space) return out;
   out.alarms.emplace();
   // The alarm blocks puts everywhere, so it is the last resort. A single voter needs none, because
   // it rejects all puts by itself.
-  if (*quorum_has_space || f.voters == 1) return out;
-  if (f.disk_full && f.voters > f.peers.size()) out.alarms->push_back(f.self);
-  for (const PeerHealth& peer : f.peers) {
+  if (*quorum_has_space || inputs.voters == 1) return out;
+  if (inputs.disk_full && inputs.voters > inputs.peers.size()) out.alarms->push_back(inputs.self);
+  for (const PeerHealth& peer : inputs.peers) {
     if (!has_disk_space(peer)) out.alarms->push_back(peer.id);
   }
   return out;
@@ -118,11 +131,11 @@ HealthDecision::Writes decide_writes(const HealthInputs& f) {
 /// A delay alone proves nothing: applying entries before their sync hides a stalled disk, and
 /// etcd's clients tolerate any delay below the request timeout. A delay therefore counts only if it
 /// reaches that timeout and a read is actually waiting.
-bool fails_requests(const HealthInputs& f) {
-  const bool times_out = f.read_wait >= f.election_timeout / 2 &&
-                         std::max(f.read_wait, f.present_delay) >= f.request_timeout;
+bool fails_requests(const HealthInputs& inputs) {
+  const bool times_out = inputs.read_wait >= inputs.election_timeout / 2 &&
+                         std::max(inputs.read_wait, inputs.present_delay) >= inputs.request_timeout;
   return std::ranges::any_of(kFaults, [&](Fault fault) {
-    return f.of(fault) == Condition::kFailing && (times_out || !is_delay_fault(fault));
+    return inputs.of(fault) == Condition::kFailing && (times_out || !is_delay_fault(fault));
   });
 }
 

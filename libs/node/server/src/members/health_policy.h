@@ -7,7 +7,8 @@
 #include "truss/server/serving.h"
 
 /// The health policy: one pure function decides from the measurements of a member and its peers
-/// whether the member should lead, serve clients and admit writes.
+/// whether the member should lead, serve clients and admit writes. A hold is the time for which a
+/// fault still counts after it has ended (see Health).
 namespace truss::server {
 
 /// What another voter last said about itself. A member of etcd or of an earlier release counts as
@@ -51,7 +52,7 @@ struct HealthDecision {
   struct Leadership {
     bool yields = false;  ///< the member should leave leadership to one of `successors`
     std::vector<PeerHealth> successors{};  ///< the voters that are clearly better off
-    Duration wait{};                       ///< how long a leader yields before it hands over
+    Duration wait{};                       ///< how long `yields` must last before the handover
     Duration longest_ack{};                ///< a successor must acknowledge entries this quickly
     bool needs_quorum = false;             ///< the other voters must be a quorum by themselves
   };

@@ -5,6 +5,9 @@
 
 #include "truss/common/log_text.h"
 
+/// Logs leader changes with their causes, and outages, which are periods without a leader. `last_`
+/// is the current or most recent leader with its term, `cause_` is why it was lost, and `transfer_`
+/// is the leader and term that the latest leadership transfer aims at.
 namespace truss::server {
 namespace {
 

@@ -72,7 +72,7 @@ class LeaderRequest final : public std::enable_shared_from_this<LeaderRequest<T>
     ask(std::move(urls));
   }
 
-  /// Starts another round as soon as `leader` is replaced, or at `limit`.
+  /// Polls the leader's ID, and starts another round when `leader` is replaced, or at `limit`.
   void watch(std::uint64_t leader, MonoTime limit) {
     const MonoTime next = member_.clock().now() + member_.config.heartbeat_interval;
     watchdog_ = executor_.post_at(next, [self = this->shared_from_this(), leader, limit] {

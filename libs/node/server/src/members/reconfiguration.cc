@@ -38,8 +38,8 @@ Reconfiguration::Reconfiguration(std::vector<Member> members, raft::NodeId self,
 /// enlarged cluster, counting the new member as down.
 Result<> Reconfiguration::may_add(bool learner) const {
   const std::size_t voters = voters_.size();
-  const bool one_of_one = started() == 1 && voters == 1;
-  if (!learner && !one_of_one) {
+  const bool is_single_member = started() == 1 && voters == 1;
+  if (!learner && !is_single_member) {
     TRUSS_TRY(require_started(started() >= quorum(voters + 1), "add"));
   }
   if (level_ == CompatLevel::k34) return require_connected(connected() == voters, "add");

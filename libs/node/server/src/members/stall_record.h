@@ -13,9 +13,10 @@ namespace truss::server {
 /// Records stalls: periods of more than an election timeout in which the raft thread did not run,
 /// for example because the process was suspended. A stalled leader cannot process lease renewals.
 ///
-/// Stalls that follow each other within an election timeout form a series. A lease is credited with
-/// only a few stalls of a series after each renewal, so that abandoned leases still expire on a
-/// member that is permanently starved of CPU.
+/// A lease is credited with a stall, which means that its expiry is postponed by the stall's
+/// length. Stalls that follow each other within an election timeout form a series. A lease is
+/// credited with at most kCreditedInSeries stalls of a series after each renewal, so that abandoned
+/// leases still expire on a member that is permanently starved of CPU.
 ///
 /// Thread: note_tick() on the raft thread, the others on any.
 class StallRecord {

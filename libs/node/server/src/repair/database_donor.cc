@@ -1,9 +1,9 @@
 #include "repair/database_donor.h"
 
-/// A requester first pins a state of the database, then reads chunks of records from it, and
-/// finally releases it (see database_protocol.h). Each request takes the requester's pin out of
-/// `pins_`, and respond() puts it back with a new expiry time. A database without checksums
-/// supplies no records.
+/// Serves this member's records to a peer that repairs its database. The requester first pins a
+/// state of the database, which keeps that state readable. It then reads chunks of records, and
+/// finally releases the pin (see database_protocol.h). Each request takes the requester's pin out
+/// of `pins_`, and respond() puts it back with a new expiry time.
 namespace truss::server {
 namespace {
 
@@ -74,6 +74,7 @@ void DatabaseDonor::open_view(absl::AnyInvocable<void(std::shared_ptr<DatabaseVi
 Result<std::string> DatabaseDonor::respond(const DatabaseRequest& request,
                                            std::shared_ptr<DatabaseView> view) {
   if (!view || !view->has_checksums()) {
+    // Without checksums, no record can be verified, so all are reported as unavailable.
     return encode(DatabaseResponse{.chunk = {true, BucketPosition::end()}});
   }
   const std::uint64_t requester = request.requester;

@@ -115,6 +115,8 @@ void OnlineRepair::rebuild(Result<std::shared_ptr<DatabaseView>> view, PeerOffer
     if (!*survey) *survey = replayable_wal(member_.env.files, member_.dir.wal);
     return **survey;
   };
+  // The sources are this member's intact records, the peers, and the puts in the WAL. A peer at
+  // another index can supply the buckets in which the WAL shows no change in between.
   for (RecordSource& source : offers.sources) source = bridged_by_wal(std::move(source), wal);
   offers.sources.insert(offers.sources.begin(), local_source(p_.peer_rpc, "this member", *view));
   if (auto from_wal = matching_source(p_.peer_rpc, member_.env.files, member_.dir.db,
@@ -130,7 +132,8 @@ void OnlineRepair::rebuild(Result<std::shared_ptr<DatabaseView>> view, PeerOffer
 void OnlineRepair::rebuilt(DatabaseRebuild::Outcome outcome, std::size_t unreachable) {
   TRUSS_CHECK(executor_.is_current());
   release_peers(peers());
-  const auto kept = outcome.status.and_then([this]() -> Result<std::string> {
+  // Keep the new file's records off the unreadable disk blocks, and set the corrupt pages aside.
+  const auto set_aside = outcome.status.and_then([this]() -> Result<std::string> {
     TRUSS_ASSIGN(const auto pinned, p_.backend.committed());
     const DatabaseCorruption damage = corruption_of(corrupt_);
     TRUSS_TRY(vacate_pages(member_.env.files, member_.env.process,
@@ -138,28 +141,29 @@ void OnlineRepair::rebuilt(DatabaseRebuild::Outcome outcome, std::size_t unreach
                            unreadable_pages(pinned.readers().direct.get(), damage)));
     return keep_corrupt_pages(quarantine_, pinned.readers().cached.get(), damage);
   });
-  if (kept) return install(outcome.suppliers, *kept);
+  if (set_aside) return install(outcome.suppliers, *set_aside);
   (void)member_.env.files.remove(rebuilt_db_path(member_.dir.snap));
-  const Error& error = kept.error();
-  // Further commits would take away the older root, from which a start can replay the WAL.
+  const Error& error = set_aside.error();
+  // A start can roll back to the previous commit and replay the WAL. Further commits would
+  // overwrite that state, so a sole member restarts now.
   if (error.code == Code::kDataLoss) member_.restart_if_alone(corruption_of(corrupt_).summary);
   p_.resume(false);
-  const bool may_return = unreachable > 0 && outcome.bucket == schema::BucketId::kKey;
-  const bool futile = (error.code == Code::kDataLoss && !may_return) || error.sys_errno == EIO;
+  const bool peer_may_return = unreachable > 0 && outcome.bucket == schema::BucketId::kKey;
+  const bool futile = (error.code == Code::kDataLoss && !peer_may_return) || error.sys_errno == EIO;
   if (futile && ++futile_attempts_ >= kMaxAttempts) return give_up(error.message);
   retry(error.message);
 }
 
-void OnlineRepair::install(const std::string& suppliers, const std::string& kept) {
+void OnlineRepair::install(const std::string& suppliers, const std::string& set_aside) {
   if (member_.stopping) return;
-  p_.store.install(rebuilt_db_path(member_.dir.snap), [this, suppliers, kept] {
+  p_.store.install(rebuilt_db_path(member_.dir.snap), [this, suppliers, set_aside] {
     p_.resume(true);
-    executor_.post([this, suppliers, kept] {
+    executor_.post([this, suppliers, set_aside] {
       p_.peer_rpc.counts().last_unix_seconds = quarantine_.last_repair_seconds();
       ++p_.peer_rpc.counts().database_repairs;
       member_.logger().warn("repaired the database", {{"error", corruption_of(corrupt_).summary},
                                                       {"records", suppliers},
-                                                      {"set-aside", kept}});
+                                                      {"set-aside", set_aside}});
       finish();
     });
   });

@@ -14,8 +14,8 @@ namespace truss::server {
 /// the member has the fault kCorruption, so it turns clients away and hands over leadership. It
 /// keeps voting and storing entries, but applies none while the new file is written.
 ///
-/// The target is the member's own state. If that cannot be completed, the process ends or restarts,
-/// because a start has more options (see startup_repair.h). Lives on: the executor of the
+/// The repair rebuilds the database at the member's own applied index. If that fails, the process
+/// ends or restarts, because a start has more options (see startup_repair.h). Executor: that of the
 /// PeerRpcService.
 class OnlineRepair {
  public:

@@ -59,7 +59,8 @@ bool Defragmenter::has_space_for_copy() const {
          !member.status.disk_full;
 }
 
-/// Raft never installs a snapshot that the member has already reached.
+/// Removes the databases received from a leader whose index this member has already reached,
+/// because raft never installs those.
 Result<> Defragmenter::remove_received_databases() const {
   FileSystem& files = p_.member.env.files;
   const std::string& dir = p_.member.dir.snap;

@@ -10,10 +10,15 @@
 #include "truss/mvcc/errors.h"
 #include "truss/server/errors.h"
 
-/// A renewal takes the first of these paths that applies:
+/// A client's renewal enters at renew(), and takes the first of these paths that applies:
 /// 1. In a cluster of one, renew_at_once() responds immediately.
-/// 2. A leader has a quorum confirm its leadership, and then renews the lease (renew_here()).
-/// 3. A follower passes the renewal to the RenewalForwarder.
+/// 2. On a leader, renew_here() runs confirm_leadership(), renew_confirmed() and finish_renewal().
+/// 3. A follower passes the renewal to the RenewalForwarder, which sends it to the leader in a
+///    batch, or alone through renew_at_leader().
+///
+/// A forwarded renewal enters at renew_for_peer(), which takes path 1 or 2. A forwarded batch
+/// enters at renew_batch_for_peer(), and renew_batch_here() takes path 2 with one confirmation for
+/// all.
 ///
 /// Only the primary lessor, which is the leader's, tracks the remaining TTLs. See
 /// docs/decisions/0026-failover-and-leases.md.
@@ -113,6 +118,7 @@ void LeaseRequests::grant(std::int64_t id, std::int64_t ttl_seconds, const auth:
 void LeaseRequests::revoke(std::int64_t id, const auth::AuthInfo& by, ApplyCallback done,
                            const Requester& requester) {
   Requester charged = requester;
+  // Fair admission charges a client for the keys that the revocation deletes.
   if (charged.client != 0) {
     const std::size_t keys = p_.lessor.key_count(lease::LeaseId{id});
     charged.work = kRevokedKeyCost * static_cast<Duration::rep>(keys);
@@ -195,8 +201,8 @@ bool LeaseRequests::is_being_revoked(std::int64_t id) const {
   return member_.status.revocations.contains(id, member_.status.applied_index());
 }
 
-/// Renews the lease if that needs neither another member nor another thread. Otherwise the renewal
-/// only keeps the lease from expiring while it waits for its confirmation.
+/// Renews the lease and returns its TTL if that needs neither another member nor another thread.
+/// Otherwise returns nullopt, and a leader only keeps the lease from expiring until it is renewed.
 std::optional<std::int64_t> LeaseRequests::renew_at_once(std::int64_t id) {
   if (!member_.status.is_leader) return std::nullopt;
   if (member_.status.alone && !is_being_revoked(id)) {
@@ -236,6 +242,7 @@ void LeaseRequests::renew_confirmed(std::int64_t id, TtlCallback done) {
 
 void LeaseRequests::finish_renewal(std::int64_t id, TtlCallback done) {
   const auto renewal = p_.lessor.renew(lease::LeaseId{id});
+  // kAborted means that the lease has expired and was chosen for revocation, so wait for that.
   if (!renewal && renewal.error().code == Code::kAborted) {
     auto shared = std::make_shared<OnceCallback<std::int64_t>>(std::move(done));
     // The wait also ends when this member stops leading. Its successor may then keep the lease.
@@ -246,8 +253,8 @@ void LeaseRequests::finish_renewal(std::int64_t id, TtlCallback done) {
   }
   if (!renewal) return done(Unexpected(renewal.error()));
   if (!renewal->clear_checkpoint) return done(renewal->ttl);
-  // The executor also proposes the checkpoints, so the entry cannot overtake the one that it
-  // clears.
+  // The lease has a checkpoint of its remaining TTL, which a checkpoint of 0 must clear first. The
+  // executor proposes all checkpoints, so this entry cannot overtake the one that it clears.
   p_.executor.post([this, id, ttl = renewal->ttl,
                     respond = OnceCallback<std::int64_t>(std::move(done))]() mutable {
     const std::string body = encode_body(LeaseCheckpointRequest{{{lease::LeaseId{id}, 0}}});

@@ -49,10 +49,12 @@ void MemberRequests::add(std::vector<std::string> peer_urls, bool learner, Apply
   if (learner || !member_.config.strict_reconfig_check) {
     return propose_add(std::move(peer_urls), learner, std::move(done), requester);
   }
+  // Probes the URLs of a second voter, because a wrong URL would block all writes.
   newcomers_.check(
-      peer_urls, [this, peer_urls, requester, done = std::move(done)](Result<> fit) mutable {
-        if (fit) fit = reconfiguration().may_add(false);  // a member may have been added meanwhile
-        if (!fit) return done(Unexpected(std::move(fit).error()));
+      peer_urls, [this, peer_urls, requester, done = std::move(done)](Result<> checked) mutable {
+        if (checked)
+          checked = reconfiguration().may_add(false);  // a member may have been added meanwhile
+        if (!checked) return done(Unexpected(std::move(checked).error()));
         propose_add(std::move(peer_urls), false, std::move(done), requester);
       });
 }

@@ -16,7 +16,8 @@ Error to_peer_error(Error error) {
   return error;
 }
 
-/// Whether the disk is known to be fast enough for a round trip after each block of a database.
+/// Whether a WAL write and its sync have taken less than 2 ms on average. Only such a disk is fast
+/// enough to wait for each block of a received database, bypassing the page cache.
 bool has_low_disk_latency(const LiveStatus& status) {
   constexpr double kLowSeconds = 0.002;
   return status.wal_write_durations.sample().sum_seconds +

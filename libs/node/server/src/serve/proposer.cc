@@ -6,6 +6,12 @@
 #include "truss/mvcc/txn.h"
 #include "truss/server/errors.h"
 
+/// A write passes through these functions, each of which may fail it:
+/// 1. propose_large() claims quota for a large write, or waits if writes in flight may use it up.
+/// 2. propose_now() checks the disk space and the quota, and encodes the entry.
+/// 3. submit() checks the size, and waits for the client's fair share. Client 0 is the member
+///    itself.
+/// 4. hand_to_raft() registers the callback, and queues the proposal for the raft loop.
 namespace truss::server {
 namespace {
 
@@ -56,6 +62,7 @@ void Proposer::propose_large(Op op, ByteView body, const auth::AuthInfo& by, App
 void Proposer::propose_now(Op op, ByteView body, const auth::AuthInfo& by, ApplyCallback&& done,
                            const Requester& requester) {
   if (member_.stopping) return done(Unexpected(errors::stopped()));
+  // If the clients are about to move to members with space, ProposalAdmission decides instead.
   if (member_.status.disk_full && takes_space(op, body, kDefaultLevel) &&
       !(member_.config.turn_clients_away && member_.others_may_have_space())) {
     return done(Unexpected(errors::no_space()));
@@ -126,9 +133,9 @@ void Proposer::propose(raft::ConfChange change, ApplyCallback&& done, const Requ
   p_.raft.propose(std::move(change), requester);
 }
 
-/// A put costs at most 256 bytes more than its encoding, which is at least two bytes long. The cost
-/// is therefore at most 129 times the request's size, so the request is decoded only near the
-/// quota.
+/// Returns whether the request fits the quota. A put costs at most 256 bytes more than its
+/// encoding, which is at least two bytes long. The cost is therefore at most 129 times the
+/// request's size, so the request is decoded only near the quota.
 bool Proposer::has_space(Op op, ByteView body) const {
   if (op != Op::kPut && op != Op::kTxn && op != Op::kLeaseGrant) return true;
   if (p_.quota.available(static_cast<std::int64_t>(body.size()) * 129 + 256)) return true;

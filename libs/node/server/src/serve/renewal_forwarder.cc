@@ -3,9 +3,11 @@
 #include <algorithm>
 #include <iterator>
 
-/// Renewals wait in a queue, which send_waiting() empties in batches. A renewal is sent as a single
-/// request in etcd's protocol if it is the only one, if the leader has recently rejected a batch,
-/// or if its batch left it undecided (see kRenewalUndecided).
+/// Forwards lease renewals to the leader. They wait in a queue, which send_waiting() empties in
+/// batches. A renewal is sent as a single request in etcd's protocol if it is the only one, if the
+/// leader has recently rejected a batch, or if it is undecided, which means that the leader
+/// responded to its batch without its result. `singles_` and `batches_` count the requests in
+/// flight.
 namespace truss::server {
 namespace {
 

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+/// Keys are hashed into slots, and the leader compares each slot's hash to find differing data.
 namespace truss::server {
 
 void SlotRequests::hashes(std::int64_t revision, ResponseCallback<SlotHashes> done) {
@@ -21,6 +22,7 @@ void SlotRequests::keys(SlotKeysRequest request, ResponseCallback<SlotKeys> done
 
 void SlotRequests::records(StoredRecords request, ResponseCallback<StoredRecords> done) {
   executor_.post([this, request = std::move(request), done = std::move(done)]() mutable {
+    // A leader of an earlier release also sends the majority's values, which are ignored.
     std::erase_if(request.records, [](const StoredRecord& r) { return !r.value.empty(); });
     done(store_.stored_records(request));
   });

@@ -9,8 +9,9 @@
 
 namespace truss::server {
 
-/// Serves the leader's queries for slot hashes, keys and records, with which the leader finds where
-/// members' data differs. Thread: any; the work runs on the maintenance executor.
+/// Serves the queries with which the leader finds where members' data differs. Keys are hashed into
+/// a fixed number of slots. The leader compares a hash of each slot, and then the keys of the slots
+/// that differ. Thread: any; the work runs on the maintenance executor.
 class SlotRequests {
  public:
   SlotRequests(ThisMember& member, Executor& executor, mvcc::Store& store)

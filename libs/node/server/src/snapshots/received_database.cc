@@ -3,6 +3,8 @@
 namespace truss::server {
 namespace {
 
+/// Indexes the key pages of a database while it arrives from the leader. block() returns the ranges
+/// that must still be read later, and whole() stores the index when the file is complete.
 class Watcher final : public snap::DbWatcher {
  public:
   explicit Watcher(std::shared_ptr<ReceivedDatabase> received) : received_(std::move(received)) {}

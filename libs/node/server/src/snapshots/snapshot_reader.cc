@@ -27,6 +27,8 @@ Result<std::uint64_t> FileSnapshotReader::consistent_index() {
   return meta.consistent_index;
 }
 
+/// The image begins with `head_`, which holds meta pages that point at this view. The rest comes
+/// from the file. Unused pages are zeroed, and the others are verified.
 Result<std::size_t> FileSnapshotReader::read_at(std::uint64_t offset, std::span<char> into) {
   if (offset >= size_) return 0;
   into = into.first(std::min<std::uint64_t>(into.size(), size_ - offset));

@@ -8,6 +8,7 @@
 
 namespace truss::server {
 
+/// `newer_root_` and `older_root_` are the consistent indexes of the last two database commits.
 Snapshots::Snapshots(Dependencies dependencies)
     : p_(dependencies),
       member_(dependencies.member),
@@ -68,7 +69,8 @@ void Snapshots::receive(raft::Message message, std::string path, DoneCallback do
   remove_abandoned_before(message.snapshot.metadata.index);
   p_.executor.post([this, message = std::move(message), path = std::move(path),
                     done = OnceCallback<void>(std::move(done))]() mutable {
-    // From here on the file stays. If it has been removed already, the validation fails.
+    // An offered snapshot is one that raft may yet accept, so remove_abandoned_before() keeps its
+    // file. If the file has been removed already, the validation fails.
     record_offered(message);
     const bool ignored_by_raft =
         message.snapshot.metadata.index <= member_.status.committed_index();
@@ -76,14 +78,14 @@ void Snapshots::receive(raft::Message message, std::string path, DoneCallback do
       TRUSS_TRY(add_missing_v2_data(member_.env.files, path, message.snapshot));
       return check_received(member_.env.files, path, message.snapshot, member_.level);
     };
-    const auto fit = ignored_by_raft ? Result<>() : check();
-    if (fit) {
+    const auto valid = ignored_by_raft ? Result<>() : check();
+    if (valid) {
       p_.raft.mailbox().receive_snapshot(std::move(message));
     } else {
       (void)received_->take(path);
       (void)member_.env.files.remove(path);
     }
-    done(fit);
+    done(valid);
   });
 }
 
@@ -113,7 +115,7 @@ void Snapshots::remove_abandoned_before(raft::Index newest) {
 
 void Snapshots::install(raft::Index index, Task done) {
   const std::string path = received_db_path(member_.dir.snap, index);
-  auto noted = received_->take(path);
+  auto received_index = received_->take(path);
   p_.store.install(
       path,
       [this, done = std::move(done)]() mutable {
@@ -122,7 +124,7 @@ void Snapshots::install(raft::Index index, Task done) {
         older_root_ = newer_root_;
         done();
       },
-      std::move(noted));
+      std::move(received_index));
 }
 
 }  // namespace truss::server

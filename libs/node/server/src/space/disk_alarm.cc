@@ -61,10 +61,12 @@ bool DiskAlarm::has_quota_alarm() const {
 
 std::vector<raft::NodeId> DiskAlarm::automatic_alarms() const {
   std::vector<raft::NodeId> members = p_.alarms.caused_by_full_disk();
+  // Earlier releases recorded in a file that a full disk had caused this member's alarm.
   if (has_legacy_mark_) members.push_back(member_.id);
   return members;
 }
 
+/// Returns false if the decision has to wait for the responses of the peers.
 bool DiskAlarm::review() {
   const bool full = member_.status.disk_full;
   if (!full) announced_ = false;
@@ -84,7 +86,8 @@ bool DiskAlarm::review() {
   const bool was_needed = std::exchange(was_needed_, is_needed(member_.id));
   if (is_needed(member_.id) && (verdict.all_reachable || was_needed)) raise();
   if (!verdict.alarms) return !full && active_.empty();
-  // Only the alarms of the previous review are certainly older than the responses of the peers.
+  // The peers' responses may predate a new alarm, so only alarms that the previous review has
+  // already seen are cleared.
   for (const raft::NodeId id : earlier) {
     if (is_needed(id) || std::ranges::count(active_, id) == 0) continue;
     clear(id, [this, id, members] {
@@ -105,8 +108,8 @@ void DiskAlarm::raise() {
                       [](const Result<ApplyResponse>&) {});
 }
 
-/// The read makes sure that this member does not act on an old state, in which the alarm had
-/// another cause.
+/// Clears the alarm if `still_wanted` holds after a linearizable read. The read keeps this member
+/// from acting on an old state, in which the alarm had another cause.
 void DiskAlarm::clear(raft::NodeId member, std::function<bool()> still_wanted) {
   if (member_.status.leader == 0 || !clearing_.insert(member).second) return;
   const auto finish = [this, member](bool done) {

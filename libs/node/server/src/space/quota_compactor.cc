@@ -6,6 +6,10 @@
 
 #include "truss/apply/log_request.h"
 
+/// With --auto-disarm, frees space during a quota alarm. Each review() takes the step that
+/// next_quota_step() chooses: measure the history, defragment if needed, wait until no member has a
+/// slow watcher (they are "current"), and compact. `attempt_` holds the progress through these
+/// steps, and `pending_` is set while one of them runs.
 namespace truss::server {
 namespace {
 

@@ -2,15 +2,20 @@
 
 #include <algorithm>
 
+/// During a NOSPACE alarm, --auto-disarm compacts the history until the file can shrink below
+/// disarm_bytes(), which is three quarters of the quota. The alarm is then cleared (disarmed).
 namespace truss::server {
 namespace {
 
-/// A file is shrunk only if a sixteenth of it is free. With at most this much in use, shrinking
-/// therefore ends the alarm.
+/// Returns the most data with which shrinking is sure to end the alarm. A file is shrunk only if a
+/// sixteenth of it is free. With at most this much in use, that holds for every file of
+/// disarm_bytes() or more.
 std::uint64_t shrinkable_bytes(std::uint64_t quota_bytes) {
   return disarm_bytes(quota_bytes) / 16 * 15;
 }
 
+/// Only Kubernetes' history is compacted. Its clients expect compactions, but its API server cannot
+/// compact during the alarm, because it first writes a key.
 bool is_responsible(const QuotaState& state) {
   return state.is_kubernetes && (state.own_alarm || (state.is_leader && state.any_alarm));
 }
@@ -39,6 +44,7 @@ QuotaCompaction plan_quota_compaction(std::uint64_t quota_bytes, std::uint64_t i
   };
   QuotaCompaction plan{0, stored(history.live_bytes)};
   if (plan.live_bytes >= disarm_bytes(quota_bytes)) return plan;
+  // Aim at half of the quota. If the live data is large, keep half of the history that would fit.
   const std::uint64_t target =
       std::max(quota_bytes / 2, (plan.live_bytes + shrinkable_bytes(quota_bytes)) / 2);
   for (const auto& step : history.steps) {

@@ -5,10 +5,11 @@
 
 #include "truss/common/coding.h"
 
-/// While the member is stuck, pursue() asks the leader once a second for a snapshot that fits next
-/// to the current database. If the leader's database is too large for that, decide() first frees
-/// the reserve for small files as a probe. It discards the database only if that space is still
-/// free at the next response.
+/// A member is stuck if its disk is too full for the leader's entries, and the quorum does not need
+/// it. pursue() then asks the leader once a second for a snapshot that fits next to the current
+/// database. If the leader's database is too large for that, decide() probes whether another
+/// program takes freed space, by releasing the space reserved for small files. It discards the
+/// database only if that space is still free at the next response.
 namespace truss::server {
 namespace {
 
@@ -78,17 +79,20 @@ void SmallerDatabase::pursue(const SpacePlan& plan, bool stuck) {
 
 void SmallerDatabase::ask(const SpacePlan& plan, const Member& leader) {
   const DiskUsage& disk = plan.usage(GrowingFile::kDatabase);
-  const std::uint64_t beside = disk.over_quota || disk.lacks_inodes ? 0 : disk.free_bytes / 8 * 7;
-  const std::uint64_t most = std::min(beside, plan.largest_replacement(p_.backend.size_bytes()));
+  const std::uint64_t fits_next_to_database =
+      disk.over_quota || disk.lacks_inodes ? 0 : disk.free_bytes / 8 * 7;
+  const std::uint64_t max_snapshot_bytes =
+      std::min(fits_next_to_database, plan.largest_replacement(p_.backend.size_bytes()));
   next_request_ = MonoTime::max();
-  p_.peer_rpc.ask(leader,
-                  {member_.cluster, kSpaceExtension, encode_pair({member_.id.value(), most})},
-                  member_.poll_timeout(), [this, plan](Result<std::string> response) {
-                    p_.executor.post([this, plan, pair = response.and_then(decode_pair)] {
-                      next_request_ = member_.clock().now() + kBetweenRequests;
-                      if (pair && stuck_) decide(plan, pair->first, pair->second != 0);
-                    });
-                  });
+  p_.peer_rpc.ask(
+      leader,
+      {member_.cluster, kSpaceExtension, encode_pair({member_.id.value(), max_snapshot_bytes})},
+      member_.poll_timeout(), [this, plan](Result<std::string> response) {
+        p_.executor.post([this, plan, pair = response.and_then(decode_pair)] {
+          next_request_ = member_.clock().now() + kBetweenRequests;
+          if (pair && stuck_) decide(plan, pair->first, pair->second != 0);
+        });
+      });
 }
 
 /// The database is discarded only as the last resort. The leader's database must have stopped
@@ -106,11 +110,11 @@ void SmallerDatabase::decide(const SpacePlan& plan, std::uint64_t leader_bytes,
   const bool may_discard =
       member_.env.discard_database && member_.config.auto_repair && member_.config.max_wals != 0;
   const bool helps = leader_bytes <= plan.largest_replacement(p_.backend.size_bytes());
-  const bool probed = std::exchange(probing_, may_discard && helps);
+  const bool was_probing = std::exchange(probing_, may_discard && helps);
   const DiskUsage& disk = plan.usage(GrowingFile::kDatabase);
   const bool stays_free =
       disk.free_bytes >= plan.target(GrowingFile::kDatabase).small_file_bytes / 2;
-  if (!probing_ || !probed || shrinks || !stays_free || disk.lacks_inodes) return;
+  if (!probing_ || !was_probing || shrinks || !stays_free || disk.lacks_inodes) return;
   member_.logger().warn(
       "the leader's smaller database does not fit beside this member's database, so this member "
       "deletes its own and fetches a new one",

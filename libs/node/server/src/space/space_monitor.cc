@@ -47,6 +47,7 @@ bool SpaceMonitor::is_needed(const ThisMember& member) {
   return member.env.reserve != nullptr || member.config.auto_disarm;
 }
 
+/// Fits the WAL's segment size to its volume, and enables the reserve, before any file is opened.
 void SpaceMonitor::prepare(Config& config, const Environment& environment) {
   if (!keeps_reserve(config, environment)) return;
   DiskReserve& reserve = *environment.reserve;
@@ -118,13 +119,16 @@ void SpaceMonitor::poll() {
       });
 }
 
+/// Returns whether the next poll should come soon.
 bool SpaceMonitor::manage_disks() {
-  // The indexes are read first, so that an entry is counted twice rather than not at all.
+  // The indexes are read before the disks are measured, so that an entry that is stored meanwhile
+  // is counted twice rather than not at all.
   const raft::Index stored(p_.backend.committed_consistent_index());
   const raft::Index applied = status_.applied_index();
   auto plan = measure();
   if (!plan) return false;
   hold_reserves(*plan);
+  // Extending the reserves changes the free space, so measure again unless space is ample.
   if (auto after = plan->is_settled() ? std::nullopt : measure()) plan = after;
   const DiskAdmission::Activity activity = gate_.take_activity();
   publish(*plan, activity);
@@ -136,6 +140,7 @@ bool SpaceMonitor::manage_disks() {
   }
   if (status_.disk_full) reclaimer_.shrink_database();
   if (plan->wants_purge() || status_.disk_full) reclaimer_.purge_wal();
+  // A member is dispensable if its disk is full and the other voters with space form a quorum.
   const bool stuck = status_.appends_paused && member_.health.verdict().writes.dispensable;
   smaller_database_.pursue(*plan, stuck);
   const bool many = applied - std::exchange(polled_, applied) >= kBusyEntries;

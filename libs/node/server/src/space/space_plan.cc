@@ -63,6 +63,7 @@ SpacePlan::SpacePlan(const Config& config, const DiskUsage& database, const Disk
     burst_bytes_ = std::min(burst_bytes_, database_reserve_bytes_);
   } else if (figures.in_use_bytes < kSmallDatabaseBytes &&
              std::min(database.size_bytes, wal.size_bytes) >= kAmpleFreeBytes) {
+    // A small database on a large volume does not allocate (waives) half of its burst allowance.
     waived_bytes_ = burst_bytes_ / 2;
   }
   // Without a second volume, a quota that denies one file denies the other.
@@ -87,6 +88,8 @@ std::uint64_t SpacePlan::unnamed_bytes(GrowingFile file) const {
   return wal && wal_.volume == database_.volume ? 0 : margin_of(usage(file)) / 2;
 }
 
+/// Returns the bytes to hold, to put in unnamed files, and to leave free. For the WAL, the last
+/// field says whether the next segment is allocated only when it is needed.
 ReserveTarget SpacePlan::target(GrowingFile file) const {
   const std::uint64_t margin = margin_of(usage(file));
   if (file == GrowingFile::kWal) {
@@ -98,21 +101,23 @@ ReserveTarget SpacePlan::target(GrowingFile file) const {
           unnamed_bytes(file), 2 * margin};
 }
 
-/// Each file first uses its own blocks, and then the free space. If both files share a volume, each
-/// byte of a put needs space in both, and the database must leave space for one segment. Otherwise
-/// each new segment would change the member's state. The waived bytes come out of that space, so
-/// that they do not reduce the budget when another program has filled the volume.
+/// Returns how many bytes of puts fit while `quarters` quarters of each reserve stay unused.
+///
+/// Each file first uses its held bytes, and then the free space. If both files share a volume, each
+/// byte of a put needs space in both, and space for one WAL segment must remain. Otherwise each new
+/// segment would change the member's state. The waived bytes come out of that space, so that they
+/// do not reduce the budget when another program has filled the volume.
 std::int64_t SpacePlan::put_budget(std::int64_t quarters) const {
   const auto part = static_cast<std::uint64_t>(quarters);
   const std::int64_t database = held_beyond(database_, database_reserve_bytes_ / 4 * part);
   const std::int64_t wal = held_beyond(wal_, wal_reserve_bytes_ / 4 * part);
-  const std::int64_t alone = std::min(
+  const std::int64_t separate = std::min(
       (database + free_for_puts(database_)) / kDatabaseGrowthPerByte, wal + free_for_puts(wal_));
-  if (database_.volume != wal_.volume) return alone;
+  if (database_.volume != wal_.volume) return separate;
   const auto segment = static_cast<std::int64_t>(wal_.over_quota ? 0 : segment_bytes_);
   const auto waived = std::min(segment, static_cast<std::int64_t>(waived_bytes_));
   const std::int64_t shared = database + wal + std::max(free_for_puts(wal_), waived) - segment;
-  return std::min(alone, shared / (kDatabaseGrowthPerByte + 1));
+  return std::min(separate, shared / (kDatabaseGrowthPerByte + 1));
 }
 
 /// Local puts leave the whole reserve unused, and replicated puts leave three quarters or half of
@@ -124,6 +129,7 @@ SpaceBudget SpacePlan::budget(bool needed_for_quorum) const {
           held_beyond(wal_, wal_reserve_bytes_ / 8) + free};
 }
 
+/// Leaving the full state takes more space than entering it, so that the state does not flap.
 bool SpacePlan::is_full(bool was_full) const {
   for (const DiskUsage* usage : {&database_, &wal_}) {
     const std::uint64_t margin = margin_of(*usage);
@@ -167,6 +173,7 @@ GrowingFile SpacePlan::tighter_file() const {
   return wal ? GrowingFile::kWal : GrowingFile::kDatabase;
 }
 
+/// Returns the largest database that could replace the present one and leave space for puts.
 std::uint64_t SpacePlan::largest_replacement(std::uint64_t present_bytes) const {
   std::uint64_t all = present_bytes + database_.held_bytes + usable_free_bytes(database_);
   std::uint64_t needed = database_reserve_bytes_ + burst_bytes_ + 2 * margin_of(database_);

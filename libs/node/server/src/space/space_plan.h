@@ -15,7 +15,8 @@ struct DatabaseFigures {
   std::uint64_t unstored_bytes = 0;  ///< of entries that are in the log but not in the database
 };
 
-/// The arithmetic of the disk reserve, for one measurement of a member's disks.
+/// Computes the reserves and the budgets for new entries from one measurement of a member's disks.
+/// A reserve is space that is allocated in advance past the end of the database or the WAL.
 class SpacePlan {
  public:
   SpacePlan(const Config& config, const DiskUsage& database, const DiskUsage& wal,

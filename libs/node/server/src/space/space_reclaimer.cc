@@ -24,6 +24,7 @@ Result<> rewrite_consistent_index(bolt::Tx& tx) {
 
 }  // namespace
 
+/// The purger keeps one WAL segment and all `.snap` files, and does not pause between deletions.
 SpaceReclaimer::SpaceReclaimer(Dependencies dependencies)
     : p_(dependencies),
       member_(dependencies.member),
@@ -54,15 +55,18 @@ void SpaceReclaimer::request_snapshot(raft::Index tail_start) {
   const raft::Index applied = member_.status.applied_index();
   const MonoTime now = member_.clock().now();
   const bool newly_covers = snapshot_requested_at_ <= tail_start && applied > tail_start;
+  // `tail_start` is the first index of the last segment. The first snapshot beyond it is requested
+  // immediately, and other requests wait for kSnapshotRetry.
   if (applied == snapshot_requested_at_ || (!newly_covers && now < next_snapshot_)) return;
   snapshot_requested_at_ = applied;
   next_snapshot_ = now + kSnapshotRetry;
   member_.status.snapshot_wanted = true;
-  p_.machine.apply({});  // An empty job wakes the apply loop, because no further entry may come.
+  p_.machine.apply({});  // An empty job wakes the apply loop, which may otherwise stay idle.
 }
 
-/// Commits the database without a change, so that its older root advances. The WAL must reach back
-/// to that root, and no further commit may come.
+/// The WAL must reach back to the database's previous commit (its older root), whose consistent
+/// index is at least `older_root_`. An idle member commits nothing, so this function advances that
+/// root with a commit that changes no data.
 void SpaceReclaimer::rewrite_older_root() {
   const raft::Index stored(p_.backend.committed_consistent_index());
   if (stored <= older_root_ || std::exchange(rewriting_, true)) return;

@@ -23,7 +23,7 @@
 #include "truss/wal/sync_record.h"
 
 /// Opens the data directory when the server starts. open_data_dir() takes one of three paths:
-/// - found() bootstraps a new cluster in a vacant directory, which is one without a member's data.
+/// - found() founds (bootstraps) a new cluster in a vacant directory, which holds no member's data.
 /// - join() prepares a vacant directory for a member that was added to an existing cluster.
 /// - reopen() opens an existing directory, after recover_and_start() has inspected and repaired it.
 namespace truss::server {
@@ -224,18 +224,18 @@ Result<Opened> join(const DataDir& dir, const Config& config, ClusterInquiry& in
 /// Completes a bootstrap that was interrupted after it had created the WAL, but before it wrote the
 /// first entries. The IDs must match the flags, because an empty WAL may also belong to a member
 /// that has joined and has received no entry yet.
-Result<> found_again(const Config& config, ClusterInquiry& inquiry, Opened& opened) {
+Result<> resume_bootstrap(const Config& config, ClusterInquiry& inquiry, Opened& opened) {
   const bool empty = opened.entries.empty() && opened.hard_state.empty() && !opened.snapshot;
   if (!empty || !config.new_cluster) return {};
   TRUSS_ASSIGN(const auto members, initial_members(config, inquiry));
-  const bool ours = cluster_id(members) == opened.cluster &&
-                    std::any_of(members.begin(), members.end(),
-                                [&](const auto& m) { return m.id == opened.self; });
-  if (ours) write_founding_entries(members, opened);
+  const bool ids_match = cluster_id(members) == opened.cluster &&
+                         std::any_of(members.begin(), members.end(),
+                                     [&](const auto& m) { return m.id == opened.self; });
+  if (ids_match) write_founding_entries(members, opened);
   return {};
 }
 
-/// Returns the index of the newest received database, or zero if there is none.
+/// Returns the index of the newest database received from a leader, or zero if there is none.
 raft::Index newest_received(const DataDir& dir, FileSystem& files) {
   raft::Index newest;
   for (const std::string& name : files.list(dir.snap).value_or(std::vector<std::string>())) {
@@ -365,6 +365,8 @@ Result<Opened> reopen(OpenPlan plan, bool force, const Config& config, ClusterIn
   }
   Opened opened{.dir = dir, .level = plan.level};
   opened.loss = loss;
+  // After a corruption of the WAL, the intact entries that followed the lost ones (the stranded
+  // entries) were saved next to the marker file that records the loss.
   if (loss && loss->is_exact()) opened.stranded = load_stranded_entries(files, config, loss->floor);
   opened.self = plan.identity.node_id;
   opened.cluster = ClusterId(plan.identity.cluster_id);
@@ -381,6 +383,7 @@ Result<Opened> reopen(OpenPlan plan, bool force, const Config& config, ClusterIn
   opened.wal = std::move(log.wal);
   opened.hard_state = log.contents.hard_state;
   opened.entries = std::move(log.contents.entries);
+  // Entries after a received snapshot that have an earlier term than it were never committed.
   drop_overtaken(opened.entries, opened.snapshot);
   raise_commit(plan.db.meta.consistent_index, opened.hard_state, logger);
   TRUSS_TRY(load_membership(plan.db, opened, logger));
@@ -397,7 +400,7 @@ Result<Opened> reopen(OpenPlan plan, bool force, const Config& config, ClusterIn
               "an applied entry would not count as committed");
   TRUSS_TRY(put_in_place(plan.received_db, dir, files, logger));
   tidy(dir, from.index, files, logger);
-  TRUSS_TRY(found_again(config, inquiry, opened));
+  TRUSS_TRY(resume_bootstrap(config, inquiry, opened));
   if (force) {
     TRUSS_TRY(force_new_cluster(config, opened, logger));
     // The operator has chosen this member's data, and there is no leader left to catch up with.
@@ -438,7 +441,8 @@ Result<Opened> open_data_dir(const Config& config, ClusterInquiry& inquiry, cons
     return opened;
   }
   const Services services = env.for_recovery();
-  // A bump replaces the database and the WAL, so the directory is opened once only for that.
+  // --bump-revision rewrites the database and the WAL. The directory is therefore opened once for
+  // that, and again for the start.
   const auto bump = [&](OpenPlan plan) -> Result<> {
     TRUSS_ASSIGN(Opened opened, reopen(std::move(plan), true, config, inquiry, env, allocator));
     return bump_forced_cluster(config, env, std::move(opened));

@@ -44,11 +44,13 @@ Result<bool> was_removed(const Opened& opened) {
 /// The only voter commits an entry by syncing it, and may have responded to the client before it
 /// stored the commit index. Its entries up to the next membership change are therefore committed.
 void commit_own_entries(const cluster::MemberIds& members, Opened& opened) {
-  const auto disagrees = [&](const auto& member) {
+  // This member is the only voter unless it is a learner, or another member is not one.
+  const auto rules_out_sole_voter = [&](const auto& member) {
     const auto& [id, is_learner] = member;
     return (id == opened.self.value()) == is_learner;
   };
-  if (!members.contains(opened.self.value()) || std::ranges::any_of(members, disagrees)) return;
+  if (!members.contains(opened.self.value()) || std::ranges::any_of(members, rules_out_sole_voter))
+    return;
   for (const raft::Entry& entry : opened.entries) {
     if (entry.index <= opened.hard_state.commit) continue;
     if (entry.type != raft::EntryType::kNormal) return;
@@ -80,7 +82,7 @@ Result<> force_new_cluster(const Config& config, Opened& opened, Logger& logger)
   if (self == members.end()) {
     // As in etcd, a member that the log does not list is added with the default peer URL.
     add_self(cluster::member_json({.id = opened.self, .peer_urls = {"http://localhost:2380"}}));
-  } else if (self->second) {
+  } else if (self->second) {  // This member is a learner.
     add_self(cluster::promote_json(opened.self));
   }
   for (const auto& [number, is_learner] : members) {
@@ -101,6 +103,8 @@ Result<> force_new_cluster(const Config& config, Opened& opened, Logger& logger)
   return {};
 }
 
+/// Implements --bump-revision: applies the whole log to the database, replaces the log with a
+/// snapshot, and then raises the revision.
 Result<> bump_forced_cluster(const Config& config, const Environment& env, Opened opened) {
   const OfflineDatabase db{env.runtime, env.files, env.process, env.logger, opened.dir.db};
   const auto membership =

@@ -23,9 +23,9 @@ constexpr std::size_t kKeysPerRequest = SlotKeys::kMost / 2;
 /// Returns how many slots to query in one request so that responses stay small. Keys are spread
 /// evenly over the slots.
 std::size_t slots_to_search(std::size_t differing, std::uint64_t live_keys) {
-  const std::size_t in_one = live_keys / cluster::kSlots + 1;
+  const std::size_t keys_per_slot = live_keys / cluster::kSlots + 1;
   return std::min(
-      {differing, kMaxSearchedSlots, std::max<std::size_t>(1, kKeysPerRequest / in_one)});
+      {differing, kMaxSearchedSlots, std::max<std::size_t>(1, kKeysPerRequest / keys_per_slot)});
 }
 
 std::string shown_key(const std::string& key) {
@@ -55,6 +55,7 @@ void DivergenceMonitor::forget() {
   diverging_.clear();
 }
 
+/// Prefers the revision of a new compaction, because compactions compute the slot hashes anyway.
 void DivergenceMonitor::choose_revision() {
   const std::int64_t compacted = store_.compact_revision();
   if (revision_ == 0 || member_.clock().now() - chosen_at_ > kMaxRevisionAge) {
@@ -112,6 +113,7 @@ void DivergenceMonitor::take_slots(const SharedRound& round,
 }
 
 void DivergenceMonitor::compare(const SharedRound& round, Result<SlotHashes> own) {
+  // Give up if this member is still computing its hashes, or if no peer has supplied any.
   if (!own || own->slots.empty() || round->slots.size() == 1) return;
   round->slots.front().found = *std::move(own);
   round->differing = differing_slots(round->slots);
@@ -120,8 +122,8 @@ void DivergenceMonitor::compare(const SharedRound& round, Result<SlotHashes> own
   SlotKeysRequest request{round->revision, round->differing};
   request.slots.resize(round->searched);
   slots_.keys(request, continue_on(executor_, [this, round, request](Result<SlotKeys> keys) {
-                // Otherwise the revision was compacted, and the next round uses the compaction's
-                // revision.
+                // An error means that the revision was compacted. The next round then uses the
+                // compaction's revision.
                 if (keys) request_keys(round, request, *std::move(keys));
               }));
 }
@@ -190,9 +192,9 @@ void DivergenceMonitor::report(const Round& round, const Divergence& found, std:
 void DivergenceMonitor::finish(const Round& round, std::vector<DivergingKeys> found) {
   if (found.empty()) reported_.clear();
   for (const MemberSlots& m : round.slots) {
-    const bool there = std::any_of(found.begin(), found.end(),
-                                   [&](const DivergingKeys& d) { return d.member == m.member; });
-    if (!there) found.push_back({m.member, 0});
+    const bool is_listed = std::any_of(
+        found.begin(), found.end(), [&](const DivergingKeys& d) { return d.member == m.member; });
+    if (!is_listed) found.push_back({m.member, 0});
   }
   const std::lock_guard lock(mutex_);
   diverging_ = std::move(found);

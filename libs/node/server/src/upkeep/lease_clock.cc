@@ -2,8 +2,8 @@
 
 #include "truss/apply/log_request.h"
 
-/// Each tick expires leases in three steps. expire() chooses the cutoff time, allowing for stalls
-/// of this process (see StallRecord). confirm_and_revoke() has a quorum confirm this leader, and
+/// Each tick expires leases in three steps. expire() chooses the cutoff time, allowing for stalls,
+/// in which this process did not run. confirm_and_revoke() has a quorum confirm this leader, and
 /// revoke_batch() proposes the revocations. A full batch starts the next one when it is applied.
 namespace truss::server {
 
@@ -13,6 +13,7 @@ void LeaseClock::tick() {
   checkpoint_batch();
 }
 
+/// Returns a callback that runs `step` after a successful proposal, unless a tick came first.
 ApplyCallback LeaseClock::then(void (LeaseClock::*step)()) {
   return [this, step, ticks = ticks_](const Result<ApplyResponse>& applied) {
     if (!applied) return;
@@ -22,8 +23,8 @@ ApplyCallback LeaseClock::then(void (LeaseClock::*step)()) {
   };
 }
 
-/// Credits new stalls to the leases, and returns the time up to which leases may expire. Returns
-/// nullopt during a stall, whose length is not known yet.
+/// Extends the leases by the length of new stalls, and returns the time up to which leases may
+/// expire. Returns nullopt during a stall, whose length is not known yet.
 std::optional<MonoTime> LeaseClock::account_for_stalls() {
   const Config& config = p_.member.config;
   const MonoTime now = p_.member.clock().now();

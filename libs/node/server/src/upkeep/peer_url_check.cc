@@ -114,9 +114,9 @@ void PeerUrlCheck::compare_advertised(const Urls& stored) const {
       });
 }
 
-/// A NAT gateway may be unreachable from the inside, so a failed connection alone proves nothing.
-/// The second sign is that the stored URL is on this machine, or that the member has no leader and
-/// no flag confirms the URL.
+/// Warns if no stored URL is served by a listener or accepts a connection. A NAT gateway may be
+/// unreachable from the inside, so a second sign of a mistake is required: the stored URL is on
+/// this machine, or the member has no leader and no flag confirms the URL.
 void PeerUrlCheck::check_listeners(const Urls& stored, State state) const {
   const Config& config = member_.config;
   const Urls& listen = config.listen_peer_urls;

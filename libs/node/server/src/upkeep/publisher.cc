@@ -7,7 +7,7 @@
 #include "truss/cluster/member_json.h"
 #include "truss/server/errors.h"
 
-/// Publishing has these steps:
+/// A member publishes its name and client URLs through raft, in these steps:
 /// 1. publish() chooses the form of the entry, which is a v2 request or an internal request. If the
 ///    cluster version does not decide that, it polls the versions of the peers.
 /// 2. propose() submits the entry, and finish() starts over after a failure.
@@ -41,6 +41,7 @@ void Publisher::publish() {
 }
 
 void Publisher::choose(const PolledVersions& others) {
+  // Poll a few more times while some peer's version is unknown.
   if (!lowest_server(others) && --polls_left_ > 0) return again(kPublishRetry);
   propose(form_by_servers(member_.level, others));
 }
@@ -83,6 +84,7 @@ void Publisher::finish(const Result<ApplyResponse>& response) {
   succeed();
 }
 
+/// A snapshot has replaced the log. Raising `attempt_` cancels the steps of the previous attempt.
 void Publisher::log_replaced() {
   if (member_.stopping || done_) return;
   if (known()) return succeed();

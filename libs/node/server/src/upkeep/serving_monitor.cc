@@ -58,6 +58,7 @@ void ServingMonitor::tick() {
     unserved_since_.reset();
     return health_.set_peers(0, {});
   }
+  // A member is merely late if all its failing faults are delays, such as a slow disk.
   if (health_.state() != ServingState::kServing && is_merely_late(health_.status()))
     check_progress();
   for (const Member& peer : member_.other_members()) ask(peer);
@@ -107,7 +108,8 @@ void ServingMonitor::review(bool caught_up) {
   log_change(before.state, fails_requests(facts));
 }
 
-/// Returns whether to turn clients away now. `away` says whether the member currently does so.
+/// Returns whether to turn clients away now. `away` says whether the member currently does so, and
+/// stays in effect until the opposite verdict has lasted for `verdict.wait`.
 bool ServingMonitor::confirm(const HealthDecision::Clients& verdict, bool away, MonoTime now) {
   if (verdict.turn_away != away && now - change_since_.value_or(now) < verdict.wait) {
     if (!change_since_) executor_.post_at(now + verdict.wait, [this] { review(); });
@@ -135,9 +137,9 @@ void ServingMonitor::check_progress() {
 }
 
 void ServingMonitor::change_to(ServingState state, bool merely_late) {
-  const bool other_cause = std::exchange(merely_late_, merely_late) != merely_late;
+  const bool cause_changed = std::exchange(merely_late_, merely_late) != merely_late;
   if (state == health_.state()) {
-    if (other_cause && state == ServingState::kNotServing && changed_) changed_(state);
+    if (cause_changed && state == ServingState::kNotServing && changed_) changed_(state);
     return;
   }
   health_.set_state(state);

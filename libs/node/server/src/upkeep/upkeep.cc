@@ -112,7 +112,8 @@ void Upkeep::snapshot_installed() {
   executor_.post([this] { publisher_.log_replaced(); });
 }
 
-/// All periods count from the same moment, so that jobs share their wake-ups.
+/// Runs `job` at each multiple of `period` after start(), or `advance` earlier than that. All
+/// periods count from the same moment, so that jobs share their wake-ups.
 void Upkeep::every(Duration period, std::function<void()> job, Duration advance) {
   const MonoTime now = member_.clock().now();
   executor_.post_at(now + period - (now - started_ + advance) % period,
@@ -137,15 +138,15 @@ void Upkeep::check_version() {
   if (published_ || member_.members()->size() > 1) versions_.check();
 }
 
-/// Runs a few seconds after the start, so that a proxy that starts with the member is up. Waits for
-/// the member to catch up, unless it has no leader, which a wrong peer URL may be the reason for.
+/// Runs a few seconds after the start, so that a proxy that starts with the member is up. The check
+/// waits until the member has caught up, unless it has no leader, which a wrong peer URL can cause.
 void Upkeep::check_peer_urls() {
   if (published_) return peer_urls_.check_once(PeerUrlCheck::State::kCaughtUp);
   if (member_.status.leader == 0) peer_urls_.check_once(PeerUrlCheck::State::kNoLeader);
 }
 
-/// Advancing is unnecessary once there is a leader, and a single member has already campaigned.
-/// Source: etcdserver.adjustTicks.
+/// Skips most of the first election timeout once two peers are connected. That is unnecessary if
+/// there is a leader, and a single member has already campaigned. Source: etcdserver.adjustTicks.
 void Upkeep::advance_election(int tries) {
   const auto others = member_.other_members();
   const bool over = tries == 0 || member_.status.leader != 0;

@@ -62,11 +62,14 @@ void VersionMonitor::decide_downgrade(const PolledVersions& others, const Versio
   }
   if (!target || !member_.status.is_leader || member_.stopping) return settled();
   if (least == *target && most == *target && present == *target) {
+    // Only the periodic check through end_downgrade() ends a downgrade.
     if (!may_end) return settled();
     member_.logger().info("the cluster has been downgraded", {{"cluster-version", target->text()}});
     return downgrades_.set(
         {}, [this](const Result<ApplyResponse>&) { executor_.post([this] { settled(); }); });
   }
+  // The target must be the release before the cluster version, and the oldest member must run one
+  // of those two releases.
   const bool lowers = is_release_before(*target, present) &&
                       (is_release_before(*target, least) || least == *target);
   if (!lowers) return settled();

@@ -12,8 +12,8 @@ constexpr Duration kWalVerifierDelay = std::chrono::seconds(5);
 /// With the kernel's smallest usual readahead, this is one operation.
 constexpr std::uint64_t kWalVerifierStepBytes = 128 << 10;
 
-/// Verifies the WAL in small steps, which the member's I/O budget paces. Each step schedules a copy
-/// of this object, so it needs no owner.
+/// Verifies the older part of the WAL, which the start has skipped, in small steps that the
+/// member's I/O budget paces. Each step schedules a copy of this object, so it needs no owner.
 struct WalVerifier {
   void schedule(MonoTime when) const {
     executor.post_at(when, [self = *this]() mutable { self.step(); });

@@ -62,8 +62,8 @@ struct AdmissionStats {
 /// Thread: any. No callback runs under a lock.
 class AdmissionQueue {
  public:
-  /// A flow's request is rejected if the waiting requests hold more than this, and the flow's own
-  /// hold more than its share of it.
+  /// A request is rejected if all waiting requests together exceed this size, and those of its own
+  /// flow exceed that flow's share of it.
   static constexpr std::size_t kMaxWaitingBytes = 512 << 20;
   /// The memory that a waiting call holds besides its request.
   static constexpr std::size_t kBytesPerCall = 2 << 10;
@@ -89,7 +89,8 @@ class AdmissionQueue {
       FlowId flow{};
       Duration cost{0};
       std::uint32_t generation = 0;  ///< see forget_running()
-      bool in_turn = false;          ///< false if the request passed others on its flow's share
+      bool in_turn =
+          false;  ///< false if it skipped the queue because its flow was within its share
     };
     Ticket(AdmissionQueue& queue, Hold hold) : queue_(&queue), hold_(hold) {}
 
@@ -104,8 +105,8 @@ class AdmissionQueue {
     bool has_waiting = false;
   };
 
-  /// If `max_running` is given, it also limits the number of started requests, and no request
-  /// passes the fair order on its flow's share of the budget.
+  /// If `max_running` is given, it also limits the number of started requests, and even a flow that
+  /// is within its share of the budget waits for its turn.
   AdmissionQueue(Clock& clock, Duration budget,
                  std::optional<std::size_t> max_running = std::nullopt);
   ~AdmissionQueue();

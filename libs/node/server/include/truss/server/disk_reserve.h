@@ -17,7 +17,7 @@ inline constexpr std::uint64_t kAmpleFreeBytes = std::uint64_t{1} << 30;
 struct DiskUsage {
   std::uint64_t volume = 0;      ///< equal for files that share their free space
   std::uint64_t size_bytes = 0;  ///< of the volume
-  std::uint64_t free_bytes = 0;  ///< what this process can still allocate, as can others
+  std::uint64_t free_bytes = 0;  ///< unallocated, so other programs can take it too
   std::uint64_t held_bytes = 0;  ///< allocated for the file's growth, so nobody else can take it
   bool lacks_inodes = false;
   /// The volume reports free space, but refused the last allocation. A quota has this effect.
