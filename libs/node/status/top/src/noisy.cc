@@ -43,6 +43,7 @@ constexpr Measure kMeasures[] = {
     {&Usage::watches, 500, 100, "created", count_text, " watches"},
     {&Usage::requests, 4000, 1000, "sent", count_text, " requests"},
     {&Usage::bytes_in, 12 * kMebibyte, 2 * kMebibyte, "sent", binary_size_text, ""},
+    // The load is in nanoseconds, so this limit is half a core.
     {&Usage::load, 0.5e9, 0.5e9, "used", load_text, " of processing time"},
 };
 
@@ -64,7 +65,8 @@ bool stands_out(const Client& client, Amount amount, const Window& window) {
          kStandsOut * static_cast<double>(all[all.size() / 2]);
 }
 
-/// Returns how many times the client uses the limit of `measure`, or 0 if it is not noisy in it.
+/// Returns the ratio of the client's rate to `measure.limit`, or 0 if the client is not noisy in
+/// it.
 double excess(const Client& client, const Measure& measure, const Window& window) {
   const std::uint64_t amount = client.usage.*measure.amount;
   const double seconds =

@@ -23,7 +23,7 @@ std::string percent_text(double share);                    ///< `97%` for 0.97
 std::string time_text(std::int64_t unix_seconds);          ///< `2026-12-27 10:33:12`, in UTC
 
 /// Replaces each byte of invalid UTF-8, and of control, bidirectional and invisible characters,
-/// with an escape such as `\x1b`. The result is safe on a terminal, and a second call keeps it.
+/// with an escape such as `\x1b`. The result is safe on a terminal. The function is idempotent.
 std::string displayable(std::string_view bytes);
 
 /// Names a client on one line: `user alice, certificate app at 10.0.0.7 (grpc-go/1.71.0)`.
