@@ -56,6 +56,8 @@ std::string reachable_url(const Member& member, std::string url) {
   return name.empty() ? "" : url.replace(url.find('/') + 2, host.size(), name);
 }
 
+/// Returns the URL of the member's status page, or an empty string if none is reachable. It prefers
+/// the kind of listener that the visitor uses, which is a client URL if `on_client_url` is set.
 std::string page_of(const Member& member, bool on_client_url) {
   std::vector<std::string> urls = member.metrics_pages;
   urls.insert(on_client_url ? urls.begin() : urls.end(), member.client_pages.begin(),

@@ -54,7 +54,8 @@ top::Minute minute_of(const api::MinuteUsage& minute) {
           in_seconds(minute.latency_p50), in_seconds(minute.latency_p99)};
 }
 
-/// Prefers an observed start of the outage, and otherwise the longest observation.
+/// Replaces `best` if `other` knows the start of the outage better. An exact start, which a member
+/// has observed, is best. Otherwise the earliest time wins.
 void take_better_outage(const top::Outage& other, std::optional<top::Outage>& best) {
   if (best && (best->exact || (!other.exact && other.since >= best->since))) return;
   best = other;
@@ -86,14 +87,14 @@ void add_member(const top::MemberReport& own, const PeerReports& peers, Member& 
   const auto report = std::ranges::find(peers.reports, member.id, &top::MemberReport::id);
   if (member.self) {
     std::uint64_t committed = peers.committed;
-    bool compared = false;
+    bool has_peer_index = false;
     for (const top::MemberReport& other : peers.reports) {
       committed = std::max({committed, other.committed, other.applied.value_or(0)});
-      compared |= other.applied.has_value();
+      has_peer_index |= other.applied.has_value();
     }
     add_own_report(own, committed, member);
     // A follower's own commit index does not show how far ahead the leader is.
-    if (!compared && !member.leader) member.lag.reset();
+    if (!has_peer_index && !member.leader) member.lag.reset();
   } else if (member.connected && report != peers.reports.end()) {
     add_own_report(*report, peers.committed, member);
   } else {

@@ -170,6 +170,7 @@ std::vector<Member> Collector::members() const {
     member.peers = m.peer_urls;
     out.push_back(std::move(member));
   }
+  // Members that have never started have no name, and come last.
   std::stable_sort(out.begin(), out.end(), [](const Member& a, const Member& b) {
     return a.name.empty() != b.name.empty() ? b.name.empty() : a.name < b.name;
   });

@@ -70,6 +70,7 @@ void EventLog::compare_members(const Observation& now) {
   }
 }
 
+/// An outage is exact if this member saw the connection fail. Only then is its end an event.
 void EventLog::compare_connections(const Observation& now) {
   std::map<std::string, top::Outage> outages;
   for (const auto& [id, member] : now.members) {
@@ -111,6 +112,8 @@ void EventLog::compare_faults(const Observation& now) {
           (now.turns_clients_away ? " began to turn clients away." : " serves clients again."));
 }
 
+/// Every member sees the events that concern the cluster. They are therefore taken from `own`, and
+/// for the time before its start from the member that has run longest.
 std::vector<top::Event> merge_events(const top::MemberReport& own,
                                      const std::vector<top::MemberReport>& others) {
   const top::MemberReport* oldest = &own;

@@ -123,14 +123,15 @@ void add_lost_members(const Overview& now, std::vector<Finding>& out) {
   }
   if (lost.empty()) return;
   const std::uint64_t majority = voters / 2 + 1;
-  const std::uint64_t there = voters - lost_voters;
+  const std::uint64_t reachable_voters = voters - lost_voters;
   out.push_back(
-      {there <= majority ? kDanger : kNotice,
+      {reachable_voters <= majority ? kDanger : kNotice,
        "Unreachable members: " + lost,
-       there < majority    ? "The remaining members do not form a quorum."
-       : there == majority ? "If one more voting member fails, the cluster loses quorum and "
-                             "stops accepting writes."
-                           : "The cluster still has a quorum and accepts writes.",
+       reachable_voters < majority ? "The remaining members do not form a quorum."
+       : reachable_voters == majority
+           ? "If one more voting member fails, the cluster loses quorum and "
+             "stops accepting writes."
+           : "The cluster still has a quorum and accepts writes.",
        std::string("Start each unreachable member, or check the network between this member and "
                    "its peer URLs.") +
            (has_quorum(now)

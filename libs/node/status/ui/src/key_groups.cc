@@ -46,7 +46,7 @@ std::string group_of(std::string_view key, std::size_t parent) {
 }
 
 /// Whether the group's prefix ends with a separator, as opposed to being a complete key.
-bool has_end(const KeyGroup& group) {
+bool ends_with_separator(const KeyGroup& group) {
   return group.prefix.find_last_of(kSeparators) == group.prefix.size() - 1;
 }
 
@@ -100,7 +100,8 @@ bool split_largest(mvcc::Store& store, std::vector<KeyGroup>& groups) {
       continue;
     auto parts = groups_below(store, group->prefix);
     // Do not split into too many subgroups, or into individual keys.
-    if (parts.size() >= kMaxGroups || std::none_of(parts.begin(), parts.end(), has_end)) continue;
+    if (parts.size() >= kMaxGroups || std::none_of(parts.begin(), parts.end(), ends_with_separator))
+      continue;
     for (KeyGroup& part : parts) estimate_size(store, part);
     groups.erase(group);
     groups.insert(groups.end(), parts.begin(), parts.end());
