@@ -80,6 +80,7 @@ Html all_findings(const Overview& now) {
 
 // --- Load and latency --------------------------------------------------------------------------
 
+/// Renders the section with the rates of writes and reads.
 Html load(const Overview& now) {
   Html out;
   const auto last_rate = [&](double ChartPoint::*rate) {
@@ -97,17 +98,17 @@ Html load(const Overview& now) {
 /// Returns the median round-trip time, in seconds, to the peer whose response completes a quorum.
 /// Returns nullopt if there are no peers or too few are connected.
 std::optional<double> quorum_round_trip(const Overview& now) {
-  std::vector<double> answers;
+  std::vector<double> round_trips;
   std::size_t voters = 0;
   for (const Member& m : now.members) {
     if (m.learner) continue;
     ++voters;
-    if (!m.self && m.connected && m.round_trip.count > 0) answers.push_back(m.round_trip.p50);
+    if (!m.self && m.connected && m.round_trip.count > 0) round_trips.push_back(m.round_trip.p50);
   }
-  std::sort(answers.begin(), answers.end());
+  std::sort(round_trips.begin(), round_trips.end());
   const std::size_t needed = voters / 2;  // in addition to this member
-  if (needed == 0 || answers.size() < needed) return std::nullopt;
-  return answers[needed - 1];
+  if (needed == 0 || round_trips.size() < needed) return std::nullopt;
+  return round_trips[needed - 1];
 }
 
 /// Draws the disk and network shares of the write latency as a bar with a legend.
@@ -158,7 +159,7 @@ Html key_groups(const Space& space, bool hidden) {
   Html out;
   if (space.groups.empty()) return out;
   if (hidden) return out << "<p class=soft>The largest key prefixes are hidden on this URL.</p>";
-  const double most = std::max<double>(1, static_cast<double>(space.groups.front().bytes));
+  const double largest_bytes = std::max<double>(1, static_cast<double>(space.groups.front().bytes));
   out << "<div class=scroll><table><tr><th>Key prefix<th class=num>Keys<th class=num>Est. "
          "size<th></tr>";
   const std::string rest = space.groups.size() == 1 ? "all keys" : "all other keys";
@@ -168,7 +169,7 @@ Html key_groups(const Space& space, bool hidden) {
         << "<td class=num>";
     out.text(count_text(group.keys)) << "<td class=num>";
     out.text(binary_size_text(group.bytes)) << "<td width=\"25%\">";
-    out << bar({{static_cast<double>(group.bytes) / most, 0}}) << "</tr>";
+    out << bar({{static_cast<double>(group.bytes) / largest_bytes, 0}}) << "</tr>";
   }
   return out << "</table></div>";
 }
@@ -184,8 +185,11 @@ Html space(const Overview& now) {
   const std::uint64_t live = std::min(live_bytes(s), s.used_bytes);
   const std::uint64_t history = s.used_bytes - live;
   const std::uint64_t free = s.file_bytes - std::min(s.used_bytes, s.file_bytes);
-  const auto whole = static_cast<double>(std::max({s.quota_bytes, s.file_bytes, std::uint64_t{1}}));
-  const auto share = [&](std::uint64_t bytes) { return static_cast<double>(bytes) / whole; };
+  const auto full_bar_bytes =
+      static_cast<double>(std::max({s.quota_bytes, s.file_bytes, std::uint64_t{1}}));
+  const auto share = [&](std::uint64_t bytes) {
+    return static_cast<double>(bytes) / full_bar_bytes;
+  };
   Html out;
   out << "<section class=wide><h2>Database size</h2><span class=big>";
   out.text(binary_size_text(s.file_bytes)) << "</span> <span class=soft>";

@@ -80,6 +80,7 @@ void Survey::get(const RoundPtr& round, std::string url, Duration timeout, Handl
 
 void Survey::ask(const RoundPtr& round, const Target& target, std::size_t attempt) {
   if (attempt == target.peer_urls.size()) return;
+  // The failure count outlives the round, so the next round starts with the URL that worked.
   const std::string& url = target.peer_urls[failures_[target.id] % target.peer_urls.size()];
   get(round, url + std::string(kMemberReportPath),
       kReportTimeout / static_cast<std::int64_t>(target.peer_urls.size()),
@@ -115,6 +116,8 @@ void Survey::ask_without_report(const RoundPtr& round, const Target& target,
   request_metrics(round, target);
 }
 
+/// Reads the database size and the applied index from the member's /metrics. After a failure, the
+/// member is skipped until its time in `next_scrape_`.
 void Survey::request_metrics(const RoundPtr& round, const Target& target) {
   const auto url = std::ranges::find_if(
       target.client_urls, [](const std::string& one) { return split_url(one).is_http(); });

@@ -17,7 +17,7 @@ namespace truss::ui {
 inline constexpr std::string_view kMemberReportPath = "/members/report";
 
 /// Asks the other members about themselves. etcd and earlier Truss releases have no report, so the
-/// survey makes one from their /version and, if their client port lets it in, their /metrics.
+/// survey makes one from their /version and, if their client port allows it, their /metrics.
 ///
 /// Thread: one, on which `Fetch` must also run its callback.
 class Survey {

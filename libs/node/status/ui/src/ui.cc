@@ -116,11 +116,12 @@ struct Ui::Impl {
   }
 
   void answer_visit(const Visit& visit, net::HttpReply reply, QueueSlot slot) {
-    const Admission verdict =
+    const Admission permission =
         admission(server.auth_store(), visit.authorization, server.config().bcrypt_cost);
-    report_login(visit, verdict);
-    if (verdict.status != 200) return reject(visit, verdict, reply);
-    const bool hidden = visit.visitors == Visitors::kAnybody && verdict.user.empty();
+    report_login(visit, permission);
+    if (permission.status != 200) return reject(visit, permission, reply);
+    // On a metrics listener (kAnybody), client names and key prefixes require a login.
+    const bool hidden = visit.visitors == Visitors::kAnybody && permission.user.empty();
     with_peer_reports([this, reply, visit, hidden, slot = std::move(slot)]() mutable {
       Overview now = overview(hidden ? top::Names::kHidden : top::Names::kShown);
       if (visit.view == View::kJson)
@@ -131,30 +132,33 @@ struct Ui::Impl {
     });
   }
 
-  void report_login(const Visit& visit, const Admission& verdict) const {
-    if (!options.on_login || (verdict.user.empty() && verdict.refusal.empty())) return;
-    const Code rejection = verdict.status == 403 ? Code::kPermissionDenied : Code::kUnauthenticated;
+  // Passes the result of a login to `on_login`. A visit with neither a user name nor a reason for
+  // its rejection was not a login attempt.
+  void report_login(const Visit& visit, const Admission& permission) const {
+    if (!options.on_login || (permission.user.empty() && permission.refusal.empty())) return;
+    const Code rejection =
+        permission.status == 403 ? Code::kPermissionDenied : Code::kUnauthenticated;
     options.on_login({.path = visit.view == View::kPage ? "/ui" : "/top",
-                      .user = verdict.user,
+                      .user = permission.user,
                       .certificate = visit.certificate,
                       .address = visit.remote,
                       .user_agent = visit.user_agent,
-                      .result = verdict.status == 200 ? Code::kOk : rejection,
-                      .error = verdict.refusal});
+                      .result = permission.status == 200 ? Code::kOk : rejection,
+                      .error = permission.refusal});
   }
 
-  void reject(const Visit& visit, const Admission& verdict, net::HttpReply& reply) const {
-    if (options.logger != nullptr && !verdict.refusal.empty()) {
+  void reject(const Visit& visit, const Admission& permission, net::HttpReply& reply) const {
+    if (options.logger != nullptr && !permission.refusal.empty()) {
       options.logger->warn(
           visit.view == View::kPage ? "rejected a login to /ui" : "rejected a login to /top",
-          {{"user", std::string_view(verdict.user).substr(0, kLoggedNameBytes)},
+          {{"user", std::string_view(permission.user).substr(0, kLoggedNameBytes)},
            {"remote-addr", visit.remote},
-           {"error", verdict.refusal}});
+           {"error", permission.refusal}});
     }
     net::Metadata headers = kTextHeaders;
-    if (verdict.status == 401)
+    if (permission.status == 401)
       headers.emplace_back("WWW-Authenticate", "Basic realm=\"etcd\", charset=\"UTF-8\"");
-    reply.send(verdict.status, headers,
+    reply.send(permission.status, headers,
                "To see this page, log in as a user with permission to read every key.\n");
   }
 

@@ -85,7 +85,9 @@ struct Overview {
 
   std::uint64_t term = 0;
   std::string no_leader_reason{};  ///< one sentence; empty if there is a leader
+  /// Describes the local problems that this member has detected in itself; empty if it has none.
   std::string faults{};  ///< the local faults of this member, with figures; empty if it has none
+  /// Whether this member has stopped serving clients.
   bool turns_clients_away = false;
   std::vector<Member> members{};
   std::vector<Alarm> alarms{};
@@ -112,8 +114,8 @@ struct Overview {
   /// The loaded certificates. Within each use, the first to expire comes first.
   std::vector<net::LoadedCertificate> certificates{};
 
-  top::Load load{};                  ///< of all members that report it
-  std::vector<top::Noisy> noisy{};   ///< the worst first
+  top::Load load{};                  ///< the load of all members that report theirs
+  std::vector<top::Noisy> noisy{};   ///< unusually heavy clients, the worst first
   std::vector<top::Event> events{};  ///< newest first
   bool names_hidden = false;         ///< the visitor may not see clients and key prefixes
 };

@@ -25,7 +25,7 @@ struct Options {
   Logger* logger = nullptr;  ///< logs failed logins; may be null
   /// Returns the loaded certificates. It is called on the page's thread, and may be empty.
   std::function<std::vector<net::LoadedCertificate>()> certificates{};
-  /// Returns the member's accounting. It is called on the page's thread.
+  /// Returns the clients' resource usage. It is called on the page's thread.
   std::function<api::UsageReport()> usage{};
   /// Receives every accepted or rejected login. It is called on the page's thread, and may be
   /// empty.
