@@ -84,18 +84,19 @@ void AddressCheck::begin(const std::shared_ptr<Inquiry>& inquiry) {
   const MonoTime now = clock_.now();
   std::erase_if(good_until_, [&](const auto& known) { return known.second <= now; });
   if (good_until_.contains({inquiry->address, inquiry->hosts})) return inquiry->done({});
-  std::vector<std::string> plain = inquiry->hosts;
-  std::erase_if(plain, [](const std::string& host) { return host.starts_with("*."); });
-  inquiry->open = 1 + plain.size();
+  std::vector<std::string> exact_names = inquiry->hosts;
+  std::erase_if(exact_names, [](const std::string& host) { return host.starts_with("*."); });
+  inquiry->open = 1 + exact_names.size();
   look_up(inquiry, net::LookupKind::kNames, inquiry->address);
-  for (const std::string& host : plain) look_up(inquiry, net::LookupKind::kAddresses, host);
+  for (const std::string& host : exact_names) look_up(inquiry, net::LookupKind::kAddresses, host);
 }
 
 void AddressCheck::look_up(const std::shared_ptr<Inquiry>& inquiry, net::LookupKind kind,
                            const std::string& name) {
   if (!inquiry->done) return;
-  const auto& given = kind == net::LookupKind::kNames ? lookups_.names_of : lookups_.addresses_of;
-  if (given) return take(*inquiry, kind, given(name));
+  const auto& custom_lookup =
+      kind == net::LookupKind::kNames ? lookups_.names_of : lookups_.addresses_of;
+  if (custom_lookup) return take(*inquiry, kind, custom_lookup(name));
   resolver_.look_up(
       kind, name, net::kLookupLimit, [this, inquiry, kind](const net::NameRecords& found) {
         loop_->post(

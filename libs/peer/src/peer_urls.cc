@@ -5,6 +5,8 @@
 
 #include "truss/common/spelling.h"
 
+/// A peer can have several URLs. PeerUrls uses one of them (`picked_`) until it fails, and then the
+/// next. `confirmed_` is the URL at which the peer last proved its identity by accepting a stream.
 namespace truss::peer {
 namespace {
 
@@ -31,6 +33,8 @@ void PeerUrls::confirm(const std::string& url) {
   confirmed_ = url;
 }
 
+/// Whether another server may be responding at `url`, because the peer was last confirmed at a
+/// different URL that it still has.
 bool PeerUrls::is_doubtful(const std::string& url) const {
   const std::lock_guard lock(mutex_);
   return url != confirmed_ && std::ranges::find(urls_, confirmed_) != urls_.end();

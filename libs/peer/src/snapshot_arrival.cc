@@ -4,6 +4,11 @@
 
 #include "truss/peer/text.h"
 
+/// Receives one snapshot in these steps:
+/// 1. begin() accepts the raft message that precedes the database.
+/// 2. queue() passes each chunk of the body to the `files` executor, and taken() runs after it.
+/// 3. save() completes the file.
+/// 4. hand_over() has the member validate the database, and answer() sends the HTTP response.
 namespace truss::peer {
 namespace {
 
@@ -31,6 +36,7 @@ bool SnapshotArrival::begin(raft::Message message) {
   weigh();
   link_ = impl_->counts_of(message_->from);
   tally_.emplace(link_, &LinkCounts::snapshots_received, context_.clock);
+  // After a snapshot has failed its validation, further ones are rejected for a backoff period.
   if (const auto why = context_.refusals.why_not(context_.now())) {
     refuse_with(500, not_processed(*why));
     return false;
@@ -46,6 +52,8 @@ void SnapshotArrival::count_head(std::size_t size) {
   weigh();
 }
 
+/// Reports this transfer's memory to the HTTP server: the message and buffers (`kept_bytes_`), and
+/// the queued chunks (`waiting_bytes_`).
 void SnapshotArrival::weigh() { reply_.holds(kept_bytes_.load() + waiting_bytes_.load()); }
 
 void SnapshotArrival::queue(ByteView piece, std::function<void(ByteView)> take) {
@@ -82,22 +90,25 @@ void SnapshotArrival::hand_over(const std::string& path, std::function<void(bool
       [self = shared_from_this()](Transport::Impl& i) { i.meet_stranger(self->request_); });
   context_.local->receive_snapshot(
       *message_, path,
-      [self = shared_from_this(), outcome = std::move(outcome)](Result<> fit) mutable {
-        self->impl_->run_or_post([self, fit = std::move(fit), outcome = std::move(outcome)](
-                                     Transport::Impl&) { self->answer(fit, outcome); });
+      [self = shared_from_this(), outcome = std::move(outcome)](Result<> validation) mutable {
+        self->impl_->run_or_post([self, validation = std::move(validation),
+                                  outcome = std::move(outcome)](Transport::Impl&) {
+          self->answer(validation, outcome);
+        });
       });
 }
 
-void SnapshotArrival::answer(const Result<>& fit, std::function<void(bool)> outcome) {
-  const bool delivered = record_verdict(fit);
+void SnapshotArrival::answer(const Result<>& validation, std::function<void(bool)> outcome) {
+  const bool delivered = record_verdict(validation);
   if (outcome) outcome(delivered);
   if (delivered) reply_.send(204, cluster_header(context_.identity), {});
 }
 
-bool SnapshotArrival::record_verdict(const Result<>& fit) {
-  if (!fit) {
-    context_.refusals.refused(context_.now(), fit.error().message);
-    refuse_with(500, not_processed(fit.error().message));
+/// Returns true if raft has received the snapshot. Otherwise, rejects the request.
+bool SnapshotArrival::record_verdict(const Result<>& validation) {
+  if (!validation) {
+    context_.refusals.refused(context_.now(), validation.error().message);
+    refuse_with(500, not_processed(validation.error().message));
     return false;
   }
   if (context_.stopped) {

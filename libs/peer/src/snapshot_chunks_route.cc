@@ -6,7 +6,11 @@
 #include "truss/peer/snapshot_chunks.h"
 #include "truss/peer/text.h"
 
-// Handles /raft/snapshot/chunks, the resumable snapshot transfer described in snapshot_chunks.h.
+/// Handles /raft/snapshot/chunks, the resumable snapshot transfer. A GET returns how many bytes of
+/// a database image this member already has. A POST carries a header chunk and then the remaining
+/// bytes. The SnapshotInbox keeps the partial file between connections, and its Turn is a token
+/// that lets only the latest connection write. SnapshotArrival does the flow control and the
+/// response.
 namespace truss::peer {
 namespace {
 
@@ -110,6 +114,7 @@ void get_kept(const ImplPtr& impl, const net::HttpRequest& request, net::HttpRep
 void chunks(const ImplPtr& impl, net::HttpRequest request, net::HttpReply reply) {
   const Identity& who = impl->context->identity;
   if (request.method != "GET" && !check_method(request, reply, "POST")) return;
+  // pass_gate() checks the sender's version and cluster ID, and responds with 412 on a mismatch.
   if (!pass_gate(request, reply, who, cluster_header(who))) return;
   if (request.method == "GET") return get_kept(impl, request, std::move(reply));
   auto incoming = std::make_shared<ChunkedSnapshot>(impl, std::move(request), reply);

@@ -23,7 +23,7 @@ constexpr Duration kLongestPause = std::chrono::seconds(5);
 
 /// Returns the number of bytes that a Truss member reports having, or nullopt for any other
 /// response.
-std::optional<std::uint64_t> kept_by(const Result<net::HttpResponse>& answer) {
+std::optional<std::uint64_t> bytes_kept_by_peer(const Result<net::HttpResponse>& answer) {
   if (!answer || answer->status != 200) return std::nullopt;
   return parse_decimal(answer->body);
 }
@@ -36,7 +36,7 @@ std::string why(const Result<net::HttpResponse>& answer) {
 
 /// Whether the transfer was interrupted rather than rejected, so that it can be resumed. The peer
 /// sends 409 to request a resumption, and 503 while it validates the database.
-bool is_break(const Result<net::HttpResponse>& answer) {
+bool is_resumable(const Result<net::HttpResponse>& answer) {
   if (answer) return answer->status == 409 || answer->status == 503;
   const Code code = answer.error().code;
   return code == Code::kUnavailable || code == Code::kDeadlineExceeded;
@@ -83,15 +83,17 @@ void SnapshotDelivery::ask() {
 
 void SnapshotDelivery::answered(const Answer& answer) {
   if (over_) return;
-  if (const auto kept = kept_by(answer)) return go_on(*kept);
+  if (const auto kept = bytes_kept_by_peer(answer)) return go_on(*kept);
+  // `by_chunks_` means that the peer has returned a number before, so it supports chunks.
   if (by_chunks_) {
-    return is_break(answer) && !is_stuck() ? broke_off(why(answer)) : failed(why(answer));
+    return is_resumable(answer) && !is_stuck() ? broke_off(why(answer)) : failed(why(answer));
   }
   const Code code = answer ? Code::kOk : answer.error().code;
   const bool reached = code != Code::kUnavailable && code != Code::kDeadlineExceeded;
   return reached ? post_whole() : failed(why(answer));
 }
 
+/// Continues after the peer has reported that it has the first `kept` bytes of the database.
 void SnapshotDelivery::go_on(std::uint64_t kept) {
   by_chunks_ = true;
   if (kept > kept_) {
@@ -149,8 +151,8 @@ void SnapshotDelivery::post(const std::string& path, SnapshotUpload::Form form,
 }
 
 /// The receiver may take minutes to sync and verify the database, or its disk may hang. Meanwhile,
-/// the source would keep this member from reusing pages. It is kept only for a few seconds, in case
-/// the last bytes have to be sent again.
+/// the source, which is a fixed view of the database, would keep this member from reusing pages.
+/// The source is kept only for a few seconds after the upload, in case the last bytes are lost.
 void SnapshotDelivery::release_source_later(const std::weak_ptr<SnapshotUpload>& sent) {
   const MonoTime when = context_->now() + context_->options.snapshot_stall_timeout / 6;
   context_->thread.post_at(when, [weak = weak_from_this(), sent] {
@@ -163,7 +165,7 @@ void SnapshotDelivery::release_source_later(const std::weak_ptr<SnapshotUpload>&
 void SnapshotDelivery::posted(const Answer& answer) {
   if (over_) return;
   if (answer && answer->status == 204) return end(true);
-  if (by_chunks_ && is_break(answer)) return broke_off(why(answer));
+  if (by_chunks_ && is_resumable(answer)) return broke_off(why(answer));
   failed(why(answer));
   if (answer && reports_removal(*answer, context_->identity)) context_->report_removed();
 }

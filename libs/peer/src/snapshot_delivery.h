@@ -38,6 +38,8 @@ class SnapshotDelivery final : public std::enable_shared_from_this<SnapshotDeliv
  private:
   using Answer = Result<net::HttpResponse>;
 
+  /// Asks the peer how many bytes it has. answered() handles the response, and calls go_on() to
+  /// send the rest in chunks, or post_whole() if the peer does not support chunks.
   void ask();
   void answered(const Answer& answer);
   void go_on(std::uint64_t kept);
@@ -49,6 +51,7 @@ class SnapshotDelivery final : public std::enable_shared_from_this<SnapshotDeliv
   void posted(const Answer& answer);
   /// Whether the transfer has made no progress for too long.
   bool is_stuck() const;
+  /// Schedules a retry after an interruption. In contrast, failed() ends the delivery.
   void broke_off(const std::string& why);
   void failed(const std::string& why);
   void end(bool delivered);

@@ -1,5 +1,5 @@
 // The inbox holds at most one transfer, `now_`, which passes through three stages:
-// - kComing: chunks are being written, by the connection that has the latest Turn.
+// - kComing: chunks are being written, by the connection that has the latest write token (Turn).
 // - kChecking: the database is complete, and the member is validating it.
 // - kTaken: raft has the snapshot. The entry remains so that a sender whose response was lost
 //   learns that it need not send again.
@@ -17,7 +17,7 @@ namespace {
 constexpr Duration kPrecedence = std::chrono::seconds(10);
 
 /// Returns the key that orders snapshots: the sender's term, then the snapshot index.
-auto age(const raft::Message& m) { return std::tuple(m.term, m.snapshot.metadata.index); }
+auto recency(const raft::Message& m) { return std::tuple(m.term, m.snapshot.metadata.index); }
 
 }  // namespace
 
@@ -36,11 +36,12 @@ Result<std::uint64_t> SnapshotInbox::kept(raft::NodeId from, std::uint64_t image
 Result<SnapshotInbox::Turn> SnapshotInbox::begin(const SnapshotHead& head) {
   const bool stuck =
       now_ && now_->stage == Stage::kComing && clock_.now() - now_->used > kPrecedence;
-  if (now_ && !stuck && age(head.message) < age(now_->head.message)) {
+  if (now_ && !stuck && recency(head.message) < recency(now_->head.message)) {
     return fail(Code::kFailedPrecondition, "a newer snapshot is already being received");
   }
   const bool same = is(head.message.from, head.image) && now_->head.size_bytes == head.size_bytes;
   if (!same) TRUSS_TRY(replace(head));
+  // The previous connection loses its token even if the new one has the wrong offset.
   if (now_->stage == Stage::kComing) now_->turn = Turn{++turns_};
   if (now_->stage != Stage::kComing || now_->db->size_bytes() != head.offset) {
     return fail(Code::kAborted,
@@ -111,7 +112,7 @@ void SnapshotInbox::checked(Turn turn, bool taken) {
 }
 
 void SnapshotInbox::outdate(const raft::Message& message) {
-  if (now_ && age(now_->head.message) <= age(message)) now_.reset();
+  if (now_ && recency(now_->head.message) <= recency(message)) now_.reset();
 }
 
 void SnapshotInbox::drop_unused() {

@@ -32,8 +32,8 @@ class SnapshotInbox {
   SnapshotInbox(const Clock& clock, Duration keep, Open open)
       : clock_(clock), keep_(keep), open_(std::move(open)) {}
 
-  /// Returns how many bytes of the sender's `image` need not be sent again. This is the full size
-  /// once raft has received the snapshot.
+  /// Returns how many bytes of the sender's database, which `image` identifies, need not be sent
+  /// again. This is the full size once raft has received the snapshot.
   /// Errors: kUnavailable while the database is being validated.
   Result<std::uint64_t> kept(raft::NodeId from, std::uint64_t image) const;
   /// Starts or resumes a transfer for a new connection, and invalidates the previous connection's
@@ -73,6 +73,7 @@ class SnapshotInbox {
     MonoTime used;
   };
 
+  /// Whether the stored transfer is that of this sender and image.
   bool is(raft::NodeId from, std::uint64_t image) const;
   Result<> replace(const SnapshotHead& head);
   Result<> check(Turn turn) const;
@@ -80,7 +81,7 @@ class SnapshotInbox {
   const Clock& clock_;
   const Duration keep_;
   const Open open_;
-  std::optional<Incoming> now_;
+  std::optional<Incoming> now_;  ///< the stored transfer
   std::uint64_t turns_ = 0;
 };
 
