@@ -34,6 +34,7 @@ void Core::report_down(NodeId peer) {
 CrashPoll* Core::crash_poll() {
   auto* follower = std::get_if<Follower>(&role_);
   if (follower == nullptr || !follower->poll) return nullptr;
+  // bar_to_campaign() returns kHasLeader if nothing prevents this node from campaigning.
   return bar_to_campaign() == NoLeaderReason::kHasLeader ? &*follower->poll : nullptr;
 }
 
