@@ -10,6 +10,9 @@
 
 #include "dns/address_records.h"
 
+/// One query to one name server. c-ares implements the protocol and owns the sockets. It reports
+/// through watch() which events it needs, await() has Asio wait for them and calls c-ares back, and
+/// finish() stores the result in `answer_`.
 namespace truss::net {
 namespace {
 
@@ -113,8 +116,8 @@ int set_name_server(ares_channel channel, std::string server) {
 struct DnsExchange::WatchedSocket {
   using Descriptor = asio::posix::basic_stream_descriptor<asio::io_context::executor_type>;
   struct Interest {
-    bool wanted = false;
-    bool waiting = false;
+    bool wanted = false;   ///< c-ares needs this event
+    bool waiting = false;  ///< an Asio wait for it is pending
   };
 
   explicit WatchedSocket(asio::io_context& context) : descriptor(context) {}
@@ -212,6 +215,7 @@ Duration DnsExchange::time_left() const {
   return std::chrono::seconds(left.tv_sec) + std::chrono::microseconds(left.tv_usec);
 }
 
+/// Without a socket to process, c-ares only checks for a timeout.
 void DnsExchange::advance() {
   if (!answer_) ::ares_process_fd(channel_, ARES_SOCKET_BAD, ARES_SOCKET_BAD);
 }

@@ -34,6 +34,8 @@ void DnsQuestion::advance(MonoTime now) {
   if (answer_) return;
   for (DnsExchange& exchange : exchanges_) exchange.advance();
   const auto conclusive = [this] { return std::ranges::find_if(exchanges_, is_conclusive); };
+  // Each exchange is one query to one server. Ask the next server when the previous one has failed
+  // or has used up its head start. Earlier exchanges stay open and can still succeed.
   while (has_attempts_left() && conclusive() == exchanges_.end() &&
          (exchanges_.empty() || has_ended(exchanges_.back()) || now >= next_attempt_)) {
     const std::string& server = settings_.servers[exchanges_.size() % settings_.servers.size()];

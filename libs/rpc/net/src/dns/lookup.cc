@@ -8,6 +8,9 @@
 
 #include "dns/address_order.h"
 
+/// A lookup consults /etc/hosts before or after DNS, as /etc/nsswitch.conf says. `names_` holds the
+/// candidates from the search list, which are tried in order until one has records. `questions_`
+/// holds the queries for the first candidate, one for each record type.
 namespace truss::net {
 namespace {
 

@@ -154,6 +154,7 @@ bool Resolver::Impl::advance(const Query& query, Open& open) {
 NameSettings Resolver::Impl::current_settings() {
   NameSettings settings = read_name_settings();
   std::vector<std::string>& servers = settings.dns.servers;
+  // The constructor's comma-separated list, if any, replaces the system's name servers.
   if (!name_servers_.empty()) servers.clear();
   for (std::size_t at = 0; at < name_servers_.size(); at += servers.back().size() + 1) {
     servers.push_back(name_servers_.substr(at, name_servers_.find(',', at) - at));

@@ -121,7 +121,7 @@ void Channel::Impl::dialed(Result<SocketPtr> socket) {
     auto stream = stream_on(**socket);
     return connection->attach(*std::move(socket), std::move(stream));
   }
-  // Mark the error so that never_sent() recognizes it.
+  // Set an errno by which never_sent() tells callers that they can safely retry on another server.
   if (!never_sent(socket.error())) socket.error().sys_errno = EDESTADDRREQ;
   session = nullptr;  // first, because a failed call's callback may start another call
   std::exchange(connection, nullptr)->close(socket.error());

@@ -2,9 +2,10 @@
 
 #include "grpc/grpc_server_session.h"
 
-/// Draining: sends the client of a connection to another server; see DrainPolicy. A connection on
-/// which the server has already spoken gets a GOAWAY, and its calls have until `grace_ends_`. A new
-/// connection gets no SETTINGS frame, and is closed unless a request arrives by `silent_until_`.
+/// Draining sends the client of a connection to another server; see DrainPolicy. If the server has
+/// already sent its SETTINGS frame (`has_spoken_`), it sends a GOAWAY, and open calls have until
+/// `grace_ends_`. A new connection gets no SETTINGS frame, so that gRPC clients do not use it. It
+/// is closed (`given_up_`) unless a request arrives by `silent_until_`.
 namespace truss::net {
 namespace {
 
@@ -34,12 +35,14 @@ void GrpcServerSession::check_drain(MonoTime now) {
   interrupt_calls(*drain_policy_, true);
 }
 
+/// Accepts no further calls, and ends the calls that `open_ended` covers without a grace period.
 void GrpcServerSession::finish_shutdown(const DrainPolicy& open_ended) {
   http2_.goaway(Http2Code::kNoError, {});
   interrupt_calls(open_ended, true);
 }
 
-/// Before the grace period is over, only streams are ended, because they would never finish.
+/// Ends the calls that the policy covers. During the grace period, it ends only streaming calls,
+/// which would never finish. A call with `web` set is a plain HTTP request.
 void GrpcServerSession::interrupt_calls(const DrainPolicy& drain_policy, bool grace_is_over) {
   const Error why{Code::kUnavailable, drain_policy.interruption};
   http2_.for_each_stream([&](Http2Stream& stream) {

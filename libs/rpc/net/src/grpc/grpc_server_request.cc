@@ -25,6 +25,8 @@ constexpr std::size_t kUsualHeadBytes = 8u << 10;
 /// A backlog of stream messages is delivered in batches of this size, between other work.
 constexpr std::size_t kMessagesPerResume = 64;
 
+/// Delivery stops when the call has its status (`answered`), when the client does not read its
+/// responses (`unread`), or when the handler has paused it.
 bool takes_messages(const CallState& call) {
   return !call.answered && !call.unread && !call.paused.load();
 }
@@ -121,6 +123,7 @@ void GrpcServerSession::take_metadata(CallState& call, std::string_view name,
                                          bytes.error().message};
     }
   } else if (name == "connection") {
+    // check_head() resets a stream that has this header, as newer versions of grpc-go do.
     call.head.reset = !old_dialect();
   } else if (name != "te" && !name.starts_with("grpc-")) {
     call.headers.add(name, value);
@@ -137,6 +140,7 @@ bool GrpcServerSession::is_web(const CallState& call) const {
   if (web_ == WebRequests::kOnly) return true;
   if (call.head.is_grpc || web_ == WebRequests::kNone) return false;
   if (web_ == WebRequests::kAll) return true;
+  // The remaining mode accepts plain HTTP only for a path that has a route of its own.
   HttpRequest request;
   request.target = call.path();
   split_target(request);
@@ -211,7 +215,7 @@ void GrpcServerSession::route(CallState& call) {
   if (is_drained(call.path())) return reject_drained_call(call);
   if (encoding == "gzip" && !old_dialect()) {
     call.deframer.accept_gzip();
-    call.packs = true;
+    call.packs = true;  // The responses are compressed too.
     call.out().say_compressed();
   } else if (!encoding.empty() && encoding != "identity") {
     return refuse(
@@ -244,6 +248,7 @@ void GrpcServerSession::on_data(Http2Stream& stream, ByteView bytes) {
   if (call.web != nullptr) {
     call.web->data(bytes);
   } else if (call.refusal) {
+    // The call was rejected for its head, and the status waits for the end of the request.
     http2_.consume_connection(bytes.size());  // The stream gets no further window.
   } else if (call.handler != nullptr && !call.answered) {
     receive_stream(call, bytes);
@@ -284,8 +289,9 @@ void GrpcServerSession::deliver_message(CallState& call, SharedBytes message) {
   const bool first = !std::exchange(call.dispatched, true);
   if (call.handler != nullptr) return call.handler->on_message(std::move(message));
   if (call.method->stream || !first) return;
-  // A write is copied into the log, the WAL's buffer and the database's batch. The handler must
-  // limit larger requests.
+  // Charge a unary request for its copies: a write is copied into the raft log, the WAL's buffer
+  // and the database's batch. kOpenCallBytes, the estimate for any call, covers small requests. The
+  // handler must limit those above kMaxCountedBytes.
   constexpr std::size_t kCopiesOfRequest = 4;
   constexpr std::size_t kMaxCountedBytes = 64 << 10;
   if (message.size() > kOpenCallBytes && message.size() <= kMaxCountedBytes) {

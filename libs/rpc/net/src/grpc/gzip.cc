@@ -25,6 +25,7 @@ std::uint8_t* grow(std::string& out, std::size_t size) {
 /// Decompresses one gzip member from the input of `state`.
 Result<> inflate_member(inflate_state& state, std::string& out, std::size_t limit_bytes) {
   while (state.block_state != ISAL_BLOCK_FINISH) {
+    // One byte beyond the limit is allowed here, to tell a full output from an oversized one.
     const std::size_t chunk = std::min(kChunkBytes, limit_bytes + 1 - out.size());
     if (chunk == 0)
       return fail(Code::kResourceExhausted, "the decompressed data exceeds the size limit");

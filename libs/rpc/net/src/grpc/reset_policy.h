@@ -18,7 +18,8 @@ class ResetPolicy {
   static constexpr int kBurst = 20'000;
   static constexpr Duration kInterval = std::chrono::microseconds(200);
 
-  /// Returns false once, when the connection must stop taking new streams.
+  /// Counts one reset. Returns false for the first reset that exceeds the limit, when the
+  /// connection must stop taking new streams. All other calls return true.
   bool accept_reset(MonoTime now) {
     paid_until_ = std::max(paid_until_, now) + kInterval;
     return paid_until_ - now <= kBurst * kInterval || std::exchange(exceeded_, true);

@@ -21,6 +21,7 @@ std::string bounded_grpc_message(const std::string& message) {
 
 }  // namespace
 
+/// kCorruption is Truss's own code and not one of gRPC's, so clients get UNAVAILABLE instead.
 StatusFields::StatusFields(const Error& status, const Metadata& metadata)
     : code_(std::to_string(
           static_cast<int>(status.code == Code::kCorruption ? Code::kUnavailable : status.code))),

@@ -7,9 +7,12 @@
 #include "truss/common/spelling.h"
 #include "truss/net/http_text.h"
 
-/// The request reaches its handler when its body is complete or exceeds the route's limit. A route
-/// that streams its body gets the request immediately. The handler's response arrives through the
-/// write_ functions. A stream that exceeds a memory budget is reset with ENHANCE_YOUR_CALM.
+/// One plain HTTP request on an HTTP/2 stream. `home_` is the session that owns the stream, and
+/// `state_` is shared with the handler's HttpReply. `dispatched_` means that the request has gone
+/// to its handler, and `answered_` that the response is complete or the stream was reset.
+/// The request is dispatched when its body is complete or exceeds the route's limit, or immediately
+/// if the route streams its body. The handler's response arrives through the write_ functions. A
+/// stream that exceeds a memory budget is reset with ENHANCE_YOUR_CALM.
 namespace truss::net {
 namespace {
 
@@ -47,6 +50,7 @@ Http2Exchange::Http2Exchange(Place place, Http2ExchangeOwner& home, Http2Stream&
   if (target_.streams_body()) dispatch();
 }
 
+/// If the response is incomplete, close() tells the handler that the client has left.
 Http2Exchange::~Http2Exchange() { state_->close(!answered_); }
 
 void Http2Exchange::dispatch() {
@@ -57,6 +61,7 @@ void Http2Exchange::dispatch() {
 
 void Http2Exchange::data(ByteView bytes) {
   home_.http2().consume_connection(bytes.size());
+  // While the handler has paused the body, the stream's flow-control credit is withheld.
   if (state_->body_paused.load() && !answered_) {
     withheld_ += bytes.size();
   } else {
@@ -103,10 +108,11 @@ void Http2Exchange::resume_body() {
 }
 
 void Http2Exchange::write_whole(HttpState& state, const CommandExtra& answer) {
-  const bool bare = state.head_only || has_no_body(answer.http_status) || answer.body.empty();
-  const bool sized = !has_no_body(answer.http_status);
-  send_head(answer, sized ? std::optional(answer.body.size()) : std::nullopt, bare);
-  if (!bare) push(SharedBytes::copy(answer.body));
+  const bool headers_only =
+      state.head_only || has_no_body(answer.http_status) || answer.body.empty();
+  const bool has_length = !has_no_body(answer.http_status);
+  send_head(answer, has_length ? std::optional(answer.body.size()) : std::nullopt, headers_only);
+  if (!headers_only) push(SharedBytes::copy(answer.body));
   if (!answered_) write_end(state, {});
 }
 
@@ -127,6 +133,7 @@ void Http2Exchange::send_head(const CommandExtra& answer, std::optional<std::siz
   home_.http2().respond(stream_, views_of(clean), end);
 }
 
+/// Queues response bytes within the session's memory budget, and updates that budget (weigh()).
 void Http2Exchange::push(SharedBytes bytes) {
   if (!home_.reply_room(stream_, bytes.size())) return reset(Http2Code::kEnhanceYourCalm);
   stream_.out().push(std::move(bytes));
@@ -156,10 +163,11 @@ void Http2Exchange::reset(Http2Code code) {
   state_->close(code == Http2Code::kEnhanceYourCalm);
 }
 
+/// Only bytes from write_chunk() (`counted_`) count toward the handler's backpressure.
 void Http2Exchange::sent(std::size_t bytes) {
-  const std::size_t gone = std::min(counted_, bytes);
-  counted_ -= gone;
-  state_->wrote(gone, place_.options.stream_low_water);
+  const std::size_t sent_bytes = std::min(counted_, bytes);
+  counted_ -= sent_bytes;
+  state_->wrote(sent_bytes, place_.options.stream_low_water);
 }
 
 void Http2Exchange::trailers_due() { home_.http2().submit_trailers(stream_, views_of(trailers_)); }

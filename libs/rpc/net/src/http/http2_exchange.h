@@ -25,6 +25,7 @@ class Http2ExchangeOwner {
   /// Records that the request on `stream` now holds `body_bytes` in addition to its header. Returns
   /// false if that exceeds the memory budget.
   virtual bool hold(Http2Stream& stream, std::size_t body_bytes) = 0;
+  /// Tells the session that it may have new output to send.
   virtual void changed() = 0;
 };
 
@@ -34,6 +35,7 @@ class Http2ExchangeOwner {
 /// Thread: one net thread. The object lives as long as its stream.
 class Http2Exchange final : public HttpCarrier {
  public:
+  /// The server's objects that an exchange uses.
   struct Place {
     const ServiceTable& table;
     const ServerOptions& options;
@@ -49,6 +51,7 @@ class Http2Exchange final : public HttpCarrier {
   void remote_end();
   /// Called when `bytes` of the response have moved to the connection's output.
   void sent(std::size_t bytes);
+  /// Called when the response body has been sent and its trailers must follow.
   void trailers_due();
   /// See HttpState::interrupt().
   bool interrupt(const Error& why) { return state_->interrupt(why); }

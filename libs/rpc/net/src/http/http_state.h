@@ -33,7 +33,9 @@ class HttpCarrier {
   virtual void applied() = 0;
 };
 
-/// The state of one HTTP exchange, shared by its reply handle and its connection.
+/// The state of one HTTP exchange, shared by its reply handle and its connection. The handler may
+/// run on any thread. It push()es commands to `mailbox`, and the connection's event loop run()s
+/// them.
 struct HttpState final : CommandTarget, std::enable_shared_from_this<HttpState> {
   HttpState(std::shared_ptr<Mailbox> box, std::size_t high_water, HttpCarrier& by)
       : mailbox(std::move(box)), high_water_bytes(high_water), carrier(&by) {}
@@ -55,21 +57,21 @@ struct HttpState final : CommandTarget, std::enable_shared_from_this<HttpState> 
   std::atomic<bool> closed{false};      ///< the client disconnected, or the response is complete
   std::atomic<bool> answered{false};    ///< send() or begin() was called
   std::atomic<bool> above_high{false};  ///< `queued` has reached `high_water_bytes`
-  std::atomic<std::size_t> queued{0};
+  std::atomic<std::size_t> queued{0};   ///< response bytes that have not been sent yet
   std::atomic<bool> body_paused{false};
-  std::atomic<std::size_t> held_by_handler{0};  ///< see HttpReply::holds
+  std::atomic<std::size_t> held_by_handler{0};  ///< memory for the request's body, in bytes
 
   // Net thread only.
-  HttpCarrier* carrier;                      ///< null once the exchange is over
-  std::function<void()> gone;                ///< called if the client disconnects
-  std::function<void()> writable;            ///< called when a full queue has drained
-  std::function<void(ByteView, bool)> body;  ///< see HttpReply::on_body()
-  std::function<void()> stall;               ///< see HttpReply::on_stall()
-  std::function<void(const Error&)> interrupted;
+  HttpCarrier* carrier;                           ///< null once the exchange is over
+  std::function<void()> gone;                     ///< called if the client disconnects
+  std::function<void()> writable;                 ///< called when a full queue has drained
+  std::function<void(ByteView, bool)> body;       ///< gets body chunks; the flag marks the last
+  std::function<void()> stall;                    ///< called if the request body times out
+  std::function<void(const Error&)> interrupted;  ///< called on a shutdown or a drain
   bool was_interrupted = false;
   Metadata extra_headers;
   bool head_only = false;  ///< the request is a HEAD request
-  bool http10 = false;
+  bool http10 = false;     ///< the client uses HTTP/1.0
 };
 
 }  // namespace truss::net

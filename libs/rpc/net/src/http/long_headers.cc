@@ -7,10 +7,14 @@
 
 #include "http/hpack_field.h"
 
-/// An intercepted header block is sent on as new frames: an empty HEADERS frame, CONTINUATION
-/// frames with the fields that are complete so far, and an empty CONTINUATION frame that ends the
-/// block. A field with a long string gets its own frames, so nghttp2 reports it while `name_` or
-/// `value_` holds the real string.
+/// nghttp2 closes the connection when a header name or value exceeds 64 KiB. LongHeaders therefore
+/// filters the client's bytes before nghttp2 (`sink_`) gets them. It intercepts each header block
+/// that spans several frames, and replaces the long strings in it with placeholders. All other
+/// frames pass unchanged; `passing_` counts the bytes that remain to be passed on in this way.
+/// An intercepted block is sent on as new frames: an empty HEADERS frame, CONTINUATION frames with
+/// the fields that are complete so far, and an empty CONTINUATION frame that ends the block. A
+/// field with a long string gets its own frames, so nghttp2 reports it while `name_` or `value_`
+/// holds the real string.
 namespace truss::net {
 namespace {
 

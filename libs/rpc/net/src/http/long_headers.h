@@ -9,7 +9,7 @@
 
 namespace truss::net {
 
-/// Passes a client's HTTP/2 bytes to nghttp2, and takes long header fields around it.
+/// Passes a client's HTTP/2 bytes to nghttp2, except for long header names and values.
 ///
 /// nghttp2 closes the connection when one name or value exceeds 64 KiB, and has no setting for that
 /// limit. This class decodes such strings itself, and gives nghttp2 a placeholder. It examines only

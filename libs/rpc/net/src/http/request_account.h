@@ -23,7 +23,7 @@ class RequestAccount {
   [[nodiscard]] bool hold(std::size_t& share, std::size_t bytes) {
     if (exceeds_connection(share, bytes)) return false;
     const std::size_t held = held_ - share + bytes;
-    const std::size_t needed = held / kStepBytes * kStepBytes;
+    const std::size_t needed = held / kStepBytes * kStepBytes;  // the rest is the allowance
     if (needed > borrowed_ && !borrow(needed - borrowed_)) return false;
     if (needed < borrowed_) lent_.fetch_sub(borrowed_ - needed);
     borrowed_ = needed;

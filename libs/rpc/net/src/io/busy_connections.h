@@ -8,9 +8,10 @@
 
 namespace truss::net {
 
-/// The connections of one event loop that have used up their share of a turn and have more to read
-/// or write. Only one of them continues in each turn. A connection with little to do therefore
-/// waits for one share at most, however many connections are busy.
+/// In one turn (iteration) of an event loop, a connection reads and writes only a bounded amount,
+/// called its share. This class queues the connections that have used up their share and have more
+/// to do. Only one of them continues in each turn. A connection with little to do therefore waits
+/// for one share at most, however many connections are busy.
 ///
 /// Lives on: one net thread.
 class BusyConnections final : public std::enable_shared_from_this<BusyConnections> {
@@ -20,7 +21,7 @@ class BusyConnections final : public std::enable_shared_from_this<BusyConnection
   /// Runs `resume` in a later turn, after those that were added before.
   void add(Task resume);
   bool empty() const { return waiting_.empty(); }
-  /// Drops what waits.
+  /// Drops the queued tasks.
   void stop() { waiting_.clear(); }
 
  private:

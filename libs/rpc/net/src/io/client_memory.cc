@@ -3,6 +3,10 @@
 #include <algorithm>
 #include <utility>
 
+/// An Account records the memory that one holder, such as a connection, uses for one kind of
+/// object. Holdings are the bytes of that kind for the account, for its client host, and for all
+/// hosts. An account may grow if the holdings are negligible, or if they are small relative to free
+/// memory.
 namespace truss::net {
 namespace {
 

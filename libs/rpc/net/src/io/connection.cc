@@ -12,18 +12,30 @@
 
 #include "truss/net/io_thread.h"
 
+/// Moves bytes between a socket and its Session, which implements the protocol. Every event calls
+/// session_changed(), which schedules flush(), and flush() decides what to do next. The stages are:
+/// 1. Opening: open_stream() runs the TLS handshake, in steps on another thread (`handshaking_`) if
+/// `hooks_.run_handshake` is set. `hooks_.admit` then authorizes the peer (`asking_`).
+/// 2. Open: a server choose()s the session from the first bytes. `backlog_` holds input that the
+/// session has not taken yet, and `pending_` holds output that the socket has not taken yet.
+/// 3. Lingering: the session has finished or has rejected its input (`failed_`), and the connection
+/// waits for the peer to close.
+/// In one turn (iteration) of the event loop, a connection reads and writes only a bounded amount,
+/// called its share. If it has more to do, it sets `input_waits_` or `output_waits_`, and
+/// yield_turn() queues it in `hooks_.busy`. `own_deadline_` limits the handshake, the wait for the
+/// first bytes, and the close.
 namespace truss::net {
 namespace {
 
 constexpr std::size_t kWriteBytes = 256u << 10;
-/// A connection's share of a turn is one read and one write of kWriteBytes. While others wait for a
-/// turn, it is only this much, until the connection has waited too.
+/// A connection's share is one read and one write of kWriteBytes. While other connections wait for
+/// a turn, it writes only this much, unless it has just waited for a turn itself.
 constexpr std::size_t kContendedWriteBytes = 16u << 10;
 constexpr std::size_t kSlowLinkPullBytes = 64u << 10;
 /// One read may hold thousands of requests. The session gets it in slices, for about this long.
 constexpr Duration kInputTime = std::chrono::microseconds(500);
 constexpr std::size_t kInputSliceBytes = 8u << 10;
-constexpr int kTimeoutsPerHandshake = 3;
+constexpr int kTimeoutsPerHandshake = 3;  // limits a whole handshake, in handshake timeouts
 /// How long a closing connection waits for the peer to close its side.
 constexpr auto kLinger = std::chrono::milliseconds(500);
 /// How long the peer may take to read the remaining output of a session that has ended.
@@ -207,13 +219,14 @@ void Connection::read_socket() {
   const IoOutcome got = stream_->read(buffer);
   written_since_read_ = 0;
   // TLS stops reading before the buffer is full, but not while half of it is free.
-  const bool drained = !got.needs_room && got.bytes < buffer.size() / 2 && !stream_->has_more();
+  const bool input_exhausted =
+      !got.needs_room && got.bytes < buffer.size() / 2 && !stream_->has_more();
   if (got.kind == IoOutcome::Kind::kWouldBlock) return;
   if (got.kind == IoOutcome::Kind::kEnd) return take_end();
   if (got.kind == IoOutcome::Kind::kBroken) return close(broken(got));
   if (lingering_) return;
   backlog_ = take_share(ByteView(buffer.data(), got.bytes));
-  if (drained || hooks_.busy == nullptr) return;
+  if (input_exhausted || hooks_.busy == nullptr) return;
   input_waits_ = true;
   yield_turn();
 }
@@ -284,6 +297,7 @@ void Connection::take_end() {
   session_changed();
 }
 
+/// Asks the kernel whether and when the peer closed its sending side.
 std::optional<InputEnd> Connection::input_end() {
   if (socket_ == nullptr) return std::nullopt;
   pollfd state{socket_->native_handle(), POLLRDHUP, 0};
@@ -292,7 +306,8 @@ std::optional<InputEnd> Connection::input_end() {
   tcp_info info{};
   socklen_t size = sizeof(info);
   if (::getsockopt(state.fd, IPPROTO_TCP, TCP_INFO, &info, &size) != 0) return std::nullopt;
-  // A FIN counts as an acknowledgment, but not as data.
+  // A FIN counts as an acknowledgment, but not as data. The difference between the two ages is
+  // therefore the time from the peer's last bytes to its close.
   const Duration age = std::chrono::milliseconds(info.tcpi_last_data_recv);
   return InputEnd{.waited = age - std::chrono::milliseconds(info.tcpi_last_ack_recv), .age = age};
 }
@@ -395,7 +410,9 @@ void Connection::flush() {
   if (!failed_ && may_read() && session_->wants_input()) wait_readable();
 }
 
-/// A peer that does not read may ask for more only as far as the session bounds the responses.
+/// Whether more input may be read. While output is blocked, further requests would queue further
+/// responses. Reading then continues only after each kWriteBytes of progress, or if the session
+/// bounds its responses itself.
 bool Connection::may_read() const {
   const bool all_sent = pending_.empty() && stream_->held_bytes() == 0;
   return all_sent || written_since_read_ >= kWriteBytes || session_->reads_while_blocked();
@@ -407,7 +424,7 @@ void Connection::write_output() {
   const bool has_waited = std::exchange(has_waited_, false);
   const std::size_t share = is_contended && !has_waited ? kContendedWriteBytes : kWriteBytes;
   // Nothing can overtake output once it is pulled, so a slow link pulls smaller chunks.
-  const std::size_t piece = pending_.empty() ? share : std::min(share, kSlowLinkPullBytes);
+  const std::size_t pull_bytes = pending_.empty() ? share : std::min(share, kSlowLinkPullBytes);
   for (std::size_t written = 0; write_pending();) {
     if (written >= share) {
       if (hooks_.busy == nullptr) return await_capacity();
@@ -416,8 +433,8 @@ void Connection::write_output() {
     }
     std::string& out = thread_.write_buffer();
     out.clear();
-    session_->pull(out, piece);
-    if (out.empty()) return write_deadline_.reset();  // set when others went first
+    session_->pull(out, pull_bytes);
+    if (out.empty()) return write_deadline_.reset();  // no output is blocked
     written += out.size();
     std::size_t taken = 0;
     if (!write_some(out, taken)) return;
@@ -433,6 +450,8 @@ void Connection::write_output() {
 void Connection::finish_politely() {
   if (lingering_) return;
   lingering_ = true;
+  // If the last output may be a response and no write timeout applies, on_timer() keeps lingering
+  // until the peer has acknowledged all of it.
   delivers_ =
       !failed_ && session_->ends_with_response() && session_->write_timeout() == Duration::zero();
   session_->lost({Code::kUnavailable, "connection closing"});
@@ -488,8 +507,8 @@ void Connection::close(const Error& why) {
 void Connection::update_timer() {
   std::optional<MonoTime> next = own_deadline_;
   if (session_ != nullptr && !lingering_) {
-    const std::optional<MonoTime> theirs = session_->next_time();
-    if (theirs) next = next ? std::min(*next, *theirs) : *theirs;
+    const std::optional<MonoTime> session_time = session_->next_time();
+    if (session_time) next = next ? std::min(*next, *session_time) : *session_time;
     if (write_deadline_) next = next ? std::min(*next, *write_deadline_) : *write_deadline_;
   }
   if (next && (!armed_for_ || *next < *armed_for_)) arm(*next);

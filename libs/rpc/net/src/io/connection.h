@@ -142,7 +142,7 @@ class Connection final : public Flushable,
   std::string backlog_;  ///< input that the session has not taken yet, from backlog_from_ on
   std::size_t backlog_from_ = 0;
   std::size_t written_since_read_ = 0;
-  std::optional<MonoTime> armed_for_;
+  std::optional<MonoTime> armed_for_;     ///< when `timer_` expires
   std::optional<MonoTime> own_deadline_;  ///< for the handshake, the first bytes or the close
   std::optional<MonoTime> write_deadline_;
   MonoTime started_;
@@ -150,12 +150,12 @@ class Connection final : public Flushable,
   bool open_ = false;           ///< bytes can pass
   bool asking_ = false;         ///< waiting for ConnectionHooks::admit
   bool handshake_due_ = false;  ///< the socket has had an event since the last step began
-  bool handshaking_ = false;    ///< another thread uses `stream_` and `socket_`
-  std::atomic<bool> handshake_abandoned_ = false;
-  bool waits_for_turn_ = false;  ///< it is among the busy connections
-  bool output_waits_ = false;    ///< ... because it has written its share
-  bool input_waits_ = false;     ///< ... because it has read its share
-  bool has_waited_ = false;      ///< its output has just got a turn
+  bool handshaking_ = false;    ///< a step on another thread uses `stream_` and `socket_`
+  std::atomic<bool> handshake_abandoned_ = false;  ///< makes a queued step do nothing
+  bool waits_for_turn_ = false;  ///< the connection is queued in ConnectionHooks::busy
+  bool output_waits_ = false;    ///< it is queued because it has written its share
+  bool input_waits_ = false;     ///< it is queued because it has read its share
+  bool has_waited_ = false;      ///< it has just left that queue, and may write a full share
   bool reading_ = false;         ///< a wait for readability is pending
   bool writing_ = false;         ///< a wait for writability is pending
   bool dirty_ = false;           ///< a flush() is scheduled

@@ -12,6 +12,7 @@ void HandshakePool::run(std::string_view host, bool is_first_step, Task step) {
     lock.unlock();
     return step();
   }
+  // The queue rotates among hosts, and within a host between new and started handshakes.
   steps_.push({std::hash<std::string_view>()(host), is_first_step ? 1U : 0U}, std::move(step));
   changed_.notify_one();
 }

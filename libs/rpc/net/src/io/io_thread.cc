@@ -6,9 +6,13 @@
 #include "io/io_thread_impl.h"
 #include "truss/common/check.h"
 
-/// The queues and timers of the event loop, whose states io_thread_impl.h describes. post() wakes
-/// the loop's thread. dispatch() and push() let the calling thread run the work inline if the loop
-/// is idle. The loop's own turns are in io_turns.cc.
+/// The queues and timers of the event loop. It has three queues: tasks, commands (which request
+/// handlers send to connections), and the handlers of completed Asio operations. At most one
+/// thread, the runner, works on them at a time. That is either the loop's own thread, whose
+/// iterations are called turns (io_turns.cc), or another thread in an inline run.
+/// post() wakes the loop's thread. dispatch() and push() save that wake-up if the loop is idle: the
+/// calling thread's InlineScope later calls run_inline(). `threads_` is null if that is disabled.
+/// The "alarm" is the one Asio timer that serves all of `timers_`.
 namespace truss::net {
 
 namespace {
@@ -67,7 +71,8 @@ void IoThread::Impl::announce_dispatch(Lock lock) {
   InlineScope::defer_or_wake(*threads_, shared_from_this());
 }
 
-/// Does nothing while the loop has a runner, because the runner does this when it finishes.
+/// Wakes the loop's thread if work is queued. Does nothing while the loop has a runner, because the
+/// runner calls this function when it finishes.
 void IoThread::Impl::wake_thread(Lock lock) {
   if (is_running() || !has_work() || std::exchange(woken_, true)) return;
   lock.unlock();

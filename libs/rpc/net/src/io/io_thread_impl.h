@@ -63,7 +63,8 @@ class Flushable {
 /// Responses that become ready together therefore share a write.
 ///
 /// States:
-/// - Idle: the loop's active thread waits in the io_context. Only that thread runs the io_context.
+/// - Idle: the active thread waits in the io_context. The loop has up to two threads of its own,
+///   and the active one is the only one that runs the io_context.
 /// - In a turn: the active thread runs the loop.
 /// - In an inline run: another thread runs the work that it has dispatched, and flushes the output.
 ///   It leaves input and timers to the active thread.
@@ -73,7 +74,7 @@ class Flushable {
 /// Invariants:
 /// - At most one thread, the runner, runs the loop at a time. Connections therefore need no lock.
 /// - Queued work always has a thread that will run it. That thread is the runner, the active thread
-///   after a wake-up, or a thread on whose InlineScope the loop is pending.
+///   after a wake-up, or a thread that has noted the loop in its InlineScope for an inline run.
 /// - The active thread runs another executor's blocking work only between turns, and only while a
 ///   second thread stands by to take over the sockets. See Standby.
 ///
@@ -145,7 +146,7 @@ class IoThread::Impl final : public Mailbox,
 
   const std::string name_;
   Clock& clock_;
-  Turns* const threads_;  ///< null if the loop takes no part in inline execution
+  Turns* const threads_;  ///< the runtime's threads; null disables inline runs
   Resolver resolver_;
   asio::io_context context_{1};
   const asio::executor_work_guard<asio::io_context::executor_type> work_{context_.get_executor()};

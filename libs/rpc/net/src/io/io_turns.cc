@@ -7,6 +7,9 @@
 /// other ready events, and runs one turn: their handlers, the queued tasks, and the writes. It may
 /// then run another executor's blocking work, while a second thread stands by to take over the
 /// sockets. See docs/internals/threads.md.
+/// An InlineScope collects the other executors to which this thread has dispatched tasks, so that
+/// the thread can run those tasks itself instead of waking the pool. The loop is "saturated" if its
+/// turns have recently taken more than a fifth of the time.
 namespace truss::net {
 namespace {
 
@@ -51,8 +54,9 @@ void IoThread::Impl::run_turn(InlineScope* scope) {
   const bool saturated = start < load_.saturated_until();
   runner_ = std::this_thread::get_id();
   lock.unlock();
-  // A saturated loop leaves blocking work to the pool, where it runs in parallel.
-  // Accept blocking work if the standby thread is ready, or has not been requested yet.
+  // The argument says whether this thread accepts blocking work. A saturated loop leaves that work
+  // to the pool, where it runs in parallel. Otherwise, the standby thread must be ready, or not
+  // requested yet: the first blocking work is what starts it.
   if (scope != nullptr) scope->open(!saturated && (standby_.is_ready() || !wanted_standby_));
   const std::size_t handled = run_handlers();
   if (saturated) add_late_events(handled);
@@ -70,9 +74,9 @@ std::size_t IoThread::Impl::run_handlers() {
   return count;
 }
 
-/// Waits for no event, but adds those that have arrived meanwhile to a small turn. A few writers
-/// then share one batch, and their watchers get one response. Larger batches would make the stages
-/// wait for each other.
+/// Adds the events that have arrived meanwhile to a small turn, without waiting. The puts of a few
+/// clients then share one batch, and their watchers get one response. Larger batches would make the
+/// stages of a write wait for each other.
 void IoThread::Impl::add_late_events(std::size_t handled) {
   while (handled < kSmallestBatch) {
     collect_events(kEventsPerTurn - handled);

@@ -2,6 +2,9 @@
 
 #include <utility>
 
+/// Rate-limits the log of rejected connections. A Kind is a message, a host and an error. The first
+/// rejection of each kind in an interval is logged. `repeated_` counts the later ones, `others_`
+/// counts those beyond kKinds kinds, and sum_up() logs both counts when the interval ends.
 namespace truss::net {
 namespace {
 

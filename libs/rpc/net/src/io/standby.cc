@@ -6,6 +6,9 @@
 
 #include "truss/common/check.h"
 
+/// A standby thread sleeps in await_takeover() (kReady; kVacant if there is none). Before the event
+/// loop's thread does work that may block, it calls leave(), which starts a timer (kCountingDown).
+/// If the timer expires before come_back(), the standby thread takes over the loop.
 namespace truss::net {
 
 Standby::Standby() : timer_(::timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC | TFD_NONBLOCK)) {}

@@ -2,6 +2,9 @@
 
 #include <algorithm>
 
+/// The certificate policy check of RFC 5280, section 6.1. It walks from the trusted CA to the leaf,
+/// and `valid` holds the policies that all certificates so far allow. The set may end up empty
+/// unless a certificate requires an explicit policy.
 namespace truss::net {
 namespace {
 
@@ -13,7 +16,8 @@ bool admits_policy(const PolicySet& policies, const std::string& policy) {
   return policies.contains(policy) || policies.contains(any_policy());
 }
 
-/// Returns the policies of `valid` that a certificate continues.
+/// Returns the policies that remain valid after a certificate that lists `asserted`. With
+/// `honor_any`, its anyPolicy keeps all of `valid`.
 PolicySet continued_policies(const PolicySet& valid, const PolicySet& asserted, bool honor_any) {
   PolicySet out = honor_any && asserted.contains(any_policy()) ? valid : PolicySet();
   for (const std::string& policy : asserted) {
@@ -46,7 +50,8 @@ bool maps_any_policy(const CertificatePolicies& ca) {
 bool satisfies_policies(const std::vector<const CertificatePolicies*>& path) {
   if (path.empty()) return true;
   PolicySet valid = {any_policy()};
-  // These count the certificates until each restriction applies; see CertificatePolicies.
+  // These count the certificates until an explicit policy is required, until mappings are
+  // inhibited, and until anyPolicy is inhibited.
   std::int64_t until_explicit = kNoCertificateLimit;
   std::int64_t until_no_mapping = kNoCertificateLimit;
   std::int64_t until_no_any = kNoCertificateLimit;
@@ -61,6 +66,7 @@ bool satisfies_policies(const std::vector<const CertificatePolicies*>& path) {
     until_no_any = std::min(until_no_any - step, ca.inhibit_any);
   }
   const CertificatePolicies& leaf = *path.back();
+  // The leaf uses up one more step of `until_explicit`.
   const bool needs_policy = until_explicit <= 1 || leaf.require_explicit == 0;
   return !needs_policy || !continued_policies(valid, leaf.asserted, until_no_any > 0).empty();
 }

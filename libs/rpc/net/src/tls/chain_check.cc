@@ -124,7 +124,8 @@ std::uint64_t compared_bytes(const CertificatePath& path) {
   return bytes;
 }
 
-/// CAs that have signed each other form a cycle, in which a subject returns in a new certificate.
+/// Detects the cycle of CAs that have signed each other. It compares the subject, the key and the
+/// alternative names, because a CA can reappear in a different certificate.
 bool is_on_path(const PathNode& candidate, const CertificatePath& path) {
   return std::ranges::any_of(path, [&](const PathNode* node) {
     return same_name(X509_get_subject_name(node->certificate),
@@ -134,7 +135,7 @@ bool is_on_path(const PathNode& candidate, const CertificatePath& path) {
   });
 }
 
-/// Key identifiers only order the search, because a renewed CA can have another one. The order is
+/// Key identifiers only order the search, because renewing a CA can change them. The order is
 /// Go's, so that both find the same paths within kMaxIssuerAttempts.
 enum class KeyHint : std::uint8_t { kEqual, kOneMissing, kDifferent };
 constexpr KeyHint kKeyHintOrder[] = {KeyHint::kEqual, KeyHint::kOneMissing, KeyHint::kDifferent};

@@ -158,9 +158,11 @@ bool is_ipv4_mapped_address(std::string_view address) {
   return address.starts_with(std::string_view("\0\0\0\0\0\0\0\0\0\0\xff\xff", 12));
 }
 
-/// Permits no address that Go rejects. Go does not count `::ffff:10.0.0.1` as an IPv6 address. In
-/// a range that is written like `10.0.0.5/8`, it permits the addresses below 10.0.0.5 only if no
-/// other range of that family starts earlier.
+/// Whether a permitted range contains `address`, or no range restricts addresses. Two further
+/// conditions keep this from permitting an address that Go rejects:
+/// - An IPv4-mapped address, such as `::ffff:10.0.0.1`, matches only a range that is also mapped.
+/// - A range may have host bits in its base, as `10.0.0.5/8` does. Addresses below that base match
+///   only if no other range of the same family starts earlier, that is, if the range is `lowest`.
 bool is_address_permitted(const std::vector<TypedName>& permitted, std::string_view address) {
   bool restricted = false;
   std::optional<std::string_view> lowest;

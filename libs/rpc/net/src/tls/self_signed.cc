@@ -96,7 +96,8 @@ bool is_generated(const X509* certificate) {
   return is_etcd(X509_get_subject_name(certificate)) && is_etcd(X509_get_issuer_name(certificate));
 }
 
-/// A certificate that an operator has put there is kept even if it has expired.
+/// Whether the existing files are kept. Only an expired certificate that --auto-tls generated is
+/// replaced; one that an operator has installed is kept.
 bool is_reusable(FileSystem& files, const CertificateFiles& paths) {
   if (!exists(files, paths.certificate) || !exists(files, paths.key)) return false;
   const auto text = read_file(files, paths.certificate);

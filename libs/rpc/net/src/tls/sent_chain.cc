@@ -11,6 +11,8 @@
 #include "tls/certificate.h"
 #include "tls/openssl_ptr.h"
 
+/// Completes the certificate chain that this side sends in a handshake. If the certificate file has
+/// only the leaf, intermediates from the local CA store are added, up to a CA that the peer trusts.
 namespace truss::net {
 namespace {
 

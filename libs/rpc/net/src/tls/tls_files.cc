@@ -71,6 +71,7 @@ std::string explain_missing_pem(const std::string& text, const PemFile& pem, con
 
 enum class Labels : std::uint8_t { kCertificateOnly, kAny };
 
+/// `go_words` is Go's error text for a file without certificates, which precedes the explanation.
 Result<std::vector<Certificate>> certificates_in(const std::string& text, const std::string& path,
                                                  const std::string& go_words, Labels labels) {
   const PemFile pem = decode_pem(text);
@@ -84,7 +85,8 @@ Result<std::vector<Certificate>> certificates_in(const std::string& text, const 
       return bad(path, "certificate " + std::to_string(out.size() + 1) +
                            " cannot be decoded: " + openssl_reason());
     }
-    // In a TRUSTED CERTIFICATE block, the data after the certificate can forbid trusting it.
+    // A block with another label is used only if nothing follows the certificate. In a TRUSTED
+    // CERTIFICATE block, such trailing data can forbid trusting it.
     if (next != nullptr && (labelled || der.empty())) out.push_back(std::move(next));
   }
   ERR_clear_error();
@@ -133,6 +135,8 @@ Result<TlsFiles> TlsFiles::read(FileSystem& files, const TlsOptions& options) {
   return out;
 }
 
+/// Appends the unexpired CA certificates of `former` that the new CA file lacks, and returns their
+/// number. As in etcd, a removed CA thus stays trusted until a restart.
 std::size_t TlsFiles::keep_authorities(const TlsFiles& former) {
   if (authorities.empty() || former.authorities.empty()) return 0;
   const auto current = parse_authorities(authorities, "");
@@ -192,6 +196,8 @@ std::string serial_of(const ASN1_INTEGER* serial) {
   return out;
 }
 
+/// Reads any DER lists at the start of the file, and then the PEM blocks. Certificates and keys are
+/// skipped, but any other unreadable part is an error.
 Result<std::set<std::string>> parse_revoked(const std::string& text, const std::string& path) {
   const auto incomplete = [&](const std::string& why) {
     return bad(path, why + "; revocations could be missed, so correct or remove that part");

@@ -26,7 +26,7 @@ struct DrainPolicy {
   std::string refusal;
   /// The status message of the calls that are ended after they began.
   std::string interruption;
-  Duration grace{};
+  Duration grace{};  ///< how long open calls other than streams may still run
   /// Whether connections to 127.0.0.1 and ::1 are unaffected. It is ignored if the server listens
   /// only on loopback addresses, because all its clients then come through a local proxy.
   bool spares_loopback = false;
