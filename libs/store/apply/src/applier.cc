@@ -15,7 +15,7 @@ std::string_view alarm_type_text(AlarmType type) {
   return type == AlarmType::kCorrupt ? "CORRUPT" : "UNKNOWN";
 }
 
-/// `error` is what the rejected clients get, and what operators search the log for.
+/// The `error` field repeats the text that rejected clients get, so that operators can find it.
 void log_raised_alarm(Logger& logger, const AlarmRequest& request, std::int64_t quota_bytes) {
   const std::string_view type = alarm_type_text(request.alarm.alarm);
   const std::string from = id_text(request.alarm.member);
@@ -53,6 +53,7 @@ ByteView first_key(const LogRequest& request) {
 
 }  // namespace
 
+/// Prefetches the keys of the requests that will be applied next.
 void Applier::expect(std::span<const Result<LogRequest>> requests) {
   absl::InlinedVector<ByteView, 16> keys;
   for (const Result<LogRequest>& request : requests) {
@@ -62,6 +63,7 @@ void Applier::expect(std::span<const Result<LogRequest>> requests) {
   p_.store.expect(keys);
 }
 
+/// Runs `change`, which may add `cost` bytes to the database, unless an alarm forbids it.
 /// Database sizes differ between members, so a change that exceeds the quota is applied anyway. Its
 /// client gets a no-space error, and the resulting alarm rejects the next change on all members.
 template <class Change>
@@ -123,10 +125,11 @@ Applier::Answer Applier::run_txn(const auth::AuthInfo& by, const mvcc::TxnReques
   return as_answer(mvcc::apply_txn(p_.store, request, reads));
 }
 
-/// Up to 3.6, an etcd member on which no client waits drops a txn's top-level ranges before it
-/// checks the txn. Those members are the majority, and they apply the writes of a txn that fails
-/// only because of such a range, so this member does too. Truss never logs such a txn
-/// (KvService::write_txn). Returns the error for a client that waits on this member.
+/// Reproduces a quirk of etcd up to 3.6. Every member except the one on which the client waits
+/// drops a txn's top-level ranges before it checks the txn. If only such a range makes the txn
+/// fail, the majority therefore still applies its writes, and so must this member. Only etcd
+/// proposes such a txn; Truss does not (KvService::write_txn). Returns the error for a waiting
+/// client.
 Error Applier::apply_writes_of_failed_txn(const auth::AuthInfo& by, const mvcc::TxnRequest& request,
                                           Error refusal) {
   const std::int64_t before = p_.store.current_revision();
@@ -146,6 +149,7 @@ Error Applier::apply_writes_of_failed_txn(const auth::AuthInfo& by, const mvcc::
       "etcdserver: the transaction's writes were applied, but its read failed: " + refusal.message};
 }
 
+/// A DeepTxn is nested too deeply to be decoded as a tree, so it is still encoded.
 Applier::Answer Applier::execute(const auth::AuthInfo& by, const DeepTxn& request) {
   TRUSS_ASSIGN(const mvcc::TxnRequest flat, mvcc::flatten_txn(p_.store, request.encoded));
   return execute(by, flat);

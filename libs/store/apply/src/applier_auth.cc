@@ -5,7 +5,8 @@
 namespace truss::apply {
 namespace {
 
-/// Requests that do not need the root role: logging in, and reading the user's own user and roles.
+/// Requests that do not need the root role: logging in, and reading a user or a role.
+/// Execution restricts those reads to the caller's own user and roles.
 template <class T>
 constexpr bool kForAll =
     std::is_same_v<T, auth::AuthenticateRequest> || std::is_same_v<T, auth::UserGetRequest> ||

@@ -48,6 +48,7 @@ snap::V2Membership membership_of(const DbSummary& db) {
   return out;
 }
 
+/// Returns the membership at `snapshot`. The database may be newer than the snapshot.
 snap::V2Membership membership_at(const raft::SnapshotMetadata& snapshot, const DbSummary& db) {
   const raft::ConfState& conf = snapshot.conf_state;
   snap::V2Membership out = membership_of(db);
@@ -60,6 +61,8 @@ snap::V2Membership membership_at(const raft::SnapshotMetadata& snapshot, const D
   return out;
 }
 
+/// Whether the database's member list is reliable enough to replace the `.snap` file of `record`.
+/// Before etcd 3.6, that list could be wrong without anyone noticing.
 bool replaces_snap_file(const DbSummary& db, const wal::SnapshotRecord& record) {
   if (!record.conf_state || db.membership.members.empty()) return false;
   NodeIdSet members;
@@ -70,7 +73,8 @@ bool replaces_snap_file(const DbSummary& db, const wal::SnapshotRecord& record) 
   };
   // A database that knows none of the recorded members comes from another cluster.
   if (std::ranges::none_of(recorded, known)) return false;
-  // A storage version means 3.6 or later. An older member list must match a raft configuration.
+  // A storage version means 3.6 or later. An older list must match a raft configuration: that of
+  // the record if the database is at the record's index, and otherwise the database's own.
   if (db.meta.storage_version) return true;
   if (db.meta.consistent_index == record.mark.index.value()) return members == recorded;
   return db.meta.conf_state && members == configured_ids(*db.meta.conf_state);

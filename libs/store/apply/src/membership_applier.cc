@@ -4,6 +4,10 @@
 #include "truss/schema/buckets.h"
 #include "truss/schema/records.h"
 
+/// Applies the entries about members and versions. Entries that the database already contains
+/// change only the membership in memory. attach() is called before the first `fresh` entry, which
+/// is one that the database lacks. From then on (`attached_`), changes are also written to the
+/// database.
 namespace truss::apply {
 namespace {
 
@@ -64,6 +68,7 @@ bool MembershipApplier::handles(const LogRequest& request) {
          std::holds_alternative<DowngradeInfoSet>(request.op);
 }
 
+/// Returns whether the stored cluster version was lowered.
 bool MembershipApplier::apply(const LogRequest& request, bool fresh) {
   if (const std::string version = version_set_by(request); !version.empty())
     return set_version(version);

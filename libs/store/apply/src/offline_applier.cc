@@ -11,6 +11,12 @@
 #include "truss/auth/nop_tokens.h"
 #include "truss/schema/history.h"
 
+/// Drives the Applier and the MembershipApplier without raft, clients or peers. Two flags decide
+/// what an entry changes:
+/// - `fresh`: the entry is beyond the database's consistent index. Other entries change only the
+///   membership in memory.
+/// - `repeated`: the database's keys were rolled back to before the entry, but its members and
+///   users were not (see Rollback). The entry then changes only keys, leases and alarms.
 namespace truss::apply {
 namespace {
 
@@ -70,7 +76,7 @@ class OfflineApplier {
   Result<snap::V2Membership> finish() {
     const auto done = std::make_shared<std::promise<Result<>>>();
     std::future<Result<>> compacted = done->get_future();
-    // This compaction is rejected as a repetition, but only after the running ones have finished.
+    // Repeating the last compaction is a barrier: it is rejected only after the running ones end.
     (void)state_.store->compact(state_.store->compact_revision(),
                                 [done](Result<> result) { done->set_value(std::move(result)); });
     background_->wait([&] { return compacted.wait_for(Duration{}) == std::future_status::ready; },
@@ -80,7 +86,7 @@ class OfflineApplier {
   }
 
  private:
-  /// A request that is rejected here was rejected by every member.
+  /// Ignores all errors except corruption. They are rejections that every member also made.
   template <class T>
   static Result<> only_corruption(const Result<T>& result) {
     if (result || result.error().code != Code::kCorruption) return {};
@@ -132,6 +138,8 @@ Result<snap::V2Membership> replay_offline(const OfflineDatabase& db, const Repla
 
 Result<> apply_offline(const OfflineDatabase& db, const EntrySource& entries,
                        const Rollback& rollback, const RevisionObserver& observe) {
+  // First find the compatibility level: that of the database, raised by any cluster version in the
+  // entries. This takes an extra pass over the entries.
   DirectoryLevel found;
   TRUSS_ASSIGN(found.db, read_db_summary(db.files, db.path));
   TRUSS_ASSIGN(found.level, decide_level({}, found.db, "", db.path));

@@ -30,6 +30,7 @@ Result<> Permissions::check(const auth::AuthInfo& by, const mvcc::TxnRequest& re
   return check_all(by, request.failure);
 }
 
+/// Inside a txn, etcd 3.4 checks neither the lease and `prev_kv` of a put, nor a nested txn.
 Result<> Permissions::check_in_txn(const auth::AuthInfo& by,
                                    const mvcc::PutRequest& request) const {
   return rule_ == Rule::k34 ? store_.is_put_permitted(by, request.key) : check(by, request);
@@ -59,6 +60,7 @@ Result<> Permissions::check_all(const auth::AuthInfo& by,
   return {};
 }
 
+/// The user must be allowed to write every key of the lease, because revoking it deletes them.
 Result<> Permissions::check_lease(const auth::AuthInfo& by, lease::LeaseId lease) const {
   if (!store_.enabled() || lease == lease::kNoLease) return {};
   if (rule_ == Rule::kStrict && store_.is_admin_permitted(by)) return {};

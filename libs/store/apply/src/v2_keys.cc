@@ -13,6 +13,7 @@ bool may_be_legacy(const raft::Entry& entry) {
 
 }  // namespace
 
+/// The v2 store keeps the clients' keys under /1, and its users and roles under /2.
 bool writes_v2_key(const LegacyRequest& request) {
   if (request.method != "PUT" && request.method != "POST") return false;
   return request.path.starts_with("/1/") || request.path.starts_with("/2/users/") ||

@@ -12,14 +12,14 @@
 
 namespace truss::apply {
 
-/// The data that entries change, of a running or a stopped member.
+/// The state that raft entries change, for a running member or for an offline tool.
 struct AppliedState {
   struct Options {
     auth::StoreOptions users{};
     lease::LessorOptions leases{};
     mvcc::StoreOptions keys{};
     std::int64_t quota_bytes = -1;               ///< see Quota
-    std::vector<std::int64_t> assumed_leases{};  ///< are granted unless they exist
+    std::vector<std::int64_t> assumed_leases{};  ///< lease IDs that load() grants if missing
   };
   /// Loads everything from `backend`, which the caller has opened. `background` runs compactions
   /// and watches. Errors: kCorruption; I/O. Thread: one, before the first entry is applied.

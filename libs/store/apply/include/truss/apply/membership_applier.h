@@ -11,7 +11,7 @@ struct MemberChange {
   cluster::MemberContext context;
 };
 
-/// Errors: kCorruption, or that of the member's JSON.
+/// Errors: kCorruption, or the error from parsing the member's JSON.
 Result<MemberChange> decode_member_change(const raft::Entry& entry);
 
 /// Applies the entries about members and versions, for a running member and for the offline tools.
@@ -24,8 +24,9 @@ class MembershipApplier {
 
   /// Whether changes are written to the database.
   bool attached() const { return attached_; }
-  /// Call it before the first entry that the database lacks. It corrects the stored membership and
-  /// versions. Returns and fails as Membership::attach() does.
+  /// Starts writing changes to the database, and corrects the membership and versions stored there.
+  /// Call it before the first entry that the database lacks. The result and the errors are those of
+  /// Membership::attach().
   Result<std::vector<raft::NodeId>> attach();
   /// Call it when the database has been replaced.
   void detach() { attached_ = false; }

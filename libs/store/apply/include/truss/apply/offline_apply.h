@@ -40,8 +40,8 @@ using RevisionObserver = std::function<void(raft::Index, std::int64_t)>;
 /// keys, leases and alarms, so none of them may have changed what a user is permitted to do.
 struct Rollback {
   raft::Index from{};
-  std::vector<std::int64_t> leases{};  ///< existed at the earlier entry, but may have no record
-  bool clears_alarms = false;          ///< no alarm was active at the earlier entry
+  std::vector<std::int64_t> leases{};  ///< existed at the earlier entry; granted if missing
+  bool clears_alarms = false;          ///< clear all alarms, as none was active then
 };
 
 /// Applies entries as a running member would, including permission checks, leases and alarms. The
