@@ -6,6 +6,8 @@
 
 #include "key_order.h"
 
+/// `ranges_` holds the granted keys as ranges [first, last), which merge() makes sorted and
+/// disjoint. An empty `last` means unbounded, and ends_before() is a less-than that treats it so.
 namespace truss::auth {
 
 void KeyRanges::add(const schema::Permission& permission) {
@@ -44,6 +46,8 @@ bool KeyRanges::contains(ByteView key, ByteView range_end) const {
   if (!last) return false;
   if (range_end.empty()) return true;
   if (range_end == kFromKey) return last->empty();
+  // For an empty or inverted query, etcd's result depends on the shape of its interval tree, which
+  // `tree_` reproduces.
   return range_end <= key ? tree_.meets(key, range_end) : !ends_before(*last, range_end);
 }
 

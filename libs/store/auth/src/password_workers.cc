@@ -130,28 +130,28 @@ struct PasswordWorkers::Impl {
   }
 
   void compare(const Worker& worker, const Job& job) {
-    bool right = false;
+    bool matches = false;
     const MonoTime start = clock.now();
-    compute(worker, [&] { right = password_matches(job.hash, job.password); });
-    if (right) {
+    compute(worker, [&] { matches = password_matches(job.hash, job.password); });
+    if (matches) {
       const std::lock_guard lock(mutex);
       cache.add(job.mac, clock.now());
     }
-    answer(job.mac, right, clock.now() - start);
+    answer(job.mac, matches, clock.now() - start);
   }
 
   /// Passes `result` to all callers that wait for this check, and divides `took` among them.
   void answer(const std::string& mac, const Result<bool>& result, Duration took = {}) {
-    CheckDones dones;
+    CheckDones notified;
     {
       const std::lock_guard lock(mutex);
       const auto it = waiters.find(mac);
       if (it == waiters.end()) return;
-      dones = std::move(it->second);
+      notified = std::move(it->second);
       waiters.erase(it);
     }
-    for (Waiter& waiter : dones) {
-      if (waiter.work != nullptr) *waiter.work += took / std::ssize(dones);
+    for (Waiter& waiter : notified) {
+      if (waiter.work != nullptr) *waiter.work += took / std::ssize(notified);
       waiter.done(result);
     }
   }
@@ -185,13 +185,13 @@ void PasswordWorkers::check(std::string_view user, std::string_view hash, std::s
                             CheckDone done, std::string_view host, Duration* work) {
   const std::string stored = hash.empty() ? dummy_hash(impl_->options.cost) : std::string(hash);
   const std::string mac = impl_->cache.mac(user, stored, password);
-  const std::hash<std::string_view> flow;
+  const std::hash<std::string_view> hash_of;
   std::optional<Impl::Job> rejected;
   std::unique_lock lock(impl_->mutex);
   const bool is_cached = impl_->cache.holds(mac, impl_->clock.now());
   if (!is_cached && !impl_->waiters.contains(mac)) {
-    rejected =
-        impl_->enqueue({flow(host), flow(user)}, {significant_part(password), stored, mac, {}, {}});
+    rejected = impl_->enqueue({hash_of(host), hash_of(user)},
+                              {significant_part(password), stored, mac, {}, {}});
   }
   OPENSSL_cleanse(password.data(), password.size());
   if (is_cached) {

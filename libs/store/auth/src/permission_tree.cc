@@ -4,6 +4,10 @@
 
 #include "key_order.h"
 
+/// A red-black tree of permission ranges [first, last), with the same shape as etcd's interval
+/// tree, because the result of meets() depends on that shape. Nodes are indexes into `nodes_`, and
+/// `below` holds a node's children. ends_before() is a less-than in which an empty bound is the
+/// greatest.
 namespace truss::auth {
 namespace {
 
@@ -61,6 +65,9 @@ int PermissionTree::lift(int parent, std::size_t side) {
   return child;
 }
 
+/// Whether etcd's search for the empty or inverted range [key, range_end) finds a permission that
+/// covers `key`. Like etcd's, it does not descend below a node that starts at or after `range_end`
+/// and ends at or before `key`.
 bool PermissionTree::meets(int at, ByteView key, ByteView range_end) const {
   if (at == kNone) return false;
   const Node& here = node(at);

@@ -68,7 +68,7 @@ std::optional<AuthInfo> SimpleTokens::info(std::string_view token) {
     return std::nullopt;
   }
   it->second.until = now + ttl_;
-  return AuthInfo{it->second.user, 0};
+  return AuthInfo{it->second.user, 0};  // 0 stands for the current auth revision
 }
 
 void SimpleTokens::invalidate_user(std::string_view user) {
@@ -76,6 +76,7 @@ void SimpleTokens::invalidate_user(std::string_view user) {
   std::erase_if(tokens_, [&](const auto& entry) { return entry.second.user == user; });
 }
 
+/// Removes the expired tokens. The next removal (`look_at_`) waits until the table has doubled.
 void SimpleTokens::forget_expired(MonoTime now) {
   std::erase_if(tokens_, [&](const auto& entry) { return entry.second.until < now; });
   look_at_ = std::max(kFewTokens, 2 * tokens_.size());

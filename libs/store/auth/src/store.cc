@@ -45,6 +45,7 @@ Result<> AuthStore::recover() {
   }));
   next.enabled ? tokens_.enable() : tokens_.disable();
   forget_tokens(next);
+  // As in etcd, a new database gets auth revision 1, which commit() stores.
   next.revision == 0 ? commit(std::move(next)) : publish(std::move(next));
   return {};
 }
@@ -85,8 +86,8 @@ void AuthStore::commit(State next) {
 
 // --- Identifying the user --------------------------------------------------------------------
 
-/// Reads the revision before the token, so that a concurrent change to the user leaves the result
-/// with an outdated revision.
+/// A simple token has no revision (0), and gets the current one. That revision is read before the
+/// token, so that a concurrent change to the user makes the result outdated, and it is rejected.
 std::optional<AuthInfo> AuthStore::info_from_token(std::string_view token) const {
   const std::uint64_t now = revision();
   std::optional<AuthInfo> info = tokens_.info(token);
@@ -111,6 +112,7 @@ Result<PasswordCheck> AuthStore::password_check(std::string_view user) const {
 
 // --- Authorization ---------------------------------------------------------------------------
 
+/// Returns the keys that the user may access, or null if the user has the root role.
 Result<const KeyRanges*> AuthStore::State::granted(const AuthInfo& info,
                                                    schema::PermissionType type) const {
   if (info.revision == 0) return Unexpected(errors::user_empty());
@@ -137,6 +139,8 @@ Result<> AuthStore::are_keys_permitted(const AuthInfo& info, schema::PermissionT
   std::optional<std::string> key = first_key_from({});
   if (!all->enabled || !key) return {};
   TRUSS_ASSIGN(const KeyRanges* const ranges, all->granted(info, type));
+  // Check only the first key of the set in each granted range, and then skip to the end of that
+  // range. An empty end means that the range is unbounded.
   while (ranges != nullptr && key) {
     const std::optional<ByteView> end = ranges->end_of_range(*key);
     if (!end) return Unexpected(errors::permission_denied());
@@ -202,6 +206,7 @@ Result<std::vector<schema::Permission>> AuthStore::role_get(std::string_view nam
   const auto all = state();
   const schema::AuthRole* role = all->role(name);
   if (role == nullptr) return Unexpected(errors::role_not_found());
+  // From 3.6 on, etcd reports that the root role may read and write all keys.
   if (name != kRoot || options_.level < CompatLevel::k36) return role->permissions;
   return std::vector<schema::Permission>{
       {schema::PermissionType::kReadWrite, {}, std::string(1, '\0')}};

@@ -72,15 +72,15 @@ Result<std::string> AuthStore::authenticate(const AuthenticateRequest& request,
 /// each member hashes its first 72 bytes. Later releases put the hash in the entry.
 Result<std::string> AuthStore::choose_password(const std::string& plain,
                                                const std::string& hashed) const {
-  const bool old = options_.level == CompatLevel::k34;
+  const bool is_etcd34 = options_.level == CompatLevel::k34;
   // If the entry has both a plaintext and a hash, or neither, 3.4 hashes the plaintext. Later
   // levels decode `hashed` whenever it is set, and hash only a non-empty plaintext.
-  const bool hash = plain.empty() ? old && hashed.empty() : old || hashed.empty();
+  const bool hash = plain.empty() ? is_etcd34 && hashed.empty() : is_etcd34 || hashed.empty();
   auto chosen = !hash ? base64_decode(hashed)
-                      : hash_password(plain.substr(0, old ? kMaxPasswordBytes : plain.npos),
+                      : hash_password(plain.substr(0, is_etcd34 ? kMaxPasswordBytes : plain.npos),
                                       options_.bcrypt_cost);
   if (chosen) return chosen;
-  if (!old) return reject(errors::no_password_user());
+  if (!is_etcd34) return reject(errors::no_password_user());
   logger_.warn(
       "failed to hash or decode a password; the user cannot log in with a password on this member",
       {{"error", chosen.error().message}});
@@ -210,6 +210,7 @@ Result<> AuthStore::role_grant_permission(const RoleGrantPermissionRequest& requ
     first->type = given.type;
   } else {
     all.push_back(given);
+    // Go's sort is not stable, so go_sort() reproduces that of the etcd release's Go version.
     go_sort(all, by_key,
             options_.level == CompatLevel::k34 ? GoRelease::k119 : GoRelease::kCurrent);
   }
