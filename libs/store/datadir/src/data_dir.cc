@@ -18,6 +18,7 @@ std::string member_directory(FileSystem& fs, std::string path) {
   if (is_directory(fs, join_path(path, "snap")) || is_directory(fs, join_path(path, "wal")))
     return path;
   const std::string inner = is_directory(fs, path) ? path : parent_path(path);
+  // The name of the current directory is unknown here, so look for `snap` and `wal` in its parent.
   if (inner == ".") return is_directory(fs, "../snap") && is_directory(fs, "../wal") ? ".." : "";
   const std::string name = base_name(inner);
   return name == "snap" || name == "wal" ? parent_path(inner) : "";

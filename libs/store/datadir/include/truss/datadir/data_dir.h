@@ -14,7 +14,7 @@ struct DataDir {
   static DataDir at(const std::string& data_dir, const std::string& wal_dir = "");
   /// Returns the paths inside a `member` directory, whatever its name is.
   static DataDir in_member(const std::string& member_dir);
-  /// Whether a file of this name in `member` changes what a start or a tool does.
+  /// Whether `name` is a marker file in `member`, which changes how a member starts or a tool acts.
   static bool is_marker(std::string_view name);
 
   std::string default_wal() const { return join_path(member, "wal"); }
@@ -22,7 +22,8 @@ struct DataDir {
   /// Self-signed certificates.
   std::string fixtures() const { return join_path(data, "fixtures"); }
 
-  // etcd ignores the following entries of `member`.
+  // The following paths in `member` are Truss's own, and etcd ignores them. Where a comment states
+  // a fact, the file is a marker whose existence records that fact.
 
   /// The directory with the saved key index.
   std::string checkpoint() const { return join_path(member, "checkpoint"); }
