@@ -25,8 +25,9 @@ constexpr Duration kShrinkRetryPause = std::chrono::seconds(30);
 
 void Backend::Impl::defragment(std::function<void(Result<>)> done, Method method) {
   TRUSS_CHECK(executor.is_current());
+  // A request joins the running defragmentation, unless that has reached its erasure (step 2).
   if (defragmentation && defragmentation->erasure) {
-    // The running erasure does not cover what has been deleted since it began.
+    // The erasure misses what has been deleted since it began, so start again after it.
     return defragmentation->done.push_back(
         [this, done, method](const Result<>&) { defragment(done, method); });
   }
@@ -54,7 +55,7 @@ void Backend::Impl::defragment(std::function<void(Result<>)> done, Method method
 
 void Backend::Impl::defragment_step(bool from_start) {
   TRUSS_CHECK(executor.is_current());
-  drop_file_view();  // the view would prevent pages from being freed
+  drop_file_view();  // This cached read view would keep pages from being freed.
   const Result<bool> more = db->defragment(kStepPages, from_start);
   drop_file_view();
   if (!more) return end_defragmentation(Unexpected(more.error()));
@@ -70,8 +71,8 @@ void Backend::Impl::defragment_step(bool from_start) {
                      [impl = shared_from_this()] { impl->defragment_step(false); });
     return;
   }
-  const std::uint64_t last = std::exchange(defragmentation->last_size, size);
-  if (++defragmentation->passes <= kMaxPasses && size < last - last / 16)
+  const std::uint64_t size_before_pass = std::exchange(defragmentation->last_size, size);
+  if (++defragmentation->passes <= kMaxPasses && size < size_before_pass - size_before_pass / 16)
     return schedule_step(true);
   if (!defragmentation->erases) return end_defragmentation({});
   defragmentation->erasure.emplace();
@@ -123,6 +124,7 @@ void Backend::Impl::end_defragmentation(const Result<>& outcome) {
   for (const auto& done : ended.done) done(outcome);
 }
 
+/// Schedules one background step if the file can shrink further.
 void Backend::Impl::defragment_when_idle() {
   if (idle_step_armed || !db->stats().to_defragment) return;
   idle_step_armed = true;
@@ -138,6 +140,7 @@ void Backend::Impl::defragment_idly() {
     if (shut) return;
   }
   if (!defragmentation) drop_file_view();
+  // Skip the step during a requested defragmentation, or while an old reader prevents shrinking.
   if (const bolt::Stats before = db->stats(); !defragmentation && !before.old_reader) {
     IoBudget& budget = *options.io_budget;
     const MonoTime start = clock.now();

@@ -14,8 +14,8 @@ std::string copy_path(const BackendOptions& options) {
   return join_path(parent_path(options.path), "db.tmp.0");
 }
 
-/// Opens the copy while it can still be abandoned. That needs as much address space as the steps
-/// after the rename, and at least as many descriptors.
+/// Opens the copy before the rename, while a failure is still harmless. This trial needs as much
+/// address space and at least as many descriptors as the open after the rename, which must succeed.
 Result<DatabaseReaders> open_copy(FileSystem& fs, const BackendOptions& options) {
   bolt::Options trial;
   trial.read_only = true;
@@ -81,7 +81,7 @@ Result<> Backend::Impl::switch_to_copy() {
   if (!opened)
     process.fatal("failed to switch to the defragmented database: " + opened.error().message);
   std::shared_ptr<bolt::DB> fresh = *std::move(opened);
-  scrubber->watch(fresh, fresh_readers, false);
+  scrubber->watch(fresh, fresh_readers, /*unverified=*/false);
   std::shared_ptr<const FileView> old;  // The old file is closed after the locks are released.
   const std::unique_lock lock(mutex);
   const std::lock_guard db_lock(db_mutex);

@@ -4,6 +4,8 @@
 
 #include "truss/schema/buckets.h"
 
+/// Copies the bucket `key` in steps, between which commits may append to it. `next_key_` is where
+/// the next step continues. The last step also copies all other buckets, and returns true.
 namespace truss::mvcc {
 namespace {
 
@@ -49,7 +51,8 @@ Result<std::string> DatabaseCopy::copy_pairs(bolt::Bucket bucket, ByteView from,
     TRUSS_ASSIGN(pair, cursor.next());
   }
   std::string next(pair ? pair->key : ByteView());
-  // A mapped page can be read from the disk again during the copy, so it is verified once more.
+  // The kernel may have reread a mapped page from the disk during the copy. A second cursor visits
+  // the same records, so that their pages are verified once more.
   bolt::Cursor again = bucket.cursor();
   TRUSS_TRY(again.seek(from));
   for (; count > 0; --count) TRUSS_TRY(again.next());

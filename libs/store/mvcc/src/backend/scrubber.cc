@@ -11,13 +11,13 @@
 /// - Warm-up: with `warm_cache`, the initial pass reads through the page cache in order to fill it.
 /// - Urgent: after expedite(), the initial pass runs without pauses.
 ///
-/// The initial pass exists only if the start has left pages unverified. Any pass that is neither a
+/// The initial pass exists only if startup has left pages unverified. Any pass that is neither a
 /// warm-up nor urgent is routine.
 namespace truss::mvcc {
 namespace {
 
-/// The pause after a pass is this many times as long as the pass, and at least kMinScrubPause. It
-/// is shortened so that a pass begins every kMaxScrubPeriod.
+/// The pause after a pass is this many times as long as the pass. It is shortened so that a pass
+/// begins every kMaxScrubPeriod, but never to less than kMinScrubPause.
 constexpr int kScrubPauseFactor = 10;
 constexpr Duration kMinScrubPause = std::chrono::seconds(30);
 constexpr Duration kMaxScrubPeriod = std::chrono::hours(12);
@@ -46,6 +46,7 @@ Result<bolt::Meta> read_meta_page(File& file, std::uint64_t offset) {
 
 }  // namespace
 
+/// Starts over with a new database file. `unverified` requests the initial pass.
 void Scrubber::watch(const std::shared_ptr<bolt::DB>& db, DatabaseReaders readers,
                      bool unverified) {
   db_ = db;
@@ -61,6 +62,7 @@ void Scrubber::expedite() {
   if (verification_ == Verification::kPending && !expedited_.exchange(true)) schedule(clock_.now());
 }
 
+/// Withdraws the report of a page that is no longer corrupt or no longer in use.
 void Scrubber::dismiss(std::uint64_t page) {
   TRUSS_CHECK(executor_.is_current());
   const std::lock_guard lock(mutex_);
@@ -69,6 +71,7 @@ void Scrubber::dismiss(std::uint64_t page) {
   verification_ = pass_ && pass_->is_initial ? Verification::kPending : Verification::kIntact;
 }
 
+/// Schedules the next step. Raising `scheduled_` cancels any step that was scheduled before.
 void Scrubber::schedule(MonoTime when) {
   executor_.post_at(when, [weak = weak_from_this(), number = ++scheduled_] {
     if (const auto self = weak.lock(); self && self->scheduled_ == number) self->step();
@@ -81,12 +84,12 @@ void Scrubber::step() {
   if (stopped_ || !db) return;
   const MonoTime start = clock_.now();
   if (!pass_) pass_ = Pass{{}, start};
-  const bool warms = pass_->is_initial && warms_cache_;
+  const bool is_warm_up = pass_->is_initial && warms_cache_;
   const bool urgent = pass_->is_initial && expedited_;
-  const bool routine = !warms && !urgent;
+  const bool routine = !is_warm_up && !urgent;
   if (routine && bytes_per_second_ == 0) return;
 
-  const IoCost cost = verify_some(*db, warms, !routine);
+  const IoCost cost = verify_some(*db, is_warm_up, !routine);
   MonoTime next = clock_.now();
   if (routine) {
     next = std::max(budget_->charge(IoBudget::Priority::kRoutine, cost, start, next),
@@ -94,25 +97,25 @@ void Scrubber::step() {
   } else if (!urgent) {
     next = budget_->charge(IoBudget::Priority::kPrompt, cost, start, next);
   }
-  schedule(pass_->verifier.done() ? finish_pass(*db, warms) : next);
+  schedule(pass_->verifier.done() ? finish_pass(*db, is_warm_up) : next);
 }
 
 /// Does one step of the verifier or, with `in_bulk`, as many as the budget and kBulkStepTime allow.
-IoCost Scrubber::verify_some(bolt::DB& db, bool warms, bool in_bulk) {
+IoCost Scrubber::verify_some(bolt::DB& db, bool is_warm_up, bool in_bulk) {
   const auto tx = db.begin_read();
   if (!tx) return {.operations = 1};
   const MonoTime start = clock_.now();
   const std::uint64_t max_operations = in_bulk ? budget_->step_operations(start) : 1;
   IoCost cost;
   do {
-    const auto step =
-        pass_->verifier.step(*tx, *readers_.cached, warms ? *readers_.cached : *readers_.direct);
+    const auto step = pass_->verifier.step(*tx, *readers_.cached,
+                                           is_warm_up ? *readers_.cached : *readers_.direct);
     for (const bolt::Corruption& found : step.corrupt) report(found);
     cost.operations += step.reads;
     cost.bytes += step.bytes;
   } while (cost.operations < max_operations && !pass_->verifier.done() &&
            clock_.now() - start < kBulkStepTime);
-  if (!warms) metrics_.scrub_bytes += cost.bytes;
+  if (!is_warm_up) metrics_.scrub_bytes += cost.bytes;
   return cost;
 }
 

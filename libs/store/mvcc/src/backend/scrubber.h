@@ -26,12 +26,14 @@ class Scrubber : public std::enable_shared_from_this<Scrubber> {
         budget_(options.io_budget),
         on_corruption_(options.bolt.on_corruption) {}
 
-  /// Starts over with `db`. Thread: the backend executor, or any thread for the first call.
+  /// Starts over with `db`. `unverified` means that some of its pages have not been verified yet.
+  /// Thread: the backend executor, or any thread for the first call.
   void watch(const std::shared_ptr<bolt::DB>& db, DatabaseReaders readers, bool unverified);
-  /// See Backend::verification() and Backend::expedite_verification(). Thread: any.
+  /// Returns whether the file is intact, corrupt or not verified yet. Thread: any.
   Verification verification() const { return verification_; }
+  /// Completes a pending verification without pauses. Thread: any.
   void expedite();
-  /// See Backend::dismiss_corruption().
+  /// Withdraws the report of a page that is no longer corrupt or no longer in use.
   void dismiss(std::uint64_t page);
   /// Ends the background work. Thread: any.
   void stop() { stopped_ = true; }
@@ -42,10 +44,11 @@ class Scrubber : public std::enable_shared_from_this<Scrubber> {
   void report(const bolt::Corruption& found);
 
  private:
+  /// One verification of the whole file, in short steps.
   struct Pass {
     bolt::SequentialVerifier verifier;
     MonoTime start;
-    bool is_initial = false;  ///< It verifies the pages that the start has skipped.
+    bool is_initial = false;  ///< It verifies the pages that startup has skipped.
   };
 
   /// Replaces the step that is already scheduled.

@@ -5,6 +5,10 @@
 
 #include "truss/mvcc/checkpoint.h"
 
+/// The checkpoint is a saved copy of the key index. It consists of segment files. Each segment
+/// describes some leaf pages of the bucket `key`, by storing their records without the values. The
+/// catalog maps each leaf to its Place in a segment. A walk of the database's tree calls use() for
+/// each leaf, which counts how much of each segment is still current.
 namespace truss::mvcc {
 
 std::string checkpoint_marker(const std::string& dir) { return join_path(dir, "valid.index"); }
@@ -18,7 +22,7 @@ Result<std::vector<std::uint64_t>> list_checkpoint_segments(FileSystem& fs,
   TRUSS_ASSIGN(const auto names, fs.list(dir));
   std::vector<std::uint64_t> numbers;
   for (const std::string& name : names) {
-    std::int32_t parsed = 0;  // This type leaves room for later numbers in a Place.
+    std::int32_t parsed = 0;  // 31 bits, so that later numbers still fit in Place::segment
     std::from_chars(name.data(), name.data() + name.size(), parsed);
     const auto number = static_cast<std::uint64_t>(parsed);
     if (parsed > 0 && join_path(dir, name) == checkpoint_segment_path(dir, number))
@@ -58,8 +62,9 @@ const SegmentCatalog::Place* SegmentCatalog::use(const bolt::LeafName& name) {
   return &found->second;
 }
 
-/// Merging segments means reading their leaves again. A segment therefore counts as small only if
-/// both its file and its share of the database are small.
+/// Forgets the segments that are less than half used, and the small ones if there are many. Returns
+/// whether the tree still uses a forgotten leaf, which must then be read again for a new segment.
+/// Because of that cost, a segment is small only if both its file and its share of the pages are.
 bool SegmentCatalog::prune() {
   constexpr std::uint64_t kSmallFileBytes = 512 << 10;
   constexpr std::uint64_t kSmallShare = 512;  // A small segment has under 1/512 of the used pages.

@@ -16,13 +16,16 @@ namespace truss::mvcc {
 Result<std::vector<std::uint64_t>> list_checkpoint_segments(FileSystem& fs, const std::string& dir);
 std::string checkpoint_segment_path(const std::string& dir, std::uint64_t number);
 
-/// Knows which segment describes which leaf, and how much of each segment the tree still uses.
+/// The checkpoint is a saved copy of the key index. It consists of segment files. Each segment
+/// describes some leaf pages of the bucket `key`, by storing their records without the values. The
+/// catalog knows which segment describes which leaf, and how much of each segment the database's
+/// tree still uses.
 class SegmentCatalog {
  public:
   struct Place {
     std::uint32_t segment = 0;
-    std::uint32_t leaf = 0;
-    std::uint32_t pages = 0;
+    std::uint32_t leaf = 0;   ///< position among the segment's leaves
+    std::uint32_t pages = 0;  ///< size of the leaf, including overflow pages
   };
 
   /// Adds a segment, whose leaves count as used. A leaf that is already known keeps its place.
@@ -34,7 +37,7 @@ class SegmentCatalog {
 
   /// Makes all leaves count as unused, until use() finds them in a walk of the tree.
   void begin_walk();
-  /// Returns null if no segment describes the leaf.
+  /// Counts the leaf as used, and returns its place, or null if no segment describes it.
   const Place* use(const bolt::LeafName& name);
   /// After a complete walk, forgets the segments that are mostly unused, and the small ones if
   /// there are many. Returns whether the tree uses any of the forgotten leaves.

@@ -3,8 +3,13 @@
 #include "checkpoint/loaded_index.h"
 #include "truss/mvcc/checkpoint.h"
 
-/// Loading a checkpoint: the walk of the tree selects leaves of the segments, and a merge of their
-/// sorted records gives the key index.
+/// The checkpoint is a saved copy of the key index. It consists of segment files. Each segment
+/// describes some leaf pages of the bucket `key`, by storing their records without the values.
+/// Loading has three steps:
+/// 1. Read the segments.
+/// 2. Walk the database's tree. recognize() selects each leaf that a segment still describes, so
+/// that the walk skips it. read() gets the other leaves, and builds segments in memory for them.
+/// 3. Merge the sorted records of all selected leaves into the key index.
 namespace truss::mvcc {
 namespace {
 
@@ -60,6 +65,7 @@ class CheckpointLoader final : public bolt::LeafVisitor {
     if (segments_.empty()) return fail(Code::kCorruption, dir + ": there is no intact segment");
     TRUSS_ASSIGN(bolt::SoundRoot root,
                  bolt::survey_file(fs, db, schema::bucket_name(schema::BucketId::kKey), *this));
+    // Reject a checkpoint that matches no leaf, or that is from a later commit than the database.
     const auto is_newer = [&](const auto& segment) { return segment->txid() > root.meta.txid; };
     if (skipped_pages_ == 0 || std::ranges::any_of(segments_, is_newer))
       return fail(Code::kFailedPrecondition, dir + ": the database was replaced or is outdated");

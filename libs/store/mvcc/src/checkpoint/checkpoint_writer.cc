@@ -4,12 +4,15 @@
 #include "truss/common/own_files.h"
 #include "truss/mvcc/checkpoint.h"
 
-/// Writes a checkpoint. Each step walks the branch pages of the newest commit, and writes one
-/// segment for the leaves that no segment describes yet.
-///
-/// A timer polls the database, and runs a step if two conditions hold. The lag, which is the bytes
-/// written since the last complete walk, must be large, or the last step must be unfinished. And
-/// the credit must not be negative: writes to the database earn credit, and segments spend it.
+/// The checkpoint is a saved copy of the key index. It consists of segment files. Each segment
+/// describes some leaf pages of the bucket `key`, by storing their records without the values.
+/// `catalog_` knows which leaves are described. The checkpoint is valid only while its empty marker
+/// file exists.
+/// A step walks the branch pages of the newest commit, and writes one segment for the leaves that
+/// no segment describes yet. A timer polls the database, and runs a step if both of these hold:
+/// - The lag, which is the bytes written since the last complete walk, is large, or the last step
+///   is unfinished.
+/// - The credit is not negative. Writes to the database earn credit, and segments spend it.
 namespace truss::mvcc {
 namespace {
 
@@ -129,8 +132,8 @@ class CheckpointWriter::Impl {
     return written > 0;
   }
 
-  /// The leaves that a new or newly opened database already has are described once, without a
-  /// charge. Otherwise a member that only serves reads would never get a checkpoint.
+  /// Grants enough credit to describe the leaves that a new or newly opened database already has.
+  /// Otherwise, a member that only serves reads would never get a checkpoint.
   void catch_up(std::uint64_t undescribed_bytes) {
     lag_bytes_ = undescribed_bytes;
     credit_bytes_ = static_cast<std::int64_t>(undescribed_bytes);
@@ -160,7 +163,8 @@ class CheckpointWriter::Impl {
     if (!exists(p_.fs, checkpoint_marker(p_.dir))) TRUSS_TRY(start_over());
     TRUSS_ASSIGN(const bool complete, describe_new_leaves());
     if (!complete) return true;
-    // A forgotten segment stays on the disk until its remaining leaves are in other segments.
+    // prune() drops segments from the catalog. If the tree still uses some of their leaves, the
+    // files stay until the next complete walk has described those leaves again.
     TRUSS_TRY(remove_forgotten());
     if (catalog_.prune()) return true;
     return remove_forgotten().map([] { return false; });
@@ -197,7 +201,8 @@ class CheckpointWriter::Impl {
     return {};
   }
 
-  /// The marker returns only after all segments are gone, so each leaf is verified again.
+  /// Begins an empty checkpoint. The marker is created only after all old segments are deleted, so
+  /// that every leaf is read and verified again.
   Result<> start_over() {
     TRUSS_TRY(clear());
     if (!exists(p_.fs, p_.dir)) TRUSS_TRY(p_.fs.make_dir(p_.dir));

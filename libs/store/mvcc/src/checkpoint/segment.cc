@@ -5,6 +5,11 @@
 
 #include "truss/common/crc32c.h"
 
+/// A segment is one file of the key index's checkpoint. It stores the records of some leaf pages of
+/// the bucket `key`, without their values (RecordFacts). Its parts are a header, a table of the
+/// leaves, the records sorted by key and revision, and a CRC-32C. Numbers are varints. A key omits
+/// the prefix that it shares with the previous key, and a main revision is relative to the first
+/// one in its leaf (`first_main`).
 namespace truss::mvcc {
 namespace {
 
@@ -52,7 +57,8 @@ Result<> SegmentBuilder::add(const bolt::LeafName& name, const bolt::PageRef& le
   return {};
 }
 
-/// Most comparisons need only the eight bytes after the prefix that all keys share.
+/// Sorts by key, and then by position, which is revision order. Most comparisons need only a key's
+/// head: the eight bytes after the prefix that all keys share.
 std::vector<const SegmentBuilder::Record*> SegmentBuilder::sorted() const {
   ByteView common = records_.empty() ? ByteView() : key_of(records_.front());
   for (const Record& record : records_) {
@@ -147,6 +153,7 @@ void SegmentReader::read_leaves() {
   malformed_ = malformed_ || leaves_.empty();
 }
 
+/// Moves to the next record of a leaf that the caller has selected. Returns false if none is left.
 bool SegmentReader::next() {
   while (!rest_.empty() && !malformed_) {
     if (selected_[read_record()]) return !malformed_;
@@ -154,6 +161,7 @@ bool SegmentReader::next() {
   return false;
 }
 
+/// Decodes the next record into `record_`, and returns the position of its leaf in `leaves_`.
 std::size_t SegmentReader::read_record() {
   // The key starts with a prefix of the previous key. See segment.h for the fields.
   key_.resize(number(key_.size()));
@@ -176,6 +184,7 @@ std::size_t SegmentReader::read_record() {
   return leaf;
 }
 
+/// Reads a varint. If it is truncated or exceeds `max`, sets `malformed_` and returns 0.
 std::uint64_t SegmentReader::number(std::uint64_t max) {
   std::uint64_t value = 0;
   for (int shift = 0; shift < 64 && !rest_.empty(); shift += 7) {
