@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cmath>
 
-/// Three rules set the pause after a step:
+/// Background jobs do their disk I/O in short steps. Three rules set the pause after a step:
 /// 1. It is as long as the step, or nine times as long while the WAL is in use.
 /// 2. It keeps the jobs below an allowed rate of operations. That rate is halved when a WAL sync
 ///    right after a step is slow, and doubles every kRateDoublingTime.
@@ -48,17 +48,18 @@ double IoBudget::allowed_rate(MonoTime now) const {
   return std::min(kUnlimitedIops, lowered_rate_ * std::exp2(doublings));
 }
 
+/// Returns when the job may do its next step. `paid_until_` is when the pauses of all jobs end.
 MonoTime IoBudget::charge(Priority priority, IoCost cost, MonoTime start, MonoTime end) {
   const double operations = std::max(static_cast<double>(cost.operations),
                                      static_cast<double>(cost.bytes) / kOperationBytes);
   const Duration took = std::min(end - start, kLongestChargedStep);
-  const bool waited = operations > 0 && took >= operations * kQuickOperation;
+  const bool waited_for_disk = operations > 0 && took >= operations * kQuickOperation;
 
   const std::lock_guard lock(mutex_);
   Duration pause = end < wal_active_until_ ? kPauseFactorBesideWal * took : took;
-  if (waited) pause = std::max(pause, time_at_rate(operations, allowed_rate(end)));
+  if (waited_for_disk) pause = std::max(pause, time_at_rate(operations, allowed_rate(end)));
   paid_until_ = std::max(paid_until_, end) + pause;
-  if (waited) {
+  if (waited_for_disk) {
     used_rate_ = operations / IoSeconds(took + pause).count();
     blamed_until_ = end + kBlameTime;
   }
@@ -76,14 +77,14 @@ void IoBudget::record_wal_sync(MonoTime start, MonoTime end) {
   const std::lock_guard lock(mutex_);
   wal_active_until_ = end + kWalActiveTime;
   if (usual_sync_ == Duration()) usual_sync_ = took;
-  const bool beside_job = start < blamed_until_;
-  if (beside_job && took > 2 * usual_sync_ + kHarmlessSyncDelay) {
+  const bool follows_step = start < blamed_until_;
+  if (follows_step && took > 2 * usual_sync_ + kHarmlessSyncDelay) {
     lowered_rate_ = std::max(kMinBackgroundIops, std::min(allowed_rate(end), used_rate_) / 2);
     lowered_at_ = end;
     blamed_until_ = {};
   }
   // The average adapts more slowly next to a job, so that the job's delay does not become the norm.
-  usual_sync_ += (took - usual_sync_) / (beside_job ? 256 : 16);
+  usual_sync_ += (took - usual_sync_) / (follows_step ? 256 : 16);
 }
 
 std::uint64_t IoBudget::step_operations(MonoTime now) const {

@@ -6,7 +6,8 @@
 #include "index/received_index_impl.h"
 #include "truss/bolt/survey.h"
 
-/// The format of a checkpoint segment. Numbers are varints, except for checksums.
+/// A checkpoint saves the key index for the next start. Each of its files (a segment) lists the
+/// records, without values, of some leaf pages. Numbers are varints, except for checksums.
 ///
 ///   header:  8 magic bytes, the bolt transaction that was read, the number of leaves
 ///   leaf:    page, number of pages, first main revision, u32 checksum, u32 key checksum

@@ -12,8 +12,9 @@
 
 namespace truss::mvcc {
 
-/// The records that a compaction has dropped from the key index: the revisions of the puts, and
-/// fingerprints of the large records, which take about a thousandth of the size of those records.
+/// The records that a compaction has dropped from the key index, and must still delete from the
+/// database. The list of dropped puts saves an index lookup per record. The fingerprints (hashes of
+/// key and revision) identify the large records, whose values the compaction does not read.
 class DroppedRecords {
  public:
   /// The list of revisions is abandoned beyond this size, at which it takes about 25 MB.

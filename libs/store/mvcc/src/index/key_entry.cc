@@ -78,6 +78,7 @@ void KeyEntry::restore(Revision revision, bool tombstone, std::int64_t created,
   version_ = version;
 }
 
+/// Appends the changes of `later`, an entry for the same key whose changes are all newer.
 void KeyEntry::follow_up(const KeyEntry& later) {
   for (const Item& item : later.items_) append(item);
   if (std::ranges::all_of(later.items_, &Item::tombstone)) return;
@@ -89,6 +90,7 @@ void KeyEntry::follow_up(const KeyEntry& later) {
 void KeyEntry::compact(std::int64_t at, DroppedRecords* dropped) {
   const Item* newest = newest_at(at);
   if (!newest) return;
+  // The newest change up to `at` stays, unless it is a deletion before `at`.
   const bool keep = !newest->tombstone || newest->main == at;
   const auto first_kept = items_.begin() + (newest - items_.data()) + (keep ? 0 : 1);
   if (first_kept != items_.begin()) {

@@ -130,7 +130,7 @@ class KeyEntry {
     if (version <= 0) return std::nullopt;
     return schema::KeyValueView{key(), created_, put.main, version};
   }
-  /// Returns the lease of the record of `put`, or nullopt if only that record has it.
+  /// Returns the lease of the record of `put`, or nullopt if it must be read from the database.
   std::optional<std::int64_t> lease_of(const Item& put) const {
     if (!put.leased) return 0;
     const std::int64_t lease = puts_after(put) == 0 ? stored_lease() : 0;

@@ -9,6 +9,7 @@
 /// creations and deletions of keys, which corrects those counts for earlier revisions.
 namespace truss::mvcc {
 
+/// Looks up in advance the keys that will be written next. take_expected() returns them in order.
 void KeyIndex::expect(std::span<const ByteView> keys) {
   expected_.resize(keys.size());
   tree_.find_all(keys, expected_);
@@ -62,6 +63,7 @@ KeyIndex::Put KeyIndex::put(KeyEntry& live, Revision revision, RecordTraits trai
   return {&live, live.created(), live.version(), previous, previous_lease};
 }
 
+/// An entry has space for a lease only if it was created with one. `other_leases_` holds the rest.
 std::int64_t KeyIndex::lease_of(const KeyEntry& live) const {
   if (const auto lease = live.lease_of(live.newest())) return *lease;
   const auto found = other_leases_.find(&live);
@@ -117,6 +119,7 @@ void KeyIndex::next(IndexScan& scan, std::size_t most, KeyTree::Entries& out) co
   out.pop_back();
 }
 
+/// Returns upper bounds for a read of the first `most` keys of `range` at the revision `at`.
 RangeExtent KeyIndex::measure(const KeyRange& range, std::int64_t at, std::size_t most,
                               bool descending) const {
   if (range.single()) {
@@ -137,6 +140,7 @@ RangeExtent KeyIndex::measure(const KeyRange& range, std::int64_t at, std::size_
   const std::size_t changes = stable ? 0 : log_.since(at).value_or(SIZE_MAX);
   // count() reads the log if that is no longer than the range. Otherwise the range is scanned.
   const std::size_t counting = changes <= live ? changes : ranks.last - ranks.first;
+  // If the limit ends the read early, narrow `ranks` to the part that the read can reach.
   if (most < live && changes < live - most) {
     if (descending) {
       ranks.first = tree_.rank_of_live(live_first + live - most - changes);

@@ -43,7 +43,8 @@ struct KeyTree::Subtree {
     return true;
   }
 
-  /// Returns false once `out` is full.
+  /// Appends the entries that may be live to `out`, and returns false once it is full. With
+  /// `selection.count`, the live keys of stable subtrees are added to `counted` instead.
   bool select(const Selection& selection, Entries& out, std::size_t& counted) const {
     const bool stable = summary.stable_since <= selection.at;
     if (stable && (summary.live == 0 || (selection.count && inside(selection.ranks)))) {

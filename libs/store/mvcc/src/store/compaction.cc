@@ -71,9 +71,10 @@ Result<> Store::Impl::compact(std::int64_t revision, CompactionCallback done) {
 
 /// Rejects a compaction request. As in etcd, the error for an already compacted revision is
 /// delivered only after the running compactions finish.
-void Store::Impl::reject_compaction(bool past, const Result<>& why, CompactionCallback done) {
+void Store::Impl::reject_compaction(bool already_compacted, const Result<>& why,
+                                    CompactionCallback done) {
   if (!done) return;
-  past ? enqueue_compaction({-1, -1}, {why, std::move(done)}) : done(why);
+  already_compacted ? enqueue_compaction({-1, -1}, {why, std::move(done)}) : done(why);
 }
 
 void Store::finish_compactions(std::function<void()> done) {
@@ -140,7 +141,8 @@ void Store::Impl::run_compaction() {
   compaction_slice.with_slots = hash_slots;
   // A reader that started before the compaction request still needs the uncompacted index.
   if (reader_before(revision)) return retry_compaction(options.compaction_pause);
-  // What an interrupted compaction has left behind can be found only by looking up every record.
+  // If the previous compaction was interrupted, the file has obsolete records that this one did not
+  // drop from the index. The scan must then look up every record instead of using the list.
   if (std::exchange(has_unindexed_records, true)) compaction_slice.dropped.abandon_list();
   compact_index();
 }
@@ -256,8 +258,9 @@ void Store::Impl::compaction_failed(Error error) {
   compaction_finished(Unexpected(std::move(error)));
 }
 
-/// Caches the hashes that a finished compaction computed. The HashKV of an irregular compaction is
-/// not cached, because other members may have hashed other records.
+/// Caches the hashes that a finished compaction computed. A job is irregular if it was resumed or
+/// merged with another. Its HashKV is not cached, because other members may have hashed other
+/// records.
 void Store::Impl::keep_hashes(CompactionSlice slice) {
   std::lock_guard lock(jobs_mutex);
   const CompactionJob& job = jobs.front();
@@ -275,6 +278,7 @@ void Store::Impl::compaction_finished(const Result<>& outcome) {
     jobs.pop_front();
     if (!jobs.empty()) background.post([impl = shared_from_this()] { impl->run_compaction(); });
   }
+  // `refusal` holds an error if the waiter's request was rejected, and is a success otherwise.
   for (auto& [refusal, done] : job.waiters) done(refusal ? outcome : refusal);
 }
 

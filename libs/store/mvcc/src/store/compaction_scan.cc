@@ -29,7 +29,8 @@ class CompactionScan final : public bolt::Skimmer {
             is_indexed(kv->key, record->revision));
   }
 
-  /// Takes a leaf's records, and updates the estimate in CompactionSlice::affected_bytes.
+  /// Takes a leaf's records, and returns whether the scan continues. `affected_bytes` estimates
+  /// what the commit will verify or rewrite: each leaf that loses records, and the leaf before it.
   Result<bool> leaf(std::span<const bolt::SkimmedRecord> records) override {
     const std::size_t doomed_before = slice_.doomed.size();
     std::size_t kept_bytes = 0;
@@ -77,8 +78,9 @@ class CompactionScan final : public bolt::Skimmer {
     if (record.tombstone && record.revision.main != at_) return std::nullopt;
     TRUSS_ASSIGN(const auto kv, schema::decode_key_value(value));
     // Use the list of dropped puts if there is one, and otherwise look the record up in the index.
-    const auto listed = record.tombstone ? std::nullopt : slice_.dropped.has_put(record.revision);
-    if (listed ? *listed : !is_indexed(kv.key, record.revision)) return std::nullopt;
+    const auto was_dropped =
+        record.tombstone ? std::nullopt : slice_.dropped.has_put(record.revision);
+    if (was_dropped ? *was_dropped : !is_indexed(kv.key, record.revision)) return std::nullopt;
     return kv.key;
   }
 

@@ -42,6 +42,7 @@ Cost larger_of(const Cost& a, const Cost& b) {
 struct TxnEstimate {
   void add(const TxnRequest& txn) {
     for (const Compare& compare : txn.compare) total += compare_cost(*store, compare);
+    // Only one branch runs, so each field takes the larger of the two estimates.
     TxnEstimate failure = *this;
     for (const RequestOp& op : txn.success) add(op);
     for (const RequestOp& op : txn.failure) failure.add(op);
@@ -67,7 +68,7 @@ struct TxnEstimate {
 
   const Store* store;
   Cost total{};
-  Cost own_puts{};  ///< the cost of reading all keys that have been put so far
+  Cost own_puts{};  ///< the cost of reading all keys that this transaction has put so far
 };
 
 }  // namespace
@@ -100,6 +101,7 @@ Cost estimate_cost(const Store& store, const RangeRequest& request) {
   return cost;
 }
 
+/// Charges a read of one key for the store's largest record, if that is small, to save a search.
 Cost estimate_cost_quickly(const Store& store, const RangeRequest& request) {
   if (request.range_end.empty()) {
     const Store::Impl& impl = Store::Impl::of(store);

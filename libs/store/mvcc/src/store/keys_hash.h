@@ -41,7 +41,7 @@ class KeysHash {
  private:
   std::int64_t compacted_ = -1;
   bool any_live_ = false;
-  std::uint32_t sum_ = crc32c("key");
+  std::uint32_t sum_ = crc32c("key");  // etcd's hash begins with the bucket's name
   std::uint32_t all_ = crc32c("key");  // the hash to use if no record is live
 };
 

@@ -1,7 +1,8 @@
 #include "store/range_reader.h"
 #include "store/store_impl.h"
 
-/// Chooses the revision of a read, and repeats the read if a snapshot replaces the database.
+/// Chooses the revision of a read, and repeats the read if a snapshot replaces the database. A
+/// reader "pins" a revision to make later compactions wait before they remove it.
 namespace truss::mvcc {
 namespace {
 
@@ -40,6 +41,7 @@ Result<RangeResult> Store::Impl::range(const RangeRequest& request, std::int64_t
   }
 }
 
+/// A fast path for keys-only ranges. Returns nullopt if the caller must use an ordinary read.
 std::optional<KeyList> list_keys(Store& store, const RangeRequest& request) {
   if (!request.keys_only || request.count_only || request.range_end.empty()) return std::nullopt;
   const RangePlan plan(request);
@@ -65,6 +67,7 @@ Result<CompareOutcome> Store::Impl::compare(const Compare& compare, std::int64_t
   }
 }
 
+/// A range inside a write transaction, which runs after the write but sees the state at `state`.
 DeferredRange::Impl::Impl(std::shared_ptr<Store::Impl> owner, const RangeRequest& asked,
                           Revision state, std::int64_t now)
     : store(std::move(owner)),

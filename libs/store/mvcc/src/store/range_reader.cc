@@ -8,6 +8,11 @@
 #include "truss/common/go_sort.h"
 #include "truss/mvcc/compare.h"
 
+/// Executes a range or compare in the key index, and releases the store's lock after each slice of
+/// keys. Meanwhile, `pin_` keeps compactions from freeing the entries. In read(), collect() finds
+/// the matching keys, and notes in `missing` those whose filter or sort field the index lacks.
+/// complete_matches() fetches these records. After the sort and the limit, load_keys() or
+/// load_values() builds the result.
 namespace truss::mvcc {
 namespace {
 
@@ -128,20 +133,23 @@ Result<std::int64_t> RangeReader::count(const KeyRange& range) {
   return scan.counted;
 }
 
+/// Fills `matches_`, and returns the number of keys in the whole range.
 Result<std::int64_t> RangeReader::collect(const RangeRequest& request, const RangePlan& plan,
                                           Missing& missing) {
   const KeyRange range{request.key, request.range_end};
   if (plan.needed == 0) return count(range);
   const bool by_value = plan.sort_target == SortTarget::kValue;
-  const bool needs_numbers = plan.filters_create || plan.sort_target == SortTarget::kVersion ||
-                             plan.sort_target == SortTarget::kCreate;
+  const bool needs_create_or_version = plan.filters_create ||
+                                       plan.sort_target == SortTarget::kVersion ||
+                                       plan.sort_target == SortTarget::kCreate;
   std::int64_t live = 0;
   std::size_t passed = 0;  // matches that are certain to pass all filters
   const auto consider = [&](const KeyEntry& entry, const KeyEntry::Item& item) {
     ++live;
     if (!within(item.main, request.min_mod_revision, request.max_mod_revision)) return true;
     const std::optional<schema::KeyValueView> kv =
-        needs_numbers ? entry.describe(item) : schema::KeyValueView{.mod_revision = item.main};
+        needs_create_or_version ? entry.describe(item)
+                                : schema::KeyValueView{.mod_revision = item.main};
     if (kv && !passes_create_filter(request, *kv)) return true;
     if (!kv || by_value) missing.add(matches_.size(), item);
     matches_.push_back({&entry, kv ? sort_field(plan.sort_target, *kv) : 0});
@@ -169,6 +177,7 @@ Result<> RangeReader::complete_matches(const RangeRequest& request, const RangeP
   for (std::size_t i = 0; i < records_.size(); ++i) {
     Match& match = matches_[missing.positions[i]];
     if (!passes_create_filter(request, records_[i].kv)) match.entry = nullptr;
+    // To sort by value, `order` is the position of the record in `records_`.
     match.order = plan.sort_target == SortTarget::kValue
                       ? static_cast<std::int64_t>(i)
                       : sort_field(plan.sort_target, records_[i].kv);
@@ -287,6 +296,7 @@ Result<RangeResult> RangeReader::read(const RangeRequest& request, Store::Impl::
   return result;
 }
 
+/// Encodes a keys-only response directly from the index. Returns nullopt if read() must be used.
 std::optional<KeyList> RangeReader::list_keys(const RangeRequest& request, const RangePlan& plan) {
   KeyList list;
   std::string block;

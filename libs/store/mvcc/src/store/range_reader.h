@@ -37,7 +37,7 @@ class RangeReader {
   Result<CompareOutcome> compare(const Compare& compare);
 
  private:
-  /// A key that is live at the revision. The pin keeps compactions from freeing its entry.
+  /// A key that is live at the revision. `pin_` keeps compactions from freeing its entry.
   struct Match {
     const KeyEntry* entry;  ///< null once a filter has rejected the key's record
     std::int64_t order;     ///< the field to sort by, or the position of the record in `records_`

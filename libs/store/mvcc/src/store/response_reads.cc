@@ -2,6 +2,9 @@
 
 #include <variant>
 
+/// Some reads of a write request serve only its response: ranges and previous values. read() runs
+/// them immediately, skips them, or defers them. complete() later walks the response in execution
+/// order, and fills in each deferred read by the number of its operation.
 namespace truss::mvcc {
 namespace {
 

@@ -5,8 +5,9 @@
 #include "store/store_impl.h"
 #include "truss/schema/key_value.h"
 
-/// Slot hashes, which members compare to find the keys on which they differ. The hashes are
-/// computed either during a compaction (compaction.cc) or by scanning all records in slices.
+/// The CRC of a key assigns it to one of kSlots partitions, called slots. Members compare the
+/// hashes of their slots to find the keys on which they differ. The hashes are computed either
+/// during a compaction (compaction.cc) or by scanning all records in slices.
 namespace truss::mvcc {
 namespace {
 

@@ -12,7 +12,8 @@
 
 namespace truss::mvcc {
 
-/// Adds the record of a live key to its slot's hash. Records must be added in revision order.
+/// Adds the record of a live key to the hash of its slot, which is a partition of the keys that
+/// members compare to locate differences. Records must be added in revision order.
 inline void add_record(cluster::SlotHashes& hashes, ByteView key,
                        const bolt::SkimmedRecord& record) {
   if (key.empty()) return;  // an empty key marks a revision bump; Truss 0.2.0 members skip it too

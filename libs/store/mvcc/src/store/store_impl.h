@@ -31,7 +31,7 @@ struct CompactionJob {
   /// earlier run has removed some, or because that compaction was merged into this one.
   bool irregular = false;
   struct Waiter {
-    Result<> refusal;  ///< replaces the job's outcome if it is an error
+    Result<> refusal;  ///< if this is an error, `done` receives it instead of the outcome
     Store::CompactionCallback done;
   };
   std::vector<Waiter> waiters{};
@@ -98,8 +98,8 @@ struct Store::Impl final : WatchSource, std::enable_shared_from_this<Store::Impl
     KeyIndex index;
     std::vector<LeasedKey> leases;  ///< the live keys of `index` that have a lease
     std::int64_t newest = 1;
-    std::int64_t scheduled = -1;
-    std::int64_t finished = -1;
+    std::int64_t scheduled = -1;  ///< the revision of the last requested compaction
+    std::int64_t finished = -1;   ///< the revision of the last finished compaction
   };
   /// Builds the index from `records`. `noted` is what was indexed while the database was being
   /// received, or null.
@@ -154,7 +154,7 @@ struct Store::Impl final : WatchSource, std::enable_shared_from_this<Store::Impl
   void compaction_finished(const Result<>& outcome = {});
   bool reader_before(std::int64_t revision);
 
-  // Hashes by slot (slots.cc).
+  // Hashes of slots, the partitions of the keys that members compare (slots.cc).
   /// Requires the lock. Errors: compacted, future_revision.
   Result<> check_readable(std::int64_t revision) const;
   /// Whether a read of `key` at the revision `at` returns the put at `revision`. Takes the lock.

@@ -92,20 +92,20 @@ Result<> check_revision(const RangeRequest& range, std::int64_t now, std::int64_
 Result<> check_path(const Store& store, const WriteTxn& txn, const TxnRequest& request,
                     const Path& path) {
   const bool puts_first = store.level() < cluster::CompatLevel::k36;
-  Result<> ranges;
+  Result<> range_status;
   DeletedKeys deleted;
   const auto check = [&](const RequestOp& op) -> Result<> {
     if (const auto* put = std::get_if<PutRequest>(&op.op))
       TRUSS_TRY(check_put_now(store, txn, *put));
-    if (const auto* range = std::get_if<RangeRequest>(&op.op); range && ranges) {
-      ranges = check_revision(*range, txn.begin_revision(), txn.compact_revision());
-      if (!puts_first) return ranges;
+    if (const auto* range = std::get_if<RangeRequest>(&op.op); range && range_status) {
+      range_status = check_revision(*range, txn.begin_revision(), txn.compact_revision());
+      if (!puts_first) return range_status;
     }
     return deleted.follow(op);
   };
   std::size_t at = 0;
   TRUSS_TRY(walk_path(request, path, at, check));
-  return ranges;
+  return range_status;
 }
 
 /// Executes the operations of one request in one write transaction.
@@ -119,7 +119,7 @@ class RequestExecution {
   Result<TxnResult> transaction(const TxnRequest& request);
 
  private:
-  /// `for_response` says that the changes do not depend on the result.
+  /// `for_response` says that only the response needs the result, so `reads_` may defer the read.
   Result<RangeResult> read(const RangeRequest& request, bool for_response = true);
   Result<ResponseOp> execute(const RequestOp& op);
   Result<TxnResult> execute_branch(const TxnRequest& request);
@@ -144,13 +144,14 @@ Result<RangeResult> RequestExecution::read(const RangeRequest& request, bool for
 Result<PutResult> RequestExecution::put(const PutRequest& request) {
   PutResult result;
   PutRequest put = request;
-  const bool keeps = put.ignore_value || put.ignore_lease;
+  const bool reuses_previous = put.ignore_value || put.ignore_lease;
   std::optional<KeyValue> previous;
-  if (put.prev_kv || keeps) {
-    TRUSS_ASSIGN(RangeResult found,
-                 read({.key = put.key, .keys_only = !put.prev_kv && !put.ignore_value}, !keeps));
+  if (put.prev_kv || reuses_previous) {
+    TRUSS_ASSIGN(
+        RangeResult found,
+        read({.key = put.key, .keys_only = !put.prev_kv && !put.ignore_value}, !reuses_previous));
     if (!found.kvs.empty()) previous = std::move(found.kvs.front());
-    if (!previous && keeps) return Unexpected(errors::key_not_found());
+    if (!previous && reuses_previous) return Unexpected(errors::key_not_found());
   }
   if (put.ignore_value) put.value = previous->kv.value;
   if (put.ignore_lease) put.lease = LeaseId{previous->kv.lease};

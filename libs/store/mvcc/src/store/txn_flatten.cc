@@ -32,7 +32,8 @@ void push_branch(std::vector<PendingOp>& stack, const std::vector<RequestOp>& op
 }
 
 /// Returns a transaction without compares. Its `success` list has the operations that will run. Its
-/// `failure` list has all other operations, and one range request for each compare.
+/// `failure` list has all other operations, and one range request for each compare. That list never
+/// runs, but lets the permission check see every key.
 Result<TxnRequest> flatten_nested(Store& store, ByteView encoded) {
   TxnRequest flat;
   std::vector<PendingOp> stack;

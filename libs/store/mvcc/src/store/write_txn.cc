@@ -121,7 +121,7 @@ void WriteTxn::put(ByteView key, ByteView value, LeaseId lease) {
   TRUSS_CHECK(!impl_->ended);
   ++impl_->operations;
   auto& counters = impl_->store->counters;
-  counters.puts.fetch_add(1, std::memory_order_relaxed);
+  counters.replaced_puts.fetch_add(1, std::memory_order_relaxed);
   counters.put_bytes.fetch_add(key.size() + value.size(), std::memory_order_relaxed);
   impl_->write(key, value, lease);
 }
@@ -130,9 +130,9 @@ void WriteTxn::Impl::write(ByteView key, ByteView value, LeaseId lease) {
   const Revision revision = next_revision();
   const auto traits = RecordTraits::of(key, value, static_cast<std::int64_t>(lease));
   std::unique_lock lock(store->mutex);
-  const bool known = compared != nullptr && compared->live() && compared->key() == key;
-  const KeyIndex::Put put = known ? store->index.put(*compared, revision, traits)
-                                  : store->index.put(key, revision, traits);
+  const bool was_just_compared = compared != nullptr && compared->live() && compared->key() == key;
+  const KeyIndex::Put put = was_just_compared ? store->index.put(*compared, revision, traits)
+                                              : store->index.put(key, revision, traits);
   lock.unlock();
   const schema::KeyValueView kv{key,         put.created, revision.main,
                                 put.version, value,       static_cast<std::int64_t>(lease)};
@@ -197,17 +197,17 @@ void WriteTxn::delete_keys(std::span<const ByteView> keys) {
 /// an entry never changes. So the keys are read without the lock.
 void WriteTxn::Impl::erase(std::span<KeyEntry* const> entries) {
   if (entries.empty()) return;
-  absl::InlinedVector<std::pair<Revision, LeaseId>, 1> puts;
-  puts.reserve(entries.size());
+  absl::InlinedVector<std::pair<Revision, LeaseId>, 1> replaced_puts;
+  replaced_puts.reserve(entries.size());
   {
     const std::unique_lock lock(store->mutex);
     for (const KeyEntry* entry : entries) {
-      puts.emplace_back(entry->last(), LeaseId{store->index.lease_of(*entry)});
+      replaced_puts.emplace_back(entry->last(), LeaseId{store->index.lease_of(*entry)});
     }
     store->index.tombstone(entries, {begin + 1, next_sub});
   }
   for (std::size_t i = 0; i < entries.size(); ++i) {
-    const auto [previous, lease] = puts[i];
+    const auto [previous, lease] = replaced_puts[i];
     record(next_revision(), {schema::encode_key_value({.key = entries[i]->key()}), true, previous});
     move_lease(*entries[i], lease, kNoLease);
   }

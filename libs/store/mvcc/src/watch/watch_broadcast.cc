@@ -3,6 +3,10 @@
 #include <tuple>
 #include <utility>
 
+/// A broadcast is the watches of one stream that get identical responses. One WatchResponse serves
+/// them all: `watch_id` is the first ID, and `others` the rest, which is cached until it is
+/// `stale_`. JoinableBroadcasts keeps, for each kind of watch, the one broadcast that others may
+/// merge into.
 namespace truss::mvcc {
 
 SizedEvents::SizedEvents(std::vector<Event> events) : list(std::move(events)) {

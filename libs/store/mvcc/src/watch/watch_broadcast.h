@@ -50,7 +50,7 @@ struct Watcher {
 };
 
 enum class WatchState : std::uint8_t {
-  // These three wait for a replay, each in the lane of the same number.
+  // These three wait for a replay from history, each in its own queue (a "lane").
   kJustBehind,
   kBehind,
   kFarBehind,
@@ -130,7 +130,7 @@ struct WatchStreamState {
   std::shared_ptr<WatchQueue> queue;  ///< null once the stream is closed
   std::map<std::int64_t, Watcher> watchers;
   std::array<std::list<WatchBroadcast>, kWatchStates> broadcasts;
-  /// An entry may have changed its state since it was put here.
+  /// Candidates for merging. A broadcast may have changed its state since it was put here.
   JoinableBroadcasts joinable_live;
   JoinableBroadcasts joinable_behind;
   absl::btree_multiset<std::int64_t> start_revisions;  ///< of the watchers that have one

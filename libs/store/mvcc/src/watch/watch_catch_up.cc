@@ -4,8 +4,9 @@
 
 #include "watch/watch_hub.h"
 
-/// Catches up the broadcasts that are behind. They wait in one of three lanes, by how many
-/// revisions they lack. Each lane runs one replay at a time, and the lanes take turns slice by
+/// Catches up the broadcasts that are behind. A broadcast is the watches of one stream that get
+/// identical responses. Each waits in one of three queues (lanes), by how many revisions it lacks.
+/// A lane runs one replay (a scan of the history) at a time, and the lanes take turns slice by
 /// slice, so a watch that starts at a recent revision does not wait for replays of old history.
 namespace truss::mvcc {
 namespace {
@@ -26,13 +27,14 @@ std::int64_t WatchHub::oldest_replayable() const { return source_->compact_revis
 
 void WatchHub::fall_behind(WatchBroadcast& broadcast, std::int64_t current) {
   set_state(broadcast, lane_for(broadcast.next_revision, current));
-  // A long replay would fill the burst budget with events that no other stream shares.
+  // `was_live` lets a response that exceeds its queue use memory that all streams share. A long
+  // replay would fill that memory with events that no other stream needs.
   if (broadcast.state != WatchState::kJustBehind) broadcast.was_live = false;
   request_replays(broadcast.stream);
 }
 
-/// Queues the stream in each lane in which it has broadcasts. A stream with victims has a full
-/// queue, so it waits until they are gone.
+/// Queues the stream in each lane in which it has broadcasts. A victim is a broadcast whose events
+/// did not fit into the stream's queue, so a stream waits until its victims are gone.
 void WatchHub::request_replays(WatchStreamState& stream) {
   if (stream.queue == nullptr || !stream.in(WatchState::kVictim).empty()) return;
   for (std::size_t lane = 0; lane < kReplayLanes; ++lane) {
@@ -92,8 +94,8 @@ void WatchHub::run_slice(std::size_t number) {
     const std::int64_t current = source_->current_revision();
     std::vector<WatchBroadcast*> picked = pick(number, current);
     if (!picked.empty()) lane.replay = std::make_unique<WatchReplay>(std::move(picked), current);
-    // Under steady writes, a watch becomes live only if no revision is added during its last
-    // replay.
+    // A watch becomes live only if no revision is added during its last replay. The two lanes of
+    // short replays therefore keep writers out during a replay's first slice.
     keeps_lock = number != static_cast<std::size_t>(WatchState::kFarBehind);
   }
   if (lane.replay != nullptr && advance(*lane.replay, lock, keeps_lock)) {
@@ -108,8 +110,8 @@ void WatchHub::run_slice(std::size_t number) {
 bool WatchHub::advance(WatchReplay& replay, Lock& lock, bool keeps_lock) {
   const Result<bool> is_complete = [&]() -> Result<bool> {
     TRUSS_ASSIGN(ReadView view, source_->view(replay.position()));
-    // The view is older than this check, so it has every record that the check finds intact.
-    // A compaction has overtaken the replay, so the targets start again from their first revision.
+    // If a compaction has overtaken the replay, its targets start again from their first revision.
+    // The view was opened before this check, so a later compaction cannot affect it.
     if (replay.is_overtaken_by(oldest_replayable())) {
       for (WatchReplay::Target& target : replay.targets()) target.next = target.from;
       return true;

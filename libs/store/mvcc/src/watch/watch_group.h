@@ -12,13 +12,14 @@
 
 namespace truss::mvcc {
 
-/// The live broadcasts of all streams that have the same filter. A change is matched once for all.
+/// The live broadcasts of all streams that have the same filter, so that a change is matched once
+/// for all of them. A broadcast is the identical watches of one stream.
 struct WatchGroup {
   WatchFilter filter;
   std::uint64_t serial = 0;  ///< in the order of creation
   std::vector<WatchBroadcast*> broadcasts;
   absl::InlinedVector<std::uint32_t, 4>
-      gathered;            ///< its events among those that the hub has gathered
+      gathered;            ///< indexes of its events in the hub's list of unsent events
   bool is_indexed = true;  ///< false once prune() has removed it
 };
 

@@ -5,6 +5,13 @@
 #include <thread>
 #include <utility>
 
+/// A broadcast is the watches of one stream that get identical responses. It is live (etcd's
+/// synced), behind and waiting for a replay from history, replaying, a victim (it holds events that
+/// did not fit into its stream's queue), or ended. Each stream has one list of broadcasts per
+/// state. `live_` groups the live broadcasts by filter.
+///
+/// Published events may be gathered for a while before they are queued. Functions call
+/// offer_gathered() first, so that their own responses do not overtake these events.
 namespace truss::mvcc {
 namespace {
 
@@ -108,7 +115,7 @@ const char* WatchHub::refusal(const WatchStreamState& stream, const WatchRequest
                                                                              : nullptr;
 }
 
-/// Returns a new broadcast of this watcher alone.
+/// Returns a new broadcast of this watcher alone. It is in the state kEnded until resume().
 WatchBroadcast& WatchHub::add_watcher(WatchStreamState& stream, const WatchRequest& request) {
   std::int64_t id = request.watch_id;
   if (id == 0) {
@@ -172,6 +179,7 @@ void WatchHub::destroy(WatchBroadcast& broadcast) {
   stream.in(WatchState::kEnded).erase(broadcast.position);
 }
 
+/// Makes the broadcast live or queues it for a replay, unless it can merge into an equivalent one.
 void WatchHub::resume(WatchBroadcast& broadcast, std::int64_t current) {
   const bool is_behind = broadcast.next_revision <= current;
   WatchStreamState& stream = broadcast.stream;
@@ -225,6 +233,7 @@ bool WatchHub::cancel(std::uint64_t stream_id, std::int64_t watch_id) {
   return true;
 }
 
+/// Whether a watch may be notified that it has received everything up to the current revision.
 bool WatchHub::has_reached(bool is_live, std::int64_t start_revision) const {
   return is_live && source_->current_revision() >= start_revision;
 }
@@ -296,6 +305,7 @@ WatchStreamState* WatchHub::pop_stream(std::deque<std::uint64_t>& ids) {
   return it == streams_.end() ? nullptr : it->second.get();
 }
 
+/// Retries the victims of the first `streams` blocked streams, in as many tasks as necessary.
 void WatchHub::retry_victims(std::size_t streams) {
   const Lock lock = lock_after_writers();
   if (down_) return;
@@ -327,10 +337,11 @@ bool WatchHub::retry_victims_of(WatchStreamState& stream, std::size_t& budget) {
   return victims.empty();
 }
 
+/// Calls `replace` to switch to another database, from whose history the live watches catch up.
 void WatchHub::start_over(const std::function<void()>& replace) {
   const Lock lock = lock_for_writer();
   offer_gathered();
-  const std::int64_t told = source_->current_revision();
+  const std::int64_t told = source_->current_revision();  // the last published revision
   replace();
   const std::int64_t current = source_->current_revision();
   for (const auto& [id, stream] : streams_) {

@@ -4,10 +4,11 @@
 #include "truss/common/check.h"
 #include "watch/watch_hub.h"
 
-/// Delivers writes to the live watchers. gather() builds each event once, including its previous
-/// value, and notes which groups want it. A group is the live broadcasts that have the same filter.
-/// offer_gathered() then gives each group its events. While `gathering_` is set, that step is
-/// delayed, so the events of entries that are applied together reach a watcher in one response.
+/// Delivers writes to the live watchers. A broadcast is the identical watches of one stream, and a
+/// group is the live broadcasts that have the same filter. gather() builds each event once,
+/// including its previous value, and notes which groups want it. offer_gathered() then gives each
+/// group its events. While `gathering_` is set, that step is delayed, so the events of entries that
+/// are applied together reach a watcher in one response.
 namespace truss::mvcc {
 namespace {
 
@@ -124,6 +125,7 @@ void WatchHub::offer_to_group(WatchGroup& group, const SizedEvents& events) {
   const std::int64_t revision = events.list.back().kv->mod_revision;
   std::vector<std::pair<WatchBroadcast*, SizedEvents>> slow;
   for (WatchBroadcast* broadcast : group.broadcasts) {
+    // Skip closed streams, and watches that start at a later revision.
     if (broadcast->stream.queue == nullptr || broadcast->next_revision > revision) continue;
     SizedEvents later;
     const bool starts_later = broadcast->next_revision > events.list.front().kv->mod_revision;

@@ -1,10 +1,12 @@
 #include "truss/mvcc/burst_budget.h"
 #include "truss/mvcc/watch.h"
 
-/// A response is accepted in one of three ways. A forced response is always accepted. An ordinary
-/// one needs a free slot, and its events must fit into `room_()` unless the queue holds none.
-/// Failing the size limit, the events of a live watch can be held as a "burst" in the BurstBudget
-/// that all streams share.
+/// The queue of one watch stream accepts a response in one of three ways:
+/// 1. A forced response is always accepted.
+/// 2. An ordinary response must stay within `limit_` responses. Its events must also fit into
+///    `room_()` bytes, unless the queue holds no events.
+/// 3. If only the byte limit is exceeded, the events of a live watch can be charged, as a "burst",
+///    to the BurstBudget that all streams share.
 namespace truss::mvcc {
 namespace {
 

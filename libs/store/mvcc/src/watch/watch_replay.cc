@@ -4,10 +4,12 @@
 #include <tuple>
 #include <utility>
 
-/// A replay scans the records in revision order, from the earliest revision that a target needs.
-/// Each record is added to the targets that match its key. A target becomes full when its response
-/// reaches a limit, and a later replay continues it. The scan is "sated" while all targets that it
-/// has reached are full.
+/// A replay is one pass over the history, in revision order, that collects one response for each
+/// target. A target is the broadcasts (sets of identical watches) with the same filter and start
+/// revision. The pass is divided into slices of limited work, and each slice continues the scan.
+///
+/// A target becomes full when its response reaches a limit, and a later replay continues it. The
+/// scan is "sated" while all targets whose start it has reached are full.
 namespace truss::mvcc {
 namespace {
 
@@ -70,12 +72,12 @@ Result<bool> WatchReplay::run_slice(ReadView& view) {
 /// the next target. Each of the full targets' later passes would otherwise read those records
 /// again.
 Result<bool> WatchReplay::scan(ReadView& view) {
-  bool more = false;
+  bool out_of_work = false;
   bool sated = false;
   const auto see_one = [&](const ReadView::Record& record) -> Result<bool> {
     if (record.revision.main > last_) return false;
-    more = work_ >= kWorkPerSlice;
-    if (more) return false;
+    out_of_work = work_ >= kWorkPerSlice;
+    if (out_of_work) return false;
     position_ = {record.revision.main, record.revision.sub + 1};
     TRUSS_TRY(see(record));
     sated = is_sated_at(record.revision.main);
@@ -83,7 +85,7 @@ Result<bool> WatchReplay::scan(ReadView& view) {
   };
   for (;;) {
     TRUSS_TRY(view.scan(position_, {last_ + 1, 0}, see_one));
-    if (!std::exchange(sated, false) || full_ == targets_.size()) return !more;
+    if (!std::exchange(sated, false) || full_ == targets_.size()) return !out_of_work;
     position_ = {starts_[begun_], 0};
   }
 }
@@ -110,7 +112,7 @@ Result<> WatchReplay::see(const ReadView::Record& record) {
   if (!event) return {};
   work_ += record.value.size() / kBytesPerWork;
   bytes_ += record.value.size();
-  return event->map([](const Event&) {});
+  return event->map([](const Event&) {});  // Keeps only an error.
 }
 
 /// Adds an event to the target, or ends its response if the event's revision does not fit.
@@ -141,15 +143,17 @@ void WatchReplay::stop_at(Target& target, std::int64_t revision) {
   ++full_;
 }
 
-/// Ends the pass with `revision`, which is never split. Targets that share no keys all complete it,
-/// so that it is read only once for them. If overlapping targets hold too many copies of its
-/// events, the largest one leaves it to a later pass. At least one other target then continues.
+/// Called when the pass holds too much memory. Makes `revision` the last one of the pass, because a
+/// revision is never split between responses.
 void WatchReplay::limit_memory(std::int64_t revision) {
   if (std::exchange(last_, revision) != revision) {
     for (Target& target : targets_) {
       if (!target.full) target.next = revision + 1;
     }
   }
+  // `position_.sub` counts the records read of this revision, and each may add one event beyond the
+  // limit. More events mean that overlapping targets hold copies of them. The largest target then
+  // leaves this revision to a later pass.
   if (events_ <= kMaxPassEvents + static_cast<std::size_t>(position_.sub)) return;
   const auto size = [](const Target& target) { return target.full ? 0 : target.events.size(); };
   Target& largest = *std::ranges::max_element(targets_, {}, size);

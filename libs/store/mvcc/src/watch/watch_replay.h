@@ -14,8 +14,9 @@ namespace truss::mvcc {
 /// Returns a record of the bucket `key` as an event. Errors: kCorruption.
 Result<Event> make_event(const ReadView::Record& record);
 
-/// One pass over the history, which collects one response for each of some broadcasts. It runs in
-/// slices, and keeps copies of what it needs, so that it can run without the hub's lock.
+/// One pass over the history, which collects one response for each of some broadcasts. A broadcast
+/// is the identical watches of one stream. The pass runs in slices, and keeps copies of what it
+/// needs, so that it can run without the hub's lock.
 ///
 /// Thread: the hub's executor.
 class WatchReplay {
@@ -24,7 +25,7 @@ class WatchReplay {
   struct Target {
     WatchFilter filter;
     std::int64_t from = 0;
-    std::vector<std::uint64_t> serials;
+    std::vector<std::uint64_t> serials;  ///< the broadcasts' serial numbers
     std::vector<Event> events;
     SizedEvents result;     ///< `events`, once the pass is complete
     std::int64_t next = 0;  ///< the first revision that the result does not cover

@@ -50,6 +50,8 @@ bool WatchStream::request_progress(std::int64_t watch_id) {
 }
 std::size_t WatchStream::size() const { return hub_->stream_size(id_); }
 
+/// Adds missing previous values. If `response` exceeds `max_bytes`, splits off and returns its
+/// tail.
 Result<std::optional<WatchResponse>> WatchStream::fill_and_split(WatchResponse& response,
                                                                  std::size_t max_bytes) {
   const bool fills = response.prev_kv && std::ranges::any_of(response.events, lacks_previous);
