@@ -21,7 +21,7 @@ struct Summary {
 
   Meta meta{};
   Membership membership{};
-  /// etcd, another program or a release without checksums has written the database last.
+  /// The last writer was etcd, another program, or a Truss release without checksums.
   bool foreign = false;
   /// The newest revision in the bucket `key`. read_summary() leaves it at 0, so that a corrupt page
   /// of that bucket does not hide the rest.
