@@ -95,6 +95,7 @@ Result<Duration> parse_period(const std::string& text) {
 
 Result<> check_age(Time end, Time now, Duration max_age) {
   const auto limit = std::chrono::ceil<Time::duration>(max_age);
+  // Allow for clock skew of a tenth of the limit, and at most five seconds.
   if (end - now > std::min<Time::duration>(limit / 10, std::chrono::seconds(5))) {
     return fail(Code::kDataLoss, "the archive's last update is dated in the future, at " +
                                      time_text(end) +

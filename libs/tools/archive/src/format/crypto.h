@@ -32,8 +32,8 @@ Result<std::string> seal_object_key(const Key& key, ByteView object_key);
 /// The inverse of seal_object_key(). *Errors:* kCorruption.
 Result<std::string> open_object_key(const Key& key, ByteView sealed);
 
-/// \param digest_before  the previous frame's digest; as the nonce, it ties the block to its
-/// position
+/// Encrypts one block of an archive file. `digest_before` is the checksum of the file up to the
+/// block. As the nonce, it ties the block to its position.
 std::string encrypt_block(ByteView object_key, ByteView digest_before, ByteView plain);
 /// The inverse of encrypt_block(). *Errors:* kCorruption.
 Result<std::string> decrypt_block(ByteView object_key, ByteView digest_before, ByteView encrypted);

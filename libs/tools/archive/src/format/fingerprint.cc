@@ -3,6 +3,8 @@
 #include "format/crypto.h"
 #include "format/records.h"
 
+// Digests by which an archiver recognizes its cluster. A "shape" is the sizes and counters of a
+// change without its key and value, which is all that an encrypted archive may reveal.
 namespace truss::archive {
 namespace {
 

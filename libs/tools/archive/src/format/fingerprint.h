@@ -11,7 +11,7 @@
 // settings give different clusters the same ID, and a restore can change the ID.
 namespace truss::archive {
 
-/// What a digest in an unencrypted head covers.
+/// What a digest covers. Digests are stored in a file's header (Head), which is never encrypted.
 enum class Detail : bool {
   kContent,  ///< Keys, values and their metadata.
   /// Only sizes, revisions, versions and lease IDs. An encrypted archive uses this, because anyone
@@ -29,8 +29,9 @@ std::string put_digest(const schema::KeyValueView& kv, Detail detail);
 /// Returns the digest of a key and its creation revision. Later puts do not change it.
 std::string key_digest(const schema::KeyValueView& kv, Detail detail);
 
-/// The digests of all items that a history has in the revisions [from, to]. Compaction only removes
-/// items, so a database that has any other item in this range has a different history.
+/// The digests of all puts, or of all key creations, in the revisions [from, to]. Compaction only
+/// removes these items, so a database that has any other item in this range has a different
+/// history.
 struct DigestWindow {
   std::int64_t from = 0;
   std::int64_t to = 0;
@@ -43,8 +44,9 @@ struct DigestWindow {
   void add(std::int64_t revision, ByteView digest, std::size_t capacity);
 };
 
-/// A small sample of a history. A base samples its database. A segment samples the first changes of
-/// its timeline, which identify a cluster that was empty when its base was taken.
+/// A small sample of a history. A base (full backup) samples its database. A segment (file of later
+/// changes) samples the first changes of its timeline (gapless history), which identify a cluster
+/// that was empty when its base was taken.
 struct Fingerprint {
   DigestWindow oldest_keys{};  ///< key_digest(), by creation revision.
   DigestWindow oldest_puts{};  ///< put_digest(), by revision.

@@ -82,6 +82,8 @@ bool is_valid_time(Time time) {
   return time >= Time() && time.time_since_epoch().count() <= kMaxMs;
 }
 
+/// Checks the ranges of a decoded header. `epoch` is the number of a segment, which for a segment
+/// cannot be later than its own. `witnesses` and `shapes` are concatenated digests.
 bool is_plausible(const Head& head) {
   constexpr std::int64_t kMaxRevision = INT64_MAX / 4 * 3;  // A restore must be able to add to it.
   return head.revision_before >= 0 && head.revision_before <= head.revision &&
@@ -131,6 +133,7 @@ std::string encode_base_times(const BaseTimes& times) {
 }
 
 BaseTimes decode_base_times(ByteView bytes) {
+  // These defaults make an entry that lacks a time invalid.
   const BaseTime undated{{.kind = ObjectKind::kBase}, Time::max(), Time::max()};
   const auto entries = decode_proto<std::vector<ByteView>>(bytes, kSingleField);
   BaseTimes times;

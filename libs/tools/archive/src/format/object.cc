@@ -7,6 +7,8 @@
 #include "format/crypto.h"
 #include "truss/common/coding.h"
 
+// An object is a preamble and frames: the header (Head), the compressed blocks, and an empty frame.
+// Each frame is a length, the bytes, and a SHA-256 digest that also covers the previous digest.
 namespace truss::archive {
 namespace {
 
@@ -162,7 +164,7 @@ Result<ByteView> ObjectReader::next_frame() {
   const std::size_t size = load_le<std::uint32_t>(length.data());
   if (size > kMaxBlockBytes) return bad("is too long");
   const std::size_t frame_bytes = kLengthBytes + size + kDigestBytes;
-  TRUSS_ASSIGN(const ByteView frame, peek(frame_bytes + 1));
+  TRUSS_ASSIGN(const ByteView frame, peek(frame_bytes + 1));  // One more reveals trailing bytes.
   if (frame.size() < frame_bytes) return bad("is truncated");
   digest_ = sha256({digest_, frame.substr(0, kLengthBytes + size)});
   if (digest_ != frame.substr(kLengthBytes + size, kDigestBytes))

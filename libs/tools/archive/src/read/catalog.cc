@@ -8,10 +8,14 @@
 #include "truss/common/field_reader.h"
 #include "truss/tool/json_writer.h"
 
-// read_catalog() lists the directory of each timeline and reports gaps in the segment numbers. For
-// each base, it reads the heads of the base and of the last segment after it, which form a Span.
+// A timeline is a gapless history of bases (full backups) and numbered segments (later changes). A
+// base has the number of the segment to read after it. read_catalog() lists each timeline and
+// reports missing segments. It reads the headers (heads) of each base and of the last segment that
+// the base leads to, which form a Span.
+//
 // The rest of this file answers queries, such as which backups are "held": retention keeps the last
 // backup of a timeline until an operator confirms the timeline that automatically succeeded it.
+// Revisions are "withdrawn" if the archiver later found that they may mix two histories.
 namespace truss::archive {
 namespace {
 
@@ -125,6 +129,7 @@ class CatalogReader {
       TRUSS_ASSIGN(end, last_head(timeline.number, {number, run.last}));
     }
     Span span{*base, end && end->revision >= base->revision ? *end : *base};
+    // Wall times are comparable only within an epoch, a period without a clock jump.
     if (span.end.epoch == base->epoch) span.end.time = std::max(span.end.time, base->time);
     catalog_.spans.push_back(std::move(span));
     return {};
@@ -161,6 +166,7 @@ class CatalogReader {
     return found == catalog_.problems.end() ? nullptr : &*found;
   }
 
+  /// Distinguishes a broken object from an outage, by reading the newest segment.
   bool is_store_up(const ObjectId& failed) {
     if (stop_ && stop_()) return false;
     for (auto number = numbers_.rbegin(); number != numbers_.rend() && !newest_; ++number) {

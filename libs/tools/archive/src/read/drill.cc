@@ -5,6 +5,9 @@
 #include "truss/tool/child_process.h"
 #include "truss/tool/unfinished.h"
 
+// A drill tests an archive. It first fails on any sign that the latest state is not restorable. It
+// then starts a temporary member twice: on the latest state (restore_end), and on the last revision
+// for which the archiver recorded the cluster's HashKV, which the member must reproduce (compare).
 namespace truss::archive {
 namespace {
 

@@ -40,8 +40,8 @@ class HistoryFilter final : public BaseVisitor, public SegmentVisitor {
   bool in_keys_ = true;
 };
 
-/// Returns each gapless part of the archive from its first base, or from the last base before
-/// `since`.
+/// Returns each gapless part of the archive, as a base (full backup) and the segments of changes
+/// after it. A part begins at its first base, or at the last base before `since`.
 std::vector<Span> spans_to_read(const Catalog& catalog, const HistoryOptions& options) {
   std::vector<Span> out;
   for (const Span& span : catalog.spans) {

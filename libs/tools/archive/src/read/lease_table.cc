@@ -4,6 +4,9 @@
 
 #include <algorithm>
 
+// A restore first notes the lease records of the archived changes, and then adds the leases of the
+// older full backup (the base). `listed` says whether a lease existed according to the newest
+// record about it. `relisted_` says that a complete listing has superseded the base's leases.
 namespace truss::archive {
 
 void LeaseTable::note(const schema::LeaseRecord& lease) {
@@ -36,6 +39,7 @@ LeaseTable::Bucket LeaseTable::bucket(std::int64_t min_ttl) const {
   for (const auto& entry : lease_of_key_) with_keys.insert(entry.second);
   Bucket out;
   for (const auto& [id, lease] : leases_) {
+    // A lease with keys is always restored. Any other lease must be listed and have a known TTL.
     if (!with_keys.contains(id) && (!lease.listed.value_or(false) || lease.ttl == 0)) continue;
     if (lease.ttl == 0) ++out.guessed;
     const std::int64_t ttl = std::max(lease.ttl == 0 ? kGuessedTtlSeconds : lease.ttl, min_ttl);

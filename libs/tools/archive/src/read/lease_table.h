@@ -22,13 +22,13 @@ class LeaseTable {
   /// The TTL of a lease that disappeared before the archiver could query it.
   static constexpr std::int64_t kGuessedTtlSeconds = 60;
 
-  // The first pass calls these functions for the records of the segments: a lease exists, a lease
+  // A restore's first pass calls these for the archived changes: a lease exists, a lease
   // has ended, a complete listing begins, and a put refers to a lease.
   void note(const schema::LeaseRecord& lease);
   void note_gone(std::int64_t id) { leases_[id].listed = false; }
   void note_none();
   void note_named(std::int64_t id) { leases_.try_emplace(id); }
-  // The second pass calls these for the base's leases and for each record that it writes.
+  // The second pass calls these for the full backup's leases and for each record that it writes.
   void add_from_base(const schema::LeaseRecord& lease);
   void track(const Event& event);
 

@@ -4,7 +4,10 @@
 #include "read/problems.h"
 #include "truss/archive/catalog.h"
 
-// Finds the bases and segments that lead to a past state. All lists of spans are newest first.
+// Finds the spans that lead to a past state. A span is a base (full backup) and the segments of
+// changes that follow it. It belongs to a timeline, which is one history of the cluster. An epoch
+// is the segments that one process wrote while its wall clock did not jump. It is identified by its
+// first segment's number, or by 0 in files of release 0.3. All lists of spans are newest first.
 namespace truss::archive {
 namespace {
 
@@ -80,8 +83,9 @@ Result<Location> locate_revision(const Catalog& catalog, const std::vector<Span>
     return is_after(span.base, point) || is_before(span.end, point);
   });
   if (holding.empty()) return not_held(catalog, spans, point);
-  // An adjoining timeline begins with the revision that the timeline before it ends with.
   Location found;
+  // Two timelines may hold the revision only if the newer one `adjoins` the older one there, which
+  // means that it begins with the older one's last revision. `older[-1]` is its first span.
   while (holding.front().base.id.timeline != holding.back().base.id.timeline) {
     const std::uint64_t newest = holding.front().base.id.timeline;
     const auto in_newest = [&](const Span& span) { return span.base.id.timeline == newest; };
@@ -118,6 +122,7 @@ class TimeLocator {
   Result<Location> run() {
     for (const Span& span : catalog_.longest_spans()) {
       if (!in_timeline(span.base.id, point_)) continue;
+      // A gap also ends where a timeline begins with the last revision before the gap.
       if (span.base.adjoins && preceding_ && !preceding_->resumed && span.base.time > time_ &&
           preceding_->last.revision == span.base.revision)
         preceding_->resumed = span.base.time;

@@ -35,6 +35,7 @@ Result<> show_pairs(ByteView block, BaseVisitor& visitor) {
 
 }  // namespace
 
+/// Passes a full backup to `visitor` in batches, while another thread reads the next batch.
 Result<> read_base(Store& store, const Keys& keys, const ObjectId& id, BaseVisitor& visitor) {
   TRUSS_ASSIGN(ObjectReader reader, ObjectReader::open(store, id));
   BlockBatch present, next;

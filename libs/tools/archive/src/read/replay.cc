@@ -5,6 +5,9 @@
 namespace truss::archive {
 namespace {
 
+/// Reads the segments (files of changes) that follow a base (full backup), up to `point`, which is
+/// a time, a revision or the end. Times are comparable only within an epoch, the segments that one
+/// process wrote without a clock jump. A head's `epoch` is the number of the first such segment.
 class Replay {
  public:
   Replay(Store& store, const Keys& keys, const Span& span, const Point& point,
@@ -60,9 +63,9 @@ class Replay {
            " after the selected state, so later states can be selected only with --revision";
   }
 
-  /// Compares a kOverlap record with the last kWitnesses record. In an encrypted archive, a new
-  /// writer can compare only the shapes of revisions (see Detail). It stores their content digests,
-  /// so that a reader with the private key can complete the check.
+  /// In an encrypted archive, a new writer can compare only the sizes and counters of the last
+  /// archived revisions with the cluster. It stores the cluster's content digests as kOverlap, so
+  /// that this reader can compare them with the previous writer's, which are in kWitnesses.
   Result<> check_overlap(ByteView overlap) const {
     const std::size_t size = std::min(overlap.size(), witnesses_.size());
     if (overlap.ends_with(ByteView(witnesses_).substr(witnesses_.size() - size))) return {};
@@ -168,6 +171,7 @@ Result<> check_link(const Head& before, ByteView digest_before, const ObjectRead
   if (head.timeline_uid != before.timeline_uid)
     return reader.corrupt("the file belongs to a different archive than " + before.id.name());
   if (head.id.kind == ObjectKind::kBase) return {};
+  // A segment must leave no gap after a base, and must link to the segment directly before it.
   const bool follows =
       before.id.kind == ObjectKind::kBase
           ? head.revision_before <= before.revision

@@ -7,6 +7,8 @@
 #include "truss/archive/catalog.h"
 #include "truss/schema/revision.h"
 
+// Reads bases (full backups) and segments (files of later changes). A Span is a base and its
+// segments. An epoch is a series of segments during which the wall clock did not jump.
 namespace truss::archive {
 
 /// A put or a deletion. The views are valid only during the call that receives the event.

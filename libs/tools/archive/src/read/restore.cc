@@ -5,9 +5,10 @@
 #include "read/restore_plan.h"
 #include "truss/tool/unfinished.h"
 
-// A restore makes two passes. with_restore_plan() reads the segments and builds a RestorePlan.
-// write_db() then merges the base and the segments into a database, around which
-// snaptool::restore() creates each member's data directory.
+// A restore combines a base (full backup) with segments (files of later changes) in two passes.
+// with_restore_plan() reads the segments and builds a RestorePlan, whose `moment` is the selected
+// state. write_db() then writes the database, around which snaptool::restore() creates each
+// member's data directory.
 namespace truss::archive {
 namespace {
 
@@ -24,6 +25,7 @@ snaptool::RestoreOptions tied_to_state(snaptool::RestoreOptions member, const Re
   return member;
 }
 
+/// Chooses the revision at which the restored member compacts and continues, if any.
 Result<DbShape> shape_of(const RestorePlan& plan, const RestoreOptions& options) {
   if (options.keep_revisions) return DbShape{};
   const auto bump = static_cast<std::int64_t>(options.members.front().bump_revision);

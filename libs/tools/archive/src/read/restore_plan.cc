@@ -8,6 +8,8 @@
 namespace truss::archive {
 namespace {
 
+/// The first pass of a restore. It reads the segments (files of changes) after a base (full
+/// backup), and notes each key's last change, the leases, the members and the last usable HashKV.
 class PlanBuilder final : public SegmentVisitor {
  public:
   PlanBuilder(RestorePlan& plan, std::int64_t compact_at) : plan_(plan), compact_at_(compact_at) {}
@@ -64,8 +66,9 @@ class PlanBuilder final : public SegmentVisitor {
   bool access_changed_ = false;
 };
 
-/// Warns if the restored timeline automatically succeeded others, because an archiver can mistake a
-/// copy or a rebuilt cluster for the successor of the archived one.
+/// Warns if the restored timeline (one history of the cluster) automatically succeeded others,
+/// whose last backups are then held. An archiver can mistake a copy or a rebuilt cluster for the
+/// successor of the archived one.
 void warn_of_unconfirmed(const Archive& archive, std::uint64_t timeline) {
   std::map<std::uint64_t, const Span*> held;
   for (const ObjectId& base : archive.catalog.held_bases()) {
@@ -83,8 +86,8 @@ void warn_of_unconfirmed(const Archive& archive, std::uint64_t timeline) {
   }
 }
 
-/// Fails if the selected revision was withdrawn (see Head::withdrawn_after). A base is a copy of
-/// one database, so it stays valid even if its revision was withdrawn.
+/// Fails if the archiver withdrew the selected revision because it may mix two histories. A base is
+/// a copy of one database, so it stays valid even if its revision was withdrawn.
 Result<> check_not_withdrawn(const RestorePlan& plan) {
   for (const Head& end : plan.archive.catalog.withdrawals()) {
     const std::int64_t last_valid = std::max(end.withdrawn_after, plan.span.base.revision);

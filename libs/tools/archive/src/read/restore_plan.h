@@ -8,8 +8,8 @@
 
 namespace truss::archive {
 
-/// What the first pass over the segments finds, so that the second pass can write the database
-/// sequentially.
+/// A restore combines a base (full backup) with the segments of later changes. The first pass over
+/// the segments builds this plan, so that the second pass can write the database sequentially.
 struct RestorePlan {
   const Archive& archive;
   const Span& span;
@@ -18,7 +18,7 @@ struct RestorePlan {
   /// For each key that changed, its last change at or below the compaction revision.
   absl::flat_hash_map<std::string, schema::Revision> last_change{};
   LeaseTable leases{};
-  std::uint64_t lease_notes = 0;  ///< Distinguishes states that differ only in their leases.
+  std::uint64_t lease_notes = 0;  ///< Counts lease records, to distinguish states of one revision.
   /// The newest hash that the restored state can be compared with.
   std::optional<ClusterHash> hash{};
   std::uint64_t changed_bytes = 0;

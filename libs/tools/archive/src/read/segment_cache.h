@@ -7,8 +7,8 @@
 
 namespace truss::archive {
 
-/// Speeds up reading the segments of one span from a remote store. It downloads several segments in
-/// parallel, and keeps them in a scratch file so that each is downloaded only once.
+/// Speeds up reading the segments (files of changes) after one full backup from a remote store. It
+/// downloads several in parallel, and keeps them in a scratch file so that each is downloaded once.
 /// `host` and `store` are borrowed. *Thread:* one.
 class SegmentCache final : public Store {
  public:

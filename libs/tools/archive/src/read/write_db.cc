@@ -8,9 +8,10 @@
 #include "truss/cluster/member_json.h"
 #include "truss/schema/buckets.h"
 
-// Merges a base and its segments into a bolt file. DbWriter copies the base's buckets in order. At
-// the end of the bucket `key`, it appends the revisions from the segments. The buckets `lease` and
-// `meta` sort after `key`, so they can be adjusted to those revisions.
+// Merges a base (full backup) and its segments (later changes) into a bolt file. DbWriter copies
+// the base's buckets in order. At the end of the bucket `key`, it appends the revisions from the
+// segments. The buckets `lease` and `meta` sort after `key`, so they can be adjusted to those
+// revisions. `plan.moment` is the state being restored, and a drill is a test restore.
 namespace truss::archive {
 namespace {
 
@@ -72,6 +73,7 @@ class VersionChecker {
     KeyState& known = keys_[map_key(event.kv.key)];
     const KeyState before = std::exchange(known, state_after(event));
     const std::int64_t created = before.version > 0 ? before.create_revision : event.revision.main;
+    // A deletion needs a live key. A put must add one to the version and keep the create revision.
     if (event.deleted ? before.version > 0
                       : known.version - 1 == before.version && known.create_revision == created)
       return {};
@@ -166,6 +168,7 @@ class DbWriter final : public BaseVisitor, public SegmentVisitor {
     return true;
   }
 
+  /// Reports progress and starts writing the file back, after every kWriteBackBytes.
   Result<> advance(const Event& event) {
     read_bytes_ += event.kv.key.size() + event.kv.value.size();
     if (read_bytes_ < next_report_) return {};
@@ -186,6 +189,7 @@ class DbWriter final : public BaseVisitor, public SegmentVisitor {
           schema::RevisionKey({shape_.compact_at, 0}).view();
     }
     if (in(BucketId::kMeta)) {
+      // The marker lets an archiver recognize that the cluster was restored from this archive.
       const Head& end = plan_.archive.catalog.spans.back().end;
       pairs_[std::string(kRestoreMarkerKey)] =
           encode_restore_marker({end.timeline_uid, end.steady_time, end.revision});

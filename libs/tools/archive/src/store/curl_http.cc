@@ -154,7 +154,7 @@ class Transfer {
   curl_slist* headers_ = nullptr;
   std::array<char, CURL_ERROR_SIZE> why_{};
   HttpResponse response_;
-  /// The transfer was ended early because the requested bytes had arrived.
+  /// append_body() ended the transfer because the range had arrived, so libcurl's error is moot.
   bool has_range_ = false;
 };
 

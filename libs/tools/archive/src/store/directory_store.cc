@@ -116,6 +116,7 @@ class DirectoryStore final : public Store {
     return {};
   }
 
+  /// create() is exclusive if file locks work, so that a second lock on one file fails.
   Result<bool> test_exclusive_create(const std::string& name, ByteView) override {
     const std::string path = join_path(path_, name);
     TRUSS_ASSIGN(const auto first, fs_.open(path, {.write = true}));

@@ -47,6 +47,7 @@ S3Result S3Bucket::send(const S3Call& call) {
     S3Result failure = response;
     failure.error().message.insert(
         0, request.method + " s3://" + config_.bucket + "/" + call.key + ": ");
+    // kDeadlineExceeded marks every error that is worth a retry.
     if (response.error().code != Code::kDeadlineExceeded) return failure;
     if (++attempts >= kMinS3Attempts) {
       // A server that has never responded is more likely misconfigured than overloaded.
@@ -90,6 +91,7 @@ S3Result S3Bucket::attempt(const S3Call& call, const HttpRequest& request, bool&
   return tl::make_unexpected(S3Failure(std::move(failure), error->status));
 }
 
+/// Adopts the region or time in an error, or renews the credentials. Returns whether any changed.
 bool S3Bucket::correct(const S3Error& error, const Signing& used,
                        const AwsCredentials& credentials) {
   // A redirect changes only the region. Credentials never go to a host that a response names.

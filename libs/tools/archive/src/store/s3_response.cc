@@ -113,6 +113,8 @@ std::string xml_root(ByteView document) {
   return parsed.document_element().name();
 }
 
+/// Extracts `range` from a response, which may hold that range, a part of it, or the whole object.
+/// `more` says that the server sent less than requested although the object continues.
 Result<ObjectPart> range_in(HttpResponse response, ByteRange range) {
   const std::string content_range = response.header("content-range");
   const std::uint64_t received = response.body.size();

@@ -3,6 +3,9 @@
 #include "format/object.h"
 #include "write/schedule.h"
 
+// Stores segments (files of changes) under consecutive numbers. `tip_` is the last segment, and the
+// writer is the archiver that stored it. Creating a name is exclusive, so kAlreadyExists means that
+// this archiver has lost the archive. A store without exclusive creation is "unfenced".
 namespace truss::archive {
 namespace {
 
@@ -65,6 +68,7 @@ Result<> Appender::append(ResumePoint next, ByteView bytes, const std::function<
   return {};
 }
 
+/// Appends a marker, which is a segment without records that only updates the header.
 Result<> Appender::append_marker(std::uint64_t number, WriterState state,
                                  const std::string& alert) {
   Head head = tip_->head;
@@ -83,6 +87,7 @@ Result<> Appender::append_marker(std::uint64_t number, WriterState state,
   return append({head, encoder.digest(), tip_->witnesses, tip_->anchor}, bytes);
 }
 
+/// Records that the revisions after `revision` must not be restored.
 Result<> Appender::withdraw(std::int64_t revision) {
   tip_->head.withdrawn_after = revision;
   const std::string reason = withdrawal_text(tip_->head);

@@ -8,13 +8,14 @@
 
 namespace truss::archive {
 
-/// A stored segment from which a timeline can be continued.
+/// A stored segment (file of changes) from which a timeline (gapless history) can be continued.
 struct ResumePoint {
   Head head;
   std::string digest;  ///< The segment's last digest. Empty if the segment could not be read.
   /// The content digests of the last revisions. Only the process that wrote the segment has them.
   std::string witnesses{};
-  std::optional<StateCheckpoint> anchor{};  ///< If encrypted, only its writer has the anchor.
+  /// A hash of the cluster's state. In an encrypted archive, only the segment's writer has it.
+  std::optional<StateCheckpoint> anchor{};
 };
 
 /// Stores segments, and thereby keeps out other writers (fencing). The "tip" is the last segment.

@@ -4,8 +4,9 @@
 
 #include "format/object.h"
 
-// The archive's end is its last readable segment, which becomes the appender's tip. A "defect" is a
-// property of the archive, such as a corrupt segment or a changed key, that forces a new timeline.
+// The archive's end is its last readable segment (file of changes), which becomes the appender's
+// tip. A "defect" is a property of the archive, such as a corrupt segment or a changed key, that
+// forces a new timeline, which is a new history with its own base (full backup).
 namespace truss::archive {
 
 Result<> ArchiveEnd::read() {
@@ -33,7 +34,8 @@ Result<> ArchiveEnd::read() {
   const auto digest = check_object(context_.store, last->id);
   if (!digest && digest.error().code != Code::kCorruption) return Unexpected(digest.error());
   if (!digest) defect = digest.error().message;
-  // The witnesses and the anchor in memory remain valid if the last segment has not changed.
+  // The digests by which the cluster is recognized (witnesses and anchor) stay valid in memory if
+  // the last segment has not changed.
   const bool same = before && digest && before->digest == *digest;
   appender_.reset(ResumePoint{*last, digest.value_or(""), same ? before->witnesses : "",
                               same ? before->anchor : decode_anchor(last->anchor)});
@@ -56,7 +58,8 @@ Result<> ArchiveEnd::find_defect() {
   if (last && last->key_id != context_.options.key.id()) defect = "the encryption key has changed";
   if (last && last->writer_state == WriterState::kClosed)
     defect = "the previous timeline was closed";
-  // A base that is taken later would leave the timeline's first revisions unrestorable.
+  // An adjoining timeline begins at the previous one's last revision. A base that is taken later
+  // would leave its first revisions unrestorable.
   if (last && last->adjoins && timeline.bases.empty()) defect = "the previous timeline had no base";
   if (timeline.segments.empty()) defect = timeline_directory(timeline.number) + " has no segment";
   const ObjectId end{timeline.number,

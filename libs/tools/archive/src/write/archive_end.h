@@ -7,14 +7,14 @@
 
 namespace truss::archive {
 
-/// Finds out where the archive ends, and whether its last timeline can be continued.
+/// Finds out where the archive ends, and whether its last timeline (history) can be continued.
 /// All arguments are borrowed. *Thread:* the archiver's.
 class ArchiveEnd {
  public:
   ArchiveEnd(Context& context, Appender& appender, Standby& standby)
       : context_(context), appender_(appender), standby_(standby) {}
 
-  /// Reads the archive, and sets `catalog`, `defect` and the appender's tip.
+  /// Reads the archive, and sets `catalog`, `defect` and the last segment in Appender::tip().
   /// *Errors:* the store's; kFailedPrecondition if the archive is encrypted and there is no key.
   Result<> read();
   std::uint64_t next_timeline() const;

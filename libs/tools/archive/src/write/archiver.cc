@@ -12,12 +12,13 @@
 #include "write/schedule.h"
 #include "write/succession.h"
 
-// The archiver's main loop. Each round finds the archive's end, chooses an endpoint, and then does
-// one of four things: continue the timeline, begin a new one, stand by, or reject the cluster.
+// The archiver's main loop. A timeline is a gapless history of bases (full backups) and segments
+// (later changes). The archive's end, or tip, is its last segment. The "writer" is the one archiver
+// that stores segments. Each round finds the end, chooses an endpoint, and then does one of four
+// things: continue the timeline, begin a new one, stand by, or reject the cluster.
 //
-// An endpoint has "diverged" if its cluster contradicts the archive's end. A connection has a
-// `stream` if its cluster continues that end. The "writer" is the one archiver that stores
-// segments.
+// A connection has a `stream` if its cluster continues the end. Otherwise `obstacle` says why not,
+// and the connection has `diverged` if its cluster contradicts the end.
 namespace truss::archive {
 namespace {
 
@@ -102,6 +103,7 @@ class Archiver {
         continue;
       }
       if (error.code == Code::kCanceled && options_.stop()) break;
+      // A permanent error ends the process only at startup. A stop reports a segment that was lost.
       if ((fatal_ && !started_ && !appender_.has_stored()) || (options_.stop() && lost_segment_))
         return ended;
       context_.warn(error.message + (options_.stop() ? "" : "; retrying"));
@@ -123,7 +125,7 @@ class Archiver {
     }
     // Every endpoint is tried before a new timeline is considered, because a single member may be a
     // learner, may lag, or may have lost its data.
-    std::vector<Connection> others;
+    std::vector<Connection> not_continuing;
     std::vector<Error> errors;
     for (std::size_t tried = 0; tried < addresses_.size() && !options_.stop(); ++tried) {
       const std::string address = addresses_[next_address_++ % addresses_.size()];
@@ -134,19 +136,20 @@ class Archiver {
         connection = Unexpected(allowed.error());
       if (!connection && needs_operator(connection.error())) unusable_.insert(address);
       if (connection && connection->stream) {
-        others.clear();
+        not_continuing.clear();
         return finish_round(address, use(*connection, errors));
       }
       if (connection) {
-        others.push_back(*std::move(connection));
+        not_continuing.push_back(*std::move(connection));
       } else {
         errors.push_back(connection.error());
       }
     }
-    std::stable_partition(others.begin(), others.end(),
+    // No endpoint continues the timeline. Try those that have not diverged first.
+    std::stable_partition(not_continuing.begin(), not_continuing.end(),
                           [](const Connection& other) { return !other.diverged; });
     const bool all_responded = std::ranges::all_of(errors, is_permanent);
-    for (Connection& other : others) {
+    for (Connection& other : not_continuing) {
       if (options_.stop()) break;
       if (other.diverged) TRUSS_TRY(raise_alert(other.obstacle));
       if (other.diverged && !all_responded && !waited_for_other_endpoints()) {

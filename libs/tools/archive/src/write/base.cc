@@ -10,6 +10,7 @@
 namespace truss::archive {
 namespace {
 
+/// Encodes a database as a base (full backup), without the revisions after the header's revision.
 class BaseWriter {
  public:
   BaseWriter(Upload& upload, bolt::Tx& tx, const std::function<bool()>& stop)

@@ -2,13 +2,16 @@
 
 #include "write/schedule.h"
 
-// A base goes through these states:
+// A base (full backup) goes through these states:
 // 1. `download_` is set while the snapshot is being downloaded.
 // 2. `snapshot_` holds the complete snapshot, and a hash of the cluster is requested.
-// 3. When the stored segments have reached both, on_stored() passes the snapshot to the uploader.
+// 3. When the stored segments (files of changes) have reached the revisions of both, on_stored()
+//    passes the snapshot to the uploader.
 //
-// A hash is also requested periodically, and when the anchor is stale. `hash_call_` is set until
-// the response arrives, and `audit_` is set while the old anchor is being proved.
+// The "anchor" is the last HashKV value plus a running digest (chain) of the later revisions. It is
+// renewed periodically, and when it is stale. `hash_call_` is set until the new hash arrives. An
+// "audit" (`audit_`) then checks that the cluster still reproduces the old anchor. `unobserved_`
+// asks for an early audit, after a period in which the archiver did not observe the cluster.
 namespace truss::archive {
 namespace {
 
@@ -30,8 +33,8 @@ void BaseFetch::on_stored() {
   if (download_ || hash_call_ || (audit_ && !snapshot_)) return;
   const Head& end = writer_.last();
   if (snapshot_) {
-    // A rewound base has an older revision than its snapshot, but has the snapshot's time. The
-    // segments must therefore reach the snapshot's revision.
+    // A base may omit its snapshot's newest revisions, but has the snapshot's time. The segments
+    // must therefore reach the snapshot's revision.
     if (end.id.number >= head_.id.number &&
         end.revision >= std::max(snapshot_->revision(), hashed_revision_))
       state_.bases.upload(std::move(snapshot_), head_, end);
@@ -61,6 +64,7 @@ void BaseFetch::before_stop(Duration timeout) {
   (void)take_hash();  // Without a new hash, the next archiver begins a new timeline.
 }
 
+/// Processes responses. Returns true if a base or a hash now waits for the next segment.
 Result<bool> BaseFetch::step() {
   if (const auto continued = download_ ? continue_download() : Result<>(); !continued) {
     download_.reset();
@@ -142,7 +146,8 @@ void BaseFetch::begin_audit() {
   if (proof) audit_ = *std::move(proof);
 }
 
-/// An audit that cannot be completed changes nothing, because the sentinel is the primary evidence.
+/// An audit that cannot be completed changes nothing, because a restore normally shows as a broken
+/// connection anyway. A refuted anchor invalidates (withdraws) the revisions after it.
 Result<> BaseFetch::continue_audit() {
   const auto complete = audit_->step();
   if (complete && !*complete) return {};

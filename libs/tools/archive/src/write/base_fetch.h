@@ -28,13 +28,16 @@ struct ArchiverState {
   std::string access;         ///< A digest of the users and roles that were seen last.
 };
 
-/// Fetches snapshots and hashes from the member, in small steps between revisions.
+/// Fetches snapshots, which become bases (full backups), and hashes from the member, in small steps
+/// between revisions.
 ///
-/// Invariant: a base is uploaded only after stored segments have reached its revision and their
-/// continuity has been checked. So a base is always a state of its timeline.
-/// When a new hash replaces the anchor (see StateCheckpoint), an *audit* proves the old anchor.
-/// This links the two, and detects a restore behind a proxy that has hidden it from the Sentinel.
-/// All arguments are borrowed. *Thread:* the archiver's.
+/// Invariant: a base is uploaded only after stored segments (files of changes) have reached its
+/// revision and their continuity has been checked. So a base is always a state of the archived
+/// history.
+///
+/// The *anchor* is the last HashKV value plus a digest of the later revisions. When a new hash
+/// replaces it, an *audit* checks that the cluster still reproduces the old anchor. This detects a
+/// restore that a proxy has hidden. All arguments are borrowed. *Thread:* the archiver's.
 class BaseFetch {
  public:
   BaseFetch(Context& context, ArchiverState& state, Source& source, const Feed& feed,

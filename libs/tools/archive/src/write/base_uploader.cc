@@ -4,6 +4,8 @@
 #include "write/base.h"
 #include "write/lineage.h"
 
+// A base is a full backup, and the segments after it hold the later changes. `thread_` runs either
+// an upload or a check for lost objects. While `busy_` is set, that thread owns the base's state.
 namespace truss::archive {
 namespace {
 

@@ -14,8 +14,8 @@ namespace truss::archive {
 /// Returns why no base and segments lead to the stored segment `end`, or "" if some do.
 std::string why_not_restorable(const Catalog& catalog, const ObjectId& end);
 
-/// Decides when a base is due, and uploads it on its own thread so that segments do not wait.
-/// Prunes the archive after each base. *Thread:* the archiver's.
+/// Decides when a base (full backup) is due, and uploads it on its own thread so that segments
+/// (files of changes) do not wait. Prunes the archive after each base. *Thread:* the archiver's.
 class BaseUploader {
  public:
   BaseUploader(Context& context, Pruner& pruner) : context_(context), pruner_(pruner) {}

@@ -5,13 +5,16 @@
 #include "write/proof.h"
 #include "write/schedule.h"
 
-// connect() reads the cluster's position, and resume() tries to continue the archive's end:
-// 1. The cluster must not be behind the last segment.
-// 2. Feed::resume() fetches the last archived revisions again and compares them.
-// 3. A Proof compares the cluster's whole state with the archive.
+// connect() reads the cluster's position, and resume() tries to continue the archive's last segment
+// (file of changes), which is called the tip:
+// 1. The cluster must not be behind the tip.
+// 2. Feed::resume() fetches the last revisions again and compares them with their archived digests
+//    (witnesses).
+// 3. A Proof compares the cluster's whole state with the archived hash (the anchor).
 //
 // kDataLoss means that the histories differ, and kOutOfRange that they cannot be compared. Neither
-// is an error of connect(), which returns a Connection with an `obstacle` instead.
+// is an error of connect(), which returns a Connection with an `obstacle` instead of a `stream`. A
+// `defect` of the archive is an obstacle for every cluster.
 namespace truss::archive {
 
 Result<Connection> Connector::connect(const std::string& address) {

@@ -15,9 +15,9 @@ struct Connection {
   std::unique_ptr<Source> source;
   Position position;
   std::unique_ptr<Stream> stream{};  ///< Not null if the cluster continues the archive's end.
-  std::string obstacle{};            ///< Otherwise, why the timeline cannot be continued.
-  bool diverged = false;             ///< See Candidate::diverged.
-  bool reproduces_end = false;       ///< See Candidate::reproduces_end.
+  std::string obstacle{};            ///< Otherwise, why the cluster cannot continue it.
+  bool diverged = false;             ///< The cluster contradicts the archive's end.
+  bool reproduces_end = false;       ///< The cluster has the last archived revisions.
 };
 
 /// Connects to endpoints, and compares their clusters with the archive's end.
@@ -33,8 +33,8 @@ class Connector {
   void record_break(const Error& error);
 
  private:
-  /// A proof puts load on the member, so a failed proof is not repeated before `until`. Its error
-  /// is returned again instead.
+  /// A proof compares the cluster's whole state with the archive, which puts load on the member. A
+  /// failed proof is therefore not repeated before `until`, and its error is returned instead.
   struct FailedProof {
     std::string timeline_uid;
     Error error;

@@ -28,14 +28,14 @@ class Context {
     pause(std::min<Duration>(options.every, std::chrono::seconds(1)));
   }
 
-  /// Returns the present on the archive's own clock. See Head::steady_time.
+  /// Returns the present on the archive's own clock, which ignores jumps of the wall clock.
   Time steady_now() const { return Time(mono_ms() + steady_offset_.load()); }
   void set_steady_now(Time time) { steady_offset_ = time.time_since_epoch() - mono_ms(); }
 
   /// Reads the catalog, which takes minutes in a large bucket. *Errors:* also kCanceled at a stop.
   Result<Catalog> read_catalog() const { return archive::read_catalog(store, options.stop); }
 
-  /// Returns this archiver's value of Head::site.
+  /// Returns a digest that identifies where the archived cluster is, for Head::site.
   std::string site() const {
     return short_digest({}, options.host_name + " " + options.from.address);
   }

@@ -1,5 +1,7 @@
 #include "write/continuity.h"
 
+// Detects a restore behind a proxy by reading back one key (a checkpoint) of selected revisions. A
+// restore takes time, so the revisions before each pause in the watch are selected, and the newest.
 namespace truss::archive {
 namespace {
 

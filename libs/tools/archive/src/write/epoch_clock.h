@@ -4,8 +4,8 @@
 
 namespace truss::archive {
 
-/// Converts monotonic times to the wall times of one epoch, and detects jumps of the wall clock.
-/// `clock` is borrowed. *Thread:* one.
+/// Converts monotonic times to wall times with a steady offset, and detects jumps of the wall
+/// clock. `clock` is borrowed. *Thread:* one.
 class EpochClock {
  public:
   /// A smaller difference between the two clocks is treated as drift.

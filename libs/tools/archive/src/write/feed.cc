@@ -7,6 +7,9 @@
 // A "witness" is a short digest of one of the last archived revisions. resume() starts the watch at
 // the oldest witness that the cluster has not compacted, and compares each delivered revision with
 // its witness. The same watch then continues with the new revisions.
+//
+// The sentinel is a separate call that stays open and ends whenever the member restarts. Responses
+// that arrive after its end may come from a restored cluster, so they are rejected.
 namespace truss::archive {
 namespace {
 
@@ -17,7 +20,8 @@ std::int64_t witness_count(ByteView witnesses) {
   return static_cast<std::int64_t>(witnesses.size() / kShortDigestBytes);
 }
 
-/// Returns the witnesses whose revisions the cluster has not compacted.
+/// Returns the witnesses whose revisions the cluster has not compacted. The last n witnesses belong
+/// to the revisions (end.revision - n, end.revision], so end.revision - n must be readable.
 Result<ByteView> usable_witnesses(Source& source, const Head& end, ByteView all) {
   for (ByteView left = all; !left.empty(); left.remove_prefix(kShortDigestBytes)) {
     if (witness_count(left) >= end.revision) continue;
@@ -57,8 +61,10 @@ Result<std::unique_ptr<Feed>> Feed::resume(const Clock& clock, Source& source,
                                            const ResumePoint& tip, const Key& key,
                                            const OverlapSink& sink) {
   const Head& end = tip.head;
-  // The strongest digests are used: those in memory, then the head's content digests, then its
-  // shapes.
+  // `end` is the header of the last archived file. The strongest witnesses are used:
+  // 1. `tip.witnesses`: content digests, in memory if this process wrote the file.
+  // 2. `end.witnesses`: content digests, which an encrypted archive omits from its headers.
+  // 3. `end.shapes`: digests of only the sizes and counters of the changes.
   const bool in_memory = !tip.witnesses.empty(), shapes = !in_memory && end.witnesses.empty();
   // Release 0.3 salted the content digests of an encrypted archive with the public key.
   const bool salted = !in_memory && !shapes && !end.key_id.empty();
@@ -108,6 +114,8 @@ Result<std::optional<Change>> Feed::next() {
   return change;
 }
 
+/// Older etcd releases drop the deletions of the revision at which they compact. Fails if the watch
+/// began to catch up at exactly that revision.
 Result<> Feed::check_deletions_kept(const Change& change) {
   if (!change.from_history || !source_.compaction_loses_deletions()) return {};
   TRUSS_ASSIGN(const bool has_before, source_.has(change.revision - 1));

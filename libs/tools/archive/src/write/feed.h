@@ -13,15 +13,15 @@
 namespace truss::archive {
 
 /// One watch on all keys. `clock` and `source` are borrowed.
-/// *Errors:* kDataLoss if the cluster's history differs from the timeline's; kOutOfRange if
+/// *Errors:* kDataLoss if the cluster's history differs from the archive's; kOutOfRange if
 /// compaction prevents continuing or comparing; the member's errors. *Thread:* one.
 class Feed {
  public:
   /// Receives each archived revision that resume() has fetched again and found unchanged.
   using OverlapSink = std::function<void(const Change&)>;
 
-  /// Checks that the cluster has the last revisions of `tip`, and watches from there. These can be
-  /// equal by chance, so a timeline continues only after a Proof.
+  /// Checks that the cluster has the last revisions of `tip`, the archive's last file, and watches
+  /// from there. They can be equal by chance, so the caller also compares the whole state (Proof).
   static Result<std::unique_ptr<Feed>> resume(const Clock& clock, Source& source,
                                               const ResumePoint& tip, const Key& key,
                                               const OverlapSink& sink);
@@ -32,8 +32,9 @@ class Feed {
   /// Returns the next revision, or nullopt if no complete revision has arrived.
   Result<std::optional<Change>> next();
   void wait(Duration timeout) { inbox_.wait(timeout); }
-  /// Fails if the watch or the sentinel has ended. The client reconnects automatically, possibly to
-  /// a restored cluster, so a response is valid only if this check succeeds after it.
+  /// Fails if the watch has ended, or the call that detects restarts (Sentinel). The client
+  /// reconnects automatically, possibly to a restored cluster, so a response is valid only if this
+  /// check succeeds after it.
   Result<> check_unbroken() const;
   /// Fails if nothing has arrived for a minute, although a revision has been expected since `due`.
   Result<> check_moving(MonoTime due) const;

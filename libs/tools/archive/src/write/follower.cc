@@ -3,7 +3,8 @@
 #include "format/crypto.h"
 #include "write/schedule.h"
 
-// The main loop, follow(), adds the watch's revisions to the open segment and runs two timers:
+// The main loop, follow(), adds the watch's revisions to the open segment (the next file of
+// the archive, whose header is `head`) and runs two timers:
 // - A *probe*, at least once a second, reads the cluster's revision and queues it as a Barrier.
 //   When the watch reaches that revision, the archive is complete up to the time of the probe.
 // - A *tick*, slightly more often than --every, probes, records the leases, verifies that the
@@ -181,6 +182,7 @@ void Follower::pass_barriers() {
   }
 }
 
+/// Adds the revisions that arrived up to `cutoff` to the segment, in batches, until `until`.
 Result<> Follower::take_changes(MonoTime until, MonoTime cutoff) {
   for (bool more = true; more; more = more && context_.now() < until) {
     std::vector<Change> batch;
@@ -217,6 +219,7 @@ Result<> Follower::add_change(const Change& change) {
   MonoTime seen = change.arrived;
   const bool late =
       !complete_at_ || seen - *complete_at_ > probe_interval_ * 3 / 2 + 2 * kPromptResponse;
+  // A barrier at or after the revision shows that the revision existed before it arrived.
   if (late && !barriers_.empty() && change.revision <= barriers_.front().revision) {
     const Barrier& barrier = barriers_.front();
     seen = std::min(seen, barrier.answered - barrier.asked < kPromptResponse ? barrier.asked
@@ -245,6 +248,8 @@ Result<> Follower::check_clock() {
   return {};
 }
 
+/// Begins an epoch, which is a series of segments from one process during which the wall clock does
+/// not jump. pass_barriers() sets `epoch_start` once the watch has caught up.
 void Follower::begin_epoch() {
   if (state_.clock.has_jumped()) {
     const Time::duration jump = state_.clock.accept_jump();
@@ -280,6 +285,7 @@ Result<> Follower::poll_settings() {
   const std::string digest = short_digest({}, access.content);
   const std::string before = std::exchange(state_.access, digest);
   std::string& stored = writer_.head().access;
+  // An encrypted archive stores only a digest of sizes, and random bytes that mark each change.
   if (context_.options.key.public_key.empty()) {
     stored = digest;
   } else if (const std::string shape = short_digest({}, access.shape);
@@ -292,8 +298,8 @@ Result<> Follower::poll_settings() {
 
 Result<> Follower::verify_and_store() {
   last_request_ = context_.now();
-  // The key space of an empty cluster cannot be checked, so its first change triggers the check.
-  // A barrier also reveals a change that the endpoint hides from the watch.
+  // A proxy with --namespace hides keys, which check_key_space() detects. An empty cluster cannot
+  // be checked, so its first change triggers the check, even if only a barrier reveals it.
   if (!stream_.key_space_checked &&
       (writer_.head().revision > writer_.last().revision || !barriers_.empty())) {
     TRUSS_ASSIGN(const auto snapshot, SnapshotDownload::run(context_, source_));

@@ -10,24 +10,24 @@
 
 namespace truss::archive {
 
-/// A watch that is known to continue a timeline.
+/// A watch that is known to continue a timeline, which is a gapless history in the archive.
 struct Stream {
   SegmentWriter writer;
   ContinuityCheck continuity{};
   std::unique_ptr<Feed> feed{};
-  /// A key has been seen both in the watch or a read, and in a snapshot or the archive.
+  /// The endpoint is known not to filter or rename keys, as a proxy with --namespace does.
   bool key_space_checked = false;
 };
 
-/// Writes segments for as long as one watch lasts. All arguments are borrowed.
+/// Writes segments (files of changes) while one watch lasts. All arguments are borrowed.
 /// *Thread:* the archiver's.
 class Follower {
  public:
   Follower(Context& context, ArchiverState& state, Source& source, Stream& stream);
 
-  /// Prepares a new timeline whose first base is `snapshot`.
+  /// Prepares a new timeline whose first base (full backup) is `snapshot`.
   /// \param complete  the snapshot has every write that was acknowledged before this time
-  /// \param surplus  see Head::surplus
+  /// \param surplus  the base does not count for --keep-bases
   Result<> begin_with(std::unique_ptr<Snapshot> snapshot, MonoTime complete, std::string reason,
                       bool surplus);
   /// Runs until the archiver is stopped or an error occurs. Stores the received revisions before it

@@ -5,6 +5,8 @@
 
 #include "truss/schema/records.h"
 
+// Watches do not report leases, so the archiver queries them when a put refers to one, and lists
+// them periodically. `recorded_` has the archived leases, and `with_ttl_` those with a known TTL.
 namespace truss::archive {
 
 void LeaseFollower::prefetch(const std::vector<Change>& changes) {

@@ -8,10 +8,14 @@
 #include "truss/common/message.h"
 #include "write/snapshot.h"
 
+// Decides whether a cluster (the candidate) may begin a new timeline, which is a gapless history
+// of bases (full backups) and later changes. `end` is the header of a timeline's last file. Each
+// header has a fingerprint: digests of the oldest keys and of the oldest and newest puts.
+//
 // An "ancestor" is the last timeline, or a timeline from which it descends. check_lineage() first
 // rejects a probable copy of a cluster that is still running. It then accepts a candidate if:
 // 1. its RestoreMarker shows that it was restored from an ancestor and has replaced it; or
-// 2. it has not diverged, and shares records with the last timeline; or
+// 2. it has not diverged from (contradicted) `end`, and shares records with the last timeline; or
 // 3. it contains an archived state of an ancestor, as after a restore from an ordinary snapshot.
 namespace truss::archive {
 namespace {
@@ -40,6 +44,7 @@ struct Comparison {
     bool matched = false;
     for (const DigestWindow* window : {&fingerprint.oldest_puts, &fingerprint.newest_puts}) {
       if (window->size() == 0 && !window->covers(kv.mod_revision)) continue;
+      // A put just outside the covered range can match the window, but cannot contradict it.
       if (kv.mod_revision < window->from - 1 || kv.mod_revision - 1 > window->to) continue;
       const bool found = window->contains(put_digest(kv, detail));
       matched |= found;
@@ -228,6 +233,8 @@ Result<std::string> check_lineage(const Catalog& catalog, const Head& end,
   return why_rejected(last, candidate);
 }
 
+/// Marks `first` as the start of a timeline that automatically succeeds `end`. Retention keeps the
+/// last backup of each timeline in `held`.
 void succeed(Head& first, const Head& end, bool reproduces_end) {
   first.first_timeline = end.first_timeline != 0 ? end.first_timeline : end.id.timeline;
   first.unconfirmed = true;

@@ -12,7 +12,7 @@ namespace truss::archive {
 /// Samples a database up to `revision`, for the head of its base. *Errors:* kCorruption.
 Result<Fingerprint> fingerprint_of(bolt::DB& db, std::int64_t revision, Detail detail);
 
-/// A cluster that cannot continue the archive's last timeline, and would begin a new one.
+/// A cluster that cannot continue the archive's last timeline (history), and would begin a new one.
 struct Candidate {
   bolt::DB& db;  ///< Its snapshot.
   std::uint64_t cluster_id = 0;
@@ -24,7 +24,7 @@ struct Candidate {
   /// This process has seen the archived cluster at the same endpoints.
   bool at_known_endpoints = false;
   Key key{};           ///< The archiver's public key, with which release 0.3 salted its digests.
-  std::string site{};  ///< The archiver's Head::site.
+  std::string site{};  ///< A digest of the archiver's host name and --endpoints.
   bool reproduces_end = false;  ///< Its watch has delivered the last archived revisions again.
   /// It was seen empty, and its raft log is long enough to have produced all of its revisions.
   bool may_be_rebuilt = false;

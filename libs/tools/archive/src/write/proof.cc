@@ -4,8 +4,11 @@
 
 #include "write/schedule.h"
 
-// A proof has two phases. First, read_chain() recomputes the anchor's chain of revision digests
-// from a watch. Then request_hash() sets `hash_call_`, and compare_hash() checks its response.
+// Proves that the cluster's state is the archived one. The archive's "anchor" (`archived_`) is a
+// HashKV value, and a chain: a running digest of the revisions from `after` + 1 to the archive's
+// last segment (the tip). First, read_chain() recomputes the chain from a watch. Then
+// request_hash() sets `hash_call_`, and compare_hash() checks its response. Revision 1 is the empty
+// store, which needs no proof.
 namespace truss::archive {
 namespace {
 

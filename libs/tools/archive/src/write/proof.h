@@ -6,17 +6,18 @@
 
 namespace truss::archive {
 
-/// Proves that the cluster's whole state at a revision is the archived one. It fetches the
-/// revisions since an anchor (see StateCheckpoint) again, and then makes the member repeat the
-/// anchor's HashKV, which reads the whole database. `clock` and `source` are borrowed.
+/// Proves that the cluster's whole state at a revision is the archived one. The archive keeps an
+/// *anchor*: a HashKV value, and a running digest (the chain) of all revisions since that hash. A
+/// proof fetches those revisions again to recompute the chain. It then makes the member repeat the
+/// HashKV, which reads the whole database. `clock` and `source` are borrowed.
 /// *Errors:* kDataLoss if the histories differ; kOutOfRange if they cannot be compared, usually
 /// because of a compaction; the member's errors. *Thread:* one.
 class Proof {
  public:
-  /// \param archived  covers the archive up to the revision `end`
+  /// \param archived  the anchor, whose chain ends with the revision `end`
   static Result<std::unique_ptr<Proof>> begin(const Clock& clock, Source& source,
                                               const StateCheckpoint& archived, std::int64_t end);
-  /// Proves that the cluster continues `tip`. Returns: a watch that begins after `tip`.
+  /// Proves that the cluster continues `tip`, the archive's last file. Returns: a watch after it.
   /// *Errors:* also kCanceled at a stop.
   static Result<std::unique_ptr<Feed>> run(Context& context, Source& source,
                                            const ResumePoint& tip);
@@ -50,7 +51,8 @@ class Proof {
   std::unique_ptr<Feed> feed_;
   std::unique_ptr<Inbox> hash_call_;
   MonoTime hash_requested_;
-  bool hashes_current_ = false;  ///< hash_call_ names no revision.
+  bool hashes_current_ =
+      false;  ///< The HashKV request omits the revision, to hash the current one.
   bool refuted_ = false;
 };
 

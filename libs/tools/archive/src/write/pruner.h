@@ -12,7 +12,8 @@ class Pruner {
  public:
   explicit Pruner(Context& context) : context_(context) {}
 
-  /// Deletes the expired objects, provided that the destination still holds the timeline of `own`.
+  /// Deletes the expired objects, provided that the destination still holds the same history as
+  /// `own`, which is the header of one of this archiver's files.
   void run(const Head& own);
   /// Like run(), but rate-limited. Servers report a full disk in many ways, so every write that
   /// keeps failing is a reason to free space.

@@ -5,9 +5,10 @@
 
 #include "format/object.h"
 
-// plan_prune() estimates the age of each base and finds the oldest base that must stay. All objects
-// before that base expire, except the held backups (see Catalog::held_bases()). prune() deletes
-// them.
+// plan_prune() estimates the age of each base (full backup) and finds the oldest base that must
+// stay. All bases and segments (files of changes) before it expire, except the "held" ones: the
+// last backup of a timeline (history) whose automatic successor is unconfirmed. prune() deletes
+// them. Ages use steady time, the archive's own clock, which ignores jumps of the wall clock.
 namespace truss::archive {
 namespace {
 
@@ -37,7 +38,8 @@ std::vector<BaseInfo> facts_of_bases(const Catalog& catalog, const PruneOptions&
   for (const ObjectId& id : catalog.bases()) {
     const Span* span = catalog.span_of(id);
     BaseInfo& base = all.emplace_back(BaseInfo{id, span || cold.contains(id)});
-    // Only a base that began its timeline can be surplus.
+    // A surplus base was taken early because a timeline began, so it does not count. An unreadable
+    // base is assumed to be surplus if it is its timeline's first.
     base.counts = base.usable && (span ? !span->base.surplus : id.number > 1);
     const auto taken = std::ranges::lower_bound(times, id, {}, &BaseTime::id);
     if (taken == times.end()) continue;
@@ -107,6 +109,8 @@ std::string retention_text(const Retention& retention) {
          " --keep-bases " + std::to_string(retention.keep_bases);
 }
 
+/// Reduces the list of earlier bases' times that a new base records. Bases up to `horizon` have
+/// expired.
 void thin_base_times(BaseTimes& times, Time horizon) {
   // The newest expired entry shows that all bases before it have expired too.
   const auto live =

@@ -5,6 +5,11 @@
 #include "format/crypto.h"
 #include "truss/common/check.h"
 
+// Builds segments, the archive's files of changes. Each also carries three kinds of evidence by
+// which a later archiver recognizes the cluster:
+// - Witnesses are digests of the last revisions. Shapes cover only their sizes and counters.
+// - The anchor is a HashKV value and a running digest of the revisions since then.
+// - The fingerprint samples the first keys and puts of the timeline (the archived history).
 namespace truss::archive {
 namespace {
 

@@ -11,9 +11,10 @@
 
 namespace truss::archive {
 
-/// Collects records and encodes them as consecutive segments of a timeline. It also maintains the
-/// evidence by which a later archiver recognizes the cluster: the witnesses (digests of the last
-/// revisions), the anchor (see StateCheckpoint) and the Fingerprint. *Thread:* one.
+/// Collects records and encodes them as consecutive segments, the files of a timeline (a gapless
+/// history). It also maintains the evidence by which a later archiver recognizes the cluster: the
+/// witnesses (digests of the last revisions), the anchor (a HashKV value and a digest of the later
+/// revisions) and the Fingerprint (a sample of the first changes). *Thread:* one.
 class SegmentWriter {
  public:
   /// Continues after the segment that has the head `last` and the final digest `digest`. For a new

@@ -3,6 +3,8 @@
 #include "format/crypto.h"
 #include "truss/common/message.h"
 
+// The sentinel observes an unused election. Unlike a watch, this call is never resumed by a proxy
+// or the client, so it ends at every restore. While it is open, all responses are from one history.
 namespace truss::archive {
 namespace {
 

@@ -42,9 +42,9 @@ Result<ByteView> blob_in(ByteView snapshot_response) {
   return decode_response<ByteView>(snapshot_response, kBlobLayout);
 }
 
-/// Returns checkpoints for the newest puts: a few live keys at `revision`, or else one deleted key.
-/// It reads the records from newest to oldest, so the first record of each key is its current
-/// state.
+/// Returns checkpoints (a key's digest at a revision) that a read can verify: a few live keys at
+/// `revision`, or else one deleted key. It reads the records from newest to oldest, so the first
+/// record of each key is its current state.
 Result<std::vector<Checkpoint>> newest_checkpoints(bolt::DB& db, std::int64_t revision) {
   constexpr std::size_t kLiveKeys = 4, kMaxRecords = 10'000;
   TRUSS_ASSIGN(bolt::Tx tx, db.begin_read());
@@ -71,6 +71,7 @@ Result<std::vector<Checkpoint>> newest_checkpoints(bolt::DB& db, std::int64_t re
 
 }  // namespace
 
+/// The stream ends with a SHA-256, so the last bytes stay in `unwritten_` until more arrive.
 Result<> Snapshot::append(ByteView bytes) {
   unwritten_ += bytes;
   if (unwritten_.size() <= snap::kImageHashBytes) return {};
@@ -107,6 +108,7 @@ void Snapshot::describe(Head& head) const {
   head.origin = marker_ ? marker_->timeline_uid : "";
 }
 
+/// Checks that `source` serves the snapshot's keys. Returns false if no key could be compared.
 Result<bool> Snapshot::check_key_space(Source& source) {
   TRUSS_ASSIGN(const auto checkpoints, newest_checkpoints(*db_, revision_));
   bool compared = false;

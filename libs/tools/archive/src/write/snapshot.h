@@ -24,7 +24,7 @@ class Snapshot {
   bolt::DB& db() { return *db_; }
   std::int64_t revision() const { return revision_; }
   const std::optional<RestoreMarker>& marker() const { return marker_; }
-  /// Makes the base hold the keys as of an earlier revision, which must not have been compacted.
+  /// Makes the base (the archived copy) end at an earlier revision, which must not be compacted.
   void rewind(std::int64_t revision) { rewound_to_ = revision; }
   /// Returns the revision of the base that is made from this snapshot.
   std::int64_t base_revision() const { return rewound_to_.value_or(revision_); }

@@ -97,6 +97,7 @@ Result<Position> Source::position() {
                   std::max(status.raft_index, status.raft_applied_index)};
 }
 
+/// Opens the sentinel, an Election/Observe call that no proxy resumes, so a restore ends it.
 Result<> Source::open_sentinel() {
   // One rejection can be transient, for example if a token has just expired.
   for (int attempt = 0; attempt < 2; ++attempt) {
@@ -124,6 +125,7 @@ Result<bool> Source::has(std::int64_t revision) {
   return Unexpected(read.error());
 }
 
+/// Checks a key's state at a revision. Returns false if a compaction has removed the evidence.
 Result<bool> Source::confirm(const Checkpoint& checkpoint) {
   auto read = member_->range(checkpoint.key, {}, 0, checkpoint.revision);
   if (client::failed_with(read, ErrorKind::kFutureRevision)) return differs_at(checkpoint.revision);
@@ -196,6 +198,7 @@ Result<> Source::check_serves_polls() {
   return {};
 }
 
+/// Returns two texts that change with the users and roles. The second reveals no names.
 Result<Source::Access> Source::access() {
   // AuthStatus goes through the raft log, and crashes an etcd 3.4 member that applies it. Only a
   // member of 3.6 or later proves that the cluster has no such member.

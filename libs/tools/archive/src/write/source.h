@@ -45,8 +45,8 @@ class Source {
       : clock_(clock), member_(std::move(member)), timeout_(timeout) {}
   client::Client& member() { return *member_; }
 
-  /// Call this first, because it also finds out the member's release and opens the sentinel.
-  /// *Errors:* kInvalidArgument if the endpoint refuses the sentinel.
+  /// Call this first, because it also finds out the member's release and opens the sentinel, a call
+  /// whose end reveals a restart. *Errors:* kInvalidArgument if the endpoint refuses that call.
   Result<Position> position();
   /// Requires a successful position().
   const Sentinel& sentinel() const { return *sentinel_; }

@@ -12,6 +12,8 @@
 
 namespace truss::archive {
 
+/// An archive holds full backups (bases) and files of later changes (segments). They form
+/// timelines, each of which is a history without a missing revision.
 struct ArchiverOptions {
   snaptool::Endpoint from;
   Key key;

@@ -11,6 +11,8 @@
 #include "truss/archive/s3.h"
 #include "truss/archive/store.h"
 
+// An archive has one directory per timeline, which is a history without a missing revision. Its
+// objects are bases (full backups) and segments (later changes). A Head is an object's header.
 namespace truss::archive {
 
 /// Returns true for an S3 address, even a mistyped one, and for a directory that holds a timeline.
@@ -68,10 +70,10 @@ struct Catalog {
   const Span* span_of(const ObjectId& base) const;
   /// Returns the known times of bases: those in their own heads, and those that later bases record.
   BaseTimes base_times() const;
-  /// Returns the bases that make up the last backup of each timeline that an unconfirmed timeline
-  /// has superseded. Whatever cannot be read is assumed to be needed.
+  /// Returns the bases that retention must keep: the last backup of each timeline whose automatic
+  /// successor no operator has confirmed. Whatever cannot be read is assumed to be needed.
   std::vector<ObjectId> held_bases() const;
-  /// Returns the last segment of each timeline that has withdrawn revisions.
+  /// Returns the last segment of each timeline that has withdrawn (declared invalid) revisions.
   std::vector<Head> withdrawals() const;
   /// Returns a line that says why the archiver cannot continue the archive, or "" if it can.
   std::string alert() const;
@@ -91,7 +93,7 @@ struct Point {
 
 struct Location {
   /// The spans that hold the point, newest base first. All belong to one timeline. For a time,
-  /// each span ends with the epoch that the time refers to.
+  /// each span ends with the epoch (a period without a clock jump) that the time refers to.
   std::vector<Span> spans;
   std::vector<std::string> warnings{};  ///< Reasons why the state may not be the one at that time.
 };

@@ -64,13 +64,14 @@ struct Head {
   /// Wall times are comparable only within an epoch.
   std::uint64_t epoch = 0;
   std::string fingerprint{};  ///< An encoded Fingerprint, which identifies the cluster's history.
-  /// The timeline begins at the last restorable revision before it, and the cluster has repeated
-  /// the last archived revisions. A base has this flag only if it is its timeline's first one.
+  /// No revision is lost between the previous timeline and this one: it begins at that timeline's
+  /// last restorable revision, and the cluster still had the last archived revisions. A base has
+  /// this flag only if it is its timeline's first one.
   bool adjoins = false;
 
   // Segments only.
   std::int64_t revision_before = 0;  ///< The segment holds (revision_before, revision].
-  std::string previous{};            ///< The last digest of the previous segment.
+  std::string previous{};            ///< The final checksum of the previous segment.
   std::string witnesses{};  ///< Without encryption: digests of the last revisions, oldest first.
   std::string shapes{};     ///< With encryption: digests of those revisions' sizes and counters.
   std::uint64_t raft_term = 0;
@@ -84,7 +85,7 @@ struct Head {
   WriterState writer_state = WriterState::kActive;
   bool unfenced = false;  ///< The writer found that the store ignores conditional writes.
   std::string alert{};    ///< Why the writer cannot continue. Empty in normal operation.
-  /// Without encryption: an encoded StateCheckpoint, which proves continuity.
+  /// Without encryption: a HashKV value and a digest of the later revisions (a StateCheckpoint).
   std::string anchor{};
   /// The timeline from which this one descends through automatically begun timelines, or 0 if none.
   std::uint64_t first_timeline = 0;

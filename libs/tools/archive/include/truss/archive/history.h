@@ -25,7 +25,7 @@ struct HistoryOptions {
 };
 
 /// Passes the changes of a key range to `sink`, oldest first. For each gapless part of the archive,
-/// these are the records in its first base and then every change in its segments.
+/// these are the records in its first base (full backup), and then every later change.
 /// *Errors:* kCorruption; kFailedPrecondition if the private key is missing; those of `sink`.
 Result<> history(const Archive& archive, const HistoryOptions& options, const KeyChangeSink& sink);
 /// Passes the changes that a database has kept since its last compaction to `sink`, oldest first.

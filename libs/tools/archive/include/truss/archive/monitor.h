@@ -26,10 +26,10 @@ class Monitor {
   /// `clock` is borrowed. \param every, base_every  the archiver's intervals
   Monitor(const Clock& clock, Duration every, Duration base_every);
 
-  /// Records the archive's last segment, which this archiver or another one stored.
+  /// Records the archive's last segment (file of changes), which any archiver may have stored.
   /// \param complete_at  when the segment last covered the cluster; nullopt if that is unknown
   void on_segment(const Head& head, std::optional<MonoTime> complete_at);
-  /// Records the age of the current timeline's newest base; nullopt if the timeline has none.
+  /// Records the age of the newest base (full backup); nullopt if the current history has none.
   void on_base(std::optional<Duration> age);
   /// Records that the archiver's thread is running, whether it is working, waiting or retrying.
   void on_activity();
@@ -40,8 +40,8 @@ class Monitor {
   /// Returns why the backup is not current, or "" if it is. A standby reports on the writer's work.
   std::string health_problem() const;
   /// Returns false if the archiver's thread has been blocked for longer than any request may take.
-  /// A restart fixes only that problem. It would discard the progress of a slow start, and cannot
-  /// end an outage of the store.
+  /// The watchdog ignores other problems, because a restart would discard the progress of a slow
+  /// start, and cannot end an outage of the store.
   bool is_responsive() const;
   /// Returns the metrics in the Prometheus text format.
   std::string metrics_text() const;

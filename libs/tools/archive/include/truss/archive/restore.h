@@ -10,6 +10,8 @@
 #include "truss/archive/keys.h"
 #include "truss/snaptool/restore.h"
 
+// A restore starts from a base (a full backup) and applies segments (files of later changes). Both
+// belong to a timeline, which is one history of the cluster without a missing revision.
 namespace truss::archive {
 
 /// An archive that is open for reading. The catalog shows it as it was when it was listed.
@@ -32,12 +34,12 @@ struct RestoredState {
 };
 
 struct RestoreOptions {
-  Point point{};
-  /// One entry per data directory. `snapshot` is ignored, and only the first `bump_revision` is
-  /// used.
+  Point point{};  ///< The time or revision to restore. The default is the latest state.
+  /// One entry per data directory. `snapshot` is ignored. The first entry's `bump_revision` applies
+  /// to all members.
   std::vector<snaptool::RestoreOptions> members{};
   /// If true, the cluster continues at the archived revision and keeps its history. Otherwise it
-  /// starts without history, at the revision that `bump_revision` or revision_beyond() gives.
+  /// starts without history, `bump_revision` higher, or by default at least a billion higher.
   bool keep_revisions = false;
   bool dry_run = false;  ///< Read the base and the segments, but create nothing.
 };
@@ -50,9 +52,9 @@ struct Restored {
 /// Creates data directories with a past state. The member and cluster IDs depend on that state, so
 /// members that were restored to different states reject each other. Memory use grows with the
 /// number of keys.
-/// *Errors:* those of locate() and snaptool::restore(); kCorruption, naming the object;
-/// kFailedPrecondition if the private key is missing. *Durability:* each directory appears
-/// atomically.
+/// *Errors:* those of the store and snaptool::restore(); kOutOfRange or kInvalidArgument for a
+/// missing or ambiguous point; kCorruption, naming the object; kFailedPrecondition if the private
+/// key is missing. *Durability:* each directory appears atomically.
 Result<Restored> restore(const Archive& archive, Process& process, Logger& log,
                          const RestoreOptions& options, const snaptool::Progress& progress = {});
 

@@ -6,6 +6,9 @@
 
 #include "truss/archive/catalog.h"
 
+// An archive consists of bases (full backups) and segments (files of later changes). Ages are
+// measured in "steady time", the archive's own clock, which a jump of the wall clock does not
+// affect.
 namespace truss::archive {
 
 struct Retention {
@@ -44,11 +47,12 @@ struct PruneOptions {
 
 /// The objects that have expired.
 struct PrunePlan {
-  /// The oldest readable base that stays, apart from held ones; nullopt if nothing has expired.
+  /// The oldest readable base that stays, apart from those that Catalog::held_bases() exempts from
+  /// expiry; nullopt if nothing has expired.
   std::optional<Head> oldest_kept;
   std::vector<ObjectId> bases;
   std::vector<ObjectId> segments;
-  std::vector<std::string> extras;
+  std::vector<std::string> extras;  ///< Unfinished files, and old requests for a base.
 };
 /// Decides what has expired, without accessing the store. A base that cannot be read expires no
 /// earlier than a readable one would, and delays the expiry of others only for a bounded time.

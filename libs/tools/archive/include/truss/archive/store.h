@@ -55,7 +55,7 @@ class Store {
   /// Deletes an object. Succeeds if the object does not exist. A link or a directory with the
   /// object's name stays, because the store did not create it.
   virtual Result<> remove(const std::string& name) = 0;
-  /// Tests whether create() is atomic between processes, which fencing relies on.
+  /// Tests whether create() is atomic between processes, which keeps out a second archiver.
   /// \param name, bytes  an existing object and its content, which the test may store again
   virtual Result<bool> test_exclusive_create(const std::string& name, ByteView bytes) = 0;
 };
@@ -63,7 +63,7 @@ class Store {
 /// The suffix of a file that is still being written.
 inline constexpr ByteView kUnfinishedSuffix = ".part";
 
-/// An object named after the newest base, with this suffix, asks the archiver for another base.
+/// An object named after the newest full backup, with this suffix, asks the archiver for another.
 inline constexpr ByteView kRequestSuffix = ".request";
 
 /// Returns the store in a directory, which is created with the first object. `fs` is borrowed.
