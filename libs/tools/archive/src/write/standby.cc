@@ -5,10 +5,11 @@
 #include "write/appender.h"
 #include "write/schedule.h"
 
-// The archive's end is "vacant" if this archiver may try to write after it. That is the case if the
-// writer has released the archive, has stored no segment for silence_timeout(), or has lagged
-// behind the cluster for lag_timeout(). A wrong decision is safe, because Appender admits only one
-// writer.
+// An archive stores a cluster's revisions as numbered segments, in gapless series called timelines.
+// Its "end" is the Head (header) of the last segment. The end is "vacant" if this archiver may try
+// to write after it: the current writer has released the archive, has stored no segment for
+// silence_timeout(), or has lagged behind the cluster for lag_timeout(). A wrong decision is safe,
+// because Appender admits only one writer.
 namespace truss::archive {
 
 void Standby::observe(const Head& end) {

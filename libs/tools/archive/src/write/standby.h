@@ -5,7 +5,8 @@
 
 namespace truss::archive {
 
-/// Watches the archive's end, and decides when its writer is gone. *Thread:* the archiver's.
+/// Lets a spare archiver wait until the one that writes the backup archive is gone. It watches the
+/// archive's "end", which is the header of the last stored segment. *Thread:* the archiver's.
 class Standby {
  public:
   explicit Standby(Context& context) : context_(context) {}

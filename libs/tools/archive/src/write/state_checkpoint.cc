@@ -2,6 +2,8 @@
 
 #include "format/crypto.h"
 
+// An "anchor" is a StateCheckpoint: a HashKV result of the cluster, and a running digest (`chain`)
+// of the archived revisions that follow the revision `after`.
 namespace truss::archive {
 namespace {
 

@@ -11,7 +11,8 @@ namespace truss::archive {
 /// enough, because a member can return the same one.
 inline constexpr int kOtherClusterErrno = EXDEV;
 
-/// The steps by which a new timeline succeeds the archive's last one. Call admit(), open_stream()
+/// Starts a new timeline after the archive's last one. A timeline is a gapless series of archived
+/// revisions, and a "base" is a full copy of the database within it. Call admit(), open_stream()
 /// and close_timeline() in this order. All arguments are borrowed. *Thread:* the archiver's.
 class Succession {
  public:
@@ -26,10 +27,11 @@ class Succession {
   /// if the cluster was compacted during the download, and a later snapshot then becomes the base.
   /// Rewinds `snapshot` to the last restorable revision if the cluster still has that revision.
   Result<bool> open_stream(Connection& connection, Snapshot& snapshot);
-  /// Takes the last timeline's next name, so that no other archiver can continue that timeline.
+  /// Stores a closing segment as the last timeline's next segment, so no archiver can continue it.
   Result<> close_timeline(const std::string& reason);
-  /// Returns Head::surplus for the new timeline's first base. Call it after admit(). One base per
-  /// --base-every counts, so repeated restarts neither use up --keep-bases nor stop retention.
+  /// Returns whether the new timeline's first base is exempt from --keep-bases. Only one base per
+  /// --base-every counts, so repeated restarts neither use up that limit nor stop retention. Call
+  /// it after admit().
   bool base_is_surplus() const;
 
   bool at_known_endpoints = false;  ///< See Candidate::at_known_endpoints.
