@@ -29,6 +29,8 @@ Result<> finish_edited_copy(FileSystem& fs, const Image& source, Edit edit, File
     const char* end = source.view().base + source.file_bytes();
     return copy.pwrite({end - snap::kImageHashBytes, end}, size);
   }
+  // Unused pages are kept if a later repair may need them: after a lost meta page, or after a
+  // page-level edit of a database.
   const bool has_both_metas = source.metas()[0].meta && source.metas()[1].meta;
   if (has_both_metas && (is_snapshot || edit == Edit::kContents)) {
     const Result<bool> erased = bolt::erase_unused_space(copy, path);

@@ -4,8 +4,10 @@
 #include <string>
 
 // A "gap" is the key range below a broken link of the tree. An "orphan" is a leaf page that the
-// tree does not reach. by_elimination() accepts orphans that can belong nowhere else.
-// by_older_state() looks up the same bucket and key range in the tree of the older meta page.
+// tree does not reach. An orphan is in_use() if the stored freelist shows it as allocated, and
+// `used` once the salvage has taken its pairs. by_elimination() accepts orphans that can belong
+// nowhere else. by_older_state() looks up the same bucket and key range in the tree of the older
+// meta page.
 namespace truss::bolttool {
 namespace {
 
@@ -24,12 +26,15 @@ std::pair<ByteView, ByteView> pair_at(const bolt::PageRef& leaf, std::uint32_t i
 
 GapProofs::GapProofs(const UntrustedPages& pages, const TreeMarks& marks, Orphans& orphans)
     : pages_(pages), marks_(marks), orphans_(orphans) {
-  const auto hides = [&](const TreeMarks::Link& link) { return marks.may_hold_buckets(link); };
-  const auto nests = [&](const Orphans::Page& page) {
+  const auto may_hide_buckets = [&](const TreeMarks::Link& link) {
+    return marks.may_hold_buckets(link);
+  };
+  const auto has_live_buckets = [&](const Orphans::Page& page) {
     return orphans.in_use(page) && holds_buckets(page.leaf);
   };
-  buckets_lost_ =
-      std::ranges::any_of(marks.breaks(), hides) || std::ranges::any_of(orphans.pages(), nests);
+  // If entire buckets may be unreachable, their pages could fit any gap, so elimination fails.
+  buckets_lost_ = std::ranges::any_of(marks.breaks(), may_hide_buckets) ||
+                  std::ranges::any_of(orphans.pages(), has_live_buckets);
 }
 
 Orphans::Gathered GapProofs::by_elimination(const TreeMarks::Link& gap) {
@@ -76,9 +81,9 @@ std::optional<bolt::KeyValue> GapProofs::find_element(std::uint64_t root, ByteVi
   return std::nullopt;
 }
 
-/// Returns true if `leaf` contains the first or last pair of a leaf in the newest state. An
-/// uncommitted transaction may have overwritten pages of the older state with modified copies of
-/// such leaves, and those copies may belong to another bucket.
+/// Detects a page of the older state that an uncommitted transaction has overwritten. Such a page
+/// holds a modified copy of a current leaf, possibly of another bucket. It is recognized by
+/// containing the first or last pair of a reachable leaf. `ends_` caches those pairs.
 bool GapProofs::is_copy_from_elsewhere(const bolt::PageRef& leaf) {
   if (!ends_) {
     ends_.emplace();

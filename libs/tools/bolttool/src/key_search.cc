@@ -32,6 +32,7 @@ bool PrefixFilter::matches(ByteView key) const {
 bool PrefixFilter::matches(const std::vector<ByteView>& decoded, const bolt::KeyValue& kv) {
   ++examined_;
   if (matches(kv.key)) return true;
+  // `decoded` is the bucket's path in an etcd database, and is empty for any other file.
   if (decoded.size() != 1 || kv.is_bucket) return false;
   if (decoded[0] != "key") return matches(printed_key(decoded, kv));
   if (revision_text_ && matches(printed_key(decoded, kv))) return true;
@@ -45,6 +46,7 @@ Result<std::optional<bolt::KeyValue>> find_record(const Image& image, const Foun
                                                   const std::string& word) {
   const std::vector<ByteView> path = {"key"};
   std::optional<bolt::KeyValue> found;
+  // A revision is printed as MAIN_SUB, with a final `t` for a tombstone.
   if (word.find_first_not_of("0123456789_") == std::string::npos) {
     TRUSS_TRY(for_each_pair(image, bucket, false, [&](const bolt::KeyValue& kv) {
       const std::string revision = printed_key(path, kv);
@@ -53,6 +55,7 @@ Result<std::optional<bolt::KeyValue>> find_record(const Image& image, const Foun
     }));
     if (found) return found;
   }
+  // Otherwise search for the etcd key, newest record first. An undecodable record could be a match.
   const std::vector<std::string> keys = readings_of(word);
   bool readable = true;
   TRUSS_TRY(for_each_pair(image, bucket, true, [&](const bolt::KeyValue& kv) {

@@ -24,6 +24,7 @@ struct Mover {
   std::vector<std::string> source;  ///< path of the bucket being read
   std::uint64_t stayed = 0;  ///< the number of keys that remain in the source because of a conflict
 
+  /// With `flatten`, the contents of each direct child bucket go into `to` itself.
   Result<> copy_contents(const FoundBucket& from, bolt::Bucket to, bool flatten) {
     if (from.sequence > to.sequence()) TRUSS_TRY(to.set_sequence(from.sequence));
     Result<> done;
@@ -59,6 +60,7 @@ struct Mover {
 }  // namespace
 
 Result<std::uint64_t> move_bucket(const Image& image, bolt::Tx& tx, const BucketMove& move) {
+  // Reject the move if one path is a prefix of the other. An empty `move.to` deletes the bucket.
   const auto [from_end, to_end] = std::ranges::mismatch(move.from, move.to);
   if (from_end == move.from.end() || (!move.to.empty() && to_end == move.to.end()))
     return fail(Code::kInvalidArgument,

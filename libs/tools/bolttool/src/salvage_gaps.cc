@@ -37,7 +37,9 @@ std::string padded(std::uint64_t number, std::uint64_t largest) {
 
 }  // namespace
 
-/// Counts the keys that fit neither the parent's bounds nor, in order, the wider bounds.
+/// Counts the keys outside the range that the parent gives the page. The parent's keys may be
+/// corrupt, so a key also passes if it is in the wider range `outer` and follows the last written
+/// key.
 std::uint32_t Salvager::keys_out_of_place(const bolt::PageRef& page, const Place& place) const {
   std::uint32_t count = 0;
   for (std::uint32_t i = 0; i < page.count; ++i) {
@@ -66,6 +68,7 @@ bool Salvager::is_misplaced(std::uint64_t id, const Place& place) const {
       in_bounds(key_at(page, page.count - 1), place.bounds))
     return false;
   if (!pages_.load_valid(id, {}, page)) return false;  // the caller handles corrupt pages
+  // Prefer an orphan that starts with the expected key. `stale` allows the use of orphans.
   if (!begins && page.leaf && options_.stale &&
       orphans_.begins(place.first, place.bounds, place.kind))
     return true;
@@ -108,6 +111,7 @@ void Salvager::end_loss(ByteView next_key) {
 /// Returns the pairs of the orphan pages that provably belong at `place`. Also records whether the
 /// gap may still lack pages, which makes write_lost_found() necessary.
 Orphans::Gathered Salvager::proved_for(const Place& place) {
+  // etcd's revision and lease records identify their bucket. Other pages need a proof.
   if (proves_bucket(place.kind)) {
     auto found = Orphans::gather(orphans_.inside(place.bounds, place.kind));
     if (!found.pairs.empty() || top_.etcd) return found;
@@ -187,6 +191,8 @@ Salvager::Pages Salvager::unplaced(bool with_buckets) {
       return (!b.has_low || page.leaf.last() >= b.low) &&
              (!b.has_high || page.leaf.first() < b.high);
     };
+    // A page qualifies whatever its keys if it may be part of a lost bucket, or if the tree links
+    // to it.
     const bool anywhere = (buckets_lost_ && (!page.listed_free || top_.guessed())) ||
                           marks_.reached().contains(page.leaf.id);
     if (anywhere || std::ranges::any_of(open_ranges_, meets)) out.push_back(&page);

@@ -151,7 +151,8 @@ void replay_wal(FileSystem& fs, const SalvageFiles& files, waltool::SalvageLosse
                          salvaged.refilled.damage.end());
 }
 
-/// Returns why keys that the WAL has not named may be affected, or an empty string if none can be.
+/// The WAL names the keys that the lost records affect. Returns why other keys may be affected too,
+/// or an empty string if none can be. `s.missing` is set only for an etcd database.
 std::string why_keys_are_unknown(const Salvaged& s) {
   const waltool::Refill& log = s.refilled;
   if (s.hash == SnapshotHash::kWrong)
@@ -203,6 +204,7 @@ Result<> salvage_history(FileSystem& fs, const SalvageFiles& files, Salvaged& sa
   std::vector<schema::RevisionRange>& revisions = salvaged.missing->revisions;
   revisions.insert(revisions.end(), losses.revisions.begin(), losses.revisions.end());
   revisions = merged(revisions, salvaged.missing->last);
+  // `key_count` counts the keys that have a version whose predecessor is missing.
   salvaged.has_older_loss = salvaged.intact() && salvaged.missing->key_count > 0;
   if (salvaged.has_older_loss) {
     salvaged.damage.push_back("the versions of key " +

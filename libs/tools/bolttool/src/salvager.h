@@ -13,10 +13,11 @@
 
 namespace truss::bolttool {
 
-/// Salvages a file in two passes over the tree. The first pass marks the reachable pages, which
-/// identifies the orphan pages. The second pass writes the result: it copies valid leaves, reads
-/// corrupt leaves element by element, and fills each gap with the pages that provably belong there.
-/// Pages of uncertain origin are written last, to the lost+found buckets.
+/// Salvages a file in two passes over the tree. The first pass marks the reachable pages; the other
+/// leaves are "orphans". The second pass writes the result: it copies valid leaves, reads corrupt
+/// leaves element by element, and fills each "gap" (the key range of a lost page) with the orphans
+/// that provably belong there. Pages of uncertain origin are written last, to the lost+found
+/// buckets.
 class Salvager {
  public:
   Salvager(const Image& image, bolt::Builder& builder, const SalvageOptions& options);

@@ -88,7 +88,7 @@ using RootCandidates = std::vector<std::pair<std::uint64_t, std::uint64_t>>;
 std::vector<std::uint64_t> likely_roots(const UntrustedPages& pages, Subtrees& subtrees,
                                         const RootCandidates& found) {
   std::vector<std::pair<EtcdPosition, std::uint64_t>> ranked;
-  std::optional<ByteView> compacted;  // in the largest etcd state
+  std::optional<ByteView> compacted;  // the compacted revision of the largest etcd tree
   for (const auto& [elements, id] : found) {
     const auto position = etcd_position(pages, id);
     if (!position && is_etcd_root(pages, id)) continue;  // Its pages have been reused.
@@ -128,9 +128,9 @@ Subtrees::Size Subtrees::below_element(const bolt::PageRef& page, std::uint32_t 
   bolt::PageRef child;
   if (!page.leaf) {
     // The link is intact only if the child starts with the key that the branch records.
-    const bool meant =
+    const bool link_intact =
         pages_.view().load(page.child(i), child) && key_at(child, 0) == key_at(page, i);
-    return meant ? below(page.child(i), depth + 1) : Size();
+    return link_intact ? below(page.child(i), depth + 1) : Size();
   }
   bolt::KeyValue kv;
   page.pair(i, kv);

@@ -4,6 +4,8 @@
 
 #include "truss/bolttool/loose_leaf.h"
 
+// The first pass of a salvage: marks the reachable pages, and collects the broken links in
+// `breaks_`. A link is broken if its page is corrupt or is "claimed" (referenced) more than once.
 namespace truss::bolttool {
 
 TreeMarks::TreeMarks(const UntrustedPages& pages, std::uint64_t root)

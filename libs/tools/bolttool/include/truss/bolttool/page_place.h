@@ -19,7 +19,7 @@ struct PagePlace {
 /// and walks the entire file only if that search does not reach the page.
 class Places {
  public:
-  /// \param count  takes a census of the file; called at most once, when a census is first needed
+  /// \param count  classifies all pages; called at most once, when that census is first needed
   Places(const Image& image, std::function<Census()> count)
       : image_(image), count_(std::move(count)) {}
 

@@ -32,7 +32,8 @@ struct TreeTotals {
   }
 };
 
-/// The bytes that a group of elements occupies, including their keys and values.
+/// The size of a group of records. `live`, `history` and `vacant` are bytes in the file, including
+/// keys and values. `keys` and `revisions` are counts.
 struct Weight {
   std::uint64_t live = 0;     ///< the newest revisions of existing keys
   std::uint64_t history = 0;  ///< older revisions, and all revisions of deleted keys
