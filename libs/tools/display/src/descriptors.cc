@@ -29,6 +29,7 @@ Result<> Descriptors::load(ByteView bytes) {
 
 const google::protobuf::Descriptor* Descriptors::find(const std::string& api_version,
                                                       const std::string& kind) const {
+  // For example, `apps/v1` matches the package k8s.io.api.apps.v1, and `v1` is in the group core.
   const auto parts = split(api_version, '/');
   const std::string group = parts.size() == 1 ? "core" : split(parts.front(), '.').front();
   const std::string suffix = group + "." + parts.back();

@@ -61,6 +61,8 @@ Result<ValueDisplay> DisplayOptions::open(const tool::Session& session, tool::Co
     }
     out.descriptors = *std::move(parsed);
   }
+  // Report unnamed fields once without --descriptors, and otherwise once for each of up to 20
+  // types.
   out.on_numbered = [&console, named, program = program_,
                      seen = std::set<std::string>()](const std::string& type) mutable {
     if (seen.size() >= (named ? 20U : 1U) || !seen.insert(type).second) return;

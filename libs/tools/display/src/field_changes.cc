@@ -108,6 +108,7 @@ class FieldComparison {
     if (a.same_as(b)) return;
     const ByteView verb = !a.exists() ? "added" : !b.exists() ? "removed" : "changed";
     const bool objects = a.kind == kObject && b.kind == kObject;
+    // Even in a Secret, the names of the top-level fields and of the metadata fields are shown.
     if (objects && (path.empty() || path == "metadata")) return fields(a, b, path);
     const auto hide = [&] { add({.path = path, .verb = verb, .note = "values hidden"}); };
     if (secret_ || is_embedded_secret(a) || is_embedded_secret(b)) return hide();
@@ -182,7 +183,7 @@ void skip_common_start(std::string& a, std::string& b) {
   auto same = static_cast<std::size_t>(std::ranges::mismatch(a, b).in1 - a.begin());
   if (same < kShownValueBytes - kContextBytes) return;
   same -= kContextBytes;
-  while ((a[same] & 0xC0) == 0x80) --same;
+  while ((a[same] & 0xC0) == 0x80) --same;  // Do not split a UTF-8 character.
   for (std::string* text : {&a, &b}) *text = std::string("...").append(*text, same);
 }
 

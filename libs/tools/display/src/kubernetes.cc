@@ -176,7 +176,8 @@ bool is_encrypted(ByteView value) { return value.starts_with(kEncryptedPrefix); 
 bool may_contain_secret(ByteView bytes) {
   if (contains(bytes, "/registry/secrets/")) return true;
   if (!contains(bytes, "Secret")) return false;
-  // Look for the kind `Secret` as protobuf (after its length, 6), YAML, JSON and CBOR encode it.
+  // Look for the kind `Secret` in protobuf (after its length, 6), YAML, JSON and CBOR. In CBOR, `D`
+  // and `F` are the heads of byte strings of 4 and 6 bytes.
   return contains(bytes, "\x06Secret") || contains(bytes, "kind: Secret") ||
          (contains(bytes, "\"kind") && contains(bytes, "\"Secret")) ||
          (contains(bytes, "Dkind") && contains(bytes, "FSecret")) ||  // byte strings of CBOR

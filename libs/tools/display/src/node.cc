@@ -57,6 +57,7 @@ Node parse_json_object(ByteView text, std::size_t max_nodes) {
 
 std::string clipped(std::string text, std::size_t max_bytes) {
   if (text.size() <= max_bytes) return text;
+  // Do not split a UTF-8 character.
   while (max_bytes > 0 && (text[max_bytes] & 0xC0) == 0x80) --max_bytes;
   return text.substr(0, max_bytes) + "...";
 }

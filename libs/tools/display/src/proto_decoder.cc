@@ -75,7 +75,7 @@ Node scalar_node(std::uint64_t bits, const FieldDescriptor* field) {
     case FieldDescriptor::TYPE_FIXED64:
       return integer(bits);
     case FieldDescriptor::TYPE_SINT32:
-    case FieldDescriptor::TYPE_SINT64:
+    case FieldDescriptor::TYPE_SINT64:  // ZigZag encoding
       return integer(static_cast<std::int64_t>((bits & 1) != 0 ? ~(bits >> 1) : bits >> 1));
     case FieldDescriptor::TYPE_ENUM:
       if (const auto* value = field->enum_type()->FindValueByNumber(static_cast<int>(bits)))
@@ -183,6 +183,7 @@ class ProtoDecoder {
   }
 
   static Node scalar(const UnknownField& value, const FieldType& type) {
+    // A number is malformed where the type requires a length-delimited value.
     if (type.form != Form::kGuess && (type.declared == nullptr || type.message != nullptr))
       return {};
     if (value.type() == UnknownField::TYPE_VARINT)
@@ -221,6 +222,7 @@ class ProtoDecoder {
     return value;
   }
 
+  /// Decodes a message that only wraps text or JSON in its field 1, such as a Quantity.
   Node unwrapped(ByteView bytes, std::size_t depth) {
     static constexpr FieldType kWrapper[] = {{1, "1", Form::kText}, {}};
     Node wrapper = message(bytes, {.fields = kWrapper}, depth);
