@@ -83,7 +83,7 @@ std::string draw_axes(const Chart& chart) {
   for (const AxisTick& tick : chart.x.ticks) {
     const double x = x_of(chart, tick.value);
     out += svg_line(x, kTop, x, kBottom + 5, "#ddd");
-    if (x - last_label < 50) continue;
+    if (x - last_label < 50) continue;  // Keep the labels 50 pixels apart.
     out += svg_text(x, kBottom + 20, "middle", tick.label);
     last_label = x;
   }

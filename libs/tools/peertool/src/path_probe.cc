@@ -143,11 +143,14 @@ class PathProbe {
       slow = sending < allowed ? 0 : slow + 1;
       if (slow == 0) last_quick = elapsed_;
       if (slow == 1) first_slow = elapsed_;
-      // A few very slow bursts are evidence enough, and more would disturb the member.
+      // The link is saturated if consecutive bursts have been slow for 0.5 s plus ten round trips.
+      // Fewer than kSlowBursts suffice after 2 s, because more would disturb the member.
       const bool saturated =
           slow > 1 && elapsed_ - last_quick > (slow < kSlowBursts ? 2s : 500ms) + 10 * round_trip_;
       recent.push_front(sending);
-      // The first slow burst may have used the rest of the allowance.
+      // `recent` holds the latest sending times, whose minimum gives the peak rate. After
+      // saturation it excludes the first slow burst, which may have used the rest of the limiter's
+      // allowance.
       while (std::ssize(recent) > (saturated ? slow - 1 : std::max(slow, kMaxRepeats)))
         recent.pop_back();
       const auto size = static_cast<double>(bytes);
@@ -224,6 +227,7 @@ class MemberPath final : public ProbedPath {
   Result<Exchange> exchange(std::uint64_t out_bytes, std::uint64_t in_bytes) override {
     if (tick_ && !tick_(std::min(1.0, ++requests_ / kLossRequests)))
       return fail(Code::kCanceled, "interrupted");
+    // Each `&` returns as kResponseFactor bytes: once in the header, and as `&amp;` in the body.
     const std::string query(in_bytes / kResponseFactor, '&');
     net::HttpCall call =
         getter_.call(url_ + (query.empty() ? "/raft/probing" : "/raft//probing?" + query));
@@ -272,6 +276,8 @@ void probe_member_path(Runtime& runtime, const DoctorOptions& options, const Tic
   probe_path(path, options.duration, out);
 }
 
+/// Detects a link that drops large packets: TLS requests time out both before and after the port
+/// has promptly rejected a small plaintext request.
 bool handshake_stalls(Runtime& runtime, const std::string& url,
                       const std::shared_ptr<const net::TlsContext>& tls, Duration timeout) {
   if (!url.starts_with("https://")) return false;

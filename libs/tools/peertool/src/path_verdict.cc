@@ -70,10 +70,10 @@ bool loses_packets(const PathFindings& path) {
   return !verdict.faults.empty();
 }
 
-/// Bursts that the link did not slow down give no rate, because a rate limiter may have let them
-/// through. If the link did slow them down, it was idle for a round trip after each burst. Its true
-/// rate is then between the average rate and the rate within a burst. The lower rate is shown, and
-/// both must be too low for a failure.
+/// `rate` is 0 if the link did not slow the test's bursts of data down, which proves nothing,
+/// because a rate limiter may have let them through. Otherwise the link was idle for a round trip
+/// after each burst, so its true rate is between `rate` and the rate within a burst. The lower rate
+/// is shown, and both must be too low for a failure.
 void judge_bandwidth(const PathFindings& path, const std::string& direction, PathVerdict& out) {
   const double rate = path.bytes_per_second;
   const bool blocked = path.blocked_bytes > 0;

@@ -18,6 +18,7 @@ bool read_socket_option(int socket, int level, int name, T& value) {
   return ::getsockopt(socket, level, name, &value, &size) == 0;
 }
 
+/// Returns the statistics of this process's TCP sockets, by the kernel's unique socket cookie.
 std::map<std::uint64_t, TcpCounts> read_connections() {
   std::map<std::uint64_t, TcpCounts> out;
   std::error_code error;

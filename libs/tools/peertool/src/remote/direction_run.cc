@@ -14,7 +14,9 @@
 // - `heartbeat` measures the gaps between heartbeats during a snapshot;
 // - `mix` sends the traffic of a profile.
 //
-// The "rig" is the session with the listener. A "row" is the result for one channel and size.
+// The "rig" is the session with the listener (`peerbench serve`) on the other host. A "channel" is
+// one of the peer transport's connections, and a "row" is the result for one channel and size.
+// `done_` is the progress from 0 to 1: a quarter for snapshots and for each other channel.
 namespace truss::peertool {
 namespace {
 
@@ -146,7 +148,8 @@ Result<> DirectionRun::operator()(MixOptions options) {
   return all.unfinished > 0 ? rig_.reconnect() : Result<>();
 }
 
-/// Measures what the conclusions need, for the workloads that do not saturate the link themselves.
+/// Briefly measures the round trip, the snapshot throughput and the append rate. The report needs
+/// them, but `heartbeat` and `mix` do not measure them.
 Result<> DirectionRun::survey(Duration duration, std::uint64_t append_bytes) {
   const ChannelsOptions options{.warm_up = duration / 4,
                                 .duration = duration,
@@ -182,6 +185,7 @@ Result<> DirectionRun::measure_snapshots(const ChannelsOptions& options, bool fi
   }
   TRUSS_ASSIGN(const Transfer empty, transfer_snapshot(rig_, 1));
   const Duration setup = std::min(empty.took, 4 * round_trip_);
+  // A transfer should span many round trips, so that TCP's slow start does not matter.
   const Duration length =
       std::max(2 * options.duration, std::min<Duration>(120 * round_trip_, 20s));
   ChannelReport row;
@@ -352,6 +356,7 @@ void DirectionRun::take_series(Report& part) {
   }
 }
 
+/// Returns a progress callback that maps a workload's progress to the second half of `done_`.
 Tick DirectionRun::second_half() {
   return [this](double done) {
     done_ = (1 + done) / 2;

@@ -7,7 +7,8 @@
 
 namespace truss::peertool {
 
-/// Measures one direction of a link, and adds each finished measurement to a report.
+/// Measures one direction of a link, and adds each finished measurement to a report. The "rig" is
+/// the session with the other host, and each operator() runs one workload.
 /// Thread: any but the rig's. Errors: those of the functions in link_load.h.
 class DirectionRun {
  public:

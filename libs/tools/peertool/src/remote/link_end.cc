@@ -11,7 +11,8 @@
 
 // The measured traffic consists of real raft messages and snapshots, which the production transport
 // sends. Their payload is random bytes ("noise"), and each message carries a number by which its
-// arrival is reported.
+// arrival is reported. `pipeline_` is a second transport that is never started, so it has no
+// streams and sends every message as a POST.
 namespace truss::peertool {
 namespace {
 

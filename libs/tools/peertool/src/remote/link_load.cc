@@ -7,6 +7,8 @@
 #include "drive.h"
 #include "truss/tool/next.h"
 
+// Puts load on a link of unknown speed. The "rig" is the session with the other host. Its executor
+// runs all arrival callbacks, and on_rig() runs a function there and returns the result.
 namespace truss::peertool {
 namespace {
 

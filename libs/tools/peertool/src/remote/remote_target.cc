@@ -11,7 +11,9 @@
 #include "truss/peer/text.h"
 #include "truss/tool/next.h"
 
-// The client's side of the protocol in control.h. connect() has these steps:
+// The client's side of a measurement against a "listener" (`peerbench serve`). on_rig() runs a
+// function on the session's executor. A "line" is a series of messages with one arrival callback.
+// connect() has these steps:
 // 1. greet() checks that the server is a listener, and learns this host's address from it.
 // 2. listen() opens the port to which the listener connects back.
 // 3. open_session() opens the control connections, and the listener reports whether it got through.
@@ -174,6 +176,8 @@ void RemoteTarget::turn(Direction direction) {
   on_executor(executor(), [&] { direction_ = direction; });
 }
 
+/// The receiver opens a stream, and the sender opens all other connections. If the listener cannot
+/// connect back, only the channels that this host opens are available.
 bool RemoteTarget::carries(Channel channel) const {
   const bool stream = channel == Channel::kMessage || channel == Channel::kMsgApp;
   return *called_back_ || stream == (direction_ == Direction::kInbound);

@@ -14,7 +14,9 @@ namespace truss::peertool {
 
 enum class Direction : std::uint8_t { kOutbound, kInbound };
 
-/// A session with a listener, as a rig that sends in one direction at a time.
+/// A session with a listener (`peerbench serve`). It implements Rig, the interface through which
+/// the workloads send numbered messages, for one direction at a time. A "line" is a series of
+/// messages with one arrival callback.
 ///
 /// Thread: as for Rig. The methods that Rig lacks block, and must not run on executor().
 class RemoteTarget final : public Rig {

@@ -27,6 +27,7 @@ class SnapshotSearch {
     // `full` is the size that this transfer's rate would carry in `length_`.
     const double full = bytes * (std::chrono::duration<double>(length_) / took);
     const bool is_long = took > length_ / 3 || next_ == control::kMaxSnapshotBytes;
+    // The rate has settled if this long transfer was less than 5% slower than the previous one.
     const bool settled = is_long && long_transfers_ > 0 && full > 0.95 * previous_full_;
     if (is_long || long_transfers_ > 0) ++long_transfers_;
     previous_full_ = full;
