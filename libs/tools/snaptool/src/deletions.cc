@@ -107,8 +107,8 @@ class HistoryWatch final : public net::ClientStreamHandler {
   std::optional<Result<>> outcome_;
 };
 
-/// Runs one watch until it has reached `search.revision`. Without progress requests, it watches all
-/// keys: every revision has an event, so only that shows when the history has been sent.
+/// Runs one watch until it has reached `search.revision`. Without progress requests, only an event
+/// of that revision shows that the history is complete, so the watch must then cover all keys.
 Result<> watch_history(client::Client& member, bool with_progress, HistorySearch& search) {
   const auto bound = [&](const std::string& key) {
     return key.empty() || !with_progress ? std::string(1, '\0') : key;
@@ -181,7 +181,7 @@ class KeysBeforeDeletion final : public KeySource {
     return metadata && metadata->marked;
   }
 
-  /// Goes back to the version of a Kubernetes object from before it got a deletionTimestamp.
+  /// Returns the last version of a Kubernetes object without a deletionTimestamp (the "mark").
   Result<std::optional<schema::KeyValueView>> before_mark(schema::KeyValueView kv) {
     while (kv.version > 1 && kv.mod_revision > deletions_.compacted && is_marked(kv.value)) {
       TRUSS_ASSIGN(auto earlier,

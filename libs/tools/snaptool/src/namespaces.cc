@@ -8,11 +8,12 @@
 #include "truss/common/json_writer.h"
 #include "truss/snaptool/deletions.h"
 
-// Each key that may be the namespace is a Candidate, with one Life for each time that it was
-// created. add() builds these from the history. choose() then selects the only plausible candidate,
-// and end_of() finds the revision at which its deletion started. The "mark" is the
-// deletionTimestamp. If encryption hides the mark, its revision is inferred from the deletion of
-// the namespace's ServiceAccount `default`.
+// Finds the state of a Kubernetes namespace before its deletion. Kubernetes first sets a
+// deletionTimestamp (the "mark"), then deletes the contents, and removes the namespace's key last.
+// add() builds a Candidate for each key that may be the namespace, with one Life for each time that
+// it was created. choose() selects the only plausible candidate, and end_of() finds the revision at
+// which its deletion started. An object is not `readable` if it is encrypted. Its mark is then
+// inferred from the deletion of the namespace's ServiceAccount `default`.
 namespace truss::snaptool {
 namespace {
 
@@ -96,13 +97,15 @@ void NamespaceSearch::add_own(const schema::KeyValueView& kv, bool deleted,
       (!metadata->readable || (metadata->kind == "Namespace" && metadata->api_version == "v1"));
   if (!candidates_.contains(key) && (!is_namespace || candidates_.size() == kMaxRemembered)) return;
   Candidate& candidate = candidates_[key];
-  // A base backup repeats changes that an archive has already shown.
+  // Skip changes that a full backup repeats. A timeline is one continuous history in an archive.
   if (timeline == candidate.timeline && kv.mod_revision <= candidate.seen) return;
   candidate.seen = kv.mod_revision;
   candidate.timeline = timeline;
   std::vector<Life>& lives = candidate.lives;
   if (deleted && lives.back().removed == 0) lives.back().removed = kv.mod_revision;
   if (!is_namespace) return;
+  // A new life starts after a removal, with another create revision, or if the mark has
+  // disappeared.
   if (lives.empty() || lives.back().removed != 0 || lives.back().created != kv.create_revision ||
       (lives.back().marked != 0 && !metadata->marked))
     push_bounded(lives, {.created = kv.create_revision});
@@ -123,6 +126,7 @@ void NamespaceSearch::add_other_deletion(const schema::KeyValueView& kv) {
     const auto ended_before = [&](const Life& life) {
       return known.end_of(life) != 0 && known.end_of(life) <= kv.mod_revision;
     };
+    // Remember the deletion if it may have followed the start of the namespace's deletion.
     if (!known.lives.back().readable || std::ranges::any_of(known.lives, ended_before))
       candidate.outside[std::string(kv.key)] = kv.mod_revision;
   }

@@ -4,6 +4,9 @@
 
 #include "truss/common/spelling.h"
 
+// kube-apiserver stores objects under `ROOT/RESOURCE/[NAMESPACE/]NAME`, where RESOURCE is one
+// segment, `GROUP/PLURAL` or `services/...`. An object's "containers" are its namespace and its
+// CustomResourceDefinition, whose deletion deletes the object too.
 namespace truss::snaptool {
 namespace {
 

@@ -10,9 +10,11 @@
 namespace truss::snaptool {
 namespace {
 
-/// Sorts the objects topologically, so that each follows its containers and its owners. Among the
-/// objects that are ready, the oldest comes first. An object's fate is decided when it is placed,
-/// because it depends on the fates of those earlier objects.
+/// Sorts the Kubernetes objects to restore, so that each follows its owners and its containers (its
+/// namespace and CustomResourceDefinition). Among the objects that are ready, the oldest comes
+/// first. An object's "fate" says whether Kubernetes would keep it after the restore. It is decided
+/// when the object is placed, because it depends on the fates of the earlier objects. Metadata is
+/// `marked` if it has a deletionTimestamp, and not `readable` if it is encrypted or malformed.
 class ObjectPlanner {
  public:
   ObjectPlanner(std::vector<PlannedObject>& objects, const ExistingObjects& existing)

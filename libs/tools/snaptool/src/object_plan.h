@@ -23,7 +23,7 @@ struct PlannedObject {
   display::ObjectMetadata metadata;
   std::int64_t create_revision = 0;
   std::uint64_t value_bytes = 0;
-  bool by_namespace = false;  ///< see UndeleteOptions::by_namespace
+  bool by_namespace = false;  ///< selected as part of a namespace
   Fate fate = Fate::kKept;
   std::size_t position = 0;  ///< in the order of writing
 
@@ -39,7 +39,8 @@ struct ExistingObjects {
   bool complete = true;  ///< false if the user may not read all of them
 };
 
-/// Reads the containers and the possible owners of `objects`. *Errors:* those of `cluster`.
+/// Reads the containers (namespaces and CustomResourceDefinitions) and the possible owners of
+/// `objects`. *Errors:* those of `cluster`.
 Result<ExistingObjects> find_related(const KeyReader& cluster,
                                      const std::vector<PlannedObject>& objects);
 
