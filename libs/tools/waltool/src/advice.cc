@@ -32,7 +32,9 @@ class Adviser {
       : s_(situation), self_(s_.members.self), own_urls_(usable_urls(self_.peer_urls)) {}
 
   Advice run() {
-    // Replacing or salvaging a member gives up its intact data, which its peers may need.
+    // Advise a plain start first if that should repair the files (`only_starts`), or if the member
+    // refuses to start although no file is corrupt (`only_refused`). Replacing or salvaging a
+    // member gives up intact data that its peers may need, so that command becomes only a note.
     const bool only_starts = (s_.recovers_from_peers || s_.rolls_back) && s_.ran_truss;
     if (only_starts) {
       note(
@@ -101,6 +103,7 @@ class Adviser {
       return s_.unpack;
     }
     if (has_peers()) return replace_member();
+    // `first_lost` is the first WAL entry that must be given up, or 0.
     if (s_.first_lost > raft::Index() && s_.applied == raft::Index()) return force_start();
     if (s_.database == Database::kMissing) return restore_backup();
     if (s_.database == Database::kCurrent) {
@@ -232,7 +235,8 @@ class Adviser {
     return next;
   }
 
-  /// Every command that creates a cluster passes through here before it becomes the next command.
+  /// Returns `command`, which creates a cluster, only if this member has no peers. Otherwise the
+  /// command becomes a note. All such commands pass through this function.
   std::string new_cluster(const std::string& command) {
     if (s_.members.is_single_member()) return command;
     if (s_.finding != Finding::kBestSurvivor) warn_of_peers();

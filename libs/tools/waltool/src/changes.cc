@@ -15,7 +15,8 @@ namespace {
 
 using history::Step;
 
-/// Returns the condition under which the request writes, or nullopt if it has no simple condition.
+/// Returns the condition under which the request writes: the deleted key exists, or the compared
+/// key has a certain mod revision (0 if absent). Returns nullopt for any other request.
 std::optional<LoggedChange::Guard> guard_of(const history::Request& request) {
   const Step& first = request.steps.front();
   if (request.may_fail || first.end != nullptr || !first.on_success) return std::nullopt;
@@ -83,6 +84,7 @@ Result<LoggedChanges> read_changes(FileSystem& fs, const DataDir& dir, bolt::Tx&
   LoggedChanges out{after, after};
   raft::Index last{}, last_rules{};
   const auto read = Follower(fs, dir, start).poll([&](const LogEntry& entry) {
+    // The entries must be consecutive, so start again after a gap.
     if (entry.index > last + 1 && entry.index <= through)
       out = {std::max(after, entry.index - 1), after};
     while (!out.changes.empty() && out.changes.back().index >= entry.index) out.changes.pop_back();
@@ -104,6 +106,7 @@ Result<LoggedChanges> read_changes(FileSystem& fs, const DataDir& dir, bolt::Tx&
   });
   if (!read) return LoggedChanges{after, after};
   TRUSS_ASSIGN(const bool refuses, may_reject_puts(tx));
+  // A change is not `sure` to have created a revision if an alarm or auth may have rejected it.
   for (LoggedChange& change : out.changes) {
     if (!refuses && change.index > last_rules) break;
     change.sure = false;

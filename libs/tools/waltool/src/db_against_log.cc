@@ -16,6 +16,8 @@
 // 1. newest_writes() reads the first record of each recent revision.
 // 2. Alignment matches those records with the changes that the entries request.
 // 3. If the entries may all have failed, contradicting_guard() checks whether that is plausible.
+// A change is `sure` if it must have created a revision, and its "guard" is the mod revision that
+// it requires. A result is `unproved` if the WAL has changes but the database shows none of them.
 namespace truss::waltool {
 namespace {
 
@@ -116,6 +118,9 @@ struct LogComparison {
   const raft::Index applied;
 
   Result<DbComparison> run() const {
+    // Entries up to `floor` were replaced by a leader's snapshot, and may never have been
+    // committed. founded_through() is the last bootstrap entry of a restored cluster, and otherwise
+    // 0.
     const raft::Index floor = superseded_through(evidence);
     if (applied <= founded_through(evidence)) return as_restored();
     if (applied <= floor) return DbComparison();

@@ -80,6 +80,7 @@ Result<bool> entries_bridge(FileSystem& fs, const ComparedDb& behind, ComparedDb
                                             behind.applied, ahead.applied));
   if (log.after != behind.applied || log.through != ahead.applied)
     return true;  // The WAL lacks some of the entries, so it cannot show a difference.
+  // Each change creates at most one revision, and each `sure` change creates exactly one.
   if (more < std::ranges::count_if(log.changes, &LoggedChange::sure) ||
       more > std::ssize(log.changes))
     return false;
@@ -142,6 +143,7 @@ Result<> compare_dbs(FileSystem& fs, const std::vector<DataDir>& dirs,
       Survivor& a = survivors[n];
       Survivor& b = survivors[i];
       if (!a.db_whole || !b.db_whole || (has_diverged(a) && has_diverged(b))) continue;
+      // Compare all records if a cluster was restored from a snapshot (`founded`).
       TRUSS_ASSIGN(const std::string how,
                    settled_difference(files, dirs[n], dirs[i], a.founded || b.founded));
       if (how.empty()) continue;

@@ -19,8 +19,11 @@
 
 // Implements examine_db(), which runs three checks and records their findings in the Evidence:
 // 1. examine_newest() reads all pages and records, and compares the newest revisions with the WAL.
-// 2. check_previous_transaction() looks for an intact older transaction.
+// 2. check_previous_transaction() stores an intact older transaction in `db_before`.
 // 3. examine_values() compares the stored values with their puts in the WAL.
+// `db_error` describes corruption and makes db_lost() true. `db_loads` means that a member would
+// load the database despite that error. `db_mismatch` says why the database belongs to another WAL,
+// and `db_unproved` means that the database shows none of the WAL's changes.
 namespace truss::waltool {
 namespace {
 
@@ -114,6 +117,7 @@ Result<> examine_newest(FileSystem& files, const DataDir& dir, Evidence& evidenc
       evidence.db_mismatch = fit->mismatch;
       evidence.db_unproved = fit->unproved;
       evidence.db_error = fit->missing;
+      // A member does not notice missing revisions at startup.
       evidence.db_loads = !fit->missing.empty();
     } else {
       evidence.db_error = schema::with_revisions(fit.error().message);
@@ -151,7 +155,7 @@ Result<> examine_values(FileSystem& files, const DataDir& dir, Evidence& evidenc
         " may be wrong or missing";
   }
   if (!compared || (values->wrong.empty() && values->wrong_metadata.empty())) return {};
-  // Wrong values replace an earlier finding only if the rest of the database fits the WAL.
+  // Wrong values replace an earlier finding only if they are `isolated`: the rest fits the WAL.
   if (!values->isolated && (!evidence.db_mismatch.empty() || evidence.db_loads)) return {};
   evidence.db_mismatch.clear();
   evidence.db_error = values->message();

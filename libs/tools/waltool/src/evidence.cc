@@ -10,8 +10,9 @@
 #include "truss/wal/sync_record.h"
 
 // Implements gather(). It reads the `.snap` files and the database, scans the WAL, and adds what
-// the WAL's sync record proves. It takes no lock, so the writes of a running member can look like
-// corruption. gather() detects those cases and reads everything again.
+// the sync record proves, which is a file that says how far the WAL was synced. A database is
+// `foreign` if etcd or another program wrote it last. gather() takes no lock, so the writes of a
+// running member can look like corruption. It detects those cases and reads everything again.
 namespace truss::waltool {
 namespace {
 
@@ -29,6 +30,7 @@ void add_sync_record(FileSystem& fs, const DataDir& dir, bool is_stale, Evidence
   const wal::SyncRecord& record = *e.synced;
   const SegmentFacts& tail = e.segments.back();
   const wal::Position end{tail.name.sequence, tail.used_bytes};
+  // Ignore a record that the WAL has outgrown, or that belongs to another member.
   if (end > record.end || e.state.term > record.state.term) return;
   if (e.identity && e.identity != record.identity) return;
   if (is_stale || is_copy_of_only_member(fs, dir, e)) {
@@ -55,6 +57,7 @@ void add_sync_record(FileSystem& fs, const DataDir& dir, bool is_stale, Evidence
 std::optional<std::vector<wal::SegmentName>> chained_order(const std::vector<SegmentFacts>& facts) {
   std::vector<bool> used(facts.size());
   std::vector<wal::SegmentName> out;
+  // Find the only segment that follows no other. facts.size() stands for "none".
   std::size_t at = facts.size();
   for (std::size_t i = 0; i < facts.size(); ++i) {
     if (!facts[i].has_head) return std::nullopt;

@@ -8,7 +8,9 @@
 #include "truss/schema/membership.h"
 
 // Each `*_mismatch` function below compares one file with the WAL. It returns the reason why they
-// cannot belong together, or an empty string if it finds no contradiction.
+// cannot belong together, or an empty string if it finds no contradiction. A "mark" is the index
+// and term of a snapshot. founded_through() is the last bootstrap entry of a restored cluster.
+// superseded_through() is the last snapshot from a leader, which replaced the entries before it.
 namespace truss::waltool {
 namespace {
 

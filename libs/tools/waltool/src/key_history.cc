@@ -12,6 +12,10 @@
 #include "truss/waltool/log_coverage.h"
 #include "truss/waltool/scan.h"
 
+// key_history() collects the WAL entries that may write a key ("events"), including all lease
+// revocations. It then gives the events their revisions, and drops the irrelevant revocations.
+// A history::Key pairs the key's name (`first`) with the positions of its records (`second`).
+// `past.requests` are the entries that the database has applied, and `past.newer` the later ones.
 namespace truss::waltool {
 namespace {
 
@@ -73,6 +77,8 @@ std::vector<KeyEvent> without_other_leases(const history::History& past, const h
     if (ran) leases.erase(revoked);
     history::Keys names;
     const history::Request request = history::steps_of(decode_request(event.data), names);
+    // A certain write replaces the possible leases, and an uncertain put only adds its own lease
+    // (`step.number`). If the event has a revision, the stored record settles the question.
     for (const history::Step& step : request.steps) {
       if (!step.covers(key.first)) continue;
       if (ran && step.on_success) leases.clear();

@@ -23,7 +23,8 @@ void update_member(cluster::Member& member, const cluster::Member& newer) {
 
 /// Reconstructs the membership from files that may be corrupt. It starts with the newest complete
 /// member list, applies the later membership changes in the WAL, and adds the members that only
-/// indirect evidence reveals.
+/// indirect evidence reveals. A database is `foreign` if etcd wrote it last. `former` lists the
+/// members of an earlier cluster that the database still contains.
 class MemberSearch {
  public:
   MemberSearch(const Evidence& evidence, const MemberIds& former)
@@ -100,7 +101,7 @@ class MemberSearch {
     for (const std::uint64_t id : db_->meta.conf_state->learners) ids_.try_emplace(id, true);
   }
 
-  /// Whether `ids_` is known to be complete. See KnownMembers::has_list.
+  /// Whether `ids_` is known to contain all members.
   bool has_list() const {
     // Only a member with peers writes the `lost-data` marker, and its files may come from a second
     // bootstrap.
@@ -111,6 +112,7 @@ class MemberSearch {
     if (stored > 1 || e_.segments.empty()) return false;
     const bool has_end = e_.faults.empty() || e_.faults.back().resumed;
     if (has_end && !has_gap_before(end())) return true;
+    // Otherwise the WAL must continue from the list, and no fault may hide a membership change.
     return e_.entries.first() <= listed_at_ + 1 && superseded_through(e_) <= listed_at_ &&
            !e_.ends_before_sync && std::ranges::none_of(e_.faults, may_hide_change);
   }

@@ -53,6 +53,7 @@ Result<> LogCoverage::scan_newest_segment(FileSystem& fs, const std::string& dir
   return add_faults_of(fs, dir, names.back(), *this);
 }
 
+/// A write in progress looks like a fault, so this keeps only the faults that a second scan finds.
 Result<> LogCoverage::drop_transient_faults(FileSystem& fs, const std::string& dir) {
   std::erase_if(
       faults_, [](const Place& place) { return place.kind == wal::inspect::FaultKind::kTornTail; });

@@ -12,6 +12,8 @@
 #include "truss/waltool/repair.h"
 #include "truss/waltool/start.h"
 
+// "Drift" is a difference between the database's member list and the membership according to the
+// snapshot and the WAL. etcd up to 3.5 does not notice it, but 3.6 and later rely on that list.
 namespace truss::waltool {
 namespace {
 
@@ -85,6 +87,7 @@ MemberDrift member_drift(const Evidence& e) {
   const Start start = start_of(e, Bootstrap::kSnapFiles);
   const raft::Index needed =
       std::max({e.entries.last(), e.state.commit, raft::Index(e.db->meta.consistent_index)});
+  // Drift is provable only if etcd would start on this database, and the WAL has no gap.
   if (!start.refusal.empty() || start.received_db ||
       e.entries.good_through(start.snapshot.index) < needed)
     return out;

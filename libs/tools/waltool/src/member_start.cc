@@ -11,6 +11,9 @@
 #include "truss/tool/unlocked_files.h"
 #include "truss/waltool/known_members.h"
 
+// Runs the member's own recovery code to forecast or carry out a start. In the Evidence, db_lost()
+// means that the database is corrupt, `db_loads` that a member would not notice that, `db_before`
+// that the previous transaction is intact, and `db_unsettled` that a process is writing to it.
 namespace truss::waltool {
 namespace {
 

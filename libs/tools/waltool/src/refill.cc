@@ -10,9 +10,9 @@
 #include "truss/waltool/value_check.h"
 #include "wal_replay.h"
 
-// Implements refill(). It first checks that the WAL belongs to the salvaged database.
-// restore_keys() then corrects wrong values, replays the WAL (see wal_replay.h), and names the keys
-// that may still be wrong. `foreign` means that the WAL seems to come from another cluster history.
+// refill() restores the missing records of a salvaged database from the member's WAL. It first
+// checks that the two belong together; `foreign` means that they do not seem to. restore_keys()
+// then corrects wrong values, replays the WAL, and names the keys that may still be wrong.
 namespace truss::waltool {
 namespace {
 
@@ -43,7 +43,8 @@ struct KeysOfWrites {
   }
 };
 
-/// Adds the requests between the intact neighbors of `range`. Returns false if they are not known.
+/// Adds the requests that may have created the lost revisions `range`: those between the requests
+/// of the neighboring intact revisions. Returns false if the WAL does not reach back that far.
 bool add_requests_of(const schema::RevisionRange& range, const history::History& past,
                      const history::Matching& matching, KeysOfWrites& written) {
   const auto& origins = matching.origins();
@@ -125,7 +126,7 @@ void note_lost_entries(const Evidence& evidence, Index reached, Refill& out) {
 /// salvaged database.
 Result<Refill> restore_keys(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
                             RefillTarget target, bool foreign, SalvageLosses& losses) {
-  ValueCheck values{.unchecked = 1};
+  ValueCheck values{.unchecked = 1};  // Without a comparison, the values count as unchecked.
   if (!foreign) values = compare_values(fs, dir, evidence).value_or(values);
   const std::string finding = !values.wrong.empty() ? values.message()
                               : losses.any          ? ""

@@ -7,7 +7,9 @@
 // plan_repair() chooses the first repair that applies:
 // 1. kAdopt: the database is missing, but a database received from the leader can replace it.
 // 2. kTrim: the only fault is at the end of the last segment, which is cut off.
-// 3. kRebuild: a new WAL is written from a snapshot and the intact entries after it.
+// 3. kRebuild: a new WAL is written from a snapshot (the "base") and the intact entries after it.
+// A "mark" is a snapshot's index and term. A `.snap` file is `bare` if it has no v2 data. A fault
+// is `resumed` if intact records follow it. The sync record says how far the WAL was synced.
 namespace truss::waltool {
 namespace {
 
@@ -28,7 +30,7 @@ std::optional<SnapshotMark> rebuild_base(const Evidence& e, const StartingPoint&
     return index >= needed || e.entries.not_good({index + 1, needed}).empty();
   };
   if (from.snap && complete_after(from.snapshot_index)) return from.snap->mark;
-  // A WAL from entry 1 on would no longer show that the cluster began with a snapshot's keys.
+  // Start at entry 1, unless that would hide that the cluster was restored from a snapshot.
   if (from.snapshot_index == Index(0) && !from.snap &&
       (!from.has_state || founded_through(e) == Index(0)) && complete_after(Index(0)))
     return SnapshotMark{};

@@ -11,6 +11,9 @@
 #include "truss/schema/records.h"
 #include "truss/waltool/operation.h"
 
+// Chooses the "base", after which WAL entries are replayed into a salvaged database. The WAL has no
+// revision numbers, so a put that appears in both files "links" an entry to its revision. A "run"
+// is a sequence of consecutive readable entries. In a link, the index 0 means an ambiguous put.
 namespace truss::waltool {
 namespace {
 
@@ -155,6 +158,8 @@ Index last_applied(const DbScan& db) {
   return std::max(Index(db.consistent_index), verified ? db.links.front().index : Index(0));
 }
 
+/// Whether a replay after `base` makes the original permission decisions. That holds if
+/// authentication was never used, or if the stored users are trusted and unchanged since `base`.
 bool knows_permissions(const WalRun& log, const DbScan& db, const RevisionLink& base,
                        bool trusts_users) {
   const Index applied(db.consistent_index);

@@ -6,6 +6,9 @@
 #include "truss/tool/piped_input.h"
 #include "truss/waltool/repair.h"
 
+// Collects the input for advise(), which tells the operator what to do with corrupt files. Evidence
+// is what the files contain, and a Judgement is walctl's verdict on them. member_would() and
+// member_ends_at() test the outcome and the last step of a simulated start of a Truss member.
 namespace truss::waltool {
 namespace {
 
@@ -67,6 +70,7 @@ Situation::Database state_of_database(const Evidence& e) {
 Situation::Replay result_of_replay(const Evidence& e, bool forced) {
   using enum Situation::Replay;
   const raft::Index last = e.entries.last();
+  // The WAL lacks keys if the cluster was restored from a backup, or if entries are missing.
   if (founded_through(e) > raft::Index() || last < e.state.commit ||
       e.entries.good_through(raft::Index()) != last) {
     return kIncomplete;

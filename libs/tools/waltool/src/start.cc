@@ -4,6 +4,8 @@
 #include "truss/waltool/history_match.h"
 #include "truss/waltool/member_drift.h"
 
+// Predicts whether each etcd release starts on a data directory. "Drift" is a wrong member list in
+// the database. `db_loads` means that the database has corruption that a start does not notice.
 namespace truss::waltool {
 namespace {
 

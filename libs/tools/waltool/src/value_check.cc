@@ -18,7 +18,8 @@
 namespace truss::waltool {
 namespace {
 
-/// The puts of the WAL that no record accounts for.
+/// The puts of the WAL that match no record. A put is a pair of its key and its value's digest, and
+/// `key->first` is a key's name. `by_value_` is indexed by the name's length and the digest.
 class UnusedPuts {
  public:
   explicit UnusedPuts(const history::Matching::PutCounts& counts) {
@@ -41,7 +42,8 @@ class UnusedPuts {
   std::map<std::pair<std::size_t, std::uint64_t>, const history::Key*> by_value_;
 };
 
-/// Returns the entry that created `record`, if it is certain and puts only one other value there.
+/// Returns the entry that holds the correct value of `record`, or 0. That entry must be the only
+/// possible origin of the revision, and must put the key exactly once, with a different value.
 raft::Index correcting_entry(const history::History& past, const history::Matching& matching,
                              const history::Record& record) {
   const history::Origin origin = matching.origin_of(record.revision);
@@ -143,7 +145,8 @@ Result<ValueCheck> compare_values(FileSystem& fs, const DataDir& dir, const Evid
     const bool logged = record.revision >= matching.logged_from();
     const bool kept = matching.may_keep_value(record.key);
     const auto put = left.find({record.key, record.digest});
-    // Within the revisions that the WAL covers, each put accounts for only one record.
+    // Within the revisions that the WAL covers (`logged`), each put explains only one record,
+    // unless a put with `ignore_value` may have repeated the value (`kept`).
     if (put != left.end() && (!logged || put->second-- > 0 || kept)) {
       ++out.equal;
       last_equal = record.revision;

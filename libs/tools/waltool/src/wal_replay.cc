@@ -114,7 +114,7 @@ Result<std::vector<std::int64_t>> leases_at(FileSystem& fs, const DataDir& dir, 
                                             Index until, bool lacks_leases) {
   std::vector<std::int64_t> existing;
   if (base == Index(0) || until <= base) return existing;
-  std::set<std::int64_t> decided;  // These leases did not exist at `base`, or are listed.
+  std::set<std::int64_t> decided;  // absent at `base`, or already in `existing`
   const auto need = [&](std::int64_t id) {
     if (decided.insert(id).second) existing.push_back(id);
   };
@@ -220,7 +220,9 @@ void drop_deleted(const LogEntry& entry, PutsByKey& puts) {
   }
 }
 
-/// Each step replays into a copy of the database, so a failed step changes nothing.
+/// Each step replays into a copy of the database, so a failed step changes nothing. `links` pair
+/// entries with the revisions that they created, newest first. `losses_.beyond_keys` means that
+/// buckets other than `key` may be corrupt, and `foreign` that the WAL may have another history.
 class WalReplayer {
  public:
   WalReplayer(FileSystem& fs, const DataDir& dir, SalvageLosses& losses)
@@ -237,7 +239,7 @@ class WalReplayer {
     if (!apply_from_start(evidence, applied)) return false;
     TRUSS_ASSIGN(const auto difference, first_difference(fs_, db_, copy_, 1, corrupt));
     TRUSS_ASSIGN(const DbScan rebuilt, scan_db(fs_, copy_, {}, {}));
-    // A raised revision leaves no entry, and a compaction can have removed its record.
+    // --bump-revision writes no entry, so check that the replay has reached the compacted revision.
     if (difference || std::max(rebuilt.newest, rebuilt.compacted) < found.compacted) return false;
     // etcd's --force-new-cluster can remove applied entries, whose effects only these buckets have.
     if (!losses_.beyond_keys) TRUSS_TRY(copy_other_buckets(fs_, db_, copy_));
@@ -247,8 +249,8 @@ class WalReplayer {
     return true;
   }
 
-  /// Takes the missing keys of compacted revisions from a run that starts the history and that
-  /// unreadable entries follow. Returns the number of those keys.
+  /// Restores the keys whose records are lost among the compacted revisions. `log` begins at entry
+  /// 1 but ends early, so a later entry may have deleted such a key. Returns the number of keys.
   Result<std::uint64_t> fill_compacted(const Evidence& evidence, const WalRun& log) {
     TRUSS_ASSIGN(const DbScan found, scan_db(fs_, db_, log, losses_));
     if (found.links.empty() || losses_.revisions.empty() ||

@@ -5,6 +5,8 @@
 #include "truss/common/crc32c.h"
 #include "truss/mvcc/compare.h"
 
+// A Step is one compare or write of a request in the WAL. A Key pairs a name (`first`) with the
+// positions of its database records (`second`). Before the revision `floor`, records are compacted.
 namespace truss::waltool::history {
 namespace {
 

@@ -2,9 +2,10 @@
 
 #include <algorithm>
 
-// A record is "foreign" if no put in the WAL has its key and value, so it is either corrupt or
-// older than the WAL. A "position" is an index into History::requests. The constructor works in
-// four steps:
+// Finds the WAL request that created each database revision. A "position" is an index into
+// History::requests, and an Origin holds the `first` and `last` position that can have created one
+// revision. A record is "foreign" if no put in the WAL has its key and value, so it is either
+// corrupt or older than the WAL. The constructor works in four steps:
 // 1. It counts the puts of each key and value.
 // 2. match_backward() finds the latest possible request for each revision.
 // 3. find_logged_from() finds the oldest revision that certainly comes from the requests.
@@ -37,7 +38,8 @@ Matching::Matching(const History& past) : past_(past) {
   }
   match_backward();
   find_logged_from();
-  // A foreign value that may be older than the WAL was matched with a failed write.
+  // A foreign record that may predate the WAL can have matched a failed write by chance. Drop the
+  // newest such match and all older ones.
   const auto older = std::find_if(origins_.rbegin(), origins_.rend(), [&](const Origin& origin) {
     return origin.revision < logged_from_ && has_foreign(origin);
   });
@@ -71,6 +73,8 @@ bool Matching::creates(const Step& step, const Record& record) const {
   return step.digest == record.digest || is_foreign(record);
 }
 
+/// Whether the branch `success` explains every record of the revision, agrees with the request's
+/// compares, and has no put whose record is missing although it was not compacted.
 bool Matching::fits(const Request& request, bool success, const Origin& origin) const {
   const auto is_created = [&](const Record& record) {
     return std::ranges::any_of(request.steps, [&](const Step& step) {
@@ -102,6 +106,7 @@ void Matching::match_backward() {
     const auto begin = std::ranges::lower_bound(rest, revision, {}, &Record::revision);
     Origin origin{revision, {begin, rest.end()}};
     rest = {rest.begin(), begin};
+    // Each revision without records has used up at least one request.
     position -= at_revision - revision;
     while (position >= 0 && !fits(position, origin)) --position;
     if (position < 0) break;
@@ -151,6 +156,7 @@ void Matching::match_forward() {
       origin.first = std::max<std::ptrdiff_t>(origin.first, previous.first + distance);
     while (!fits(origin.first, origin)) ++origin.first;
     const Request& request = at(origin.first);
+    // The first fitting request after a certain origin has written, if it could not have failed.
     if (started && previous.certain() && distance == 1 && origin.revision > past_.floor &&
         !request.may_fail && past_.succeeds(request, previous.revision).has_value())
       origin.last = origin.first;

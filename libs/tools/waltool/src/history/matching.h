@@ -17,10 +17,12 @@ struct Origin {
   bool certain() const { return first == last; }
 };
 
-/// Matches revisions with requests. The WAL has no revision numbers, but revisions are in the order
-/// of their requests. A backward pass therefore finds the latest request that fits each revision,
-/// and a forward pass finds the earliest one. If the WAL begins with failed repetitions of the
-/// writes just before it, those repetitions are taken for the writes: no file shows the difference.
+/// Finds the WAL request that created each database revision. The WAL has no revision numbers, but
+/// revisions are in the order of their requests. A request "fits" a revision if it can have written
+/// all of its records. A backward pass finds the latest fitting request, and a forward pass the
+/// earliest one.
+/// Limitation: if the WAL starts with a failed retry of a write that precedes the WAL, the retry is
+/// mistaken for that write, because no file shows the difference.
 class Matching {
  public:
   /// How often the WAL puts each key with each value.
@@ -28,10 +30,11 @@ class Matching {
 
   explicit Matching(const History& past);
 
-  /// The revisions that still have records and that requests account for, in ascending order.
+  /// The revisions that still have records and that fit a request, in ascending order.
   const std::vector<Origin>& origins() const { return origins_; }
-  /// Also bounds a revision without records, by its neighbors. `first` is negative if the revision
-  /// may be older than the requests, and `last` too if it must be.
+  /// Returns the possible positions for any revision. Without records, they follow from those of
+  /// the neighboring revisions. A negative position stands for a request older than
+  /// History::requests.
   Origin origin_of(std::int64_t revision) const;
   /// The requests have created this revision and all later ones, whether or not their records fit.
   std::int64_t logged_from() const { return logged_from_; }

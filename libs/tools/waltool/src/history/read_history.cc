@@ -170,6 +170,8 @@ class HistoryReader {
     // After --force-new-cluster, etcd skips new entries whose indexes its database already has.
     constexpr std::uint64_t kMaxSkipped = 64;
     const raft::Index applied = past_.applied;
+    // Skip the bootstrap entries of a restored cluster, and those that a leader's snapshot
+    // replaced.
     start_ = std::max({founded_through(evidence), superseded_through(evidence),
                        applied - std::min(applied.value(), History::kMaxEntries)});
     raft::Index last{};
@@ -205,6 +207,7 @@ class HistoryReader {
     std::visit(StepCollector{past_.keys, obstacles_, request}, logged->op);
     std::visit([&](const auto& op) { obstacles_.advance(op); }, logged->op);
     if (!request.may_write()) return;
+    // An immediate repetition of a compare-and-swap is `futile`: it cannot write.
     if (!past_.requests.empty() && !obstacles_.auth && is_compare_and_swap(request)) {
       const Request& previous = past_.requests.back();
       request.futile = previous.index + 1 == entry.index && previous.steps == request.steps &&
@@ -225,7 +228,7 @@ class HistoryReader {
       TRUSS_ASSIGN(const auto kv, schema::decode_key_value(pair.value));
       if (!at.tombstone) ++past_.values;
       std::string name(kv.key);
-      // Skip an old record that no request can touch, either by its key or through its lease.
+      // Skip a record that is older than all requests, unless one can touch it by key or by lease.
       if (revision <= past_.horizon() && kv.lease == 0 && !past_.keys.contains(name)) return {};
       Key& key = *past_.keys.try_emplace(std::move(name)).first;
       key.second.push_back(past_.records.size());

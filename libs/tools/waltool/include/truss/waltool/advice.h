@@ -49,7 +49,7 @@ struct Situation {
   bool was_forced = false;    ///< the WAL records a --force-new-cluster
   bool only_refused = false;  ///< no file shows damage, but a Truss member would not start
   raft::Index applied{};  ///< the last entry that a usable transaction of the database has applied
-  raft::Index first_lost{};  ///< set if giving up this entry and all later ones keeps the most
+  raft::Index first_lost{};  ///< the first entry that a forced start would give up, or 0
 
   std::string dir{};      ///< the operator's path
   std::string wal_dir{};  ///< the operator's `--wal-dir`
@@ -74,8 +74,8 @@ struct Advice {
   std::string next{};
 };
 
-/// Returns the way to a serving member that keeps the most data. Does no I/O. `next` creates a new
-/// cluster only from a member without peers, and keeps that member's name and peer URLs.
+/// Returns the steps that get the member running again with the least data loss. Does no I/O.
+/// `next` creates a new cluster only from a member without peers, and keeps its name and peer URLs.
 Advice advise(const Situation& situation);
 
 }  // namespace truss::waltool

@@ -9,8 +9,8 @@
 
 namespace truss::waltool {
 
-/// Describes puts and transactions. The first branch that is needed costs one more pass over the
-/// WAL and the database. Thread: one.
+/// Describes puts and transactions. The WAL does not record which branch of a transaction ran, so
+/// the first such lookup costs one more pass over the WAL and the database. Thread: one.
 class ReadableRequests {
  public:
   /// All arguments are borrowed. If branches cannot be determined, `coverage` receives the reason.
