@@ -4,8 +4,9 @@
 #include "truss/common/coding.h"
 #include "truss/common/crc32c.h"
 
-/// The sync record's file also holds its own identity and the takeover mark, at the offsets in
-/// sync_record_format.h. copy.h explains both.
+/// The sync record is a file that says how far the WAL was synced. That file also stores its own
+/// identity (inode and creation time), which a copy of the directory does not share. It further
+/// stores the "takeover mark": no entry that another program, such as etcd, wrote comes after it.
 namespace truss::wal {
 namespace {
 
@@ -58,6 +59,7 @@ Result<> mark_takeover(FileSystem& fs, const std::string& dir, bool foreign) {
   const auto record = read_sync_record(fs, dir);
   if (!record) return {};
   const raft::SnapshotMark end = record->log.last();
+  // An existing mark moves only forward, and only if another program has run (`foreign`).
   if (const auto old = read_takeover(fs, dir); old && !(foreign && is_behind(*old, end))) return {};
   TRUSS_ASSIGN(const auto file, fs.open(join_path(dir, kSyncRecordName), {.write = true}));
   TRUSS_TRY(file->pwrite(encode_word_pair(end.index.value(), end.term.value()), kTakeoverOffset));

@@ -8,6 +8,9 @@
 #include "truss/common/coding.h"
 #include "truss/common/crc32c.h"
 
+// A resume point is a position between two WAL records, with the rolling CRC at that position. It
+// lets a start skip the records before its snapshot, which verify_records() can check later. The
+// point is stored in the file of the sync record, which says how far the WAL was synced.
 namespace truss::wal {
 namespace {
 
@@ -59,6 +62,7 @@ Result<> verify_next_record(LogReader& reader) {
 
 void add_resume_point(std::vector<ResumePoint>& points, const ResumePoint& point) {
   constexpr std::size_t kMaxPoints = 1024;
+  // A full list drops every second point, so recent points stay dense.
   if (points.size() >= kMaxPoints) {
     for (std::size_t i = 1; i < kMaxPoints / 2; ++i) points[i] = points[2 * i];
     points.resize(kMaxPoints / 2);

@@ -55,7 +55,7 @@ Result<> rewrite(FileSystem& fs, const std::string& dir, const Rewrite& contents
                  std::span<const SegmentName> keep) {
   TRUSS_ASSIGN(const auto old, segments_if_any(fs, dir));
   TRUSS_ASSIGN(const auto locks, open_segments(fs, dir, old, Access::kWriteLocked));
-  // The new segment lies beyond the position in the sync record, so that record stays true.
+  // The sync record says how far the WAL was synced. It stays true if the new segment comes later.
   SegmentName name{old.empty() ? 1 : old.back().sequence + 1, raft::Index()};
   if (const auto record = read_sync_record(fs, dir)) {
     name.sequence = std::max(name.sequence, record->end.sequence + 1);

@@ -5,8 +5,9 @@
 
 #include "truss/wal/copy.h"
 
-/// Derives a Salvage from a scanned WAL. "The record" is always the sync record, which says how far
-/// the WAL had been synced. salvage() takes these steps:
+/// Derives a Salvage, which is what a corrupt WAL provably contained, from a scan. "The record" is
+/// always the sync record, a file that says how far the WAL had been synced. A "run" is a series of
+/// entries with verified CRCs and no lost record between them. salvage() takes these steps:
 /// 1. Start with the hard state and the last entry of the verified records.
 /// 2. add_faults() separates corruption from a torn write at the end.
 /// 3. use_record() corrects the end of the log and the hard state from the sync record.
@@ -27,8 +28,9 @@ bool may_be_torn(const LogSummary& log, const inspect::Fault& fault, const Salva
   return may_result_from_copying(fault, log.segments.size());
 }
 
-/// Describes the first fault that is no torn write, and adds an end that had been synced to the
-/// losses of `verified`.
+/// Lists the corrupt segments, and describes the first fault that cannot be a torn write. A fault
+/// that looks like a torn end but precedes the synced position is added to the losses of
+/// `verified`.
 void add_faults(const LogSummary& log, VerifiedLog& verified, Salvage& out) {
   for (const inspect::Fault& fault : log.faults) {
     const inspect::SegmentFacts& segment = log.segments[fault.segment];
@@ -86,7 +88,8 @@ void use_record(const LogSummary& log, const VerifiedLog& verified, Salvage& out
   if (cut_short && outdates_record(out)) return out.record.reset();
   const SyncRecord& record = *out.record;
   const bool covered = verified.loss_end <= record.end;  // The record describes all that was lost.
-  // A stale copy of entries that a later term had replaced looks like a truncation.
+  // `set_back`: the log seems to end too early. A misdirected write can cause that, by leaving a
+  // stale copy of entries that a later term had replaced.
   const bool set_back =
       !out.corruption.empty() && !outdates_record(out) && is_behind(out.last, record.log.last());
   if (cut_short || set_back || (covered && verified.may_lack_entries)) out.last = record.log.last();

@@ -28,15 +28,18 @@ bool interrupts_chain(const Fault& fault) {
 }
 
 /// Folds the records and faults of one scan into a LogSummary. A fault is a range of bytes that the
-/// scan rejected. Each record or fault updates three results, which have a section each below:
-/// 1. The outline lists all that is readable. Faults leave gaps in its entries.
+/// scan rejected. It is `resumed` if good records follow it in its segment, and `corrected` if the
+/// scan restored the record. Each record or fault updates three results, each in its own section:
+/// 1. The outline lists all that is readable. A fault opens `gap_`, and the next entry closes it.
+///    doubt() marks entries as unverified if a lost record may have replaced them.
 /// 2. The verified log keeps the entries that a repair may use, in runs without a lost record.
 /// 3. The hole is the first fault in the last segment, if valid records follow it. Other readers
 ///    mistake that fault for the end of the log.
 ///
 /// All proofs of a sync rest on one rule: a writer puts a hard state after the entries of a batch,
-/// and syncs them before it writes another record or begins another segment. A fault that is proven
-/// to have been synced is corruption, and not a torn write.
+/// and syncs them before it writes another record or begins another segment. After a fault, a hard
+/// state therefore sets `state_seen_`, and the next record sets `later_batch_`, which proves the
+/// sync. A fault that is proven to have been synced is corruption, and not a torn write.
 class Summarizer {
  public:
   Summarizer(const std::vector<SegmentName>& names, const ScanOptions& options, LogSummary& out)
@@ -167,7 +170,9 @@ class Summarizer {
     const bool skips = head.index > gap.last_before + 1;
     if (skips) await_sync(head.index - 1);
     if (skips && gap.ends_segment) prove_synced(head.index - 1);
-    // In a new term, the gap may have held entries that replaced uncommitted ones.
+    // In a new term, the gap may have held entries that replaced uncommitted ones. A gap of one
+    // record (`one_frame`) is harmless if a skipped index explains it, and can otherwise have
+    // replaced only the last entry.
     if (head.term <= gap.term_before || (gap.one_frame && skips)) return;
     const Index uncommitted = gap.state_before.commit + 1;
     out_.entries.doubt({gap.one_frame ? std::max(uncommitted, gap.last_before) : uncommitted,
@@ -301,7 +306,9 @@ class Summarizer {
     run_ended_ |= mark.index > verified_.state.commit;
   }
 
-  // The hole. Two records after it that continue each other's CRC confirm it.
+  // The hole. `chain_` is kIntact until the first fault in the last segment, and then kAfterHole.
+  // Two records that continue each other's CRC confirm the hole. A further fault restarts that
+  // count, or sets kEnded if the hole is already confirmed.
 
   void interrupt_chain(std::uint64_t offset) {
     if (!in_last_segment()) return;
@@ -318,7 +325,8 @@ class Summarizer {
     if (chain_ == Chain::kIntact && entry != Index()) hole_.last_before = entry;
     if (chain_ != Chain::kAfterHole) return;
     if (records_after_hole_++ == 0) hole_.end = offset;
-    // A sync has covered the hole if it was for entries after the hole, or for entries in it.
+    // The hole was synced if a later batch follows entries that the hole destroyed (first branch),
+    // or follows entries after the hole (second branch).
     if (hole_.first_after == Index()) {
       hole_.first_after = entry;
       hole_.synced = later_batch_ && entry > hole_.last_before + 1;
@@ -338,7 +346,7 @@ class Summarizer {
 
   bool replay_ended_ = false;
   std::optional<Gap> gap_;
-  std::optional<raft::HardState> early_state_;    ///< set if it is the last hard state
+  std::optional<raft::HardState> early_state_;    ///< out of order; reset by the next hard state
   std::optional<raft::HardState> pending_state_;  ///< a hard state without a verified CRC
   Index pending_sync_;                            ///< see await_sync()
 

@@ -4,6 +4,10 @@
 
 #include "sync_record_format.h"
 
+// Maintains the sync record, a file that says how far the WAL was synced. Errors are ignored,
+// because an outdated record is still true. The file also holds a "resume point", from which a
+// start can read the WAL. `received_` is a leader's snapshot, which replaces the log once it is
+// committed.
 namespace truss::wal {
 
 void SyncRecorder::start(FileSystem& fs, const std::string& dir, const Identity& identity,

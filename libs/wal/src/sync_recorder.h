@@ -11,8 +11,9 @@
 
 namespace truss::wal {
 
-/// Tracks what the WAL's writer appends, and maintains the sync record. Errors are ignored, because
-/// an outdated record is still true. Executor: the WAL's.
+/// Tracks what the WAL's writer appends, and maintains the sync record, a file that says how far
+/// the WAL was synced. Errors are ignored, because an outdated record is still true. The file also
+/// holds a "resume point", from which a start can read the WAL. Executor: the WAL's.
 class SyncRecorder {
  public:
   /// Starts writing the record. `background` syncs it, and may be null.

@@ -6,9 +6,10 @@
 #include "truss/common/file_system.h"
 #include "truss/wal/scan.h"
 
-/// A file-by-file copy of a running member can have a sync record that is newer than its WAL, and
-/// so can a disk that has lost writes. The record's file therefore ends with its own identity,
-/// which a copy does not share. See docs/decisions/0023-wal-repair.md.
+/// The sync record is a file that says how far the WAL was synced. A file-by-file copy of a running
+/// member can have a record that is newer than its WAL, and so can a disk that has lost writes. To
+/// tell these apart, the file stores its own inode and creation time, which a copy does not share.
+/// See docs/decisions/0023-wal-repair.md.
 /// Thread: any.
 namespace truss::wal {
 
