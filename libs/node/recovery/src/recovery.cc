@@ -253,7 +253,7 @@ class Recovery {
 };
 
 /// Whether the WAL has a preallocated next segment. A clean stop deletes that file, unless the disk
-/// is full.
+/// is full. The file appears with a run's first write, so its absence does not prove a clean stop.
 bool has_next_segment(FileSystem& files, const std::string& wal_dir) {
   return exists(files, join_path(wal_dir, "0.tmp")) || exists(files, join_path(wal_dir, "1.tmp"));
 }

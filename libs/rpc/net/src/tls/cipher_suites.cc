@@ -7,6 +7,7 @@
 
 #include "truss/common/bytes.h"
 #include "truss/common/check.h"
+#include "truss/net/key_exchange.h"
 #include "truss/net/tls.h"
 
 namespace truss::net {
@@ -85,13 +86,15 @@ void set_key_exchange_groups(SSL_CTX* ssl) {
   // Since OpenSSL 3.5, "?" marks an optional group, "*" one for which a client sends a key share,
   // and "/" ends the groups that a server prefers even at the cost of a round trip.
   constexpr unsigned long kOpenSsl35 = 0x30500000;
-  const char* const groups = OpenSSL_version_num() >= kOpenSsl35
-                                 ? "?*X25519MLKEM768:?SecP256r1MLKEM768:?SecP384r1MLKEM1024/"
-                                   "?*X25519:?P-256:?P-384:?P-521"
-                                 : "X25519:P-256:P-384:P-521";
+  std::string groups = "X25519:P-256:P-384:P-521";
+  if (OpenSSL_version_num() >= kOpenSsl35) {
+    groups =
+        "?*X25519MLKEM768:?SecP256r1MLKEM768:?SecP384r1MLKEM1024/?*X25519:?P-256:?P-384:?P-521";
+  } else if (has_post_quantum_key_exchange()) {  // An external provider supplies the group.
+    groups = std::string(kPostQuantumGroup) + ":" + groups;
+  }
   // A FIPS provider may lack X25519. The system's list then stays in effect.
-  if (SSL_CTX_ctrl(ssl, SSL_CTRL_SET_GROUPS_LIST, 0, std::string(groups).data()) != 1)
-    ERR_clear_error();
+  if (SSL_CTX_ctrl(ssl, SSL_CTRL_SET_GROUPS_LIST, 0, groups.data()) != 1) ERR_clear_error();
 }
 
 }  // namespace truss::net
