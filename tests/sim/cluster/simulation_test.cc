@@ -62,7 +62,7 @@ TEST_CASE("without faults, no request fails, no lease is lost and no member stop
                       "load served without faults") == seeds);
 }
 
-// These seeds found their bugs with nearby peers and unlimited disks.
+// Most of these seeds found their bugs with nearby peers and unlimited disks.
 TEST_CASE("the seeds that have found a bug pass") {
   for (const std::uint64_t seed :
        {100'963,   101'307,   200'619,    201'290,    202'061,    230'087,    240'191,   880'265,
@@ -73,6 +73,7 @@ TEST_CASE("the seeds that have found a bug pass") {
   for (const std::uint64_t seed : {220'467, 220'489}) {
     check_seeds("default,nearby,wipe,wipe-with-rejoin", seed, 1);
   }
+  check_seeds("default", 8'000'447, 1);
 }
 
 TEST_CASE("an older copy does no harm in the cases that a member can decide") {

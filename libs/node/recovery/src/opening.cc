@@ -143,6 +143,24 @@ Result<> check_end(const DataDir& dir, const wal::ReadResult& log, raft::Snapsho
                              "; put the missing log files back, or restore from a snapshot");
 }
 
+/// Checks that the WAL's entry at the applied index is the one that the database has applied. A
+/// database from a peer comes with a `.snap` file, whose term can contradict an uncommitted entry.
+Result<> check_applied_entry(const DataDir& dir, FileSystem& files, const wal::ReadResult& log,
+                             const OpenPlan& plan) {
+  const raft::Index applied(plan.db.meta.consistent_index);
+  const auto own = std::ranges::lower_bound(log.entries, applied, {}, &raft::Entry::index);
+  if (applied <= log.hard_state.commit || own == log.entries.end() || own->index != applied ||
+      own->term == raft::Term(plan.db.meta.term)) {
+    return {};
+  }
+  const raft::SnapshotMark mark = likely_snapshot(dir, files, plan.db);
+  if (mark.index != applied || mark.term == own->term) return {};
+  return refuse(dir.wal, "the uncommitted entry " + std::to_string(applied.value()) + " has term " +
+                             std::to_string(own->term.value()) + ", but " + dir.db +
+                             " has applied an entry of term " + std::to_string(mark.term.value()) +
+                             " at that index; " + kReplaceOrRecover);
+}
+
 /// `plan.unreached` is the newest snapshot that no database covers. Checks that the WAL contains
 /// its entry, which it does if this member took that snapshot itself. The entries before a snapshot
 /// from a leader exist only in the database that came with it.
@@ -202,6 +220,7 @@ Result<> check_log(const DataDir& dir, const Settings& config, FileSystem& files
   plan.wal_in_doubt = !log.report.findings.empty() || (record && wal::may_lack(log, *record));
   TRUSS_TRY(check_unreached(dir, log, plan));
   TRUSS_TRY(check_end(dir, log, plan.start(), plan));
+  TRUSS_TRY(check_applied_entry(dir, files, log, plan));
   TRUSS_TRY(check_origin(dir, files, log, plan));
   for (const raft::Entry& entry : log.entries) {
     if (entry.index.value() > plan.db.meta.consistent_index) {

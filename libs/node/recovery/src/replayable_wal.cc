@@ -110,6 +110,9 @@ ReplayableWal replayable_wal(FileSystem& files, const std::string& wal_dir,
   replayable.intact =
       replayable.identity && reads_to_its_end(summary) &&
       !(synced && synced->identity == replayable.identity && lacks_synced(replayable, *synced));
+  replayable.highest_commit = summary.state.commit;
+  if (synced && (!replayable.identity || synced->identity == replayable.identity))
+    replayable.highest_commit = std::max(replayable.highest_commit, synced->state.commit);
   // The start of the oldest segment is corrupt. A repair of the database needs the IDs.
   if (!replayable.identity && synced && wal::has_wal(files, wal_dir))
     replayable.identity = synced->identity;

@@ -218,7 +218,9 @@ class StartupRepair {
     if (!wal_.intact && state.term != 0) {
       return attempt(state, raft::SnapshotMark{raft::Index(state.index), raft::Term(state.term)});
     }
-    if (!wal_.intact || coverage_.fits(state)) return attempt(state, std::nullopt);
+    // Without the state's term, only a commit index shows that the WAL has the state's last entry.
+    if (!wal_.intact) return state.index <= wal_.highest_commit.value() && attempt(state, {});
+    if (coverage_.fits(state)) return attempt(state, std::nullopt);
     const auto snapshot = coverage_.snapshot_for(state);
     return snapshot && attempt(state, snapshot);
   }

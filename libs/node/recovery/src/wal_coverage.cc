@@ -213,7 +213,6 @@ Result<> record_snapshot(raft::SnapshotMark mark, const std::string& db_path,
                          const Services& environment) {
   const DataDir dir = config.dir();
   TRUSS_ASSIGN(const DbSummary db, read_db_summary(environment.files, db_path));
-  if (!wal.intact && db.meta.term != 0) return {};
   TRUSS_ASSIGN(const CompatLevel level, decide_level(config.compat, db, "", db_path));
   TRUSS_ASSIGN(const auto snapshot, snapshot_of(mark, db, wal.identity->node_id));
   snap::Snapshotter snapshotter(environment.files, environment.logger, dir.snap);

@@ -147,13 +147,17 @@ bool WalRepair::record_leads_to_database() const {
 
 /// Keeps the existing snapshot if possible, because older entries can rebuild a corrupt database.
 /// Otherwise makes a snapshot at the applied index, whose `term` comes from the WAL. The database's
-/// term is used instead if the WAL lacks it, or disagrees and may have lost its end.
+/// term is used instead if the WAL lacks it, or disagrees and has an entry there that was replaced.
+/// That is assumed if the WAL may have lost its end. It is certain if a `.snap` file contradicts an
+/// uncommitted entry, as it can after the repair of the database from a peer.
 void WalRepair::choose_base() {
   std::optional<raft::Term> term = log_.term_at(applied_);
-  const bool term_in_snapshot = db_.meta.term == 0 && base().index == applied_;
+  const bool term_in_snapshot = base().index == applied_ && term != raft::Term(db_.meta.term);
   const raft::Term db_term = term_in_snapshot ? base().term : raft::Term(db_.meta.term);
-  if (db_term != raft::Term() && (!term || (!log_.end_known && *term != db_term))) {
-    if (term) log_.entries.clear();  // The lost records have replaced them.
+  const bool may_be_replaced =
+      !log_.end_known || (term_in_snapshot && applied_ > log_.state.commit);
+  if (db_term != raft::Term() && (!term || (may_be_replaced && *term != db_term))) {
+    if (term) log_.entries.clear();
     term = db_term;
   }
   // No other log exists that could disagree about the term.

@@ -104,6 +104,28 @@ struct StoppedMember {
 
 TEST_CASE_FIXTURE(StoppedMember, "an intact WAL needs no repair") { CHECK_FALSE(plan(disk, 3)); }
 
+TEST_CASE_FIXTURE(StoppedMember, "a peer's database replaces uncommitted entries of another term") {
+  wal::Salvage log = wal::salvage(summarize_wal(disk, wal_dir(), Index()).value(), std::nullopt);
+  log.corruption = "an old entry is unreadable";
+  const raft::SnapshotMark adopted{state.commit + 1, Term(5)};
+  REQUIRE(log.term_at(adopted.index) == Term(4));
+  DbSummary db;
+  db.meta.consistent_index = adopted.index.value();
+  SUBCASE("the database stores its term") { db.meta.term = adopted.term.value(); }
+  SUBCASE("the database has level 3.4") { db.meta.term = 0; }
+  raft::Snapshot snapshot;
+  snapshot.metadata.index = adopted.index;
+  snapshot.metadata.term = adopted.term;
+  for (const NodeId id : {NodeId(7), NodeId(8), NodeId(9)}) {
+    db.membership.members.push_back({.id = id});
+    snapshot.metadata.conf_state.voters.push_back(id);
+  }
+  const auto repair = WalRepair::plan({std::move(log), db, snapshot}, config);
+  REQUIRE(repair);
+  CHECK(repair->kept_end() == adopted);
+  CHECK_FALSE(repair->has_lost());
+}
+
 TEST_CASE_FIXTURE(StoppedMember, "a wrong term in the database is an obstacle, not a crash") {
   wal::Salvage log = wal::salvage(summarize_wal(disk, wal_dir(), Index()).value(), std::nullopt);
   log.corruption = "the entries around the change of the term are unreadable";

@@ -149,6 +149,36 @@ TEST_CASE("database repair: the WAL also has a record of the wrong type") {
   }
 }
 
+TEST_CASE("database repair: a peer's state overrules the uncommitted entries of a corrupt WAL") {
+  for (const CompatLevel level : {CompatLevel::k34, CompatLevel::k36}) {
+    for (const std::size_t number : {8, 20, 35, 50, 65}) {
+      CAPTURE(level_name(level));
+      CAPTURE(number);
+      Lab lab(3, [level](Config& config) {
+        purge_wal(config);
+        config.compat = level;
+        config.max_wals = 3;
+      });
+      const std::string name = lab.leader();
+      lab.wire.isolate(Lab::url(name));
+      for (int i = 0; i < 5; ++i) {
+        lab[name]->kv().propose(Op::kPut, SimServer::put_body("uncommitted", "yes"), {},
+                                [](const Result<ApplyResponse>&) {});
+      }
+      lab.world.run_for(100ms);
+      lab.kill(name);
+      lab.wire.heal();
+      lab.world.run_for(10s);
+      lab.put("committed", "yes");
+      REQUIRE(lab.disk(name).remove(kDb));
+      REQUIRE(change_record_type(lab.disk(name), number, 64));
+      lab.restart(name);
+      lab.check_intact();
+      CHECK_FALSE(lab[name].get("uncommitted"));
+    }
+  }
+}
+
 TEST_CASE("WAL survey: an unusual order is intact, and a wrong type hides no later record") {
   using raft::Index;
   using raft::Term;

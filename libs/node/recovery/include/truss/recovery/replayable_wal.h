@@ -21,6 +21,7 @@ struct ReplayableWal {
   bool has_first_segment = false;
   raft::Index oldest_start;  ///< the lowest index of a snapshot at which the WAL can be opened
   raft::HardState hard_state;
+  raft::Index highest_commit;  ///< also of the records after the first fault, and the sync record
   std::vector<raft::SnapshotMark> snapshots;  ///< above index 0, in log order
   std::vector<ConfChangeAt> conf_changes;     ///< by index
   /// The last entries that follow each other without a gap are [first, last].

@@ -41,7 +41,7 @@ Result<> check_database_belongs(const DbSummary& db, const ReplayableWal& wal, c
 
 /// Writes a `.snap` file for the database at `db_path`, and records the snapshot in the WAL. The
 /// entries and the vote stay, and the term never falls. A corrupt WAL is left to its own repair,
-/// which needs the `.snap` file only if the database does not store its term, as at level 3.4.
+/// which takes the term of the database's last entry from the `.snap` file.
 /// Errors: kFailedPrecondition if the database does not know this member; I/O.
 /// Durability: everything is on disk when the function returns.
 Result<> record_snapshot(raft::SnapshotMark mark, const std::string& db_path,
