@@ -121,7 +121,7 @@ void WriteTxn::put(ByteView key, ByteView value, LeaseId lease) {
   TRUSS_CHECK(!impl_->ended);
   ++impl_->operations;
   auto& counters = impl_->store->counters;
-  counters.replaced_puts.fetch_add(1, std::memory_order_relaxed);
+  counters.puts.fetch_add(1, std::memory_order_relaxed);
   counters.put_bytes.fetch_add(key.size() + value.size(), std::memory_order_relaxed);
   impl_->write(key, value, lease);
 }
