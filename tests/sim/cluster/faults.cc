@@ -224,7 +224,10 @@ Faults::Undo Faults::apply(Fault fault, Host& host) {
       return slow_down(dice_.one_in(3) ? host.database : host.wal, election_timeout / 2);
     case kHungWal:
     case kLastingHungWal:
-      return raise(host.wal.stuck);
+      return together({raise(host.wal.stuck), [this, &host] {
+                         if (host.wal.stuck == 0 && !host.disk.is_full())
+                           cluster_.network.resource_check().record_recovery(host.url);
+                       }});
     case kHungDatabase:
     case kLastingHungDatabase:
       return raise(host.database.stuck);

@@ -34,6 +34,9 @@ class ResourceCheck {
   /// network delivers. New entries are free, but repeated entries and snapshots have a budget.
   std::optional<std::string> observe(const std::string& url, const raft::Message& message,
                                      bool from_etcd, MonoTime now);
+  /// Records that the member's WAL works again, which its last sample cannot show yet. Like etcd,
+  /// it now answers all the heartbeats that an etcd leader has sent in the meantime.
+  void record_recovery(const std::string& url) { samples_[url].cannot_store = false; }
 
  private:
   /// The messages that one leader has sent to one member.

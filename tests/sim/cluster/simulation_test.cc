@@ -73,7 +73,7 @@ TEST_CASE("the seeds that have found a bug pass") {
   for (const std::uint64_t seed : {220'467, 220'489}) {
     check_seeds("default,nearby,wipe,wipe-with-rejoin", seed, 1);
   }
-  check_seeds("default", 8'000'447, 1);
+  for (const std::uint64_t seed : {8'000'447, 8'007'936}) check_seeds("default", seed, 1);
 }
 
 TEST_CASE("an older copy does no harm in the cases that a member can decide") {
