@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "http/handshake_timeouts.h"
 #include "http/http1_client_session.h"
 #include "http/http_exchange.h"
 #include "io/connection.h"
@@ -72,6 +73,7 @@ struct HttpClient::Impl final : HttpSessionHome, std::enable_shared_from_this<Im
   absl::flat_hash_map<Connection*, Live> live;
   absl::flat_hash_map<std::string, std::vector<Http1ClientSession*>> idle;
   HandshakePool handshakes{1};
+  HandshakeTimeouts handshake_timeouts;
   bool closed = false;
 };
 
@@ -144,7 +146,11 @@ void HttpClient::Impl::connected(const Exchange& exchange, SocketPtr socket) {
   Connection* raw = connection.get();
   ConnectionHooks hooks;
   if (exchange->url.tls) {
-    hooks.handshake_timeout = std::max(exchange->call.times.connect, kTlsHandshakeTimeout);
+    const std::string server = pool_key(exchange->url);
+    hooks.handshake_timeout = handshake_timeouts.timeout(server, exchange->call.times, clock.now());
+    hooks.refused = [this, server, began = clock.now()](const Rejection&) {
+      handshake_timeouts.record_failure(server, began, clock.now());
+    };
     hooks.run_handshake = [this, host = exchange->url.host, first = true](Task step) mutable {
       handshakes.run(host, std::exchange(first, false), std::move(step));
     };

@@ -21,7 +21,7 @@ namespace truss::net {
 /// Limits in time of one exchange; zero: no limit. Whichever passes ends it with kDeadlineExceeded.
 struct HttpTimes {
   /// Name look-up and connect, over all addresses of the name together. A TLS handshake then
-  /// fails after this much silence, but not before ten seconds.
+  /// fails after this much silence, but not before five seconds.
   Duration connect = std::chrono::seconds(2);
   /// Longest silence while (a part of) the response is due: renewed by every read, suspended while
   /// the exchange is paused. Counts from the moment the request is sent (uploads: its last piece).
