@@ -58,17 +58,24 @@ void Pipeline::post(const raft::Message& message) {
   call.max_response_bytes = 64u << 10;
   // Raft ignores a repeated message, but would log a repeated proposal twice.
   call.repeatable = message.type != raft::MessageType::kProp;
-  context_->requests->fetch(std::move(call),
-                            on_thread(*context_, shared_from_this(),
-                                      [url](Pipeline& self, const Result<net::HttpResponse>& a) {
-                                        self.posted(url, a);
-                                      }));
+  context_->requests->fetch(
+      std::move(call),
+      on_thread(*context_, shared_from_this(),
+                [url, sent = context_->now()](Pipeline& self, const Result<net::HttpResponse>& a) {
+                  self.posted(url, sent, a);
+                }));
 }
 
-void Pipeline::posted(const std::string& url, const Result<net::HttpResponse>& answer) {
+void Pipeline::posted(const std::string& url, MonoTime sent,
+                      const Result<net::HttpResponse>& answer) {
   --running_;
   if (stopped_) return;
-  if (!answer) {
+  if (!answer && activity_ && activity_->since() > sent) {
+    // The peer has returned since this post began, so it stays active.
+    urls_->failed(url);
+    count(activity_->counts().sent_failures);
+    context_->report_unreachable(peer_);
+  } else if (!answer) {
     failed(url, answer.error().message);
   } else if (answer->status == 204) {
     if (activity_) activity_->works(context_->now());
