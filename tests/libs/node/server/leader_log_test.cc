@@ -67,7 +67,7 @@ TEST_CASE("leader log: a lost leader is logged once, with the cause") {
     INFO(c.log(name));
     CHECK(c.lines_with(name, "warn: lost leader leader=" + c.hex(c.first)) == 1);
     CHECK(c.lines_with(name, cause) == 2);
-    CHECK(c.lines_with(name, "the quorum is restored") == 0);
+    CHECK(c.lines_with(name, "this member has a quorum again") == 0);
     CHECK(c.unplanned(name) == 1);
   }
 }
@@ -109,11 +109,11 @@ TEST_CASE("leader log: a restored quorum gives one line with the members that ar
   c.kill(c.first);
   c.kill(c.second);
   c.run_seconds(10);
-  CHECK(c.lines_with(c.third, "the quorum is restored") == 0);
+  CHECK(c.lines_with(c.third, "this member has a quorum again") == 0);
   c.start(c.second);
   c.run_seconds(10);
   INFO(c.log(c.third));
-  CHECK(c.lines_with(c.third, "info: the quorum is restored") == 1);
+  CHECK(c.lines_with(c.third, "info: this member has a quorum again") == 1);
   CHECK(c.lines_with(c.third, "s missing-member-ids=[" + c.hex(c.first) + "] local-member") == 1);
 }
 

@@ -142,7 +142,7 @@ void LeaderLog::log_leader(const Leadership& elected, MonoTime now) {
   if (logger.enabled(LogLevel::kInfo)) {
     logger.write(LogLevel::kInfo, "elected leader", fields, LogCaller::here());
   }
-  if (last_.leader == member_.id && elected == transfer_) {
+  if (last_.leader == member_.id && cause_ == Cause::kTransfer && elected == transfer_) {
     logger.info("leadership transfer finished",
                 {{"old-leader-member-id", self}, {"new-leader-member-id", leader}});
   }
@@ -191,12 +191,14 @@ void LeaderLog::end_outage(MonoTime now) {
   if (!outage || !outage->lost_quorum) return;
   std::vector<std::string> missing;
   for (const auto members = member_.members(); const Member& other : *members) {
-    if (!other.is_learner && !is_connected(other.id)) missing.push_back(id_text(other.id));
+    if (other.is_learner || other.id == last_.leader) continue;  // The leader has just been heard.
+    if (!is_connected(other.id)) missing.push_back(id_text(other.id));
   }
   const auto duration = std::chrono::round<std::chrono::milliseconds>(now - outage->since);
-  member_.logger().info("the quorum is restored", {{"duration", duration_text(duration)},
-                                                   {"missing-member-ids", missing},
-                                                   {"local-member-id", id_text(member_.id)}});
+  member_.logger().info("this member has a quorum again",
+                        {{"duration", duration_text(duration)},
+                         {"missing-member-ids", missing},
+                         {"local-member-id", id_text(member_.id)}});
 }
 
 bool LeaderLog::is_connected(raft::NodeId id) const {
