@@ -7,10 +7,15 @@ using enum server::CompatLevel;
 
 namespace {
 
+CallInfo info_of(bool is_cache) {
+  CallInfo info;
+  info.from_watch_cache = is_cache;
+  return info;
+}
+
 struct Watcher {
-  explicit Watcher(SimApi& a, bool is_cache = false) : api(a), port(std::make_shared<FakePort>()) {
-    CallInfo info;
-    info.from_watch_cache = is_cache;
+  explicit Watcher(SimApi& a, bool is_cache = false) : Watcher(a, info_of(is_cache)) {}
+  Watcher(SimApi& a, const CallInfo& info) : api(a), port(std::make_shared<FakePort>()) {
     handler = api.open("/etcdserverpb.Watch/Watch", port, info);
     REQUIRE(handler);
   }
@@ -380,6 +385,27 @@ TEST_CASE("watch: only a watch cache is told of the revisions that follow its pr
     REQUIRE(api.put("other", "v"));
     api.settle();
     CHECK(w.quiet());
+  }
+}
+
+TEST_CASE("watch: a current watch cache is recognized by its leader and progress options") {
+  for (const bool require_leader : {true, false}) {
+    for (const bool progress_notify : {true, false}) {
+      SimApi api;
+      CallInfo info;
+      info.require_leader = require_leader;
+      Watcher w(api, info);
+      auto request = create("quiet");
+      request.mutable_create_request()->set_progress_notify(progress_notify);
+      w.send(request);
+      CHECK(w.next().created());
+      w.request_progress();
+      api.world.run_for(std::chrono::milliseconds(10));
+      CHECK(w.next().header().revision() == 1);
+      REQUIRE(api.put("other", "v"));
+      api.world.run_for(std::chrono::milliseconds(6));
+      CHECK(w.quiet() != (require_leader && progress_notify));
+    }
   }
 }
 

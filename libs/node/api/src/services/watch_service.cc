@@ -271,7 +271,7 @@ class WatchSession final : public net::StreamHandler,
         break;
       case WatchRequest::kProgressRequest:
         report_progress_now();
-        if (info_.from_watch_cache) extend_follow_ups();
+        if (is_watch_cache()) extend_follow_ups();
         break;
       case WatchRequest::REQUEST_UNION_NOT_SET:
         break;
@@ -315,6 +315,12 @@ class WatchSession final : public net::StreamHandler,
 
   void report_progress_now() {
     if (watches_->size() > 0) watches_->request_progress();
+  }
+
+  // Since Kubernetes 1.33, the watch cache sends no metadata of its own. Its stream requires a
+  // leader, and has a watch with `progress_notify`, which accepts unrequested reports anyway.
+  bool is_watch_cache() const {
+    return info_.from_watch_cache || (info_.require_leader && !progress_.is_quiet.empty());
   }
 
   void extend_follow_ups() {
