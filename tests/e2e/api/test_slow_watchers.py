@@ -142,3 +142,21 @@ def test_a_watch_cache_is_told_of_a_revision_that_follows_its_progress_request(l
         return False
 
     wait_for(is_followed_up, "a progress report that was not requested")
+
+
+def test_the_stream_of_a_proxy_gets_only_the_progress_that_it_requests(lab):
+    member = lab.member(TRUSS, "--unsafe-no-fsync")
+    writer = connect(lab, member.endpoint)
+    channel = grpc.insecure_channel(member.endpoint, [NO_PROXY])
+    lab.defer(channel.close)
+    requests = SimpleQueue()
+    lab.defer(requests.put, None)
+    responses = channel.stream_stream("/etcdserverpb.Watch/Watch")(iter(requests.get, None), TIMEOUT, [("hasleader", "true"), ("source", "proxy")])
+    progress_notify = b"\x20\x01"
+    requests.put(part(1, part(1, b"quiet") + progress_notify))
+    assert etcdrpc.WatchResponse.FromString(next(responses)).created
+    for _ in range(20):
+        for _ in range(10):
+            revision = put_many(writer, 1, b"v")
+        requests.put(part(3, b""))
+        assert etcdrpc.WatchResponse.FromString(next(responses)).header.revision == revision

@@ -33,7 +33,12 @@ pb::WatchRequest create_request(const Broadcast& source) {
 }  // namespace
 
 void UpstreamWatchStream::open() {
-  shared_watches_.upstream_.open("/etcdserverpb.Watch/Watch", shared_from_this(), metadata_,
+  // Without a source, a member could take this stream for Kubernetes' watch cache, and send it
+  // progress reports that would pass for responses to later requests.
+  net::Metadata metadata = metadata_;
+  metadata.emplace_back("source", "proxy");
+  shared_watches_.upstream_.open("/etcdserverpb.Watch/Watch", shared_from_this(),
+                                 std::move(metadata),
                                  [self = shared_from_this()](Result<net::ClientStream> stream) {
                                    if (!stream) return self->broke(stream.error());
                                    if (self->closing_) return stream->cancel();

@@ -319,8 +319,10 @@ class WatchSession final : public net::StreamHandler,
 
   // Since Kubernetes 1.33, the watch cache sends no metadata of its own. Its stream requires a
   // leader, and has a watch with `progress_notify`, which accepts unrequested reports anyway.
+  // The gRPC proxy's streams look the same, so they name another source.
   bool is_watch_cache() const {
-    return info_.from_watch_cache || (info_.require_leader && !progress_.is_quiet.empty());
+    if (info_.from_watch_cache) return true;
+    return !names_source_ && info_.require_leader && !progress_.is_quiet.empty();
   }
 
   void extend_follow_ups() {
@@ -416,6 +418,7 @@ class WatchSession final : public net::StreamHandler,
   std::shared_ptr<mvcc::WatchQueue> queue_;
   std::unique_ptr<mvcc::WatchStream> watches_;
   WatchMemory memory_{context_, info_};
+  const bool names_source_ = info_.call && info_.call->has_metadata("source");
   WatchProgress progress_;
   WatchSender sender_{context_, *port_, info_.from_gateway, progress_};
   std::optional<std::int64_t> progress_from_;  // the ID at which the periodic report continues
