@@ -191,8 +191,9 @@ void LeaderLog::end_outage(MonoTime now) {
   if (!outage || !outage->lost_quorum) return;
   std::vector<std::string> missing;
   for (const auto members = member_.members(); const Member& other : *members) {
-    if (other.is_learner || other.id == last_.leader) continue;  // The leader has just been heard.
-    if (!is_connected(other.id)) missing.push_back(id_text(other.id));
+    const bool is_new_leader = !has_leader_ && other.id == last_.leader;  // It was just heard.
+    if (!other.is_learner && !is_new_leader && !is_connected(other.id))
+      missing.push_back(id_text(other.id));
   }
   const auto duration = std::chrono::round<std::chrono::milliseconds>(now - outage->since);
   member_.logger().info("this member has a quorum again",
