@@ -19,9 +19,9 @@ import (
 
 var (
 	operationName = flag.String("operation", "put", "the request of the task requests")
-	rate          = flag.Float64("rate", 0, "requests per second of the task requests (default: -clients callers that never pause)")
+	rate          = flag.Float64("rate", 0, "requests per second of the tasks failover, which requires it, and requests (default: -clients callers that never pause)")
 	count         = flag.Int("count", 0, "without -rate, the number of requests to send (default: as many as fit into -duration)")
-	timeout       = flag.Duration("timeout", 10*time.Second, "time after which a request of the tasks requests and leases fails")
+	timeout       = flag.Duration("timeout", 10*time.Second, "time after which a request of the tasks requests, leases and failover fails")
 	warmUp        = flag.Duration("warm-up", 0, "duration of small reads on the connection before the task requests measures")
 	besideList    = flag.String("beside-list", "", "a prefix that the task requests also lists once, on the same connection")
 )
