@@ -50,6 +50,8 @@ SUMMARY = [("Write latency, p99", "production", "medium", "write_p99_ms", "ms"),
            ("CPU time of the cluster", "production", "medium", "cpu_ms_per_s", "ms/s"),
            ("Anonymous memory of the cluster", "production", "medium", "anonymous_mb", "MB"),
            ("Write latency, p99, while a follower's disk stalls for 2 s in every 10 s", "environments", "stalls-2s", "all_members_p99_ms", "ms"),
+           ("Failover after the leader crashes", "failover", "kill -9", "gap_seconds", "s"),
+           ("Failover after the leader stops responding", "failover", "SIGSTOP", "gap_seconds", "s"),
            ("Restart after a crash, with {gigabytes:g} GB of 15 KB values", "restart", "Objects, kill -9, evicted", "seconds", "s"),
            ("Restart after a crash, with {keys:,} small keys", "restart", "Small keys, kill -9, evicted", "seconds", "s")]
 
@@ -202,6 +204,13 @@ def spread(values: list[float]) -> str:
     return f"{number(statistics.median(values))} ({number(min(values))}–{number(max(values))})" if values else "–"
 
 
+def failover_gaps(results: Results) -> str:
+    """The table includes the range of the rounds, because election timeouts are random."""
+    rows = [[case, *(spread(results.values(case, server, "gap_seconds")) for server in SERVERS),
+             ratio(meaningful_ratio(results, case, "gap_seconds"))] for case in results.cases]
+    return table(["Signal to the leader", *SERVERS.values(), "Truss ÷ etcd"], rows) if rows else ""
+
+
 def scenario_rows(results: Results, case: str) -> Iterator[list[str]]:
     figures = dict.fromkeys(figure for run in results.runs if run["case"] == case for figure in run)
     titles = {figure: figure.removesuffix(suffix).replace("_", " ") + unit
@@ -263,13 +272,13 @@ def generate() -> dict[Path, str]:
     """Returns the text of each generated file."""
     found = {name: Results.load(name)
              for name in ("production", "disk", "slow-sync", "stalls", "saturation", "ranges", "noisy", "million", "large-objects", "restart",
-                          "idle", "endurance")}
+                          "idle", "endurance", "failover")}
     production, disk = found["production"], found["disk"]
     blocks = {"production": f"{production_ratios(production)}\n\n{overloads(production).strip()}".rstrip(),
               "production_values": production_values(production),
               "slow_sync": slow_sync_ratios(found["slow-sync"]), "saturation": comparison(found["saturation"], SATURATION),
               "million": comparison(found["million"], MILLION), "large_objects": comparison(found["large-objects"], LARGE_OBJECTS),
-              "ranges": range_costs(found["ranges"]), "noisy": noisy_clients(found["noisy"]),
+              "ranges": range_costs(found["ranges"]), "noisy": noisy_clients(found["noisy"]), "failover": failover_gaps(found["failover"]),
               "disk": side_by_side(disk, DISK, lambda case: f"{case} ({load_text(disk, case).partition(', ')[0]})"),
               "restart": side_by_side(found["restart"], RESTART), "stalls": comparison(found["stalls"], STALLS),
               "idle": comparison(found["idle"], IDLE), "endurance": resource_peaks(found["endurance"]), "machines": machines(found)}

@@ -39,8 +39,11 @@ def test_counts_and_values_near_zero_have_no_ratio(figure, truss, etcd, expected
 
 def test_the_readme_table_follows_the_results_and_names_each_measured_release():
     found = {"production": results("medium", "cpu_ms_per_s", [1, 2, 9], [4, 5, 6]), "environments": Results("", "", 0, {}, {}, []),
-             "restart": results("Small keys, kill -9, evicted", "seconds", [1], [2], version="Truss 2")}
+             "restart": results("Small keys, kill -9, evicted", "seconds", [1], [2], version="Truss 2"),
+             "failover": results("SIGSTOP", "gap_seconds", [1.1, 1.2, 1.9], [1, 1.5, 2])}
+    found["failover"].settings = {"rounds": 3}
     found["production"].settings, found["restart"].settings = {"rounds": 3}, {"rounds": 1, "keys": 1000}
     text = page.summary(found)
     assert "| 2 ms/s | 5 ms/s | 3 |" in text and "1,000 small keys | 1 s | 2 s | 1 |" in text and "latency" not in text
-    assert "(production) with Truss 1 and etcd 3" in text and "(restart) with Truss 2 and etcd 3" in text
+    assert "stops responding | 1.2 s | 1.5 s | 3 |" in text and "leader crashes" not in text
+    assert "(production, failover) with Truss 1 and etcd 3" in text and "(restart) with Truss 2 and etcd 3" in text
