@@ -72,6 +72,11 @@ def test_the_index_lists_every_guide():
     assert {f"guides/{page.name}" for page in GUIDES.glob("*.md")} - set(local_links(SOURCE / "docs/README.md")) == set()
 
 
+def test_no_guide_links_to_internals_or_decisions():
+    links = [f"{page.name}: {link}" for page in GUIDES.glob("*.md") for link in local_links(page)]
+    assert [link for link in links if re.search(r"\.\./(internals/|decisions/|architecture\.md)", link)] == []
+
+
 def test_block_names_are_unique():
     counts = collections.Counter(block.name for page in MANUAL for block in blocks(page) if block.name)
     assert [name for name, count in counts.items() if count > 1] == []
@@ -98,5 +103,6 @@ def test_some_test_runs_each_block():
 def test_troubleshooting_quotes_current_messages():
     sources = "".join(path.read_text() for top in ("libs", "cmd") for path in files(SOURCE / top, ".cc", ".h"))
     sources = re.sub(r'"\s+"', "", sources) + " ".join(os.strerror(number).lower() for number in range(1, 120))
-    quoted = re.findall(r"^\| `([^`]+)` \|", (GUIDES / "troubleshooting.md").read_text(), re.MULTILINE)
+    first_cells = re.findall(r"^\| (`[^|]+) \|", (GUIDES / "troubleshooting.md").read_text(), re.MULTILINE)
+    quoted = re.findall(r"`([^`]+)`", " ".join(first_cells))
     assert quoted and [message for message in quoted if message not in sources] == []
