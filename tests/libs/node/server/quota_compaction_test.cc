@@ -100,8 +100,8 @@ TEST_CASE("quota policy: in every state, it compacts exactly when that is needed
     state.in_use_bytes = bit(8) ? 1126 : 1125;
     if (bit(9)) state.plan = QuotaCompaction{bit(10) ? 7 : 0};
     const bool has_duty = state.own_alarm || (state.is_leader && state.any_alarm);
-    const bool is_needed = state.is_kubernetes && has_duty && bit(7) && bit(8);
-    const bool can_help = is_needed && !state.is_busy && bit(9) && bit(10);
+    const bool is_needed = has_duty && bit(7) && bit(8);
+    const bool can_help = is_needed && state.is_kubernetes && !state.is_busy && bit(9) && bit(10);
     const int wait = (state.watchers_are_current ? 3 : 20) + (state.is_leader ? 0 : 5);
     for (const int waited : {0, wait - 1, wait, 25}) {
       CAPTURE(bits);
@@ -109,6 +109,9 @@ TEST_CASE("quota policy: in every state, it compacts exactly when that is needed
       state.waited = seconds(waited);
       const QuotaStep step = next_quota_step(state);
       REQUIRE((step == QuotaStep::kNothing) == !is_needed);
+      REQUIRE((step == QuotaStep::kReportOtherStore) ==
+              (is_needed && !state.is_kubernetes && !state.is_busy));
+      if (step == QuotaStep::kDefragment) REQUIRE(state.is_kubernetes);
       REQUIRE((step == QuotaStep::kCompact) == (can_help && waited >= wait));
       REQUIRE((step == QuotaStep::kWaitForWatchers) == (can_help && waited < wait));
     }
@@ -149,6 +152,22 @@ TEST_CASE("quota: nothing is compacted without compact_rev_key, or without the f
     cluster.fill("a");
     CHECK(!cluster.recovers("a"));
     CHECK(cluster.compacted("a") == -1);
+    CHECK(cluster["a"].logger().contains("compact_rev_key does not exist") == !kubernetes);
+  }
+}
+
+TEST_CASE("quota: writes resume while the member that raised the alarm stays down") {
+  for (const bool is_leader : {false, true}) {
+    CAPTURE(is_leader);
+    FullCluster cluster(3);
+    const std::string full = is_leader ? cluster.leader() : cluster.follower();
+    cluster.fill(full);
+    cluster.kill(full);
+    cluster.world.run_for(std::chrono::seconds(5));
+    CHECK(cluster.recovers(cluster.leader(), 40));
+    REQUIRE(cluster.start(full));
+    cluster.settle();
+    CHECK(cluster.recovers(full, 15));
   }
 }
 

@@ -17,20 +17,24 @@ std::string no_space_request(AlarmAction action, raft::NodeId member) {
   return encode_body(AlarmRequest{action, {member, AlarmType::kNoSpace}, disk_full});
 }
 
-/// Returns the members whose alarms `--auto-disarm` lets this member clear. A member that was
-/// removed, or that a restore gave a new ID, cannot clear its own alarm. An alarm without a member
-/// ID comes from an operator.
+/// Whether this member stands in for another one that cannot clear its own alarm. Any member does
+/// so for one that was removed, or that a restore gave a new ID. The leader also does so for one
+/// that is disconnected, which raises its alarm again if it returns with a full database.
+bool stands_in_for(const ThisMember& self, raft::NodeId id) {
+  if (id == raft::kNoNode) return false;  // An alarm without a member ID comes from an operator.
+  if (std::ranges::count(*self.members(), id, &Member::id) == 0) return true;
+  return self.status.is_leader && self.env.transport.active_since(id) == MonoTime{};
+}
+
+/// Returns the members whose alarms `--auto-disarm` lets this member clear.
 std::vector<raft::NodeId> quota_alarms(const DiskAlarm::Dependencies& dependencies,
                                        const std::vector<raft::NodeId>& of_full_disks) {
   if (!dependencies.member.config.auto_disarm) return {};
   std::vector<raft::NodeId> ids;
-  const auto members = dependencies.member.members();
   for (const AlarmMember& alarm : dependencies.alarms.list(AlarmType::kNoSpace)) {
     const raft::NodeId id = alarm.member;
-    const bool orphaned = id != raft::kNoNode && std::ranges::count(*members, id, &Member::id) == 0;
-    if ((id == dependencies.member.id || orphaned) && std::ranges::count(of_full_disks, id) == 0) {
-      ids.push_back(id);
-    }
+    if (std::ranges::count(of_full_disks, id) > 0) continue;
+    if (id == dependencies.member.id || stands_in_for(dependencies.member, id)) ids.push_back(id);
   }
   return ids;
 }

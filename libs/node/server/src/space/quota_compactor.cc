@@ -39,6 +39,11 @@ void QuotaCompactor::review() {
     case QuotaStep::kNothing:
       attempt_ = {};
       return;
+    case QuotaStep::kReportOtherStore:
+      if (std::exchange(attempt_.reported, true)) return;
+      return member_.logger().warn(
+          "--auto-disarm does not compact the history because the key compact_rev_key does not "
+          "exist; compact the history or delete keys (see docs/guides/disk-space.md)");
     case QuotaStep::kWaitForStore:
       return;
     case QuotaStep::kMeasure:

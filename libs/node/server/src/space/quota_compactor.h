@@ -51,7 +51,7 @@ class QuotaCompactor {
     std::optional<MonoTime> waiting_since{};
     std::set<raft::NodeId> current_peers{};  ///< the peers that last reported no slow watcher
     bool defragmented = false;               ///< a defragmentation was forced during this attempt
-    bool reported = false;                   ///< report_live_data() has logged its error
+    bool reported = false;                   ///< the log says why nothing is compacted
   };
 
   void reclaim_space();

@@ -14,10 +14,8 @@ std::uint64_t shrinkable_bytes(std::uint64_t quota_bytes) {
   return disarm_bytes(quota_bytes) / 16 * 15;
 }
 
-/// Only Kubernetes' history is compacted. Its clients expect compactions, but its API server cannot
-/// compact during the alarm, because it first writes a key.
 bool is_responsible(const QuotaState& state) {
-  return state.is_kubernetes && (state.own_alarm || (state.is_leader && state.any_alarm));
+  return state.own_alarm || (state.is_leader && state.any_alarm);
 }
 
 bool is_too_large(const QuotaState& state) {
@@ -59,6 +57,9 @@ QuotaCompaction plan_quota_compaction(std::uint64_t quota_bytes, std::uint64_t i
 QuotaStep next_quota_step(const QuotaState& state) {
   if (!is_responsible(state) || !is_too_large(state)) return QuotaStep::kNothing;
   if (state.is_busy) return QuotaStep::kWaitForStore;
+  // Only Kubernetes' history is compacted. Its clients expect compactions, but its API server
+  // cannot compact during the alarm, because it first writes a key.
+  if (!state.is_kubernetes) return QuotaStep::kReportOtherStore;
   if (!state.plan) return QuotaStep::kMeasure;
   // Fuller pages may make it unnecessary to remove the whole history.
   const bool keeps_no_history = state.plan->live_bytes > shrinkable_bytes(state.quota_bytes);

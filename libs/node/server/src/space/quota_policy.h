@@ -51,12 +51,13 @@ struct QuotaState {
 };
 
 enum class QuotaStep : std::uint8_t {
-  kNothing,          ///< This member need not compact, and forgets what it has measured.
-  kWaitForStore,     ///< The sizes are still changing.
-  kMeasure,          ///< The history must be measured.
-  kDefragment,       ///< Half-empty pages may make the live data look larger than it is.
-  kReportLiveData,   ///< Only deletions or a larger quota can help, so the history stays.
-  kWaitForWatchers,  ///< The compaction could cancel watches, including that of the archiver.
+  kNothing,           ///< This member need not compact, and forgets what it has measured.
+  kReportOtherStore,  ///< The store may not be Kubernetes', so the operator must free the space.
+  kWaitForStore,      ///< The sizes are still changing.
+  kMeasure,           ///< The history must be measured.
+  kDefragment,        ///< Half-empty pages may make the live data look larger than it is.
+  kReportLiveData,    ///< Only deletions or a larger quota can help, so the history stays.
+  kWaitForWatchers,   ///< The compaction could cancel watches, including that of the archiver.
   kCompact,
 };
 
