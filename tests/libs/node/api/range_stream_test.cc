@@ -83,7 +83,7 @@ TEST_CASE("a streamed range waits for its client and reads one revision") {
   SimApi api(server::CompatLevel::k37);
   for (int i = 10; i < 60; ++i) REQUIRE(api.put("key" + std::to_string(i), "old"));
   const auto port = std::make_shared<FakePort>();
-  port->queued = 2u << 20;
+  port->queued = kUnsentWhenShort;
   const auto handler = api.open(kRangeStream, port);
   handler->on_message(serialize(everything()));
   api.settle();
@@ -97,6 +97,17 @@ TEST_CASE("a streamed range waits for its client and reads one revision") {
   const auto last = parse<etcdpb::RangeStreamResponse>(port->sent.back().view()).range_response();
   CHECK(last.kvs(last.kvs_size() - 1).value() == "old");
   CHECK(last.count() == 50);
+}
+
+TEST_CASE("the chunks of a streamed range stay a small part of the memory limit") {
+  Options options;
+  options.memory_limit = 16 << 20;
+  options.hard_memory_limit = [] { return std::uint64_t{0}; };
+  SimApi api(server::CompatLevel::k37, options);
+  for (int i = 0; i < 150; ++i) REQUIRE(api.put("key" + std::to_string(i), std::string(4000, 'v')));
+  Stream stream(api, everything());
+  for (const SharedBytes& chunk : stream.port->sent) CHECK(chunk.size() <= (16 << 20) / 128);
+  CHECK(stream.whole().kvs_size() == 150);
 }
 
 TEST_CASE("a streamed range rejects unsupported options") {

@@ -1,3 +1,5 @@
+#include <deque>
+
 #include "api_fixture.h"
 #include "endpoints/metrics.h"
 
@@ -476,4 +478,25 @@ TEST_CASE("watch: many streams divide the unsent bytes, and share the encoding o
     REQUIRE(ports[i]->sent.size() == 1);
     REQUIRE((ports[i]->sent[0].tail().data() == ports[1]->sent[0].tail().data()));
   }
+}
+
+TEST_CASE("watch: streams that catch up together divide an eighth of the memory limit") {
+  constexpr std::size_t kStreams = 300;
+  Options options;
+  options.memory_limit = 64 << 20;
+  options.hard_memory_limit = [] { return std::uint64_t{0}; };
+  SimApi api(k36, options);
+  for (int i = 0; i < 100; ++i) REQUIRE(api.put("k", std::string(4000, 'v')));
+  std::deque<Watcher> watchers;
+  for (std::size_t i = 0; i < kStreams; ++i) watchers.emplace_back(api);
+  watchers.front().send(create("k", 2));
+  CHECK(watchers.front().next().created());
+  int events = 0;
+  while (!watchers.front().quiet()) {
+    const auto response = watchers.front().next();
+    CHECK(response.ByteSizeLong() <= options.memory_limit / 8 / kStreams);
+    events += response.events_size();
+    api.settle();
+  }
+  CHECK(events == 100);
 }

@@ -19,8 +19,9 @@ namespace pb = etcdserverpb;
 
 /// The key limit of the first chunk. next_limit() adapts it for later chunks.
 constexpr std::int64_t kFirstKeys = 10;
-/// Reading pauses at this many bytes queued for the client.
-constexpr std::size_t kPauseAt = 1u << 20;
+/// Chunks aim at no more than this fraction of the memory limit, because a client that stops
+/// reading leaves one in memory.
+constexpr std::uint64_t kChunksPerMemoryLimit = 256;
 
 /// Rejects the options that Range supports but RangeStream does not.
 Result<> check(const pb::RangeRequest& r) {
@@ -41,8 +42,7 @@ Result<> check(const pb::RangeRequest& r) {
   return {};
 }
 
-/// Returns the key limit for the next chunk, so that a chunk is about as large as the maximum
-/// request.
+/// Returns the key limit for the next chunk, so that a chunk has about `target_bytes`.
 std::int64_t next_limit(std::int64_t limit, std::size_t bytes, std::size_t target_bytes) {
   if (bytes < target_bytes / 2)
     return limit > std::numeric_limits<std::int64_t>::max() / 2 ? limit : 2 * limit;
@@ -154,14 +154,22 @@ class RangeStreamCall final : public net::StreamHandler,
     // Field 3 of the response header is its revision.
     if (request_.revision() <= 0) request_.set_revision(peek_number(header_, 3));
     request_.set_serializable(true);
-    const std::size_t target_bytes = context_.server.config().max_request_bytes;
-    request_.set_limit(std::min(left_, next_limit(request_.limit(), chunk_bytes, target_bytes)));
+    request_.set_limit(std::min(left_, next_limit(request_.limit(), chunk_bytes, target_bytes())));
+  }
+
+  /// As in etcd, a chunk is about as large as the maximum request, if the memory limit allows that.
+  std::size_t target_bytes() const {
+    const std::size_t usual = context_.server.config().max_request_bytes;
+    const MemoryGate& gate = context_.memory_gate;
+    return gate.is_set() ? std::min<std::size_t>(usual, gate.limit() / kChunksPerMemoryLimit)
+                         : usual;
   }
 
   void send(Chunk chunk) {
     port_->send(std::move(chunk.message));
     if (chunk.last) return finish({Code::kOk, ""});
-    paused_ = port_->queued_bytes() >= context_.unsent_limit(kPauseAt);
+    // Chunks grow, so the next one waits until the client has received nearly all of this one.
+    paused_ = port_->queued_bytes() >= kUnsentWhenShort;
     if (!paused_) ask();
   }
 

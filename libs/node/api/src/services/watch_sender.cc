@@ -17,8 +17,15 @@ namespace {
 constexpr std::size_t kGrpcOverheadBytes = 512 * 1024;
 /// The most unsent bytes that one stream may have, however few streams there are.
 constexpr std::size_t kSendHighWater = 1u << 20;
-/// All streams divide this many bytes of encoded, unsent responses among themselves.
+/// All streams divide this many bytes of encoded, unsent responses among themselves, but at most a
+/// sixteenth of the memory limit.
 constexpr std::size_t kAllUnsentWatchBytes = 32 << 20;
+/// Without a memory limit, watch streams take their shares from this many bytes.
+constexpr std::uint64_t kAssumedMemoryLimit = std::uint64_t{8} << 30;
+/// A stream may queue this much while all streams together stay within an eighth of the limit.
+constexpr std::size_t kUsualWatchShare = 256 << 10;
+/// A stream may queue this much, however many streams there are.
+constexpr std::size_t kMinWatchShare = 16 << 10;
 /// Streams share the encoding of a single event of this size. A smaller one is cheaper to repeat.
 constexpr std::size_t kMinSharedEventBytes = 1 << 10;
 /// Events of this size stay below 4 MiB as JSON.
@@ -31,10 +38,23 @@ constexpr std::size_t kManyPreviousValues = 64;
 constexpr std::size_t kJsonCostFactor = 32;
 constexpr std::size_t kWatchResponsesPerSlice = 128;
 
+std::uint64_t watch_memory_limit(const Context& context) {
+  return context.memory_gate.is_set() ? context.memory_gate.limit() : kAssumedMemoryLimit;
+}
+
+/// Returns one stream's part of `total` bytes that all open watch streams share.
+std::size_t watch_stream_share(const Context& context, std::uint64_t total) {
+  return total / std::max<std::size_t>(context.watch_streams, 1);
+}
+
 }  // namespace
 
-std::size_t watch_stream_share(const Context& context, std::size_t total) {
-  return total / std::max<std::size_t>(context.watch_streams, 1);
+/// A stalled stream holds up to three times its capacity: one response that is being sent, the
+/// queue, and one response that did not fit into the queue.
+std::size_t watch_queue_capacity(const Context& context) {
+  const std::size_t share = watch_stream_share(context, watch_memory_limit(context));
+  const std::size_t at_least = std::clamp(share / 8, kMinWatchShare, kUsualWatchShare);
+  return std::min(context.unsent_limit(mvcc::WatchQueue::kRoom), std::max(share / 32, at_least));
 }
 
 /// Returns whether more can be sent right away.
@@ -164,7 +184,8 @@ void WatchSender::record_send_time(const mvcc::WatchResponse& response) {
 }
 
 std::size_t WatchSender::send_limit() const {
-  const std::size_t share = watch_stream_share(context_, kAllUnsentWatchBytes);
+  const std::size_t share = watch_stream_share(
+      context_, std::min<std::uint64_t>(kAllUnsentWatchBytes, watch_memory_limit(context_) / 16));
   return context_.unsent_limit(std::clamp(share, kUnsentWhenShort, kSendHighWater));
 }
 

@@ -15,8 +15,9 @@ namespace truss::api {
 /// The watch ID of a response that is for the whole stream, or for a watch that was rejected.
 inline constexpr std::int64_t kNoWatch = -1;
 
-/// Returns one stream's part of `total` bytes that all open watch streams share.
-std::size_t watch_stream_share(const Context& context, std::size_t total);
+/// Returns how many bytes of events one watch stream may queue. Streams that catch up at the same
+/// time fill the memory faster than it is sampled, so all streams divide a fixed part of the limit.
+std::size_t watch_queue_capacity(const Context& context);
 
 /// What the progress reports of a stream depend on. WatchSender updates it as it sends.
 struct WatchProgress {

@@ -24,11 +24,6 @@ namespace {
 using etcdserverpb::WatchCreateRequest;
 using etcdserverpb::WatchRequest;
 
-/// All streams divide this many bytes of queued events among themselves, if there is no memory
-/// limit.
-constexpr std::size_t kAllQueuedWatchBytes = 256 << 20;
-/// A stream may queue this much, however many streams there are, unless memory is short.
-constexpr std::size_t kMinWatchShare = 256 << 10;
 constexpr std::size_t kMaxBurstBytes = 1u << 30;
 /// A slice is one short turn of a stream on a shared executor; see WatchSession.
 constexpr std::size_t kWatchRequestsPerSlice = 32;
@@ -47,15 +42,6 @@ constexpr std::string_view kCompacted = "etcdserver: mvcc: required revision has
 // Formats an error as Go's gRPC library does.
 std::string status_text(const Error& error) {
   return "rpc error: code = " + std::string(code_name(error.code)) + " desc = " + error.message;
-}
-
-// Returns how many bytes of events a stream may queue. Streams that catch up at the same time fill
-// the memory faster than it is sampled, so they divide a fixed part of the limit among themselves.
-std::size_t watch_queue_capacity(const Context& context) {
-  const std::size_t room = context.unsent_limit(mvcc::WatchQueue::kRoom);
-  const MemoryGate& gate = context.memory_gate;
-  const std::size_t total = gate.is_set() ? gate.limit() / 32 : kAllQueuedWatchBytes;
-  return std::min(room, std::max(watch_stream_share(context, total), kMinWatchShare));
 }
 
 // Returns how many bytes of events all streams together may queue beyond watch_queue_capacity().
