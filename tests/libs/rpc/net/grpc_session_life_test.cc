@@ -51,6 +51,65 @@ TEST_CASE("grpc-go's bandwidth ping is acknowledged at once") {
   CHECK(net.client.pings_acked == 1);
 }
 
+TEST_CASE("grpc-go's bandwidth ping is acknowledged after the data that waited for the window") {
+  constexpr std::uint64_t kBandwidthPing = 0x02041010090e0707;
+  constexpr std::size_t kWindowUpdateBytes = 13;
+  constexpr std::size_t kPingBytes = 17;
+  constexpr std::size_t kInitialWindow = 65'535;
+  Echo net;
+  // The client's first output ends with the frame that widens the connection's window.
+  std::string opening;
+  net.client.session.pull(opening, 1u << 20);
+  const std::string window_update = opening.substr(opening.size() - kWindowUpdateBytes);
+  opening.resize(opening.size() - kWindowUpdateBytes);
+  REQUIRE(net.session().receive(opening));
+  const Answer& answer = net.client.call(kEcho, std::string(200'000, 'm'));
+  net.pump();
+  REQUIRE(answer.data.size() == kInitialWindow);
+
+  const auto send_ping = [&](std::uint64_t opaque) {
+    std::string bytes;
+    net.client.session.ping(opaque);
+    net.client.session.pull(bytes, 1u << 20);
+    REQUIRE(net.session().receive(bytes));
+  };
+  const auto deliver_one_frame = [&] {
+    std::string bytes;
+    net.session().pull(bytes, 1);
+    REQUIRE(net.client.session.receive(bytes));
+  };
+  SUBCASE("it ends the same output") {
+    REQUIRE(net.session().receive(window_update));
+    send_ping(kBandwidthPing);
+    std::string bytes;
+    net.session().pull(bytes, 1u << 20);
+    REQUIRE(net.client.session.receive(bytes.substr(0, bytes.size() - kPingBytes)));
+    CHECK(answer.ended);
+    CHECK(net.client.pings_acked == 0);
+    REQUIRE(net.client.session.receive(bytes.substr(bytes.size() - kPingBytes)));
+  }
+  SUBCASE("it waits for one output at most") {
+    REQUIRE(net.session().receive(window_update));
+    send_ping(kBandwidthPing);
+    deliver_one_frame();
+    CHECK(answer.data.size() > kInitialWindow);
+    CHECK(net.client.pings_acked == 0);
+    deliver_one_frame();
+  }
+  SUBCASE("it does not wait for the window") {
+    send_ping(kBandwidthPing);
+    deliver_one_frame();
+  }
+  SUBCASE("other pings are acknowledged first") {
+    REQUIRE(net.session().receive(window_update));
+    send_ping(1);
+    deliver_one_frame();
+  }
+  CHECK(net.client.pings_acked == 1);
+  net.pump();
+  CHECK(net.client.pings_acked == 1);
+}
+
 TEST_CASE("pings without a call are strikes however slow") {
   Echo net;
   net.pump();

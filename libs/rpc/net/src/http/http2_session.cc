@@ -31,6 +31,8 @@ constexpr std::uint64_t kResetRate = 1'000'000;
 constexpr std::size_t kMaxUnsentFrames = 1'000;
 /// Running requests that a client may have us reset by breaking the protocol.
 constexpr std::uint32_t kMostProvokedResets = 1'000;
+/// grpc-go sizes its windows by the bytes that arrive before the acknowledgment of this ping.
+constexpr std::uint64_t kGrpcGoBandwidthPing = 0x02041010090e0707;
 
 /// One byte of HPACK can stand for a field of 4 KiB, again and again. An honest header unpacks to
 /// no more than both tables and a small multiple of its size; what the open streams of a connection
@@ -119,6 +121,8 @@ struct Http2Session::Native final : LongHeaders::Sink {
   /// begin_headers() enforces it, and pull() writes it into the first frame.
   std::uint32_t max_streams = kUnlimitedStreams;
   bool must_announce_max_streams = false;
+  bool window_exhausted = false;    ///< the last pull() left nothing of the connection's window
+  bool owes_bandwidth_ack = false;  ///< see defer_ping_ack()
   bool server = true;
   ~Native() override { nghttp2_session_del(session); }
 };
@@ -224,8 +228,24 @@ struct Http2Session::Callbacks {
     return 0;
   }
 
+  /// Returns whether the ping is acknowledged after the output of the next pull(), instead of
+  /// before it. A client whose window holds back the responses then also counts the data that it
+  /// has just allowed, and so enlarges the window in fewer round trips.
+  static bool defer_ping_ack(Native& native, std::uint64_t opaque) {
+    if (!native.server || !native.window_exhausted || opaque != kGrpcGoBandwidthPing) return false;
+    return !std::exchange(native.owes_bandwidth_ack, true);
+  }
+
+  /// Queues the acknowledgment that defer_ping_ack() has deferred. Returns whether there was one.
+  static bool submit_deferred_ack(Http2Session& me) {
+    if (!std::exchange(me.native_->owes_bandwidth_ack, false)) return false;
+    me.acknowledge_ping(kGrpcGoBandwidthPing);
+    return true;
+  }
+
   static void ping_frame(Http2Session& me, bool ack, std::uint64_t opaque) {
-    if (!ack && !me.handler_.delays_ping_ack(opaque)) me.acknowledge_ping(opaque);
+    if (!ack && !me.handler_.delays_ping_ack(opaque) && !defer_ping_ack(*me.native_, opaque))
+      me.acknowledge_ping(opaque);
     if (!me.failed_) me.handler_.on_ping(ack, opaque);
   }
 
@@ -456,10 +476,12 @@ void Http2Session::pull(std::string& out, std::size_t limit_bytes) {
       break;
     }
     if (size > 0) out.append(view(data, static_cast<std::size_t>(size)));
-    if (size == 0 && out.size() == before) break;
+    if (size == 0 && out.size() == before && !Callbacks::submit_deferred_ack(*this)) break;
     if (std::exchange(native_->must_announce_max_streams, false))
       set_first_setting(std::span(out).subspan(before), native_->max_streams);
   }
+  Callbacks::submit_deferred_ack(*this);  // If `out` is full, it opens the next output.
+  native_->window_exhausted = nghttp2_session_get_remote_window_size(native_->session) <= 0;
   pull_target_ = nullptr;
 }
 
