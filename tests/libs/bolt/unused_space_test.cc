@@ -15,7 +15,8 @@ struct MarkedFile {
   void edit(const std::function<void(Bucket, const std::string&)>& change) {
     Tx tx = must(db->begin_write());
     Bucket outer = must(tx.create_bucket_if_absent("outer"));
-    for (const Bucket& bucket : {outer, must(outer.create_bucket_if_absent("nested"))}) {
+    const Bucket nested = must(outer.create_bucket_if_absent("nested"));
+    for (const Bucket& bucket : {outer, nested}) {
       for (int i = 0; i < 600; ++i)
         change(bucket,
                key_of(i) + (i % 3 == 2 ? "kept" : "MARK") + std::string(i == 9 ? 9000 : 90, 'k'));
