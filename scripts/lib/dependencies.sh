@@ -120,10 +120,21 @@ system_shortfall() {
   fi
 }
 
+# reset_moved_builds: makes CMake configure the build directories again that were moved or copied. They name the old checkout's files.
+reset_moved_builds() {
+  local cache
+  for cache in build/*/CMakeCache.txt; do
+    [ -f "$cache" ] && [ ! "$(sed -n 's/^CMAKE_CACHEFILE_DIR:INTERNAL=//p' "$cache")" -ef "${cache%/*}" ] || continue
+    say "${cache%/*} was configured in another location, so it will be built again"
+    rm -f "$cache" "${cache%/*}/build.ninja"
+  done
+}
+
 # provide_build: provides the compiler and the libraries, or ends the script with instructions.
 provide_build() {
   local shortfall="the build is set up to use conda-forge"
   [ "$(uname -s)" = Linux ] || { say "Truss builds and runs only on Linux; use a Linux container or virtual machine"; exit 2; }
+  reset_moved_builds
   if [ "${TRUSS_CONDA:-0}" = 0 ] && ! in_use build; then
     install_with_apt build run "$@" || true
     shortfall=$(system_shortfall)

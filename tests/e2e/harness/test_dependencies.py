@@ -80,6 +80,17 @@ def test_an_unfinished_or_outdated_environment_is_created_again(system):
     assert ["newcomer" in call for call in system.calls("micromamba")] == [False, False, True]
 
 
+def test_only_a_build_directory_from_another_location_is_reset(system):
+    system.add_toolchain("4.0.0", ":")
+    kept, copied = system.root / "build/dev", system.root / "build/release"
+    for directory in kept, copied:
+        directory.mkdir(parents=True)
+        (directory / "CMakeCache.txt").write_text(f"CMAKE_CACHEFILE_DIR:INTERNAL={kept}\n")
+        (directory / "build.ninja").touch()
+    assert "build/release was configured in another location" in system.provide().err
+    assert list(system.root.glob("build/*/build.ninja")) == [kept / "build.ninja"]
+
+
 def test_a_distribution_that_is_too_old_gets_no_packages(system):
     system.add("id", "echo 0")
     system.add("apt-get", 'echo "$1" >>"$0.calls"')
