@@ -84,7 +84,7 @@ create_environment() {
   rm -rf "$prefix"
   mkdir -p "$CONDA_ROOT"
   "$program" create --yes --quiet --prefix "$prefix" --override-channels --channel conda-forge "${wanted[@]}" >"$log" 2>&1 </dev/null ||
-    { tail -n 20 "$log" >&2; say "${program##*/} could not create the environment; its output is in build/conda/$1.log"; return 1; }
+    { tail -n 20 "$log" >&2; say "${program##*/} could not create the environment; fix the error in build/conda/$1.log, and run this command again"; return 1; }
   echo "$prefix ${wanted[*]}" >"$prefix/truss-packages"
 }
 
@@ -134,6 +134,8 @@ reset_moved_builds() {
 provide_build() {
   local shortfall="the build is set up to use conda-forge"
   [ "$(uname -s)" = Linux ] || { say "Truss builds and runs only on Linux; use a Linux container or virtual machine"; exit 2; }
+  mkdir -p build 2>/dev/null && [ -w build ] ||
+    { say "cannot write to $TRUSS_ROOT/build; change its owner, or clone Truss into a directory that you own"; exit 2; }
   reset_moved_builds
   if [ "${TRUSS_CONDA:-0}" = 0 ] && ! in_use build; then
     install_with_apt build run "$@" || true
