@@ -31,6 +31,8 @@ if [ ! -d "$root/truss" ]; then
   git clone -q "$TRUSS_SOURCE" "$root/truss"
   [ -z "$compiler" ] || there "apt-get update && apt-get install -y --no-install-recommends g++-13" >"$WORK/log" 2>&1 || skip "no GCC 13"
 fi
+# A system that remains from a failed run must test the current commit.
+git -C "$root/truss" fetch -q "$TRUSS_SOURCE" HEAD && git -C "$root/truss" checkout -q --detach FETCH_HEAD || exit 1
 mapfile -t lines < <(block ../README first | sed 's/ *#.*//')
 check "it installs and builds" there "${lines[0]} --version"
 check "the tests pass" there "./scripts/test $(shift && echo "${*@Q}")"
