@@ -5,6 +5,7 @@
 source "$(dirname "$0")/../scripts/lib.sh"
 source "$(dirname "$0")/../scripts/checks.sh"
 here=$TRUSS_SOURCE/tests/packaging arch=$(dpkg --print-architecture)
+[ -x "$ETCDCTL" ] || { echo "FAILED: etcdctl is not in $ORACLE; run: bash -c 'source scripts/lib/common.sh && oracle'"; exit 1; }
 cd "$1" || exit 1
 tarball=$(find "$PWD" -name "truss-*-linux-$arch.tar.gz" ! -name '*-etcd-v*')
 debs=("$PWD"/truss-{libs,member,tools}_*_"$arch".deb) rpm=$(echo "$PWD"/truss-*."$(uname -m)".rpm)
