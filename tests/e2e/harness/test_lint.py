@@ -43,6 +43,8 @@ def test_lint_of_a_shallow_clone_covers_new_headers_and_spares_exempt_ones(tmp_p
 
 
 def test_the_changed_files_are_those_of_recent_commits_and_their_includers(tmp_path):
+    if not shutil.which("git"):
+        pytest.skip("git is not installed")
     files = {"old.cc": "", "a/inner.h": "", "a/include/x/outer.h": '#include "inner.h"', "b/user.cc": '#include "x/outer.h"',
              "b/inner.h": "", "b/other.cc": '#include "inner.h"', COPIED[1]: (SOURCE / COPIED[1]).read_text()}
     for name, text in files.items():
