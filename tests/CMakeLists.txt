@@ -5,6 +5,11 @@ set(CMAKE_UNITY_BUILD_BATCH_SIZE 24)
 add_library(truss_doctest INTERFACE)
 target_link_libraries(truss_doctest INTERFACE doctest::doctest)
 target_compile_definitions(truss_doctest INTERFACE DOCTEST_CONFIG_SUPER_FAST_ASSERTS)
+# With these compilers, doctest names its test cases by their line numbers, which collide in a unity build.
+if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 22)
+  target_compile_definitions(truss_doctest INTERFACE DOCTEST_COUNTER=__COUNTER__)
+  target_compile_options(truss_doctest INTERFACE -Wno-c2y-extensions)
+endif()
 
 # One doctest main object for every test program: its header is compiled once.
 add_library(truss_doctest_main OBJECT doctest_main.cc)

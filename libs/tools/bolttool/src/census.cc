@@ -7,9 +7,8 @@ namespace {
 
 class Counter final : public bolt::PageWalk::Observer {
  public:
-  Counter(Census& census, const bolt::View& view,
-          const std::function<void(std::uint64_t)>& progress)
-      : census_(census), view_(view), progress_(progress) {}
+  Counter(Census& census, const std::function<void(std::uint64_t)>& progress)
+      : census_(census), progress_(progress) {}
 
   void page(std::uint64_t id, const bolt::PageRef& page, int level) override {
     BucketUse& use = bucket();
@@ -74,7 +73,6 @@ class Counter final : public bolt::PageWalk::Observer {
   }
 
   Census& census_;
-  const bolt::View& view_;
   const std::function<void(std::uint64_t)>& progress_;
   std::vector<std::uint32_t> stack_{0};
 };
@@ -157,7 +155,7 @@ Census take_census(const Image& image, const std::function<void(std::uint64_t pa
   for (std::uint64_t id = 0; id < std::min<std::uint64_t>(limit, 2); ++id) {
     census.pages[id] = PageUse::kMeta;
   }
-  Counter counter(census, image.view(), progress);
+  Counter counter(census, progress);
   bolt::PageSet seen(limit);
   bolt::PageWalk walk(image.view(), seen, false, false, [&](const Error& e) { note(census, e); });
   walk.observe(&counter);
