@@ -8,7 +8,7 @@ target_compile_definitions(truss_doctest INTERFACE DOCTEST_CONFIG_SUPER_FAST_ASS
 # With these compilers, doctest names its test cases by their line numbers, which collide in a unity build.
 if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 22)
   target_compile_definitions(truss_doctest INTERFACE DOCTEST_COUNTER=__COUNTER__)
-  target_compile_options(truss_doctest INTERFACE -Wno-c2y-extensions)
+  target_compile_options(truss_flags INTERFACE -Wno-c2y-extensions)  # It must follow -Wpedantic.
 endif()
 
 # One doctest main object for every test program: its header is compiled once.
