@@ -109,7 +109,7 @@ def machines(found: dict[str, Results]) -> str:
     """Returns one sentence for each machine that was used. It names the sections only if there are several machines."""
     used = dict.fromkeys(results.machine for results in found.values() if results.runs)
     sections = {machine: ", ".join(name for name in found if found[name].machine == machine) for machine in used}
-    return "\n".join(f"Machine{f' for {names}' * (len(used) > 1)}: {machine}." for machine, names in sections.items())
+    return "\n".join(f"Machine{f' for the benchmarks {names}' * (len(used) > 1)}: {machine}." for machine, names in sections.items())
 
 
 def is_overloaded(results: Results, case: str, server: str) -> bool:
@@ -257,8 +257,11 @@ def summary(found: dict[str, Results]) -> str:
             rows.append([title.format_map(results.settings), *(f"{number(value)} {unit}" for value in values), str(results.settings["rounds"])])
             used[section] = f"{releases(results)}, on {results.machine.partition(', data on')[0]}"
     setups = {setup: ", ".join(name for name in used if used[name] == setup) for setup in used.values()}
-    lines = [f"Measured{f' ({names})' * (len(setups) > 1)} with {setup}." for setup, names in setups.items()]
-    lines.append(f"The first four rows are for three members with mutual TLS under the medium load ({load_text(found['production'], 'medium')}).")
+    # The first setup is that of the first row. The others are named by their sections.
+    lines = [f"The {names} rows were measured with {setup}." if index else f"Measured with {setup}."
+             for index, (setup, names) in enumerate(setups.items())]
+    writes, reads, size = load_text(found["production"], "medium").split(", ")
+    lines.append(f"In the first four rows, three members with mutual TLS serve {writes} and {reads}. Each key holds {size}.")
     return "\n\n".join(["", table(["Median", *SERVERS.values(), "Rounds"], rows), "\n".join(lines), ""])
 
 

@@ -67,7 +67,7 @@ def steady(site: Deployment) -> Figures:
 
 @scenario("far-quorum")
 def far_quorum(site: Deployment) -> Figures:
-    """The followers are 2 ms and 80 ms away. The near one stops under 150 puts/s of 10 KB."""
+    """The followers are 2 ms and 80 ms away. The near one stops while the leader gets 150 puts/s of 10 KB."""
     site.network.link([0], [1], 2)
     site.network.link([0, 1], [2], 80)
     site.start()
@@ -132,7 +132,7 @@ def far_client(site: Deployment) -> Figures:
 
 @scenario("narrow-link")
 def narrow_link(site: Deployment) -> Figures:
-    """A follower with a light reader is behind 30 ms and 10 Mbit/s. The leader gets two bursts of 4 MB."""
+    """A follower with a light reader is 30 ms away, on a 10 Mbit/s link. The leader gets two bursts of 4 MB."""
     site.network.link([0, 1], [2], 30, megabits=10)
     site.start()
     site.send("put", to=[2], count=10).wait()
@@ -168,8 +168,8 @@ def behind_haproxy(site: Deployment) -> Figures:
 @scenario("stalls-2s", length=2)
 @scenario("stalls-1s", extra=True, length=1)
 def stalls(site: Deployment, length: int) -> Figures:
-    """A follower's disk stalls for {length} s in every 10 s. Writers know its address, its loopback address, or all members.
-    It also renews 10 leases."""
+    """A follower's disk stalls for {length} s in every 10 s. Three writers use its address, its loopback address and all members, respectively.
+    Another client renews 10 leases through that follower."""
     site.start(disks=[1])
     options = {"rate": 10, "duration": "30s", "timeout": "5s"}
     writers = {"one_member": site.send("put", to=[1], **options),
@@ -194,7 +194,7 @@ def slower_disk(site: Deployment) -> Figures:
 @scenario("quiet-small-disk", disk="small")
 @scenario("quiet-medium-disk", extra=True, disk="medium")
 def quiet(site: Deployment, disk: str) -> Figures:
-    """A single member with 20 MB of data serves a light client, once its background work has begun."""
+    """A single member with 20 MB of data serves a light client, once the member's background maintenance has begun."""
     site.start(1, disks=[0])
     background_work_begins = time.monotonic() + 31
     site.fill(10_000, 2000)
@@ -222,7 +222,7 @@ def large_writes(site: Deployment) -> Figures:
 @scenario("reboot", alone=True, extra=True, cache="evicted")
 @scenario("restart", alone=True, cache="cached")
 def restart(site: Deployment, cache: str) -> Figures:
-    """After 200 MB of writes, a single member restarts on the small disk with its files {cache}. A client lists its 10 MB."""
+    """After 200 MB of writes, a single member restarts on the small disk with its files {cache}. A client lists the remaining 10 MB."""
     site.start(1, disks=[0])
     member, disk = site.cluster[0], site.disks[0]
     for _ in range(10):
@@ -242,7 +242,7 @@ def restart(site: Deployment, cache: str) -> Figures:
 
 @scenario("join")
 def join(site: Deployment) -> Figures:
-    """A learner 30 ms away fetches 50 MB from a single member with a light client. Both have the small disk."""
+    """A learner 30 ms away fetches 50 MB from a single member that serves a light client. Both members have the small disk."""
     site.network.link([0], [1], 30)
     site.start(1, disks=[0, 1])
     site.fill(5000, 10_000)
