@@ -47,6 +47,7 @@ truss_test(net_server
     tls_server_test.cc
     handshake_pool_test.cc
     handshake_timeouts_test.cc
+    trust_store_test.cc
   LINK net common_testing truss_asio truss_test_support OpenSSL::SSL ${packages}
   LABELS threads)
 target_include_directories(tests-net_server PRIVATE ${PROJECT_SOURCE_DIR}/libs/rpc/net/src)

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <array>
 #include <ctime>
+#include <mutex>
 #include <utility>
 #include <vector>
 
@@ -16,6 +17,15 @@
 
 namespace truss::net {
 namespace {
+
+/// OpenSSL decodes the extensions of a certificate on their first use, and publishes them through
+/// an atomic flag that TSan cannot see. Handshake threads share the stored certificates, so they
+/// pass through this lock before they read any extension.
+void cache_extensions(X509& certificate) {
+  static std::mutex mutex;
+  const std::lock_guard lock(mutex);
+  X509_get_extension_flags(&certificate);
+}
 
 /// Formats an IP address of 4 or 16 bytes. Returns "?" for any other size.
 std::string address_text_of(const std::string& bytes) {
@@ -120,7 +130,9 @@ std::vector<Certificate> stored_certificates(X509_STORE_CTX& context, const X509
   std::vector<Certificate> out;
   for (int i = 0; i < sk_X509_num(similar); ++i) {
     Certificate one(sk_X509_value(similar, i));
-    if (same_name(X509_get_subject_name(one.get()), subject)) out.push_back(std::move(one));
+    if (!same_name(X509_get_subject_name(one.get()), subject)) continue;
+    cache_extensions(*one);
+    out.push_back(std::move(one));
   }
   sk_X509_free(similar);
   return out;
