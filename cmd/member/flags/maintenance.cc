@@ -104,9 +104,10 @@ constexpr Flag kMaintenanceFlags[] = {
      "reserve."},
     {"auto-disarm", kBool, "false", kHonoured,
      "Clear this member's NOSPACE alarm automatically when its database shrinks below three "
-     "quarters of --quota-backend-bytes. If the store belongs to Kubernetes (it has the key "
-     "compact_rev_key), also compact the oldest history during the alarm, until about half of the "
-     "quota is free. Watchers and backups that still need that history lose it."},
+     "quarters of --quota-backend-bytes. The leader also clears the alarms of members that are "
+     "down. If the store belongs to Kubernetes (it has the key compact_rev_key), the leader "
+     "compacts the oldest history during the alarm, until about half of the quota is free. "
+     "Watchers and backups that still need that history lose it."},
     {"auto-repair", kBool, "true", kHonoured,
      "Repair a corrupt database or WAL automatically, with good copies from the other members or "
      "from this member's WAL. If false, a member with corrupt files turns its clients away or "
