@@ -377,7 +377,7 @@ TEST_CASE("watch: only a watch cache is told of the revisions that follow its pr
     CHECK(w.next().header().revision() == 1);
     CHECK(w.quiet());
     REQUIRE(api.put("other", "v"));
-    api.world.run_for(milliseconds(11));
+    api.world.run_for(milliseconds(6));
     if (is_cache) {
       const auto report = w.next();
       CHECK(report.watch_id() == -1);
@@ -405,7 +405,7 @@ TEST_CASE("watch: a current watch cache is recognized by its leader and progress
       api.world.run_for(std::chrono::milliseconds(10));
       CHECK(w.next().header().revision() == 1);
       REQUIRE(api.put("other", "v"));
-      api.world.run_for(std::chrono::milliseconds(11));
+      api.world.run_for(std::chrono::milliseconds(6));
       CHECK(w.quiet() != (require_leader && progress_notify));
     }
   }
@@ -444,7 +444,7 @@ TEST_CASE("watch: progress for a watch cache has a bounded rate, and never passe
   }
   CHECK(seen == std::vector<std::int64_t>(2, kPuts + 1));
   CHECK(reports > kRequests);
-  CHECK(reports <= kRequests + took / std::chrono::milliseconds(10));
+  CHECK(reports <= kRequests + took / std::chrono::milliseconds(5));
 }
 
 TEST_CASE("watch: many streams divide the unsent bytes, and share the encoding of an event") {

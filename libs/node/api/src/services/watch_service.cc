@@ -34,10 +34,9 @@ constexpr std::size_t kMaxWaitingWatchBytes = 1 << 20;
 constexpr std::size_t kMaxQueuedWatchResponses = 2 * mvcc::WatchQueue::kLimit;
 /// Kubernetes' reads wait until its watch cache has reached the store's revision, but it requests
 /// progress only every 100 ms. After each request, its stream therefore gets "follow-ups" for a
-/// little longer than that: unrequested progress reports for new revisions. Each report wakes both
-/// processes, so the interval trades the latency of those reads for CPU time.
+/// little longer than that: unrequested progress reports for new revisions.
 constexpr Duration kFollowUpPeriod = std::chrono::milliseconds(120);
-constexpr Duration kFollowUpInterval = std::chrono::milliseconds(10);
+constexpr Duration kFollowUpInterval = std::chrono::milliseconds(5);
 constexpr std::string_view kCompacted = "etcdserver: mvcc: required revision has been compacted";
 
 // Formats an error as Go's gRPC library does.
