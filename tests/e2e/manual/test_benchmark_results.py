@@ -46,4 +46,4 @@ def test_the_readme_table_follows_the_results_and_names_each_measured_release():
     text = page.summary(found)
     assert "| 2 ms/s | 5 ms/s | 3 |" in text and "1,000 small keys | 1 s | 2 s | 1 |" in text and "latency" not in text
     assert "stops responding | 1.2 s | 1.5 s | 3 |" in text and "leader crashes" not in text
-    assert "(production, failover) with Truss 1 and etcd 3" in text and "(restart) with Truss 2 and etcd 3" in text
+    assert "Measured with Truss 1 and etcd 3" in text and "The restart rows were measured with Truss 2 and etcd 3" in text
