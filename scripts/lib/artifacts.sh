@@ -29,8 +29,12 @@ read_targets() {
   done
 }
 
+# need_go: ends the script unless `go` accepts the Go version of etcd's tools, or can download that toolchain
 need_go() {
-  command -v go >/dev/null || { say "Go 1.21 or later is required to build etcd's tools: install it from https://go.dev/dl"; exit 2; }
+  local module=packaging/etcd-tools/3.7 output
+  output=$(cd "$module" && go list -m 2>&1) && return 0
+  say "etcd's tools require Go $(sed -n 's/^go //p' "$module/go.mod") or later (${output##*$'\n'}): install it from https://go.dev/dl"
+  exit 2
 }
 
 # pack_tar ARGUMENTS...: runs tar so that the same files always give the same bytes

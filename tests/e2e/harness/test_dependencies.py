@@ -99,3 +99,12 @@ def test_a_distribution_that_is_too_old_gets_no_packages(system):
     system.add("env", 'shift; exec "$@"')
     system.provide(code=2)
     assert system.calls("apt-get") == ["update"]
+
+
+@pytest.mark.parametrize("go", [None, "echo 'invalid go version' >&2; exit 1"], ids=["missing", "too old"])
+def test_an_unusable_go_is_reported_before_the_build(system, go):
+    shutil.copytree(SOURCE / "packaging/etcd-tools", system.root / "packaging/etcd-tools")
+    if go:
+        system.add("go", go)
+    result = run(system.bin / "bash", system.root / "scripts/archive", "--as-etcd", "3.6", env={"PATH": system.bin}, code=2)
+    assert "require Go 1." in result.err and result.err.count("\n") == 1
