@@ -24,30 +24,33 @@ constexpr auto kTable = std::to_array<Row>({
     {Case::kInUse, "in-use", "Another process has locked the database or the WAL.", "Exits.",
      kRefuse, [](const TableInputs& f) { return f.in_use; }},
     {Case::kInterruptedRepair, "interrupted-repair",
-     "A crash interrupted the replacement of the WAL.", "Sets the old segments aside.",
-     kFinishRewrite, [](const TableInputs& f) { return f.rewrite_interrupted; }},
+     "A crash interrupted the replacement of the WAL.",
+     "Finishes the replacement by moving the old segments aside.", kFinishRewrite,
+     [](const TableInputs& f) { return f.rewrite_interrupted; }},
 
     {Case::kWiped, "wiped",
-     "Usable. `member/lost-data` is empty: the member bootstrapped again after losing its "
-     "directory.",
-     "Exits, unless `--force-new-cluster` is set. Use `--rejoin`.", kRefuse,
+     "Usable, but an empty `member/lost-data` shows that the member lost its directory and "
+     "bootstrapped again.",
+     "Exits, unless `--force-new-cluster` is set. Restart it with `--rejoin`.", kRefuse,
      [](const TableInputs& f) {
        return is_usable(f) && f.marker == Marker::kWiped && !f.force_new_cluster;
      }},
     {Case::kCatchingUp, "catching-up", "Usable. `member/lost-data` records an earlier loss.",
      "Starts, and serves once it has caught up.", kStart,
      [](const TableInputs& f) { return is_usable(f) && f.marker == Marker::kBehind; }},
-    {Case::kCopy, "copy", "Usable, but a copy of the only member lacks its last synced entries.",
-     "Starts without them, and warns.", kStart,
+    {Case::kCopy, "copy",
+     "Usable, but the directory is a copy of the only member's directory, and lacks the last "
+     "synced entries.",
+     "Starts without those entries, and warns.", kStart,
      [](const TableInputs& f) { return is_usable(f) && f.wal != Wal::kNeedsNoRepair; }},
     {Case::kStaleSyncRecord, "stale-sync-record",
-     "Usable, but `wal/last-sync` is ahead of the WAL, and etcd has run since, or the member has "
-     "no peers and etcd wrote the database last.",
+     "Usable, but `wal/last-sync` is ahead of the WAL. Either etcd has run since that file was "
+     "written, or the member has no peers and etcd wrote the database last.",
      "Removes `wal/last-sync`, warns and starts.", kStart,
      [](const TableInputs& f) { return is_usable(f) && f.record_is_ahead; }},
     {Case::kReceivedDatabase, "received-database",
-     "Usable with a leader's snapshot that was not installed yet.", "Installs it and starts.",
-     kStart,
+     "Usable with a leader's snapshot that was not installed yet.",
+     "Installs the snapshot and starts.", kStart,
      [](const TableInputs& f) { return is_usable(f) && f.opening == Opening::kReceivedDatabase; }},
     {Case::kCorruptTransaction, "corrupt-transaction",
      "Usable with the previous database transaction. The last one is corrupt.",
@@ -62,23 +65,24 @@ constexpr auto kTable = std::to_array<Row>({
     {Case::kIntact, "intact", "Usable.", "Discards any torn write, and starts.", kStart, is_usable},
 
     {Case::kForeignDatabase, "foreign-database",
-     "The database comes from a restore, or from another cluster than the intact WAL, or it has "
-     "keys but no consistent index.",
-     "Exits. Correct `--wal-dir`, put the original back, or move the database aside.", kRefuse,
-     [](const TableInputs& f) { return f.foreign_database; }},
+     "The database does not belong to the intact WAL: it was restored, comes from another cluster, "
+     "or has keys but no consistent index.",
+     "Exits. Correct `--wal-dir`, put the original database back, or move the database aside.",
+     kRefuse, [](const TableInputs& f) { return f.foreign_database; }},
     {Case::kRolledBack, "rolled-back",
-     "The files are a backup that etcd wrote, `wal/last-sync` is ahead of them, and all other "
-     "voters lack the later entries too.",
+     "The files are a backup that etcd wrote, and `wal/last-sync` records later entries. All other "
+     "voters lack those entries too.",
      "Continues as for `stale-sync-record`.", kAcceptRollback,
      [](const TableInputs& f) { return f.restored_backup && f.wal == Wal::kNoCopy; }},
     {Case::kRepairLimit, "repair-limit",
-     "A repair is needed, and there were 10 in the last 24 hours.",
+     "A repair is needed, and the member has made 10 repairs in the last 24 hours.",
      "Exits. Replace the disk, or remove `member/quarantine`.", kRefuse,
      [](const TableInputs& f) {
        return f.repairs_used_up && (can_rewrite(f) || may_repair_database(f));
      }},
     {Case::kRepairOff, "repair-off", "A repair is needed, and `--auto-repair=false` is set.",
-     "Exits. `--force-new-cluster` and a copy still allow a new WAL.", kRefuse,
+     "Exits. With `--force-new-cluster`, or in a copy, the member may still write a new WAL.",
+     kRefuse,
      [](const TableInputs& f) {
        return !f.auto_repair && (f.wal == Wal::kNeedsNoRepair ? f.corrupt_database : !gives_up(f));
      }},
@@ -89,14 +93,14 @@ constexpr auto kTable = std::to_array<Row>({
      "Writes a new WAL. Nothing is lost.", kRewriteWal,
      [](const TableInputs& f) { return can_rewrite(f) && f.wal == Wal::kCovered; }},
     {Case::kAbandonedEntries, "abandoned-entries",
-     "Entries are lost, and the database is intact. `--force-new-cluster` is set, or a copy of the "
-     "only member has a database that is ahead of its WAL.",
+     "Entries are lost, and the database is intact. Either `--force-new-cluster` is set, or the "
+     "directory is a copy of the only member's, and its database is ahead of its WAL.",
      "Writes a new WAL without the lost entries and all later ones.", kRewriteWal,
      [](const TableInputs& f) { return can_rewrite(f) && gives_up(f); }},
     {Case::kLostEntries, "lost-entries",
      "Entries are lost, the database is intact, and the member has peers.",
-     "Asks whether a peer has them. If so, or if a voter does not respond, it writes "
-     "`member/lost-data` and a new WAL.",
+     "Asks whether the peers have the entries. If a peer has them or a voter does not respond, the "
+     "member writes `member/lost-data` and a new WAL.",
      kRewriteWal, can_rewrite},
     {Case::kCorruptDatabase, "corrupt-database",
      "The database is corrupt, missing or too old for the WAL, and the member's ID is known.",
@@ -107,8 +111,8 @@ constexpr auto kTable = std::to_array<Row>({
      "Exits. Restore a backup, or use `--force-new-cluster`.", kRefuse,
      [](const TableInputs& f) { return f.wal == Wal::kNoCopy; }},
     {Case::kUnrepairableWal, "unrepairable-wal",
-     "The WAL is corrupt, and the member's ID, its member list or the term of the last applied "
-     "entry is lost.",
+     "The WAL is corrupt, and one of these is lost: the member's ID, the member list, or the term "
+     "of the last applied entry.",
      "Exits. Use `--rejoin`, or restore a backup.", kRefuse,
      [](const TableInputs& f) { return f.wal != Wal::kNeedsNoRepair; }},
     {Case::kUnusable, "unusable",
