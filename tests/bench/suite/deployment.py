@@ -111,7 +111,8 @@ class Deployment:
         failing = [client for client in self._clients if client.wait().get("failed")]
         for client in failing:
             machine.say(f"a client of {self.program.name} had failures: {client.process.log.splitlines()[0]}")
-        return {"failed": sum(int(client.wait()["failed"]) for client in failing), "elections": self._term() - self._first_term}
+        elections = self._term() - self._first_term if len(self.cluster) > 1 else 0  # A single member elects itself at every start.
+        return {"failed": sum(int(client.wait()["failed"]) for client in failing), "elections": elections}
 
     def _wrapper(self, host: int) -> list[str]:
         """The processes that simulate the network and the disks get the CPU first."""

@@ -44,6 +44,7 @@ SERVERS = {"truss": "Truss", "etcd": "etcd"}
 # Counts of rare events, percentages and the duration of a measurement have no meaningful ratio.
 WITHOUT_RATIO = {*INCIDENTS, "slow_wal_syncs", "throughput_change_percent", "compacting_seconds"}
 LARGEST_RATIO = 1000
+P999_SAMPLES = 1000  # With fewer requests, the p99.9 latency is merely the maximum.
 # The rows of the README's table: the title, the section, the case, the figure and its unit.
 SUMMARY = [("Write latency, p99", "production", "medium", "write_p99_ms", "ms"),
            ("Read latency, p99", "production", "medium", "read_p99_ms", "ms"),
@@ -119,6 +120,8 @@ def is_overloaded(results: Results, case: str, server: str) -> bool:
 def load_ratio(results: Results, case: str, figure: str) -> float | None:
     """Only CPU time and memory have a meaningful ratio when the cluster is idle, and nothing has if etcd is overloaded."""
     if is_overloaded(results, case, "etcd"):
+        return None
+    if figure == "write_p999_ms" and (results.median(case, "truss", "offered_writes") or 0) * results.settings["seconds"] < P999_SAMPLES:
         return None
     return meaningful_ratio(results, case, figure) if case != "idle" or figure in ("cpu_ms_per_s", "anonymous_mb") else None
 
@@ -261,7 +264,8 @@ def summary(found: dict[str, Results]) -> str:
     lines = [f"The {names} rows were measured with {setup}." if index else f"Measured with {setup}."
              for index, (setup, names) in enumerate(setups.items())]
     writes, reads, size = load_text(found["production"], "medium").split(", ")
-    lines.append(f"In the first four rows, three members with mutual TLS serve {writes} and {reads}. Each key holds {size}.")
+    seconds = found["production"].settings["seconds"]
+    lines.append(f"In the first four rows, three members with mutual TLS serve {writes} and {reads} for {seconds:g} s. Each key holds {size}.")
     return "\n\n".join(["", table(["Median", *SERVERS.values(), "Rounds"], rows), "\n".join(lines), ""])
 
 

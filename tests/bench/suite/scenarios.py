@@ -58,7 +58,7 @@ def seconds_of(work: Callable[[], object]) -> float:
 
 @scenario("steady-80ms")
 def steady(site: Deployment) -> Figures:
-    """A newly started follower gets 100 puts/s of 10 KB, beside a light reader."""
+    """A newly started follower gets 100 puts/s of 10 KB, while a light client reads from it."""
     site.network.link(VOTERS, VOTERS, 80)
     site.start()
     light_client(site, 8, "get", to=[1])
@@ -83,7 +83,7 @@ def far_quorum(site: Deployment) -> Figures:
 @scenario("bulk-30ms", alone=True, round_trip=30)
 @scenario("bulk-2ms", alone=True, extra=True, round_trip=2)
 def bulk(site: Deployment, round_trip: int, disk: str | None = None) -> Figures:
-    """Beside a light client, a follower {round_trip} ms away gets 500 concurrent puts of 10 KB, and then 300 writers of 1 KB."""
+    """A follower {round_trip} ms away serves a light client. It also gets 500 concurrent puts of 10 KB, and then 1 KB puts from 300 writers."""
     site.network.link(VOTERS, VOTERS, round_trip)
     site.start(disks=VOTERS if disk else ())
     if disk:
@@ -132,7 +132,7 @@ def far_client(site: Deployment) -> Figures:
 
 @scenario("narrow-link")
 def narrow_link(site: Deployment) -> Figures:
-    """A follower with a light reader is 30 ms away, on a 10 Mbit/s link. The leader gets two bursts of 4 MB."""
+    """A light client reads from a follower that is 30 ms away, on a 10 Mbit/s link. The leader gets two bursts of 4 MB."""
     site.network.link([0, 1], [2], 30, megabits=10)
     site.start()
     site.send("put", to=[2], count=10).wait()
@@ -209,7 +209,7 @@ def quiet(site: Deployment, disk: str) -> Figures:
 
 @scenario("large-writes")
 def large_writes(site: Deployment) -> Figures:
-    """Beside a light client, 16 writers send 800 puts of 100 KB to a single member on the small disk. A compaction follows."""
+    """A single member on the small disk serves a light client, and 800 puts of 100 KB from 16 writers. A compaction follows."""
     site.start(1, disks=[0])
     site.limit_disks(DISKS["small"])
     light = light_client(site, 8)
@@ -270,7 +270,7 @@ def rolling_restart(site: Deployment) -> Figures:
 
 @scenario("small-container", alone=True)
 def small_container(site: Deployment) -> Figures:
-    """Members with 100 millicores and 256 MB serve 100 writers of 1 KB, beside a light client."""
+    """Members with 100 millicores and 256 MB serve a light client, and 1 KB puts from 100 writers."""
     site.start(millicores=100, megabytes=256)
     light = light_client(site, 6, to=VOTERS)
     return figures("puts", site.send("put", to=VOTERS, clients=100, duration="6s"), THROUGHPUT) | figures("light_client", light)

@@ -37,12 +37,19 @@ def test_counts_and_values_near_zero_have_no_ratio(figure, truss, etcd, expected
     assert page.meaningful_ratio(results("join", figure, [truss], [etcd]), "join", figure) == expected
 
 
+@pytest.mark.parametrize(("writes", "expected"), [(10, None), (100, 0.5)])
+def test_the_highest_percentile_needs_a_thousand_writes(writes, expected):
+    found = results("small", "write_p999_ms", [1], [2])
+    found.runs[0]["offered_writes"], found.settings["seconds"] = writes, 10
+    assert page.load_ratio(found, "small", "write_p999_ms") == expected
+
+
 def test_the_readme_table_follows_the_results_and_names_each_measured_release():
     found = {"production": results("medium", "cpu_ms_per_s", [1, 2, 9], [4, 5, 6]), "environments": Results("", "", 0, {}, {}, []),
              "restart": results("Small keys, kill -9, evicted", "seconds", [1], [2], version="Truss 2"),
              "failover": results("SIGSTOP", "gap_seconds", [1.1, 1.2, 1.9], [1, 1.5, 2])}
     found["failover"].settings = {"rounds": 3}
-    found["production"].settings, found["restart"].settings = {"rounds": 3}, {"rounds": 1, "keys": 1000}
+    found["production"].settings, found["restart"].settings = {"rounds": 3, "seconds": 10}, {"rounds": 1, "keys": 1000}
     text = page.summary(found)
     assert "| 2 ms/s | 5 ms/s | 3 |" in text and "1,000 small keys | 1 s | 2 s | 1 |" in text and "latency" not in text
     assert "stops responding | 1.2 s | 1.5 s | 3 |" in text and "leader crashes" not in text
