@@ -9,6 +9,7 @@
 
 #include "archive_monitor.h"
 #include "archive_options.h"
+#include "endpoints.h"
 #include "truss/archive/archiver.h"
 #include "truss/client/error_kind.h"
 #include "truss/common/random.h"
@@ -76,6 +77,19 @@ Result<archive::ArchiverOptions> archiver_options(const Session& session,
   return options;
 }
 
+/// With a repeated --endpoints, waits until the cluster shows which addresses belong to it.
+snaptool::Endpoint cluster_to_archive(const Session& session,
+                                      const archive::ArchiverOptions& options) {
+  const Warn warn = [&](const std::string& message) { options.log(true, message); };
+  bool warned = false;
+  return cluster_to_read(session, options.from, warn, [&](const Error& why) {
+    if (!std::exchange(warned, true))
+      warn("waiting for the cluster of the last --endpoints: " + why.message);
+    session.wait(std::chrono::seconds(1));
+    return !options.stop();
+  });
+}
+
 Result<> run_archive(const Session& session, const ArchiveArguments& args, tool::Console& console) {
   TRUSS_ASSIGN(archive::ArchiverOptions options, archiver_options(session, args));
   // By default glibc keeps large freed buffers in each thread, so the threads' peaks would add up.
@@ -102,6 +116,7 @@ Result<> run_archive(const Session& session, const ArchiveArguments& args, tool:
     options.log(false, "serving /metrics and /health on " + *bound);
   }
   const SystemdNotifier notifier(host, monitor);
+  options.from = cluster_to_archive(session, options);
   auto ended = archive::run_archiver(host, *store, options, monitor);
   if (client::failed_with(ended, client::ErrorKind::kNoUser) ||
       client::failed_with(ended, client::ErrorKind::kPermissionDenied)) {

@@ -10,6 +10,7 @@
 #include "truss/snaptool/records.h"
 #include "truss/tool/checked_output.h"
 #include "truss/tool/exit_code.h"
+#include "truss/tool/given.h"
 #include "truss/tool/report.h"
 
 namespace truss::snapctl {
@@ -230,6 +231,20 @@ Result<snaptool::DiffCounts> compare(const Session& session, const CompareArgume
   return snaptool::diff_sources(*a.keys, *b.keys, args.touched, show, progress);
 }
 
+/// Fails if `side` may lack the latest writes, in which case its equality with `other` proves
+/// nothing. A given revision never changes, and a current read of the same cluster confirms `side`.
+Result<> check_confirmed(const Side& side, std::int64_t revision, const Side& other,
+                         std::int64_t other_revision) {
+  if (!side.member || !side.member->mode.serializable || revision != 0) return {};
+  if (other.member && !other.member->mode.serializable && other_revision == 0 &&
+      other.member->mode.header.cluster_id == side.member->mode.header.cluster_id)
+    return {};
+  return fail(Code::kDeadlineExceeded,
+              "found no difference, but no quorum has confirmed that " +
+                  side.member->endpoint.address +
+                  " has the latest writes; compare with a voter of a cluster that has a quorum");
+}
+
 Result<snaptool::DiffCounts> run_diff(Session& session, const CompareArguments& args,
                                       DiffPrinter& printer, tool::Console& console) {
   TRUSS_ASSIGN(const snaptool::KeySet range, args.range.range());
@@ -256,6 +271,10 @@ Result<snaptool::DiffCounts> run_diff(Session& session, const CompareArguments& 
   auto counts = compare(session, args, range, a, b, show, progress);
   if (a.file) TRUSS_TRY(check_unchanged(session, *a.file));
   if (b.file) TRUSS_TRY(check_unchanged(session, *b.file));
+  if (counts && counts->equal() && session.damage.empty()) {
+    TRUSS_TRY(check_confirmed(a, args.revision_a, b, args.revision_b));
+    TRUSS_TRY(check_confirmed(b, args.revision_b, a, args.revision_a));
+  }
   if (counts) return counts;
   return Unexpected(with_advice(session, with_advice(session, counts.error(), a), b));
 }
@@ -359,7 +378,24 @@ Result<Extracted> run_extract(Session& session, const CompareArguments& args,
   return count;
 }
 
-int extract(Session& session, const CompareArguments& args, tool::Console& console) {
+/// Scripts rely on two differences between the names `get` and `extract`: the JSON of `extract
+/// --keys-only` has values, and `extract --only ''` prints all keys.
+Result<> apply_command_name(const Session& session, CompareArguments& args,
+                            tool::Console& console) {
+  if (tool::given_command() != "extract") {
+    if (tool::was_given("--only") && args.range.keys.empty() && args.range.prefixes.empty() &&
+        args.range.arguments.empty())
+      return fail(Code::kInvalidArgument, "the selected key is empty");
+  } else if (session.json() && !args.unencrypted && !args.redact) {
+    args.keys_only = false;
+    tool::warn_of_ignored(console, "--keys-only", "on `extract -o json`; `get` omits the values");
+  }
+  return {};
+}
+
+int extract(Session& session, CompareArguments args, tool::Console& console) {
+  if (const auto applied = apply_command_name(session, args, console); !applied)
+    return report(console, applied.error());
   prepare_sources(session, args.place, {args.file}, console);
   const auto count = run_extract(session, args, console);
   if (!count) return report(console, count.error());
@@ -385,7 +421,8 @@ void add_diff(tool::Command& root, Session& session,
           "snapshot, "
           "a database file, a data directory, a backup archive or a member's endpoint (host:port "
           "or URL), and is read at a single revision. Two members of one cluster are read at the "
-          "same revision.")
+          "same revision. If the sides are equal, but one is a learner or has no quorum, the exit "
+          "code is 3, unless the other side is a voter of the same cluster and has a quorum.")
       .argument("A",
                 "old side: a snapshot, database file, data directory, backup archive or endpoint",
                 &args->a, tool::Hint::kFile)

@@ -261,7 +261,6 @@ Holder add_restore_command(tool::Command& root, Session& session) {
       .option("--initial-cluster", "NAME=URL,...",
               "names and peer URLs of all members of the new cluster (default: this member alone)",
               &to.initial_cluster)
-      .comma_list("--initial-cluster")
       .flag("--all-members",
             "create a data directory for every member in --initial-cluster; each directory is "
             "named NAME.etcd and placed inside --data-dir",
@@ -274,7 +273,6 @@ Holder add_restore_command(tool::Command& root, Session& session) {
               "this member's peer URLs (default: its entry in --initial-cluster, or "
               "http://localhost:2380)",
               &to.advertise_peer_urls)
-      .comma_list("--initial-advertise-peer-urls")
       .flag("--skip-hash-check",
             "restore a snapshot even if the SHA-256 checksum at its end is missing or wrong",
             &to.skip_hash_check)

@@ -1,11 +1,9 @@
 #include "sources.h"
 
 #include <algorithm>
-#include <map>
 #include <ostream>
 
-#include "truss/cluster/member.h"
-#include "truss/common/join.h"
+#include "endpoints.h"
 #include "truss/datadir/data_dir.h"
 #include "truss/schema/meta.h"
 #include "truss/snaptool/save.h"
@@ -30,11 +28,9 @@ Result<snaptool::DbFile> open_checked(Session& session, const Source& source,
   return file;
 }
 
-Result<Member> connect_to(Session& session, const std::string& addresses, tool::Console& console) {
-  Member out;
-  TRUSS_ASSIGN(out.endpoint, session.member.endpoint(addresses));
-  TRUSS_ASSIGN(out.client, snaptool::connect(session.files, session.clock, out.endpoint));
-  warn_of_other_clusters(session, out.endpoint, out.client->endpoint(), console);
+Result<Member> connect_to(const Session& session, const snaptool::Endpoint& endpoint) {
+  Member out{.endpoint = endpoint};
+  TRUSS_ASSIGN(out.client, snaptool::connect(session.files, session.clock, endpoint));
   out.endpoint.address = out.client->endpoint();
   return out;
 }
@@ -73,37 +69,21 @@ Result<> check_no_connection_options(tool::Console& console) {
   return {};
 }
 
-void warn_of_other_clusters(Session& session, const snaptool::Endpoint& endpoint,
-                            const std::string& used, tool::Console& console) {
-  const std::vector<std::string> addresses = split(endpoint.address, ',');
-  if (addresses.size() < 2) return;
-  std::map<std::uint64_t, std::vector<std::string>> clusters;
-  snaptool::Endpoint one = endpoint;
-  for (const std::string& address : addresses) {
-    one.address = address;
-    const auto member = snaptool::connect(session.files, session.clock, one);
-    if (!member) continue;
-    if (const auto status = (*member)->status())
-      clusters[status->header.cluster_id].push_back(address);
-  }
-  if (clusters.size() < 2) return;
-  console.err << "snapctl: warning: the endpoints belong to different clusters";
-  for (const auto& [id, members] : clusters)
-    console.err << " (" << cluster::id_text(id) << ": " << join_words(members, ", ") << ")";
-  console.err << "; this command uses only " << used << "\n";
-}
-
 Result<Member> connect_to_read(Session& session, const std::string& addresses,
                                const snaptool::KeySet& keys, tool::Console& console) {
-  TRUSS_ASSIGN(Member member, connect_to(session, addresses, console));
+  TRUSS_ASSIGN(const snaptool::Endpoint given, session.member.endpoint(addresses));
+  TRUSS_ASSIGN(Member member, connect_to(session, given));
+  warn_of_other_clusters(session, given, member.endpoint.address, console);
   TRUSS_ASSIGN(member.mode, snaptool::read_mode(*member.client, keys.bounds().first));
   if (member.mode.serializable) console.err << "snapctl: warning: " << member.mode.note << "\n";
   return member;
 }
 
-Result<Member> connect_to_write(Session& session, const std::string& addresses,
-                                const snaptool::KeySet& keys, tool::Console& console) {
-  TRUSS_ASSIGN(Member member, connect_to(session, addresses, console));
+Result<Member> connect_to_write(Session& session, const snaptool::KeySet& keys,
+                                tool::Console& console) {
+  TRUSS_ASSIGN(const auto given, session.member.endpoint(session.member.endpoints()));
+  TRUSS_ASSIGN(const auto chosen, cluster_to_write(session, given, warnings_to(console)));
+  TRUSS_ASSIGN(Member member, connect_to(session, chosen));
   // A linearizable read tests for a quorum. Unlike read_mode(), it waits for an election. If only a
   // serializable read succeeds, the member is reachable but cannot commit writes.
   const auto probe = snaptool::current_header(member.reader(), keys);

@@ -40,12 +40,10 @@ struct Member {
 /// linearizable, and if the addresses belong to different clusters.
 Result<Member> connect_to_read(Session& session, const std::string& addresses,
                                const snaptool::KeySet& keys, tool::Console& console);
-/// Like connect_to_read(), but fails unless the member can commit writes.
-Result<Member> connect_to_write(Session& session, const std::string& addresses,
-                                const snaptool::KeySet& keys, tool::Console& console);
-/// Warns if the members at the addresses of `endpoint` belong to different clusters.
-void warn_of_other_clusters(Session& session, const snaptool::Endpoint& endpoint,
-                            const std::string& used, tool::Console& console);
+/// Connects to a member of the cluster that --endpoints names. Fails unless that is one cluster,
+/// and the member can commit writes.
+Result<Member> connect_to_write(Session& session, const snaptool::KeySet& keys,
+                                tool::Console& console);
 /// Fetches a snapshot of the member into an unlinked file in --scratch.
 Result<snaptool::DbFile> download_database(Session& session, const ArchiveOptions& place,
                                            const Member& member, tool::Console& console);

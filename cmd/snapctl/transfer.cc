@@ -1,6 +1,7 @@
 // save and copy-db: where snapshots come from.
 #include <ostream>
 
+#include "endpoints.h"
 #include "session.h"
 #include "sources.h"
 #include "truss/snaptool/cut.h"
@@ -54,6 +55,7 @@ Result<snaptool::Saved> run_save(Session& session, const TransferArguments& args
   TRUSS_ASSIGN(options.from, session.member.endpoint(session.member.endpoints()));
   const auto& tls = options.from.tls;
   TRUSS_TRY(check_destination(session, args, {tls.ca_file, tls.cert_file, tls.key_file}, console));
+  options.from = cluster_to_read(session, options.from, warnings_to(console));
   options.drop_free_pages = !args.keep_free_pages;
   options.scratch_file = [&] { return args.place.host(session).scratch_file(); };
   options.before_retry = [&](const Error& why, std::uint64_t left) {

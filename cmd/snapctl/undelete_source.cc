@@ -32,7 +32,8 @@ Result<> SelectedKeys::check_arguments() {
   TRUSS_ASSIGN(ranges_, args_.range.ranges());
   if (ranges_.empty() && args_.namespaces.empty())
     return fail(Code::kInvalidArgument,
-                "KEY, --namespace, --prefix or --only is required to select the keys");
+                "KEY, --namespace, --prefix or --only is required to select the keys, and must not "
+                "be empty");
   // The other commands take their source as an argument, so a user may pass one here by mistake.
   for (const std::string& word : args_.range.arguments) {
     if (snaptool::names_endpoint(word) || exists(session_.files, word))
@@ -42,11 +43,9 @@ Result<> SelectedKeys::check_arguments() {
                       "a backup to --from, and a key of that name to --only");
   }
   if (!ranges_.empty()) named_ = snaptool::KeySet::of(ranges_);
-  // An unset shell variable must select neither all keys nor another source.
-  const auto is_empty = [](const std::string& text) { return text.empty(); };
-  if (std::ranges::any_of(args_.range.prefixes, is_empty) ||
-      std::ranges::any_of(args_.namespaces, is_empty))
-    return fail(Code::kInvalidArgument, "--prefix and --namespace must not be empty");
+  // An unset shell variable must select neither other keys nor another source.
+  if (std::ranges::count(args_.namespaces, "") > 0)
+    return fail(Code::kInvalidArgument, "--namespace must not be empty");
   if (args_.source.empty() && tool::was_given("--from"))
     return fail(Code::kInvalidArgument, "--from is empty; omit it to use the cluster's history");
   if (args_.source.empty() && !args_.at.empty())
@@ -65,7 +64,7 @@ Result<> SelectedKeys::connect() {
   }
   const snaptool::KeySet readable =
       named_ ? *named_ : snaptool::NamespaceSearch(args_.namespaces.front()).scope();
-  TRUSS_ASSIGN(to_, connect_to_write(session_, session_.member.endpoints(), readable, console_));
+  TRUSS_ASSIGN(to_, connect_to_write(session_, readable, console_));
   if (source.name.empty()) history_ = &to_;
   if (source.name.empty() || is_file) return {};
   TRUSS_ASSIGN(other_, connect_to_read(session_, source.name, readable, console_));

@@ -212,7 +212,6 @@ void add_remember(tool::Command& root, Session& session) {
             "print the steps of the membership change without changing any file; cannot "
             "be combined with --undo",
             &options->dry_run)
-      .comma_list("--initial-cluster")
       .ignores_with(
           "--initial-cluster,--name,--initial-cluster-token,--bump-revision,--mark-compacted",
           "--undo")

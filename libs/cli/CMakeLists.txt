@@ -21,6 +21,7 @@ truss_library(tool
     src/unlocked_files.cc
     src/values.cc
     src/ignored_options.cc
+    src/given.cc
     src/shared_names.cc
     src/table_layout.cc
     src/checked_output.cc

@@ -61,6 +61,14 @@ bool adds_up(const Option& option) {
          (target != nullptr && std::holds_alternative<std::vector<std::string>*>(*target));
 }
 
+/// Returns the values of a list that take effect. A script passes an empty value for a selector
+/// that it does not use, so that value selects nothing, and cancels the option's earlier values.
+std::vector<std::string> effective_values(const Option& option, std::vector<std::string> values) {
+  if (option.long_name() == "prefix" || option.long_name() == "only")
+    values.erase(values.begin(), std::find(values.rbegin(), values.rend(), "").base());
+  return values;
+}
+
 /// CLI11 gives some words a meaning that a key or a file's name must not have: it splits `[a,b]`,
 /// ends a subcommand at `++` and `--`, and drops others. They pass it with this before them.
 constexpr char kShield = '\x1f';
@@ -158,6 +166,10 @@ class Parser {
     for (const auto& node : nodes_) {
       for (const Option& option : node->what.command->options()) {
         const auto& values = node->app->get_option("--" + option.long_name())->results();
+        if (std::ssize(effective_values(option, values)) + std::ranges::count(values, "") <
+            std::ssize(values))
+          console.err << root_.name() << ": warning: an empty " << spelling(option, words)
+                      << " cancels the values that this option was given before\n";
         if (adds_up(option) ||
             std::ranges::adjacent_find(values, std::not_equal_to()) == values.end())
           continue;
@@ -291,7 +303,7 @@ class Parser {
     CLI::Option* added = app.add_option_function<std::vector<std::string>>(
         option.names, [take, &option](const std::vector<std::string>& texts) {
           if (option.comma_list) return take(join_words(unshielded(texts), ","));
-          for (const std::string& text : texts) take(unshielded(text));
+          for (const std::string& text : effective_values(option, texts)) take(unshielded(text));
         });
     added->allow_extra_args(false)->multi_option_policy(
         adds_up(option) ? CLI::MultiOptionPolicy::TakeAll : CLI::MultiOptionPolicy::TakeLast);

@@ -12,6 +12,7 @@ truss_library(snaptool
     src/restore_db.cc
     src/restore.cc
     src/endpoint.cc
+    src/cluster_choice.cc
     src/image_sink.cc
     src/free_pages.cc
     src/save.cc

@@ -1,10 +1,12 @@
 """`snapctl undelete` restores Kubernetes namespaces. These tests write the keys in the order in which Kubernetes does."""
 import json
+import zlib
 
 import pytest
 
 from e2e.backup.archive import Archive, against_etcd, compact
 from e2e.repair.directories import QUICK
+from e2e.security.test_peer_routes import crc32c
 from harness import TRUSS, snapctl
 
 SPACE = "/registry/namespaces/shop"
@@ -179,6 +181,18 @@ def test_api_servers_with_other_prefixes_are_told_apart(shop):
     assert SPACE in shop.restore(code=2).err
     shop.undelete("--namespace=/kubernetes.io/namespaces/shop")
     assert shop.member.items() == other.contents
+
+
+def test_compressed_metadata_cannot_exhaust_the_memory(lab):
+    member, plain = lab.member(TRUSS, *QUICK), stored("ConfigMap", "a" * (12 << 20), uid="a").encode().ljust(14 << 20)
+    head, body = b"\0k8s\1", b"\x80\x80\x80\x07" + zlib.compress(plain)[2:-4]  # The varint is the length of `plain`.
+    for number in range(6):
+        member.put(f"/app/{number}", head + crc32c(head + body).to_bytes(4, "little") + body)
+    member.call("kv/deleterange", key=b"/app/", range_end=b"/app0")
+    assert "in parts" in snapctl("undelete", "--prefix=/app/", "--to", member.endpoint, code=5).err
+    assert member.count() == 0
+    snapctl("undelete", "--only=/app/0", "--to", member.endpoint)
+    assert member.count() == 1
 
 
 def test_the_mark_of_an_encrypted_namespace_is_inferred(lab):

@@ -11,11 +11,17 @@ def test_a_member_without_a_quorum_is_read_with_a_warning(lab, kind):
     survivor, other = lab.cluster(kind, kind)
     survivor.put("greeting", "hello")
     assert not snapctl("get", survivor.endpoint, "greeting", "--command-timeout=60s").err
+    snapctl("save", backup := lab.dir / "backup.db", "--endpoints", survivor.endpoint)
     other.kill()
     wait_for(lambda: survivor.status()[1] == 0, "the loss of the leader")
     for command in "get", "history":
         result = snapctl(command, survivor.endpoint, "greeting")
         assert "hello" in result.out and "not linearizable" in result.err
+    for sides in [backup, survivor.endpoint], [survivor.endpoint, backup], [survivor.endpoint] * 2:
+        result = snapctl("diff", *sides, "-o", "json", code=3)
+        assert "no quorum has confirmed" in result.err and not result.out
+    snapctl("diff", backup, survivor.endpoint, "--rev-a=1", code=1)
+    snapctl("diff", backup, survivor.endpoint, "--rev=2")
     # On a loaded machine, the short timeout can also end the requests that need no quorum.
     undelete = "undelete", "greeting", "--endpoints", survivor.endpoint, "--command-timeout=1s"
     wait_for(lambda: "accepts no writes" in snapctl(*undelete, code=3).err, "the message about the quorum")
@@ -30,6 +36,7 @@ def test_a_trial_learner_is_compared_with_etcd(lab):
     voter.put("latest")
     result = snapctl("diff", voter.endpoint, learner.endpoint, "-o", "json")
     assert result.json["revisionB"] == voter.revision() and "is a learner" in result.err
+    snapctl("diff", voter.endpoint, learner.endpoint, "--rev-a", voter.revision(), code=3)
     assert "hello" in snapctl("history", learner.endpoint, "greeting").out
     voter.call("kv/deleterange", key=b"greeting")
     snapctl("undelete", "greeting", "--endpoints", learner.endpoint, code=3)

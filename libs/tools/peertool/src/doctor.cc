@@ -222,6 +222,7 @@ Check judge_network(const PeerFindings& peer) {
     out.advice += (out.advice.empty() ? "" : "; ") + peer.error.message;
   if (!path.advice.empty()) out.advice = join_words(path.advice, "; ");
   out.faults = std::move(path.faults);
+  if (path.carried) out.measures.push_back(*path.carried);
   if (!path.bursts.empty()) {
     out.value += "; bursts carried " + join_words(path.bursts, " and ") +
                  ", which does not show the sustained bandwidth";

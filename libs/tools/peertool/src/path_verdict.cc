@@ -91,10 +91,23 @@ void judge_bandwidth(const PathFindings& path, const std::string& direction, Pat
                    out);
 }
 
+std::optional<Measure> carried_rate(const PeerFindings& peer) {
+  double seconds_per_mb = 0;
+  for (const PathFindings* path : {&peer.outbound, &peer.inbound}) {
+    if (path->blocked_bytes > 0 || path->bytes_per_second > 0) return std::nullopt;
+    if (path->total_bytes == 0) continue;
+    seconds_per_mb = std::max(seconds_per_mb, 1e6 * in_seconds(path->total_time) /
+                                                  static_cast<double>(path->total_bytes));
+  }
+  if (seconds_per_mb == 0 || seconds_per_mb > kWarnSecondsPerMb) return std::nullopt;
+  return Measure{"bandwidth at least", seconds_per_mb, "s/MB", kWarnSecondsPerMb,
+                 kFailSecondsPerMb};
+}
+
 }  // namespace
 
 PathVerdict judge_path(const PeerFindings& peer) {
-  PathVerdict out;
+  PathVerdict out{.carried = carried_rate(peer)};
   if (peer.handshake_stalls)
     add_packet_size(true, ": the port responds to small packets, but the TLS handshake stalls",
                     out);

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -18,6 +19,9 @@ struct PathVerdict {
   std::vector<std::string> unmeasured{};  ///< such as `inbound bandwidth`
   /// What the bursts carried where they gave no rate, such as `8.0 MiB inbound in 712 ms`.
   std::vector<std::string> bursts{};
+  /// `bandwidth at least`: the average rate of those bursts in the slower direction, if it is
+  /// adequate. It affects no verdict, because a rate limiter may allow less over a longer time.
+  std::optional<Measure> carried{};
 };
 
 /// Evaluates the results of probe_path(). Each measure is that of the worse direction.

@@ -62,17 +62,17 @@ class ObjectPlanner {
 
   /// Returns the planned objects that are, or may be, owners of `object`.
   std::vector<std::size_t> planned_owners(const PlannedObject& object) const {
-    std::vector<std::size_t> out;
+    std::set<std::size_t> out;
     for (const display::OwnerReference& owner : object.metadata.owners) {
       if (const auto known = by_uid_.find(owner.uid); known != by_uid_.end()) {
-        out.push_back(known->second);
+        out.insert(known->second);
       } else if (const auto named = unreadable_.find(owner.name); named != unreadable_.end()) {
-        std::ranges::copy_if(named->second, std::back_inserter(out), [&](std::size_t i) {
+        std::ranges::copy_if(named->second, std::inserter(out, out.end()), [&](std::size_t i) {
           return may_be_owner(objects_[i].key, owner, object.metadata.namespace_name);
         });
       }
     }
-    return out;
+    return {out.begin(), out.end()};
   }
 
   std::vector<std::size_t> dependencies(const PlannedObject& object) const {
@@ -138,7 +138,9 @@ class ObjectPlanner {
     const Fate fate = fate_by_owners(object);
     if (fate != Fate::kOwnerless) return fate;
     const display::OwnerReference& owner = object.metadata.owners.front();
-    note(object.key, "has lost its owner " + printable(owner.kind + "/" + owner.name) +
+    constexpr std::size_t kMaxShownBytes = 512;
+    note(object.key, "has lost its owner " +
+                         printable((owner.kind + "/" + owner.name).substr(0, kMaxShownBytes)) +
                          (object.by_namespace ? ", and is left out"
                                               : ", so Kubernetes will delete it again unless the "
                                                 "owner is restored first"));
@@ -196,6 +198,23 @@ Result<> add_possible_owners(const KeyReader& cluster, const std::vector<Planned
 
 }  // namespace
 
+Result<> MetadataBudget::charge(ByteView key, const display::ObjectMetadata& metadata) {
+  constexpr std::uint64_t kBytesPerObject = 1024;
+  constexpr std::uint64_t kSharedBytes = 64U << 20;
+  std::uint64_t bytes = metadata.api_version.size() + metadata.kind.size() +
+                        metadata.namespace_name.size() + metadata.name.size() +
+                        metadata.uid.size() +
+                        metadata.owners.capacity() * sizeof(display::OwnerReference);
+  for (const display::OwnerReference& owner : metadata.owners)
+    bytes += owner.kind.size() + owner.name.size() + owner.uid.size();
+  shared_bytes_ += bytes - std::min(bytes, kBytesPerObject);
+  if (shared_bytes_ <= kSharedBytes) return {};
+  return fail(
+      Code::kFailedPrecondition,
+      "the names and owners of the Kubernetes objects up to " + printable(key) +
+          " need more than 64 MiB of memory; restore the keys in parts, with --prefix or --only");
+}
+
 Result<ExistingObjects> find_related(const KeyReader& cluster,
                                      const std::vector<PlannedObject>& objects) {
   ExistingObjects out;
@@ -204,10 +223,15 @@ Result<ExistingObjects> find_related(const KeyReader& cluster,
     out.complete = false;
     return Result<>();
   };
-  const auto add = [&](const schema::KeyValueView& kv) {
-    if (auto metadata = display::object_metadata(kv.value))
-      out.by_key.emplace(kv.key, *std::move(metadata));
-    return Result<>();
+  MetadataBudget budget;
+  const auto add = [&](const schema::KeyValueView& kv) -> Result<> {
+    const auto all = display::object_metadata(kv.value);
+    if (!all) return {};
+    display::ObjectMetadata needed{
+        .readable = all->readable, .uid = all->uid, .marked = all->marked};
+    TRUSS_TRY(budget.charge(kv.key, needed));
+    out.by_key.emplace(kv.key, std::move(needed));
+    return {};
   };
   std::set<std::string> keys;
   for (const PlannedObject& object : objects) {

@@ -33,6 +33,17 @@ struct PlannedObject {
   }
 };
 
+/// Bounds the memory of decoded metadata, which can be a thousand times as large as a compressed
+/// value. Each object may use 1 KiB, and the larger objects share another 64 MiB.
+class MetadataBudget {
+ public:
+  /// Errors: kFailedPrecondition if the budget has no room for the object at `key`.
+  Result<> charge(ByteView key, const display::ObjectMetadata& metadata);
+
+ private:
+  std::uint64_t shared_bytes_ = 0;
+};
+
 /// The objects in the cluster on which the restored ones may depend.
 struct ExistingObjects {
   std::map<std::string, display::ObjectMetadata> by_key{};
@@ -40,7 +51,7 @@ struct ExistingObjects {
 };
 
 /// Reads the containers (namespaces and CustomResourceDefinitions) and the possible owners of
-/// `objects`. *Errors:* those of `cluster`.
+/// `objects`. *Errors:* those of `cluster` and of MetadataBudget.
 Result<ExistingObjects> find_related(const KeyReader& cluster,
                                      const std::vector<PlannedObject>& objects);
 

@@ -64,6 +64,7 @@ struct Survey {
 Result<Survey> survey_keys(const UndeleteSource& from, Client& to, const UndeleteOptions& options) {
   constexpr std::size_t kMaxObjects = 2'000'000;
   Survey out;
+  MetadataBudget budget;
   const auto add = [&](const Difference& d) -> Result<> {
     const Kind kind = first_decision(d, options);
     if (kind == Kind::kChanged) ++out.changed;
@@ -72,6 +73,7 @@ Result<Survey> survey_keys(const UndeleteSource& from, Client& to, const Undelet
     if (out.objects.size() == kMaxObjects)
       return fail(Code::kFailedPrecondition,
                   "more than 2 million Kubernetes objects are selected; restore them in parts");
+    TRUSS_TRY(budget.charge(d.a.key, *metadata));
     out.objects.push_back({std::string(d.a.key), *std::move(metadata), d.a.create_revision,
                            d.a.value.size(), options.by_namespace(d.a.key)});
     return {};

@@ -292,6 +292,19 @@ TEST_CASE("doctor: bursts that the link did not slow down are not shown as a ban
   CHECK(check.value.ends_with("does not show the sustained bandwidth"));
 }
 
+TEST_CASE(
+    "doctor: the JSON has the average rate of the bursts as a lower bound, if it is adequate") {
+  Findings findings = good();
+  const auto last_measure = [&] { return diagnose(findings).checks[1].measures.back(); };
+  findings.peers[0].outbound.total_time = 100ms;
+  findings.peers[0].inbound.total_time = 1s;
+  CHECK(last_measure().name == "bandwidth at least");
+  CHECK(last_measure().value == doctest::Approx(1e6 / (8u << 20)));
+  SUBCASE("slow bursts") { findings.peers[0].inbound.total_time = 10s; }
+  SUBCASE("a limit that set in") { findings.peers[0].inbound.bytes_per_second = 1e6; }
+  CHECK(last_measure().name == "round trip p50");
+}
+
 TEST_CASE("doctor: one slow probe does not lengthen the heartbeat interval") {
   Findings findings = good();
   findings.peers[0].round_trips = all(150ms, 98);

@@ -34,7 +34,7 @@ struct PathFindings {
   std::uint64_t passed_bytes = 0;   ///< the largest burst that arrived
   std::uint64_t blocked_bytes = 0;  ///< a size that never arrived although small ones did, or 0
   /// What consecutive bursts carried after the link had slowed them down, or 0 if it never did.
-  /// This is the only rate that a report may show.
+  /// This is the only rate that a report may show as the sustained bandwidth.
   double bytes_per_second = 0;
   /// The rate within the quickest of the last bursts. A rate limiter can make it far too high.
   double burst_bytes_per_second = 0;

@@ -1,0 +1,97 @@
+#include "endpoints.h"
+
+#include <algorithm>
+#include <ostream>
+
+#include "truss/common/join.h"
+#include "truss/snaptool/cluster_choice.h"
+#include "truss/tool/given.h"
+
+namespace truss::snapctl {
+namespace {
+
+using snaptool::ClusterReport;
+
+/// The reports for the last --endpoints, and for those before it.
+struct GivenClusters {
+  std::vector<ClusterReport> earlier;
+  std::vector<ClusterReport> last;
+};
+
+bool has_several_addresses(const snaptool::Endpoint& endpoint) {
+  return endpoint.address.find(',') != std::string::npos;
+}
+
+GivenClusters ask_given_clusters(const Session& session, snaptool::Endpoint endpoint) {
+  std::vector<tool::GivenValue> given = tool::given_values("--endpoints");
+  if (given.empty()) given.push_back({"", endpoint.address});
+  GivenClusters out;
+  for (const tool::GivenValue& each : given) {
+    endpoint.address = each.value;
+    out.earlier.insert(out.earlier.end(), out.last.begin(), out.last.end());
+    out.last = snaptool::report_clusters(session.files, session.clock, endpoint);
+  }
+  return out;
+}
+
+std::string chosen_addresses(const GivenClusters& given, const Warn& warn) {
+  const snaptool::ClusterChoice choice = snaptool::choose_cluster(given.earlier, given.last);
+  if (!choice.ignored.empty())
+    warn("ignoring " + tool::printable(join_words(choice.ignored, ",")) +
+         ", which is not known to be in the cluster of the last " +
+         tool::given_values("--endpoints").back().spelling +
+         "; list the members of one cluster in a single flag, separated by commas");
+  return join_words(choice.used, ",");
+}
+
+bool may_respond_later(const ClusterReport& report) {
+  return report.error && (report.error->code == Code::kDeadlineExceeded ||
+                          report.error->code == Code::kUnavailable);
+}
+
+}  // namespace
+
+Warn warnings_to(tool::Console& console) {
+  return [&console](const std::string& message) {
+    console.err << "snapctl: warning: " << message << "\n";
+  };
+}
+
+snaptool::Endpoint cluster_to_read(const Session& session, snaptool::Endpoint endpoint,
+                                   const Warn& warn,
+                                   const std::function<bool(const Error&)>& retry) {
+  if (tool::given_values("--endpoints").size() < 2) return endpoint;
+  while (true) {
+    const GivenClusters given = ask_given_clusters(session, endpoint);
+    const auto silent = std::ranges::find_if(given.last, may_respond_later);
+    if (retry && silent != given.last.end() &&
+        !snaptool::choose_cluster(given.earlier, given.last).identified && retry(*silent->error))
+      continue;
+    endpoint.address = chosen_addresses(given, warn);
+    return endpoint;
+  }
+}
+
+Result<snaptool::Endpoint> cluster_to_write(const Session& session, snaptool::Endpoint endpoint,
+                                            const Warn& warn) {
+  if (!has_several_addresses(endpoint)) return endpoint;
+  const GivenClusters given = ask_given_clusters(session, endpoint);
+  std::vector<ClusterReport> targets = given.last;
+  if (!given.earlier.empty() && tool::given_values("--endpoints").back().spelling != "--to")
+    targets.insert(targets.begin(), given.earlier.begin(), given.earlier.end());
+  if (const std::string mixed = snaptool::describe_mixed_clusters(targets); !mixed.empty())
+    return fail(Code::kFailedPrecondition,
+                mixed + "; give only the endpoints of the cluster that is to receive the keys");
+  endpoint.address = chosen_addresses(given, warn);
+  return endpoint;
+}
+
+void warn_of_other_clusters(const Session& session, const snaptool::Endpoint& endpoint,
+                            const std::string& used, tool::Console& console) {
+  if (!has_several_addresses(endpoint)) return;
+  const std::string mixed = snaptool::describe_mixed_clusters(
+      snaptool::report_clusters(session.files, session.clock, endpoint));
+  if (!mixed.empty()) warnings_to(console)(mixed + "; this command uses only " + used);
+}
+
+}  // namespace truss::snapctl

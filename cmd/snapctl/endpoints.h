@@ -1,0 +1,31 @@
+#pragma once
+
+#include <functional>
+#include <string>
+
+#include "session.h"
+
+/// Decides which cluster --endpoints names, so that no command treats two clusters as one.
+namespace truss::snapctl {
+
+using Warn = std::function<void(const std::string& message)>;
+/// Returns a function that prints warnings to `console`, which it borrows.
+Warn warnings_to(tool::Console& console);
+
+/// Removes the addresses that an earlier --endpoints gave and that are not known to be in the
+/// cluster of the last one. While no member of that cluster responds, the function passes the
+/// reason to `retry`, and starts again if `retry` returns true.
+snaptool::Endpoint cluster_to_read(const Session& session, snaptool::Endpoint endpoint,
+                                   const Warn& warn,
+                                   const std::function<bool(const Error&)>& retry = {});
+
+/// Like cluster_to_read(), but fails with kFailedPrecondition for addresses of several clusters,
+/// unless a final --to replaces all but one of these clusters.
+Result<snaptool::Endpoint> cluster_to_write(const Session& session, snaptool::Endpoint endpoint,
+                                            const Warn& warn);
+
+/// Warns if the addresses of `endpoint` belong to different clusters.
+void warn_of_other_clusters(const Session& session, const snaptool::Endpoint& endpoint,
+                            const std::string& used, tool::Console& console);
+
+}  // namespace truss::snapctl

@@ -1,0 +1,85 @@
+"""Scripts repeat flags to override their defaults, and pass empty variables for the selectors that they do not use."""
+import pytest
+
+from e2e.repair.directories import QUICK
+from harness import BIN, TRUSS, boltctl, snapctl, wait_for, walctl
+
+PATIENT = "--dial-timeout=60s", "--command-timeout=60s"
+
+
+@pytest.fixture(scope="module")
+def data(module_lab):
+    member = module_lab.member(TRUSS, *QUICK)
+    member.put("/app/a", "old")
+    member.put("/secrets/b", "old")
+    member.stop()
+    return member.data
+
+
+def undelete(data, *flags, code=0):
+    return snapctl("undelete", "--from", data, "--prefix", "", "--only", "/app/a", *PATIENT, *flags, code=code)
+
+
+def test_an_empty_selector_selects_nothing(data):
+    for selectors in ["--prefix", "", "--only", "/app/a"], ["--prefix", "/app/", "--only", ""], ["--prefix", "", "--prefix", "/app/"]:
+        for command in "get", "extract", "history":
+            printed = snapctl(command, data, *selectors).out
+            assert "/app/a" in printed and "/secrets" not in printed
+    assert "/secrets" not in walctl("log", data, "--prefix", "", "--prefix", "/app/").out
+    assert "/secrets" not in boltctl("dump", data, "key", "--prefix", "", "--prefix", "/app/").out
+    assert snapctl("extract", data, "--prefix", "", "--only", "/app/a", "--value-only").out == "old"
+
+
+def test_only_empty_selectors_are_like_none(data):
+    result = snapctl("extract", data, "--keys-only", "--prefix", "/app/", "--prefix", "", "--only", "")
+    assert result.lines == ["/app/a", "/secrets/b"] and "an empty --prefix cancels" in result.err
+    assert not snapctl("get", data, "--only", "", code=2).out
+
+
+def test_only_extract_has_values_in_the_json_of_keys_only(data):
+    for command, has_value in ("extract", True), ("get", False):
+        assert ("value" in snapctl("-o", "json", command, data, "--only", "/app/a", "--keys-only").json) == has_value
+
+
+def test_the_last_initial_cluster_replaces_earlier_ones(lab, data):
+    clusters = "--initial-cluster=usual=http://127.0.0.1:1", "--initial-cluster=new=http://127.0.0.1:2", "--name=new"
+    urls = "--initial-advertise-peer-urls=http://127.0.0.1:1", "--initial-advertise-peer-urls=http://127.0.0.1:2"
+    restored = lab.dir / "restored"
+    assert "only the last value" in snapctl("restore", data, "--skip-hash-check", "--data-dir", restored, *clusters, *urls).err
+    assert "usual" not in boltctl("dump", restored, "members").out
+    assert "usual" not in walctl("remember", restored, *clusters, "--initial-cluster-token=other", "--dry-run", "-o", "json").out
+
+
+def test_two_clusters_are_never_treated_as_one(lab, data):
+    production, staging = lab.member(TRUSS, *QUICK), lab.member(TRUSS, *QUICK)
+    a, b = production.endpoint, staging.endpoint
+    for flags in ["--to", f"{a},{b}"], ["--endpoints", a, "--endpoints", b], ["--to", b, "--endpoints", a]:
+        assert "different clusters" in undelete(data, *flags, code=5).err
+    undelete(data, "--to", b, "--only", "", code=2)
+    assert staging.count() == 0
+    assert f"ignoring {a}" in undelete(data, "--endpoints", a, f"--to={b}").err
+    assert staging.count() == 1
+    save = "save", lab.dir / "saved.db", "--endpoints", a, "--endpoints", b, *PATIENT
+    assert snapctl(*save, "-o", "json").json["endpoint"] == b
+    staging.kill()
+    snapctl(*save, code=3)
+    for target in b, "":
+        undelete(data, "--endpoints", a, "--to", target, code=3)
+    assert production.count() == 0
+
+
+def test_the_archiver_waits_for_the_cluster_of_the_last_endpoints(lab):
+    production, staging, archive = lab.member(TRUSS, *QUICK), lab.member(TRUSS, *QUICK, start=False), lab.dir / "archive"
+    archiver = lab.spawn(BIN / "snapctl", "archive", "--to", archive, "--every=100ms", "--endpoints", production.endpoint, "--endpoints", staging.endpoint)
+    wait_for(lambda: "waiting for the cluster" in archiver.log, "the archiver to wait")
+    staging.start().put("staged")
+    wait_for(lambda: snapctl("get", archive, "staged", code=None).code == 0, "the backup of the second cluster")
+
+
+def test_repeated_endpoints_of_one_cluster_survive_the_loss_of_the_last(lab, data):
+    cluster = lab.cluster(TRUSS, TRUSS, TRUSS)
+    leader, lost = cluster.leader(), cluster.followers()[0]
+    lost.kill()
+    leader.put("other")
+    assert "ignoring" not in undelete(data, "--endpoints", leader.endpoint, "--endpoints", lost.endpoint).err
+    assert leader.count() == 2
