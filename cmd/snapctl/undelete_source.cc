@@ -16,6 +16,7 @@
 
 #include "truss/archive/history.h"
 #include "truss/snaptool/records.h"
+#include "truss/tool/given.h"
 #include "truss/tool/next.h"
 
 namespace truss::snapctl {
@@ -46,6 +47,12 @@ Result<> SelectedKeys::check_arguments() {
   // An unset shell variable must select neither other keys nor another source.
   if (std::ranges::count(args_.namespaces, "") > 0)
     return fail(Code::kInvalidArgument, "--namespace must not be empty");
+  for (const std::string name : {"--prefix", "--only"}) {
+    const auto is_empty = [](const tool::GivenValue& given) { return given.value.empty(); };
+    if (!std::ranges::is_partitioned(tool::given_values(name), is_empty))
+      return fail(Code::kInvalidArgument,
+                  "an empty " + name + " would cancel the values before it; remove it");
+  }
   if (args_.source.empty() && tool::was_given("--from"))
     return fail(Code::kInvalidArgument, "--from is empty; omit it to use the cluster's history");
   if (args_.source.empty() && !args_.at.empty())
