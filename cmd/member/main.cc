@@ -24,6 +24,7 @@
 #include "truss/common/go_bool.h"
 #include "truss/mvcc/checkpoint.h"
 #include "truss/recovery/lost_data.h"
+#include "truss/tool/program_names.h"
 
 namespace {
 
@@ -116,7 +117,7 @@ int run(const member::DiscoveryOptions& discovery, member::Options options, bool
   auto started = start(discovery, options, restarted, logger);
   if (!started) {
     logger.log(LogLevel::kFatal, "failed to start the member",
-               {{"error", started.error().message}});
+               {{"error", tool::system_program_names().in_message(started.error().message)}});
     return 1;
   }
   const bool rejoins = (*started)->options.rejoin;

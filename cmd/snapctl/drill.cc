@@ -13,6 +13,7 @@
 #include "truss/common/own_files.h"
 #include "truss/tool/child_process.h"
 #include "truss/tool/exit_code.h"
+#include "truss/tool/program_names.h"
 #include "truss/waltool/output_path.h"
 
 namespace truss::snapctl {
@@ -105,7 +106,8 @@ std::string verdict_json(const Result<archive::DrillResult>& drilled) {
 }
 
 std::string verdict_text(const Result<archive::DrillResult>& drilled) {
-  if (!drilled) return "FAILED: " + drilled.error().message + "\n";
+  if (!drilled)
+    return "FAILED: " + tool::program_names().in_message(drilled.error().message) + "\n";
   std::array<char, 32> took{};
   std::snprintf(took.data(), took.size(), "%.1f s", seconds_of(drilled->restore_time));
   return "passed: revision " + std::to_string(drilled->moment.revision) + " of " +

@@ -14,6 +14,7 @@
 #include "truss/tool/file_kind.h"
 #include "truss/tool/lock_holder.h"
 #include "truss/tool/next.h"
+#include "truss/tool/program_names.h"
 #include "truss/tool/report.h"
 #include "truss/waltool/situation.h"
 
@@ -246,15 +247,17 @@ int verify(Session& session, const InspectArguments& args, tool::Console& consol
   if (found->in_parts && found->faults == 0)
     console.err
         << "snapctl: " << db
-        << ": the member wrote during the check, so only the pages of the tree were checked; to "
-           "check the records too, run `snapctl save - | snapctl verify -` on another host\n";
+        << tool::program_names().in_text(
+               ": the member wrote during the check, so only the pages of the tree were checked; "
+               "to "
+               "check the records too, run `snapctl save - | snapctl verify -` on another host\n");
   std::string next;
   // A salvage neither removes a key without its lease nor fills a gap in an intact file.
   const bool only_leases = found->faults > 0 && found->lost_leases == found->faults;
   if (only_leases) next = tool::command_line({"etcdctl", "del", "--", found->key_without_lease});
   const bool only_gaps =
       found->hashed && found->gaps > 0 && found->gaps + found->lost_leases == found->faults;
-  if (only_gaps) next = "snapctl restore --help";
+  if (only_gaps) next = tool::command_line({"snapctl", "restore", "--help"});
   if (found->faults > 0 && !only_leases && !only_gaps)
     next = waltool::advice_for_corrupt_file(session.files, db).next;
   const auto other = found->faults > 0 ? other_than_etcds(session, db) : std::nullopt;

@@ -14,6 +14,7 @@ truss_library(tool
     src/next.cc
     src/output.cc
     src/parse.cc
+    src/program_names.cc
     src/progress.cc
     src/report.cc
     src/standard_output.cc
@@ -30,7 +31,6 @@ truss_library(tool
     src/systemd.cc
   PUBLIC common datadir
   PRIVATE CLI11::CLI11 absl::strings)
-target_compile_definitions(truss_tool PRIVATE TRUSS_VERSION="${PROJECT_VERSION}")
 
 # The generator of the man pages and completions in docs/. Only the tests that compare and rewrite them link it.
 add_library(truss_tool_documents STATIC EXCLUDE_FROM_ALL generator/completion.cc generator/man_page.cc)

@@ -12,6 +12,8 @@ from .programs import BIN, Unavailable, etcd_program
 # No etcd, AWS or proxy setting of the user reaches a child process, and no child loads the system's CA certificates.
 ENV = {name: value for name, value in os.environ.items() if name in ("PATH", "LD_LIBRARY_PATH", "TMPDIR") or name.endswith("SAN_OPTIONS")}
 ENV.update(AWS_EC2_METADATA_DISABLED="true", HOME="/nonexistent", LANG="C.UTF-8", SSL_CERT_FILE="/dev/null", SSL_CERT_DIR="/dev/null")
+# The tools suggest other names if the first snapctl or boltctl in PATH belongs to snapd or bolt.
+ENV["PATH"] = f"{BIN}:{ENV.get('PATH', os.defpath)}"
 
 # Go programs use a third less CPU on one thread.
 GO_ENV = {"GOMAXPROCS": "1"}

@@ -11,6 +11,7 @@
 #include "truss/common/check.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/next.h"
+#include "truss/tool/program_names.h"
 
 namespace truss::tool {
 namespace {
@@ -29,6 +30,7 @@ std::size_t terminal_columns() {
 }  // namespace
 
 Console system_console() {
+  program_names() = system_program_names();
   static auto* const output = new StandardOutput;  // outlives std::cout
   std::cout.rdbuf(output);
   std::signal(SIGXFSZ, SIG_IGN);  // a write beyond the limit fails, and is told as any other

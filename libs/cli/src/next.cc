@@ -16,6 +16,7 @@
 #include "truss/tool/exit_code.h"
 #include "truss/tool/lock_holder.h"
 #include "truss/tool/piped_input.h"
+#include "truss/tool/program_names.h"
 #include "typed.h"
 
 // A suggestion travels inside an error's message, as a line that starts with `next: `. This file
@@ -144,7 +145,10 @@ Typed& typed() {
 
 std::string command_line(const std::vector<std::string>& words) {
   std::string out;
-  for (const std::string& word : words) out += (out.empty() ? "" : " ") + shell_word(word);
+  for (const std::string& word : words) {
+    const bool is_program = out.empty() && words.size() > 1;
+    out += (out.empty() ? "" : " ") + shell_word(is_program ? program_names().command(word) : word);
+  }
   return out;
 }
 
@@ -165,7 +169,7 @@ std::string message_of(const Error& error) {
   std::string out = error.message;
   for (std::string_view line; !(line = suggestions().find_in(out)).empty();)
     out.erase(static_cast<std::size_t>(line.data() - out.data()), line.size());
-  return out;
+  return program_names().in_message(out);
 }
 
 /// Returns the typed command line with `more` added before any `--`, replacing options of that
@@ -207,9 +211,10 @@ std::vector<std::string> with_connection(std::vector<std::string> words) {
 std::string next_after(const Error& error) {
   const std::string_view carried = suggestions().find_in(error.message);
   if (!carried.empty()) return std::string(carried.substr(kNext.size()));
-  if (error.sys_errno == EACCES && ::geteuid() != 0 && !typed().parts.empty())
-    return sudo_command() + " " + command_line(typed_with({}));
-  return {};
+  if (error.sys_errno != EACCES || ::geteuid() == 0 || typed().parts.empty()) return {};
+  std::vector<std::string> words = typed_with({});
+  words.front() = program_names().under_sudo().command(words.front());
+  return sudo_command() + " " + command_line(words);
 }
 
 std::string next_line_to_stop(const std::string& path) {

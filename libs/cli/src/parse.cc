@@ -12,6 +12,7 @@
 #include "truss/common/join.h"
 #include "truss/tool/command.h"
 #include "truss/tool/exit_code.h"
+#include "truss/tool/program_names.h"
 #include "typed.h"
 
 namespace truss::tool {
@@ -115,7 +116,8 @@ class Parser {
       if (!version_ && !help_wanted()) return usage_error(console, unexpected(words, error.what()));
     }
     if (const auto wanted = help_wanted()) {
-      console.out << help_text(*wanted->command, wanted->path, wanted->around, wanted->detail);
+      console.out << program_names().in_text(
+          help_text(*wanted->command, wanted->path, wanted->around, wanted->detail));
       return kFine;
     }
     if (version_) {
@@ -124,7 +126,7 @@ class Parser {
     }
     find_chosen();
     if (words.empty() && !root_.first_screen().empty()) {
-      console.err << help_text(root_);
+      console.err << program_names().in_text(help_text(root_));
       return kUsage;
     }
     if (!chosen().command->body()) {
@@ -375,8 +377,8 @@ class Parser {
   int usage_error(Console& console, const std::string& what) {
     find_chosen();
     const std::string path = chosen_.path.empty() ? "" : chosen_.path + " ";
-    console.err << root_.name() << ": " << what << "\nSee: " << path << chosen_.command->name()
-                << " --help\n";
+    console.err << root_.name() << ": " << program_names().in_message(what) << "\nSee: "
+                << program_names().in_text(path + chosen_.command->name() + " --help\n");
     return kUsage;
   }
 
@@ -408,7 +410,8 @@ int run_tool(const Command& root, const std::vector<std::string>& words, Console
   }
   const HelpWanted& chosen = parser.chosen();
   typed() = {parser.parts(words), parser.accepted(),
-             Located{chosen.command, chosen.path}.words() + " --help", parser.given(words)};
+             program_names().in_text(Located{chosen.command, chosen.path}.words() + " --help"),
+             parser.given(words)};
   parser.warn_of_replaced(words, console);
   for (const Command* command : {&root, chosen.command}) {
     for (const IgnoredOptions& rule : command->ignored())

@@ -6,6 +6,7 @@
 #include "truss/cluster/revision_bump.h"
 #include "truss/common/join.h"
 #include "truss/tool/next.h"
+#include "truss/tool/program_names.h"
 
 namespace truss::waltool {
 namespace {
@@ -83,11 +84,11 @@ class Adviser {
         return command_line({"boltctl", "surgery", "abandon-freelist", s_.db, "--to", s_.salvaged});
       case Finding::kCorruptPipe:
         note("save the input as a file, and run `boltctl salvage FILE --to NEW-FILE`");
-        return "boltctl salvage --help";
+        return command_line({"boltctl", "salvage", "--help"});
       case Finding::kUnsalvageable:
         if (has_peers() && s_.has_wal) return walctl({"fsck"});
         restore_backup();
-        return "snapctl restore --help";
+        return command_line({"snapctl", "restore", "--help"});
       case Finding::kSalvaged:
         return after_salvage();
       case Finding::kDiscarded:
@@ -327,7 +328,7 @@ class Adviser {
            (own_urls_.empty() ? "http://localhost:2380" : join_words(own_urls_, "," + prefix));
   }
   bool has_peers() const { return !s_.members.peers.empty(); }
-  void note(std::string line) { notes_.push_back(std::move(line)); }
+  void note(const std::string& line) { notes_.push_back(tool::program_names().in_message(line)); }
 
   const Situation& s_;
   const cluster::Member& self_;

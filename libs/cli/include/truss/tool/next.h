@@ -8,7 +8,8 @@
 /// Builds the `next:` line, which suggests a command after a rejected operation or a failed check.
 namespace truss::tool {
 
-/// Joins `words` into a shell command line, with quotes where the shell needs them.
+/// Joins `words` into a shell command line, with quotes where the shell needs them. The first of
+/// several words is the program, which is named as program_names.h describes.
 std::string command_line(const std::vector<std::string>& words);
 
 /// Returns a suggestion to append to an error's message, such as `\nnext: walctl repair DIR`, or an
