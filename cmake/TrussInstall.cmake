@@ -50,6 +50,7 @@ foreach(lib IN LISTS installed)
   endif()
 endforeach()
 
+include(TrussPrograms)
 foreach(command IN LISTS TRUSS_COMMANDS)
   if(TARGET ${command})
     set(component tools)
@@ -58,16 +59,10 @@ foreach(command IN LISTS TRUSS_COMMANDS)
     endif()
     set_target_properties(${command} PROPERTIES INSTALL_RPATH "$ORIGIN/${truss_libs_from_bin};${CMAKE_INSTALL_RPATH}")
     add_dependencies(programs ${command})
-    install(TARGETS ${command} RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT ${component})
-    install(FILES docs/man/${command}.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 COMPONENT ${component})
-    install(FILES docs/completion/${command}.bash RENAME ${command}
-      DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions COMPONENT ${component})
-    install(FILES docs/completion/_${command}
-      DESTINATION ${CMAKE_INSTALL_DATADIR}/zsh/site-functions COMPONENT ${component})
-    install(FILES docs/completion/${command}.fish
-      DESTINATION ${CMAKE_INSTALL_DATADIR}/fish/vendor_completions.d COMPONENT ${component})
+    truss_install_program(${command} ${component})
   endif()
 endforeach()
+truss_install_short_names()
 install(FILES packaging/monitoring/truss-alerts.yml packaging/monitoring/truss-dashboard.json
   DESTINATION ${CMAKE_INSTALL_DATADIR}/truss/monitoring COMPONENT member)
 install(FILES README.md CHANGELOG.md LICENSE DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT libraries)

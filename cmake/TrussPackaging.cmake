@@ -75,9 +75,12 @@ set(CPACK_DEBIAN_TOOLS_PACKAGE_DEPENDS "${same_libraries}")
 if(NOT TRUSS_STATIC)  # libcurl is loaded at run time for S3 access, so dpkg-shlibdeps does not detect it.
   string(APPEND CPACK_DEBIAN_TOOLS_PACKAGE_DEPENDS ", libcurl4")
 endif()
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${packaging}/short-names)
+file(READ ${packaging}/short-names TRUSS_SHORT_NAMES)
+configure_file(${packaging}/debian/tools/postrm.in debian/tools/postrm @ONLY)
 set(CPACK_DEBIAN_TOOLS_PACKAGE_CONTROL_EXTRA
-  ${packaging}/debian/tools/postinst ${packaging}/debian/tools/prerm ${packaging}/debian/tools/postrm
-  ${packaging}/debian/tools/conffiles)
+  ${packaging}/debian/tools/postinst ${packaging}/debian/tools/prerm ${CMAKE_BINARY_DIR}/debian/tools/postrm
+  ${packaging}/debian/tools/conffiles ${packaging}/debian/tools/triggers)
 set(CPACK_COMPONENT_TOOLS_DESCRIPTION "tools for etcd's write-ahead logs, databases and snapshots
 walctl, boltctl and snapctl inspect, check and repair a member's files.
 peerbench measures the peer channels and finds a cluster's bottleneck.")

@@ -32,8 +32,19 @@ cp -a '%{staged}/.' '%{buildroot}'
 if command -v systemd-sysusers >/dev/null; then systemd-sysusers truss.conf || true; fi
 if [ -d /run/systemd/system ]; then systemctl daemon-reload || true; fi
 
+# The package does not own the names snapctl and boltctl. An earlier release's files still have them until the transaction ends.
+%posttrans
+/usr/share/truss/short-names update
+
+%triggerin -- snapd, bolt
+/usr/share/truss/short-names update
+
+%triggerpostun -- snapd, bolt
+[ ! -x /usr/share/truss/short-names ] || /usr/share/truss/short-names update
+
 # In the next two scripts, $1 is the number of versions that remain: 0 after a removal, and 1 after an upgrade.
 %preun
+[ "$1" != 0 ] || /usr/share/truss/short-names remove || true
 if [ "$1" = 0 ] && command -v systemctl >/dev/null; then
   units="truss-member.service truss-archive.service truss-drill.timer"
   systemctl --quiet disable $units || true

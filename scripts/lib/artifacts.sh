@@ -46,3 +46,9 @@ write_sums() (
   shopt -s nullglob
   sha256sum truss-*.tar.gz truss-*.tar >SHA256SUMS
 )
+
+# link_long_names DIR: stores each program that has two names only once. Unlike a symbolic link, a hard link can be copied alone.
+link_long_names() {
+  local name
+  for name in snapctl boltctl; do ln -f "$1/$name" "$1/truss-$name"; done
+}

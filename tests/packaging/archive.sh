@@ -12,7 +12,7 @@ mkdir "$root"
 tar -xf "$1" -C "$root" --strip-components=1 --keep-directory-symlink || exit 1
 there() { chroot "$root" "/bin/$1" "${@:2}"; }
 
-for program in member walctl snapctl boltctl peerbench; do
+for program in member walctl truss-snapctl truss-boltctl peerbench; do
   check "$program runs" there $program --version
   check "with manual and completion" ls "$root"/share/{man/man1/$program.1,bash-completion/completions/$program}
 done

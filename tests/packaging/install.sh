@@ -15,6 +15,13 @@ for file in man/man1/member.1 bash-completion/completions/member zsh/site-functi
   fish/vendor_completions.d/member.fish; do
   [ -s "$prefix/share/$file" ] || fail "no share/$file"
 done
+for name in {,truss-}{snapctl,boltctl}; do
+  "$prefix/bin/$name" --version >/dev/null || fail "$name does not start"
+  [ -s "$prefix/share/man/man1/$name.1" ] || fail "$name has no man page"
+  completed=$(bash -c 'source "$0" && complete -p' "$prefix/share/bash-completion/completions/$name")
+  [ "$completed" = "complete -o filenames -F _${name/-/_} $name" ] || fail "the completion of $name registers: $completed"
+done
+grep -E '(^|[ `])(snapctl|boltctl) ' "$prefix"/share/man/man1/* && fail "a man page names a program of snapd or bolt"
 python3 "$(dirname "$0")/check_manual.py" "$prefix/share/doc/truss" || fail "the manual is incomplete"
 [ -s "$prefix/share/doc/truss/docs/guides/alerts.md" ] || fail "the page to which the alerts link is not installed"
 # bash offers every flag that --help names

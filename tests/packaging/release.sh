@@ -32,7 +32,7 @@ check_server() {
 check_tree() {
   local tool
   check_server "$1" "$2/$3"
-  for tool in walctl snapctl boltctl peerbench; do check "$1 has $tool" "$(dirname "$2/$3")/$tool" --version; done
+  for tool in walctl truss-snapctl truss-boltctl peerbench; do check "$1 has $tool" "$(dirname "$2/$3")/$tool" --version; done
   check "$1 has the whole manual, with working links" python3 "$here/check_manual.py" "$2/share/doc/truss"
 }
 

@@ -9,7 +9,7 @@ from harness import run
 from harness.programs import ETCD_VERSIONS
 
 pytestmark = [pytest.mark.long, pytest.mark.parametrize("release", ETCD_VERSIONS)]
-TOOLS = ("walctl", "snapctl", "boltctl", "peerbench")
+TOOLS = ("walctl", "snapctl", "boltctl", "peerbench", "truss-snapctl", "truss-boltctl")
 
 
 def assert_programs_and_licences(execute, documents, release):
