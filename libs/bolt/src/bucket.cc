@@ -37,9 +37,7 @@ Unexpected not_a_pair(const Tx::Impl& tx, ByteView key) {
 }  // namespace
 
 Result<> Bucket::Impl::writable() const {
-  if (tx.done) return refuse(tx, Code::kFailedPrecondition, "the transaction has ended");
-  if (!tx.writable())
-    return refuse(tx, Code::kFailedPrecondition, "a read transaction can't write");
+  TRUSS_TRY(tx.check_writable());
   if (removed) return refuse(tx, Code::kFailedPrecondition, "the bucket has been removed");
   return {};
 }
@@ -64,7 +62,7 @@ Result<> Bucket::Impl::read_value(ByteView value) {
 }
 
 Result<Bucket::Impl*> Bucket::Impl::open(ByteView bucket_name) {
-  if (tx.done) return refuse(tx, Code::kFailedPrecondition, "the transaction has ended");
+  TRUSS_TRY(tx.check_open());
   if (removed) return nullptr;
   if (const auto it = children.find(bucket_name); it != children.end()) return it->second.get();
   KeyValue kv;
@@ -178,9 +176,12 @@ Result<> Bucket::Impl::move_child(ByteView bucket_name, Impl& to) {
   return erased;
 }
 
+Bucket::Bucket(Impl* impl) : impl_(impl->tx.shared_from_this(), impl) {}
+
 Result<std::optional<ByteView>> Bucket::get(ByteView key) const {
   KeyValue kv;
-  if (impl_->removed || impl_->tx.done) return std::nullopt;
+  TRUSS_TRY(impl_->tx.check_open());
+  if (impl_->removed) return std::nullopt;
   TRUSS_ASSIGN(const bool found, impl_->find(key, kv));
   if (!found || kv.is_bucket) return std::nullopt;
   return kv.value;
@@ -248,7 +249,9 @@ Result<std::uint64_t> Bucket::next_sequence() {
   return impl_->sequence;
 }
 
-void Bucket::set_fill_percent(double fill) { impl_->fill = std::clamp(fill, 0.1, 1.0); }
+void Bucket::set_fill_percent(double fill) {
+  impl_->fill = fill >= 0.1 ? std::min(fill, 1.0) : 0.1;
+}
 
 void Bucket::isolate_large_values() { impl_->isolates = true; }
 

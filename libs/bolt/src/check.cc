@@ -15,7 +15,7 @@ class Audit {
 
   void fault(const std::string& what) {
     ++faults_;
-    report_(what);
+    if (report_) report_(what);
   }
   std::uint64_t faults() const { return faults_; }
 
@@ -121,19 +121,14 @@ void Database::check_committed() {
 
 Result<std::uint64_t> Database::check(const std::function<void(const std::string&)>& report) {
   std::optional<Tx> turn;  // keeps the writer away, so that its freelist is that of the state
+  FreeTest live;
   if (!options_.read_only) {
     TRUSS_ASSIGN(turn, begin_write());
+    live = [list = writer_->freelist](std::uint64_t id) { return list.is_free(id); };
   }
-  State state;
-  {
-    std::lock_guard lock(mutex_);
-    state = state_;
-  }
-  FreeTest live;
-  if (turn) {
-    live = [&list = writer_->freelist](std::uint64_t id) { return list.is_free(id); };
-  }
-  return check_state(view_of(state), state.meta, walk_threads(state.meta), report, live);
+  TRUSS_ASSIGN(const Tx tx, begin_read());
+  turn.reset();  // `report` may write
+  return check_state(tx.view(), tx.meta(), walk_threads(tx.meta()), report, live);
 }
 
 }  // namespace truss::bolt

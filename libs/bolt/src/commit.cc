@@ -10,7 +10,8 @@
 #include "truss/common/space_claims.h"
 
 // Order of a commit: build all page images in memory; data pages -> sync -> one meta page -> sync;
-// then the new state becomes visible. Until the first write everything can still be undone.
+// then the new state becomes visible. Until the meta page is written, everything can still be
+// undone.
 namespace truss::bolt {
 namespace {
 
@@ -41,7 +42,9 @@ void append_piece(std::vector<ByteView>& pieces, ByteView piece) {
 }  // namespace
 
 PhaseTimer::PhaseTimer(const Options& options)
-    : clock_(options.clock), times_(options.times), start_(times_ ? clock_->now() : MonoTime{}) {}
+    : clock_(options.clock != nullptr ? options.clock : &system_clock_),
+      times_(options.times),
+      start_(times_ ? clock_->now() : MonoTime{}) {}
 
 void PhaseTimer::phase(DurationCounts CommitTimes::*counts) {
   if (times_ == nullptr) return;
@@ -54,30 +57,36 @@ Result<> Tx::Impl::commit() {
     return fail(Code::kFailedPrecondition,
                 "bolt " + *view.path + ": only an open write transaction can be committed");
   }
-  PhaseTimer timer(db.options());
-  auto next = build(timer);
-  if (!next || next->txid != meta.txid) {  // failed, or nothing to write
-    finish();
-    if (!next) return Unexpected(std::move(next).error());
-    return {};
-  }
-  auto map = db.fits(next->high_water).and_then([&] { return db.mapping_for(next->high_water); });
-  if (!map) {
-    finish();
-    return Unexpected(std::move(map).error());
-  }
-  db.write(dirty, *next);
-  timer.phase(&CommitTimes::write);
-  writer->freelist.commit(next->txid, db.readers());
-  db.publish(*next, std::move(*map));
-  if (db.options().strict) db.check_committed();
+  if (pins_ > 0) return check_writable();
+  const auto callbacks = std::exchange(on_commit, {});
+  Result<> written = check_writable().and_then([this] { return write_changes(); });
   finish();
+  TRUSS_TRY(std::move(written));
+  for (const auto& then : callbacks) then();
+  return {};
+}
+
+Result<> Tx::Impl::write_changes() {
+  const Pin pin(*this);
+  PhaseTimer timer(db->options());
+  TRUSS_ASSIGN(const Meta next, build(timer));
+  TRUSS_TRY(check_open());  // Options::on_corruption may have rolled back.
+  if (next.txid != meta.txid) return {};
+  TRUSS_TRY(db->fits(next.high_water));
+  TRUSS_ASSIGN(auto map, db->mapping_for(next.high_water));
+  TRUSS_TRY(db->write(dirty, next, reclaims));
+  timer.phase(&CommitTimes::write);
+  writer->freelist.commit(next.txid, db->readers());
+  db->publish(next, std::move(map));
+  if (db->options().strict) db->check_committed();
   return {};
 }
 
 /// Makes the page images and the meta of the next state. A txid of 0 means nothing changed.
 Result<Meta> Tx::Impl::build(PhaseTimer& timer) {
   if (broken) return Unexpected(*broken);
+  // The stored freelist includes the pending pages, and a new one would need space.
+  if (reclaims && meta.freelist != kNoFreelist) return meta;
   if (writes_checksums() && !view.checksums) TRUSS_TRY(adopt(root));
   TRUSS_TRY(root.prepare());
   timer.phase(&CommitTimes::rebalance);
@@ -86,7 +95,7 @@ Result<Meta> Tx::Impl::build(PhaseTimer& timer) {
   if (moves_pages) TRUSS_TRY(root.prepare());
   TRUSS_TRY(root.spill());
   TRUSS_TRY(verify_copied());
-  if (moves > 0 || db.options().defragment_pages > 0) writer->freelist.trim();
+  if (moves > 0 || db->options().defragment_pages > 0) writer->freelist.trim();
   Meta next = meta;
   next.root = root.root;
   next.root_checksum = root.root_checksum;
@@ -113,7 +122,7 @@ Result<> Tx::Impl::store_freelist(Meta& next) {
     TRUSS_TRY(free(old.pages));
   }
   next.freelist = kNoFreelist;
-  if (db.options().no_freelist_sync) return {};
+  if (db->options().no_freelist_sync) return {};
   const std::uint64_t pages =
       freelist_pages(list.free_count() + list.pending_count(), view.page_size);
   next.freelist = list.allocate(pages);
@@ -153,14 +162,30 @@ Result<std::shared_ptr<Mapping>> Database::mapping_for(std::uint64_t high_water)
   return map(wanted);
 }
 
-void Database::die(const std::string& what, const Error& error) {
+std::string Database::call_fatal_handler(const std::string& what, const Error& error) {
   {
     std::lock_guard lock(mutex_);
     dead_ = true;
   }
-  const std::string why = "bolt " + path_ + ": " + what + ": " + error.message;
+  std::string why = "bolt " + path_ + ": " + what + ": " + error.message;
   if (fatal_) fatal_(why);
-  check_failed("write to a bolt file", __FILE__, __LINE__, why);
+  return why;
+}
+
+void Database::die(const std::string& what, const Error& error) {
+  check_failed("write to a bolt file", __FILE__, __LINE__, call_fatal_handler(what, error));
+}
+
+Unexpected Database::write_failed(const std::string& what, const Error& error) {
+  if (!is_out_of_space(error) && error.sys_errno != EFBIG) die(what, error);
+  if (fatal_) {
+    call_fatal_handler(what, error);
+    std::lock_guard lock(mutex_);
+    dead_ = false;
+  }
+  file_bytes_ = file_->size().value_or(state_.file_pages * page_size_);
+  return fail(Code::kResourceExhausted, "bolt " + path_ + ": " + what + ": " + error.message,
+              error.sys_errno);
 }
 
 Result<> Database::sync() {
@@ -188,19 +213,20 @@ std::uint64_t Database::size_for(std::uint64_t bytes) const {
   return std::max(bytes, std::min(size, options_.max_size_bytes));
 }
 
-void Database::grow(std::uint64_t bytes) {
-  if (bytes <= file_bytes_) return;
+Result<> Database::grow(std::uint64_t bytes) {
+  if (bytes <= file_bytes_) return {};
   const std::uint64_t size = size_for(bytes);
   if (options_.no_grow_sync) {
     file_bytes_ = size;
-    return;
+    return {};
   }
-  if (auto grown = file_->truncate(size); !grown) die("extend", grown.error());
+  if (auto grown = file_->truncate(size); !grown) return write_failed("extend", grown.error());
   if (!options_.no_sync) {
     if (auto synced = file_->sync(); !synced) die("sync the new size", synced.error());
     syncs_.fetch_add(1, std::memory_order_relaxed);
   }
   file_bytes_ = size;
+  return {};
 }
 
 /// Gives the end of the file back once nobody may look at it: neither of the two roots, the new one
@@ -225,33 +251,35 @@ void Database::cut(const Meta& next) {
   if (pages == next.high_water) to_cut_ = cutting_;
 }
 
-std::uint64_t Database::write_pages(std::vector<DirtyPage>& pages) {
+Result<std::uint64_t> Database::write_pages(std::vector<DirtyPage>& pages) {
   std::sort(pages.begin(), pages.end(),
             [](const DirtyPage& a, const DirtyPage& b) { return a.id < b.id; });
   std::vector<ByteView> pieces;
   std::uint64_t start = 0, end = 0;
-  const auto flush = [&] {
-    if (pieces.empty()) return;
-    if (auto written = file_->pwritev(pieces, start); !written) die("write pages", written.error());
+  const auto flush = [&]() -> Result<> {
+    if (pieces.empty()) return {};
+    if (auto written = file_->pwritev(pieces, start); !written)
+      return write_failed("write pages", written.error());
     pieces.clear();
     start = end;
+    return {};
   };
   const bool paced = options_.clock != nullptr && !options_.no_sync;
   std::uint64_t step_start = 0, step_bytes = 0, run_start = 0;
   for (const DirtyPage& page : pages) {
     if (const std::uint64_t offset = page.id * page_size_; offset != end) {
-      flush();
+      TRUSS_TRY(flush());
       run_start = start = end = offset;
     }
     for (ByteView rest = page.bytes; !rest.empty();) {
       // A step that ended inside an operation would cost the device an additional one.
       const std::uint64_t in_operation = (end - run_start) % WriteBackPace::kOperationBytes;
       if (paced && in_operation == 0 && step_bytes >= pace_.step_bytes()) {
-        flush();
+        TRUSS_TRY(flush());
         write_back(step_start, end - step_start, std::exchange(step_bytes, 0));
         step_start = end;
       }
-      if (pieces.size() == kMaxPieces) flush();
+      if (pieces.size() == kMaxPieces) TRUSS_TRY(flush());
       const ByteView piece = rest.substr(0, WriteBackPace::kOperationBytes - in_operation);
       append_piece(pieces, piece);
       rest.remove_prefix(piece.size());
@@ -260,7 +288,7 @@ std::uint64_t Database::write_pages(std::vector<DirtyPage>& pages) {
     }
     pages_written_.fetch_add(page.bytes.size() / page_size_, std::memory_order_relaxed);
   }
-  flush();
+  TRUSS_TRY(flush());
   return step_bytes;
 }
 
@@ -273,26 +301,30 @@ void Database::write_back(std::uint64_t offset, std::uint64_t length, std::uint6
   pace_.note_write(dirty_bytes, now() - start);
 }
 
-void Database::write_meta(const Meta& next) {
+Result<> Database::write_meta(const Meta& next) {
   std::string page(page_size_, '\0');
   const int slot = static_cast<int>(next.txid % 2);
   encode_meta(next, slot, page.data());
   if (next.root_checksum) add_checksum_mark(page.data());
-  auto written = file_->pwrite(page, static_cast<std::uint64_t>(slot) * page_size_);
-  if (!written) die("write a meta page", written.error());
+  return file_->pwrite(page, static_cast<std::uint64_t>(slot) * page_size_);
 }
 
-void Database::write(std::vector<DirtyPage>& pages, const Meta& next) {
-  grow(next.high_water * page_size_);
-  const std::uint64_t last_step = write_pages(pages);
+Result<> Database::write(std::vector<DirtyPage>& pages, const Meta& next, bool repeats) {
+  TRUSS_TRY(grow(next.high_water * page_size_));
+  TRUSS_ASSIGN(const std::uint64_t last_step, write_pages(pages));
   const MonoTime written = now();
   sync_commit("sync data pages");
   const MonoTime synced = now();
-  write_meta(next);
+  if (const Result<> stored = write_meta(next); !stored) {
+    // The page may have reached the file, which is harmless only if the tree is the same.
+    if (repeats && pages.empty()) return write_failed("write a meta page", stored.error());
+    die("write a meta page", stored.error());
+  }
   sync_commit("sync a meta page");
   pace_.note_latency(now() - synced);
   pace_.note_write(last_step, synced - written);
   cut(next);
+  return {};
 }
 
 void Database::publish(const Meta& next, std::shared_ptr<Mapping> map) {

@@ -1,13 +1,46 @@
-#include "database.h"
-#include "truss/bolt/meta_pages.h"
-#include "truss/common/file_writes.h"
+#include <algorithm>
+#include <cerrno>
+#include <filesystem>
 
+#include "database.h"
+#include "truss/bolt/empty_file.h"
+#include "truss/bolt/meta_pages.h"
+#include "truss/common/host_paths.h"
+
+// A database is created in place, which preserves links, mounts, the owner and the mode. Until its
+// contents and its name are durable, the file is one byte longer than its pages. No complete
+// database has such a size, so an interrupted creation cannot be confused with a corrupt database.
 namespace truss::bolt {
 namespace {
 
 constexpr std::uint64_t kNewPages = 4;  // two meta pages, an empty freelist, an empty leaf
 
-std::string new_image(std::uint32_t page_size) {
+/// Whether the file is empty, or holds only what an interrupted creation has written.
+Result<bool> needs_creation(File& file) {
+  TRUSS_ASSIGN(const std::uint64_t size, file.size());
+  if (size % kNewPages != 1 || !valid_page_size(size / kNewPages)) return size == 0;
+  std::string found(size, '\0');
+  TRUSS_TRY(file.pread(found, 0));
+  const std::string image = empty_file(static_cast<std::uint32_t>(size / kNewPages)) + '\0';
+  return std::ranges::equal(found, image, [](char a, char b) { return a == 0 || a == b; });
+}
+
+/// Syncs the directory that holds the file, which need not be that of a symbolic link to it.
+Result<> sync_name(FileSystem& fs, const std::string& path, bool existed) {
+  std::error_code ignored;
+  const std::string target =
+      uses_host_paths(fs) ? std::filesystem::canonical(path, ignored).string() : "";
+  Result<> synced = fs.sync_dir(parent_path(target.empty() ? path : target));
+  if (synced || !existed) return synced;
+  // A prepared file can be in an unreadable directory, or be mounted into a read-only image.
+  const Error& error = synced.error();
+  return error.code == Code::kPermissionDenied || error.sys_errno == EINVAL ? Result<>() : synced;
+}
+
+}  // namespace
+
+std::string empty_file(std::uint32_t page_size) {
+  if (page_size == 0) page_size = kDefaultPageSize;
   std::string image(kNewPages * page_size, '\0');
   Meta meta{.page_size = page_size, .root = 3, .freelist = 2, .high_water = kNewPages};
   for (int page = 0; page < 2; ++page) {
@@ -23,16 +56,6 @@ std::string new_image(std::uint32_t page_size) {
   return image;
 }
 
-/// True if nothing, or an empty file, is at `path`.
-Result<bool> vacant(FileSystem& fs, const std::string& path) {
-  auto info = fs.stat(path);
-  if (info) return !info->directory && info->size == 0;
-  if (info.error().code == Code::kNotFound) return true;
-  return Unexpected(std::move(info).error());
-}
-
-}  // namespace
-
 Result<> lock_file(File& file, const std::string& path, bool exclusive) {
   auto locked = file.try_lock(LockKind::kFlock, exclusive);
   if (!locked && !exclusive && has_no_locks(locked.error())) return {};
@@ -41,22 +64,25 @@ Result<> lock_file(File& file, const std::string& path, bool exclusive) {
               std::move(locked).error());
 }
 
-Result<std::unique_ptr<File>> create_file(FileSystem& fs, const std::string& path,
-                                          const Options& options) {
-  const std::uint32_t page_size = options.page_size == 0 ? kDefaultPageSize : options.page_size;
-  const std::string temporary = path + ".tmp";
-  TRUSS_ASSIGN(auto file,
-               fs.open(temporary, {.write = true, .create = true, .mode = options.mode}));
-  TRUSS_TRY(lock_file(*file, temporary, true));
-  // Somebody else may have finished the same work before we got the lock.
-  TRUSS_ASSIGN(const bool still_vacant, vacant(fs, path));
-  if (!still_vacant) {
-    TRUSS_TRY(fs.remove(temporary));
-    return nullptr;
+Result<std::unique_ptr<File>> open_or_create(FileSystem& fs, const std::string& path,
+                                             const Options& options) {
+  const bool existed = exists(fs, path);
+  TRUSS_ASSIGN(auto file, fs.open(path, {.write = true, .create = !existed, .mode = options.mode}));
+  TRUSS_TRY(lock_file(*file, path, true));
+  TRUSS_ASSIGN(const bool create, needs_creation(*file));
+  if (!create) return file;
+  if (existed) {
+    // An earlier attempt may have used another page size.
+    TRUSS_TRY(file->truncate(0));
+    TRUSS_TRY(file->sync());
   }
-  TRUSS_TRY(file->truncate(0));
-  TRUSS_TRY(file->pwrite(new_image(page_size), 0));
-  TRUSS_TRY(commit_file(fs, *file, temporary, path));
+  const std::string image = empty_file(options.page_size);
+  TRUSS_TRY(file->truncate(image.size() + 1));
+  TRUSS_TRY(file->pwrite(image, 0));
+  TRUSS_TRY(file->sync());
+  TRUSS_TRY(sync_name(fs, path, existed));
+  TRUSS_TRY(file->truncate(image.size()));
+  TRUSS_TRY(file->sync());
   return file;
 }
 

@@ -2,9 +2,16 @@
 #include "tx_impl.h"
 
 namespace truss::bolt {
+namespace {
+
+Unexpected moved_cursor() {
+  return fail(Code::kFailedPrecondition, "bolt: the cursor has been moved to another variable");
+}
+
+}  // namespace
 
 Result<> Cursor::Impl::usable() const {
-  if (!bucket.tx.done && !bucket.removed) return {};
+  if (bucket.tx.check_open() && !bucket.removed) return {};
   return fail(Code::kFailedPrecondition, "bolt " + *bucket.tx.view.path +
                                              ": the cursor is no longer valid, because its "
                                              "transaction has ended or its bucket was deleted");
@@ -222,13 +229,31 @@ Cursor::Cursor(Cursor&&) noexcept = default;
 Cursor& Cursor::operator=(Cursor&&) noexcept = default;
 Cursor::~Cursor() = default;
 
-Result<std::optional<KeyValue>> Cursor::first() { return impl_->first(); }
-Result<std::optional<KeyValue>> Cursor::last() { return impl_->last(); }
-Result<std::optional<KeyValue>> Cursor::next() { return impl_->next(); }
-Result<std::optional<KeyValue>> Cursor::prev() { return impl_->prev(); }
-Result<std::optional<KeyValue>> Cursor::seek(ByteView key) { return impl_->seek(key); }
-Result<> Cursor::remove() { return impl_->remove(); }
+Result<std::optional<KeyValue>> Cursor::first() {
+  if (!impl_) return moved_cursor();
+  return impl_->first();
+}
+Result<std::optional<KeyValue>> Cursor::last() {
+  if (!impl_) return moved_cursor();
+  return impl_->last();
+}
+Result<std::optional<KeyValue>> Cursor::next() {
+  if (!impl_) return moved_cursor();
+  return impl_->next();
+}
+Result<std::optional<KeyValue>> Cursor::prev() {
+  if (!impl_) return moved_cursor();
+  return impl_->prev();
+}
+Result<std::optional<KeyValue>> Cursor::seek(ByteView key) {
+  if (!impl_) return moved_cursor();
+  return impl_->seek(key);
+}
+Result<> Cursor::remove() {
+  if (!impl_) return moved_cursor();
+  return impl_->remove();
+}
 
-Cursor Bucket::cursor() const { return Cursor(std::make_unique<Cursor::Impl>(*impl_)); }
+Cursor Bucket::cursor() const { return Cursor(std::make_unique<Cursor::Impl>(impl_)); }
 
 }  // namespace truss::bolt

@@ -9,7 +9,7 @@ namespace truss::bolt {
 /// The way from the root to a leaf element. If the bucket has changed since, the next move seeks
 /// the current key again, so a cursor survives any change to its bucket. Its own removals it knows.
 struct Cursor::Impl {
-  explicit Impl(Bucket::Impl& owner) : bucket(owner) {}
+  explicit Impl(std::shared_ptr<Bucket::Impl> owner) : bucket(*owner), owner_(std::move(owner)) {}
 
   using Pair = Result<std::optional<KeyValue>>;
   Pair first();
@@ -46,6 +46,7 @@ struct Cursor::Impl {
   Error lost(Error error);
 
   Bucket::Impl& bucket;
+  const std::shared_ptr<Bucket::Impl> owner_;
   absl::InlinedVector<Frame, 6> frames_;
   Where where_ = Where::kBefore;
   ByteView key_;

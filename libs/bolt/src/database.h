@@ -4,6 +4,7 @@
 #include <condition_variable>
 #include <mutex>
 #include <optional>
+#include <thread>
 #include <vector>
 
 #include "tx_impl.h"
@@ -21,22 +22,31 @@ struct State {
 
 /// The open file. Thread: any; `mutex_` guards the state, the readers and the writer's turn, and
 /// whoever has the writer's turn owns `writer_` and the writing side of the file.
-class Database final : public DB {
+/// The OpenDatabase and the transactions share it, so they can be destroyed in any order.
+class Database final : public std::enable_shared_from_this<Database> {
  public:
   Database(FileSystem& fs, std::string path, const Options& options, FatalHandler fatal);
-  ~Database() override;
 
   // -- open.cc
   Result<> open();
 
   // -- db.cc
-  Result<Tx> begin_read() override;
-  Result<Tx> begin_write() override;
-  Result<> rewrite_freelist() override;
-  Result<> rewrite_meta_pages() override;
-  const std::string& path() const override { return path_; }
-  std::uint32_t page_size() const override { return page_size_; }
-  Stats stats() const override;
+  /// Rejects further commits. The file is closed as soon as no transaction is open.
+  void close();
+  bool closed() const { return closed_.load(); }
+  /// Notes that the calling thread uses the write transaction.
+  void note_writer() {
+    writer_thread_.store(std::this_thread::get_id(), std::memory_order_relaxed);
+  }
+  /// Makes the pages that the last commit freed reusable, if no other writer is active.
+  void reclaim_pending_pages();
+  Result<Tx> begin_read();
+  Result<Tx> begin_write();
+  Result<> rewrite_freelist();
+  Result<> rewrite_meta_pages();
+  const std::string& path() const { return path_; }
+  std::uint32_t page_size() const { return page_size_; }
+  Stats stats() const;
   /// See File::read_ahead().
   void read_ahead(std::uint64_t offset, std::uint64_t length) const {
     file_->read_ahead(offset, length);
@@ -45,10 +55,10 @@ class Database final : public DB {
   void end_write();
   /// States that readers are on, ascending.
   std::vector<std::uint64_t> readers() const;
-  Result<bool> defragment(std::uint64_t pages, bool from_start) override;
+  Result<bool> defragment(std::uint64_t pages, bool from_start);
 
   // -- check.cc
-  Result<std::uint64_t> check(const std::function<void(const std::string&)>& report) override;
+  Result<std::uint64_t> check(const std::function<void(const std::string&)>& report);
 
   /// Dies of a fault in the state just committed. The writer's turn is the caller's.
   void check_committed();
@@ -60,14 +70,15 @@ class Database final : public DB {
   Result<bool> erase_free_pages(std::uint64_t& next);
 
   // -- commit.cc
-  Result<> sync() override;
+  Result<> sync();
   /// Errors: kResourceExhausted if the file would pass max_size_bytes.
   Result<> fits(std::uint64_t high_water) const;
   /// Maps more of the file if `high_water` pages pass the present mapping. Writes nothing.
   /// Errors: kResourceExhausted.
   Result<std::shared_ptr<Mapping>> mapping_for(std::uint64_t high_water);
-  /// Durability: pages, then the meta page, are on disk when it returns; otherwise it doesn't.
-  void write(std::vector<DirtyPage>& pages, const Meta& next);
+  /// Durability: pages, then the meta page, are on disk if it succeeds. Errors: kResourceExhausted
+  /// if the pages find no space. The same holds for a meta page that only `repeats` the state.
+  Result<> write(std::vector<DirtyPage>& pages, const Meta& next, bool repeats);
   void publish(const Meta& next, std::shared_ptr<Mapping> map);
   const Options& options() const { return options_; }
 
@@ -89,20 +100,25 @@ class Database final : public DB {
   Result<std::shared_ptr<Mapping>> map(std::uint64_t wanted_bytes);
   View view_of(State state) const;
   Result<> take_turn();
-  void prepare_writer();
+  /// The caller must have the writer's turn, which passes to the transaction.
+  std::shared_ptr<Tx::Impl> new_writer();
+  void close_if_unused_locked();
   void count_pages();
   std::uint64_t size_for(std::uint64_t bytes) const;
-  void grow(std::uint64_t bytes);
+  Result<> grow(std::uint64_t bytes);
   void cut(const Meta& next);
   /// The highest high-water mark of a state that a reader is on.
   std::uint64_t highest_read() const;
   MonoTime now() const { return options_.clock != nullptr ? options_.clock->now() : MonoTime{}; }
   /// Returns the bytes that the device has not received yet.
-  std::uint64_t write_pages(std::vector<DirtyPage>& pages);
+  Result<std::uint64_t> write_pages(std::vector<DirtyPage>& pages);
   void write_back(std::uint64_t offset, std::uint64_t length, std::uint64_t dirty_bytes);
-  void write_meta(const Meta& next);
+  Result<> write_meta(const Meta& next);
   void sync_commit(const char* what);
   void sync_data(const char* what);
+  /// Returns only if a write failed for lack of space.
+  Unexpected write_failed(const std::string& what, const Error& error);
+  std::string call_fatal_handler(const std::string& what, const Error& error);
   [[noreturn]] void die(const std::string& what, const Error& error);
 
   FileSystem& fs_;
@@ -127,16 +143,17 @@ class Database final : public DB {
   bool to_cut_ = false;   ///< the high-water mark came down, the file's end not yet
   bool cutting_ = false;  ///< the next commit cuts off more of it
 
+  std::atomic<bool> closed_{false};
+  std::atomic<std::thread::id> writer_thread_{};
   std::atomic<std::uint64_t> free_pages_{0}, pending_pages_{0};
   std::atomic<bool> to_defragment_{false}, defragmenting_{false};
   std::atomic<std::uint64_t> commits_{0}, syncs_{0}, pages_written_{0};
 };
 
-/// Writes the four pages of a new file under a temporary name and moves it to `path`; gives the
-/// open, locked file. An empty file in place is replaced.
-/// Durability: the file and its directory entry are on disk when it returns.
-Result<std::unique_ptr<File>> create_file(FileSystem& fs, const std::string& path,
-                                          const Options& options);
+/// Opens and locks the file for writing. Makes it an empty database if it holds none yet.
+/// Durability: a new database and its directory entry are on disk when it returns.
+Result<std::unique_ptr<File>> open_or_create(FileSystem& fs, const std::string& path,
+                                             const Options& options);
 
 /// `open PATH: locked by another process` for a failed try_lock.
 Result<> lock_file(File& file, const std::string& path, bool exclusive);

@@ -1,24 +1,48 @@
 #include <algorithm>
 
-#include "database.h"
+#if __has_include(<sys/single_threaded.h>)
+#include <sys/single_threaded.h>
+#endif
+
+#include "open_database.h"
 #include "truss/common/check.h"
 #include "truss/common/space_claims.h"
 
 namespace truss::bolt {
+namespace {
+
+/// A thread that waits for a transaction that it used last is either deadlocked, or has just passed
+/// the transaction to another thread. Returns how long that thread may take to use it.
+Duration handover_timeout() {
+#if __has_include(<sys/single_threaded.h>)
+  if (__libc_single_threaded != 0) return {};
+#endif
+  return std::chrono::seconds(5);
+}
+
+}  // namespace
 
 Database::Database(FileSystem& fs, std::string path, const Options& options, FatalHandler fatal)
     : fs_(fs), path_(std::move(path)), options_(options), fatal_(std::move(fatal)) {}
 
-Database::~Database() {
+void Database::close() {
   std::lock_guard lock(mutex_);
-  TRUSS_CHECK(readers_.empty() && !writing_, "a bolt transaction outlives its database");
+  closed_ = true;
+  close_if_unused_locked();
+}
+
+void Database::close_if_unused_locked() {
+  if (!closed_ || writing_ || !readers_.empty()) return;
+  writer_.reset();
+  state_.map.reset();
+  file_.reset();
 }
 
 Result<std::unique_ptr<DB>> DB::open(FileSystem& fs, const std::string& path,
                                      const Options& options, FatalHandler fatal) {
-  auto db = std::make_unique<Database>(fs, path, options, std::move(fatal));
+  auto db = std::make_shared<Database>(fs, path, options, std::move(fatal));
   TRUSS_TRY(db->open());
-  return db;
+  return std::make_unique<OpenDatabase>(std::move(db));
 }
 
 View Database::view_of(State state) const {
@@ -46,7 +70,7 @@ Result<Tx> Database::begin_read() {
   }
   const Meta meta = state.meta;
   const int slot = state.slot;
-  return Tx(std::make_unique<Tx::Impl>(*this, meta, slot, view_of(std::move(state)), nullptr));
+  return Tx(std::make_shared<Tx::Impl>(*this, meta, slot, view_of(std::move(state)), nullptr));
 }
 
 void Database::end_read(std::uint64_t txid) {
@@ -55,6 +79,7 @@ void Database::end_read(std::uint64_t txid) {
                                [&](const Reader& r) { return r.txid == txid; });
   TRUSS_CHECK(it != readers_.rend());
   if (--it->count == 0) readers_.erase(std::prev(it.base()));
+  close_if_unused_locked();
 }
 
 std::vector<std::uint64_t> Database::readers() const {
@@ -77,57 +102,78 @@ Result<> Database::take_turn() {
                 "bolt " + path_ + ": cannot write because the file was opened read-only");
   }
   std::unique_lock lock(mutex_);
-  writer_left_.wait(lock, [&] { return !writing_; });
+  const auto ready = [&] { return !writing_ || dead_; };
+  const auto own = [&] { return writer_thread_.load() == std::this_thread::get_id(); };
+  if (!ready() && own() && !writer_left_.wait_for(lock, handover_timeout(), ready) && own()) {
+    return fail(
+        Code::kFailedPrecondition,
+        "bolt " + path_ +
+            ": this thread already has a write transaction; commit it or roll it back first");
+  }
+  writer_left_.wait(lock, ready);
   if (dead_)
     return fail(Code::kFailedPrecondition,
                 "bolt " + path_ + ": cannot write because an earlier write failed");
   writing_ = true;
+  note_writer();
   return {};
 }
 
-void Database::prepare_writer() {
+std::shared_ptr<Tx::Impl> Database::new_writer() {
   const std::vector<std::uint64_t> reading = readers();
   writer_->freelist.release(reading, state_.meta.txid);
   writer_->defragmentation.note_old_reader(
       !reading.empty() && Defragmentation::is_old_reader(reading.front(), state_.meta.txid + 1));
   count_pages();
+  return std::make_shared<Tx::Impl>(*this, state_.meta, state_.slot, view_of(state_),
+                                    writer_.get());
 }
 
 Result<Tx> Database::begin_write() {
   TRUSS_TRY(take_turn());
-  prepare_writer();
-  return Tx(
-      std::make_unique<Tx::Impl>(*this, state_.meta, state_.slot, view_of(state_), writer_.get()));
+  return Tx(new_writer());
 }
 
 Result<> Database::rewrite_freelist() {
   TRUSS_TRY(take_turn());
-  prepare_writer();
-  Tx::Impl tx(*this, state_.meta, state_.slot, view_of(state_), writer_.get());
-  tx.force = (state_.meta.freelist == kNoFreelist) != options_.no_freelist_sync;
-  return tx.commit();
+  const auto tx = new_writer();
+  tx->force = (state_.meta.freelist == kNoFreelist) != options_.no_freelist_sync;
+  return tx->commit();
 }
 
 Result<> Database::rewrite_meta_pages() {
   for (int slot = 0; slot < 2; ++slot) {
     TRUSS_TRY(take_turn());
-    prepare_writer();
-    Tx::Impl tx(*this, state_.meta, state_.slot, view_of(state_), writer_.get());
-    tx.force = true;
-    TRUSS_TRY(tx.commit());
+    const auto tx = new_writer();
+    tx->force = true;
+    TRUSS_TRY(tx->commit());
   }
   return {};
+}
+
+/// Freed pages become reusable only after another commit, and an empty commit needs no space.
+/// Without it, a full database would stay full after a removal.
+void Database::reclaim_pending_pages() {
+  {
+    std::lock_guard lock(mutex_);
+    if (writing_ || dead_ || closed_ || pending_pages_ == 0) return;
+    writing_ = true;
+    note_writer();
+  }
+  const auto tx = new_writer();
+  tx->force = tx->reclaims = true;
+  tx->moves = 0;
+  static_cast<void>(tx->commit());  // The caller already has an error to report.
 }
 
 Result<bool> Database::defragment(std::uint64_t pages, bool from_start) {
   if (pages > 0) TRUSS_TRY(permit_rewrite(fs_, path_));
   TRUSS_TRY(take_turn());
-  prepare_writer();
+  const auto tx = new_writer();
   if (from_start) writer_->defragmentation.begin(writer_->freelist);
-  Tx::Impl tx(*this, state_.meta, state_.slot, view_of(state_), writer_.get());
-  tx.force = true;
-  tx.moves = pages;
-  TRUSS_TRY(tx.commit());
+  tx->force = true;
+  tx->moves = pages;
+  TRUSS_TRY(tx->commit());
   return defragmenting_.load(std::memory_order_relaxed);
 }
 
@@ -138,8 +184,9 @@ void Database::end_write() {
   {
     std::lock_guard lock(mutex_);
     writing_ = false;
+    close_if_unused_locked();
   }
-  writer_left_.notify_one();
+  writer_left_.notify_all();
 }
 
 void Database::count_pages() {

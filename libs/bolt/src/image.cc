@@ -34,13 +34,16 @@ Result<std::string> Tx::Impl::image_head() const {
 
 Result<> Tx::write_to(const std::function<Result<>(ByteView piece)>& sink) {
   TRUSS_ASSIGN(const std::string head, image_head());
-  TRUSS_TRY(sink(head));
-  const View& view = impl_->view;
-  ImageVerifier verifier(*this);
-  TRUSS_TRY(verifier.check(0, head));
-  TRUSS_ASSIGN(const UnusedPages unused, UnusedPages::of_tree(view, impl_->meta));
-  std::string piece;
+  const Impl& tx = *impl_;
+  const View& view = tx.view;
+  if (!sink) return fail(Code::kInvalidArgument, "bolt " + *view.path + ": the sink is empty");
+  const Impl::Pin pin(tx);
   const std::uint64_t end = size_bytes();
+  ImageVerifier verifier(*this);
+  TRUSS_TRY(sink(head));
+  TRUSS_TRY(verifier.check(0, head));
+  TRUSS_ASSIGN(const UnusedPages unused, UnusedPages::of_tree(view, tx.meta));
+  std::string piece;
   for (std::uint64_t at = 2 * view.page_size; at < end; at += kPiece) {
     piece.assign(view.base + at, std::min(kPiece, end - at));
     unused.blank(at, piece);

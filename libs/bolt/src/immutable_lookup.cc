@@ -18,7 +18,8 @@ constexpr std::uint32_t kFewElements = 8;
 
 Result<std::optional<ByteView>> ImmutableLookup::get(ByteView key) {
   KeyValue pair;
-  if ((is_near(key) || descend(key)) && find_in_leaf(key, pair)) [[likely]]
+  if (!bucket_.impl_->tx.done && (is_near(key) || descend(key)) && find_in_leaf(key, pair))
+      [[likely]]
     return pair.value;
   leaf_ = {};
   return bucket_.get(key);
@@ -34,7 +35,7 @@ bool ImmutableLookup::is_near(ByteView key) const {
 /// Finds the leaf for `key` without verifying any page.
 bool ImmutableLookup::descend(ByteView key) {
   const Bucket::Impl& tree = *bucket_.impl_;
-  if (!tree.root_checksum || tree.root == 0 || tree.tx.writable() || tree.tx.done) return false;
+  if (!tree.root_checksum || tree.root == 0 || tree.tx.writable()) return false;
   next_ = 0;
   leaf_verified_ = false;
   leaf_checksum_ = *tree.root_checksum;
@@ -73,7 +74,7 @@ bool ImmutableLookup::load(std::uint64_t id) {
 void ImmutableLookup::request(const char* start, std::uint64_t bytes) const {
   const Tx::Impl& tx = bucket_.impl_->tx;
   // A length of zero would request the rest of the file.
-  if (bytes > 0) tx.db.read_ahead(static_cast<std::uint64_t>(start - tx.view.base), bytes);
+  if (bytes > 0) tx.db->read_ahead(static_cast<std::uint64_t>(start - tx.view.base), bytes);
 }
 
 /// Returns whether `leaf_` holds an intact record for `key`. Tries the next element first.

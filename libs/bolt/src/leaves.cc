@@ -75,12 +75,16 @@ Error not_reading(const Bucket::Impl& bucket) {
 
 Result<> Bucket::read_leaves(LeafReader& reader) const {
   if (impl_->tx.writable() || impl_->tx.done) return Unexpected(not_reading(*impl_));
+  const Tx::Impl::Pin pin(impl_->tx);
   return LeafWalk(*impl_, reader).run();
 }
 
 Result<> Bucket::read_leaves(std::span<LeafReader* const> readers) const {
   constexpr std::size_t kPagesEach = 64;
   if (impl_->tx.writable() || impl_->tx.done) return Unexpected(not_reading(*impl_));
+  const Tx::Impl::Pin pin(impl_->tx);
+  if (readers.empty())
+    return fail(Code::kInvalidArgument, "bolt " + *impl_->tx.view.path + ": no reader was given");
   if (impl_->root == 0) {
     TRUSS_TRY(LeafWalk(*impl_, *readers[0]).run());
     readers[0]->finish();

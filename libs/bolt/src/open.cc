@@ -1,5 +1,6 @@
 #include <algorithm>
 #include <chrono>
+#include <thread>
 
 #include "database.h"
 #include "root_difference.h"
@@ -27,20 +28,17 @@ Result<> prepare_for_writer(MetaChoice& choice, const std::string& path) {
 
 unsigned Database::walk_threads(const Meta& meta) const {
   constexpr std::uint64_t kWorthwhile = 4096;
-  return meta.high_water < kWorthwhile ? 1 : std::max(1U, options_.walk_threads);
+  constexpr unsigned kMaxThreads = 256;
+  return meta.high_water < kWorthwhile ? 1 : std::clamp(options_.walk_threads, 1U, kMaxThreads);
 }
 
 Result<> Database::open_file() {
   if (!options_.read_only) {
-    auto info = fs_.stat(path_);
-    if (!info && info.error().code != Code::kNotFound) return Unexpected(info.error());
-    if (!info || info->size == 0) {
-      TRUSS_ASSIGN(file_, create_file(fs_, path_, options_));
-      if (file_) return {};
-    }
+    TRUSS_ASSIGN(file_, open_or_create(fs_, path_, options_));
+    return {};
   }
-  TRUSS_ASSIGN(file_, fs_.open(path_, {.write = !options_.read_only}));
-  return lock_file(*file_, path_, !options_.read_only);
+  TRUSS_ASSIGN(file_, fs_.open(path_, {}));
+  return lock_file(*file_, path_, false);
 }
 
 /// Opens the file as soon as its lock is free. By its name each time: it may have been replaced.
@@ -49,14 +47,21 @@ Result<> Database::await_file() {
   for (Duration left = options_.lock_timeout;; left -= kPause) {
     auto opened = open_file();
     if (opened || opened.error().code != Code::kUnavailable) return opened;
-    if (left <= Duration{} || !options_.sleep) return opened;
-    options_.sleep(std::min(kPause, left));
+    if (left <= Duration{}) return opened;
+    const Duration pause = std::min(kPause, left);
+    options_.sleep ? options_.sleep(pause) : std::this_thread::sleep_for(pause);
   }
 }
 
 Result<> Database::choose_state(MetaChoice& choice) const {
   if (options_.txid == 0 || choice.meta.txid == options_.txid) return {};
-  if (!choice.other_valid || choice.other.txid != options_.txid || !options_.read_only) {
+  if (!options_.read_only) {
+    return fail(
+        Code::kNotFound,
+        "bolt " + path_ +
+            ": only the newest transaction can be opened for writing; set read_only with txid");
+  }
+  if (!choice.other_valid || choice.other.txid != options_.txid) {
     return fail(Code::kNotFound, "bolt " + path_ +
                                      ": neither of the two meta pages records transaction " +
                                      std::to_string(options_.txid));
@@ -165,10 +170,7 @@ Result<> Database::load_freelist(const View& view) {
 /// A file without a list of free pages gets one at once if it is to be kept in the file.
 Result<> Database::store_missing_freelist() {
   if (options_.no_freelist_sync || state_.meta.freelist != kNoFreelist) return {};
-  writing_ = true;
-  Tx::Impl tx(*this, state_.meta, state_.slot, view_of(state_), writer_.get());
-  tx.force = true;
-  return tx.commit();
+  return rewrite_freelist();
 }
 
 Result<> Database::open() {

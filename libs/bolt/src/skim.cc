@@ -124,7 +124,7 @@ Result<std::size_t> remove_from_leaf(Bucket::Impl& bucket, std::span<const ByteV
     bool exact = false;
     const std::uint32_t at = node->lower_bound(keys[count], exact);
     if (exact) TRUSS_TRY(bucket.remove_pair(*node, at));
-  } while (++count < keys.size() && (!end || keys[count] < *end));
+  } while (++count < keys.size() && keys[count - 1] < keys[count] && (!end || keys[count] < *end));
   return count;
 }
 
@@ -143,6 +143,7 @@ Result<> Bucket::skim(ByteView from, Skimmer& skimmer) const {
         Code::kFailedPrecondition,
         "bolt " + *impl_->tx.view.path + ": a bucket can be skimmed only in a read transaction");
   }
+  const Tx::Impl::Pin pin(impl_->tx);
   return SkimWalk(*impl_, from, skimmer).run();
 }
 

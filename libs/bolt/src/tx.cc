@@ -1,3 +1,5 @@
+#include <absl/cleanup/cleanup.h>
+
 #include <utility>
 
 #include "checksum_scan.h"
@@ -9,7 +11,7 @@ namespace truss::bolt {
 
 Tx::Impl::Impl(Database& database, const Meta& state, int state_slot, View file_view,
                Writer* own_writer)
-    : db(database),
+    : db(database.shared_from_this()),
       meta(state),
       slot(state_slot),
       view(std::move(file_view)),
@@ -23,16 +25,51 @@ Tx::Impl::Impl(Database& database, const Meta& state, int state_slot, View file_
   if (database.options().defragment_in_commits) moves = database.options().defragment_pages;
 }
 
+Tx::Impl::Impl() : root(*this, nullptr, {}), done(true) {
+  static const std::string kNoPath = "(moved transaction)";
+  view.path = &kNoPath;
+}
+
 Tx::Impl::~Impl() { finish(); }
 
+Tx::Impl::Pin::Pin(const Impl& tx) : tx_(std::const_pointer_cast<Impl>(tx.shared_from_this())) {
+  ++tx_->pins_;
+}
+
+Tx::Impl::Pin::~Pin() {
+  if (--tx_->pins_ == 0 && tx_->done) tx_->release();
+}
+
 void Tx::Impl::finish() {
-  if (done) return;
   done = true;
+  if (pins_ == 0) release();
+}
+
+void Tx::Impl::release() {
+  if (!view.map) return;
   // A mapping holds the file open, and with it the lock of a database closed meanwhile.
   view.map.reset();
-  if (!writer) return db.end_read(meta.txid);
+  view.page_limit = 0;
+  const auto callbacks = std::move(on_commit);  // They may hold buckets, and thus this object.
+  if (!writer) return db->end_read(meta.txid);
   writer->freelist.rollback();
-  db.end_write();
+  db->end_write();
+}
+
+Result<> Tx::Impl::check_open() const {
+  if (done)
+    return fail(Code::kFailedPrecondition, "bolt " + *view.path + ": the transaction has ended");
+  if (writer) db->note_writer();
+  return {};
+}
+
+Result<> Tx::Impl::check_writable() const {
+  TRUSS_TRY(check_open());
+  if (writer && pins_ == 0 && !db->closed()) return {};
+  const char* why = !writer        ? "a read transaction can't write"
+                    : db->closed() ? "the database has been closed"
+                                   : "a callback can't change the transaction that called it";
+  return fail(Code::kFailedPrecondition, "bolt " + *view.path + ": " + why);
 }
 
 Result<> Tx::Impl::free(Run run) {
@@ -43,13 +80,19 @@ Result<> Tx::Impl::free(Run run) {
 }
 
 Error Tx::Impl::corrupt_page(std::uint64_t id) const {
-  if (const CorruptionListener& listener = db.options().on_corruption) {
-    for (const Corruption& found : locate_corruption(view, meta, id)) listener(found);
+  // A listener that reads the page again must not be called recursively.
+  thread_local bool listening = false;
+  const Pin pin(*this);
+  if (!done && !listening && !db->closed() && db->options().on_corruption) {
+    listening = true;
+    const absl::Cleanup reset = [] { listening = false; };
+    for (const Corruption& found : locate_corruption(view, meta, id))
+      db->options().on_corruption(found);
   }
   return view.explain(id);
 }
 
-bool Tx::Impl::writes_checksums() const { return view.checksums || db.options().page_checksums; }
+bool Tx::Impl::writes_checksums() const { return view.checksums || db->options().page_checksums; }
 
 char* Tx::Impl::new_page(std::uint64_t id, std::uint64_t pages) {
   const std::uint64_t size = pages * view.page_size;
@@ -58,45 +101,60 @@ char* Tx::Impl::new_page(std::uint64_t id, std::uint64_t pages) {
   return room;
 }
 
-Tx::Tx(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
+Tx::Tx(std::shared_ptr<Impl> impl) : impl_(std::move(impl)) {}
 Tx::Tx(Tx&&) noexcept = default;
-Tx& Tx::operator=(Tx&&) noexcept = default;
-Tx::~Tx() = default;
+Tx& Tx::operator=(Tx&& other) noexcept {
+  Tx previous(std::move(other));
+  impl_.swap(previous.impl_);
+  return *this;
+}
+Tx::~Tx() { rollback(); }
 
-TxId Tx::id() const { return TxId(impl_->meta.txid); }
-bool Tx::writable() const { return impl_->writable(); }
+Tx::Impl& Tx::impl() const {
+  if (!impl_) impl_ = std::make_shared<Impl>();
+  return *impl_;
+}
+
+TxId Tx::id() const { return TxId(impl().meta.txid); }
+bool Tx::writable() const { return impl().writable(); }
 
 std::uint64_t Tx::size_bytes() const {
-  const std::uint64_t pages = impl_->writable() && !impl_->done
-                                  ? impl_->writer->freelist.high_water()
-                                  : impl_->meta.high_water;
-  return pages * impl_->view.page_size;
+  const std::uint64_t pages = impl().writable() && !impl().done
+                                  ? impl().writer->freelist.high_water()
+                                  : impl().meta.high_water;
+  return pages * impl().view.page_size;
 }
 
 Result<std::optional<Bucket>> Tx::bucket(ByteView name) {
-  return Bucket(&impl_->root).bucket(name);
+  return Bucket(&impl().root).bucket(name);
 }
-Result<Bucket> Tx::create_bucket(ByteView name) { return Bucket(&impl_->root).create_bucket(name); }
+Result<Bucket> Tx::create_bucket(ByteView name) { return Bucket(&impl().root).create_bucket(name); }
 Result<Bucket> Tx::create_bucket_if_absent(ByteView name) {
-  return Bucket(&impl_->root).create_bucket_if_absent(name);
+  return Bucket(&impl().root).create_bucket_if_absent(name);
 }
-Result<> Tx::remove_bucket(ByteView name) { return Bucket(&impl_->root).remove_bucket(name); }
-Bucket Tx::top() { return Bucket(&impl_->root); }
-Cursor Tx::cursor() { return Bucket(&impl_->root).cursor(); }
+Result<> Tx::remove_bucket(ByteView name) { return Bucket(&impl().root).remove_bucket(name); }
+Bucket Tx::top() { return Bucket(&impl().root); }
+Cursor Tx::cursor() { return Bucket(&impl().root).cursor(); }
 
 Result<> Tx::commit() {
-  TRUSS_TRY(impl_->commit());
-  for (const auto& then : std::exchange(impl_->on_commit, {})) then();
-  return {};
+  const auto tx = impl().shared_from_this();  // A callback may destroy this Tx.
+  Result<> committed = tx->commit();
+  if (!committed && committed.error().code == Code::kResourceExhausted)
+    tx->db->reclaim_pending_pages();
+  return committed;
 }
-void Tx::on_commit(std::function<void()> then) { impl_->on_commit.push_back(std::move(then)); }
+void Tx::on_commit(std::function<void()> then) {
+  if (then && impl().check_open()) impl_->on_commit.push_back(std::move(then));
+}
 void Tx::drop_resident() const {
-  if (!impl_->done) impl_->view.map->drop_resident();
+  if (!impl().done) impl().view.map->drop_resident();
 }
-const View& Tx::view() const { return impl_->view; }
-const Meta& Tx::meta() const { return impl_->meta; }
-void Tx::rollback() { impl_->finish(); }
+const View& Tx::view() const { return impl().view; }
+const Meta& Tx::meta() const { return impl().meta; }
+void Tx::rollback() {
+  if (impl_) impl_->finish();
+}
 
-Result<std::string> Tx::image_head() const { return impl_->image_head(); }
+Result<std::string> Tx::image_head() const { return impl().image_head(); }
 
 }  // namespace truss::bolt

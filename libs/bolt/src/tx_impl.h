@@ -1,5 +1,7 @@
 #pragma once
 
+#include <atomic>
+#include <memory>
 #include <vector>
 
 #include "arena.h"
@@ -37,16 +39,36 @@ class PhaseTimer {
   void phase(DurationCounts CommitTimes::*counts);
 
  private:
+  SystemClock system_clock_;
   Clock* clock_;
   CommitTimes* times_;
   MonoTime start_;
 };
 
-struct Tx::Impl {
+/// Buckets and cursors share it with the Tx, so that they can see that it has ended.
+struct Tx::Impl : std::enable_shared_from_this<Impl> {
+  /// Protects an operation that calls the application. While a Pin exists, the transaction rejects
+  /// changes, and keeps its pages even if the application ends or destroys it.
+  class Pin {
+   public:
+    explicit Pin(const Impl& tx);
+    Pin(const Pin&) = delete;
+    ~Pin();
+
+   private:
+    const std::shared_ptr<Impl> tx_;
+  };
+
+  /// Makes an ended transaction without a database, for a Tx that was moved from.
+  Impl();
   Impl(Database& database, const Meta& state, int state_slot, View file_view, Writer* own_writer);
   ~Impl();
 
   bool writable() const { return writer != nullptr; }
+  /// Errors: kFailedPrecondition if the transaction has ended.
+  Result<> check_open() const;
+  /// Errors: kFailedPrecondition also in a read transaction, and inside a callback.
+  Result<> check_writable() const;
   Result<> commit();
   /// Ends the transaction and gives up its place among readers, or the writer lock.
   void finish();
@@ -64,14 +86,15 @@ struct Tx::Impl {
     copied_.push_back({page.id(), checksum});
   }
 
-  Database& db;
+  const std::shared_ptr<Database> db;
   Meta meta;
-  int slot;
+  int slot = 0;
   View view;
-  Writer* writer;
+  Writer* writer = nullptr;
   Bucket::Impl root;
   bool done = false;
   bool force = false;           ///< commit even if nothing changed
+  bool reclaims = false;        ///< see Database::reclaim_pending_pages()
   std::uint64_t moves = 0;      ///< pages that the commit may move to make the file smaller
   std::optional<Error> broken;  ///< half-done change: commit must fail
   std::vector<std::unique_ptr<Bucket::Impl>> removed;  ///< keeps stale handles harmless
@@ -79,11 +102,14 @@ struct Tx::Impl {
   std::vector<std::function<void()>> on_commit;
 
  private:
+  void release();
+  Result<> write_changes();
   Result<Meta> build(PhaseTimer& timer);
   Result<> store_freelist(Meta& next);
   Result<> verify_copied() const;
 
   std::vector<std::pair<std::uint64_t, PageChecksum>> copied_;
+  std::atomic<unsigned> pins_{0};
 };
 
 }  // namespace truss::bolt

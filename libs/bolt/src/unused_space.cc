@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "database.h"
+#include "open_database.h"
 #include "truss/bolt/check.h"
 #include "truss/bolt/freelist_page.h"
 #include "truss/bolt/meta_pages.h"
@@ -61,7 +61,7 @@ Result<UnusedPages> UnusedPages::of_tree(const View& view, const Meta& meta) {
 Result<UnusedPages> UnusedPages::of_newest(DB& db) {
   // The transaction only keeps other writers out while the freelist is read.
   TRUSS_ASSIGN(const Tx writer_lock, db.begin_write());
-  const Freelist& list = static_cast<Database&>(db).freelist();
+  const Freelist& list = OpenDatabase::of(db).freelist();
   return UnusedPages(list.all_runs(), list.high_water(), db.page_size());
 }
 
@@ -122,7 +122,7 @@ Result<OnlineErasure::Status> OnlineErasure::step(DB& db) {
     TRUSS_TRY(db.rewrite_meta_pages());
     txid_ = newest;
   }
-  auto& database = static_cast<Database&>(db);
+  auto& database = OpenDatabase::of(db);
   const std::vector<std::uint64_t> readers = database.readers();
   if (!readers.empty() && readers.front() < *txid_) return Status::kBlocked;
   TRUSS_ASSIGN(const bool more, database.erase_free_pages(next_page_));

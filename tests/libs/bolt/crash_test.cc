@@ -108,9 +108,7 @@ TEST_CASE("bolt crash: the sweep finds each missing sync") {
   CHECK(sweep(true, 8, meta_sync).failures > 0);
   const auto dir_sync = [](const SimOp& op) { return op.kind == truss::testing::OpKind::kSyncDir; };
   CHECK(sweep(true, 8, dir_sync).failures > 0);
-  const auto file_sync = [](const SimOp& op) {
-    return op.kind == truss::testing::OpKind::kSync && op.path.find("tmp") != std::string::npos;
-  };
+  const auto file_sync = [](const SimOp& op) { return op.kind == truss::testing::OpKind::kSync; };
   CHECK(sweep(true, 8, file_sync).failures > 0);
 }
 

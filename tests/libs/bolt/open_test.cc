@@ -61,15 +61,6 @@ TEST_CASE("bolt open: a new file is durable, with its name, when open returns") 
   check_sound(*open_db(*after, "/d/db"));
 }
 
-TEST_CASE("bolt open: an empty file and a half-made temporary one are no obstacle") {
-  truss::testing::SimFileSystem fs;
-  must(must(fs.open("/db.tmp", {.write = true, .create = true}))->pwrite("half", 0));
-  static_cast<void>(must(fs.open("/db", {.write = true, .create = true})));
-  auto db = open_db(fs, "/db");
-  fill(*db, "key", 0, 1, "v");
-  CHECK(!exists(fs, "/db.tmp"));
-}
-
 TEST_CASE("bolt open: a second opener is turned away until the first has gone") {
   TempDir dir;
   auto db = open_db(dir.fs, dir.file("db"));

@@ -78,20 +78,23 @@ struct Options {
   /// How long open() waits for the file's lock while somebody else has it. 0: not at all (bbolt's
   /// Timeout waits for ever then).
   Duration lock_timeout{};
-  std::function<void(Duration)> sleep{};  ///< how it waits; empty: it doesn't
+  std::function<void(Duration)> sleep{};  ///< how it waits; empty: the thread sleeps
   /// Used until open() returns: the search for free pages doesn't read those pages.
   const KnownLeaves* known_leaves = nullptr;
   /// With a clock, a large commit passes its pages to the device in steps, so that a WAL on the
   /// same device does not wait for all of them. The clock and `times` must outlive the DB.
   Clock* clock = nullptr;
-  CommitTimes* times = nullptr;  ///< counts the durations of commits; needs `clock`
+  CommitTimes* times = nullptr;  ///< counts the durations of commits, by `clock` if set
   /// Called whenever a transaction fails because of a corrupt page, on that transaction's thread.
+  /// The listener cannot change or commit that transaction, and its own reads do not call it again.
   CorruptionListener on_corruption{};
   /// If false, only DB::defragment() moves pages, so that the caller can choose the pace.
   bool defragment_in_commits = true;
 };
 
-/// Thrown nowhere: a failed write or sync of a commit calls it, and it must not return.
+/// Is called when a write or a sync fails, even for lack of space. It should end the process.
+/// If it returns or is absent, a commit that found no space before its meta page returns an error,
+/// and any other failure aborts the process.
 using FatalHandler = std::function<void(std::string_view why)>;
 
 struct Stats {
@@ -161,11 +164,15 @@ class LeafReader {
   virtual void finish() {}
 };
 
-/// A collection of pairs and nested buckets (64 deep at most). A light handle; valid until its
-/// transaction ends. A bucket that was removed reads as empty and refuses changes. Views it gives
-/// live until the transaction ends.
+/// A collection of pairs and nested buckets (64 deep at most). It is a light handle. After its
+/// transaction has ended, its methods and cursors fail with kFailedPrecondition. A bucket that was
+/// removed reads as empty and refuses changes. Views it gives live until the transaction ends.
 class Bucket {
  public:
+  // A move copies the handle, so the source stays usable.
+  Bucket(const Bucket&) = default;
+  Bucket& operator=(const Bucket&) = default;
+
   /// nullopt if absent, or if the key names a bucket. Errors: kCorruption.
   Result<std::optional<ByteView>> get(ByteView key) const;
   /// Errors: kInvalidArgument for an empty key, a key over 32768 or a value over 2^31-2 bytes,
@@ -209,15 +216,16 @@ class Bucket {
   void isolate_large_values();
 
   struct Impl;
-  explicit Bucket(Impl* impl) : impl_(impl) {}
+  explicit Bucket(Impl* impl);
 
  private:
   friend class ImmutableLookup;
-  Impl* impl_;  // owned by the transaction
+  std::shared_ptr<Impl> impl_;  // shares the memory of the transaction, but does not keep it open
 };
 
 /// A transaction; its top level is a bucket of buckets. Rolled back by the destructor unless
-/// committed. A reader pins its pages until it ends, so keep it short.
+/// committed. A reader pins its pages until it ends, so keep it short. A Tx that was moved from
+/// behaves like one that has ended.
 ///
 /// Thread: a transaction lives on one thread at a time; readers may run on any number of threads
 /// beside the one writer.
@@ -242,8 +250,10 @@ class Tx {
 
   /// Ends the transaction. One that changed nothing writes nothing and takes no txid.
   /// Durability: everything is on disk when it returns (unless no_sync). A failed write or sync
-  /// calls the fatal handler. Errors (before any write, nothing is committed): kCorruption,
-  /// kResourceExhausted (the file would pass max_size_bytes, or can't be mapped).
+  /// calls the FatalHandler. Errors, after which nothing is committed and the database is usable:
+  /// kCorruption; kResourceExhausted (the disk is full, or the file would pass max_size_bytes or
+  /// can't be mapped). A commit that lacks space makes the pages that the previous commit freed
+  /// reusable, so repeating the transaction once can succeed.
   Result<> commit();
   void rollback();
   /// Has `then` called if commit() succeeds, when the state is visible and the next writer may
@@ -264,35 +274,42 @@ class Tx {
   const Meta& meta() const;
 
   struct Impl;
-  explicit Tx(std::unique_ptr<Impl> impl);
+  explicit Tx(std::shared_ptr<Impl> impl);
 
  private:
   friend class ImageVerifier;
-  std::unique_ptr<Impl> impl_;
+  Impl& impl() const;
+  mutable std::shared_ptr<Impl> impl_;
 };
 
 /// One open bolt file, held by flock: exclusive, or shared when read-only.
 class DB {
  public:
-  /// Opens or creates the file (under the name `path`.tmp until it is complete). The transactions
-  /// must end before the database does. Errors: kUnavailable if locked (see lock_timeout);
-  /// kCorruption with file, page and offset; kInvalidArgument for a bad page size. Durability: a
-  /// new file and its directory entry are on disk when it returns.
+  /// Opens the file, or creates a database in place if the file is absent or empty. It follows
+  /// symbolic links, and completes a creation that a crash has interrupted.
+  /// Errors: kUnavailable if locked (see lock_timeout); kCorruption with file, page and offset;
+  /// kInvalidArgument for a bad page size. Durability: a new file and its directory entry are on
+  /// disk when it returns.
   static Result<std::unique_ptr<DB>> open(FileSystem& fs, const std::string& path,
                                           const Options& options, FatalHandler fatal = {});
+  /// Transactions that are still open can read, but not commit. The file stays locked until they
+  /// end.
   virtual ~DB() = default;
 
   /// Thread: any.
   virtual Result<Tx> begin_read() = 0;
   /// Waits for the present writer to end. Thread: any.
+  /// Errors: kFailedPrecondition if the caller would wait for itself, that is, if it was the last
+  /// thread to use the open write transaction, and no other thread uses that within five seconds.
+  /// The same applies to check(), sync() and the methods below that commit.
   virtual Result<Tx> begin_write() = 0;
 
   virtual const std::string& path() const = 0;
   virtual std::uint32_t page_size() const = 0;
   virtual Stats stats() const = 0;
   /// Checks the whole file: every page reachable exactly once or free, types, key order, bounds.
-  /// Calls `report` with each fault; returns their number. Holds the writer's turn meanwhile, so
-  /// don't call it from a thread with an open write transaction.
+  /// Calls `report` with each fault; returns their number. Waits for the present writer to end,
+  /// and then checks that state as a reader.
   virtual Result<std::uint64_t> check(const std::function<void(const std::string&)>& report) = 0;
   /// Commits once if the file stores its free pages and no_freelist_sync says not to, or the other
   /// way round. Durability: as a commit.

@@ -1,12 +1,28 @@
 #include "truss/mvcc/backend.h"
 
+#include <algorithm>
 #include <future>
 
 #include "backend/backend_impl.h"
+#include "truss/bolt/empty_file.h"
 #include "truss/common/await.h"
+#include "truss/common/file_writes.h"
 #include "truss/common/own_files.h"
 
 namespace truss::mvcc {
+namespace {
+
+/// Recovery treats an empty database file as lost data, so a new file must appear complete. A
+/// dangling symbolic link is left to bolt.
+Result<> create_database_if_absent(FileSystem& fs, const BackendOptions& options) {
+  TRUSS_ASSIGN(const auto names, fs.list(parent_path(options.path)));
+  const std::string name = options.path.substr(options.path.rfind('/') + 1);
+  if (options.bolt.read_only || std::ranges::find(names, name) != names.end()) return {};
+  return replace_file(fs, options.path, bolt::empty_file(options.bolt.page_size),
+                      {.mode = options.bolt.mode});
+}
+
+}  // namespace
 
 Backend::Backend(std::shared_ptr<Impl> impl) : impl_(std::move(impl)) {}
 Backend::~Backend() = default;
@@ -16,6 +32,7 @@ Result<std::unique_ptr<Backend>> Backend::open(FileSystem& fs, Executor& executo
                                                BackendOptions options) {
   auto impl = std::make_shared<Impl>(fs, executor, clock, process, logger, std::move(options));
   TRUSS_TRY(impl->remove_leftovers());
+  TRUSS_TRY(create_database_if_absent(fs, impl->options));
   TRUSS_ASSIGN(impl->db, impl->open_db(impl->options.bolt));
   TRUSS_TRY(impl->load());
   return std::unique_ptr<Backend>(new Backend(std::move(impl)));

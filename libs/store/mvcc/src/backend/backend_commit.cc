@@ -124,17 +124,10 @@ void Backend::Impl::commit_front() {
 /// durable in the WAL, so the commit can be retried, or left to the next start.
 void Backend::Impl::wait_for_space() {
   constexpr Duration kRetryPause = std::chrono::milliseconds(100);
-  free_pending_pages();
+  drop_file_view();
   end_close();
   executor.post_at(clock.now() + kRetryPause,
                    [impl = shared_from_this()] { impl->commit_front(); });
-}
-
-/// Freed pages become reusable only after another commit, and an empty commit needs no space.
-void Backend::Impl::free_pending_pages() {
-  drop_file_view();
-  if (db->stats().pending_pages > 0) (void)db->defragment(0, false);
-  drop_file_view();
 }
 
 void Backend::Impl::end_close() {
@@ -182,7 +175,6 @@ void Backend::Impl::run_update(const std::function<Result<>(bolt::Tx&)>& change,
   drop_file_view();
   Result<> outcome = attempt();
   drop_file_view();
-  if (!outcome && is_out_of_space(outcome.error())) free_pending_pages();
   defragment_when_idle();
   done(std::move(outcome));
 }

@@ -88,7 +88,6 @@ struct Backend::Impl : std::enable_shared_from_this<Backend::Impl> {
   void pass_gate(std::uint64_t index);
   void commit_front();
   void wait_for_space();
-  void free_pending_pages();
   void end_close();
   Result<> write_batch(const Batch& batch);
   Result<> write_batch(bolt::Tx& tx, const Batch& batch);

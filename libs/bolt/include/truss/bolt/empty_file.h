@@ -1,0 +1,12 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+namespace truss::bolt {
+
+/// Returns the bytes of a database without buckets. `page_size` is as in Options, and must be
+/// valid.
+std::string empty_file(std::uint32_t page_size);
+
+}  // namespace truss::bolt
