@@ -197,3 +197,13 @@ TEST_CASE("compact: any failing call leaves the old file, or the new one, and sa
   CHECK_MESSAGE(outcome.failures == 0, outcome.report);
   CHECK(outcome.runs > 20);
 }
+
+TEST_CASE("compact: another application's file gets checksums only if it had them") {
+  for (const bool checksums : {false, true}) {
+    SimFileSystem fs;
+    fill(*open_db(fs, "/db", {.page_checksums = checksums}), "orders", 0, 100, "v");
+    const auto file = must(fs.open("/new", {.write = true, .create = true}));
+    must(bolttool::compact(must(Image::open(fs, "/db", {})), *file, "/new", {}));
+    CHECK(must(Image::open(fs, "/new", {})).meta().root_checksum.has_value() == checksums);
+  }
+}

@@ -3,6 +3,7 @@
 #include "truss/bolt/builder.h"
 #include "truss/bolt/check.h"
 #include "truss/bolt/tree_walk.h"
+#include "truss/bolttool/typed_names.h"
 #include "truss/common/crc32c.h"
 
 // The old file's pairs go to a Builder page by page, in order. A checksum over them, taken from the
@@ -109,11 +110,15 @@ Result<CompactReport> compact(const Image& image, File& file, const std::string&
                               const CompactOptions& options) {
   const bool stored = image.meta().freelist != bolt::kNoFreelist;
   const auto page_size = static_cast<std::uint32_t>(image.page_size());
+  // Checksums make reads slower, so other applications choose for themselves. A member always uses
+  // them.
+  const bool checksums = image.meta().root_checksum || is_db_of_etcd(image);
   bolt::Builder builder(file, path,
                         {.page_size = options.page_size == 0 ? page_size : options.page_size,
                          .fill = options.fill,
                          .store_freelist = options.store_freelist.value_or(stored),
-                         .sequence = image.meta().sequence});
+                         .sequence = image.meta().sequence,
+                         .page_checksums = checksums});
   CompactReport report;
   TRUSS_ASSIGN(report.checksum, Copy::run(image.view(), image.meta(), &builder, options));
   TRUSS_ASSIGN(const bolt::Meta meta, builder.finish());
