@@ -17,6 +17,7 @@ truss_library(bolt
     src/drop.cc
     src/rebalance.cc
     src/spill.cc
+    src/dirty_page.cc
     src/tx.cc
     src/commit.cc
     src/image.cc

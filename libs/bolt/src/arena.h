@@ -31,8 +31,8 @@ class Arena {
     return std::exchange(next_, next_ + size);
   }
   ByteView copy(ByteView source);
-  /// Frees everything. The allocator keeps the chunks for as long as transactions follow quickly.
-  void reset() { *this = {}; }
+  /// Frees everything. With `reuse`, the chunks that were in use are kept, up to 16 MiB.
+  void reset(bool reuse);
 
  private:
   struct Chunk {
@@ -43,6 +43,7 @@ class Arena {
 
   std::vector<Chunk> chunks_;  // of growing size, used in order
   std::vector<Chunk> large_;   // one piece each
+  std::size_t used_chunks_ = 0;
   char* next_ = nullptr;
   std::size_t left_ = 0;
 };

@@ -9,7 +9,7 @@
 #include "truss/common/crc32c.h"
 #include "truss/common/space_claims.h"
 
-// Order of a commit: build all page images in memory; data pages -> sync -> one meta page -> sync;
+// Order of a commit: lay out all pages in memory; data pages -> sync -> one meta page -> sync;
 // then the new state becomes visible. Until the meta page is written, everything can still be
 // undone.
 namespace truss::bolt {
@@ -109,7 +109,9 @@ Result<Meta> Tx::Impl::build(PhaseTimer& timer) {
 /// The nodes point into the mapping, which can change between the first verification of a page and
 /// the copy. Verifying again afterwards keeps such bytes from getting a valid checksum.
 Result<> Tx::Impl::verify_copied() const {
-  for (const auto& [id, checksum] : copied_) {
+  for (std::size_t i = 0; i < copied_.size(); ++i) {
+    if (i + 2 < copied_.size()) prefetch_line(view.base + copied_[i + 2].first * view.page_size);
+    const auto& [id, checksum] = copied_[i];
     if (PageRef page; !view.load(id, checksum, page)) return Unexpected(corrupt_page(id));
   }
   return {};
@@ -258,20 +260,17 @@ Result<std::uint64_t> Database::write_pages(std::vector<DirtyPage>& pages) {
   std::uint64_t start = 0, end = 0;
   const auto flush = [&]() -> Result<> {
     if (pieces.empty()) return {};
-    if (auto written = file_->pwritev(pieces, start); !written)
-      return write_failed("write pages", written.error());
+    const Result<> written =
+        pieces.size() == 1 ? file_->pwrite(pieces[0], start) : file_->pwritev(pieces, start);
+    if (!written) return write_failed("write pages", written.error());
     pieces.clear();
     start = end;
     return {};
   };
   const bool paced = options_.clock != nullptr && !options_.no_sync;
   std::uint64_t step_start = 0, step_bytes = 0, run_start = 0;
-  for (const DirtyPage& page : pages) {
-    if (const std::uint64_t offset = page.id * page_size_; offset != end) {
-      TRUSS_TRY(flush());
-      run_start = start = end = offset;
-    }
-    for (ByteView rest = page.bytes; !rest.empty();) {
+  const auto add = [&](ByteView rest) -> Result<> {
+    while (!rest.empty()) {
       // A step that ended inside an operation would cost the device an additional one.
       const std::uint64_t in_operation = (end - run_start) % WriteBackPace::kOperationBytes;
       if (paced && in_operation == 0 && step_bytes >= pace_.step_bytes()) {
@@ -286,7 +285,21 @@ Result<std::uint64_t> Database::write_pages(std::vector<DirtyPage>& pages) {
       step_bytes += piece.size();
       end += piece.size();
     }
-    pages_written_.fetch_add(page.bytes.size() / page_size_, std::memory_order_relaxed);
+    return {};
+  };
+  PageEncoder encoder(writer_->objects, page_size_);
+  for (const DirtyPage& page : pages) {
+    const std::uint64_t offset = page.id * page_size_;
+    if (&page != &pages.back())
+      prefetch_bytes((&page)[1].items.data(), (&page)[1].items.size_bytes());
+    if (offset != end || encoder.full()) {
+      page.prefetch();
+      TRUSS_TRY(flush());
+      encoder.clear();
+    }
+    if (offset != end) run_start = start = end = offset;
+    for (const ByteView part : encoder.encode(page)) TRUSS_TRY(add(part));
+    pages_written_.fetch_add(page.bytes / page_size_, std::memory_order_relaxed);
   }
   TRUSS_TRY(flush());
   return step_bytes;

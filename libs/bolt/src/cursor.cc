@@ -76,37 +76,57 @@ Result<> Cursor::Impl::to_leaf_of(ByteView target, bool& exact) {
   return Unexpected(lost(bucket.element_error(top().at, top().index)));
 }
 
+Result<> Cursor::Impl::count_leaf(bool forward) {
+  if (std::exchange(forward_, forward) != forward) leaves_ = 0;
+  if (top().at.node || ++leaves_ <= bucket.tx.meta.high_water) return {};
+  return Unexpected(lost(bucket.too_many_leaves()));
+}
+
+/// A scan waits for memory at each leaf. This prefetches the parts of later leaves that it will
+/// read, assuming that they are laid out like the current one. It reads none of their bytes.
+void Cursor::Impl::prefetch_leaves() {
+  constexpr std::uint32_t kLeavesAhead = 2;
+  const View& view = bucket.tx.view;
+  const Frame& above = frames_[frames_.size() - 2];
+  if (above.at.node || above.index + kLeavesAhead >= above.at.count()) return;
+  const std::uint64_t id = above.at.page.child(above.index + kLeavesAhead);
+  if (id >= view.page_limit) return;
+  const PageRef& leaf = frames_.back().at.page;
+  const char* later = view.base + id * view.page_size;
+  prefetch_bytes(later, leaf.element_at(leaf.count));
+  prefetch_line(later + leaf.bytes - 1);
+  ahead_ = static_cast<std::uintptr_t>(later - leaf.data);
+}
+
 /// Goes to the first element of the next leaf. False, at the old place, if there is none.
 Result<bool> Cursor::Impl::next_leaf() {
-  std::size_t level = frames_.size() - 1;
-  while (level > 0 && frames_[level - 1].index + 1 >= frames_[level - 1].at.count()) --level;
-  if (level == 0) return false;
-  if (!top().at.node && ++leaves_ > bucket.tx.meta.high_water) {
-    return Unexpected(lost(bucket.too_many_leaves()));
+  for (std::size_t level = frames_.size() - 1; level > 0; --level) {
+    auto& [at, index] = frames_[level - 1];
+    const std::uint32_t next = at.node ? at.node->skip_empty_forward(index + 1) : index + 1;
+    if (next >= at.count()) continue;
+    TRUSS_TRY(count_leaf(true));
+    index = next;
+    while (frames_.size() > level) frames_.pop_back();
+    TRUSS_TRY(to_first_leaf());
+    prefetch_leaves();
+    return true;
   }
-  frames_.resize(level);
-  ++top().index;
-  TRUSS_TRY(push_child());
-  TRUSS_TRY(to_first_leaf());
-  const Frame& above = frames_[frames_.size() - 2];
-  if (!above.at.node && above.index + 1 < above.at.count()) {
-    bucket.tx.view.prefetch(above.at.page.child(above.index + 1));
-  }
-  return true;
+  return false;
 }
 
 Result<bool> Cursor::Impl::previous_leaf() {
-  std::size_t level = frames_.size() - 1;
-  while (level > 0 && frames_[level - 1].index == 0) --level;
-  if (level == 0) return false;
-  if (!top().at.node && ++leaves_ > bucket.tx.meta.high_water) {
-    return Unexpected(lost(bucket.too_many_leaves()));
+  for (std::size_t level = frames_.size() - 1; level > 0; --level) {
+    auto& [at, index] = frames_[level - 1];
+    const std::uint32_t end = at.node ? at.node->skip_empty_backward(index) : index;
+    if (end == 0) continue;
+    TRUSS_TRY(count_leaf(false));
+    index = end - 1;
+    frames_.resize(level);
+    TRUSS_TRY(push_child());
+    TRUSS_TRY(to_last_leaf());
+    return true;
   }
-  frames_.resize(level);
-  --top().index;
-  TRUSS_TRY(push_child());
-  TRUSS_TRY(to_last_leaf());
-  return true;
+  return false;
 }
 
 Cursor::Impl::Pair Cursor::Impl::off(Where where) {
@@ -114,15 +134,20 @@ Cursor::Impl::Pair Cursor::Impl::off(Where where) {
   return std::nullopt;
 }
 
-Cursor::Impl::Pair Cursor::Impl::current() {
+inline Cursor::Impl::Pair Cursor::Impl::current() {
   KeyValue kv;
-  if (!top().at.pair(top().index, kv)) {
-    return Unexpected(lost(bucket.element_error(top().at, top().index)));
-  }
+  const Frame& leaf = top();
+  if (!leaf.at.pair(leaf.index, kv)) [[unlikely]]
+    return bad_element();
   where_ = Where::kAt;
   key_ = kv.key;
-  if (kv.is_bucket) kv.value = {};
-  return kv;
+  prefetch_line(
+      reinterpret_cast<const char*>(reinterpret_cast<std::uintptr_t>(kv.value.data()) + ahead_));
+  return Pair(tl::in_place, KeyValue{kv.key, kv.is_bucket ? ByteView() : kv.value, kv.is_bucket});
+}
+
+Cursor::Impl::Pair Cursor::Impl::bad_element() {
+  return Unexpected(lost(bucket.element_error(top().at, top().index)));
 }
 
 /// The element at the current place or, past the end of a leaf, the next one.
@@ -176,6 +201,10 @@ Cursor::Impl::Pair Cursor::Impl::next() {
     if (++top().index < top().at.count()) return current();
     return settle_forward();
   }
+  return next_slowly();
+}
+
+Cursor::Impl::Pair Cursor::Impl::next_slowly() {
   TRUSS_TRY(placed());
   if (where_ == Where::kBefore) return first();
   if (where_ == Where::kAfter) return std::nullopt;

@@ -37,11 +37,15 @@ struct Cursor::Impl {
   Result<> to_leaf_of(ByteView target, bool& exact);
   Result<> find_again();
   Result<> hold_way();
+  Result<> count_leaf(bool forward);
+  void prefetch_leaves();
+  Pair next_slowly();
   Result<bool> next_leaf();
   Result<bool> previous_leaf();
   Pair settle_forward();
   Pair settle_backward();
-  Pair current();
+  [[gnu::always_inline]] inline Pair current();
+  [[gnu::cold]] Pair bad_element();
   Pair off(Where where);
   Error lost(Error error);
 
@@ -51,9 +55,11 @@ struct Cursor::Impl {
   Where where_ = Where::kBefore;
   ByteView key_;
   std::uint64_t version_ = 0;
-  /// Leaf pages of the file passed since the last jump: a sound walk meets none twice, so more than
-  /// there are pages means a loop.
+  /// Leaf pages of the file passed since the last jump or turn: a sound walk meets none twice, so
+  /// more than there are pages means a loop.
   std::uint64_t leaves_ = 0;
+  bool forward_ = true;
+  std::uintptr_t ahead_ = 0;  ///< the distance from this leaf to the one that is being prefetched
 };
 
 }  // namespace truss::bolt

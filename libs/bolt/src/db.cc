@@ -178,8 +178,9 @@ Result<bool> Database::defragment(std::uint64_t pages, bool from_start) {
 }
 
 void Database::end_write() {
-  writer_->objects.reset();
-  writer_->bytes.reset();
+  const bool reuse = options_.reuse_memory && !options_.low_memory;
+  writer_->objects.reset(reuse);
+  writer_->bytes.reset(reuse);
   count_pages();
   {
     std::lock_guard lock(mutex_);

@@ -39,11 +39,9 @@ class LeafWalk : public BucketWalk<LeafWalk> {
  private:
   /// Prefetches the page after child `i`, all of which its verification will read.
   void look_ahead(const PageRef& branch, std::uint32_t i) const {
-    constexpr std::uint64_t kCacheLine = 64;
     if (i + 1 >= branch.count || branch.child(i + 1) >= view_.page_limit) return;
     const char* next = view_.base + branch.child(i + 1) * view_.page_size;
-    for (std::uint64_t at = 0; at < view_.page_size; at += kCacheLine)
-      __builtin_prefetch(next + at);
+    prefetch_bytes(next, view_.page_size);
   }
 
   LeafReader& reader_;

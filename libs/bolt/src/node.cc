@@ -55,7 +55,7 @@ std::uint32_t Node::lower_bound(ByteView target, bool& exact) const {
   exact = false;
   while (low < high) {
     const std::uint32_t middle = (low + high) / 2;
-    // As in PageRef::lower_bound: both next keys under way.
+    // Prefetch both keys that the next step may compare.
     __builtin_prefetch(items[(low + middle) / 2].key().data());
     if (middle + 1 < high) __builtin_prefetch(items[(middle + 1 + high) / 2].key().data());
     const int order = compare_keys(items[middle].key(), target);
@@ -83,7 +83,33 @@ void reserve(Arena& arena, Node& node, std::uint32_t wanted) {
   node.capacity = capacity;
 }
 
+bool holds_no_pair(const Item& link) {
+  if (!link.has_node()) return false;
+  Node& node = *link.node();
+  return node.count == (node.leaf ? 0 : node.skip_empty_forward(0));
+}
+
 }  // namespace
+
+std::uint32_t Node::skip_empty_forward(std::uint32_t i) {
+  if (i < empty_from || i > empty_to) {
+    if (i >= count || !holds_no_pair(items[i])) return i;
+    if (i + 1 != empty_from) empty_to = i + 1;
+    empty_from = i;
+  }
+  while (empty_to < count && holds_no_pair(items[empty_to])) ++empty_to;
+  return empty_to;
+}
+
+std::uint32_t Node::skip_empty_backward(std::uint32_t end) {
+  if (end < empty_from || end > empty_to) {
+    if (end == 0 || !holds_no_pair(items[end - 1])) return end;
+    if (end - 1 != empty_to) empty_from = end - 1;
+    empty_to = end;
+  }
+  while (empty_from > 0 && holds_no_pair(items[empty_from - 1])) --empty_from;
+  return empty_from;
+}
 
 void Node::insert(Arena& arena, std::uint32_t at, const Item& item) {
   const Item copy = item;
@@ -91,11 +117,18 @@ void Node::insert(Arena& arena, std::uint32_t at, const Item& item) {
   std::memmove(static_cast<void*>(items + at + 1), items + at, (count - at) * sizeof(Item));
   items[at] = copy;
   ++count;
+  forget_empty();
 }
 
 void Node::erase(std::uint32_t at) {
-  std::memmove(static_cast<void*>(items + at), items + at + 1, (count - at - 1) * sizeof(Item));
+  if (at == 0) {
+    ++items;
+    --capacity;
+  } else {
+    std::memmove(static_cast<void*>(items + at), items + at + 1, (count - at - 1) * sizeof(Item));
+  }
   --count;
+  forget_empty();
 }
 
 void Node::append(Arena& arena, std::span<const Item> more) {
@@ -124,6 +157,7 @@ Node* read_node(Arena& arena, const PageRef& page, Run pages, std::uint32_t& bad
       bad = i;
       return nullptr;
     }
+    if (page.leaf) prefetch_line(kv.key.data());  // A search follows.
     node->items[i] = page.leaf ? Item::pair(kv.key, kv.value, kv.is_bucket)
                                : Item::page(kv.key, page.child(i), page.checksum(i));
   }
@@ -131,19 +165,17 @@ Node* read_node(Arena& arena, const PageRef& page, Run pages, std::uint32_t& bad
   return node;
 }
 
-void encode_page(std::span<const Item> items, bool leaf, std::uint64_t id, std::uint32_t overflow,
-                 char* out, std::uint64_t room) {
+void encode_elements(std::span<const Item> items, bool leaf, std::uint64_t id,
+                     std::uint32_t overflow, char* out) {
   store_le(out, id);
   store_le(out + 8, leaf ? kLeafFlag : kBranchFlag);
   store_le(out + 10, static_cast<std::uint16_t>(items.size()));
   store_le(out + 12, overflow);
   char* element = out + kHeaderBytes;
   std::uint64_t data = kHeaderBytes + kElementBytes * items.size();
-  Gather gather(out + data);
   for (const Item& item : items) {
     const ByteView key = item.key();
     const auto pos = static_cast<std::uint32_t>(out + data - element);
-    gather.add(key);
     data += key.size();
     if (leaf) {
       const ByteView value = item.value();
@@ -151,7 +183,6 @@ void encode_page(std::span<const Item> items, bool leaf, std::uint64_t id, std::
       store_le(element + 4, pos);
       store_le(element + 8, static_cast<std::uint32_t>(key.size()));
       store_le(element + 12, static_cast<std::uint32_t>(value.size()));
-      gather.add(value);
       data += value.size();
     } else {
       store_le(element, pos);
@@ -159,6 +190,16 @@ void encode_page(std::span<const Item> items, bool leaf, std::uint64_t id, std::
       store_le(element + 8, item.page());
     }
     element += kElementBytes;
+  }
+}
+
+void encode_page(std::span<const Item> items, bool leaf, std::uint64_t id, std::uint32_t overflow,
+                 char* out, std::uint64_t room) {
+  encode_elements(items, leaf, id, overflow, out);
+  Gather gather(out + kHeaderBytes + kElementBytes * items.size());
+  for (const Item& item : items) {
+    gather.add(item.key());
+    if (leaf) gather.add(item.value());
   }
   char* end = gather.finish();
   std::memset(end, 0, room - static_cast<std::uint64_t>(end - out));

@@ -76,6 +76,9 @@ struct Node {
   Run pages;  ///< it was read from, count 0 if none: freed when the node is written or dropped
   bool leaf = true;
   bool unbalanced = false;  ///< lost items: look at its size before writing
+  /// The children [empty_from, empty_to) of a branch are known to hold no pair. Emptied leaves stay
+  /// in the tree until the commit, and a cursor must not visit them all on each move.
+  std::uint32_t empty_from = 0, empty_to = 0;
 
   std::span<const Item> all() const { return {items, count}; }
   std::uint64_t item_bytes(std::uint32_t i) const {
@@ -85,6 +88,11 @@ struct Node {
   std::uint64_t bytes() const;
   std::uint32_t child_index(ByteView target) const;
   std::uint32_t lower_bound(ByteView target, bool& exact) const;
+  /// Returns the first child from `i` on that may hold a pair, or `count`.
+  std::uint32_t skip_empty_forward(std::uint32_t i);
+  /// Returns the index after the last child before `end` that may hold a pair, or 0.
+  std::uint32_t skip_empty_backward(std::uint32_t end);
+  void forget_empty() { empty_from = empty_to = 0; }
   void insert(Arena& arena, std::uint32_t at, const Item& item);
   void erase(std::uint32_t at);
   void append(Arena& arena, std::span<const Item> more);
@@ -95,6 +103,10 @@ Node* new_node(Arena& arena, bool leaf, std::uint32_t capacity);
 /// Takes a page into memory. An element that lies sets `bad` to its index and gives nullptr.
 /// `pages` is the run to free later, {} for an inline page.
 Node* read_node(Arena& arena, const PageRef& page, Run pages, std::uint32_t& bad);
+
+/// Writes the header and the elements of a page at `out`, without the keys and values.
+void encode_elements(std::span<const Item> items, bool leaf, std::uint64_t id,
+                     std::uint32_t overflow, char* out);
 
 /// Writes header, elements and data of a page at `out` and zeroes the rest of `room` bytes.
 /// Branch items must name pages.

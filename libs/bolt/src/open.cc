@@ -136,8 +136,9 @@ void Database::load_gap(Run run, const std::vector<Run>& held) {
 
 Result<> Database::load_freelist(const View& view) {
   Freelist& list = writer_->freelist;
+  auto read = read_freelist(view, state_.meta, *file_);
   // The tree says which pages are free, so a freelist with a wrong checksum loses nothing.
-  if (view.checksums && !read_freelist(view, state_.meta)) state_.meta.freelist = kNoFreelist;
+  if (view.checksums && !read) state_.meta.freelist = kNoFreelist;
   if (state_.meta.freelist == kNoFreelist) {
     const auto load_gaps = [&](const PageSet& used) {
       const std::vector<Run> held = pages_of_older(used);
@@ -155,15 +156,21 @@ Result<> Database::load_freelist(const View& view) {
     load_gaps(used);
     return {};
   }
-  TRUSS_ASSIGN(const StoredFreelist stored, read_freelist(view, state_.meta.freelist));
+  TRUSS_ASSIGN(const StoredFreelist stored, std::move(read));
+  Run run{kFirstDataPage, 0};
   for (const std::uint64_t id : stored.ids) {
     const bool own = id >= stored.pages.first && id < stored.pages.first + stored.pages.count;
-    if (!own && list.load({id, 1})) continue;
+    if (!own && id >= run.first + run.count && id < list.high_water()) {
+      if (id > run.first + run.count) load_gap(std::exchange(run, {id, 0}), {});
+      ++run.count;
+      continue;
+    }
     return fail(Code::kCorruption,
                 "bolt " + path_ + ": freelist on page " + std::to_string(stored.pages.first) +
                     " lists page " + std::to_string(id) +
                     ", which is out of range, is listed twice, or holds the freelist itself");
   }
+  load_gap(run, {});
   return {};
 }
 

@@ -31,7 +31,7 @@ class Spiller {
   Result<Item> tree(Node& root) {
     Node* above = new_node(arena(), false, 8);
     TRUSS_TRY(node(root, *above));
-    if (above->count == 0) return write({}, true);
+    if (above->count == 0) return write({}, true, kHeaderBytes);
     while (above->count > 1) {
       Node* next = new_node(arena(), false, 8);
       pieces(*above, *next);
@@ -51,12 +51,15 @@ class Spiller {
     }
     Node* written = new_node(arena(), false, n.count + 8);
     for (const Item& item : n.all()) {
-      if (item.has_node()) {
-        TRUSS_TRY(node(*item.node(), *written));
-      } else {
-        written->insert(arena(), written->count, item);
-      }
+      if (item.has_node()) prefetch_bytes(item.node()->items, item.node()->all().size_bytes());
     }
+    const Item* unchanged = n.items;
+    for (const Item& item : n.all()) {
+      if (!item.has_node()) continue;
+      written->append(arena(), {std::exchange(unchanged, &item + 1), &item});
+      TRUSS_TRY(node(*item.node(), *written));
+    }
+    written->append(arena(), {unchanged, n.items + n.count});
     pieces(*written, parent);
     return {};
   }
@@ -78,8 +81,13 @@ class Spiller {
     for (std::uint32_t at = 0; at < n.count;) {
       const std::uint32_t length = piece_length(n, at, rest);
       const std::span<const Item> items = n.all().subspan(at, length);
-      parent.insert(arena(), parent.count, write(items, n.leaf));
-      for (std::uint32_t i = at; i < at + length; ++i) rest -= n.item_bytes(i) + per_item_;
+      std::uint64_t bytes = rest;
+      if (at + length < n.count) {
+        bytes = kHeaderBytes;
+        for (std::uint32_t i = at; i < at + length; ++i) bytes += n.item_bytes(i) + per_item_;
+      }
+      parent.insert(arena(), parent.count, write(items, n.leaf, bytes));
+      rest -= bytes - kHeaderBytes;
       at += length;
     }
   }
@@ -98,17 +106,20 @@ class Spiller {
     return i;
   }
 
-  /// Writes one page and returns the link to it.
-  Item write(std::span<const Item> items, bool leaf) {
-    std::uint64_t bytes = kHeaderBytes + per_item_ * items.size();
-    for (const Item& item : items) bytes += leaf ? item.leaf_bytes() : item.branch_bytes();
+  /// Writes one page, which needs `bytes` without its trailer, and returns the link to it.
+  Item write(std::span<const Item> items, bool leaf, std::uint64_t bytes) {
     const std::uint64_t pages = (bytes + kept_free_ + page_size_ - 1) / page_size_;
     const std::uint64_t id = tx_.writer->freelist.allocate(pages);
+    const ByteView first_key = items.empty() ? ByteView() : items[0].key();
+    if (tx_.encodes_late()) {
+      tx_.dirty.push_back({id, pages * page_size_, nullptr, items, leaf});
+      return Item::page(first_key, id, 0);
+    }
     char* out = tx_.new_page(id, pages);
     encode_page(items, leaf, id, static_cast<std::uint32_t>(pages - 1), out, pages * page_size_);
     const std::uint32_t checksum =
         kept_free_ > 0 ? add_checksums(items, out, pages * page_size_, tx_.meta.txid) : 0;
-    return Item::page(items.empty() ? ByteView() : items[0].key(), id, checksum);
+    return Item::page(first_key, id, checksum);
   }
 
   Tx::Impl& tx_;

@@ -120,8 +120,8 @@ Result<> Bucket::Impl::descend(ByteView key, Path& path) {
 }
 
 bool Bucket::Impl::hint_covers(ByteView key) const {
-  return hint_.leaf && (!hint_.has_low || hint_.low <= key) &&
-         (!hint_.has_high || key < hint_.high);
+  return hint_.leaf && (!hint_.has_low || compare_keys(hint_.low, key) <= 0) &&
+         (!hint_.has_high || compare_keys(key, hint_.high) < 0);
 }
 
 Result<Node*> Bucket::Impl::leaf_for(ByteView key) {
@@ -134,8 +134,14 @@ Result<Node*> Bucket::Impl::leaf_for(ByteView key) {
 
 Result<> Bucket::Impl::put(ByteView key, ByteView value, bool is_bucket) {
   TRUSS_ASSIGN(Node * leaf, leaf_for(key));
+  if (leaf->count == 0) {
+    Path path;
+    TRUSS_TRY(descend(key, path));
+    for (int i = 0; i < path.depth; ++i) path.steps[i].node->forget_empty();
+  }
   bool exact = false;
-  const bool after_all = leaf->count > 0 && leaf->items[leaf->count - 1].key() < key;
+  const bool after_all =
+      leaf->count > 0 && compare_keys(leaf->items[leaf->count - 1].key(), key) < 0;
   const std::uint32_t at = after_all ? leaf->count : leaf->lower_bound(key, exact);
   if (exact && leaf->items[at].is_bucket() != is_bucket) {
     return fail(Code::kInvalidArgument, "bolt " + *tx.view.path + ": key " + truss::quoted(key) +
@@ -167,6 +173,7 @@ Result<> Bucket::Impl::split_full(ByteView key, bool appended) {
     right->append(arena, node->all().subspan(cut));
     right->unbalanced = node->unbalanced;
     node->count = cut;
+    node->forget_empty();
     const Item link = Item::node(right->items[0].key(), right);
     if (path.depth == 0) {
       root_node = new_node(arena, false, 8);

@@ -16,7 +16,7 @@ struct TreeRef {
     out = node->items[i].key();
     return true;
   }
-  bool pair(std::uint32_t i, KeyValue& out) const {
+  [[gnu::always_inline]] bool pair(std::uint32_t i, KeyValue& out) const {
     if (!node) return page.pair(i, out);
     out = node->items[i].key_value();
     return true;

@@ -97,7 +97,7 @@ bool Tx::Impl::writes_checksums() const { return view.checksums || db->options()
 char* Tx::Impl::new_page(std::uint64_t id, std::uint64_t pages) {
   const std::uint64_t size = pages * view.page_size;
   char* room = static_cast<char*>(writer->objects.allocate(size));
-  dirty.push_back({id, ByteView(room, size)});
+  dirty.push_back({id, size, room});
   return room;
 }
 

@@ -7,6 +7,7 @@
 #include "arena.h"
 #include "bucket_impl.h"
 #include "defragmentation.h"
+#include "dirty_page.h"
 #include "freelist.h"
 #include "truss/bolt/meta.h"
 
@@ -23,12 +24,6 @@ struct Writer {
   Defragmentation defragmentation;
   Arena objects;  ///< nodes, item arrays, page images
   Arena bytes;    ///< keys and values put
-};
-
-/// A page image ready to be written.
-struct DirtyPage {
-  std::uint64_t id = 0;
-  ByteView bytes;
 };
 
 /// Counts the phases of one commit into Options::times, if that is set.
@@ -84,7 +79,10 @@ struct Tx::Impl : std::enable_shared_from_this<Impl> {
   /// Notes a verified page whose bytes the commit will copy.
   void will_copy(const PageRef& page, PageChecksum checksum) {
     copied_.push_back({page.id(), checksum});
+    copies_trailers_ = copies_trailers_ || page.has_trailer();
   }
+  /// Whether pages can be encoded while they are written, because no checksum depends on the copy.
+  bool encodes_late() const { return !copies_trailers_ && !writes_checksums(); }
 
   const std::shared_ptr<Database> db;
   Meta meta;
@@ -109,6 +107,7 @@ struct Tx::Impl : std::enable_shared_from_this<Impl> {
   Result<> verify_copied() const;
 
   std::vector<std::pair<std::uint64_t, PageChecksum>> copied_;
+  bool copies_trailers_ = false;
   std::atomic<unsigned> pins_{0};
 };
 

@@ -12,9 +12,11 @@ bolt_test(bolt
     cursor_test.cc
     defragmentation_test.cc
     freelist_test.cc
+    full_disk_test.cc
     golden_test.cc
     immutable_lookup_test.cc
     meta_test.cc
+    misuse_test.cc
     known_leaves_test.cc open_test.cc
     options_test.cc
     sound_root_test.cc

@@ -294,3 +294,45 @@ TEST_CASE_FIXTURE(Fixture, "bolt cursor: views outlast the transaction's other c
   CHECK(old == "first");
   CHECK(fresh == "second");
 }
+
+TEST_CASE("bolt cursor: turning around many times is not mistaken for a cycle") {
+  truss::testing::SimFileSystem fs;
+  const auto db = open_db(fs, "/db");
+  fill(*db, "b", 0, 20, std::string(500, 'v'));
+  Tx tx = must(db->begin_read());
+  Cursor cursor = bucket_of(tx, "b").cursor();
+  must(cursor.first());
+  for (int step = 0; step < 400; ++step)
+    REQUIRE(must(step / 10 % 2 == 0 ? cursor.next() : cursor.prev()));
+}
+
+TEST_CASE("bolt cursor: draining skips emptied leaves, but finds keys that are put into them") {
+  truss::testing::SimFileSystem fs;
+  const auto db = open_db(fs, "/db", {.page_size = 1024});
+  fill(*db, "b", 0, 3000, std::string(150, 'v'));
+  Tx tx = must(db->begin_write());
+  Bucket bucket = bucket_of(tx, "b");
+  auto left = pairs_of(bucket);
+  SeededRandom random(1);
+  while (!left.empty()) {
+    if (random.below(8) == 0) {
+      const std::string key = key_of(static_cast<int>(random.below(3000)));
+      must(bucket.put(key, left[key]));
+    }
+    Cursor cursor = bucket.cursor();
+    const auto way = random.below(3);
+    const auto expected = way == 0   ? left.begin()
+                          : way == 1 ? std::prev(left.end())
+                                     : left.lower_bound(key_of(1200));
+    const auto found = must(way == 0   ? cursor.first()
+                            : way == 1 ? cursor.last()
+                                       : cursor.seek(key_of(1200)));
+    REQUIRE(found.has_value() == (expected != left.end()));
+    if (!found) continue;
+    REQUIRE(found->key == expected->first);
+    must(cursor.remove());
+    left.erase(expected);
+  }
+  must(tx.commit());
+  check_sound(*db);
+}

@@ -1,4 +1,5 @@
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "support.h"
 #include "truss/common/testing/sim_file_system.h"
@@ -192,4 +193,45 @@ TEST_CASE("bolt open: a map large enough from the start is never replaced") {
   });
   fill(*db, "key", 0, 20000, std::string(200, 'v'));
   CHECK(maps == 0);
+}
+
+TEST_CASE("bolt open: creation keeps a prepared path, and touches no neighbor") {
+  TempDir dir;
+  const auto create = [&](const char* name) {
+    return must(dir.fs.open(dir.file(name), {.write = true, .create = true}));
+  };
+  must(create("link.tmp")->pwrite("mine", 0));
+  const auto prepared = create("empty");
+  REQUIRE(::symlink("empty", dir.file("link").c_str()) == 0);
+  REQUIRE(::symlink("absent", dir.file("dangling").c_str()) == 0);
+  for (const char* name : {"link", "dangling"}) open_db(dir.fs, dir.file(name));
+  CHECK(must(prepared->size()) ==
+        4 * 4096);  // The inode, and thus its owner, mode and mounts, remain.
+  CHECK(must(dir.fs.stat(dir.file("absent"))).size == 4 * 4096);
+  CHECK(must(read_file(dir.fs, dir.file("link.tmp"))) == "mine");
+  CHECK(must(dir.fs.list(dir.path)).size() == 5);
+}
+
+TEST_CASE("bolt open: a creation that is interrupted twice is completed") {
+  SeededRandom random(1);
+  for (int round = 0; round < 200; ++round) {
+    truss::testing::SimFileSystem fs;
+    for (const std::uint32_t page_size : {2048, 1024}) {
+      fs.stop_after(1 + random.below(8));
+      static_cast<void>(DB::open(fs, "/db", {.page_size = page_size}));
+      fs.crash(random);
+    }
+    const auto db = open_db(fs, "/db");
+    CHECK(!db->stats().damaged_meta);
+    check_sound(*db);
+  }
+}
+
+TEST_CASE("bolt open: a zeroed database and a foreign file are not overwritten") {
+  for (const std::string& bytes : {std::string(16384, '\0'), std::string(16385, 'x')}) {
+    truss::testing::SimFileSystem fs;
+    must(must(fs.open("/db", {.write = true, .create = true}))->pwrite(bytes, 0));
+    CHECK(!DB::open(fs, "/db", {}));
+    CHECK(must(read_file(fs, "/db")) == bytes);
+  }
 }

@@ -148,3 +148,13 @@ TEST_CASE("bolt threads: several threads find the free pages that one finds") {
     check_sound(*db);
   }
 }
+
+TEST_CASE("bolt threads: a thread waits for a transaction that it has passed to another") {
+  TempDir dir;
+  const auto db = open_db(dir.fs, dir.file("db"), {.no_sync = true});
+  const std::jthread worker([tx = must(db->begin_write())]() mutable {
+    std::this_thread::sleep_for(std::chrono::milliseconds(20));
+    CHECK((tx.create_bucket("b") && tx.commit()));
+  });
+  CHECK(must(must(db->begin_write()).bucket("b")));
+}

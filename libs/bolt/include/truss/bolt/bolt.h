@@ -90,6 +90,9 @@ struct Options {
   CorruptionListener on_corruption{};
   /// If false, only DB::defragment() moves pages, so that the caller can choose the pace.
   bool defragment_in_commits = true;
+  /// Keep the memory that a write transaction used, up to 32 MiB, for the next one. That avoids
+  /// page faults with an allocator that returns memory to the kernel early. low_memory disables it.
+  bool reuse_memory = true;
 };
 
 /// Is called when a write or a sync fails, even for lack of space. It should end the process.

@@ -22,6 +22,8 @@ std::uint64_t freelist_bytes(std::uint64_t count);
 Result<StoredFreelist> read_freelist(const View& view, std::uint64_t id);
 /// Reads the list of `meta`, and verifies its checksum if it has one. Errors: kCorruption.
 Result<StoredFreelist> read_freelist(const View& view, const Meta& meta);
+/// The same, but reads `file` instead of the mapping, which avoids page faults. Errors: also I/O.
+Result<StoredFreelist> read_freelist(const View& view, const Meta& meta, File& file);
 
 /// Writes header and ids at `page` (zeroed, `pages.count` pages long).
 void encode_freelist(const std::vector<Run>& runs, Run pages, char* page);

@@ -10,6 +10,17 @@
 
 namespace truss::bolt {
 
+/// Prefetches the cache line at `address`, which need not be valid.
+inline void prefetch_line(const void* address) {
+  __builtin_prefetch(address);
+  asm volatile("");  // GCC removes calls of a function that only prefetches.
+}
+
+inline void prefetch_bytes(const void* start, std::uint64_t bytes) {
+  for (std::uint64_t at = 0; at < bytes; at += 64)
+    prefetch_line(static_cast<const char*>(start) + at);
+}
+
 /// Order of keys, as ByteView's own; the first eight bytes decide most comparisons without a call.
 inline int compare_keys(ByteView a, ByteView b) {
   if (a.size() >= 8 && b.size() >= 8) [[likely]] {
@@ -64,7 +75,7 @@ struct PageRef {
     return true;
   }
   /// Leaf pages only.
-  bool pair(std::uint32_t i, KeyValue& out) const {
+  [[gnu::always_inline]] bool pair(std::uint32_t i, KeyValue& out) const {
     const std::uint64_t at = element_at(i);
     const char* e = data + at;
     const std::uint64_t start = at + load_le<std::uint32_t>(e + 4);
@@ -106,7 +117,6 @@ struct PageRef {
   bool lower_bound(ByteView target, std::uint32_t& out, bool& exact) const {
     std::uint32_t low = 0, high = count;
     exact = false;
-    if (count > kSideBySide) prefetch_steps();
     bool narrowed = target.size() < 8;
     while (low < high) {
       if (!narrowed && high - low <= kSideBySide) {
@@ -115,8 +125,6 @@ struct PageRef {
         continue;
       }
       const std::uint32_t middle = (low + high) / 2;
-      prefetch_key((low + middle) / 2);
-      if (middle + 1 < high) prefetch_key((middle + 1 + high) / 2);
       ByteView k;
       if (!key(middle, k)) [[unlikely]] {
         out = middle;
@@ -164,15 +172,6 @@ struct PageRef {
     high = low + not_above;
     low += below;
   }
-  /// A search waits for memory at each key: has those of the first steps come at once.
-  void prefetch_steps() const {
-    for (const std::uint32_t eighths : {4, 2, 6, 1, 3, 5, 7}) prefetch_key(count * eighths / 8);
-  }
-  /// A hint only: the address needn't be in the page.
-  void prefetch_key(std::uint32_t i) const {
-    const std::uint64_t at = element_at(i);
-    __builtin_prefetch(data + at + load_le<std::uint32_t>(data + at + (leaf ? 4 : 0)));
-  }
 };
 
 /// What one transaction sees of the file: a mapping kept alive, and the pages it may touch.
@@ -191,6 +190,7 @@ struct View {
       return false;
     const char* p = base + id * page_size;
     prefetch(p);
+    prefetch_line(p + page_size - 1);  // the trailer
     const std::uint64_t overflow = load_le<std::uint32_t>(p + 12);
     if (load_le<std::uint64_t>(p) != id || overflow >= page_limit - id) [[unlikely]]
       return false;
@@ -202,11 +202,11 @@ struct View {
   }
   /// Has header and first elements of a page come into the cache. A hint only.
   static void prefetch(const char* page) {
-    for (int line = 1; line < 8; ++line) __builtin_prefetch(page + 64 * line);
+    for (int line = 1; line < 8; ++line) prefetch_line(page + 64 * line);
   }
   void prefetch(std::uint64_t id) const {
     if (id >= page_limit) return;
-    __builtin_prefetch(base + id * page_size);
+    prefetch_line(base + id * page_size);
     prefetch(base + id * page_size);
   }
   /// The inline page in the value of a bucket element. False on a lie.

@@ -69,6 +69,7 @@ Result<std::shared_ptr<bolt::DB>> Backend::Impl::open_db(bolt::Options bolt_opti
   bolt_options.clock = &clock;
   bolt_options.times = &metrics.commit_phases;
   bolt_options.page_checksums = true;
+  bolt_options.reuse_memory = false;  // An idle member must return its memory.
   bolt_options.on_corruption = [weak = std::weak_ptr(scrubber)](const bolt::Corruption& found) {
     if (const auto reporter = weak.lock()) reporter->report(found);
   };
