@@ -128,27 +128,32 @@ bool has_etcd_buckets(FileSystem& fs, const std::string& path) {
          tx->bucket(schema::bucket_name(schema::BucketId::kMembersRemoved)).value_or(std::nullopt);
 }
 
-void replay_wal(FileSystem& fs, const SalvageFiles& files, waltool::SalvageLosses& losses,
-                Salvaged& salvaged) {
+Result<> replay_wal(FileSystem& fs, const SalvageFiles& files, waltool::SalvageLosses& losses,
+                    Salvaged& salvaged) {
   const auto where = waltool::locate(fs, files.source, files.wal_dir);
   if (!where || where->db != files.source) {  // A nearby WAL does not belong to a copy.
     if (!files.wal_dir.empty())
       salvaged.refilled.why_not = "--wal-dir requires a database that is in its data directory";
-    if (files.in_place) return;
+    if (files.in_place) return {};
     salvaged.newer_entries = waltool::warning_of_newer_entries(fs, files.source, 0);
     if (salvaged.newer_entries.empty() && datadir::find(fs, files.source).db == files.source)
       salvaged.newer_entries =
           "the member's WAL, which may hold newer writes, was not found (see --wal-dir)";
-    return;
+    return {};
   }
   using enum waltool::RefillTarget;
   auto refilled =
       waltool::refill(fs, *where, files.result, files.in_place ? kSameMember : kNewCluster, losses);
+  // A full disk must not pass for lost data.
+  if (!refilled && refilled.error().code == Code::kResourceExhausted &&
+      refilled.error().sys_errno != 0)
+    return Unexpected(refilled.error());
   salvaged.has_log = refilled.has_value();
   salvaged.refilled =
       refilled ? *std::move(refilled) : waltool::Refill{.why_not = refilled.error().message};
   salvaged.damage.insert(salvaged.damage.end(), salvaged.refilled.damage.begin(),
                          salvaged.refilled.damage.end());
+  return {};
 }
 
 /// The WAL names the keys that the lost records affect. Returns why other keys may be affected too,
@@ -196,7 +201,7 @@ Result<> salvage_history(FileSystem& fs, const SalvageFiles& files, Salvaged& sa
   }
   const auto facts = waltool::read_db(fs, files.result);
   waltool::SalvageLosses losses = losses_of(salvaged.report, facts ? facts->meta : schema::Meta());
-  replay_wal(fs, files, losses, salvaged);
+  TRUSS_TRY(replay_wal(fs, files, losses, salvaged));
   salvaged.missing = missing_of(fs, files.result);
   if (!salvaged.missing) return {};
   TRUSS_TRY(mark_missing(fs, files.result, *salvaged.missing));

@@ -236,7 +236,8 @@ class WalReplayer {
   Result<bool> rebuild(const Evidence& evidence, const DbScan& found, Index last,
                        const std::set<std::int64_t>& corrupt) {
     const Index applied = std::min(last_applied(found), last);
-    if (!apply_from_start(evidence, applied)) return false;
+    TRUSS_ASSIGN(const bool replayed, apply_from_start(evidence, applied));
+    if (!replayed) return false;
     TRUSS_ASSIGN(const auto difference, first_difference(fs_, db_, copy_, 1, corrupt));
     TRUSS_ASSIGN(const DbScan rebuilt, scan_db(fs_, copy_, {}, {}));
     // --bump-revision writes no entry, so check that the replay has reached the compacted revision.
@@ -257,7 +258,8 @@ class WalReplayer {
         losses_.revisions.front().first > found.compacted)
       return 0;
     const RevisionLink end = found.links.front();
-    if (!apply_from_start(evidence, end.index)) return 0;
+    TRUSS_ASSIGN(const bool replayed, apply_from_start(evidence, end.index));
+    if (!replayed) return 0;
     TRUSS_ASSIGN(const auto difference, first_difference(fs_, db_, copy_, 1));
     if (difference && *difference <= end.revision) return 0;
     TRUSS_ASSIGN(PutsByKey puts,
@@ -335,10 +337,13 @@ class WalReplayer {
   }
 
   /// Applies the entries 1 to `last`, as a member would, to a copy without etcd's buckets.
-  Result<> apply_from_start(const Evidence& evidence, Index last) {
-    TRUSS_TRY(copy_and_sync(fs_, db_, copy_));
-    TRUSS_TRY(clear_buckets(fs_, copy_));
-    return apply_to_copy(evidence, {Index(1), last});
+  /// Returns whether that has succeeded. Only a lack of space for the copy is an error.
+  Result<bool> apply_from_start(const Evidence& evidence, Index last) {
+    Result<> copied = copy_and_sync(fs_, db_, copy_);
+    if (copied) copied = clear_buckets(fs_, copy_);
+    if (!copied && copied.error().code == Code::kResourceExhausted)
+      return Unexpected(copied.error());
+    return copied && apply_to_copy(evidence, {Index(1), last});
   }
 
   /// Removes the revisions in `complete` from the end of each lost range.
