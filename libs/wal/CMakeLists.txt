@@ -1,5 +1,6 @@
 truss_library(wal
   SOURCES
+    src/checked_read.cc
     src/copy.cc
     src/entry_runs.cc
     src/frame_buffer.cc

@@ -7,7 +7,6 @@
 #include "core.h"
 #include "edge.h"
 #include "node.h"
-#include "truss/common/check.h"
 #include "truss/raft/codec.h"
 
 namespace truss::raft {
@@ -35,6 +34,11 @@ Result<> RawNode::bootstrap(std::span<const Peer> peers) {
   }
   std::vector<Entry> entries;
   for (const Peer& peer : peers) {
+    if (peer.id == kNoNode || is_storage_thread(peer.id)) {
+      return fail(Code::kInvalidArgument, "raft bootstrap: the peer ID " +
+                                              std::to_string(peer.id.value()) +
+                                              " is reserved; choose another one");
+    }
     const ConfChange add{0, ConfChangeType::kAddNode, peer.id, peer.context};
     entries.push_back({Term{1}, Index{entries.size() + 1}, EntryType::kConfChange,
                        SharedBytes::copy(encoded(add))});
@@ -62,7 +66,7 @@ void RawNode::campaign() {
 StepResult RawNode::propose(SharedBytes data) { return propose(std::span(&data, 1)); }
 
 StepResult RawNode::propose(std::span<SharedBytes> data) {
-  TRUSS_CHECK(!data.empty(), "empty raft proposal");
+  if (data.empty()) return tl::unexpected(Refusal::kMalformed);
   impl_->proposal.clear();
   for (SharedBytes& bytes : data) impl_->proposal.emplace_back().data = std::move(bytes);
   return impl_->propose();

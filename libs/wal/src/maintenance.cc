@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "checked_read.h"
 #include "replay.h"
 #include "segment_files.h"
 #include "truss/common/space_claims.h"
@@ -60,16 +61,11 @@ struct SnapshotScan {
 
 Result<ReadResult> read_log(FileSystem& fs, const std::string& dir, raft::SnapshotMark from,
                             ReadLimits limits) {
+  const auto synced = sync_record_to_check(fs, dir, limits);
   TRUSS_ASSIGN(auto all, list_segments(fs, dir));
   TRUSS_ASSIGN(const auto names, select_segments(dir, std::move(all), from.index));
   TRUSS_ASSIGN(const auto held, open_segments(fs, dir, names, Access::kRead));
-  LogReader reader(sources(held), limits);
-  Replay replay(from, limits.helper);
-  TRUSS_TRY(forgive_torn(replay_all(reader, replay)));
-  ReadResult result = replay.finish(reader);
-  TRUSS_ASSIGN(const std::uint64_t used, end_of_non_zero(*held.back().file, reader.end().offset));
-  result.report.stray_bytes = used - reader.end().offset;
-  return result;
+  return read_checked(fs, dir, held, from, synced, limits, TornTail::kEndsLog);
 }
 
 Result<std::vector<SnapshotRecord>> valid_snapshots(FileSystem& fs, const std::string& dir,
@@ -132,6 +128,7 @@ Result<> repair(FileSystem& fs, const std::string& dir, ReadLimits limits) {
   while (found && *found) found = reader.next(record);
   if (found) return {};
   if (!is_torn(found.error())) return Unexpected(found.error());
+  TRUSS_TRY(check_torn_tail(fs, dir, {names.back().sequence, reader.end().offset}, limits));
 
   File& file = *held.back().file;
   const std::string broken = held.back().path + ".broken";

@@ -1,3 +1,5 @@
+#include <algorithm>
+
 #include "truss/wal/maintenance.h"
 #include "truss/wal/segment.h"
 
@@ -23,6 +25,12 @@ Result<std::vector<std::string>> purge(FileSystem& fs, const std::string& dir, P
   std::vector<std::string> removed;
   if (limits.max_wals == 0) return removed;
   TRUSS_ASSIGN(const auto segments, list_segments(fs, dir));
+  if (limits.older_root == PurgeLimits::kNewestSnapshot && segments.size() > limits.max_wals) {
+    TRUSS_ASSIGN(const auto snapshots, valid_snapshots(fs, dir));
+    limits.older_root = raft::Index();
+    for (const SnapshotRecord& record : snapshots)
+      limits.older_root = std::max(limits.older_root, record.mark.index);
+  }
   for (std::size_t i = 0; segments.size() - i > limits.max_wals && i < limits.most; ++i) {
     if (segments[i + 1].first_index > limits.older_root) break;
     TRUSS_ASSIGN(const bool gone, remove_unlocked(fs, dir, segments[i].file_name()));

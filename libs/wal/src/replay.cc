@@ -102,11 +102,18 @@ Result<> Replay::add_entry(const LogReader& reader, ByteView data) {
   last_index_ = entry->index;
   check_name(reader, *entry);
   // A hard state with the wrong type looks like an entry whose term is the vote.
-  if (entry->term == raft::Term(0) || entry->term > inspect::kMaxSaneTerm) {
+  const bool impossible = entry->term == raft::Term(0) || entry->term > inspect::kMaxSaneTerm;
+  if (impossible) {
     note(reader, reader.place(),
          "entry " + number(entry->index) + " has the impossible term " + number(entry->term));
   }
-  if (entry->index <= from_.index) return {};
+  if (entry->index <= from_.index) {
+    if (impossible || entry->index == raft::Index()) return {};
+    // An entry replaces all entries from its index on, also those after the mark.
+    result_.entries.clear();
+    term_at_mark_ = entry->index == from_.index ? std::optional(entry->term) : std::nullopt;
+    return {};
+  }
   const std::uint64_t position = entry->index - from_.index - 1;
   auto& entries = result_.entries;
   if (position > entries.size()) {
@@ -116,6 +123,7 @@ Result<> Replay::add_entry(const LogReader& reader, ByteView data) {
                                                         "; the entries in between are missing"));
   }
   entries.resize(position);
+  if (position == 0) entries_replaced_ = false;
   check_entry(reader, *entry);
   entry->data = payloads_.copy(payload);
   make_room(reader);
@@ -154,6 +162,7 @@ Result<> Replay::add_snapshot(const LogReader& reader, ByteView data) {
   if (!record) return bad_payload(reader, record.error());
   const raft::SnapshotMark mark = record->mark;
   last_index_ = std::max(last_index_, mark.index);
+  if (mark.index > from_.index) later_snapshots_.push_back(mark);
   if (mark.index != from_.index) return {};
   if (mark.term != from_.term) {
     return Unexpected(reader.damage(
@@ -161,10 +170,25 @@ Result<> Replay::add_snapshot(const LogReader& reader, ByteView data) {
                             number(mark.term) + ", expected " + number(from_.term)));
   }
   result_.report.snapshot_found = true;
+  entries_replaced_ |=
+      term_at_mark_ && *term_at_mark_ != mark.term && result_.hard_state.commit < mark.index;
   return {};
 }
 
+/// A leader's snapshot replaces the whole log, but the old records stay in the WAL. They either
+/// continue an entry that the snapshot contradicts, or have an earlier term than the snapshot.
+void Replay::drop_replaced_by_snapshot() {
+  auto& entries = result_.entries;
+  const auto replaced = std::ranges::find_if(entries, [this](const raft::Entry& entry) {
+    return entries_replaced_ || entry.term < from_.term;
+  });
+  if (replaced == entries.end()) return;
+  if (last_index_ == entries.back().index) last_index_ = replaced->index - 1;
+  entries.erase(replaced, entries.end());
+}
+
 ReadResult Replay::finish(const LogReader& reader) {
+  drop_replaced_by_snapshot();
   const Place end = reader.end();
   for (const Place& place : reader.early_ends()) {
     note(reader, place,

@@ -22,7 +22,11 @@ class Replay {
   /// The contents; `report.tail_*` come from the reader, stray bytes are the caller's to find.
   ReadResult finish(const LogReader& reader);
 
+  /// The snapshots that are recorded after the mark, committed or not.
+  const std::vector<raft::SnapshotMark>& later_snapshots() const { return later_snapshots_; }
+
  private:
+  void drop_replaced_by_snapshot();
   Result<> add_metadata(const LogReader& reader, ByteView data);
   Result<> add_entry(const LogReader& reader, ByteView data);
   Result<> add_state(const LogReader& reader, ByteView data);
@@ -37,6 +41,9 @@ class Replay {
   raft::Index last_index_;  ///< of the last entry, a snapshot or the mark, whichever is highest
   ReadResult result_;
   SharedBytesPool payloads_;
+  std::optional<raft::Term> term_at_mark_;  ///< of the entry with the mark's index
+  bool entries_replaced_ = false;  ///< the entries continue one that the snapshot contradicts
+  std::vector<raft::SnapshotMark> later_snapshots_;
   bool has_metadata_ = false;
   std::optional<std::size_t> segment_with_entry_;
   std::uint64_t sequence_ = 0;  ///< of that segment

@@ -28,6 +28,13 @@ std::uint64_t next_multiple(std::uint64_t value, std::uint64_t unit) {
 
 }  // namespace
 
+Result<> check_options(const std::string& dir, const Options& options) {
+  if (options.sector_bytes > 0 && kDirectAlign % options.sector_bytes == 0) return {};
+  return fail(Code::kInvalidArgument, "wal " + dir + ": sector_bytes is " +
+                                          std::to_string(options.sector_bytes) +
+                                          "; use a power of two up to 4096");
+}
+
 void Wal::Impl::must(const Result<>& result, const char* step) {
   if (result) return;
   failed = true;
@@ -196,8 +203,12 @@ void Wal::sync() {
 bool Wal::save(const raft::HardState& state, std::span<const raft::Entry> entries) {
   if (state.empty() && entries.empty()) return false;
   const raft::HardState before = impl_->state;
+  const raft::Index snapshot = impl_->saved_snapshot;
+  const bool commits_snapshot = before.commit < snapshot && snapshot <= state.commit;
+  if (commits_snapshot && !entries.empty()) commit_snapshot(state);
   append(state, entries);
-  if (entries.empty() && state.term == before.term && state.vote == before.vote) return false;
+  const bool same_vote = state.term == before.term && state.vote == before.vote;
+  if (entries.empty() && same_vote && !commits_snapshot) return false;
   sync();
   return true;
 }
@@ -210,14 +221,22 @@ void Wal::save_snapshot(raft::SnapshotMark mark, const raft::ConfState* conf_sta
   if (conf_state != nullptr) record.conf_state = *conf_state;
   w.frames.add(RecordType::kSnapshot, encode_snapshot_record(record));
   w.last_index = std::max(w.last_index, mark.index);
+  w.saved_snapshot = mark.index;
   w.recorder.snapshot_saved(mark);
   sync();
   w.recorder.store_resume_point(mark.index);
 }
 
+void Wal::commit_snapshot(const raft::HardState& state) {
+  if (state.empty()) return;
+  append({state.term, state.vote, std::max(impl_->saved_snapshot, impl_->state.commit)}, {});
+  sync();
+}
+
 void Wal::record_syncs() {
   Impl& w = *impl_;
-  TRUSS_CHECK(!w.readable && !w.dirty(), "record_syncs requires a WAL that is synced");
+  TRUSS_CHECK(!w.readable && !w.closed, "record_syncs requires a WAL that is open for writing");
+  if (w.dirty()) sync();
   const auto identity = decode_identity(w.metadata);
   if (!identity || !w.options.sync) return;
   w.recorder.start(w.fs, w.dir, *identity, w.options.allocator);
@@ -228,6 +247,7 @@ void Wal::record_syncs() {
 void Wal::forget_resume_point() { impl_->recorder.forget_resume_point(); }
 
 void Wal::release_to(raft::Index index) {
+  if (impl_->readable) return;  // read_all() still needs the segments.
   auto& held = impl_->held;
   const auto above = std::find_if(held.begin(), held.end(), [&](const HeldSegment& segment) {
     return segment.name.first_index >= index;

@@ -66,6 +66,7 @@ Result<std::unique_ptr<File>> make_first_segment(FileSystem& fs, const std::stri
 
 Result<std::unique_ptr<Wal>> Wal::create(FileSystem& fs, Process& process, std::string dir,
                                          ByteView metadata, const Options& options) {
+  TRUSS_TRY(check_options(dir, options));
   while (dir.size() > 1 && dir.back() == '/') dir.pop_back();
   // The directory itself is never replaced: it may be a mount point or a link, or hold other files.
   TRUSS_TRY(prepare_directory(fs, dir, options.sync));

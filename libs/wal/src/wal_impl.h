@@ -12,6 +12,9 @@
 
 namespace truss::wal {
 
+/// Errors: kInvalidArgument, naming the option.
+Result<> check_options(const std::string& dir, const Options& options);
+
 /// State and steps of the writer. Every step that fails ends the process.
 struct Wal::Impl {
   FileSystem& fs;
@@ -41,6 +44,7 @@ struct Wal::Impl {
   SyncRecorder recorder;
 
   raft::Index last_index;
+  raft::Index saved_snapshot;  ///< of the last save_snapshot()
   raft::Index durable_index;
   raft::Index durable_commit;
   std::uint64_t syncs = 0;

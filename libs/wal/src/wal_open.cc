@@ -1,7 +1,4 @@
-#include <algorithm>
-
-#include "replay.h"
-#include "truss/common/check.h"
+#include "checked_read.h"
 #include "truss/common/zeros.h"
 #include "truss/wal/maintenance.h"
 #include "truss/wal/segment.h"
@@ -11,6 +8,7 @@ namespace truss::wal {
 
 Result<std::unique_ptr<Wal>> Wal::open(FileSystem& fs, Process& process, std::string dir,
                                        raft::SnapshotMark from, const Options& options) {
+  TRUSS_TRY(check_options(dir, options));
   TRUSS_ASSIGN(auto all, list_segments(fs, dir));
   TRUSS_ASSIGN(const auto names, select_segments(dir, std::move(all), from.index));
   auto impl = std::make_unique<Impl>(fs, process, std::move(dir), options);
@@ -30,24 +28,33 @@ Result<std::string> begun_block(const HeldSegment& segment, std::uint64_t end) {
   return fail(Code::kInternal, "wal " + segment.path + ": the file shrank while being read");
 }
 
+ReadLimits limits_of(const Options& options) {
+  ReadLimits limits = options.limits;
+  limits.refuse_synced_hole &= options.refuse_synced_hole && options.sync;
+  return limits;
+}
+
+Unexpected not_readable(const std::string& dir) {
+  return fail(Code::kFailedPrecondition,
+              "wal " + dir + ": the log can be read only once after open(); open it again");
+}
+
 }  // namespace
 
 Result<ReadResult> Wal::read_all() {
   Impl& w = *impl_;
-  TRUSS_CHECK(w.readable, "read_all may be called only once, after the WAL is opened");
-  LogReader reader(sources(w.held), w.options.limits);
-  Replay replay(w.from, w.options.limits.helper);
-  TRUSS_TRY(replay_all(reader, replay));
-  ReadResult result = replay.finish(reader);
-  TRUSS_ASSIGN(const std::uint64_t used, end_of_non_zero(*w.tail().file, reader.end().offset));
-  result.report.stray_bytes = used - reader.end().offset;
+  if (!w.readable || w.closed) return not_readable(w.dir);
+  const ReadLimits limits = limits_of(w.options);
+  const auto synced = sync_record_to_check(w.fs, w.dir, limits);
+  TRUSS_ASSIGN(ReadResult result,
+               read_checked(w.fs, w.dir, w.held, w.from, synced, limits, TornTail::kFails));
   TRUSS_TRY(w.continue_after(result));
   return result;
 }
 
 Result<> Wal::resume_after(const ReadResult& log) {
   Impl& w = *impl_;
-  TRUSS_CHECK(w.readable, "resume_after may be called only once, after the WAL is opened");
+  if (!w.readable || w.closed) return not_readable(w.dir);
   // Another writer would have continued at the old end, or in a new segment.
   std::string next(kFrameHeaderBytes, '\0');
   TRUSS_TRY(w.tail().file->pread(next, log.report.tail_offset));
@@ -71,9 +78,7 @@ Result<> Wal::Impl::continue_after(const ReadResult& log) {
   offset = log.report.tail_offset;
   last_index = log.report.last_index;
   recorder.reset(from);
-  // Entries of an earlier term than the snapshot's were replaced by it.
-  const auto replaced = [&](const raft::Entry& entry) { return entry.term < from.term; };
-  recorder.appended({}, {log.entries.begin(), std::ranges::find_if(log.entries, replaced)});
+  recorder.appended({}, log.entries);
   for (const ResumePoint& point : log.report.resume_points) recorder.offer(point);
   mark_durable();
   claim_tail();
@@ -81,17 +86,11 @@ Result<> Wal::Impl::continue_after(const ReadResult& log) {
   return {};
 }
 
-namespace {
-
-/// Refuses to go on, be it by cutting or by overwriting, where synced entries have vanished.
-Result<> refuse_synced_hole(FileSystem& fs, const std::string& dir, const Options& options) {
-  if (!options.refuse_synced_hole || !options.sync) return {};
-  TRUSS_ASSIGN(const auto hole, find_hole(fs, dir, options.limits));
-  if (hole && hole->synced) return fail(Code::kCorruption, hole->message());
-  return {};
+bool commit_applied(ReadResult& log, raft::Index applied) {
+  if (applied <= log.hard_state.commit) return false;
+  log.hard_state.commit = applied;
+  return true;
 }
-
-}  // namespace
 
 Result<OpenedWal> open_and_read(FileSystem& fs, Process& process, const std::string& dir,
                                 raft::SnapshotMark from, const Options& options) {
@@ -100,14 +99,12 @@ Result<OpenedWal> open_and_read(FileSystem& fs, Process& process, const std::str
     TRUSS_ASSIGN(opened.wal, Wal::open(fs, process, dir, from, options));
     auto contents = opened.wal->read_all();
     if (contents) {
-      if (contents->report.stray_bytes > 0) TRUSS_TRY(refuse_synced_hole(fs, dir, options));
       opened.contents = *std::move(contents);
       return opened;
     }
     if (!is_torn(contents.error()) || opened.repaired) return Unexpected(contents.error());
-    TRUSS_TRY(refuse_synced_hole(fs, dir, options));
     opened.wal.reset();  // its locks would keep repair() out
-    TRUSS_TRY(repair(fs, dir, options.limits));
+    TRUSS_TRY(repair(fs, dir, limits_of(options)));
     opened.repaired = true;
   }
 }

@@ -63,11 +63,14 @@ TEST_CASE("an append that would replace a committed entry ends the process") {
              "a committed raft entry would be replaced"));
 }
 
-TEST_CASE("an empty proposal, two Readys in a row and a lone advance end the process") {
+TEST_CASE("an empty proposal is refused") {
+  Cluster cluster(1);
+  CHECK_FALSE(cluster[1].raft->propose(std::span<truss::SharedBytes>()).has_value());
+}
+
+TEST_CASE("two Readys in a row and a lone advance end the process") {
   Cluster cluster(1);
   RawNode& node = *cluster[1].raft;
-  CHECK(says(last_words([&] { (void)node.propose(std::span<truss::SharedBytes>()); }),
-             "empty raft proposal"));
   CHECK(says(last_words([&] {
                (void)node.ready();
                (void)node.ready();

@@ -2,6 +2,7 @@ truss_test(wal BUSY
   SOURCES
     artefact_test.cc
     damage_test.cc
+    defaults_test.cc
     hole_test.cc
     log_reader_test.cc
     maintenance_test.cc

@@ -235,7 +235,6 @@ Swept sweep(std::uint64_t seed, int steps, const std::function<bool(const SimOp&
   TestLog log;
   log.options.segment_bytes = 8192;
   log.options.sector_bytes = seed % 2 == 0 ? kSectorBytes : kDirectAlign;
-  log.options.refuse_synced_hole = true;  // no legal crash may look like one
   Truth truth;
   testing::CrashSweep sweep({.seed = seed, .copies_per_point = copies}, Check(truth, log.options));
   if (skip) log.fs.inject(testing::skip_matching(skip));

@@ -22,7 +22,6 @@ struct SavedLog : TestLog {
       ends.push_back(read_log(fs, dir, {})->report.tail_offset);
     }
     wal.reset();
-    options.refuse_synced_hole = true;
   }
   void zero(std::uint64_t from, std::uint64_t bytes) {
     overwrite(kFirstSegment, std::string(bytes, '\0'), from);

@@ -8,7 +8,6 @@
 #include "truss/recovery/database_view.h"
 #include "truss/recovery/known_peers.h"
 #include "truss/recovery/lost_data.h"
-#include "truss/recovery/snap_files.h"
 #include "truss/recovery/wal_coverage.h"
 #include "truss/recovery/wal_location.h"
 #include "truss/snap/snapshotter.h"
@@ -83,7 +82,7 @@ raft::Snapshot covered_snapshot(const DataDir& dir, FileSystem& files, raft::Ind
   const auto marks = snap::Snapshotter(files, quiet, dir.snap).list();
   for (const raft::SnapshotMark& mark : marks.value_or(std::vector<raft::SnapshotMark>())) {
     if (mark.index > applied) continue;
-    auto snapshot = read_snap_file(files, dir.snap, mark);
+    auto snapshot = snap::read_snap_file(files, dir.snap, mark);
     if (snapshot) return *std::move(snapshot);
   }
   return {};

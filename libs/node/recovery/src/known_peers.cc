@@ -6,7 +6,6 @@
 
 #include "truss/apply/db_summary.h"
 #include "truss/cluster/member_json.h"
-#include "truss/recovery/snap_files.h"
 #include "truss/snap/snapshotter.h"
 #include "truss/snap/v2_store.h"
 
@@ -21,7 +20,7 @@ struct Roster {
 };
 
 Result<Roster> roster_in(const DataDir& dir, FileSystem& files, raft::SnapshotMark mark) {
-  TRUSS_ASSIGN(const auto snapshot, read_snap_file(files, dir.snap, mark));
+  TRUSS_ASSIGN(const auto snapshot, snap::read_snap_file(files, dir.snap, mark));
   TRUSS_ASSIGN(const auto document, snap::parse_v2_store(snapshot.data.view()));
   Roster roster{{}, {document.removed.begin(), document.removed.end()}, snapshot.metadata.index};
   for (const Member& member : document.members) roster.members[member.id] = member;

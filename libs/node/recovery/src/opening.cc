@@ -180,16 +180,6 @@ Result<> check_unreached(const DataDir& dir, const wal::ReadResult& log, const O
           " is missing or corrupt; put the files back if you have them; " + kReplaceOrRecover);
 }
 
-/// Rejects corruption in the middle of the last segment, which looks like the end of the WAL.
-/// Truncating the WAL there would drop entries that were synced, and perhaps acknowledged.
-Result<> check_holes(const DataDir& dir, const Settings& config, FileSystem& files,
-                     const wal::ReadLimits& limits) {
-  if (config.unsafe_no_fsync) return {};
-  TRUSS_ASSIGN(const auto hole, wal::find_hole(files, dir.wal, limits));
-  if (!hole || !hole->synced) return {};
-  return fail(Code::kCorruption, hole->message());
-}
-
 /// Checks that the database has resulted from this WAL. That reads the WAL a second time, so it is
 /// done only if the database does not list this member or has applied no entry after the bootstrap.
 Result<> check_origin(const DataDir& dir, FileSystem& files, const wal::ReadResult& log,
@@ -215,7 +205,6 @@ Result<> check_log(const DataDir& dir, const Settings& config, FileSystem& files
                   "put the original files back, or restore from a snapshot");
   }
   TRUSS_ASSIGN(plan.identity, wal::decode_identity(log.metadata));
-  drop_overtaken(log.entries, plan.snapshot);
   const auto record = wal::read_sync_record(files, dir.wal);
   plan.wal_in_doubt = !log.report.findings.empty() || (record && wal::may_lack(log, *record));
   TRUSS_TRY(check_unreached(dir, log, plan));
@@ -263,16 +252,11 @@ Result<> check_rebuildable(const DataDir& dir, const std::vector<wal::SnapshotRe
 }  // namespace
 
 wal::ReadLimits read_limits(const Settings& config, CompatLevel level, Executor& helper) {
-  return {level == CompatLevel::k34 ? wal::k34RecordLimitBytes : 0,
-          config.processors > 1 ? &helper : nullptr};
-}
-
-/// Removes the entries from the first one with an earlier term than the snapshot `from`. They come
-/// from a former leader, and were never committed.
-void drop_overtaken(std::vector<raft::Entry>& entries, const std::optional<raft::Snapshot>& from) {
-  if (!from) return;
-  const auto overtaken = [&](const raft::Entry& e) { return e.term < from->metadata.term; };
-  entries.erase(std::find_if(entries.begin(), entries.end(), overtaken), entries.end());
+  // Only the database shows whether the sync record and a later snapshot count; see check_log().
+  return {.max_record_bytes = level == CompatLevel::k34 ? wal::k34RecordLimitBytes : 0,
+          .helper = config.processors > 1 ? &helper : nullptr,
+          .refuse_synced_hole = !config.unsafe_no_fsync,
+          .check_completeness = false};
 }
 
 namespace {
@@ -321,7 +305,6 @@ Result<> examine_rest(const DataDir& dir, const Settings& config, FileSystem& fi
   if (plan.wal_skipped_to) return {};
   whole.contents.reset();
   const wal::ReadLimits limits = read_limits(config, plan.level, helper);
-  TRUSS_TRY(check_holes(dir, config, files, limits));
   TRUSS_ASSIGN(wal::ReadResult log, wal::read_log(files, dir.wal, plan.start(), limits));
   return check_log(dir, config, files, log, plan);
 }

@@ -50,7 +50,7 @@ std::set<raft::NodeId> ids_in_wal(const ReplayableWal& wal, const DataDir& dir, 
   std::set<raft::NodeId> ids{wal.identity->node_id};
   for (const ConfChangeAt& at : wal.conf_changes) ids.insert(at.change.node_id);
   for (const raft::SnapshotMark& mark : wal.snapshots) {
-    const auto snapshot = read_snap_file(files, dir.snap, mark);
+    const auto snapshot = snap::read_snap_file(files, dir.snap, mark);
     if (!snapshot) continue;
     const raft::ConfState& conf = snapshot->metadata.conf_state;
     ids.insert(conf.voters.begin(), conf.voters.end());
@@ -137,7 +137,7 @@ WalCoverage::WalCoverage(const ReplayableWal& wal, const DataDir& dir, FileSyste
   for (const raft::SnapshotMark& mark : wal.snapshots) {
     if (mark.index > wal.hard_state.commit) continue;
     if (wal.term_of(mark.index) != mark.term) superseded_ = std::max(superseded_, mark.index);
-    if (by_record || read_snap_file(files, dir.snap, mark)) starts_.push_back(mark.index);
+    if (by_record || snap::read_snap_file(files, dir.snap, mark)) starts_.push_back(mark.index);
   }
 }
 
@@ -224,6 +224,7 @@ Result<> record_snapshot(raft::SnapshotMark mark, const std::string& db_path,
   }
   wal::Options options;
   options.segment_bytes = config.wal_segment_bytes;
+  options.refuse_synced_hole = false;  // `wal.intact` has decided that, with more evidence.
   TRUSS_ASSIGN(const wal::OpenedWal log,
                wal::open_and_read(environment.files, environment.process, dir.wal,
                                   newest_committed_snapshot(wal), options));

@@ -3,15 +3,22 @@
 #include <algorithm>
 
 #include "truss/common/own_files.h"
+#include "truss/common/space_claims.h"
 #include "truss/snap/snap_file.h"
 
 namespace truss::snap {
 namespace {
 
-/// A .snap holds the v2 document only: megabytes at most.
-constexpr std::uint64_t kMaxSnapFileBytes = std::uint64_t{1} << 30;
+constexpr std::uint64_t kMaxSnapFileBytes = std::uint64_t{512} << 20;
 
 }  // namespace
+
+Result<raft::Snapshot> read_snap_file(FileSystem& fs, const std::string& dir,
+                                      raft::SnapshotMark mark) {
+  TRUSS_ASSIGN(const std::string bytes,
+               read_file(fs, join_path(dir, snap_file_name(mark)), kMaxSnapFileBytes));
+  return decode_snap_file(bytes);
+}
 
 Snapshotter::Snapshotter(FileSystem& fs, Logger& log, std::string dir)
     : fs_(fs), log_(log), dir_(std::move(dir)) {}
@@ -26,8 +33,10 @@ Result<> Snapshotter::save(const raft::Snapshot& snapshot) {
     const auto encoding = timed(&SnapMetrics::encodings);
     bytes = encode_snap_file(snapshot);
   }
-  TRUSS_TRY(write_file(path, bytes));
-  return fs_.sync_dir(dir_);
+  Result<> saved = write_file(path, bytes);
+  if (saved) saved = fs_.sync_dir(dir_);
+  if (!saved && is_out_of_space(saved.error())) (void)fs_.remove(path);
+  return saved;
 }
 
 Result<> Snapshotter::write_file(const std::string& path, ByteView bytes) {
@@ -53,14 +62,6 @@ Result<std::vector<raft::SnapshotMark>> Snapshotter::list() {
   return marks;
 }
 
-Result<raft::Snapshot> Snapshotter::read(const std::string& name) {
-  const std::string path = join_path(dir_, name);
-  TRUSS_ASSIGN(const std::string bytes, read_file(fs_, path, kMaxSnapFileBytes));
-  auto snapshot = decode_snap_file(bytes);
-  if (!snapshot) return fail(path, std::move(snapshot).error());
-  return snapshot;
-}
-
 void Snapshotter::set_aside(const std::string& name, const Error& why) {
   const std::string path = join_path(dir_, name);
   log_.warn("failed to read a snap file", {{"path", path}, {"error", why.message}});
@@ -74,11 +75,23 @@ Result<raft::Snapshot> Snapshotter::load_newest() {
   TRUSS_ASSIGN(const auto marks, list());
   for (const raft::SnapshotMark& mark : marks) {
     const std::string name = snap_file_name(mark);
-    auto snapshot = read(name);
+    auto snapshot = read_snap_file(fs_, dir_, mark);
     if (snapshot || snapshot.error().code != Code::kCorruption) return snapshot;
     set_aside(name, snapshot.error());
   }
   return fail(Code::kNotFound, dir_ + ": no usable .snap file");
+}
+
+Result<raft::Snapshot> Snapshotter::load_recorded(std::vector<raft::SnapshotMark> marks) {
+  std::ranges::sort(marks, std::greater());
+  for (const raft::SnapshotMark& mark : marks) {
+    auto snapshot = read_snap_file(fs_, dir_, mark);
+    if (!snapshot && snapshot.error().code == Code::kNotFound) continue;
+    if (snapshot || snapshot.error().code != Code::kCorruption) return snapshot;
+    log_.warn("failed to read a snap file", {{"path", join_path(dir_, snap_file_name(mark))},
+                                             {"error", snapshot.error().message}});
+  }
+  return raft::Snapshot();
 }
 
 Result<> Snapshotter::remove_orphans() {

@@ -1,7 +1,7 @@
 #include <algorithm>
 
-#include "truss/recovery/snap_files.h"
 #include "truss/snap/snap_file.h"
+#include "truss/snap/snapshotter.h"
 #include "truss/snap/v2_store.h"
 #include "truss/waltool/evidence.h"
 
@@ -9,7 +9,7 @@ namespace truss::waltool {
 namespace {
 
 Result<> read_into(FileSystem& fs, const std::string& dir, SnapFacts& facts) {
-  TRUSS_ASSIGN(const raft::Snapshot snapshot, recovery::read_snap_file(fs, dir, facts.mark));
+  TRUSS_ASSIGN(const raft::Snapshot snapshot, snap::read_snap_file(fs, dir, facts.mark));
   const auto& metadata = snapshot.metadata;
   if (metadata.index != facts.mark.index || metadata.term != facts.mark.term)
     return fail(Code::kCorruption, "the snapshot's index or term does not match its file name");

@@ -3,21 +3,13 @@
 #include <algorithm>
 #include <utility>
 
+#include "truss/raft/origin.h"
 #include "truss/server/errors.h"
 
 namespace truss::server {
 namespace {
 
 bool is_proposal(const raft::Message& message) { return message.type == raft::MessageType::kProp; }
-
-/// Returns whether raft would take `message` as this member's own report that something is synced
-/// or applied. Raft trusts such reports, so they must never come from the network.
-bool claims_local_origin(const raft::Message& message, raft::NodeId self) {
-  using enum raft::MessageType;
-  const bool follows_sync =
-      message.type == kAppResp || message.type == kVoteResp || message.type == kPreVoteResp;
-  return raft::is_storage_thread(message.from) || (message.from == self && follows_sync);
-}
 
 }  // namespace
 
@@ -92,13 +84,13 @@ void RaftMailbox::receive_all(std::vector<raft::Message> messages) {
 }
 
 void RaftMailbox::receive_snapshot(raft::Message message) {
-  if (claims_local_origin(message, self_)) return;
+  if (raft::claims_local_origin(message, self_)) return;
   put(Schedule::kPost, [&] { input_.received.messages.push_back(std::move(message)); });
 }
 
 void RaftMailbox::queue(raft::Message message) {
   // A snapshot is accepted only through receive_snapshot(), when its database is on disk.
-  if (message.type == raft::MessageType::kSnap || claims_local_origin(message, self_)) return;
+  if (message.type == raft::MessageType::kSnap || raft::claims_local_origin(message, self_)) return;
   std::size_t bytes = 0;
   for (const raft::Entry& entry : message.entries) bytes += entry.data.size();
   Messages& to = is_proposal(message) ? batch_.forwarded : input_.received;

@@ -7,7 +7,6 @@
 #include "consensus/unsynced_appends.h"
 #include "truss/common/check.h"
 #include "truss/common/space_claims.h"
-#include "truss/snap/snap_file.h"
 #include "truss/wal/maintenance.h"
 
 /// Each turn() takes the queued jobs, writes them, syncs once if any of them needs it, and reports
@@ -181,12 +180,7 @@ void WalThread::sync() {
 Result<> WalThread::write(Job& job) {
   if (!job.snapshot.empty()) {
     TRUSS_TRY(try_write_snapshot(job.snapshot));
-    // A start ignores a snapshot that no hard state has committed. If a power failure kept later
-    // entries but not their hard state, those entries would follow a gap.
-    if (!job.state.empty()) {
-      wal_->append({job.state.term, job.state.vote, job.snapshot.metadata.index}, {});
-      wal_->sync();
-    }
+    wal_->commit_snapshot(job.state);
   }
   const ScopedTime timed(clock_, status_.wal_write_durations);
   wal_->append(job.state, job.entries);
@@ -243,7 +237,6 @@ Result<> WalThread::try_write_snapshot(const raft::Snapshot& snapshot) {
     if (owner_.env.reserve == nullptr || !is_out_of_space(saved.error())) {
       process_.fatal(failure.value().message);
     }
-    (void)owner_.env.files.remove(join_path(owner_.dir.snap, snap::snap_file_name(mark)));
     return failure;
   }
   wal_->save_snapshot(mark, conf_state_in_log_ ? &meta.conf_state : nullptr);

@@ -256,14 +256,12 @@ void tidy(const DataDir& dir, raft::Index from, FileSystem& files, Logger& logge
     logger.warn("failed to remove leftover snapshot files", {{"error", done.error().message}});
 }
 
-/// Raises the commit index to the applied index, because an applied entry is committed. After a
-/// crash, the commit index in the WAL can be lower: a change of only that index is not synced, and
-/// etcd may never write it. examine() has checked that the WAL contains all applied entries.
-void raise_commit(std::uint64_t applied, raft::HardState& state, Logger& logger) {
-  if (applied <= state.commit.value()) return;
+/// examine() has checked that the WAL contains all applied entries.
+void raise_commit(std::uint64_t applied, wal::ReadResult& log, Logger& logger) {
+  const raft::Index stored = log.hard_state.commit;
+  if (!wal::commit_applied(log, raft::Index(applied))) return;
   logger.info("raising the WAL's commit index to the index that the database has already applied",
-              {{"commit", state.commit.value()}, {"consistent-index", applied}});
-  state.commit = raft::Index(applied);
+              {{"commit", stored.value()}, {"consistent-index", applied}});
 }
 
 /// Loads the membership at the snapshot. Without v2 data, the membership is known only at the
@@ -329,7 +327,6 @@ Result<> heal_db(const OpenPlan& plan, const DataDir& dir, FileSystem& files, Lo
 /// this start.
 /// \param taken_over  another program, such as etcd, has written the database last
 void record_wal_origin(const Opened& opened, bool taken_over, const Environment& env) {
-  if (opened.wal->dirty()) opened.wal->sync();
   opened.wal->record_syncs();
   for (const Result<>& recorded :
        {wal::mark_as_original(env.files, opened.dir.wal, env.identify_file),
@@ -381,11 +378,9 @@ Result<Opened> reopen(OpenPlan plan, bool force, const Config& config, ClusterIn
   }
   if (log.repaired) logger.info("repaired WAL", {{"path", std::string_view(dir.wal)}});
   opened.wal = std::move(log.wal);
+  raise_commit(plan.db.meta.consistent_index, log.contents, logger);
   opened.hard_state = log.contents.hard_state;
   opened.entries = std::move(log.contents.entries);
-  // Entries after a received snapshot that have an earlier term than it were never committed.
-  drop_overtaken(opened.entries, opened.snapshot);
-  raise_commit(plan.db.meta.consistent_index, opened.hard_state, logger);
   TRUSS_TRY(load_membership(plan.db, opened, logger));
   if (!plan.db_exists && !opened.entries.empty()) {
     logger.warn("the database is missing; rebuilding it from the WAL",

@@ -17,6 +17,13 @@ struct ReadLimits {
   std::uint64_t max_record_bytes = 0;
   /// Of a replay: gets memory ready for the entries of a large log. Null: nobody does.
   Executor* helper = nullptr;
+  /// Fails with kCorruption instead of ending the log before records that were provably synced.
+  /// False behaves like etcd, which drops them. Use false for a log that is written without syncs.
+  /// LogReader ignores this field and the next.
+  bool refuse_synced_hole = true;
+  /// With `refuse_synced_hole`, also compares the log with its sync record and with the snapshots
+  /// after the mark. Only a caller that decides this from further evidence should turn it off.
+  bool check_completeness = true;
 };
 inline constexpr std::uint64_t k34RecordLimitBytes = 10 << 20;
 

@@ -81,11 +81,14 @@ Result<std::optional<Hole>> find_hole(FileSystem& fs, const std::string& dir,
                                       ReadLimits limits = {});
 
 struct PurgeLimits {
+  /// Stands for the index of the newest of valid_snapshots().
+  static constexpr raft::Index kNewestSnapshot{UINT64_MAX - 1};
+
   /// Segments to keep; 0: all.
   std::uint32_t max_wals = 5;
-  /// Consistent index of the *older* of the db's two roots: a segment goes only if the next one
-  /// begins at or below it, so that a member that falls back to that root can replay.
-  raft::Index older_root;
+  /// The lowest index from which the log may have to be replayed. A segment is removed only if the
+  /// next one begins at or below it. The default costs a pass over the log.
+  raft::Index older_root = kNewestSnapshot;
   std::uint32_t most = UINT32_MAX;  ///< segments to remove in one call
 };
 

@@ -23,12 +23,13 @@ struct Options {
   ReadLimits limits;
   /// False is --unsafe-no-fsync: nothing is ever synced.
   bool sync = true;
-  /// open_and_read() refuses a log from whose last segment entries have vanished that were synced
-  /// (see find_hole). etcd takes such a log and forgets the entries. Of no effect without `sync`.
-  bool refuse_synced_hole = false;
+  /// Reading fails if entries have vanished that were provably synced (see ReadLimits). etcd opens
+  /// such a log and forgets the entries. The option has no effect without `sync`.
+  bool refuse_synced_hole = true;
   /// Where the next segment is preallocated; null: by the WAL's own thread, when it cuts.
   Executor* allocator = nullptr;
-  /// The unit of synced writes on a file system that does not implement SectorSizes.
+  /// The unit of synced writes on a file system that does not implement SectorSizes. It must be a
+  /// power of two up to 4096.
   std::size_t sector_bytes = kDirectAlign;
 };
 
@@ -65,9 +66,14 @@ struct ReadResult {
   std::string metadata;  ///< payload of METADATA, see decode_identity
   raft::HardState hard_state;
   /// Entries above the mark, consecutive. Those above hard_state.commit may not be committed.
+  /// Entries that a later entry or the snapshot at the mark has replaced are left out.
   std::vector<raft::Entry> entries;
   ReadReport report;
 };
+
+/// Raises the commit index of `log` to `applied`, the last entry in a durable state machine. A new
+/// commit index alone is not synced, so after a crash it can be lower. Returns true if it was.
+bool commit_applied(ReadResult& log, raft::Index applied);
 
 /// The write-ahead log of one member, bytes as etcd's.
 ///
@@ -84,14 +90,16 @@ class Wal {
   /// Creates a log in `dir`, which may already exist, be a mount point and hold other files. After
   /// a crash there is a complete log or none. The parent directory must exist.
   /// \param metadata  payload of METADATA, see encode_identity
-  /// *Errors:* kAlreadyExists if there is a log; kFailedPrecondition if one is being made; I/O.
+  /// *Errors:* kAlreadyExists if there is a log; kFailedPrecondition if one is being made;
+  /// kInvalidArgument for options that cannot work; I/O.
   /// *Durability:* log, its name and its directory are on disk.
   static Result<std::unique_ptr<Wal>> create(FileSystem& fs, Process& process, std::string dir,
                                              ByteView metadata, const Options& options);
 
   /// Opens the log for reading from `from` and then writing, and locks its segments.
   /// *Errors:* kNotFound if no segment reaches back to `from`; kUnavailable if locked by another
-  /// process; kCorruption if segments are missing; I/O errors. Nothing is changed.
+  /// process; kCorruption if segments are missing; kInvalidArgument as for create(); I/O errors.
+  /// Nothing is changed.
   static Result<std::unique_ptr<Wal>> open(FileSystem& fs, Process& process, std::string dir,
                                            raft::SnapshotMark from, const Options& options);
 
@@ -100,9 +108,10 @@ class Wal {
   Wal& operator=(const Wal&) = delete;
 
   /// Reads the log from the mark given to open(). Once, and before any write.
-  /// *Errors:* is_torn() - call repair() once, open again; kCorruption - damage, or a term that
-  /// contradicts the mark. Nothing is changed.
-  /// *Durability:* what it returns is on disk (a killed predecessor may have left it in the cache).
+  /// *Errors:* is_torn() - call repair() once, open again; kCorruption - damage, lost synced
+  /// entries, or a term that contradicts the mark; kFailedPrecondition - a second call, or one
+  /// after create() or close(). Nothing is changed. *Durability:* what it returns is on disk (a
+  /// killed predecessor may have left it in the cache).
   Result<ReadResult> read_all();
 
   /// Replaces read_all() for a caller that has read the log from the same mark before it took the
@@ -124,14 +133,22 @@ class Wal {
   void sync();
 
   /// append(), then sync() if etcd would: entries, or a new term or vote. True if it synced.
+  /// A new commit index alone is written by the next sync (see commit_applied()), unless it commits
+  /// a saved snapshot.
   bool save(const raft::HardState& state, std::span<const raft::Entry> entries);
 
   /// Appends a SNAPSHOT record and syncs. The `.snap` file must be on disk already.
   /// \param conf_state  membership at the mark; null at level 3.4
   void save_snapshot(raft::SnapshotMark mark, const raft::ConfState* conf_state);
 
-  /// From now on, describes each sync in the sync record (see sync_record.h). Requires that
-  /// nothing is dirty(). Does nothing without Options::sync.
+  /// Syncs the term and vote of `state`, with the last saved snapshot's index as the commit index.
+  /// A restart ignores a leader's snapshot until then, so later entries would follow a gap. save()
+  /// does this automatically; call it before append().
+  void commit_snapshot(const raft::HardState& state);
+
+  /// From now on, describes each sync in the sync record (see sync_record.h), which also proves the
+  /// loss of the last records. Syncs first if dirty(). Requires metadata from encode_identity().
+  /// Does nothing without Options::sync.
   void record_syncs();
   /// Removes the resume point from the sync record and stores no other, so that the next start
   /// reads the whole WAL (see resume.h).
@@ -169,7 +186,7 @@ struct OpenedWal {
 };
 
 /// open() and read_all(), with one repair() of a torn tail between two tries, as a server starts.
-/// *Errors:* as theirs; kCorruption for a synced hole, if the options say so.
+/// *Errors:* as theirs.
 Result<OpenedWal> open_and_read(FileSystem& fs, Process& process, const std::string& dir,
                                 raft::SnapshotMark from, const Options& options);
 

@@ -65,10 +65,6 @@ Result<OpenPlan> examine(const DataDir& dir, const Settings& config, FileSystem&
 /// Whether the member keeps a checkpoint. The initial corruption check reads all values anyway.
 inline bool uses_checkpoint(const Settings& config) { return !config.initial_corrupt_check; }
 
-/// Removes the entries after the received snapshot `from` that have an earlier term than it. They
-/// come from a former leader, and were never committed.
-void drop_overtaken(std::vector<raft::Entry>& entries, const std::optional<raft::Snapshot>& from);
-
 /// Returns the limits for reading the WAL at `level`. `helper` is used if there are several CPUs.
 wal::ReadLimits read_limits(const Settings& config, CompatLevel level, Executor& helper);
 

@@ -16,6 +16,11 @@
 
 namespace truss::snap {
 
+/// Reads the `.snap` file of `mark` in `dir`. A corrupt file stays in place.
+/// *Errors:* kCorruption; kNotFound; I/O.
+Result<raft::Snapshot> read_snap_file(FileSystem& fs, const std::string& dir,
+                                      raft::SnapshotMark mark);
+
 /// The `member/snap` directory: saves, chooses and ages `.snap` and `.snap.db` files.
 ///
 /// *Lives on:* WAL thread. *Source:* etcd snap/snapshotter.go, snap/db.go.
@@ -29,14 +34,18 @@ class Snapshotter {
     metrics_ = &metrics;
   }
 
-  /// Writes the snapshot's `.snap` file. An empty snapshot is nothing.
+  /// Writes the snapshot's `.snap` file. An empty snapshot is nothing. A full disk leaves no file.
   /// *Durability:* file and name are on disk (etcd leaves the name to chance).
   Result<> save(const raft::Snapshot& snapshot);
 
   /// The newest readable snapshot. A bad file is renamed to `NAME.snap.broken` and the next older
-  /// one is tried.
+  /// one is tried. The WAL may not have recorded it, so a restart must use load_recorded().
   /// *Errors:* kNotFound if there is none; I/O.
   Result<raft::Snapshot> load_newest();
+
+  /// Returns the newest intact snapshot among `marks`, which come from wal::valid_snapshots(), or
+  /// an empty snapshot if there is none. Changes no file. *Errors:* I/O.
+  Result<raft::Snapshot> load_recorded(std::vector<raft::SnapshotMark> marks);
 
   /// Marks of all `.snap` files by name, newest first.
   Result<std::vector<raft::SnapshotMark>> list();
@@ -53,7 +62,6 @@ class Snapshotter {
   Result<std::vector<std::string>> purge(std::uint32_t max_files, raft::Index older_root);
 
  private:
-  Result<raft::Snapshot> read(const std::string& name);
   Result<> write_file(const std::string& path, ByteView bytes);
   ScopedTime timed(DurationCounts SnapMetrics::*counts) const;
   void set_aside(const std::string& name, const Error& why);
