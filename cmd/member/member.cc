@@ -60,15 +60,9 @@ peer::Options peer_options(const Options& given, MemberTls& tls) {
   return options;
 }
 
-/// The port of the peers: what it may hold unsent is bounded, so that no heartbeat waits behind it.
 net::ServerOptions peer_port_options(net::ServerOptions options, const peer::Options& peer) {
   options.reserved_descriptors = descriptor_reserves().peers;
-  options.http_read_timeout = peer.read_timeout;
-  options.write_timeout = peer.write_timeout;
-  options.stream_high_water = peer.unsent_bytes;
-  options.stream_low_water = peer.unsent_bytes / 2;
-  options.unsent_kernel_bytes = peer.unsent_bytes / 2;
-  return options;
+  return peer::port_options(std::move(options), peer);
 }
 
 peer::Options resuming_snapshots(peer::Options options, FileSystem& files,

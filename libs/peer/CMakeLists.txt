@@ -4,6 +4,7 @@ truss_library(peer
     src/address_check.cc
     src/bodies.cc
     src/context.cc
+    src/endpoint.cc
     src/gather.cc
     src/member_routes.cc
     src/message_stream.cc
@@ -14,6 +15,7 @@ truss_library(peer
     src/probe.cc
     src/prober.cc
     src/queries.cc
+    src/raft_inbox.cc
     src/raft_routes.cc
     src/extension_route.cc
     src/request_header.cc

@@ -34,8 +34,11 @@ Context::Context(net::IoThread& loop, net::IoThread& bulk_loop, Runtime& runtime
       streams(std::make_unique<net::HttpClient>(loop, clock, stream_client(options))),
       requests(std::make_unique<net::HttpClient>(loop, clock, request_client(options))),
       uploads(std::make_unique<net::HttpClient>(bulk, clock, stream_client(options))),
-      inbox(clock, options.snapshot_keep,
-            [this](std::uint64_t size_bytes) { return local->receive_db(size_bytes); }) {}
+      inbox(clock, options.snapshot_keep, [this](std::uint64_t size_bytes) {
+        auto db = local->receive_db(size_bytes);
+        if (db && !*db) db = DefaultMember::no_data();
+        return db;
+      }) {}
 
 void Context::restore_inbox() {
   auto db = options.resume_snapshot ? options.resume_snapshot() : nullptr;

@@ -10,6 +10,7 @@
 
 #include "snapshot_refusals.h"
 #include "truss/net/http_client.h"
+#include "truss/peer/default_member.h"
 #include "truss/peer/snapshot_inbox.h"
 #include "truss/peer/transport.h"
 
@@ -48,7 +49,8 @@ struct Context : std::enable_shared_from_this<Context> {
   std::unique_ptr<net::HttpClient> uploads;  ///< on `bulk`
   Identity identity;
   TransportSink* sink = nullptr;  ///< null before start() and after stop()
-  LocalMember* local = nullptr;
+  DefaultMember default_member;
+  LocalMember* local = &default_member;
   Observer* observer = nullptr;  ///< null: nobody measures
   bool stopped = false;
   SnapshotRefusals refusals;  ///< of snapshots that came in; thread: any

@@ -48,6 +48,8 @@ struct Transport::Impl : std::enable_shared_from_this<Transport::Impl> {
   void remove_peer(raft::NodeId id);
   void add_remote(raft::NodeId id, std::vector<std::string> peer_urls);
   void stop();
+  /// Stops, releases the connections and waits for the files executor. Thread: any but that one.
+  void shut_down();
 
   /// A stream of a known peer was dialled in; the gate and the removed are dealt with.
   void attach(raft::NodeId from, StreamKind kind, const net::HttpRequest& request,
@@ -63,7 +65,8 @@ struct Transport::Impl : std::enable_shared_from_this<Transport::Impl> {
   const std::shared_ptr<Context> context;
   absl::flat_hash_map<raft::NodeId, std::shared_ptr<Peer>> peers;
   absl::flat_hash_map<raft::NodeId, std::shared_ptr<Pipeline>> remotes;
-  std::vector<Peer*> touched;  ///< scratch of send()
+  /// Scratch of send(). It owns the peers, because a callback may remove them.
+  std::vector<std::shared_ptr<Peer>> touched;
   LogRateLimit dropped_lines;
 
   // Thread: any.

@@ -25,8 +25,7 @@ void refuse_processing(net::HttpReply& reply, const Identity& who) {
 void process(Transport::Impl& impl, const net::HttpRequest& request, raft::Message message,
              net::HttpReply reply) {
   Context& context = *impl.context;
-  if (context.stopped || context.local == nullptr)
-    return refuse_processing(reply, context.identity);
+  if (context.stopped) return refuse_processing(reply, context.identity);
   impl.meet_stranger(request);
   if (message.to != context.identity.self || context.local->is_removed(message.from)) {
     return refuse_processing(reply, context.identity);

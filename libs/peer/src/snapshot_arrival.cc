@@ -98,6 +98,14 @@ void SnapshotArrival::hand_over(const std::string& path, std::function<void(bool
       });
 }
 
+void SnapshotArrival::hand_over_message() {
+  impl_->run_or_post([self = shared_from_this()](Transport::Impl& i) {
+    i.meet_stranger(self->request_);
+    if (i.context->sink != nullptr) i.context->sink->receive(*self->message_);
+    self->answer({}, nullptr);
+  });
+}
+
 void SnapshotArrival::answer(const Result<>& validation, std::function<void(bool)> outcome) {
   const bool delivered = record_verdict(validation);
   if (outcome) outcome(delivered);

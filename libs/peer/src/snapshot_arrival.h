@@ -37,6 +37,8 @@ class SnapshotArrival : public std::enable_shared_from_this<SnapshotArrival> {
   /// the response. Calls `outcome` on the transport's thread to report whether raft received the
   /// message. Call this method only once.
   void hand_over(const std::string& path, std::function<void(bool)> outcome);
+  /// Passes a snapshot that has no database directly to raft, and responds.
+  void hand_over_message();
 
   /// Rejects the request. Only the first call takes effect. Thread: any.
   void refuse_with(int status, const std::string& text);

@@ -21,6 +21,13 @@ namespace {
 
 constexpr Duration kLongestPause = std::chrono::seconds(5);
 
+/// The source of a snapshot whose message holds all of its data.
+class NoDatabase final : public SnapshotSource {
+ public:
+  std::uint64_t size_bytes() const override { return 0; }
+  Result<std::size_t> read_at(std::uint64_t, std::span<char>) override { return 0; }
+};
+
 /// Returns the number of bytes that a Truss member reports having, or nullopt for any other
 /// response.
 std::optional<std::uint64_t> bytes_kept_by_peer(const Result<net::HttpResponse>& answer) {
@@ -50,7 +57,7 @@ SnapshotDelivery::SnapshotDelivery(std::shared_ptr<Context> context, Receiver to
       to_(std::move(to)),
       message_(std::move(message)),
       image_(static_cast<std::uint64_t>(context_->clock.wall().time_since_epoch().count())),
-      source_(std::move(db)),
+      source_(db ? std::move(db) : std::make_unique<NoDatabase>()),
       size_bytes_(source_->size_bytes()),
       tally_(to_.activity->shared_counts(), &LinkCounts::snapshots_sent, context_->clock) {}
 
@@ -69,6 +76,8 @@ void SnapshotDelivery::cancel() {
 
 void SnapshotDelivery::ask() {
   url_ = to_.urls->current();
+  // Without a database, a peer that has nothing would appear to have everything.
+  if (size_bytes_ == 0) return post_whole();
   net::HttpCall call;
   call.url = url_ + kSnapshotChunksPath + "?image=" + id_text(image_);
   call.headers = raft_headers(context_->identity, std::nullopt);
@@ -181,7 +190,7 @@ void SnapshotDelivery::broke_off(const std::string& why) {
   context_->logger.warn("database snapshot transfer was interrupted; retrying",
                         {{"remote-peer-id", id_text(to_.id.value())}, {"error", why}});
   if (upload_) std::exchange(upload_, nullptr)->close([] {});
-  pause_ = std::clamp(pause_ * 2, context_->options.dial_interval, kLongestPause);
+  pause_ = std::min(std::max(pause_ * 2, context_->options.dial_interval), kLongestPause);
   context_->thread.post_at(now + pause_, [weak = weak_from_this()] {
     const auto self = weak.lock();
     if (self && !self->over_) self->ask();

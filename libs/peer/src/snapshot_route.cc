@@ -77,12 +77,13 @@ class WholeSnapshot final : public std::enable_shared_from_this<WholeSnapshot> {
   }
 
   void write(ByteView piece) {
-    if (!db_) return;
+    if (!db_) return not_saved(DefaultMember::no_data().value());
     if (const auto done = db_->write(piece); !done) not_saved(done.error());
   }
 
   void finish() {
-    if (!db_ || arrival_->refused()) return;
+    if (arrival_->refused()) return;
+    if (!db_) return arrival_->hand_over_message();
     const auto path = arrival_->save(db_->size_bytes(), [&] {
       return db_->finish(arrival_->message().snapshot.metadata.index);
     });

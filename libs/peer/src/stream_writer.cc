@@ -133,6 +133,7 @@ void StreamWriter::encode(const raft::Message& message) {
 /// The heartbeats of all streams are due at the same time, so that they share one wake-up.
 void StreamWriter::heartbeat_later(std::uint64_t connection) {
   const Duration period = context_->options.link_heartbeat;
+  if (period <= Duration{}) return;
   const MonoTime now = context_->now();
   context_->thread.post_at(now + period - now.time_since_epoch() % period,
                            [weak = weak_from_this(), connection] {

@@ -67,6 +67,14 @@ cluster::PeerMetrics metrics_of(raft::NodeId peer, const Activity& activity) {
 
 }  // namespace
 
+net::ServerOptions port_options(net::ServerOptions port, const Options& transport) {
+  port.http_read_timeout = transport.read_timeout;
+  port.write_timeout = transport.write_timeout;
+  port.stream_high_water = transport.unsent_bytes;
+  port.stream_low_water = port.unsent_kernel_bytes = transport.unsent_bytes / 2;
+  return port;
+}
+
 void Transport::Impl::send(std::vector<raft::Message> messages) {
   if (context->stopped) return;
   for (raft::Message& message : messages) {
@@ -74,8 +82,8 @@ void Transport::Impl::send(std::vector<raft::Message> messages) {
     if (to == raft::kNoNode) continue;
     if (const auto known = peers.find(to); known != peers.end()) {
       Peer& peer = *known->second;
-      if (std::find(touched.begin(), touched.end(), &peer) == touched.end()) {
-        touched.push_back(&peer);
+      if (std::find(touched.begin(), touched.end(), known->second) == touched.end()) {
+        touched.push_back(known->second);
       }
       const raft::MessageType type = message.type;
       if (peer.push(std::move(message))) continue;
@@ -88,7 +96,7 @@ void Transport::Impl::send(std::vector<raft::Message> messages) {
     }
     count(context->dropped);
   }
-  for (Peer* peer : touched) peer->flush();
+  for (const auto& peer : touched) peer->flush();
   touched.clear();
 }
 
@@ -179,7 +187,7 @@ Transport::Transport(net::IoThread& thread, net::IoThread& bulk, Runtime& runtim
     : impl_(std::make_shared<Impl>(
           std::make_shared<Context>(thread, bulk, runtime, logger, options))) {}
 
-Transport::~Transport() { stop(); }
+Transport::~Transport() { impl_->shut_down(); }
 
 void Transport::install(net::Server& server) { install_routes(server, impl_); }
 
@@ -214,15 +222,27 @@ void Transport::start(TransportSink& sink) {
   });
 }
 
+void Transport::Impl::shut_down() {
+  serving.store(false);
+  run_on(context->thread, [&] { stop(); });
+  context->uploads.reset();
+  run_on(context->bulk, [] {});  // what was let go of there is on its way to `files`
+  context->files->post([shared = context.get()] { shared->inbox.suspend(); });
+  context->files->stop();
+  context->streams.reset();
+  context->requests.reset();
+}
+
 void Transport::stop() {
+  Context& context = *impl_->context;
+  if (!context.thread.is_current() && !context.files->is_current()) return impl_->shut_down();
+  // The caller may be a callback, whose connection and executor must outlive this call.
   impl_->serving.store(false);
-  run_on(impl_->context->thread, [&] { impl_->stop(); });
-  impl_->context->uploads.reset();
-  run_on(impl_->context->bulk, [] {});  // what was let go of there is on its way to `files`
-  impl_->context->files->post([context = impl_->context.get()] { context->inbox.suspend(); });
-  impl_->context->files->stop();
-  impl_->context->streams.reset();
-  impl_->context->requests.reset();
+  run_on(context.thread, [&] {
+    context.stopped = true;
+    context.sink = nullptr;
+  });
+  impl_->dispatch([](Impl& i) { i.stop(); });
 }
 
 void Transport::send(std::vector<raft::Message> messages) {

@@ -15,12 +15,13 @@ target_include_directories(tests-peer PRIVATE ${PROJECT_SOURCE_DIR}/libs/peer/sr
 
 truss_test(peer_loopback
   SOURCES
+    endpoint_test.cc
     misbehaviour_test.cc
     queries_test.cc
     routes_test.cc
     snapshot_test.cc
     tls_test.cc
     transport_test.cc
-  LINK peer common_testing truss_test_support
+  LINK peer tool common_testing truss_test_support OpenSSL::SSL
   LABELS threads)
-target_include_directories(tests-peer_loopback PRIVATE ${PROJECT_SOURCE_DIR}/libs/peer/src)
+target_include_directories(tests-peer_loopback PRIVATE ${PROJECT_SOURCE_DIR}/libs/peer/src ${PROJECT_SOURCE_DIR}/libs/rpc/net/src)

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "discard_files.h"
+#include "truss/peer/default_member.h"
 #include "truss/peer/types.h"
 #include "truss/snap/db_receiver.h"
 
@@ -13,7 +14,7 @@ namespace truss::peertool {
 
 /// What stands behind our peer port: nobody. Versions and snapshots are answered, the rest refused.
 /// Thread: any.
-class LocalStub final : public peer::LocalMember {
+class LocalStub final : public peer::DefaultMember {
  public:
   /// Before the transport starts.
   void set(cluster::PeerVersions versions, std::vector<cluster::Member> members) {
@@ -23,22 +24,12 @@ class LocalStub final : public peer::LocalMember {
 
   cluster::PeerVersions versions() const override { return versions_; }
   std::vector<cluster::Member> members() const override { return members_; }
-  bool is_removed(raft::NodeId) const override { return false; }
-  void renew_lease(std::int64_t, Done<std::int64_t> done) override { done(refused()); }
-  void lease_time_to_live(std::int64_t, bool, Done<cluster::PeerLease> done) override {
-    done(refused());
-  }
-  void promote(raft::NodeId, Done<std::vector<cluster::Member>> done) override { done(refused()); }
-  void hash_kv(std::int64_t, Done<cluster::PeerHashKv> done) override { done(refused()); }
-  void downgrade_enabled(Done<bool> done) override { done(false); }
   Result<std::unique_ptr<snap::DbReceiver>> receive_db(std::optional<std::uint64_t>) override {
     return snap::DbReceiver::create(files_, "discarded");
   }
   void receive_snapshot(raft::Message, std::string, Done<void> done) override { done({}); }
 
  private:
-  static Unexpected refused() { return fail(Code::kUnavailable, "peerbench holds no data"); }
-
   cluster::PeerVersions versions_;
   std::vector<cluster::Member> members_;
   DiscardFiles files_;

@@ -59,6 +59,10 @@ struct Options {
   std::vector<std::string> peer_urls = {};
 };
 
+/// Adapts the options of the peer port to its transport. Unsent data is bounded, so that it delays
+/// no heartbeat.
+net::ServerOptions port_options(net::ServerOptions port, const Options& transport);
+
 /// Counters since start, for metrics and tests.
 struct Counters {
   std::uint64_t sent_messages = 0;
@@ -95,19 +99,21 @@ class Transport final : public cluster::Transport {
   /// The same for who measures: with any version and form.
   void identify(Identity identity);
   /// What peers ask is asked of `local`, which must outlive stop(). Before start().
+  /// The default is a DefaultMember.
   void answer_by(LocalMember& local) override;
   /// Shows what is sent to `observer`, which must outlive stop(). Before start().
   void observe(Observer& observer);
   /// Dials peers and hands over what they send. `sink` must outlive stop().
   void start(TransportSink& sink) override;
   /// Closes everything; no call of sink or local starts after it returns. Idempotent.
+  /// In a callback it does not wait, and `local` must then outlive the transport.
   void stop() override;
 
   /// Queues each message to its `to`: streams, else pipeline, else dropped. Never blocks; what does
   /// not fit is dropped and reported unreachable. Messages to nobody are left out.
   void send(std::vector<raft::Message> messages) override;
   /// Streams `message` (MsgSnap) and the database to its `to`. The outcome comes by
-  /// report_snapshot.
+  /// report_snapshot. `db` is null if the message holds the whole snapshot.
   void send_snapshot(raft::Message message, std::unique_ptr<SnapshotSource> db) override;
 
   /// A member of the applied configuration. Known ones get new URLs.

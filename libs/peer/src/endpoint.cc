@@ -1,0 +1,115 @@
+#include "truss/peer/endpoint.h"
+
+#include <atomic>
+#include <utility>
+
+#include "raft_inbox.h"
+#include "truss/common/url.h"
+#include "truss/peer/transport.h"
+
+namespace truss::peer {
+namespace {
+
+/// The largest snapshot, and space for its metadata.
+constexpr std::uint64_t kMaxSnapshotMessageBytes = 257u << 20;
+
+Result<> check_node_address(raft::NodeId id, const std::string& url, bool tls) {
+  const auto invalid = [&](const char* why) {
+    return fail(Code::kInvalidArgument,
+                "peer " + std::to_string(id.value()) + " at \"" + url + "\": " + why);
+  };
+  const UrlParts parts = split_url(url);
+  if (id == raft::kNoNode) return invalid("the ID must not be 0");
+  if (!parts.is_http() || !parts.is_host_and_port())
+    return invalid("the URL must be http://HOST:PORT or https://HOST:PORT");
+  if (parts.is_tls() == tls) return {};
+  return invalid(tls ? "this node uses TLS; use an https:// URL"
+                     : "an https:// URL needs TLS options; set EndpointOptions::tls");
+}
+
+Result<net::TlsProvider> load_endpoint_tls(FileSystem& files, net::TlsOptions tls) {
+  if (tls.cert_file.empty() || tls.key_file.empty()) {
+    return fail(Code::kInvalidArgument, "peer TLS options: set both cert_file and key_file");
+  }
+  tls.demand_certificate |= !tls.ca_file.empty();
+  TRUSS_ASSIGN(auto context, net::TlsContext::load(files, tls));
+  return net::always(std::move(context));
+}
+
+}  // namespace
+
+struct Endpoint::Impl {
+  Impl(Runtime& runtime, Logger& logger, raft::NodeId id, const Options& options)
+      : self(id),
+        tls(options.tls != nullptr),
+        thread("peer", runtime.clock()),
+        transport(thread, runtime, logger, options),
+        server(port_options({}, options), thread, runtime.clock(), logger) {}
+
+  const raft::NodeId self;
+  const bool tls;
+  std::atomic<bool> started{false};
+  std::shared_ptr<RaftInbox> inbox;
+  net::IoThread thread;
+  Transport transport;
+  net::Server server;
+};
+
+Result<std::unique_ptr<Endpoint>> Endpoint::open(FileSystem& files, Runtime& runtime,
+                                                 Logger& logger, const EndpointOptions& options) {
+  TRUSS_TRY(check_node_address(options.id, options.url, options.tls.has_value()));
+  Options transport{.max_snapshot_envelope_bytes = kMaxSnapshotMessageBytes,
+                    .peer_urls = {options.url}};
+  if (options.tls) {
+    TRUSS_ASSIGN(transport.tls, load_endpoint_tls(files, *options.tls));
+  }
+  auto impl = std::make_unique<Impl>(runtime, logger, options.id, transport);
+  impl->transport.install(impl->server);
+  impl->transport.identify(cluster::TransportIdentity{options.id, ClusterId(options.cluster_id)});
+  net::ListenAddress port{.address = options.listen_address,
+                          .protocols = net::Protocols::kHttpOnly,
+                          .tls = transport.tls,
+                          .rejection = "rejected connection on peer endpoint"};
+  if (port.address.empty()) port.address = split_url(options.url).authority;
+  TRUSS_TRY(impl->server.listen(port));
+  return std::unique_ptr<Endpoint>(new Endpoint(std::move(impl)));
+}
+
+Endpoint::Endpoint(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
+
+Endpoint::~Endpoint() {
+  if (impl_->inbox) impl_->inbox->close();
+  impl_->transport.stop();
+}
+
+Result<> Endpoint::start(Executor& executor, raft::RawNode& node, std::function<void()> on_input) {
+  if (!on_input) return fail(Code::kInvalidArgument, "peer endpoint: start() needs a callback");
+  if (impl_->started.exchange(true)) {
+    return fail(Code::kFailedPrecondition, "peer endpoint: start() may be called only once");
+  }
+  impl_->inbox = std::make_shared<RaftInbox>(impl_->self, executor, node, std::move(on_input));
+  impl_->transport.start(*impl_->inbox);
+  impl_->server.start();
+  return {};
+}
+
+Result<> Endpoint::add_peer(raft::NodeId id, const std::string& url) {
+  TRUSS_TRY(check_node_address(id, url, impl_->tls));
+  impl_->transport.add_peer(id, {url});
+  return {};
+}
+
+void Endpoint::remove_peer(raft::NodeId id) { impl_->transport.remove_peer(id); }
+
+void Endpoint::send(std::vector<raft::Message> messages) {
+  const auto is_snapshot = [](const raft::Message& m) {
+    return m.type == raft::MessageType::kSnap;
+  };
+  for (const raft::Message& message : messages) {
+    if (is_snapshot(message)) impl_->transport.send_snapshot(message, nullptr);
+  }
+  std::erase_if(messages, is_snapshot);
+  impl_->transport.send(std::move(messages));
+}
+
+}  // namespace truss::peer
