@@ -21,7 +21,7 @@ set(TRUSS_LIBS
   common json store/datadir cli raft cluster wal bolt
   rpc/proto rpc/net rpc/client
   store/snap store/schema store/auth store/mvcc store/apply
-  peer
+  peer replica
   node/recovery node/server node/api node/status/top node/status/ui node/proxy node/discovery node/disk node/rejoin
   tools/display tools/waltool tools/snaptool tools/archive tools/bolttool tools/measure tools/peertool)
 set(TRUSS_COMMANDS member walctl snapctl boltctl peerbench)

@@ -4,12 +4,10 @@ set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 
-# What other projects may link (docs/libraries.md), and all that it needs.
+# What other projects may link (docs/libraries.md), and all that it needs. TrussPackages.cmake adds peer and replica.
 set(TRUSS_CLIENT ON CACHE BOOL "Inside another project: libs/rpc/client too, with what it needs")
-set(TRUSS_PROMISED raft wal bolt)
 set(TRUSS_PROMISED_CLOSURE common raft wal bolt)
 if(TRUSS_CLIENT)
-  list(APPEND TRUSS_PROMISED client)
   list(APPEND TRUSS_PROMISED_CLOSURE rpc/proto rpc/net rpc/client)
 endif()
 

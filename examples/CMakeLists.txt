@@ -19,3 +19,8 @@ foreach(name raft wal bolt client)
     target_link_libraries(example-${name} PRIVATE truss::${name})
   endif()
 endforeach()
+
+if(TARGET truss::peer)  # truss::peer needs RapidJSON and the client's dependencies.
+  add_executable(example-counter counter.cc)
+  target_link_libraries(example-counter PRIVATE truss::replica truss::peer)
+endif()

@@ -83,3 +83,6 @@ endforeach()
 add_executable(rewrite_log rewrite_log.cc)
 target_link_libraries(rewrite_log PRIVATE truss_wal truss_snap truss_flags)
 truss_for_processes(rewrite_log)
+
+truss_command(example-counter SOURCES ${PROJECT_SOURCE_DIR}/examples/counter.cc LINK replica peer)
+truss_for_processes(example-counter)

@@ -8,7 +8,7 @@ set_tests_properties(image PROPERTIES LABELS long TIMEOUT 1800 RUN_SERIAL ON DEP
   ENVIRONMENT "TRUSS_SOURCE=${CMAKE_SOURCE_DIR};TRUSS_BIN=${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
 
 add_test(NAME examples COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/examples.sh ${CMAKE_BINARY_DIR})
-set_tests_properties(examples PROPERTIES LABELS long TIMEOUT 1800 RUN_SERIAL ON
+set_tests_properties(examples PROPERTIES LABELS long TIMEOUT 3600 RUN_SERIAL ON
   ENVIRONMENT "TRUSS_SOURCE=${CMAKE_SOURCE_DIR};TRUSS_BIN=${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")
 
 # The files that `cmake --install` installs are complete, and the installed member runs.

@@ -4,7 +4,7 @@
 source "$(dirname "$0")/../scripts/lib.sh"
 source "$(dirname "$0")/../scripts/checks.sh"
 need_oracle
-releases=(e107f1c c6f4522d 681ffc1d b16226b2 2a0f5005) # The first release had no examples.
+releases=(e107f1c c6f4522d 681ffc1d b16226b2 2a0f5005 440ee313) # The first release had no examples.
 project=$WORK/examples
 
 prints_hello() { diff <(echo hello) <(cd "$(mktemp -dp "$WORK")" && timeout 60 "$@" 2>&1); }
@@ -23,6 +23,13 @@ check_examples() {
   check "$1: client runs" prints_hello "$2/example-client" "$ENDPOINT"
 }
 
+# check_counter WHAT DIR
+check_counter() {
+  check "$1: the counter survives 300 kills" says "1 passed" \
+    env TRUSS_COUNTER="$2/example-counter" "$TRUSS_SOURCE/scripts/e2e" -s -m long "$TRUSS_SOURCE/tests/e2e/cluster/test_counter_example.py"
+  grep ' kills, ' "$WORK/check.out"
+}
+
 # check_out COMMIT: the files get the current time, so that the build sees them as changed.
 check_out() { rm -rf "$project" && git -C "$TRUSS_SOURCE" archive "$1" examples | tar -xmC "$WORK"; }
 
@@ -32,9 +39,11 @@ start_server member "$WORK/data" || exit 1
 cp -r "$TRUSS_SOURCE/examples" "$project"
 check "Truss is installed" cmake --install "$1" --prefix "$WORK/prefix"
 check_examples installed "$WORK/installed" -DCMAKE_PREFIX_PATH="$WORK/prefix"
+check_counter installed "$WORK/installed"
 
 from_git=("$WORK/fetched" -DTRUSS_GIT="file://$TRUSS_SOURCE" -DTRUSS_TAG="$(git -C "$TRUSS_SOURCE" rev-parse HEAD)")
 check_examples fetched "${from_git[@]}"
+check_counter fetched "$WORK/fetched"
 for release in "${releases[@]}"; do
   check "the history has release $release" check_out "$release"
   check_examples "release $release" "${from_git[@]}"

@@ -4,6 +4,12 @@ add_test(NAME scripts-count-cases
 add_test(NAME scripts-dependencies
   COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/dependencies.sh ${CMAKE_COMMAND} ${CMAKE_CXX_COMPILER})
 
+add_test(NAME scripts-subproject
+  COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/subproject.sh ${CMAKE_COMMAND} ${CMAKE_CXX_COMPILER})
+if(TRUSS_SANITIZE)
+  set_tests_properties(scripts-subproject PROPERTIES LABELS long)
+endif()
+
 add_test(NAME scripts-first-minutes COMMAND bash ${CMAKE_CURRENT_SOURCE_DIR}/first-minutes.sh)
 set_tests_properties(scripts-first-minutes PROPERTIES LABELS "${TRUSS_PROCESS_LABELS}" TIMEOUT 900
   ENVIRONMENT "TRUSS_SOURCE=${CMAKE_SOURCE_DIR};TRUSS_BIN=${CMAKE_RUNTIME_OUTPUT_DIRECTORY}")

@@ -1,0 +1,6 @@
+truss_library(replica
+  SOURCES
+    src/log_directory.cc
+    src/replica.cc
+  PUBLIC common raft wal
+  PRIVATE snap)

@@ -1,0 +1,127 @@
+#include "log_directory.h"
+
+#include <utility>
+
+#include "truss/common/check.h"
+#include "truss/common/space_claims.h"
+#include "truss/wal/maintenance.h"
+#include "truss/wal/segment.h"
+#include "truss/wal/sync_record.h"
+
+namespace truss::replica {
+namespace {
+
+/// peer::Endpoint could not send a larger snapshot.
+constexpr std::size_t kMaxSnapshotBytes = 256u << 20;
+
+}  // namespace
+
+Result<> LogDirectory::open(const Options& options) {
+  const wal::Identity identity{options.raft.id, options.cluster_id};
+  TRUSS_TRY(wal::has_wal(files_, dir_) ? recover(identity, options) : create(identity, options));
+  wal_->record_syncs();
+  return {};
+}
+
+Unexpected LogDirectory::lost(const std::string& what) const {
+  return fail(
+      Code::kCorruption,
+      dir_ + ": " + what + "; put the files back, or replace this node with one that has a new ID");
+}
+
+Result<> LogDirectory::create(const wal::Identity& identity, const Options& options) {
+  const auto snapshots = snapshots_.list();
+  if (!snapshots && snapshots.error().code != Code::kNotFound) return Unexpected(snapshots.error());
+  const bool has_run = (snapshots && !snapshots->empty()) || wal::read_sync_record(files_, dir_) ||
+                       options.raft.applied > raft::Index();
+  if (has_run) return lost("the WAL is missing");
+  TRUSS_ASSIGN(
+      wal_, wal::Wal::create(files_, process_, dir_, wal::encode_identity(identity), options.wal));
+  return {};
+}
+
+Result<raft::Snapshot> LogDirectory::load_snapshot() {
+  TRUSS_ASSIGN(const auto records, wal::valid_snapshots(files_, dir_));
+  std::vector<raft::SnapshotMark> marks;
+  for (const wal::SnapshotRecord& record : records) marks.push_back(record.mark);
+  return snapshots_.load_recorded(std::move(marks));
+}
+
+Result<> LogDirectory::recover(const wal::Identity& identity, const Options& options) {
+  TRUSS_ASSIGN(const raft::Snapshot snapshot, load_snapshot());
+  const raft::SnapshotMark from{snapshot.metadata.index, snapshot.metadata.term};
+  auto opened = wal::open_and_read(files_, process_, dir_, from, options.wal);
+  if (!opened && opened.error().code == Code::kNotFound)
+    return lost("no intact .snap file matches the start of the WAL");
+  if (!opened) return Unexpected(opened.error());
+  wal::ReadResult& log = opened->contents;
+  TRUSS_ASSIGN(const wal::Identity stored, wal::decode_identity(log.metadata));
+  if (stored != identity) {
+    return fail(Code::kFailedPrecondition, dir_ + ": the directory belongs to node " +
+                                               std::to_string(stored.node_id.value()) +
+                                               " of cluster " + std::to_string(stored.cluster_id) +
+                                               "; check the IDs and the path");
+  }
+  // A crash has interrupted the first write, so the node bootstraps again.
+  if (log.hard_state.empty() && !options.members.empty()) log.entries.clear();
+  const bool raised = wal::commit_applied(log, options.raft.applied);
+  if (log.hard_state.commit > from.index + log.entries.size()) {
+    return lost("neither the WAL nor a snapshot has the committed entry " +
+                std::to_string(log.hard_state.commit.value()));
+  }
+  wal_ = std::move(opened->wal);
+  if (raised) wal_->append(log.hard_state, {});
+  if (!snapshot.empty()) TRUSS_CHECK(storage_.apply_snapshot(snapshot).has_value());
+  storage_.adopt(log.entries);
+  storage_.set_hard_state(log.hard_state);
+  return {};
+}
+
+Result<> LogDirectory::save(const raft::Ready& ready) {
+  if (!ready.snapshot.empty()) TRUSS_TRY(save_snapshot(ready.snapshot));
+  wal_->save(ready.hard_state.value_or(raft::HardState()), ready.entries);
+  if (!ready.snapshot.empty()) {
+    purge();
+    TRUSS_CHECK(storage_.apply_snapshot(ready.snapshot).has_value());
+  }
+  storage_.append(ready.entries);
+  if (ready.hard_state) storage_.set_hard_state(*ready.hard_state);
+  return {};
+}
+
+Result<> LogDirectory::compact(const raft::Snapshot& snapshot, std::uint64_t kept_entries) {
+  if (snapshot.data.size() > kMaxSnapshotBytes) {
+    return fail(Code::kResourceExhausted, dir_ + ": the snapshot exceeds the limit of 256 MiB");
+  }
+  TRUSS_TRY(save_snapshot(snapshot));
+  purge();
+  const raft::SnapshotMetadata& meta = snapshot.metadata;
+  TRUSS_CHECK(storage_.create_snapshot(meta.index, meta.conf_state, snapshot.data).has_value());
+  if (meta.index - storage_.first_index() >= kept_entries) {
+    TRUSS_CHECK(storage_.compact(meta.index - kept_entries).has_value());
+  }
+  return {};
+}
+
+Result<> LogDirectory::save_snapshot(const raft::Snapshot& snapshot) {
+  const raft::SnapshotMetadata& meta = snapshot.metadata;
+  if (const Result<> saved = snapshots_.save(snapshot); !saved) {
+    const Unexpected failure = fail(
+        "cannot save the snapshot at index " + std::to_string(meta.index.value()), saved.error());
+    if (!is_out_of_space(saved.error())) process_.fatal(failure.value().message);
+    return failure;
+  }
+  wal_->save_snapshot({meta.index, meta.term}, &meta.conf_state);
+  return {};
+}
+
+/// Runs when a new snapshot is durable, and `storage_` still has the previous one.
+void LogDirectory::purge() {
+  const raft::Index oldest_needed = storage_.snapshot()->metadata.index;
+  wal_->release_to(oldest_needed);
+  auto removed = wal::purge(files_, dir_, {.max_wals = 1, .older_root = oldest_needed});
+  if (removed) removed = snapshots_.purge(1, oldest_needed);
+  if (!removed) logger_.warn("failed to purge old files", {{"error", removed.error().message}});
+}
+
+}  // namespace truss::replica
