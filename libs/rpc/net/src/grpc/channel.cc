@@ -2,6 +2,7 @@
 
 #include <absl/container/flat_hash_set.h>
 
+#include <algorithm>
 #include <cstring>
 #include <mutex>
 #include <utility>
@@ -34,6 +35,44 @@ void end_unstarted(ClientCall& call, const Error& error) {
   std::exchange(call.done, nullptr)(Unexpected(error));
 }
 
+/// Runs a task on the call's loop, unless the handle is empty or the loop no longer exists.
+void post_for(const std::shared_ptr<ClientCall>& call, Task task) {
+  if (call == nullptr) return;
+  if (const auto loop = call->thread.lock()) loop->post(std::move(task));
+}
+
+/// Keeps a deadline that is computed from Duration::max() from overflowing.
+Duration within_limits(Duration time) {
+  return std::clamp<Duration>(time, Duration::zero(), std::chrono::years(10));
+}
+
+/// Replaces extreme values with equivalent ones that the session can compute with.
+ChannelOptions within_limits(ChannelOptions options) {
+  for (Duration* time : {&options.connect_timeout, &options.setup_timeout, &options.keepalive,
+                         &options.keepalive_timeout}) {
+    *time = within_limits(*time);
+  }
+  options.stream_window_bytes = std::min<std::uint32_t>(options.stream_window_bytes, INT32_MAX);
+  options.stream_low_water = std::max<std::size_t>(options.stream_low_water, 1);
+  options.max_calls_per_connection = std::min(options.max_calls_per_connection, (1u << 30) - 1);
+  return options;
+}
+
+Result<> check_channel_options(const ChannelOptions& options) {
+  const auto invalid = [](const std::string& rule) {
+    return fail(Code::kInvalidArgument, "ChannelOptions::" + rule);
+  };
+  if (options.stream_window_bytes == 0) return invalid("stream_window_bytes must be positive");
+  if (options.connection_window_bytes == 0)
+    return invalid("connection_window_bytes must be positive");
+  if (options.max_calls_per_connection == 0)
+    return invalid("max_calls_per_connection must be positive");
+  if (std::ranges::any_of(options.user_agent,
+                          [](unsigned char c) { return (c < ' ' && c != '\t') || c == 0x7f; }))
+    return invalid("user_agent must not contain control characters");
+  return {};
+}
+
 }  // namespace
 
 /// An unfinished call is on `connection`, on a `draining` connection or in `deferred`. close() ends
@@ -46,7 +85,7 @@ struct Channel::Impl : std::enable_shared_from_this<Channel::Impl> {
       : thread(loop),
         clock(channel_clock),
         address(std::move(where)),
-        options(std::move(channel_options)) {}
+        options(within_limits(std::move(channel_options))) {}
 
   std::shared_ptr<ClientCall> make_call(std::string_view path, const CallOptions& call_options);
   Result<void> connect();
@@ -92,6 +131,7 @@ std::shared_ptr<ClientCall> Channel::Impl::make_call(std::string_view path,
                                            options.stream_high_water);
   call->path = path;
   call->options = call_options;
+  if (auto& timeout = call->options.timeout) timeout = within_limits(*timeout);
   return call;
 }
 
@@ -128,6 +168,7 @@ void Channel::Impl::dialed(Result<SocketPtr> socket) {
 }
 
 Result<void> Channel::Impl::connect() {
+  TRUSS_TRY(check_channel_options(options));
   if (is_unix_address(address)) {
     TRUSS_TRY(parse_unix_address(address));
   } else {
@@ -213,30 +254,30 @@ ClientStream Channel::open(std::string_view path, std::shared_ptr<ClientStreamHa
 }
 
 std::size_t ClientStream::send(SharedBytes message) {
-  if (call_->over.load()) return 0;
+  if (call_ == nullptr || call_->over.load()) return 0;
   const std::size_t size = message.size() + GrpcDeframer::kPrefixBytes;
   const std::size_t queued = call_->queued.fetch_add(size) + size;
   if (queued >= call_->high_water_bytes) call_->above_high.store(true);
-  call_->thread.post([call = call_, message = std::move(message)]() mutable {
+  post_for(call_, [call = call_, message = std::move(message)]() mutable {
     if (call->session != nullptr) call->session->send(*call, std::move(message));
   });
   return queued;
 }
 
 void ClientStream::half_close() {
-  call_->thread.post([call = call_] {
+  post_for(call_, [call = call_] {
     if (call->session != nullptr) call->session->half_close(*call);
   });
 }
 
 void ClientStream::pause_receiving(bool paused) {
-  call_->thread.post([call = call_, paused] {
+  post_for(call_, [call = call_, paused] {
     if (call->session != nullptr) call->session->pause_receiving(*call, paused);
   });
 }
 
 void ClientStream::cancel() {
-  call_->thread.post([call = call_] {
+  post_for(call_, [call = call_] {
     if (call->session != nullptr) {
       call->session->cancel(*call, {Code::kCanceled, "context canceled"});
     }

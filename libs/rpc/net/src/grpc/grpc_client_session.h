@@ -8,6 +8,7 @@
 #include <string>
 #include <utility>
 
+#include "io/io_thread_impl.h"
 #include "io/session.h"
 #include "truss/net/channel.h"
 #include "truss/net/grpc_frame.h"
@@ -22,12 +23,14 @@ class GrpcClientSession;
 /// Lives on: the channel's net thread, but for the atomics.
 struct ClientCall final : Http2Stream, std::enable_shared_from_this<ClientCall> {
   ClientCall(IoThread::Impl& loop, std::size_t max_message, std::size_t high_water)
-      : thread(loop), high_water_bytes(high_water), deframer(max_message, kAtOnceBytes) {}
+      : thread(loop.weak_from_this()),
+        high_water_bytes(high_water),
+        deframer(max_message, kAtOnceBytes) {}
 
   /// One call at a time waits for each answer, so a server that lies gains little by it.
   static constexpr std::size_t kAtOnceBytes = 1u << 20;
 
-  IoThread::Impl& thread;
+  std::weak_ptr<IoThread::Impl> thread;  ///< A ClientStream can outlive the loop.
   std::size_t high_water_bytes;
   std::string_view path;
   CallOptions options;
