@@ -24,3 +24,8 @@ if(TARGET truss::peer)  # truss::peer needs RapidJSON and the client's dependenc
   add_executable(example-counter counter.cc)
   target_link_libraries(example-counter PRIVATE truss::replica truss::peer)
 endif()
+
+if(TARGET truss::client)
+  add_executable(example-registry registry.cc)
+  target_link_libraries(example-registry PRIVATE truss::client)
+endif()

@@ -27,6 +27,7 @@ ErrorKind kind_of(const Error& error) {
       {"Peer URLs already exists", kPeerUrlsExist},
       {"re-configuration failed due to not enough started members", kTooFewStartedMembers},
       {"too many learner members in cluster", kTooManyLearners},
+      {"lease already exists", kLeaseExists},
   };
   const std::string_view message = error.message;
   for (const auto& [text, kind] : kTexts) {

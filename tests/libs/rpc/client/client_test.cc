@@ -14,30 +14,12 @@
 #include <optional>
 #include <string>
 
-#include "../../../bench/subject.h"
-#include "truss/test_support/temp_dir.h"
+#include "real_etcd.h"
 
 namespace truss::client {
 namespace {
 
 using namespace std::chrono_literals;
-
-/// One real etcd for all cases of this program; null (and a line that says so) without it.
-bench::Subject* real_etcd() {
-  static const test_support::TempDir folder;
-  static std::optional<bench::Subject> etcd;
-  static const bool started = [] {
-    const char* programs = std::getenv("TRUSS_ORACLE");
-    const std::string program = std::string(programs != nullptr ? programs : "") + "/etcd";
-    if (programs == nullptr || !std::filesystem::exists(program)) return false;
-    etcd.emplace(bench::SubjectSpec{"etcd", program, {}}, folder.path());
-    const auto up = etcd->start();
-    REQUIRE_MESSAGE(up, up.error().message);
-    return true;
-  }();
-  if (!started) std::puts("SKIPPED: no real etcd");
-  return started ? &*etcd : nullptr;
-}
 
 TEST_CASE("keys, ranges, deletes and compaction against real etcd") {
   bench::Subject* etcd = real_etcd();

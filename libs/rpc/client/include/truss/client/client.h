@@ -72,24 +72,44 @@ struct Member {
   bool is_learner = false;
 };
 
-/// A small blocking client of one etcd-compatible member, for tools and tests. For many calls at a
-/// time use net::Channel, which is under this.
+/// A blocking client of Truss or etcd. txn.h, watch.h, lease.h, lock.h and election.h build on it,
+/// and docs/guides/cpp-client.md introduces them. The clock must outlive the client.
 ///
 /// Errors of every method: the status that the server sent, with its code and text; kUnavailable
 /// when the member can't be reached or isn't trusted (`channel.tls`); kDeadlineExceeded; kInternal
 /// for an answer that doesn't decode. Thread: any; a method blocks its caller until the answer is
-/// there.
+/// there. Inside a callback of open() or snapshot(), blocking methods fail with
+/// kFailedPrecondition.
 class Client {
  public:
-  /// `endpoint`: `127.0.0.1:2379`, `http://127.0.0.1:2379`, `unix:/path`, or `https://…` together
-  /// with `options.channel.tls`, which alone makes the connection secure. Connects on first use.
+  /// Makes a client of one member, whose methods never retry. It connects on first use.
+  /// `endpoint` is `127.0.0.1:2379`, `http://…`, `https://…`, `unix:/path` or `unixs:/path`.
+  /// `options.channel.tls` enables TLS for any endpoint. Without it, `https` and `unixs` trust the
+  /// system's CAs.
   Client(Clock& clock, std::string endpoint, ClientOptions options = {});
+
+  /// Makes a client that fails over between `endpoints`, and waits until one of them responds.
+  /// Its calls retry until `options.timeout`, but a write is sent again only if it certainly had no
+  /// effect. It uses only members of the cluster `cluster_id`; 0 stands for the first cluster that
+  /// responds. `http` endpoints never use TLS, and a `channel.keepalive` of zero means 10 seconds.
+  /// Errors: kInvalidArgument; kUnavailable, with the reason for each endpoint.
+  static Result<Client> connect(Clock& clock, const std::vector<std::string>& endpoints,
+                                const ClientOptions& options = {}, std::uint64_t cluster_id = 0);
+
+  /// Ends all streams and watches, and stops renewing leases and locks. Their objects stay safe to
+  /// use. If a callback destroys the client, the streams end after that callback has returned.
   ~Client();
+  Client(Client&&) noexcept = default;
+  Client& operator=(Client&& other) noexcept;
   Client(const Client&) = delete;
   Client& operator=(const Client&) = delete;
 
-  /// As given.
+  /// Returns the constructor's endpoint, or the one that connect() chose. It never changes.
+  /// status(), hash_kv() and defragment() always go to this endpoint.
   const std::string& endpoint() const;
+
+  /// Returns whether a write that failed with `error` may have been applied, or may still be.
+  static bool outcome_unknown(const Error& error);
 
   /// Logs in; later calls carry the token, and a new one when the member says that it isn't valid
   /// any more. A member without authentication is fine, as for etcdctl. Before any other call.
@@ -133,7 +153,8 @@ class Client {
     std::string_view version;  ///< of the server's storage, from 3.6
   };
   /// Streams the member's database to `sink`, called on the net thread; the server waits while it
-  /// writes. An error of the sink ends the call with it.
+  /// writes. An error of the sink ends the call with it. After the first piece, the call never
+  /// switches members.
   /// Returns: bytes in all pieces.
   Result<std::uint64_t> snapshot(std::function<Result<void>(const SnapshotPiece&)> sink);
 
@@ -142,12 +163,14 @@ class Client {
   /// \param path  `/etcdserverpb.Lease/LeaseLeases`
   Result<SharedBytes> call(std::string_view path, ByteView request, Token token = Token::kSent);
   /// Opens any call as a stream on this client's connection, with its present token and no
-  /// deadline. `path` must outlive the call, as literals do. Doesn't block.
+  /// deadline. `path` must outlive the call, as literals do. Doesn't block, fail over or log in.
   net::ClientStream open(std::string_view path, std::shared_ptr<net::ClientStreamHandler> handler);
 
  private:
+  friend class Router;
   struct Impl;
-  std::unique_ptr<Impl> impl_;
+  explicit Client(std::shared_ptr<Impl> impl) : impl_(std::move(impl)) {}
+  std::shared_ptr<Impl> impl_;
 };
 
 }  // namespace truss::client

@@ -26,6 +26,7 @@ enum class ErrorKind : std::uint8_t {
   kPeerUrlsExist,
   kTooFewStartedMembers,
   kTooManyLearners,
+  kLeaseExists,
 };
 
 /// Classifies an error that a member returned. Context that was put before the member's message

@@ -1,0 +1,35 @@
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <utility>
+
+namespace truss::client {
+
+/// Selects one key or a range of keys. A string converts to the selection of exactly that key.
+struct Keys {
+  Keys(std::string one) : key(std::move(one)) {}
+  Keys(std::string_view one) : key(one) {}
+  Keys(const char* one) : key(one) {}
+
+  /// Selects the keys from `first` up to, but not including, `end`. An empty bound is no bound.
+  static Keys range(std::string_view first, std::string_view end) {
+    constexpr std::string_view kUnbounded("\0", 1);
+    Keys keys(first.empty() ? kUnbounded : first);
+    keys.range_end = end.empty() ? kUnbounded : end;
+    return keys;
+  }
+
+  /// Selects the keys that start with `start`. An empty prefix selects all keys.
+  static Keys prefix(std::string_view start) {
+    std::string end(start.substr(0, start.find_last_not_of('\xff') + 1));
+    if (!end.empty()) ++end.back();
+    return range(start, end);
+  }
+
+  /// The fields mean the same as in etcd's API and in Client::range().
+  std::string key;
+  std::string range_end;
+};
+
+}  // namespace truss::client

@@ -1,0 +1,57 @@
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <vector>
+
+#include "identity.h"
+#include "loop.h"
+#include "retry_policy.h"
+#include "truss/client/client.h"
+
+namespace truss::client {
+
+struct Request {
+  std::string path;
+  SharedBytes body = {};
+  Route route = Route::kOnce;
+  bool with_token = true;
+  bool needs_leader = false;
+  bool streaming = false;  ///< The method is a stream, of which one response is read.
+  MonoTime deadline = MonoTime::max();
+};
+
+/// The connection to one endpoint. It renews the token, but never repeats a request otherwise.
+/// Thread: the loop, unless noted. Each `done` runs in a task of its own.
+class Link {
+ public:
+  using Done = std::function<void(Result<SharedBytes>)>;
+  Link(Loop& loop, Identity& identity, std::string endpoint, const ClientOptions& options);
+
+  /// Thread: any.
+  const std::string& endpoint() const { return endpoint_; }
+  /// Sends a request, and sends it again after a login if it lacked only a valid token.
+  void call(const Request& request, Done done) { call(request, 1, std::move(done)); }
+  /// Sends a request once.
+  void send(const Request& request, Duration timeout, Done done);
+  /// After close(), the handler's on_done() runs inside this call. Thread: any.
+  net::ClientStream open(std::string_view path, std::shared_ptr<net::ClientStreamHandler> handler,
+                         const net::CallOptions& options);
+  void close();
+
+ private:
+  void call(const Request& request, int logins_left, Done done);
+  void log_in(std::function<void(const Result<>&)> done);
+
+  Loop& loop_;
+  Identity& identity_;
+  const std::string endpoint_;
+  const Duration timeout_;
+  std::vector<std::function<void(const Result<>&)>> login_waiters_;
+  std::mutex channel_mutex_;  ///< Keeps close() from overlapping an open() of another thread.
+  std::unique_ptr<net::Channel> channel_;
+};
+
+}  // namespace truss::client

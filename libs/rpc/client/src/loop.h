@@ -1,0 +1,57 @@
+#pragma once
+
+#include <algorithm>
+#include <condition_variable>
+#include <mutex>
+#include <stop_token>
+
+#include "truss/common/error.h"
+#include "truss/net/io_thread.h"
+
+namespace truss::client {
+
+/// Limits a duration to ten years, so that deadlines computed from it cannot overflow.
+inline Duration bounded(Duration time) {
+  return std::clamp<Duration>(time, Duration::zero(), std::chrono::years(10));
+}
+
+Unexpected client_closed();
+Unexpected moved_from();
+
+/// The client's thread and clock. Watches and leases can outlive the Client, and therefore the
+/// application's clock, so a closed loop no longer reads that clock. Thread: any.
+class Loop final : public Clock {
+ public:
+  explicit Loop(Clock& clock) : clock_(&clock), thread_("client", *this) {}
+
+  MonoTime now() const override;
+  WallTime wall() const override;
+  net::IoThread& thread() { return thread_; }
+  /// Tasks do not run after close().
+  void post(Task task) { thread_.post(unless_closed(std::move(task))); }
+  TimerId after(Duration delay, Task task);
+
+  /// Interrupts every wait().
+  void close();
+  bool closed() const { return closed_.stop_requested(); }
+  /// Fails if the loop is closed, or if the caller runs on it and would wait for itself.
+  Result<> check_may_block() const;
+
+  /// Waits until `ready()` holds, `timeout` has passed or the loop is closed. Returns `ready()`.
+  template <class Ready>
+  bool wait(std::condition_variable_any& changed, std::unique_lock<std::mutex>& lock,
+            Duration timeout, Ready ready) const {
+    return changed.wait_for(lock, closed_.get_token(), bounded(timeout), ready);
+  }
+
+ private:
+  Task unless_closed(Task task);
+
+  SystemClock system_clock_;
+  mutable std::mutex clock_mutex_;
+  Clock* clock_;
+  std::stop_source closed_;
+  net::IoThread thread_;
+};
+
+}  // namespace truss::client

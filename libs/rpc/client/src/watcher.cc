@@ -1,0 +1,224 @@
+#include "watcher.h"
+
+#include <utility>
+
+#include "truss/client/error_kind.h"
+
+namespace truss::client {
+namespace {
+
+constexpr std::size_t kMaxQueuedEventBytes = 1u << 20;
+/// A token can expire between the read and the stream, which etcd 3.4 reports as a denied
+/// permission. Only consecutive rejections are therefore final.
+constexpr int kMaxWatchRejections = 3;
+
+bool ends_watch(const Error& error) {
+  if (error.code == Code::kResourceExhausted) return kind_of(error) == ErrorKind::kTooLarge;
+  return error.code != Code::kOk && !is_transient(error);
+}
+
+Error watch_rejection(const std::string& reason) {
+  Error error{Code::kAborted, "the member canceled the watch: " + reason};
+  if (kind_of(error) == ErrorKind::kPermissionDenied) error.code = Code::kPermissionDenied;
+  if (needs_login(error)) error.code = Code::kUnauthenticated;
+  return error;
+}
+
+}  // namespace
+
+Watcher::Watcher(Router& router, Keys keys, WatchOptions options, bool lists)
+    : router_(router),
+      keys_(std::move(keys)),
+      options_(options),
+      lists_(lists),
+      next_revision_(options.start_revision) {}
+
+void Watcher::start() {
+  router_.loop().post([self = shared_from_this()] { self->read(); });
+}
+
+Result<> Watcher::wait_until_created() {
+  std::unique_lock lock(mutex_);
+  router_.loop().wait(changed_, lock, router_.timeout(), [&] { return created_ || end_; });
+  if (created_) return {};
+  if (end_) return Unexpected(*end_);
+  if (router_.loop().closed()) return client_closed();
+  return fail(Code::kDeadlineExceeded, "no member with a leader accepted the watch in time");
+}
+
+Result<Watcher::Batch> Watcher::take(Duration timeout) {
+  Loop& loop = router_.loop();
+  TRUSS_TRY(loop.check_may_block());
+  std::unique_lock lock(mutex_);
+  loop.wait(changed_, lock, timeout, [&] { return !queue_.empty() || end_; });
+  if (queue_.empty()) {
+    if (end_) return Unexpected(*end_);
+    if (loop.closed()) return client_closed();
+    return fail(Code::kDeadlineExceeded, "no change arrived before the timeout");
+  }
+  Batch batch = std::move(queue_.front());
+  queue_.pop_front();
+  queued_bytes_ -= batch.bytes;
+  if (queued_bytes_ < kMaxQueuedEventBytes / 2 && std::exchange(full_, false))
+    loop.post([self = shared_from_this()] { self->resume(); });
+  return batch;
+}
+
+std::int64_t Watcher::compact_revision() {
+  const std::lock_guard lock(mutex_);
+  return compact_revision_;
+}
+
+void Watcher::cancel() {
+  const std::lock_guard lock(mutex_);
+  end_ = Error{Code::kCanceled, "the watch was canceled"};
+  queue_.clear();
+  changed_.notify_all();
+  router_.loop().post([self = shared_from_this()] { self->drop_stream(); });
+}
+
+void Watcher::read() {
+  {
+    const std::lock_guard lock(mutex_);
+    read_deferred_ = full_;
+    if (end_ || full_) return;
+  }
+  const bool listing = lists_ && next_revision_ == 0;
+  pb::RangeRequest request;
+  request.set_key(keys_.key);
+  if (listing) request.set_range_end(keys_.range_end);
+  request.set_count_only(!listing);
+  router_.start({kRangePath, encode(request), Route::kRepeatable},
+                [self = shared_from_this()](const Router::Reply& reply) { self->on_read(reply); });
+}
+
+void Watcher::on_read(const Router::Reply& reply) {
+  if (const std::lock_guard lock(mutex_); end_) return;
+  const auto range = decode<pb::RangeResponse>(kRangePath, reply.response);
+  if (!range) return retry_after(range.error());
+  const std::int64_t revision = range->header().revision();
+  if (const std::int64_t seen = std::exchange(seen_revision_, revision); revision < seen) {
+    lose_history({Code::kDataLoss, "the cluster was restored: its revision went back from " +
+                                       std::to_string(seen) + " to " + std::to_string(revision)},
+                 0);
+    return read();
+  }
+  if (lists_ && next_revision_ == 0) {
+    Batch listing{{}, true, reply.response->size()};
+    for (const auto& kv : range->kvs()) listing.events.push_back({false, key_value(kv), {}});
+    push(std::move(listing));
+  }
+  if (next_revision_ == 0) next_revision_ = revision + 1;
+  open(*reply.from);
+}
+
+void Watcher::open(Router::Target& target) {
+  pb::WatchRequest request;
+  pb::WatchCreateRequest& create = *request.mutable_create_request();
+  create.set_key(keys_.key);
+  create.set_range_end(keys_.range_end);
+  // etcd before 3.4.34 and 3.5.16 silently omits the deletions of the revision that it compacted
+  // at. Resuming one revision early turns that gap into a reported compaction.
+  const std::int64_t overlap = std::exchange(resuming_, true) ? 1 : 0;
+  create.set_start_revision(std::max(options_.start_revision, next_revision_ - overlap));
+  create.set_prev_kv(options_.previous);
+  create.set_progress_notify(true);
+  net::Metadata metadata = router_.identity().metadata();
+  metadata.emplace_back("hasleader", "true");
+  stream_ = target.link.open(kWatchPath, shared_from_this(), {std::move(metadata), std::nullopt});
+  stream_.send(encode(request));
+  target_ = &target;
+  hold_ = target.monitor.hold(stream_);
+  resume();
+}
+
+void Watcher::on_message(SharedBytes message) {
+  if (!stream_) return;
+  const auto response = decode<pb::WatchResponse>(kWatchPath, message);
+  if (!response) return end(response.error());
+  if (!router_.identity().check_cluster(target_->link.endpoint(), message.view()))
+    return drop_stream();
+  if (response->canceled() || response->compact_revision() != 0) return on_canceled(*response);
+  if (response->created()) {
+    rejections_ = 0;
+    const std::lock_guard lock(mutex_);
+    created_ = true;
+    changed_.notify_all();
+  }
+  if (!response->created() || response->events_size() > 0) on_events(*response, message.size());
+}
+
+/// A response without events reports that the watch is complete up to its header's revision.
+void Watcher::on_events(const pb::WatchResponse& response, std::size_t bytes) {
+  Batch batch{{}, false, bytes};
+  std::int64_t last = response.header().revision();
+  for (const pb::Event& event : response.events()) {
+    last = event.kv().mod_revision();
+    if (last < next_revision_) continue;
+    batch.events.push_back({event.type() == pb::Event::DELETE, key_value(event.kv()), {}});
+    if (event.has_prev_kv()) batch.events.back().previous = key_value(event.prev_kv());
+  }
+  next_revision_ = std::max(next_revision_, last + 1);
+  seen_revision_ = std::max(seen_revision_, last);
+  if (batch.events.empty()) return;
+  failures_ = 0;
+  push(std::move(batch));
+}
+
+void Watcher::on_canceled(const pb::WatchResponse& response) {
+  drop_stream();
+  if (const std::int64_t revision = response.compact_revision(); revision != 0) {
+    return lose_history(
+        {Code::kOutOfRange, "etcdserver: mvcc: required revision has been compacted"}, revision);
+  }
+  if (++rejections_ >= kMaxWatchRejections) end(watch_rejection(response.cancel_reason()));
+}
+
+void Watcher::on_done(const Error& status, const net::Metadata&) {
+  target_->monitor.release(hold_);
+  stream_ = {};
+  retry_after(status);
+}
+
+void Watcher::lose_history(Error why, std::int64_t compacted_at) {
+  next_revision_ = 0;
+  resuming_ = false;
+  if (lists_) return;
+  if (const std::lock_guard lock(mutex_); !end_) compact_revision_ = compacted_at;
+  end(std::move(why));
+}
+
+void Watcher::retry_after(const Error& error) {
+  const bool renewable = needs_login(error) && router_.identity().has_user();
+  if (!renewable && ends_watch(error)) return end(error);
+  router_.loop().after(retry_pause(++failures_), [self = shared_from_this()] { self->read(); });
+}
+
+/// on_done() follows, and starts the next stream unless the watch has ended.
+void Watcher::drop_stream() { std::exchange(stream_, {}).cancel(); }
+
+void Watcher::push(Batch batch) {
+  const std::lock_guard lock(mutex_);
+  if (end_) return;
+  queued_bytes_ += batch.bytes;
+  queue_.push_back(std::move(batch));
+  if (queued_bytes_ >= kMaxQueuedEventBytes && !std::exchange(full_, true))
+    stream_.pause_receiving(true);
+  changed_.notify_all();
+}
+
+/// Continues to receive, unless the queue is full.
+void Watcher::resume() {
+  if (read_deferred_) return read();
+  const std::lock_guard lock(mutex_);
+  stream_.pause_receiving(full_);
+}
+
+void Watcher::end(Error why) {
+  drop_stream();
+  const std::lock_guard lock(mutex_);
+  if (!end_) end_ = std::move(why);
+  changed_.notify_all();
+}
+
+}  // namespace truss::client
