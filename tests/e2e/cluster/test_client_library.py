@@ -7,7 +7,6 @@ import random
 import subprocess
 import sys
 import time
-import types
 
 import pytest
 
@@ -16,7 +15,7 @@ from harness import BIN, ETCD, TRUSS, etcd, etcd_program, unb64, wait_for
 from harness.faults import Network
 
 DRIVER = BIN / "client_driver"
-TEST_HOST = types.SimpleNamespace(host="10.99.0.254")
+TEST_HOST = collections.namedtuple("Host", "host")("10.99.0.254")
 FAULTS = ["kill", "silence", "isolate", "pause", "stall_holders", "restart_all"]
 BOTH = pytest.mark.parametrize("kind", [TRUSS, ETCD], ids=str)
 

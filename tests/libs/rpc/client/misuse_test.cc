@@ -88,11 +88,12 @@ TEST_CASE("each channel option works alone or is rejected") {
   check({.keepalive_timeout = Duration::max()});
   check({.max_receive_message_bytes = SIZE_MAX});
   check({.max_receive_message_bytes = 100}, Code::kResourceExhausted);
+  check({.max_calls_per_connection = 1});
   check({.stream_high_water = 0});
   check({.stream_low_water = 0});
   check({.user_agent = ""});
   check({.user_agent = "a\nb"}, Code::kInvalidArgument);
-  for (const std::uint32_t value : {0u, 1u, UINT32_MAX}) {
+  for (const std::uint32_t value : {0u, 500u, UINT32_MAX}) {
     const Code expected = value == 0 ? Code::kInvalidArgument : Code::kOk;
     check({.stream_window_bytes = value}, expected);
     check({.connection_window_bytes = value}, expected);

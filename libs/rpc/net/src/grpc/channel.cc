@@ -194,7 +194,8 @@ Result<void> Channel::Impl::connect() {
 }
 
 void Channel::Impl::start(const std::shared_ptr<ClientCall>& call, bool half_close) {
-  if (session != nullptr && session->draining()) {
+  // There is only one dialer, so a connection is not replaced before it has its socket.
+  if (session != nullptr && dialer == nullptr && session->draining()) {
     session = nullptr;
     draining.emplace_back(std::exchange(connection, nullptr));
   }
