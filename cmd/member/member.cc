@@ -174,23 +174,23 @@ Result<> Member::claim_resources() {
   return {};
 }
 
-Result<std::unique_ptr<rejoin::MembershipClient>> Member::connect_to_rejoin(const std::string& url,
-                                                                            cluster::ClusterId id) {
+Result<std::unique_ptr<rejoin::MembershipClient>> Member::connect_to_rejoin(
+    const std::vector<std::string>& urls, cluster::ClusterId id) {
   const rejoin::Credentials& credentials = options.rejoin_credentials;
   if (!server) {
     TRUSS_ASSIGN(const auto peer,
-                 rejoin::connect_to_member(files, runtime.clock(), credentials, url, id));
+                 rejoin::connect_to_cluster(files, runtime.clock(), credentials, urls, id));
     TRUSS_ASSIGN(const client::Status status, peer->status());
     TRUSS_TRY(check_database_fits(files, volumes, options.server.data_dir,
                                   static_cast<std::uint64_t>(status.db_size_bytes)));
   }
-  return rejoin::grpc_connector(files, runtime.clock(), credentials)(url, id);
+  return rejoin::grpc_connector(files, runtime.clock(), credentials)(urls, id);
 }
 
 Result<> Member::start_server() {
   const auto download = [this](const std::string& url, cluster::ClusterId id,
                                const std::string& path) {
-    return rejoin::connect_to_member(files, runtime.clock(), options.rejoin_credentials, url, id)
+    return rejoin::connect_to_cluster(files, runtime.clock(), options.rejoin_credentials, {url}, id)
         .and_then([&](const auto& peer) { return rejoin::download_snapshot(*peer, files, path); });
   };
   const auto restart = [this](std::string_view why) {

@@ -66,7 +66,7 @@ struct Member {
   rejoin::Rejoin rejoin{
       options.server,
       {files, runtime.clock(), logger, queries, peer_thread,
-       [this](const std::string& url, cluster::ClusterId id) { return connect_to_rejoin(url, id); },
+       [this](const auto& urls, cluster::ClusterId id) { return connect_to_rejoin(urls, id); },
        sleep_unless_stopped}};
 
   // Ports are bound before any data is touched, and served when the member is ready.
@@ -92,8 +92,8 @@ struct Member {
   /// Does the steps that can fail without any change to the data directory or the cluster.
   Result<> claim_resources();
   /// Until the server has started, this also checks that the peer's database fits on the disk.
-  Result<std::unique_ptr<rejoin::MembershipClient>> connect_to_rejoin(const std::string& url,
-                                                                      cluster::ClusterId id);
+  Result<std::unique_ptr<rejoin::MembershipClient>> connect_to_rejoin(
+      const std::vector<std::string>& urls, cluster::ClusterId id);
   Result<> start_server();
   void install_ui();
   /// Does what comes before the first client.

@@ -53,13 +53,15 @@ class SimMembershipClient final : public rejoin::MembershipClient {
 
 rejoin::MembershipConnector membership_connector(Cluster& cluster, const MemberProcess& caller) {
   return [&cluster, &caller](
-             const std::string& url,
+             const std::vector<std::string>& urls,
              server::ClusterId id) -> Result<std::unique_ptr<rejoin::MembershipClient>> {
-    for (Host& host : cluster.hosts()) {
-      const Connection connection(host);
-      if (host.config.advertise_client_urls.front() == url && connection.open() &&
-          connection.server().cluster_id() == id) {
-        return std::make_unique<SimMembershipClient>(cluster, caller, connection);
+    for (const std::string& url : urls) {
+      for (Host& host : cluster.hosts()) {
+        const Connection connection(host);
+        if (host.config.advertise_client_urls.front() == url && connection.open() &&
+            connection.server().cluster_id() == id) {
+          return std::make_unique<SimMembershipClient>(cluster, caller, connection);
+        }
       }
     }
     return Cluster::connection_lost();

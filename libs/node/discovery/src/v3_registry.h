@@ -1,6 +1,6 @@
 #pragma once
 
-#include <memory>
+#include <optional>
 #include <string>
 
 #include "registry.h"
@@ -19,16 +19,18 @@ class V3Registry final : public Registry {
   Result<> register_member(const std::string& id, const std::string& urls) override;
 
  private:
-  /// Runs `work` on the current endpoint. If it fails, tries each of the other endpoints once.
+  Result<> connect();
+  /// Runs `work`. After a failure, the next client has longer timeouts and another first endpoint.
   template <class Work>
-  auto with_failover(Work work) -> decltype(work(std::declval<client::Client&>()));
+  auto with_client(Work work) -> decltype(work(std::declval<client::Client&>()));
 
   const RegistryCluster& where_;
   Clock& clock_;
   const std::string prefix_;
-  std::size_t current_ = 0;  ///< index of the current endpoint
-  int timeout_factor_ = 1;   ///< doubles whenever all endpoints have failed
-  std::unique_ptr<client::Client> client_;
+  std::vector<std::string> endpoints_;
+  std::uint64_t cluster_id_ = 0;
+  int timeout_factor_ = 1;
+  std::optional<client::Client> client_;
 };
 
 }  // namespace truss::discovery

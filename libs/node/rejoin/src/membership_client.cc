@@ -1,5 +1,6 @@
 #include "truss/rejoin/membership_client.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "truss/client/endpoint.h"
@@ -35,25 +36,22 @@ class GrpcMembershipClient final : public MembershipClient {
 
 }  // namespace
 
-Result<std::unique_ptr<client::Client>> connect_to_member(FileSystem& files, Clock& clock,
-                                                          const Credentials& credentials,
-                                                          const std::string& url,
-                                                          cluster::ClusterId cluster) {
+Result<std::unique_ptr<client::Client>> connect_to_cluster(FileSystem& files, Clock& clock,
+                                                           const Credentials& credentials,
+                                                           const std::vector<std::string>& urls,
+                                                           cluster::ClusterId cluster) {
   client::ClientOptions options;
-  if (client::scheme_wants_tls(url).value_or(false)) {
+  const auto is_secure = [](const auto& url) { return client::scheme_wants_tls(url) == true; };
+  if (std::ranges::any_of(urls, is_secure)) {
     TRUSS_ASSIGN(options.channel.tls, net::TlsContext::load(files, credentials.tls));
   }
-  auto client = std::make_unique<client::Client>(clock, url, options);
+  // On this machine, an advertised URL such as http://localhost:2379 may reach another cluster.
+  TRUSS_ASSIGN(auto client, client::Client::connect(clock, urls, options, cluster.value()));
   if (!credentials.user.empty()) {
     TRUSS_ASSIGN(const std::string password, read_password(files, credentials.password_file));
-    TRUSS_TRY(client->authenticate(credentials.user, password));
+    TRUSS_TRY(client.authenticate(credentials.user, password));
   }
-  // On this machine, an advertised URL such as http://localhost:2379 may reach another cluster.
-  TRUSS_ASSIGN(const client::Status status, client->status());
-  if (status.header.cluster_id != cluster.value()) {
-    return fail(Code::kUnavailable, "the member at " + url + " belongs to a different cluster");
-  }
-  return client;
+  return std::make_unique<client::Client>(std::move(client));
 }
 
 Result<> download_snapshot(client::Client& member, FileSystem& files, const std::string& path) {
@@ -67,9 +65,9 @@ Result<> download_snapshot(client::Client& member, FileSystem& files, const std:
 
 MembershipConnector grpc_connector(FileSystem& files, Clock& clock, Credentials credentials) {
   return [&files, &clock, credentials = std::move(credentials)](
-             const std::string& url,
+             const std::vector<std::string>& urls,
              cluster::ClusterId cluster) -> Result<std::unique_ptr<MembershipClient>> {
-    TRUSS_ASSIGN(auto client, connect_to_member(files, clock, credentials, url, cluster));
+    TRUSS_ASSIGN(auto client, connect_to_cluster(files, clock, credentials, urls, cluster));
     return std::make_unique<GrpcMembershipClient>(std::move(client));
   };
 }

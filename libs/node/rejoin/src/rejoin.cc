@@ -486,20 +486,18 @@ Result<> Rejoin::send_with_retries(const cluster::PeerMembers& known, const Requ
   }
 }
 
-/// Tries the other voters in turn, until the request succeeds or fails permanently.
+/// Each attempt prefers another voter, because a voter with a broken link rejects every change.
 Result<> Rejoin::send_to_any_voter(const cluster::PeerMembers& known, const Request& request) {
-  Result<> last = fail(Code::kUnavailable, "no other voting member has a client URL");
+  std::vector<std::string> urls;
   const cluster::Member* self = find_self(known.members);
   for (const cluster::Member& other : known.members) {
     if (other.is_learner || &other == self) continue;
-    for (const std::string& url : other.client_urls) {
-      last = env_.connect(url, known.cluster).and_then([&](const auto& client) {
-        return request(*client);
-      });
-      if (last || !is_transient(last.error()) || !env_.sleep(Duration::zero())) return last;
-    }
+    urls.insert(urls.end(), other.client_urls.begin(), other.client_urls.end());
   }
-  return last;
+  if (urls.empty()) return fail(Code::kUnavailable, "no other voting member has a client URL");
+  std::ranges::rotate(urls, urls.begin() + attempts_++ % std::ssize(urls));
+  TRUSS_ASSIGN(const auto client, env_.connect(urls, known.cluster));
+  return request(*client);
 }
 
 }  // namespace truss::rejoin

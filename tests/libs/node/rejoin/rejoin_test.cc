@@ -99,7 +99,7 @@ struct WipedMember {
   }
 
   Rejoin make_rejoin() {
-    const auto connect = [this](const std::string&, cluster::ClusterId) {
+    const auto connect = [this](const std::vector<std::string>&, cluster::ClusterId) {
       return std::make_unique<SimMembershipClient>(cluster, requests_left);
     };
     const auto sleep = [this](Duration time) {

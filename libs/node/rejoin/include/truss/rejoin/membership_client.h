@@ -12,7 +12,7 @@
 
 namespace truss::rejoin {
 
-/// A blocking connection to the membership API of one member. The methods are those of
+/// A blocking connection to the membership API of a cluster. The methods are those of
 /// client::Client, and return the same errors.
 class MembershipClient {
  public:
@@ -23,10 +23,9 @@ class MembershipClient {
   virtual Result<> promote(std::uint64_t id) = 0;
 };
 
-/// Connects to a client URL. Fails with kUnavailable if the member there belongs to another
-/// cluster than `cluster`.
+/// Connects to some client URLs. Fails with kUnavailable if no member of `cluster` responds.
 using MembershipConnector = std::function<Result<std::unique_ptr<MembershipClient>>(
-    const std::string& url, cluster::ClusterId cluster)>;
+    const std::vector<std::string>& urls, cluster::ClusterId cluster)>;
 
 /// How a member identifies itself to the client API of the other members.
 struct Credentials {
@@ -35,11 +34,11 @@ struct Credentials {
   std::string password_file;
 };
 
-/// Connects to a client URL and logs in. Errors: as for MembershipConnector.
-Result<std::unique_ptr<client::Client>> connect_to_member(FileSystem& files, Clock& clock,
-                                                          const Credentials& credentials,
-                                                          const std::string& url,
-                                                          cluster::ClusterId cluster);
+/// Connects to some client URLs and logs in. Errors: as for MembershipConnector.
+Result<std::unique_ptr<client::Client>> connect_to_cluster(FileSystem& files, Clock& clock,
+                                                           const Credentials& credentials,
+                                                           const std::vector<std::string>& urls,
+                                                           cluster::ClusterId cluster);
 
 /// Saves a snapshot of the member's database, with its hash, to `path`. Durability: none.
 Result<> download_snapshot(client::Client& member, FileSystem& files, const std::string& path);

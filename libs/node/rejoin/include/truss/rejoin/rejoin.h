@@ -95,6 +95,7 @@ class Rejoin {
   server::Config& config_;
   const Environment env_;
   const datadir::DataDir dir_;
+  std::ptrdiff_t attempts_ = 0;
 };
 
 }  // namespace truss::rejoin
