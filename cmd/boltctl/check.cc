@@ -10,6 +10,7 @@
 #include "truss/bolt/sound_root.h"
 #include "truss/bolt/walk.h"
 #include "truss/common/coding.h"
+#include "truss/common/visible_text.h"
 #include "truss/schema/readable.h"
 #include "truss/tool/next.h"
 #include "truss/waltool/situation.h"
@@ -152,7 +153,7 @@ void show(const Faults& faults, const std::string& next, tool::Format format,
     for (const std::string& fault : faults.shown) table.add({fault});
     if (table.rows() > 0) console.out << table.box();
   } else {
-    for (const std::string& fault : faults.shown) console.out << fault << "\n";
+    for (const std::string& fault : faults.shown) console.out << visible_text(fault) << "\n";
   }
   if (faults.count > faults.shown.size()) {
     console.out << "... and " << faults.count - faults.shown.size() << " more\n";

@@ -18,6 +18,7 @@
 #include "truss/cluster/revision_bump.h"
 #include "truss/common/file_system.h"
 #include "truss/common/join.h"
+#include "truss/common/visible_text.h"
 #include "truss/schema/history.h"
 #include "truss/snap/image.h"
 #include "truss/tool/member_files.h"
@@ -201,11 +202,11 @@ void show(const Salvaged& salvaged, const waltool::Advice& advice, tool::Format 
     add_history(record, salvaged);
     record.add("keys that may be affected", "affected", keys_text(salvaged.affected_keys()));
     console.out << record.render(format);
-    for (const std::string& line : salvaged.damage) console.out << line << "\n";
+    for (const std::string& line : salvaged.damage) console.out << visible_text(line) << "\n";
     for (const auto& note : r.notes) {
       console.out << "page " << note.page;
       if (!note.bucket.empty()) console.out << ", bucket " << note.bucket;
-      console.out << ": " << note.what << "\n";
+      console.out << ": " << visible_text(note.what) << "\n";
     }
     if (r.notes_left_out > 0) console.out << "... and " << r.notes_left_out << " more\n";
     print_guesses(salvaged, console.out);

@@ -40,6 +40,7 @@ Result<std::string> by_registry(const DiscoveryOptions& how, server::Config& con
   }
   discovery::RegistryCluster where = how.where;
   if (how.secure) {
+    const EndAtStopSignal interruptible;  // A file can be a pipe.
     TRUSS_ASSIGN(where.client.channel.tls, net::TlsContext::load(files, how.tls));
   }
   return discovery::join_by_cluster(where, self, clock, logger, pause);

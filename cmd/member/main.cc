@@ -70,6 +70,14 @@ int refuse(const member::Exit& exit, const LogOptions& log, Logger& logger) {
   return member::leave(of_settings(exit));
 }
 
+/// OpenSSL reads this file itself, whenever certificates are loaded or reloaded.
+Result<> check_system_ca_file() {
+  const char* const path = std::getenv("SSL_CERT_FILE");
+  if (path == nullptr || !is_stream(path)) return {};
+  return member::refused(std::string("SSL_CERT_FILE: ") + path +
+                         " is a pipe, but OpenSSL reads this file repeatedly; name a regular file");
+}
+
 Result<> open_audit_log(member::Options& options) {
   if (options.api.audit_level == api::AuditLevel::kOff) return {};
   auto output = open_batch_log(options.audit_log_file, options.audit_log_rotation);
@@ -81,12 +89,11 @@ Result<> open_audit_log(member::Options& options) {
 
 Result<std::unique_ptr<member::Member>> start(const member::DiscoveryOptions& discovery,
                                               member::Options options, bool restarted,
-                                              Logger& logger) {
-  PosixFileSystem files;
+                                              InputFiles& inputs, Logger& logger) {
   SystemClock clock;
   TRUSS_TRY(
-      member::discover(discovery, options, files, clock, logger, member::sleep_unless_stopped));
-  return member::Member::start(std::move(options), restarted, logger);
+      member::discover(discovery, options, inputs, clock, logger, member::sleep_unless_stopped));
+  return member::Member::start(std::move(options), restarted, inputs, logger);
 }
 
 /// Stops a member whose database fills its disk, and deletes that database. The next start fetches
@@ -103,7 +110,7 @@ void discard_database(std::unique_ptr<member::Member> running, Logger& logger) {
 }
 
 int run(const member::DiscoveryOptions& discovery, member::Options options, bool restarted,
-        Logger& logger) {
+        InputFiles& inputs, Logger& logger) {
   for (const auto& w : options.warnings) logger.warn(w.message, {{w.key, w.value}});
   member::log_configuration(options, logger);
   // Pages are locked as they are first used: not all that is mapped is there.
@@ -114,7 +121,7 @@ int run(const member::DiscoveryOptions& discovery, member::Options options, bool
                                    errno)
                             .value()));
   }
-  auto started = start(discovery, options, restarted, logger);
+  auto started = start(discovery, options, restarted, inputs, logger);
   if (!started) {
     logger.log(LogLevel::kFatal, "failed to start the member",
                {{"error", tool::system_program_names().in_message(started.error().message)}});
@@ -130,7 +137,7 @@ int run(const member::DiscoveryOptions& discovery, member::Options options, bool
   if ((*started)->discards_database && !(*started)->removed) {
     discard_database(*std::move(started), logger);
     options.server.force_new_cluster = false;
-    return run(discovery, std::move(options), /*restarted=*/true, logger);
+    return run(discovery, std::move(options), /*restarted=*/true, inputs, logger);
   }
   if ((*started)->removed) {
     logger.warn("the member has been permanently removed from the cluster; exiting", {});
@@ -165,9 +172,14 @@ int main(int argc, char** argv) {
   raise_thread_stack_size();
   member::hide_passwords({argv, argv + argc});
   member::forbid_cores();
+  if (const auto checked = check_system_ca_file(); !checked)
+    return member::leave(of_settings(member::refusal(checked.error())));
   if (member::is_proxy_command(words)) return member::run_proxy_command(words);
   PosixFileSystem files;
-  auto read = member::read_settings(words, environment(), files, member::stamped_level());
+  const auto earlier = member::inputs_before_restart();
+  if (!earlier) return member::leave(member::refusal(earlier.error()));
+  InputFiles inputs(files, *earlier);
+  auto read = member::read_settings(words, environment(), inputs, member::stamped_level());
   if (auto* exit = std::get_if<member::Exit>(&read)) return member::leave(of_settings(*exit));
   auto& settings = std::get<member::Settings>(read);
   settings.default_host = member::default_host();
@@ -197,5 +209,5 @@ int main(int argc, char** argv) {
   }
   // A page that is unreadable raises SIGBUS, and only a start without the checkpoint finds it.
   remove_at_crash(mvcc::checkpoint_marker(options.server.dir().checkpoint()));
-  return run(*discovery, std::move(options), member::has_restarted(), **logger);
+  return run(*discovery, std::move(options), member::has_restarted(), inputs, **logger);
 }

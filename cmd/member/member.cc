@@ -86,6 +86,17 @@ Result<> check_database_fits(FileSystem& files, disk::Volumes& volumes, const st
                   " bytes of free disk space; free some space or use a larger disk");
 }
 
+/// A repair may need these files much later, and must not wait for the writer of a pipe then.
+Result<> read_piped_credentials(InputFiles& inputs, const rejoin::Credentials& credentials) {
+  constexpr std::uint64_t kMaxBytes = 16u << 20;
+  const net::TlsOptions& tls = credentials.tls;
+  for (const std::string& path :
+       {tls.cert_file, tls.key_file, tls.ca_file, credentials.password_file}) {
+    if (is_stream(path)) TRUSS_TRY(inputs.read(path, kMaxBytes));
+  }
+  return {};
+}
+
 /// A member can start on existing files in a directory that it may not write, but it would exit
 /// when it needs its next WAL segment or snapshot. etcd checks this too. `dir` need not exist.
 Result<> check_writable(const std::string& dir) {
@@ -99,19 +110,22 @@ Result<> check_writable(const std::string& dir) {
 
 }  // namespace
 
-Member::Member(Options given, Logger& log)
+Member::Member(Options given, InputFiles& input_files, Logger& log)
     : options(std::move(given)),
       logger(log),
+      inputs(input_files),
       peers(peer_thread, snapshot_thread, runtime, logger,
             resuming_snapshots(peer_options(options, tls), data_files, options.server.data_dir)) {}
 
-Result<std::unique_ptr<Member>> Member::start(Options options, bool restarted, Logger& logger) {
-  std::unique_ptr<Member> member(new Member(std::move(options), logger));
+Result<std::unique_ptr<Member>> Member::start(Options options, bool restarted, InputFiles& inputs,
+                                              Logger& logger) {
+  std::unique_ptr<Member> member(new Member(std::move(options), inputs, logger));
   // systemd's watchdog is already running, but a repair may take longer than it waits.
   if (restarted) member->start_watchdog([](const auto& answered) { answered(); });
   TRUSS_TRY(member->tls.load(member->options));
   {
-    const EndAtStopSignal impatient;  // these wait for name servers and peers
+    const EndAtStopSignal impatient;  // these wait for pipes, name servers and peers
+    TRUSS_TRY(read_piped_credentials(inputs, member->options.rejoin_credentials));
     const auto claim = [&member] { return member->claim_resources(); };
     TRUSS_TRY(member->options.rejoin ? member->rejoin.prepare(claim) : claim());
     TRUSS_TRY(member->start_server());
@@ -169,7 +183,7 @@ Result<> Member::bind() {
 
 Result<> Member::claim_resources() {
   TRUSS_TRY(bind());
-  TRUSS_ASSIGN(tokens, auth::make_tokens(options.api.auth_token, options.api.auth_token_ttl, files,
+  TRUSS_ASSIGN(tokens, auth::make_tokens(options.api.auth_token, options.api.auth_token_ttl, inputs,
                                          runtime, logger));
   return {};
 }
@@ -179,22 +193,24 @@ Result<std::unique_ptr<rejoin::MembershipClient>> Member::connect_to_rejoin(
   const rejoin::Credentials& credentials = options.rejoin_credentials;
   if (!server) {
     TRUSS_ASSIGN(const auto peer,
-                 rejoin::connect_to_cluster(files, runtime.clock(), credentials, urls, id));
+                 rejoin::connect_to_cluster(inputs, runtime.clock(), credentials, urls, id));
     TRUSS_ASSIGN(const client::Status status, peer->status());
     TRUSS_TRY(check_database_fits(files, volumes, options.server.data_dir,
                                   static_cast<std::uint64_t>(status.db_size_bytes)));
   }
-  return rejoin::grpc_connector(files, runtime.clock(), credentials)(urls, id);
+  return rejoin::grpc_connector(inputs, runtime.clock(), credentials)(urls, id);
 }
 
 Result<> Member::start_server() {
   const auto download = [this](const std::string& url, cluster::ClusterId id,
                                const std::string& path) {
-    return rejoin::connect_to_cluster(files, runtime.clock(), options.rejoin_credentials, {url}, id)
+    return rejoin::connect_to_cluster(inputs, runtime.clock(), options.rejoin_credentials, {url},
+                                      id)
         .and_then([&](const auto& peer) { return rejoin::download_snapshot(*peer, files, path); });
   };
   const auto restart = [this](std::string_view why) {
-    if (!options.restart_command.empty()) restart_process(options.restart_command, why, logger);
+    if (!options.restart_command.empty())
+      restart_process(options.restart_command, inputs.history(), why, logger);
   };
   const auto discard_database = [this] {
     discards_database = true;

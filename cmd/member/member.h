@@ -15,6 +15,7 @@
 #include "truss/auth/make_tokens.h"
 #include "truss/common/executor.h"
 #include "truss/common/file_system.h"
+#include "truss/common/input_files.h"
 #include "truss/common/log.h"
 #include "truss/common/process.h"
 #include "truss/common/random.h"
@@ -36,13 +37,15 @@ namespace truss::member {
 /// A running member: every long-lived object, in start order.
 struct Member {
   /// `restarted`: this process has run a member before. Errors: one line, for the log.
-  static Result<std::unique_ptr<Member>> start(Options options, bool restarted, Logger& logger);
+  static Result<std::unique_ptr<Member>> start(Options options, bool restarted, InputFiles& inputs,
+                                               Logger& logger);
   /// Stops in the reverse order. Clients get a few hundred milliseconds to finish.
   ~Member();
 
   Options options;
   server::NamingLogger logger;
   ThreadRuntime runtime;
+  InputFiles& inputs;  ///< reads certificates, keys and passwords; outlives this object
   PosixFileSystem files;
   disk::GradualRemoval gradual_removal{files, runtime};
   disk::PinnedDirectories pinned_directories{gradual_removal};
@@ -53,7 +56,7 @@ struct Member {
       [] { std::this_thread::sleep_for(std::chrono::milliseconds(50)); }, &runtime};
   SystemProcess process;
   SeededRandom random{entropy64()};
-  MemberTls tls{files, runtime, logger};
+  MemberTls tls{inputs, runtime, logger};
 
   std::mutex client_port_mutex;      ///< guards the next field; both outlive the peer thread
   bool client_port_settled = false;  ///< the client port has been opened, or never will be
@@ -86,7 +89,7 @@ struct Member {
   std::atomic<bool> discards_database{false};
 
  private:
-  Member(Options given, Logger& log);
+  Member(Options given, InputFiles& input_files, Logger& log);
   Result<> bind();
   Result<> bind_peers();
   /// Does the steps that can fail without any change to the data directory or the cluster.

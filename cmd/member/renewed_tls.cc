@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "signals.h"
 #include "truss/common/pem.h"
 #include "truss/net/certificate_subject.h"
 #include "truss/net/revocation.h"
@@ -35,7 +36,8 @@ RenewedTls::RenewedTls(FileSystem& files, Logger& logger, CertificateExpiry& exp
       check_(std::move(check)) {}
 
 Result<> RenewedTls::load() {
-  if (options_.empty()) return {};  // the context is created on first use
+  if (options_.empty()) return {};      // the context is created on first use
+  const EndAtStopSignal interruptible;  // A file can be a pipe.
   TRUSS_ASSIGN(const net::TlsFiles fresh, net::TlsFiles::read(files_, options_));
   return renew(fresh);
 }

@@ -1,11 +1,15 @@
 #include "restart.h"
 
+#include <fcntl.h>
 #include <sys/auxv.h>
+#include <sys/mman.h>
 #include <sys/time.h>
 #include <unistd.h>
 
 #include <chrono>
 #include <csignal>
+#include <cstdlib>
+#include <iomanip>
 #include <sstream>
 
 namespace truss::member {
@@ -37,7 +41,42 @@ void stop_profile_timer() {
   ::setitimer(ITIMER_PROF, &off, nullptr);
 }
 
+/// This environment variable names a file in memory that holds the InputFiles::History. The
+/// contents stay out of the environment and off the disk, because they include private keys.
+constexpr const char* kRestartInputs = "_TRUSS_INPUTS";
+
+/// Keeps the descriptors that `inputs` names open across execve(), and saves the contents of the
+/// pipes. Returns the variable for the next run, or an empty string if there are no pipes.
+Result<std::string> pass_on_inputs(const InputFiles::History& inputs) {
+  std::ostringstream saved;
+  bool has_pipe = false;
+  for (const auto& [path, contents] : inputs) {
+    if (const auto fd = named_descriptor(path)) ::fcntl(*fd, F_SETFD, 0);
+    saved << std::quoted(path) << std::quoted(contents);
+    has_pipe |= !contents.empty();
+  }
+  if (!has_pipe) return std::string();
+  const std::string bytes = saved.str();
+  const int fd = ::memfd_create("truss-inputs", 0);
+  if (fd < 0 || ::pwrite(fd, bytes.data(), bytes.size(), 0) != std::ssize(bytes))
+    return fail_errno("save the piped input files", errno);
+  return std::string(kRestartInputs) + "=/dev/fd/" + std::to_string(fd);
+}
+
 }  // namespace
+
+Result<InputFiles::History> inputs_before_restart() {
+  InputFiles::History out;
+  const char* const file = std::getenv(kRestartInputs);
+  if (file == nullptr) return out;
+  PosixFileSystem files;
+  TRUSS_ASSIGN(const std::string bytes, read_file(files, file));
+  if (const auto fd = named_descriptor(file)) ::close(*fd);
+  ::unsetenv(kRestartInputs);
+  std::istringstream saved(bytes);
+  for (std::string path; saved >> std::quoted(path);) saved >> std::quoted(out[path]);
+  return out;
+}
 
 bool has_restarted() {
   for (char** line = environ; *line != nullptr; ++line) {
@@ -46,7 +85,8 @@ bool has_restarted() {
   return false;
 }
 
-void restart_process(std::vector<std::string> words, std::string_view why, Logger& logger) {
+void restart_process(std::vector<std::string> words, const InputFiles::History& inputs,
+                     std::string_view why, Logger& logger) {
   std::string times;
   std::vector<char*> variables;
   for (char** line = environ; *line != nullptr; ++line) {
@@ -58,7 +98,6 @@ void restart_process(std::vector<std::string> words, std::string_view why, Logge
   }
   std::string counter = add_restart(times);
   if (counter.empty()) return;
-  variables.insert(variables.end(), {counter.data(), nullptr});
   std::vector<char*> arguments(words.size() + 1);
   for (std::size_t i = 0; i < words.size(); ++i) arguments[i] = words[i].data();
   // The fatal level is used because only that level waits until the line has been written.
@@ -70,6 +109,11 @@ void restart_process(std::vector<std::string> words, std::string_view why, Logge
   const auto* program = reinterpret_cast<const char*>(::getauxval(AT_EXECFN));
   // A descriptor that stayed open would keep its port or its file lock.
   ::close_range(STDERR_FILENO + 1, ~0U, CLOSE_RANGE_CLOEXEC);
+  auto passed = pass_on_inputs(inputs);
+  if (!passed)
+    return logger.log(LogLevel::kFatal, "failed to restart", {{"error", passed.error().message}});
+  if (!passed->empty()) variables.push_back(passed->data());
+  variables.insert(variables.end(), {counter.data(), nullptr});
   stop_profile_timer();
   ::execve(program, arguments.data(), variables.data());
 }

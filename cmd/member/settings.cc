@@ -12,6 +12,7 @@
 #include "truss/common/join.h"
 #include "truss/common/log_text.h"
 #include "truss/common/spelling.h"
+#include "truss/common/visible_text.h"
 
 namespace truss::member {
 namespace {
@@ -319,7 +320,9 @@ Exit refusal(const Error& error) { return {1, "", "member: " + error.message + "
 
 int leave(const Exit& exit) {
   std::fputs(exit.out.c_str(), stdout);
-  std::fputs(exit.err.c_str(), stderr);
+  std::string_view line = exit.err;
+  if (line.ends_with('\n')) line.remove_suffix(1);
+  if (!line.empty()) std::fprintf(stderr, "%s\n", visible_text(line).c_str());
   return exit.code;
 }
 

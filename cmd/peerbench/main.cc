@@ -2,11 +2,13 @@
 #include <cstdlib>
 
 #include "commands.h"
+#include "truss/common/input_files.h"
 #include "truss/tool/next.h"
 
 int main(int argc, char** argv) {
   using namespace truss;
-  PosixFileSystem files;
+  PosixFileSystem disk;
+  InputFiles files(disk);
   ThreadRuntime runtime;
   tool::Console console = tool::system_console();
   const std::vector<std::string> words(argv + 1, argv + argc);

@@ -8,6 +8,7 @@
 
 #include "archive_options.h"
 #include "truss/cluster/member.h"
+#include "truss/common/visible_text.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/next.h"
 #include "truss/tool/report.h"
@@ -75,7 +76,7 @@ int print_findings(const Session& session, const tool::Table& spans, const tool:
   } else {
     if (spans.rows() > 0)
       out << spans.render(session.format()) << "\n" << record.render(session.format());
-    for (const std::string& line : problems) out << line << "\n";
+    for (const std::string& line : problems) out << visible_text(line) << "\n";
   }
   return problems.empty() ? tool::kFine : tool::kFoundWrong;
 }

@@ -6,6 +6,7 @@
 #include "session.h"
 #include "sources.h"
 #include "truss/common/log_text.h"
+#include "truss/common/visible_text.h"
 #include "truss/schema/readable.h"
 #include "truss/snaptool/hash_kv.h"
 #include "truss/snaptool/status.h"
@@ -186,7 +187,8 @@ void write_json(std::ostream& out, const snaptool::Inventory& found,
 
 void write_text(std::ostream& out, tool::Format format, const snaptool::Inventory& found,
                 const std::vector<Fault>& faults, const char* bad_verdict) {
-  for (const Fault& fault : faults) out << fault.place << ": " << fault.what << "\n";
+  for (const Fault& fault : faults)
+    out << visible_text(fault.place) << ": " << visible_text(fault.what) << "\n";
   if (found.faults > faults.size()) {
     out << "... and " << found.faults - faults.size() << " more\n";
   }

@@ -2,6 +2,7 @@
 #include <ostream>
 
 #include "session.h"
+#include "truss/common/visible_text.h"
 #include "truss/tool/json_writer.h"
 #include "truss/tool/next.h"
 #include "truss/tool/report.h"
@@ -170,15 +171,16 @@ void write_text(std::ostream& out, const Evidence& evidence, const Judgement& ju
   out << "\n";
   if (evidence.faults.size() > 0) out << "\n" << fault_table(evidence).render(format);
   if (!judgement.why.empty()) out << "\n";
-  for (const std::string& line : judgement.why) out << line << "\n";
+  for (const std::string& line : judgement.why) out << visible_text(line) << "\n";
   for (const LostKey& key : lost_keys(evidence, judgement))
     out << "entry " << key.index.value() << " appears to be: " << key.operation << " "
         << truss::quoted(key.key) << "\n";
   if (!judgement.cannot_exclude.empty()) out << "\nThis check cannot rule out the following:\n";
-  for (const std::string& line : judgement.cannot_exclude) out << "  " << line << "\n";
+  for (const std::string& line : judgement.cannot_exclude)
+    out << "  " << visible_text(line) << "\n";
   if (!judgement.before_3_7.empty()) out << "\n" << judgement.before_3_7 << "\n";
   if (!judgement.repair.members.empty()) out << "\n" << release_table(evidence).render(format);
-  if (member) out << "\n" << waltool::member_start_text(*member) << "\n";
+  if (member) out << "\n" << visible_text(waltool::member_start_text(*member)) << "\n";
   if (judgement.repair.kind == waltool::RepairKind::kNone) return;
   out << "\nrepair: " << repair_name(judgement.repair.kind);
   if (judgement.repair.kind == waltool::RepairKind::kTrim)

@@ -2,6 +2,7 @@
 #include <thread>
 
 #include "commands.h"
+#include "truss/common/input_files.h"
 #include "truss/tool/bus_error.h"
 #include "truss/tool/lockless_readers.h"
 
@@ -9,7 +10,8 @@ int main(int argc, char** argv) {
   using namespace truss;
   tool::end_on_bus_error("walctl");
   PosixFileSystem disk;
-  tool::LocklessReaders files(disk);
+  tool::LocklessReaders readers(disk);
+  InputFiles files(readers);
   tool::PosixNames names;
   SystemClock clock;
   SystemProcess process;

@@ -10,6 +10,7 @@
 #include <cstdio>
 #include <ostream>
 
+#include "truss/common/visible_text.h"
 #include "truss/datadir/data_dir.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/lock_holder.h"
@@ -134,14 +135,14 @@ void print_next(tool::Console& console, const std::string& next) {
 }
 
 void warn(tool::Console& console, const std::vector<std::string>& lines) {
-  for (const std::string& line : lines) console.err << "walctl: " << line << "\n";
+  for (const std::string& line : lines) console.err << "walctl: " << visible_text(line) << "\n";
 }
 
 void print_steps(tool::Console& console, tool::Format format,
                  const std::vector<std::string>& steps) {
   tool::Table table(std::vector<tool::Column>{{"STEP", "step"}});
   for (const std::string& step : steps) {
-    if (format == tool::Format::kText) console.out << step << "\n";
+    if (format == tool::Format::kText) console.out << visible_text(step) << "\n";
     table.add({step});
   }
   if (format == tool::Format::kTable) console.out << table.box();

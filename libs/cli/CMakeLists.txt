@@ -17,6 +17,7 @@ truss_library(tool
     src/program_names.cc
     src/progress.cc
     src/report.cc
+    src/standard_error.cc
     src/standard_output.cc
     src/unfinished.cc
     src/unlocked_files.cc

@@ -15,6 +15,7 @@ truss_library(common
     src/go_duration.cc
     src/go_sort.cc
     src/gzip_file.cc
+    src/input_files.cc
     src/journal_sink.cc
     src/log.cc
     src/log_file_sink.cc
@@ -34,6 +35,7 @@ truss_library(common
     src/inline_scope.cc
     src/url.cc
     src/version.cc
+    src/visible_text.cc
     src/cgroup.cc
     src/resource_limits.cc
     src/byte_size.cc

@@ -16,6 +16,7 @@
 #include "signals.h"
 #include "truss/common/executor.h"
 #include "truss/common/file_system.h"
+#include "truss/common/input_files.h"
 #include "truss/common/log_outputs.h"
 #include "truss/common/random.h"
 #include "truss/common/url.h"
@@ -139,7 +140,8 @@ Result<> listen(const GrpcProxySettings& settings, const net::TlsProvider& tls,
 Result<int> run_grpc_proxy(const ProxyFlags& flags, ThreadRuntime& runtime, Logger& logger) {
   TRUSS_ASSIGN(const auto discovered, discover_members(flags, logger));
   TRUSS_ASSIGN(GrpcProxySettings settings, grpc_proxy_settings(flags, discovered));
-  PosixFileSystem files;
+  PosixFileSystem disk;
+  InputFiles files(disk);
   ProxyTls tls(files, runtime, logger);
   TRUSS_TRY(tls.load(settings));
   settings.proxy.host_name = host_name();

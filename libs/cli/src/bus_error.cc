@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <csignal>
 #include <cstring>
@@ -21,8 +22,11 @@ void write_stderr(std::string_view text) {
 }
 
 void on_bus_error(int, siginfo_t* info, void*) {
-  std::array<char, 1024> buffer;
+  std::array<char, 1024> buffer{};
   const std::string_view path = file_mapped_at(info->si_addr, buffer);
+  // visible_text() would allocate memory.
+  std::ranges::replace_if(
+      buffer, [](unsigned char c) { return c < ' ' || c > '~'; }, '?');
   write_stderr({name_of_program, std::strlen(name_of_program)});
   write_stderr(": cannot read ");
   write_stderr(path.empty() ? "the file" : path);

@@ -1,5 +1,6 @@
 #include "truss/tool/console.h"
 
+#include <absl/strings/str_replace.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
 
@@ -7,6 +8,7 @@
 #include <cstdlib>
 #include <iostream>
 
+#include "standard_error.h"
 #include "standard_output.h"
 #include "truss/common/check.h"
 #include "truss/tool/exit_code.h"
@@ -33,6 +35,8 @@ Console system_console() {
   program_names() = system_program_names();
   static auto* const output = new StandardOutput;  // outlives std::cout
   std::cout.rdbuf(output);
+  static auto* const messages = new StandardError(*std::cerr.rdbuf());
+  std::cerr.rdbuf(messages);
   std::signal(SIGXFSZ, SIG_IGN);  // a write beyond the limit fails, and is told as any other
   const bool tty = ::isatty(STDOUT_FILENO) == 1;
   const char* no_color = std::getenv("NO_COLOR");
@@ -47,7 +51,9 @@ Console system_console() {
 int report_error(Console& console, std::string_view program, const Error& error) {
   console.out.flush();
   const std::string next = next_or_help(error);
-  console.err << program << ": " << message_of(error) << "\n";
+  // A name in the message must not look like a suggestion.
+  console.err << program << ": "
+              << absl::StrReplaceAll(message_of(error), {{"\nnext:", "\\nnext:"}}) << "\n";
   if (!next.empty()) console.err << "next: " << next << "\n";
   return exit_code_of(error);
 }

@@ -13,6 +13,7 @@
 
 #include "truss/common/file_system.h"
 #include "truss/common/join.h"
+#include "truss/common/visible_text.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/lock_holder.h"
 #include "truss/tool/piped_input.h"
@@ -27,40 +28,12 @@ namespace {
 
 constexpr std::string_view kNext = "\nnext: ";
 
-bool is_control(char c) { return static_cast<unsigned char>(c) < ' ' || c == '\x7f'; }
-
-/// Quotes a word as `$'...'` with octal escapes. That keeps the command on one line, and keeps the
-/// terminal from interpreting control characters. A shell that lacks this form reads a wrong but
-/// harmless word, because the quotes inside are escaped too.
-std::string escaped_word(const std::string& word) {
-  std::string out = "$'";
-  for (const char c : word) {
-    const bool escaped = is_control(c) || c == '\'' || c == '\\';
-    out += escaped ? '\\' : c;
-    for (int shift = 6; escaped && shift >= 0; shift -= 3)
-      out += static_cast<char>('0' + ((c >> shift) & 7));
-  }
-  return out + "'";
-}
-
 /// Appends a typed argument without its password, because suggestions end up in logs and tickets.
 /// The suggested command then prompts for the password.
 void append_without_password(std::vector<std::string>& out, const TypedPart& part) {
   if (part.option == "--password") return;
   out.insert(out.end(), part.words.begin(), part.words.end());
   if (part.option == "--user") out.back().resize(std::min(out.back().find(':'), out.back().size()));
-}
-
-std::string shell_word(const std::string& word) {
-  const auto plain = [](char c) {
-    return std::isalnum(static_cast<unsigned char>(c)) != 0 ||
-           std::string_view("-_./=:,+@%").find(c) != std::string_view::npos;
-  };
-  if (!word.empty() && std::ranges::all_of(word, plain)) return word;
-  if (std::ranges::any_of(word, is_control)) return escaped_word(word);
-  std::string out = "'";
-  for (const char c : word) out += c == '\'' ? std::string("'\\''") : std::string(1, c);
-  return out + "'";
 }
 
 /// The suggestions that this process has made. Error has no field for a suggestion, so the message

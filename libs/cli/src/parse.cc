@@ -10,6 +10,7 @@
 #include "nearest.h"
 #include "truss/common/bytes.h"
 #include "truss/common/join.h"
+#include "truss/common/visible_text.h"
 #include "truss/tool/command.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/program_names.h"
@@ -377,7 +378,8 @@ class Parser {
   int usage_error(Console& console, const std::string& what) {
     find_chosen();
     const std::string path = chosen_.path.empty() ? "" : chosen_.path + " ";
-    console.err << root_.name() << ": " << program_names().in_message(what) << "\nSee: "
+    console.err << root_.name() << ": " << program_names().in_message(visible_text(what))
+                << "\nSee: "
                 << program_names().in_text(path + chosen_.command->name() + " --help\n");
     return kUsage;
   }

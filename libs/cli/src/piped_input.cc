@@ -1,9 +1,7 @@
 #include "truss/tool/piped_input.h"
 
-#include <absl/strings/numbers.h>
 #include <fcntl.h>
 #include <poll.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -14,22 +12,13 @@ namespace truss::tool {
 namespace {
 
 std::optional<int> input_descriptor(const std::string& path) {
-  if (path == "-" || path == "/dev/stdin") return STDIN_FILENO;
-  constexpr std::string_view kDescriptors = "/dev/fd/";
-  int fd = 0;
-  if (path.starts_with(kDescriptors) && absl::SimpleAtoi(path.substr(kDescriptors.size()), &fd) &&
-      (fd == STDIN_FILENO || (::fcntl(fd, F_GETFL) & O_ACCMODE) == O_RDONLY))
-    return fd;
+  if (path == "-") return STDIN_FILENO;
+  const auto fd = named_descriptor(path);
+  if (fd && (*fd == STDIN_FILENO || (::fcntl(*fd, F_GETFL) & O_ACCMODE) == O_RDONLY)) return fd;
   return std::nullopt;
 }
 
 std::string descriptor_path(int fd) { return "/proc/self/fd/" + std::to_string(fd); }
-
-bool is_readable_in_place(int fd) {
-  struct stat info {};
-  return ::fstat(fd, &info) == 0 && S_ISREG(info.st_mode) && ::lseek(fd, 0, SEEK_CUR) == 0 &&
-         ::access(descriptor_path(fd).c_str(), R_OK) == 0;
-}
 
 std::string default_scratch() {
   const char* chosen = std::getenv("TMPDIR");
@@ -84,7 +73,7 @@ Result<std::string> PipedInput::resolve(const std::string& path) {
   if (!fd) return path;
   const std::lock_guard lock(mutex_);
   if (!copies_.contains(*fd)) {
-    if (is_readable_in_place(*fd)) return descriptor_path(*fd);
+    if (!is_stream(descriptor_path(*fd))) return descriptor_path(*fd);
     copies_.emplace(*fd,
                     copy_to_scratch(files_, *fd, scratch_.empty() ? default_scratch() : scratch_));
   }
@@ -102,6 +91,10 @@ Result<std::unique_ptr<File>> PipedInput::open(const std::string& path, OpenOpti
 Result<FileInfo> PipedInput::stat(const std::string& path) {
   TRUSS_ASSIGN(const std::string real, resolve(path));
   return files_.stat(real);
+}
+
+Result<std::string> PipedInput::read(const std::string& path, std::uint64_t limit_bytes) {
+  return InputFiles::read(path == "-" ? "/dev/stdin" : path, limit_bytes);
 }
 
 }  // namespace truss::tool

@@ -5,6 +5,7 @@
 #include <ostream>
 #include <streambuf>
 
+#include "standard_error.h"
 #include "truss/common/log_text.h"
 #include "truss/tool/report.h"
 
@@ -13,7 +14,6 @@ namespace {
 
 constexpr Duration kPatience = std::chrono::milliseconds(500);
 constexpr Duration kInterval = std::chrono::milliseconds(100);
-constexpr const char* kWipe = "\r\033[K";
 
 std::string time_left(double seconds) {
   char text[32];
@@ -59,7 +59,7 @@ Progress::~Progress() {
 void Progress::wipe() {
   if (!drawn_) return;
   drawn_ = false;  // first: the terminal's streams flush each other
-  console_.err << kWipe << std::flush;
+  console_.err << kEraseLine << std::flush;
 }
 
 bool Progress::due() {
@@ -76,7 +76,7 @@ double Progress::seconds() const {
 
 void Progress::draw(const std::string& line) {
   drawn_ = false;
-  console_.err << kWipe << line << std::flush;
+  console_.err << kEraseLine << line << std::flush;
   over_ = false;  // what flushed the results was this line
   drawn_ = true;
 }

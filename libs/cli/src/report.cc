@@ -6,6 +6,7 @@
 
 #include "table_layout.h"
 #include "truss/common/check.h"
+#include "truss/common/visible_text.h"
 #include "typed.h"
 
 namespace truss::tool {
@@ -20,7 +21,7 @@ std::string double_text(double value) {
 std::size_t console_columns() { return typed().console != nullptr ? typed().console->columns : 0; }
 
 struct CellText {
-  std::string operator()(const std::string& text) const { return text; }
+  std::string operator()(const std::string& text) const { return visible_text(text); }
   std::string operator()(bool flag) const { return flag ? "true" : "false"; }
   std::string operator()(double value) const { return double_text(value); }
   std::string operator()(const Bytes& bytes) const { return printable(bytes.value); }

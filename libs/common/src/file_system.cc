@@ -41,20 +41,6 @@ Result<> remove_all(FileSystem& fs, const std::string& path) {
   return fs.remove(path);
 }
 
-Result<std::string> read_file(FileSystem& fs, const std::string& path, std::uint64_t limit_bytes) {
-  TRUSS_ASSIGN(const auto file, fs.open(path, {}));
-  TRUSS_ASSIGN(const std::uint64_t size, file->size());
-  if (size > limit_bytes) {
-    return fail(Code::kResourceExhausted, path + ": " + std::to_string(size) +
-                                              " bytes exceeds the file size limit of " +
-                                              std::to_string(limit_bytes));
-  }
-  std::string out(size, '\0');
-  TRUSS_ASSIGN(const std::size_t got, file->pread(out, 0));
-  out.resize(got);
-  return out;
-}
-
 std::string join_path(ByteView dir, ByteView name) {
   std::string out(dir);
   if (!out.empty() && out.back() != '/') out += '/';

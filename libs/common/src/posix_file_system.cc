@@ -1,6 +1,7 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -25,6 +26,19 @@ int open_flags(const OpenOptions& options) {
   return flags;
 }
 
+/// Pipes and devices report a size of 0, so they would pass for empty files, which only /dev/null
+/// is. The check precedes open(), because that call waits for the writer of a pipe.
+Result<> check_has_size(const std::string& path) {
+  struct stat info {};
+  if (::stat(path.c_str(), &info) != 0 || S_ISREG(info.st_mode) || S_ISDIR(info.st_mode)) return {};
+  if (S_ISCHR(info.st_mode) && info.st_rdev == makedev(1, 3)) return {};
+  const char* const kind = S_ISFIFO(info.st_mode)   ? "pipe"
+                           : S_ISSOCK(info.st_mode) ? "socket"
+                                                    : "device";
+  return fail(Code::kFailedPrecondition,
+              path + " is a " + kind + "; save the data to a regular file first");
+}
+
 struct CloseDir {
   void operator()(DIR* dir) const { ::closedir(dir); }
 };
@@ -32,6 +46,7 @@ struct CloseDir {
 }  // namespace
 
 Result<std::unique_ptr<File>> PosixFileSystem::open(const std::string& path, OpenOptions options) {
+  if (!options.create) TRUSS_TRY(check_has_size(path));
   int fd = -1;
   do fd = ::open(path.c_str(), open_flags(options), static_cast<mode_t>(options.mode));
   while (fd == -1 && errno == EINTR);

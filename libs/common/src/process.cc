@@ -18,6 +18,7 @@
 #include "truss/common/abort_reason.h"
 #include "truss/common/crash_log.h"
 #include "truss/common/mapped_file.h"
+#include "truss/common/visible_text.h"
 
 namespace truss {
 namespace {
@@ -205,7 +206,7 @@ void remove_at_crash(const std::string& path) {
 
 void SystemProcess::fatal(std::string_view why) {
   tell_listener(why);
-  std::fprintf(stderr, "fatal: %.*s\n", static_cast<int>(why.size()), why.data());
+  std::fprintf(stderr, "fatal: %s\n", visible_text(why).c_str());
   std::fflush(stderr);
   ::_exit(1);
 }

@@ -7,6 +7,7 @@
 
 #include <sstream>
 
+#include "truss/common/visible_text.h"
 #include "truss/test_support/temp_dir.h"
 #include "truss/tool/command.h"
 #include "truss/tool/exit_code.h"
@@ -61,7 +62,7 @@ TEST_CASE("the text of a message never becomes a suggestion") {
                 return name + tool::next_line({"walctl", "fsck", "it's"});
               },
               {"plot", "db"}) ==
-          "boltctl: " + std::string(name) + "\nnext: walctl fsck 'it'\\''s'\n");
+          "boltctl: " + visible_text(name) + "\nnext: walctl fsck 'it'\\''s'\n");
   }
   CHECK(tool::beside("/no/data/", ".new") == "/no/data.new");
 }

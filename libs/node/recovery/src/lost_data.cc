@@ -9,6 +9,7 @@
 #include "truss/common/file_writes.h"
 #include "truss/common/join.h"
 #include "truss/common/own_files.h"
+#include "truss/common/visible_text.h"
 #include "truss/raft/codec.h"
 #include "truss/recovery/settings.h"
 #include "truss/wal/sync_record.h"
@@ -58,8 +59,9 @@ std::string last_copy_advice(const Settings& config) {
     members.push_back(config.name + "=" + url);
   return "to start a new cluster from this data, copy the directory as a backup, run `walctl "
          "reset-members --initial-cluster " +
-         join_words(members, ",") + (config.wal_dir.empty() ? "" : " --wal-dir " + config.wal_dir) +
-         " " + config.data_dir + " " + cluster::kRevisionBumpFlags +
+         join_words(members, ",") +
+         (config.wal_dir.empty() ? "" : " --wal-dir " + shell_word(config.wal_dir)) + " " +
+         shell_word(config.data_dir) + " " + cluster::kRevisionBumpFlags +
          "`, and start the member without --force-new-cluster (see "
          "docs/guides/disaster-recovery.md)";
 }

@@ -8,6 +8,7 @@
 #include "truss/apply/v2_keys.h"
 #include "truss/bolt/bolt.h"
 #include "truss/common/mapping_faults.h"
+#include "truss/common/visible_text.h"
 #include "truss/recovery/received_snapshot.h"
 #include "truss/recovery/wal_coverage.h"
 #include "truss/snap/snap_file.h"
@@ -228,7 +229,7 @@ Result<> check_pieces(const DataDir& dir, FileSystem& files, OpenPlan& plan) {
                       " exists; set --wal-dir to the directory that holds the write-ahead log, and "
                       "check that its volume is mounted. If the log is lost and the rest of the "
                       "cluster is healthy, run `mv " +
-                      dir.member + " " + dir.member +
+                      shell_word(dir.member) + " " + shell_word(dir.member) +
                       ".old` and start this member with --rejoin; otherwise "
                       "restore from a snapshot. If this member has never started successfully, you "
                       "can move the data directory aside and start the member again");

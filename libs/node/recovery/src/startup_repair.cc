@@ -6,6 +6,7 @@
 #include "peer_download.h"
 #include "truss/common/await.h"
 #include "truss/common/space_claims.h"
+#include "truss/common/visible_text.h"
 #include "truss/recovery/database_rebuild.h"
 #include "truss/recovery/fetched_records.h"
 #include "truss/recovery/received_snapshot.h"
@@ -116,8 +117,9 @@ class StartupRepair {
     text +=
         "; members of etcd and of earlier releases do not serve repairs. If the rest of the "
         "cluster is healthy, run `mv " +
-        dir_.member + " " + dir_.member + ".corrupt";
-    if (!config_.wal_dir.empty()) text += " && mv " + dir_.wal + " " + dir_.wal + ".corrupt";
+        shell_word(dir_.member) + " " + shell_word(dir_.member) + ".corrupt";
+    if (!config_.wal_dir.empty())
+      text += " && mv " + shell_word(dir_.wal) + " " + shell_word(dir_.wal) + ".corrupt";
     return text + "`, and start this member with the same flags and --rejoin";
   }
 
@@ -341,14 +343,16 @@ Result<DatabaseState> rehearse_database_repair(const DatabaseFault& fault, const
 }
 
 std::string fsck_command(const Settings& config) {
-  return "walctl fsck " + (config.wal_dir.empty() ? "" : "--wal-dir " + config.wal_dir + " ") +
-         config.data_dir;
+  return "walctl fsck " +
+         (config.wal_dir.empty() ? "" : "--wal-dir " + shell_word(config.wal_dir) + " ") +
+         shell_word(config.data_dir);
 }
 
 std::string salvage_advice(const Settings& config) {
-  return "restore a backup, or keep the intact records with `boltctl salvage " + config.data_dir +
-         (config.wal_dir.empty() ? "" : " --wal-dir " + config.wal_dir) + " --to salvaged.db`; `" +
-         fsck_command(config) + "` lists the steps";
+  return "restore a backup, or keep the intact records with `boltctl salvage " +
+         shell_word(config.data_dir) +
+         (config.wal_dir.empty() ? "" : " --wal-dir " + shell_word(config.wal_dir)) +
+         " --to salvaged.db`; `" + fsck_command(config) + "` lists the steps";
 }
 
 }  // namespace truss::recovery

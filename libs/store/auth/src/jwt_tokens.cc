@@ -66,6 +66,9 @@ void JwtTokens::reload() {
   Result<> status;
   if (!files) {
     status = Unexpected(std::move(files).error());
+  } else if (files->private_key.empty() && !last_.private_key.empty()) {
+    // The public key alone would be accepted, but then no user could log in.
+    status = fail(Code::kInvalidArgument, options_.private_key_file + ": the file is empty");
   } else if (*files != last_) {
     status = install(*std::move(files));
     if (status) logger_.info("reloaded the JWT keys");

@@ -6,6 +6,7 @@
 
 #include "truss/bolttool/replace.h"
 #include "truss/common/format.h"
+#include "truss/common/visible_text.h"
 
 namespace truss::bolttool {
 namespace {
@@ -60,7 +61,7 @@ void Svg::line(const std::vector<std::pair<double, double>>& points, const std::
 
 void Svg::text(double x, double y, const std::string& words, const char* anchor) {
   body_ += "<text x=\"" + number(x) + "\" y=\"" + number(y) + "\" text-anchor=\"" + anchor + "\">" +
-           markup_escaped(words, MarkupQuotes::kKeep) + "</text>\n";
+           markup_escaped(visible_text(words), MarkupQuotes::kKeep) + "</text>\n";
 }
 
 std::string draw_curves(const std::string& title, const std::string& x_name,

@@ -5,6 +5,7 @@
 #include <cmath>
 
 #include "truss/common/format.h"
+#include "truss/common/visible_text.h"
 #include "words.h"
 
 namespace truss::peertool {
@@ -69,7 +70,7 @@ double y_of(const Chart& chart, double y) {
 std::string svg_text(double x, double y, const char* anchor, const std::string& words,
                      const char* attributes = "") {
   return text(R"(<text x="%.1f" y="%.1f" text-anchor="%s"%s>)", x, y, anchor, attributes) +
-         markup_escaped(words, MarkupQuotes::kKeep) + "</text>\n";
+         markup_escaped(visible_text(words), MarkupQuotes::kKeep) + "</text>\n";
 }
 
 std::string svg_line(double x1, double y1, double x2, double y2, const char* colour) {

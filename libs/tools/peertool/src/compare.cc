@@ -11,6 +11,7 @@
 
 #include "one_line.h"
 #include "truss/common/json_writer.h"
+#include "truss/common/visible_text.h"
 #include "truss/measure/resampling.h"
 #include "truss/tool/report.h"
 #include "words.h"
@@ -218,10 +219,11 @@ std::string render(const Comparison& comparison, tool::Format format) {
     table.add({d.name, d.quantile, time_text(d.earlier_us), time_text(d.later_us),
                ratio_text(d.ratio), interval, verdict_name(d.verdict)});
   }
-  std::string out = verdict_name(comparison.verdict) + "\n\nearlier: " + comparison.earlier +
-                    "\nlater:   " + comparison.later + "\n\n" + table.render(format);
-  for (const std::string& note : comparison.notes) out += note + "\n";
-  return comparison.next.empty() ? out : out + "next: " + comparison.next + "\n";
+  std::string out = verdict_name(comparison.verdict) +
+                    "\n\nearlier: " + visible_text(comparison.earlier) +
+                    "\nlater:   " + visible_text(comparison.later) + "\n\n" + table.render(format);
+  for (const std::string& note : comparison.notes) out += visible_text(note) + "\n";
+  return comparison.next.empty() ? out : out + "next: " + visible_text(comparison.next) + "\n";
 }
 
 }  // namespace truss::peertool

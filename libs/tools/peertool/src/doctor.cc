@@ -13,6 +13,7 @@
 #include "timeouts.h"
 #include "truss/common/join.h"
 #include "truss/common/log_text.h"
+#include "truss/common/visible_text.h"
 #include "truss/net/connection_failure.h"
 #include "truss/tool/next.h"
 #include "truss/tool/report.h"
@@ -502,13 +503,13 @@ std::string render(const Diagnosis& diagnosis, tool::Format format) {
       {{"", "verdict"}, {"check", "name"}, {"measured", "value"}, {"limit", "limit"}});
   for (const Check& c : diagnosis.checks)
     table.add({verdict_name(c.verdict), c.name, c.value, c.limit});
-  std::string out = "bottleneck: " + diagnosis.bottleneck + "\nset: " + diagnosis.flags +
-                    "\n     (" + diagnosis.reason + ")\n\n" + diagnosis.machine + "\n\n" +
-                    table.render(format) + "\n";
+  std::string out = "bottleneck: " + visible_text(diagnosis.bottleneck) +
+                    "\nset: " + diagnosis.flags + "\n     (" + diagnosis.reason + ")\n\n" +
+                    visible_text(diagnosis.machine) + "\n\n" + table.render(format) + "\n";
   for (const Check& c : diagnosis.checks) {
-    if (!c.advice.empty()) out += c.name + ": " + c.advice + "\n";
+    if (!c.advice.empty()) out += c.name + ": " + visible_text(c.advice) + "\n";
   }
-  for (const std::string& note : diagnosis.notes) out += note + "\n";
+  for (const std::string& note : diagnosis.notes) out += visible_text(note) + "\n";
   const auto reached = [](const Check& c) { return c.kind == CheckKind::kClock; };
   if (std::ranges::any_of(diagnosis.checks, reached)) {
     out +=

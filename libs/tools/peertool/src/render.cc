@@ -3,6 +3,7 @@
 
 #include "remote/link_text.h"
 #include "truss/common/log_text.h"
+#include "truss/common/visible_text.h"
 #include "truss/peertool/report.h"
 #include "truss/tool/report.h"
 #include "words.h"
@@ -204,7 +205,8 @@ std::string draw(const measure::Histogram& histogram, std::size_t width) {
 namespace {
 
 std::string body_of(const Report& report, tool::Format format) {
-  std::string out = report.title() + ": " + report.subject + "\n" + report.machine + "\n\n";
+  std::string out = report.title() + ": " + visible_text(report.subject) + "\n" +
+                    visible_text(report.machine) + "\n\n";
   const bool table = format == tool::Format::kTable;
   if (report.is_remote()) {
     if (report.heartbeat.gaps > 0)
@@ -220,7 +222,7 @@ std::string body_of(const Report& report, tool::Format format) {
   out += rates(report, format) + distributions(report, format);
   const std::string channels = ways(report);
   if (!channels.empty()) out += "\n" + channels;
-  for (const std::string& note : report.notes) out += note + "\n";
+  for (const std::string& note : report.notes) out += visible_text(note) + "\n";
   return out;
 }
 
@@ -229,7 +231,8 @@ std::string body_of(const Report& report, tool::Format format) {
 std::string render(const Report& report, tool::Format format) {
   if (format == tool::Format::kJson) return to_json(report);
   std::string problems;
-  for (const std::string& problem : report.problems) problems += "problem: " + problem + "\n";
+  for (const std::string& problem : report.problems)
+    problems += "problem: " + visible_text(problem) + "\n";
   const std::string first = report.is_remote() ? problems + link_conclusions(report) : "";
   const std::string out =
       first.empty() ? body_of(report, format) + problems : first + "\n" + body_of(report, format);

@@ -5,6 +5,7 @@
 #include "number.h"
 #include "truss/cluster/revision_bump.h"
 #include "truss/common/join.h"
+#include "truss/common/visible_text.h"
 #include "truss/tool/next.h"
 #include "truss/tool/program_names.h"
 
@@ -340,7 +341,7 @@ class Adviser {
 
 std::string Advice::text() const {
   std::string out;
-  for (const std::string& line : notes) out += "\n" + line;
+  for (const std::string& line : notes) out += "\n" + visible_text(line);
   return out + tool::suggest(next);
 }
 

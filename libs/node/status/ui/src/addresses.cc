@@ -4,19 +4,10 @@
 #include <vector>
 
 #include "truss/common/url.h"
+#include "truss/common/visible_text.h"
 
 namespace truss::ui {
 namespace {
-
-std::string shell_word(std::string_view text) {
-  constexpr std::string_view kPlain =
-      "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.,:/";
-  if (!text.empty() && text.find_first_not_of(kPlain) == std::string_view::npos)
-    return std::string(text);
-  std::string out = "'";
-  for (const char c : text) out += c == '\'' ? std::string("'\\''") : std::string(1, c);
-  return out + "'";
-}
 
 /// Returns the first URL of each member that passes the filter, comma-separated, as one shell word.
 std::string url_list(const Overview& now, std::vector<std::string> Member::*urls,
