@@ -20,7 +20,9 @@ truss_library(archive
     src/read/verify.cc
     src/read/write_db.cc
     src/store/address.cc
+    src/store/amazon_hosts.cc
     src/store/aws_credentials.cc
+    src/store/aws_file.cc
     src/store/aws_settings.cc
     src/store/curl_http.cc
     src/store/directory_store.cc

@@ -2,12 +2,13 @@
 import functools
 import os
 import shutil
+import ssl
 
 import pytest
 
 from e2e.backup import s3
 from e2e.backup.archive import Archive, against_etcd, records, transact
-from harness import Unavailable, http, wait_for
+from harness import BIN, Unavailable, http, run, wait_for
 
 
 @against_etcd()
@@ -30,6 +31,21 @@ def test_an_unreliable_bucket(lab, member):
     assert "NoSuchBucket" in archive.snapctl("archive", "--to=s3://other", "--endpoints", member.endpoint, code=2).err
     archive.env["AWS_SECRET_ACCESS_KEY"] = "wrong"
     assert "SignatureDoesNotMatch" in archive.command("status", code=3).err
+
+
+@pytest.mark.isolated  # A program that ignores the profile would contact Amazon.
+def test_a_profile_and_a_ca_bundle_from_pipes(lab):
+    ca, context = lab.certificates.ca("ca"), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    server = lab.certificates.issue("s3", ca)
+    context.load_cert_chain(server.cert, server.key)
+    front = s3.Front(s3.Mock(), tls=context)
+    lab.defer(front.close)
+    faults = ["lost"]  # The retry needs the CA for a second connection.
+    front.fault = lambda *_: faults and faults.pop()
+    profile = (f"[default]\nregion={s3.REGION}\naws_access_key_id={s3.KEY}\naws_secret_access_key={s3.SECRET}\nservices=own\n"
+               f"[services own]\ns3 =\n  endpoint_url = https://127.0.0.1:{front.server_port}\n")
+    line = f"AWS_CONFIG_FILE=/dev/stdin AWS_CA_BUNDLE=<(cat {ca.cert}) {BIN}/snapctl status s3://{s3.BUCKET}"
+    assert "holds no backup archive" in run("bash", "-c", line, stdin=profile, code=3).err
 
 
 def test_a_server_that_ignores_ranges_and_conditions_and_needs_the_bucket_in_the_host_name(member, bucket, bucket_archive):

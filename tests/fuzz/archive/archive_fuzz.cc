@@ -1,9 +1,10 @@
-// Uses the input as an object, a head, a fingerprint, a watch response, an S3 response, a time, and
-// the records of a base and of a segment with correct digests. A restore must either fail or
-// produce a structurally valid database.
+// Uses the input as an object, a head, a fingerprint, a watch response, an S3 response, a time, an
+// AWS profile, and the records of a base and of a segment with correct digests. A restore must
+// either fail or produce a structurally valid database.
 #include "format/fingerprint.h"
 #include "format/object.h"
 #include "format/records.h"
+#include "store/aws_file.h"
 #include "store/s3_response.h"
 #include "truss/archive/restore.h"
 #include "truss/common/check.h"
@@ -61,6 +62,8 @@ void parse_s3_response(ByteView input) {
 
 void fuzz(ByteView input) {
   parse_s3_response(input);
+  if (const auto file = AwsFile::parse("[default]\n" + std::string(input)))
+    TRUSS_CHECK(file->profile("default").has_value());
   if (const auto fingerprint = decode_fingerprint(input)) {
     const std::string bytes = encode_fingerprint(*fingerprint);
     TRUSS_CHECK(encode_fingerprint(decode_fingerprint(bytes).value()) == bytes);

@@ -1,8 +1,6 @@
 #include <doctest/doctest.h>
 
-#include <deque>
-#include <vector>
-
+#include "scripted_s3.h"
 #include "small_archive.h"
 #include "store/signature.h"
 #include "truss/archive/s3.h"
@@ -31,57 +29,6 @@ TEST_CASE("after a power failure an object is either complete or absent") {
   CHECK(store->read("t/1", 0, 9999) == bytes);
 }
 
-/// An S3 server without a socket. It records the requests, and responds from a script. When the
-/// script is empty, no object exists and every write succeeds.
-struct Scripted {
-  struct Transport final : Http {
-    explicit Transport(Scripted& owner) : script(owner) {}
-    Result<HttpResponse> send(const HttpRequest& request) override {
-      script.requests.push_back(request);
-      if (request.range && script.missing) return HttpResponse{404};
-      if (script.responses.empty()) return HttpResponse{200, "", {{"etag", "1"}}};
-      HttpResponse response = script.responses.front();
-      script.responses.pop_front();
-      return response;
-    }
-    Scripted& script;
-  };
-
-  Result<std::unique_ptr<Store>> open(const std::string& address = "s3://bucket/etcd") {
-    const Host host{files, clock, [this](Duration time) { clock.elapsed += time; },
-                    [this](const std::string& name) { return variables[name]; }, ""};
-    return s3_store(host, std::make_unique<Transport>(*this), address, retries);
-  }
-  Result<> put() { return put_object(*open().value(), "t/1", "bytes"); }
-  Result<std::string> get(std::uint64_t offset, std::uint64_t size) {
-    missing = false;
-    return open().value()->read("t/1", offset, size);
-  }
-  void use_fixed_keys() {
-    variables["AWS_ACCESS_KEY_ID"] = variables["AWS_SECRET_ACCESS_KEY"] = "x";
-  }
-  /// Returns the headers of the last request, one per line.
-  std::string headers() const {
-    std::string text;
-    for (const std::string& header : requests.back().headers) text += header + "\n";
-    return text;
-  }
-  void file(const std::string& variable, const std::string& text) {
-    overwrite(variables[variable] = directory / variable, text);
-  }
-
-  test_support::TempDir directory;
-  PosixFileSystem files;
-  FakeClock clock;
-  RetryPolicy retries;
-  bool missing = true;  ///< Reads of objects get status 404 without using the script.
-  std::map<std::string, std::string> variables = {{"HOME", directory.path()},
-                                                  {"AWS_ENDPOINT_URL", "http://store.invalid/"},
-                                                  {"AWS_EC2_METADATA_DISABLED", "true"}};
-  std::deque<HttpResponse> responses;
-  std::vector<HttpRequest> requests;
-};
-
 TEST_CASE_FIXTURE(Scripted, "credentials come from where the AWS tools find them") {
   const std::string json = R"({"AccessKeyId":"id","SecretAccessKey":"secret","Token":"token"})";
   CHECK(fails(put(), Code::kUnauthenticated, "AWS_ACCESS_KEY_ID"));
@@ -94,9 +41,9 @@ TEST_CASE_FIXTURE(Scripted, "credentials come from where the AWS tools find them
   SUBCASE("a profile") {
     variables["AWS_PROFILE"] = "backup";
     CHECK(fails(open(), Code::kInvalidArgument, "no such profile"));
-    file("AWS_CONFIG_FILE", "[profile backup]\naws_session_token=token\n");
+    file("AWS_CONFIG_FILE", "[profile backup]\naws_session_token=stale\n");
     file("AWS_SHARED_CREDENTIALS_FILE",
-         "\xef\xbb\xbf[backup]\r\naws_access_key_id = "
+         "\xef\xbb\xbf[backup]\r\naws_session_token=token\r\naws_access_key_id = "
          "id\r\naws_secret_access_key=secret\r\n[default]\r\naws_access_key_id=other");
   }
   SUBCASE("a web identity") {

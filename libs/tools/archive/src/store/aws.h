@@ -5,6 +5,8 @@
 #include <optional>
 #include <string>
 
+#include "store/amazon_hosts.h"
+#include "store/aws_file.h"
 #include "truss/archive/s3.h"
 #include "truss/archive/times.h"
 
@@ -14,34 +16,47 @@ namespace truss::archive {
 /// Signature Version 4 requires.
 std::string uri_encoded(ByteView text, ByteView plain = {});
 
-/// The configuration of the AWS tools. Environment variables take precedence over the profile in
-/// ~/.aws/credentials and ~/.aws/config.
+/// The selected profile in one of the two files.
+struct AwsProfile {
+  std::string path;
+  AwsSection settings;
+  /// An error if a variable names the file, but the file does not exist. Scripts disable a file in
+  /// this way, so the error is reported only in place of a default server or identity.
+  Result<> found;
+};
+
+/// The configuration of the AWS CLI. Environment variables take precedence over the profile in
+/// ~/.aws/credentials, which takes precedence over the profile in ~/.aws/config. All errors other
+/// than I/O errors are kInvalidArgument.
 class AwsSettings {
  public:
-  /// `host` is borrowed. *Errors:* kInvalidArgument if AWS_PROFILE names a profile that does not
-  /// exist; I/O errors.
+  /// `host` is borrowed. Fails if a file is malformed, or if the selected profile does not exist.
   static Result<AwsSettings> read(const Host& host);
 
+  const AwsProfile& config() const { return config_; }
+  const AwsProfile& credentials() const { return credentials_; }
   /// Returns a setting of the profile, or "" if the profile lacks it.
   std::string of_profile(const std::string& key) const;
-  /// Returns the variable if it is set, and otherwise the profile's setting `key`.
-  std::string get(const std::string& variable, const std::string& key) const;
+  /// Returns the variable `AWS_KEY` if it is set, and otherwise the profile's setting `key`.
+  std::string get(const std::string& key) const;
+  /// Returns get(key) as a Boolean, which is false by default.
+  Result<bool> enabled(const std::string& key) const;
   std::string region() const;
-  std::string ca_file() const { return get("AWS_CA_BUNDLE", "ca_bundle"); }
-  /// Returns the custom URL of `service` (S3 or STS) without a trailing slash, or "" for AWS.
-  std::string endpoint(const std::string& service) const;
+  Result<CaBundle> ca_bundle() const;
+  /// Returns the custom URL of `service` (s3 or sts) without a trailing slash, or "" for AWS.
+  Result<std::string> endpoint(const std::string& service) const;
+  /// Returns the servers to use if `service` has no endpoint().
+  Result<AmazonHosts> amazon_hosts(const std::string& service) const;
 
  private:
   explicit AwsSettings(const Host& host) : host_(&host) {}
-  Result<> read_section(const std::string& variable, const std::string& file,
-                        const std::string& section);
+  Result<std::string> profile_endpoint(const std::string& service) const;
 
   const Host* host_;
-  std::map<std::string, std::string> profile_;
+  AwsProfile config_;
+  AwsProfile credentials_;
+  std::optional<AwsSection> services_;  ///< The section that the profile's `services` names.
 };
-
-/// Returns the AWS domain of a region, such as `eu-central-1.amazonaws.com`.
-std::string amazon_domain(const std::string& region);
 
 struct AwsCredentials {
   std::string access_key{};
@@ -68,18 +83,24 @@ class AwsCredentialChain {
   bool renewable() const { return host_.variable("AWS_ACCESS_KEY_ID").empty(); }
 
  private:
+  /// The sources other than variables, in order of precedence.
+  enum class Source : std::uint8_t { kWebIdentity, kCredentialsFile, kConfigFile, kRole };
+
+  Result<Source> select_source(const AwsSettings& settings) const;
   Result<> reload();
   Result<AwsCredentials> find();
   Result<AwsCredentials> of_web_identity(const AwsSettings& settings);
   Result<AwsCredentials> of_container(const std::string& url);
-  Result<AwsCredentials> of_instance();
+  Result<AwsCredentials> of_instance(const AwsSettings& settings);
   Result<std::string> fetch(const HttpRequest& request);
-  Result<std::string> token_in(const std::string& variable);
+  Result<std::string> token_in(const std::string& path);
 
   const Host& host_;
   Http& http_;
   std::mutex mutex_;
   std::optional<AwsCredentials> known_;
+  Source source_ = Source::kRole;  ///< The source that was last selected.
+  std::string sts_url_;  ///< Like the S3 server, it does not change once it has been used.
   MonoTime reload_at_;
 };
 

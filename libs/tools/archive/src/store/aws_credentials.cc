@@ -3,6 +3,7 @@
 #include <pugixml.hpp>
 
 #include "store/aws.h"
+#include "truss/common/text_encoding.h"
 #include "truss/json/json.h"
 
 namespace truss::archive {
@@ -24,6 +25,61 @@ AwsCredentials credentials_in_json(const std::string& text) {
   const auto field = [&](const char* name) { return document[name].text().value_or(""); };
   return {field("AccessKeyId"), field("SecretAccessKey"), field("Token"),
           expiration_in(field("Expiration"))};
+}
+
+/// The keys and the token always come from the same file.
+Result<AwsCredentials> credentials_in_profile(const AwsProfile& profile) {
+  const auto field = [&](const char* key) { return setting_in(profile.settings, key); };
+  AwsCredentials out{field("aws_access_key_id"), field("aws_secret_access_key"),
+                     field("aws_session_token")};
+  if (out.token.empty()) out.token = field("aws_security_token");
+  if (out.secret_key.empty())
+    return fail(Code::kInvalidArgument, profile.path + ": the profile lacks aws_secret_access_key");
+  if ((out.access_key + out.secret_key + out.token).find('\n') != std::string::npos)
+    return fail(Code::kInvalidArgument, profile.path + ": a key or token is split over two lines");
+  return out;
+}
+
+Result<> reject_profile_settings(const AwsSettings& settings,
+                                 std::initializer_list<std::string> keys) {
+  for (const std::string& key : keys) {
+    if (!settings.of_profile(key).empty())
+      return fail(Code::kUnimplemented, "the AWS profile setting " + key + " is not supported");
+  }
+  return {};
+}
+
+/// The AWS CLI prefers keys in the files of its predecessors to the role of the machine.
+Result<> reject_legacy_key_files(const Host& host) {
+  if (!host.variable("AWS_CREDENTIAL_FILE").empty())
+    return fail(Code::kUnimplemented, "AWS_CREDENTIAL_FILE is not supported");
+  std::vector<std::string> paths = {host.variable("BOTO_CONFIG")};
+  if (paths[0].empty()) paths = {"/etc/boto.cfg", host.variable("HOME") + "/.boto"};
+  for (const std::string& path : paths) {
+    const auto file = read_file(host.files, path, 1 << 20).and_then(AwsFile::parse);
+    if (file && file->section("Credentials").value_or(AwsSection()).contains("aws_access_key_id"))
+      return fail(Code::kUnimplemented, "access keys in " + path + " are not supported");
+  }
+  return {};
+}
+
+Result<std::string> sts_url_of(const AwsSettings& settings) {
+  TRUSS_ASSIGN(std::string url, settings.endpoint("sts"));
+  if (!url.empty()) return url;
+  TRUSS_ASSIGN(const AmazonHosts amazon, settings.amazon_hosts("sts"));
+  return "https://" + amazon.sts(settings.region());
+}
+
+Result<std::string> metadata_url_of(const AwsSettings& settings) {
+  std::string url = settings.get("ec2_metadata_service_endpoint");
+  if (url.ends_with('/')) url.pop_back();
+  if (!url.empty()) return url;
+  const std::string mode =
+      absl::AsciiStrToLower(settings.get("ec2_metadata_service_endpoint_mode"));
+  TRUSS_ASSIGN(const bool ipv6_by_default, settings.enabled("imds_use_ipv6"));
+  if (mode == "ipv6" || (mode.empty() && ipv6_by_default)) return "http://[fd00:ec2::254]";
+  if (mode == "ipv4" || mode.empty()) return "http://169.254.169.254";
+  return fail(Code::kInvalidArgument, "ec2_metadata_service_endpoint_mode must be IPv4 or IPv6");
 }
 
 }  // namespace
@@ -62,21 +118,41 @@ Result<> AwsCredentialChain::reload() {
   return {};
 }
 
+/// Fails if the AWS CLI would use a source that is not supported, because any other source would
+/// be another identity.
+Result<AwsCredentialChain::Source> AwsCredentialChain::select_source(
+    const AwsSettings& settings) const {
+  const auto has_keys = [](const AwsProfile& profile) {
+    return !setting_in(profile.settings, "aws_access_key_id").empty();
+  };
+  if (settings.of_profile("web_identity_token_file").empty())
+    TRUSS_TRY(reject_profile_settings(settings, {"role_arn"}));
+  if (!settings.get("web_identity_token_file").empty()) return Source::kWebIdentity;
+  TRUSS_TRY(reject_profile_settings(settings, {"sso_account_id", "sso_role_name"}));
+  if (has_keys(settings.credentials())) return Source::kCredentialsFile;
+  TRUSS_TRY(reject_profile_settings(settings, {"login_session", "credential_process"}));
+  if (has_keys(settings.config())) return Source::kConfigFile;
+  TRUSS_TRY(settings.credentials().found);
+  TRUSS_TRY(settings.config().found);
+  TRUSS_TRY(reject_legacy_key_files(host_));
+  return Source::kRole;
+}
+
 Result<AwsCredentials> AwsCredentialChain::find() {
   const auto& variable = host_.variable;
   if (const std::string key = variable("AWS_ACCESS_KEY_ID"); !key.empty()) {
-    return AwsCredentials{key, variable("AWS_SECRET_ACCESS_KEY"), variable("AWS_SESSION_TOKEN")};
+    const std::string token = variable("AWS_SESSION_TOKEN");
+    return AwsCredentials{key, variable("AWS_SECRET_ACCESS_KEY"),
+                          token.empty() ? variable("AWS_SECURITY_TOKEN") : token};
   }
   TRUSS_ASSIGN(const AwsSettings settings, AwsSettings::read(host_));
-  if (!variable("AWS_WEB_IDENTITY_TOKEN_FILE").empty()) return of_web_identity(settings);
-  for (const std::string way : {"role_arn", "credential_process", "sso_account_id"}) {
-    if (!settings.of_profile(way).empty())
-      return fail(Code::kUnimplemented, "the AWS profile setting " + way + " is not supported");
-  }
-  if (const std::string key = settings.of_profile("aws_access_key_id"); !key.empty()) {
-    return AwsCredentials{key, settings.of_profile("aws_secret_access_key"),
-                          settings.of_profile("aws_session_token")};
-  }
+  TRUSS_ASSIGN(const Source source, select_source(settings));
+  // A file that is being rewritten is empty for a moment, which must not change the identity.
+  if (known_ && source > source_) return fail(Code::kNotFound, "the profile has lost its keys");
+  source_ = source;
+  if (source == Source::kWebIdentity) return of_web_identity(settings);
+  if (source == Source::kCredentialsFile) return credentials_in_profile(settings.credentials());
+  if (source == Source::kConfigFile) return credentials_in_profile(settings.config());
   if (const std::string path = variable("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"); !path.empty()) {
     return of_container("http://169.254.170.2" + path);
   }
@@ -84,19 +160,22 @@ Result<AwsCredentials> AwsCredentialChain::find() {
     return of_container(url);
   if (absl::AsciiStrToLower(variable("AWS_EC2_METADATA_DISABLED")) == "true")
     return AwsCredentials{};
-  return of_instance();
+  return of_instance(settings);
 }
 
 Result<AwsCredentials> AwsCredentialChain::of_web_identity(const AwsSettings& settings) {
-  TRUSS_ASSIGN(const std::string token, token_in("AWS_WEB_IDENTITY_TOKEN_FILE"));
-  const std::string form =
-      "Action=AssumeRoleWithWebIdentity&Version=2011-06-15&RoleSessionName=snapctl&RoleArn=" +
-      uri_encoded(host_.variable("AWS_ROLE_ARN")) + "&WebIdentityToken=" + uri_encoded(token);
-  std::string url = settings.endpoint("STS");
-  if (url.empty()) url = "https://sts." + amazon_domain(settings.region());
-  TRUSS_ASSIGN(
-      const std::string text,
-      fetch({.method = "POST", .url = url + "/", .body = form, .ca_file = settings.ca_file()}));
+  TRUSS_ASSIGN(const std::string token, token_in(settings.get("web_identity_token_file")));
+  const std::string session = settings.get("role_session_name");
+  const std::string form = "Action=AssumeRoleWithWebIdentity&Version=2011-06-15&RoleSessionName=" +
+                           (session.empty() ? "snapctl" : uri_encoded(session)) +
+                           "&RoleArn=" + uri_encoded(settings.get("role_arn")) +
+                           "&WebIdentityToken=" + uri_encoded(token);
+  if (sts_url_.empty()) {
+    TRUSS_ASSIGN(sts_url_, sts_url_of(settings));
+  }
+  HttpRequest request{.method = "POST", .url = sts_url_ + "/", .body = form};
+  TRUSS_ASSIGN(request.ca, settings.ca_bundle());
+  TRUSS_ASSIGN(const std::string text, fetch(request));
   pugi::xml_document document;
   document.load_buffer(text.data(), text.size());
   const auto given =
@@ -107,17 +186,16 @@ Result<AwsCredentials> AwsCredentialChain::of_web_identity(const AwsSettings& se
 }
 
 Result<AwsCredentials> AwsCredentialChain::of_container(const std::string& url) {
-  TRUSS_ASSIGN(std::string token, token_in("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"));
+  TRUSS_ASSIGN(std::string token,
+               token_in(host_.variable("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE")));
   if (token.empty()) token = host_.variable("AWS_CONTAINER_AUTHORIZATION_TOKEN");
   HttpRequest request{.url = url, .idle_timeout = kLocalTimeout, .direct = true};
   if (!token.empty()) request.headers = {"Authorization: " + token};
   return fetch(request).map(credentials_in_json);
 }
 
-Result<AwsCredentials> AwsCredentialChain::of_instance() {
-  std::string service = host_.variable("AWS_EC2_METADATA_SERVICE_ENDPOINT");
-  if (service.empty()) service = "http://169.254.169.254";
-  if (service.ends_with('/')) service.pop_back();
+Result<AwsCredentials> AwsCredentialChain::of_instance(const AwsSettings& settings) {
+  TRUSS_ASSIGN(const std::string service, metadata_url_of(settings));
   HttpRequest request{.method = "PUT",
                       .url = service + "/latest/api/token",
                       .headers = {"X-aws-ec2-metadata-token-ttl-seconds: 60"},
@@ -126,7 +204,7 @@ Result<AwsCredentials> AwsCredentialChain::of_instance() {
   // As in the AWS tools, IMDSv1 is the fallback. Some services lack tokens, and a hop limit of 1
   // keeps the token from reaching a container.
   const auto token = fetch(request);
-  if (!token && absl::AsciiStrToLower(host_.variable("AWS_EC2_METADATA_V1_DISABLED")) == "true")
+  if (!token && settings.enabled("ec2_metadata_v1_disabled").value_or(true))
     return Unexpected(token.error());
   request.method = "GET";
   request.headers.clear();
@@ -145,11 +223,11 @@ Result<std::string> AwsCredentialChain::fetch(const HttpRequest& request) {
               request.url + " responded with status " + std::to_string(response.status));
 }
 
-Result<std::string> AwsCredentialChain::token_in(const std::string& variable) {
-  const std::string path = host_.variable(variable);
+Result<std::string> AwsCredentialChain::token_in(const std::string& path) {
   if (path.empty()) return std::string();
-  TRUSS_ASSIGN(std::string token, read_file(host_.files, path, 1 << 20));
+  TRUSS_ASSIGN(std::string token, read_file(host_.files, path, 1 << 20).map(decode_text_file));
   absl::StripAsciiWhitespace(&token);
+  if (token.empty()) return fail(Code::kInvalidArgument, path + ": the token file is empty");
   return token;
 }
 

@@ -74,7 +74,12 @@ class Transfer {
     set(CURLOPT_LOW_SPEED_TIME, seconds);
     set(CURLOPT_LOW_SPEED_LIMIT, 1L);
     if (request_.direct) set(CURLOPT_PROXY, "");
-    if (!request_.ca_file.empty()) set(CURLOPT_CAINFO, request_.ca_file.c_str());
+    if (!request_.ca.file.empty()) set(CURLOPT_CAINFO, request_.ca.file.c_str());
+    if (const std::string& pem = request_.ca.pem; !pem.empty()) {
+      curl_blob blob{const_cast<char*>(pem.data()), pem.size(), CURL_BLOB_COPY};
+      set(CURLOPT_CAINFO, static_cast<const char*>(nullptr));
+      set(CURLOPT_CAINFO_BLOB, &blob);
+    }
   }
   void set_request() {
     for (const std::string& header : request_.headers)

@@ -73,7 +73,7 @@ S3Result S3Bucket::attempt(const S3Call& call, const HttpRequest& request, bool&
   HttpRequest sent = request;
   sent.url = config_.url(signing.region) + "/" + uri_encoded(call.key, "/") +
              (call.query.empty() ? "" : "?" + call.query);
-  sent.ca_file = config_.ca_file;
+  sent.ca = config_.ca;
   sent.headers = signed_headers(sent, credentials, signing.region,
                                 time_now(host_.clock) + signing.clock_offset);
   TRUSS_ASSIGN(HttpResponse response, http_->send(sent));

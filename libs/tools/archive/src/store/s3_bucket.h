@@ -16,7 +16,8 @@ struct S3Config {
   std::string bucket{};
   std::string endpoint{};  ///< `http[s]://HOST[:PORT][/PATH]`, or "" for AWS.
   std::string region{};
-  std::string ca_file{};
+  CaBundle ca{};
+  AmazonHosts amazon{};
   bool virtual_host = false;  ///< The bucket goes in the host name, not in the path.
   std::vector<std::string> create_headers{};   ///< Sent with requests that create an object.
   std::vector<std::string> content_headers{};  ///< Sent with requests that transfer object data.

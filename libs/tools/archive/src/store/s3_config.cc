@@ -50,36 +50,40 @@ Result<> read_encryption(const Host& host, S3Config& config) {
   return {};
 }
 
-}  // namespace
-
-Result<S3Config> S3Config::read(const Host& host, std::string bucket) {
-  TRUSS_ASSIGN(const AwsSettings settings, AwsSettings::read(host));
-  S3Config config{std::move(bucket), settings.endpoint("S3"), settings.region(),
-                  settings.ca_file()};
-  const std::string& server = config.endpoint;
-  if (server.empty() && !settings.of_profile("services").empty()) {
-    return fail(
-        Code::kInvalidArgument,
-        "the AWS profile setting `services` is not supported; set AWS_ENDPOINT_URL instead");
-  }
-  if (!server.empty() && !server.starts_with("http://") && !server.starts_with("https://")) {
-    return fail(Code::kInvalidArgument,
-                "invalid S3 endpoint \"" + server + "\"; expected https://HOST or http://HOST");
-  }
-  const std::string style = settings.get("SNAPCTL_S3_ADDRESSING_STYLE", "addressing_style");
+Result<bool> uses_virtual_host(const Host& host, const AwsSettings& settings,
+                               const S3Config& config) {
+  std::string style = host.variable("SNAPCTL_S3_ADDRESSING_STYLE");
+  for (const char* key : {"s3.addressing_style", "addressing_style"})
+    if (style.empty()) style = settings.of_profile(key);
   if (!style.empty() && style != "auto" && style != "path" && style != "virtual") {
     return fail(Code::kInvalidArgument,
                 "invalid S3 addressing style \"" + style + "\"; expected auto, path or virtual");
   }
   // The wildcard certificate of AWS does not cover a bucket name that contains dots.
-  const bool automatic = server.empty() && config.bucket.find('.') == std::string::npos;
-  config.virtual_host = style == "virtual" || (style != "path" && automatic);
+  const bool automatic = config.endpoint.empty() && config.bucket.find('.') == std::string::npos;
+  if (config.amazon.accelerate && !automatic)
+    return fail(Code::kInvalidArgument,
+                "use_accelerate_endpoint requires a bucket name without dots");
+  return config.amazon.accelerate || style == "virtual" || (style != "path" && automatic);
+}
+
+}  // namespace
+
+Result<S3Config> S3Config::read(const Host& host, std::string bucket) {
+  TRUSS_ASSIGN(const AwsSettings settings, AwsSettings::read(host));
+  S3Config config{.bucket = std::move(bucket), .region = settings.region()};
+  TRUSS_ASSIGN(config.endpoint, settings.endpoint("s3"));
+  if (config.endpoint.empty()) {
+    TRUSS_ASSIGN(config.amazon, settings.amazon_hosts("s3"));
+  }
+  TRUSS_ASSIGN(config.ca, settings.ca_bundle());
+  TRUSS_ASSIGN(config.virtual_host, uses_virtual_host(host, settings, config));
   TRUSS_TRY(read_encryption(host, config));
   return config;
 }
 
 std::string S3Config::url(const std::string& in_region) const {
-  const std::string server = endpoint.empty() ? "https://s3." + amazon_domain(in_region) : endpoint;
+  const std::string server = endpoint.empty() ? "https://" + amazon.s3(in_region) : endpoint;
   if (!virtual_host) return server + "/" + bucket;
   const UrlParts parts = split_url(server);
   return std::string(parts.scheme) + "://" + bucket + "." + std::string(parts.rest);

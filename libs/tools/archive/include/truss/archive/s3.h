@@ -19,6 +19,12 @@ struct ByteRange {
   std::uint64_t size = 0;
 };
 
+/// The CA certificates to trust. If both fields are empty, the system's certificates are trusted.
+struct CaBundle {
+  std::string file{};
+  std::string pem{};  ///< The contents of `file` if it is a pipe, which can be read only once.
+};
+
 struct HttpRequest {
   std::string method = "GET";
   std::string url{};
@@ -30,7 +36,7 @@ struct HttpRequest {
   std::optional<ByteRange> range{};
   std::chrono::seconds idle_timeout{20};  ///< The longest time without a byte in either direction.
   bool direct = false;                    ///< Bypass any proxy that the environment configures.
-  std::string ca_file{};                  ///< Empty selects the system's CA certificates.
+  CaBundle ca{};
 };
 
 struct HttpResponse {
