@@ -57,6 +57,10 @@ class Campaign:
     def leader(self):
         return wait_for(lambda: next((m for m in self.cluster if m.metrics()["etcd_server_is_leader"]), None), "a leader")
 
+    def surprises(self):
+        """Counts the writes that the fence rejected although held() was still true."""
+        return sum(holder.log.count("surprised") for holder in self.holders)
+
     def wait_for_writes(self, *keys):
         """Waits until every watcher has seen new writes of the keys."""
         starts = [len(watcher.log) for watcher in self.watchers]
@@ -115,8 +119,15 @@ def run_campaign(lab, kind, faults, pick_victim):
     campaign.wait_for_writes("number", "fenced/library", "fenced/etcdctl")
     first = campaign.cluster[0]
     wait_for(lambda: first.http("/v3/kv/range", {"key": b"k"}, headers={"Authorization": first.token}).status == 401, "a token to expire")
+    revoked_early = 0
     for fault in faults:
+        before = campaign.surprises()
         campaign.inject(fault, pick_victim(campaign))
+        if fault == "pause" and not kind.is_truss:
+            # An etcd leader that resumes can revoke leases that its successor has renewed. Only the fence protects against that.
+            for _ in range(4):
+                campaign.wait_for_writes("fenced/library")
+            revoked_early += campaign.surprises() - before
     campaign.wait_for_writes("fenced/etcdctl")
     history = campaign.history()
     for watcher in campaign.watchers:
@@ -129,8 +140,7 @@ def run_campaign(lab, kind, faults, pick_victim):
     holders = collections.Counter(line[0] for holder in campaign.holders for line in lines_of(holder))
     print(kind, json.dumps({"events": len(history), "etcdctl writes": sum(event[2] == "fenced/etcdctl" for event in history),
                             "holders": holders, "writer": collections.Counter(line[0] for line in lines_of(campaign.writer))}))
-    # An etcd leader that resumes after a pause can revoke leases early. Only the fence protects against that.
-    assert holders["surprised"] == 0 or (not kind.is_truss and "pause" in faults)
+    assert campaign.surprises() == revoked_early
 
 
 @pytest.mark.isolated
