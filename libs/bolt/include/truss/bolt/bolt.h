@@ -139,14 +139,14 @@ class Cursor {
   ~Cursor();
   /// Each moves and returns the pair there, nullopt past either end.
   /// Errors: kCorruption naming file, page and offset.
-  Result<std::optional<KeyValue>> first();
-  Result<std::optional<KeyValue>> last();
-  Result<std::optional<KeyValue>> next();
-  Result<std::optional<KeyValue>> prev();
+  [[nodiscard]] Result<std::optional<KeyValue>> first();
+  [[nodiscard]] Result<std::optional<KeyValue>> last();
+  [[nodiscard]] Result<std::optional<KeyValue>> next();
+  [[nodiscard]] Result<std::optional<KeyValue>> prev();
   /// To the first key >= `key`.
-  Result<std::optional<KeyValue>> seek(ByteView key);
+  [[nodiscard]] Result<std::optional<KeyValue>> seek(ByteView key);
   /// Deletes the pair under the cursor; the next next() gives the pair after it.
-  Result<> remove();
+  [[nodiscard]] Result<> remove();
 
  private:
   friend class Bucket;
@@ -160,9 +160,9 @@ class LeafReader {
  public:
   virtual ~LeafReader() = default;
   /// True if it knows what the leaf page `id` holds and has taken it: the page isn't looked at.
-  virtual Result<bool> known(std::uint64_t id) = 0;
+  [[nodiscard]] virtual Result<bool> known(std::uint64_t id) = 0;
   /// A pair of a leaf that isn't known. Views live as long as the transaction.
-  virtual Result<> pair(const KeyValue& pair) = 0;
+  [[nodiscard]] virtual Result<> pair(const KeyValue& pair) = 0;
   /// After the last pair of a part, on the same thread.
   virtual void finish() {}
 };
@@ -177,41 +177,41 @@ class Bucket {
   Bucket& operator=(const Bucket&) = default;
 
   /// nullopt if absent, or if the key names a bucket. Errors: kCorruption.
-  Result<std::optional<ByteView>> get(ByteView key) const;
+  [[nodiscard]] Result<std::optional<ByteView>> get(ByteView key) const;
   /// Errors: kInvalidArgument for an empty key, a key over 32768 or a value over 2^31-2 bytes,
   /// or a key that names a bucket; kFailedPrecondition in a read transaction.
-  Result<> put(ByteView key, ByteView value);
+  [[nodiscard]] Result<> put(ByteView key, ByteView value);
   /// Absent is fine. Errors: kInvalidArgument if the key names a bucket.
-  Result<> remove(ByteView key);
+  [[nodiscard]] Result<> remove(ByteView key);
   /// Removes `keys`, which must exist and ascend. The large values of a leaf that loses all its
   /// records are not read. Errors: those of remove().
-  Result<> remove_all(std::span<const ByteView> keys);
+  [[nodiscard]] Result<> remove_all(std::span<const ByteView> keys);
   /// Shows the records from `from` on to `skimmer` without reading large values; see skim.h.
   /// Errors: kCorruption; kFailedPrecondition in a write transaction; those of the skimmer.
-  Result<> skim(ByteView from, Skimmer& skimmer) const;
+  [[nodiscard]] Result<> skim(ByteView from, Skimmer& skimmer) const;
   Cursor cursor() const;
   /// Shows all of it to `reader`, with no look at the pages that are known to that. Errors:
   /// kCorruption; kFailedPrecondition in a write transaction; those of the reader.
-  Result<> read_leaves(LeafReader& reader) const;
+  [[nodiscard]] Result<> read_leaves(LeafReader& reader) const;
   /// The same, each reader with a part of its own and on a thread of its own: the first has the
   /// first keys, and so on. A small bucket goes to the first alone. Asks nobody what is known.
-  Result<> read_leaves(std::span<LeafReader* const> readers) const;
+  [[nodiscard]] Result<> read_leaves(std::span<LeafReader* const> readers) const;
 
-  Result<std::optional<Bucket>> bucket(ByteView name) const;
+  [[nodiscard]] Result<std::optional<Bucket>> bucket(ByteView name) const;
   /// Errors: kAlreadyExists; kInvalidArgument for a bad name, one that holds a value, or too deep.
-  Result<Bucket> create_bucket(ByteView name);
-  Result<Bucket> create_bucket_if_absent(ByteView name);
+  [[nodiscard]] Result<Bucket> create_bucket(ByteView name);
+  [[nodiscard]] Result<Bucket> create_bucket_if_absent(ByteView name);
   /// Frees it and all that is in it. Errors: kNotFound; kInvalidArgument if the name holds a value.
-  Result<> remove_bucket(ByteView name);
+  [[nodiscard]] Result<> remove_bucket(ByteView name);
   /// Moves the bucket `name` with all in it from here into `to`, under the same name. Open handles
   /// follow it. Reads all of it, to see how deep it nests. Errors: kNotFound; kAlreadyExists;
   /// kInvalidArgument if a name holds a value, `to` is this bucket, lies inside the one moved or
   /// belongs to another transaction, or the buckets would nest too deep.
-  Result<> move_bucket(ByteView name, Bucket to);
+  [[nodiscard]] Result<> move_bucket(ByteView name, Bucket to);
 
   std::uint64_t sequence() const;
-  Result<> set_sequence(std::uint64_t value);
-  Result<std::uint64_t> next_sequence();
+  [[nodiscard]] Result<> set_sequence(std::uint64_t value);
+  [[nodiscard]] Result<std::uint64_t> next_sequence();
   /// Share of a page that a split fills, [0.1, 1.0]; 0.5 by default, not stored.
   void set_fill_percent(double fill);
   /// In this transaction, gives each value of 64 KiB or more its own leaf, and does not merge large
@@ -243,10 +243,10 @@ class Tx {
   /// High-water mark times page size: the bytes of a copy of this view.
   std::uint64_t size_bytes() const;
 
-  Result<std::optional<Bucket>> bucket(ByteView name);
-  Result<Bucket> create_bucket(ByteView name);
-  Result<Bucket> create_bucket_if_absent(ByteView name);
-  Result<> remove_bucket(ByteView name);
+  [[nodiscard]] Result<std::optional<Bucket>> bucket(ByteView name);
+  [[nodiscard]] Result<Bucket> create_bucket(ByteView name);
+  [[nodiscard]] Result<Bucket> create_bucket_if_absent(ByteView name);
+  [[nodiscard]] Result<> remove_bucket(ByteView name);
   /// The top level itself, to move buckets to and from; it takes no pairs.
   Bucket top();
   Cursor cursor();
@@ -257,7 +257,7 @@ class Tx {
   /// kCorruption; kResourceExhausted (the disk is full, or the file would pass max_size_bytes or
   /// can't be mapped). A commit that lacks space makes the pages that the previous commit freed
   /// reusable, so repeating the transaction once can succeed.
-  Result<> commit();
+  [[nodiscard]] Result<> commit();
   void rollback();
   /// Has `then` called if commit() succeeds, when the state is visible and the next writer may
   /// begin: on the thread of commit(), in the order given. Source: bbolt Tx.OnCommit.
@@ -266,9 +266,9 @@ class Tx {
   /// Feeds a consistent image of the file to `sink`: as its first piece both meta pages, pointing
   /// at this view (txid and txid-1, no freelist), then pages [2, high-water mark) in pieces of at
   /// most 64 KiB. Errors: kCorruption, before the last byte of a corrupt page; those of `sink`.
-  Result<> write_to(const std::function<Result<>(ByteView piece)>& sink);
+  [[nodiscard]] Result<> write_to(const std::function<Result<>(ByteView piece)>& sink);
   /// The first piece of that image. Errors: kCorruption if the file is truncated.
-  Result<std::string> image_head() const;
+  [[nodiscard]] Result<std::string> image_head() const;
   /// Gives the pages read so far back to the kernel (see Mapping::drop_resident): for long walks in
   /// little memory. All views stay valid.
   void drop_resident() const;
@@ -293,19 +293,20 @@ class DB {
   /// Errors: kUnavailable if locked (see lock_timeout); kCorruption with file, page and offset;
   /// kInvalidArgument for a bad page size. Durability: a new file and its directory entry are on
   /// disk when it returns.
-  static Result<std::unique_ptr<DB>> open(FileSystem& fs, const std::string& path,
-                                          const Options& options, FatalHandler fatal = {});
+  [[nodiscard]] static Result<std::unique_ptr<DB>> open(FileSystem& fs, const std::string& path,
+                                                        const Options& options,
+                                                        FatalHandler fatal = {});
   /// Transactions that are still open can read, but not commit. The file stays locked until they
   /// end.
   virtual ~DB() = default;
 
   /// Thread: any.
-  virtual Result<Tx> begin_read() = 0;
+  [[nodiscard]] virtual Result<Tx> begin_read() = 0;
   /// Waits for the present writer to end. Thread: any.
   /// Errors: kFailedPrecondition if the caller would wait for itself, that is, if it was the last
   /// thread to use the open write transaction, and no other thread uses that within five seconds.
   /// The same applies to check(), sync() and the methods below that commit.
-  virtual Result<Tx> begin_write() = 0;
+  [[nodiscard]] virtual Result<Tx> begin_write() = 0;
 
   virtual const std::string& path() const = 0;
   virtual std::uint32_t page_size() const = 0;
@@ -313,12 +314,13 @@ class DB {
   /// Checks the whole file: every page reachable exactly once or free, types, key order, bounds.
   /// Calls `report` with each fault; returns their number. Waits for the present writer to end,
   /// and then checks that state as a reader.
-  virtual Result<std::uint64_t> check(const std::function<void(const std::string&)>& report) = 0;
+  [[nodiscard]] virtual Result<std::uint64_t> check(
+      const std::function<void(const std::string&)>& report) = 0;
   /// Commits once if the file stores its free pages and no_freelist_sync says not to, or the other
   /// way round. Durability: as a commit.
-  virtual Result<> rewrite_freelist() = 0;
+  [[nodiscard]] virtual Result<> rewrite_freelist() = 0;
   /// Commits twice without a change, which replaces both meta pages. Durability: as a commit.
-  virtual Result<> rewrite_meta_pages() = 0;
+  [[nodiscard]] virtual Result<> rewrite_meta_pages() = 0;
   /// Makes the file smaller, a step in a transaction of its own: writes up to `pages` pages from
   /// its end anew in free space before it, joins leaves that are half empty, and cuts the end off
   /// once it is free on disk and no reader sees it. Readers and other writers go on between the
@@ -326,12 +328,12 @@ class DB {
   /// \param from_start  begin a pass over the whole file, else go on with the present one or with
   /// what Options::defragment_pages asks for. Returns whether the pass goes on. Errors, durability:
   /// as a commit.
-  virtual Result<bool> defragment(std::uint64_t pages, bool from_start) = 0;
+  [[nodiscard]] virtual Result<bool> defragment(std::uint64_t pages, bool from_start) = 0;
   /// Puts on the disk what commits with no_sync have left to the kernel; until then a power cut may
   /// damage the file. Waits for the present writer to end. A failed sync calls the fatal handler.
   /// Errors: kFailedPrecondition if opened read-only. Durability: all that was committed before is
   /// on disk when it returns. Source: bbolt DB.Sync.
-  virtual Result<> sync() = 0;
+  [[nodiscard]] virtual Result<> sync() = 0;
 };
 
 }  // namespace truss::bolt

@@ -37,8 +37,9 @@ class Endpoint {
   /// Binds the port and reads the TLS files. `runtime` and `logger` must outlive the endpoint.
   /// Errors: kInvalidArgument for options that cannot work; kUnavailable if the port is in use;
   /// I/O.
-  static Result<std::unique_ptr<Endpoint>> open(FileSystem& files, Runtime& runtime, Logger& logger,
-                                                const EndpointOptions& options);
+  [[nodiscard]] static Result<std::unique_ptr<Endpoint>> open(FileSystem& files, Runtime& runtime,
+                                                              Logger& logger,
+                                                              const EndpointOptions& options);
   /// Closes all connections, and waits for a callback that runs on another thread.
   ~Endpoint();
   Endpoint(const Endpoint&) = delete;
@@ -48,11 +49,12 @@ class Endpoint {
   /// reports to `node`, and then call `on_input`, which should process the node's Ready. `executor`
   /// and `node` must outlive the endpoint.
   /// Errors: kFailedPrecondition for a second call; kInvalidArgument if `on_input` is null.
-  Result<> start(Executor& executor, raft::RawNode& node, std::function<void()> on_input);
+  [[nodiscard]] Result<> start(Executor& executor, raft::RawNode& node,
+                               std::function<void()> on_input);
 
   /// Adds a peer, or changes its URL. This node's own ID is ignored.
   /// Errors: kInvalidArgument for the ID 0, a malformed URL, or a scheme that contradicts `tls`.
-  Result<> add_peer(raft::NodeId id, const std::string& url);
+  [[nodiscard]] Result<> add_peer(raft::NodeId id, const std::string& url);
   /// Closes the streams to a peer. An unknown ID is ignored.
   void remove_peer(raft::NodeId id);
 

@@ -60,18 +60,18 @@ std::string encoded(const T& value) {
 std::string encoded(const Message& message, MessageForm form);
 
 /// Copies the payload once, into its own shared block. An absent and an empty payload are one.
-Result<Entry> decode_entry(ByteView bytes);
+[[nodiscard]] Result<Entry> decode_entry(ByteView bytes);
 /// All but the payload, which stays where it is: for those who keep it elsewhere, or don't need it.
 /// \param payload  view into `bytes`
-Result<Entry> decode_entry_head(ByteView bytes, ByteView& payload);
-Result<HardState> decode_hard_state(ByteView bytes);
-Result<ConfState> decode_conf_state(ByteView bytes);
-Result<SnapshotMetadata> decode_snapshot_metadata(ByteView bytes);
-Result<Snapshot> decode_snapshot(ByteView bytes);
-Result<ConfChange> decode_conf_change(ByteView bytes);
-Result<ConfChangeV2> decode_conf_change_v2(ByteView bytes);
+[[nodiscard]] Result<Entry> decode_entry_head(ByteView bytes, ByteView& payload);
+[[nodiscard]] Result<HardState> decode_hard_state(ByteView bytes);
+[[nodiscard]] Result<ConfState> decode_conf_state(ByteView bytes);
+[[nodiscard]] Result<SnapshotMetadata> decode_snapshot_metadata(ByteView bytes);
+[[nodiscard]] Result<Snapshot> decode_snapshot(ByteView bytes);
+[[nodiscard]] Result<ConfChange> decode_conf_change(ByteView bytes);
+[[nodiscard]] Result<ConfChangeV2> decode_conf_change_v2(ByteView bytes);
 /// `has_snapshot` is set only by a snapshot that is not wholly empty (3.4 and 3.5 send an empty
 /// one in every message). Responses nest at most two deep.
-Result<Message> decode_message(ByteView bytes);
+[[nodiscard]] Result<Message> decode_message(ByteView bytes);
 
 }  // namespace truss::raft

@@ -44,6 +44,6 @@ struct Config {
 };
 
 /// Whether `config` can work. *Errors:* kInvalidArgument, naming the field.
-Result<> validate(const Config& config);
+[[nodiscard]] Result<> validate(const Config& config);
 
 }  // namespace truss::raft

@@ -37,8 +37,9 @@ class RawNode {
   /// A node from what `storage` holds: its conf state, its hard state, then config.applied.
   /// `storage`, `random` and `log` must outlive it. *Errors:* kInvalidArgument for a config that
   /// cannot work; kCorruption for a hard state whose commit lies outside the log.
-  static Result<std::unique_ptr<RawNode>> create(const Config& config, const Storage& storage,
-                                                 Random& random, Logger& log);
+  [[nodiscard]] static Result<std::unique_ptr<RawNode>> create(const Config& config,
+                                                               const Storage& storage,
+                                                               Random& random, Logger& log);
   ~RawNode();
   RawNode(const RawNode&) = delete;
   RawNode& operator=(const RawNode&) = delete;
@@ -47,31 +48,31 @@ class RawNode {
   /// all committed; they come again through Ready to be applied. All members must pass the same
   /// peers. *Errors:* kInvalidArgument without peers; kFailedPrecondition if the storage has
   /// entries.
-  Result<> bootstrap(std::span<const Peer> peers);
+  [[nodiscard]] Result<> bootstrap(std::span<const Peer> peers);
 
   /// One unit of logical time.
   void tick();
   /// Starts an election now (or a pre-election); ignored where it may not.
   void campaign();
   /// Appends one entry, if leader, or forwards it. Empty data is allowed.
-  StepResult propose(SharedBytes data);
+  [[nodiscard]] StepResult propose(SharedBytes data);
   /// Several entries as one proposal; all or none. Takes the bytes. Not empty.
-  StepResult propose(std::span<SharedBytes> data);
+  [[nodiscard]] StepResult propose(std::span<SharedBytes> data);
   /// Proposes a membership change. One that is refused for its moment (another not yet applied;
   /// joint or not) still succeeds, and becomes an empty normal entry.
-  StepResult propose_conf_change(const ConfChange& change);
-  StepResult propose_conf_change(const ConfChangeV2& change);
+  [[nodiscard]] StepResult propose_conf_change(const ConfChange& change);
+  [[nodiscard]] StepResult propose_conf_change(const ConfChangeV2& change);
   /// To be called for every committed conf change entry, in order. A change with node id 0 is one
   /// that the owner cancelled: nothing happens. Returns the configuration to be kept with the next
   /// snapshot. *Errors:* kFailedPrecondition, and nothing happened, where etcd panics.
-  Result<ConfState> apply_conf_change(const ConfChange& change);
-  Result<ConfState> apply_conf_change(const ConfChangeV2& change);
+  [[nodiscard]] Result<ConfState> apply_conf_change(const ConfChange& change);
+  [[nodiscard]] Result<ConfState> apply_conf_change(const ConfChangeV2& change);
 
   /// A message from a peer, or from the storage threads in async mode. Takes entries and bytes out
   /// of it; room of its vectors stays with the caller. What no correct peer sends is refused.
   /// Caution: that `from` is who really sent it is the caller's care, above all in async mode,
   /// where the storage threads and this node itself speak through here, too.
-  StepResult step(Message&& message);
+  [[nodiscard]] StepResult step(Message&& message);
 
   /// Whether ready() would have anything.
   bool has_ready() const;

@@ -37,17 +37,17 @@ class Storage {
   virtual InitialState initial_state() const = 0;
   /// Appends entries [lo, hi) to `out`, stopping before their encoded size passes `max_bytes`, but
   /// never before the first. *Errors:* kCompacted, kUnavailable.
-  virtual StorageResult<void> entries(Index lo, Index hi, std::uint64_t max_bytes,
-                                      std::vector<Entry>& out) const = 0;
+  [[nodiscard]] virtual StorageResult<void> entries(Index lo, Index hi, std::uint64_t max_bytes,
+                                                    std::vector<Entry>& out) const = 0;
   /// Term of entry `index`, which must be in [first_index()-1, last_index()]. The term just before
   /// the first entry stays known for the sake of the log check. *Errors:* kCompacted, kUnavailable.
-  virtual StorageResult<Term> term(Index index) const = 0;
+  [[nodiscard]] virtual StorageResult<Term> term(Index index) const = 0;
   /// Index of the first entry not yet compacted; last_index()+1 if there is none.
   virtual Index first_index() const = 0;
   virtual Index last_index() const = 0;
   /// The newest snapshot, to be sent to a peer that lags behind first_index().
   /// *Errors:* kSnapshotNotReady.
-  virtual StorageResult<Snapshot> snapshot() const = 0;
+  [[nodiscard]] virtual StorageResult<Snapshot> snapshot() const = 0;
 };
 
 /// The whole log tail in memory, in front of a WAL that its owner writes. Payloads are shared.
@@ -57,14 +57,14 @@ class Storage {
 class MemoryStorage : public Storage {
  public:
   InitialState initial_state() const override;
-  StorageResult<void> entries(Index lo, Index hi, std::uint64_t max_bytes,
-                              std::vector<Entry>& out) const override;
-  StorageResult<Term> term(Index index) const override;
+  [[nodiscard]] StorageResult<void> entries(Index lo, Index hi, std::uint64_t max_bytes,
+                                            std::vector<Entry>& out) const override;
+  [[nodiscard]] StorageResult<Term> term(Index index) const override;
   Index first_index() const override { return compacted_index_ + 1; }
   Index last_index() const override { return compacted_index_ + log_.size(); }
   /// The snapshot last created or applied. Compacting does not touch it, so it may be newer or
   /// older than first_index()-1.
-  StorageResult<Snapshot> snapshot() const override;
+  [[nodiscard]] StorageResult<Snapshot> snapshot() const override;
 
   void set_hard_state(const HardState& state) { hard_state_ = state; }
   const HardState& hard_state() const { return hard_state_; }
@@ -74,13 +74,13 @@ class MemoryStorage : public Storage {
   /// The same, taking the entries' bytes: saves touching their reference counts.
   void adopt(std::span<Entry> entries);
   /// Replaces everything by `snapshot`. *Errors:* kSnapshotOutOfDate.
-  StorageResult<void> apply_snapshot(const Snapshot& snapshot);
+  [[nodiscard]] StorageResult<void> apply_snapshot(const Snapshot& snapshot);
   /// Makes the snapshot at `index` (applied, in the log) the newest one, with the log left alone.
   /// *Errors:* kSnapshotOutOfDate if the newest one is at or after it; kUnavailable past the end.
-  StorageResult<Snapshot> create_snapshot(Index index, const ConfState& conf_state,
-                                          SharedBytes data);
+  [[nodiscard]] StorageResult<Snapshot> create_snapshot(Index index, const ConfState& conf_state,
+                                                        SharedBytes data);
   /// Drops the entries up to and including `index`. *Errors:* kCompacted, kUnavailable.
-  StorageResult<void> compact(Index index);
+  [[nodiscard]] StorageResult<void> compact(Index index);
   /// Drops the oldest entries, none above `last`, until no more than `bytes` of payload are left.
   void shed(Index last, std::uint64_t bytes);
   /// Payload of the entries it holds.

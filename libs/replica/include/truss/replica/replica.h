@@ -23,7 +23,7 @@ class Application {
   /// Returns the whole state, in at most 256 MiB. Include the URLs of peers if they can change.
   virtual SharedBytes snapshot() = 0;
   /// Replaces the whole state with `snapshot.data`, which comes from this node or from the leader.
-  virtual Result<> restore(const raft::Snapshot& snapshot) = 0;
+  [[nodiscard]] virtual Result<> restore(const raft::Snapshot& snapshot) = 0;
   /// Sends messages to peers, usually with peer::Endpoint::send().
   virtual void send(std::vector<raft::Message> messages) = 0;
   /// The state is now recent enough for the read that RawNode::read_index(context) has requested.
@@ -60,9 +60,10 @@ class Replica {
   /// that are passed by mutable reference must outlive the replica.
   /// Errors: kInvalidArgument for options that cannot work; kFailedPrecondition for the directory
   /// of another node; kUnavailable if it is in use; kCorruption if it has lost data; I/O.
-  static Result<std::unique_ptr<Replica>> open(FileSystem& files, Process& process, Random& random,
-                                               Logger& logger, const std::string& dir,
-                                               const Options& options);
+  [[nodiscard]] static Result<std::unique_ptr<Replica>> open(FileSystem& files, Process& process,
+                                                             Random& random, Logger& logger,
+                                                             const std::string& dir,
+                                                             const Options& options);
   ~Replica();
   Replica(const Replica&) = delete;
   Replica& operator=(const Replica&) = delete;
@@ -77,7 +78,7 @@ class Replica {
   /// The next call then tries again. kFailedPrecondition for a call from `application`. Any other
   /// failed write or sync goes to Process::fatal().
   /// Durability: a quorum has an entry on disk before it is applied.
-  Result<> process(Application& application);
+  [[nodiscard]] Result<> process(Application& application);
 
  private:
   class Impl;

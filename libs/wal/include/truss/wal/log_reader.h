@@ -65,7 +65,7 @@ class LogReader {
   /// *Errors:* is_torn() - the last segment ends inside a record, or its bad record has an all-zero
   /// sector; kCorruption - any other damage (CRC, protobuf, oversize), with file, offset
   /// and what to do; others - I/O.
-  Result<bool> next(Record& record);
+  [[nodiscard]] Result<bool> next(Record& record);
 
   /// Where the last record begins; in an error, where the bad one does.
   Place place() const;

@@ -19,15 +19,16 @@ namespace truss::wal {
 
 /// Reads a log without locks and without changing it. A torn tail ends it, as for etcd's readers.
 /// *Errors:* as Wal::open and Wal::read_all, but for is_torn() of the last segment.
-Result<ReadResult> read_log(FileSystem& fs, const std::string& dir, raft::SnapshotMark from,
-                            ReadLimits limits = {});
+[[nodiscard]] Result<ReadResult> read_log(FileSystem& fs, const std::string& dir,
+                                          raft::SnapshotMark from, ReadLimits limits = {});
 
 /// SNAPSHOT records of all segments whose index does not lie above the last commit index: the only
 /// snapshots that a start may build on. Log order.
 /// *Errors:* kCorruption for any damage but a torn tail; kNotFound; I/O.
 /// *Source:* etcd wal.ValidSnapshotEntries.
-Result<std::vector<SnapshotRecord>> valid_snapshots(FileSystem& fs, const std::string& dir,
-                                                    ReadLimits limits = {});
+[[nodiscard]] Result<std::vector<SnapshotRecord>> valid_snapshots(FileSystem& fs,
+                                                                  const std::string& dir,
+                                                                  ReadLimits limits = {});
 
 struct WholeLog {
   std::vector<SnapshotRecord> snapshots;  ///< as valid_snapshots() returns them
@@ -38,21 +39,21 @@ struct WholeLog {
 
 /// Does the work of valid_snapshots() and read_log() in one pass. `helper` is as in ReadLimits.
 /// *Errors:* as valid_snapshots().
-Result<WholeLog> read_whole_log(FileSystem& fs, const std::string& dir, raft::SnapshotMark from,
-                                Executor* helper);
+[[nodiscard]] Result<WholeLog> read_whole_log(FileSystem& fs, const std::string& dir,
+                                              raft::SnapshotMark from, Executor* helper);
 
 /// Checks CRC chain, types, metadata and that the snapshot is there, from `from` on. Returns the
 /// last hard state. A torn tail is fine.
 /// *Errors:* kNotFound if no record equals `from`; else as read_log. *Source:* etcd wal.Verify.
-Result<raft::HardState> verify(FileSystem& fs, const std::string& dir, raft::SnapshotMark from,
-                               ReadLimits limits = {});
+[[nodiscard]] Result<raft::HardState> verify(FileSystem& fs, const std::string& dir,
+                                             raft::SnapshotMark from, ReadLimits limits = {});
 
 /// Cuts the torn tail of the last segment, after copying that file to `NAME.wal.broken`. Nothing to
 /// do for an intact tail. The mended file is not preallocated again. On a full disk, or if `fs`
 /// keeps a disk reserve, the torn bytes are zeroed instead, so that the file keeps its blocks.
 /// *Errors:* kCorruption for damage other than a torn tail (nothing is changed); kUnavailable if
 /// locked; I/O. *Durability:* copy and cut are on disk. *Source:* etcd wal/repair.go.
-Result<> repair(FileSystem& fs, const std::string& dir, ReadLimits limits = {});
+[[nodiscard]] Result<> repair(FileSystem& fs, const std::string& dir, ReadLimits limits = {});
 
 /// Good records of the last segment that lie beyond the end of the log, behind a zero length or a
 /// bad record.
@@ -77,8 +78,8 @@ struct Hole {
 /// (each stores the rolling crc that the next begins with), they are real. nullopt if there are
 /// none. Reads only.
 /// *Errors:* I/O.
-Result<std::optional<Hole>> find_hole(FileSystem& fs, const std::string& dir,
-                                      ReadLimits limits = {});
+[[nodiscard]] Result<std::optional<Hole>> find_hole(FileSystem& fs, const std::string& dir,
+                                                    ReadLimits limits = {});
 
 struct PurgeLimits {
   /// Stands for the index of the newest of valid_snapshots().
@@ -96,6 +97,7 @@ struct PurgeLimits {
 /// locked (the writer has not released it) or still needed by the older root.
 /// Returns the names removed. *Durability:* each removal is on disk before the next, so no gap can
 /// appear. *Source:* etcd pkg/fileutil/purge.go; the older-root rule is ours.
-Result<std::vector<std::string>> purge(FileSystem& fs, const std::string& dir, PurgeLimits limits);
+[[nodiscard]] Result<std::vector<std::string>> purge(FileSystem& fs, const std::string& dir,
+                                                     PurgeLimits limits);
 
 }  // namespace truss::wal

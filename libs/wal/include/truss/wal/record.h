@@ -51,7 +51,7 @@ struct Record {
 };
 
 /// Decodes a record's protobuf (not its frame). *Errors:* kCorruption.
-Result<Record> decode_record(ByteView bytes);
+[[nodiscard]] Result<Record> decode_record(ByteView bytes);
 
 /// Payload of METADATA: whose log it is.
 struct Identity {
@@ -61,7 +61,7 @@ struct Identity {
   friend bool operator==(const Identity&, const Identity&) = default;
 };
 std::string encode_identity(const Identity& identity);
-Result<Identity> decode_identity(ByteView bytes);
+[[nodiscard]] Result<Identity> decode_identity(ByteView bytes);
 
 /// Payload of SNAPSHOT. 3.4 writes no conf_state; 3.5 and later insist on one above index 0.
 struct SnapshotRecord {
@@ -71,6 +71,6 @@ struct SnapshotRecord {
   friend bool operator==(const SnapshotRecord&, const SnapshotRecord&) = default;
 };
 std::string encode_snapshot_record(const SnapshotRecord& record);
-Result<SnapshotRecord> decode_snapshot_record(ByteView bytes);
+[[nodiscard]] Result<SnapshotRecord> decode_snapshot_record(ByteView bytes);
 
 }  // namespace truss::wal

@@ -93,15 +93,17 @@ class Wal {
   /// *Errors:* kAlreadyExists if there is a log; kFailedPrecondition if one is being made;
   /// kInvalidArgument for options that cannot work; I/O.
   /// *Durability:* log, its name and its directory are on disk.
-  static Result<std::unique_ptr<Wal>> create(FileSystem& fs, Process& process, std::string dir,
-                                             ByteView metadata, const Options& options);
+  [[nodiscard]] static Result<std::unique_ptr<Wal>> create(FileSystem& fs, Process& process,
+                                                           std::string dir, ByteView metadata,
+                                                           const Options& options);
 
   /// Opens the log for reading from `from` and then writing, and locks its segments.
   /// *Errors:* kNotFound if no segment reaches back to `from`; kUnavailable if locked by another
   /// process; kCorruption if segments are missing; kInvalidArgument as for create(); I/O errors.
   /// Nothing is changed.
-  static Result<std::unique_ptr<Wal>> open(FileSystem& fs, Process& process, std::string dir,
-                                           raft::SnapshotMark from, const Options& options);
+  [[nodiscard]] static Result<std::unique_ptr<Wal>> open(FileSystem& fs, Process& process,
+                                                         std::string dir, raft::SnapshotMark from,
+                                                         const Options& options);
 
   ~Wal();
   Wal(const Wal&) = delete;
@@ -112,13 +114,13 @@ class Wal {
   /// entries, or a term that contradicts the mark; kFailedPrecondition - a second call, or one
   /// after create() or close(). Nothing is changed. *Durability:* what it returns is on disk (a
   /// killed predecessor may have left it in the cache).
-  Result<ReadResult> read_all();
+  [[nodiscard]] Result<ReadResult> read_all();
 
   /// Replaces read_all() for a caller that has read the log from the same mark before it took the
   /// locks, and has found no torn tail.
   /// *Errors:* kUnavailable if the log has been written since; I/O. Nothing is changed.
   /// *Durability:* as for read_all().
-  Result<> resume_after(const ReadResult& log);
+  [[nodiscard]] Result<> resume_after(const ReadResult& log);
 
   /// Takes the entries behind what is buffered, and the hard state unless it is empty. Payloads
   /// above some hundred bytes are shared, not copied. Nothing for empty arguments.
@@ -187,7 +189,8 @@ struct OpenedWal {
 
 /// open() and read_all(), with one repair() of a torn tail between two tries, as a server starts.
 /// *Errors:* as theirs.
-Result<OpenedWal> open_and_read(FileSystem& fs, Process& process, const std::string& dir,
-                                raft::SnapshotMark from, const Options& options);
+[[nodiscard]] Result<OpenedWal> open_and_read(FileSystem& fs, Process& process,
+                                              const std::string& dir, raft::SnapshotMark from,
+                                              const Options& options);
 
 }  // namespace truss::wal

@@ -93,8 +93,10 @@ class Client {
   /// effect. It uses only members of the cluster `cluster_id`; 0 stands for the first cluster that
   /// responds. `http` endpoints never use TLS, and a `channel.keepalive` of zero means 10 seconds.
   /// Errors: kInvalidArgument; kUnavailable, with the reason for each endpoint.
-  static Result<Client> connect(Clock& clock, const std::vector<std::string>& endpoints,
-                                const ClientOptions& options = {}, std::uint64_t cluster_id = 0);
+  [[nodiscard]] static Result<Client> connect(Clock& clock,
+                                              const std::vector<std::string>& endpoints,
+                                              const ClientOptions& options = {},
+                                              std::uint64_t cluster_id = 0);
 
   /// Ends all streams and watches, and stops renewing leases and locks. Their objects stay safe to
   /// use. If a callback destroys the client, the streams end after that callback has returned.
@@ -113,16 +115,16 @@ class Client {
 
   /// Logs in; later calls carry the token, and a new one when the member says that it isn't valid
   /// any more. A member without authentication is fine, as for etcdctl. Before any other call.
-  Result<void> authenticate(const std::string& user, const std::string& password);
+  [[nodiscard]] Result<void> authenticate(const std::string& user, const std::string& password);
 
-  Result<Header> put(ByteView key, ByteView value, std::int64_t lease = 0);
+  [[nodiscard]] Result<Header> put(ByteView key, ByteView value, std::int64_t lease = 0);
   /// One key; nullopt if it isn't there.
-  Result<std::optional<KeyValue>> get(ByteView key, bool serializable = false);
+  [[nodiscard]] Result<std::optional<KeyValue>> get(ByteView key, bool serializable = false);
   /// Keys of [key, range_end); `limit` 0: all; `revision` 0: the latest.
-  Result<RangeResult> range(ByteView key, ByteView range_end, std::int64_t limit = 0,
-                            std::int64_t revision = 0, bool serializable = false);
+  [[nodiscard]] Result<RangeResult> range(ByteView key, ByteView range_end, std::int64_t limit = 0,
+                                          std::int64_t revision = 0, bool serializable = false);
   /// Returns: how many keys were deleted. `range_end` empty: one key.
-  Result<std::int64_t> remove(ByteView key, ByteView range_end = {});
+  [[nodiscard]] Result<std::int64_t> remove(ByteView key, ByteView range_end = {});
   /// A put that counts only if its key still has that mod revision; 0: if there is no such key.
   struct GuardedPut {
     std::string key;
@@ -130,21 +132,22 @@ class Client {
     std::int64_t mod_revision = 0;
   };
   /// All of them in one transaction; nullopt, and nothing done, if a guard didn't hold.
-  Result<std::optional<Header>> put_guarded(const std::vector<GuardedPut>& puts);
-  Result<Header> compact(std::int64_t revision, bool physical);
+  [[nodiscard]] Result<std::optional<Header>> put_guarded(const std::vector<GuardedPut>& puts);
+  [[nodiscard]] Result<Header> compact(std::int64_t revision, bool physical);
   /// Returns: the lease's id.
-  Result<std::int64_t> grant_lease(std::int64_t ttl_seconds);
-  Result<void> revoke_lease(std::int64_t id);
+  [[nodiscard]] Result<std::int64_t> grant_lease(std::int64_t ttl_seconds);
+  [[nodiscard]] Result<void> revoke_lease(std::int64_t id);
 
-  Result<Status> status();
-  Result<HashKv> hash_kv(std::int64_t revision = 0);
-  Result<std::vector<Member>> members();
+  [[nodiscard]] Result<Status> status();
+  [[nodiscard]] Result<HashKv> hash_kv(std::int64_t revision = 0);
+  [[nodiscard]] Result<std::vector<Member>> members();
   /// Returns: the new member's id.
-  Result<std::uint64_t> add_member(const std::vector<std::string>& peer_urls, bool learner);
-  Result<void> remove_member(std::uint64_t id);
+  [[nodiscard]] Result<std::uint64_t> add_member(const std::vector<std::string>& peer_urls,
+                                                 bool learner);
+  [[nodiscard]] Result<void> remove_member(std::uint64_t id);
   /// Makes a voter of a learner that has caught up.
-  Result<void> promote_member(std::uint64_t id);
-  Result<void> defragment();
+  [[nodiscard]] Result<void> promote_member(std::uint64_t id);
+  [[nodiscard]] Result<void> defragment();
 
   /// One piece of a snapshot, in order; the last ends with 32 bytes of SHA-256 of all before.
   struct SnapshotPiece {
@@ -156,12 +159,14 @@ class Client {
   /// writes. An error of the sink ends the call with it. After the first piece, the call never
   /// switches members.
   /// Returns: bytes in all pieces.
-  Result<std::uint64_t> snapshot(std::function<Result<void>(const SnapshotPiece&)> sink);
+  [[nodiscard]] Result<std::uint64_t> snapshot(
+      std::function<Result<void>(const SnapshotPiece&)> sink);
 
   enum class Token : bool { kLeftOut, kSent };
   /// Any other unary call, from encoded request to encoded response.
   /// \param path  `/etcdserverpb.Lease/LeaseLeases`
-  Result<SharedBytes> call(std::string_view path, ByteView request, Token token = Token::kSent);
+  [[nodiscard]] Result<SharedBytes> call(std::string_view path, ByteView request,
+                                         Token token = Token::kSent);
   /// Opens any call as a stream on this client's connection, with its present token and no
   /// deadline. `path` must outlive the call, as literals do. Doesn't block, fail over or log in.
   net::ClientStream open(std::string_view path, std::shared_ptr<net::ClientStreamHandler> handler);

@@ -14,15 +14,17 @@ namespace truss::client {
 class Leader : public Lock {
  public:
   /// Waits until this candidate leads the election `name`. Errors: those of Lock::acquire().
-  static Result<Leader> campaign(Client& client, const std::string& name, const std::string& value,
-                                 const LockOptions& options = {});
+  [[nodiscard]] static Result<Leader> campaign(Client& client, const std::string& name,
+                                               const std::string& value,
+                                               const LockOptions& options = {});
   /// Returns the leader's key and value, or nullopt if there is none. Errors: those of Client.
-  static Result<std::optional<KeyValue>> current(Client& client, const std::string& name);
+  [[nodiscard]] static Result<std::optional<KeyValue>> current(Client& client,
+                                                               const std::string& name);
   /// Returns a mirror that holds only the leader's key, and is empty while there is no leader.
-  static Result<Mirror> observe(Client& client, const std::string& name);
+  [[nodiscard]] static Result<Mirror> observe(Client& client, const std::string& name);
 
   /// Publishes a new value. Errors: those of Client; kAborted if this object no longer leads.
-  Result<> proclaim(const std::string& value) { return set_value(value); }
+  [[nodiscard]] Result<> proclaim(const std::string& value) { return set_value(value); }
 
  private:
   explicit Leader(Lock lock) : Lock(std::move(lock)) {}

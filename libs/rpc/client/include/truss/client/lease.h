@@ -18,7 +18,7 @@ class Lease {
  public:
   /// Creates a lease. The server may raise a short TTL. Errors: those of Client; kInvalidArgument
   /// unless `ttl` is between one second and one year.
-  static Result<Lease> grant(Client& client, std::chrono::seconds ttl);
+  [[nodiscard]] static Result<Lease> grant(Client& client, std::chrono::seconds ttl);
 
   /// Returns the ID that attaches a key to this lease in Client::put() or Put.
   std::int64_t id() const;
@@ -29,7 +29,7 @@ class Lease {
   bool wait_until_lost(Duration timeout = Duration::max()) const;
   /// Revokes the lease, which deletes its keys. After an error, the lease expires instead. The
   /// destructor calls release() if the application has not. Errors: those of Client.
-  Result<> release();
+  [[nodiscard]] Result<> release();
 
   Lease(Lease&&) noexcept = default;
   Lease& operator=(Lease&&) noexcept = default;

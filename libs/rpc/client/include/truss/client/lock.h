@@ -27,8 +27,8 @@ class Lock {
   /// Waits for the lock `name`, which uses all keys that start with `name/`. Errors: those of
   /// Lease::grant(); kDeadlineExceeded after `options.wait`; kCanceled; kAborted if the lease was
   /// lost during the wait. After any error, the caller can try again.
-  static Result<Lock> acquire(Client& client, const std::string& name,
-                              const LockOptions& options = {});
+  [[nodiscard]] static Result<Lock> acquire(Client& client, const std::string& name,
+                                            const LockOptions& options = {});
 
   /// Returns a condition that is true only while the cluster regards this object as the holder.
   /// Add it to every transaction that the lock protects: a process can stall after held().
@@ -45,14 +45,15 @@ class Lock {
     return lease_.wait_until_lost(timeout);
   }
   /// Frees the lock. After an error, the lock becomes free when its TTL ends.
-  Result<> release() { return lease_.release(); }
+  [[nodiscard]] Result<> release() { return lease_.release(); }
 
  private:
   friend class Leader;
   Lock(Lease lease, std::string key) : lease_(std::move(lease)), key_(std::move(key)) {}
-  static Result<Lock> acquire_with_value(Client& client, const std::string& name,
-                                         const std::string& value, const LockOptions& options);
-  Result<> set_value(const std::string& value);
+  [[nodiscard]] static Result<Lock> acquire_with_value(Client& client, const std::string& name,
+                                                       const std::string& value,
+                                                       const LockOptions& options);
+  [[nodiscard]] Result<> set_value(const std::string& value);
 
   Lease lease_;
   std::string key_;

@@ -99,6 +99,6 @@ struct TxnResult {
 
 /// Runs a linearizable transaction. A false condition is not an error, so check `succeeded`.
 /// Errors: those of Client; kInvalidArgument for more than 32 nested levels. Thread: any.
-Result<TxnResult> commit(Client& client, const Txn& txn);
+[[nodiscard]] Result<TxnResult> commit(Client& client, const Txn& txn);
 
 }  // namespace truss::client

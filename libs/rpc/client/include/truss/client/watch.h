@@ -27,13 +27,13 @@ struct WatchOptions {
 class Watch {
  public:
   /// Returns when a member has accepted the watch. Errors: those of Client.
-  static Result<Watch> start(Client& client, Keys keys, WatchOptions options = {});
+  [[nodiscard]] static Result<Watch> start(Client& client, Keys keys, WatchOptions options = {});
 
   /// Waits for the events of one or more complete revisions. Errors: kDeadlineExceeded after
   /// `timeout`, which leaves the watch usable. All other errors are final: kOutOfRange if a
   /// compaction may have removed the next events; kDataLoss if the cluster's revision went back;
   /// kCanceled after cancel() or the client's destruction; the member's rejection of the watch.
-  Result<std::vector<Event>> next(Duration timeout = Duration::max());
+  [[nodiscard]] Result<std::vector<Event>> next(Duration timeout = Duration::max());
   /// Returns the revision of the compaction that ended the watch, or 0.
   std::int64_t compact_revision() const;
   /// Ends the watch and interrupts next(). The destructor also ends the watch.
@@ -55,11 +55,11 @@ class Watch {
 class Mirror {
  public:
   /// Reads the keys and starts to watch them. Errors: those of Client.
-  static Result<Mirror> start(Client& client, Keys keys);
+  [[nodiscard]] static Result<Mirror> start(Client& client, Keys keys);
 
   /// Returns all keys as of one revision, in key order. The first call returns immediately, and
   /// later calls wait for a change. Errors: as for Watch::next(), except kOutOfRange and kDataLoss.
-  Result<std::vector<KeyValue>> next(Duration timeout = Duration::max());
+  [[nodiscard]] Result<std::vector<KeyValue>> next(Duration timeout = Duration::max());
   /// Ends the mirror and interrupts next(). The destructor also ends the mirror.
   void cancel() { watch_.cancel(); }
 

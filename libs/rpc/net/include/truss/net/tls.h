@@ -56,7 +56,7 @@ struct TlsFiles {
   std::string revoked;
 
   /// Errors: those of reading, as Go words them: `open ca.pem: no such file or directory`.
-  static Result<TlsFiles> read(FileSystem& files, const TlsOptions& options);
+  [[nodiscard]] static Result<TlsFiles> read(FileSystem& files, const TlsOptions& options);
   /// Adds the authorities that `former` has and these lack, but for expired ones. Returns how many.
   std::size_t keep_authorities(const TlsFiles& former);
   bool operator==(const TlsFiles&) const = default;
@@ -70,11 +70,11 @@ class TlsContext {
  public:
   /// Errors: kInvalidArgument, naming the file, for what is no certificate or key, and for one
   /// without the other.
-  static Result<std::shared_ptr<const TlsContext>> make(const TlsFiles& files,
-                                                        const TlsOptions& options);
+  [[nodiscard]] static Result<std::shared_ptr<const TlsContext>> make(const TlsFiles& files,
+                                                                      const TlsOptions& options);
   /// Reads and makes.
-  static Result<std::shared_ptr<const TlsContext>> load(FileSystem& files,
-                                                        const TlsOptions& options);
+  [[nodiscard]] static Result<std::shared_ptr<const TlsContext>> load(FileSystem& files,
+                                                                      const TlsOptions& options);
   ~TlsContext();
   TlsContext(const TlsContext&) = delete;
   TlsContext& operator=(const TlsContext&) = delete;
@@ -96,6 +96,6 @@ using TlsProvider = std::function<std::shared_ptr<const TlsContext>()>;
 TlsProvider always(std::shared_ptr<const TlsContext> context);
 
 /// Go's word for a cipher suite that etcd takes. Errors: `unexpected TLS cipher suite "X"`.
-Result<> check_cipher_suite(const std::string& name);
+[[nodiscard]] Result<> check_cipher_suite(const std::string& name);
 
 }  // namespace truss::net
