@@ -118,9 +118,11 @@ class SyncSkipper {
 
   std::optional<SimFault> operator()(const SimOp& op) {
     if (op.kind == OpKind::kWrite) {
+      ++writes_;
       after_meta_ = op.offset + op.length <= 2 * std::uint64_t{spec_.options.page_size};
     }
-    if (is_sync(op.kind) && op.path == kPath) {
+    // The first write creates the file, and its syncs belong to no commit.
+    if (is_sync(op.kind) && op.path == kPath && writes_ > 1) {
       if (after_meta_ ? spec_.skip_meta_sync : spec_.skip_data_sync) return SimFault::skip();
     }
     return spec_.injector ? spec_.injector(op) : std::nullopt;
@@ -128,6 +130,7 @@ class SyncSkipper {
 
  private:
   const BoltWorkload& spec_;
+  std::uint64_t writes_ = 0;
   bool after_meta_ = false;
 };
 
