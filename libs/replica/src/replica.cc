@@ -91,6 +91,10 @@ class Replica::Impl {
   void send(std::size_t begin, std::size_t end) {
     std::vector<raft::Message> messages;
     for (std::size_t i = begin; i < end; ++i) messages.push_back(std::move(ready_->messages[i]));
+    if (std::ranges::count(messages, raft::MessageType::kSnap, &raft::Message::type) > 0) {
+      // If the snapshot after a membership change was skipped, this makes it due again.
+      last_attempt_.conf_state = log_.storage().snapshot()->metadata.conf_state;
+    }
     if (!messages.empty()) application_->send(std::move(messages));
   }
 

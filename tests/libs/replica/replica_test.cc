@@ -122,3 +122,28 @@ TEST_CASE_FIXTURE(CountedNode, "a new member receives a snapshot, also after err
   REQUIRE(run(30));
   CHECK(second.value == 101);
 }
+
+TEST_CASE_FIXTURE(CountedNode, "a voter that was added on a full disk catches up afterwards") {
+  const SimCounter& second = nodes.emplace_back(world, 2, 0);
+  first.disk.inject(no_space_for_snapshots);
+  REQUIRE(first.replica->node().propose_conf_change(
+      raft::ConfChange{0, raft::ConfChangeType::kAddNode, raft::NodeId(2), {}}));
+  REQUIRE(run(30));
+  CHECK(second.value == 0);
+  first.disk.inject({});
+  REQUIRE(run(60));
+  CHECK(second.value == 100);
+}
+
+TEST_CASE_FIXTURE(CountedNode, "a leader that removes itself lets the others continue") {
+  SimCounter& second = nodes.emplace_back(world, 2, 0);
+  REQUIRE(first.replica->node().propose_conf_change(
+      raft::ConfChange{0, raft::ConfChangeType::kAddNode, raft::NodeId(2), {}}));
+  REQUIRE(run(60));
+  REQUIRE(first.replica->node().propose_conf_change(
+      raft::ConfChange{0, raft::ConfChangeType::kRemoveNode, raft::NodeId(1), {}}));
+  REQUIRE(run(60));
+  second.add();
+  REQUIRE(run(5));
+  CHECK(second.value == 101);
+}

@@ -39,7 +39,8 @@ struct Options {
                     .applied = {},
                     .max_size_per_message = 1 << 20,
                     .check_quorum = true,
-                    .pre_vote = true};
+                    .pre_vote = true,
+                    .step_down_on_removal = true};
   /// The initial members, in any order, which must be the same on each of them. They are used only
   /// for a new directory. Leave this empty on a node that joins a running cluster.
   std::vector<raft::Peer> members{};
