@@ -31,6 +31,7 @@ Watcher::Watcher(Router& router, Keys keys, WatchOptions options, bool lists)
       keys_(std::move(keys)),
       options_(options),
       lists_(lists),
+      lowest_start_(options.start_revision),
       next_revision_(options.start_revision) {}
 
 void Watcher::start() {
@@ -109,6 +110,7 @@ void Watcher::on_read(const Router::Reply& reply) {
     push(std::move(listing));
   }
   if (next_revision_ == 0) next_revision_ = revision + 1;
+  lowest_start_ = std::min(lowest_start_, revision);
   open(*reply.from);
 }
 
@@ -120,7 +122,7 @@ void Watcher::open(Router::Target& target) {
   // etcd before 3.4.34 and 3.5.16 silently omits the deletions of the revision that it compacted
   // at. Resuming one revision early turns that gap into a reported compaction.
   const std::int64_t overlap = std::exchange(resuming_, true) ? 1 : 0;
-  create.set_start_revision(std::max(options_.start_revision, next_revision_ - overlap));
+  create.set_start_revision(std::max(lowest_start_, next_revision_ - overlap));
   create.set_prev_kv(options_.previous);
   create.set_progress_notify(true);
   net::Metadata metadata = router_.identity().metadata();

@@ -51,6 +51,7 @@ class Watcher final : public net::ClientStreamHandler,
   const Keys keys_;
   const WatchOptions options_;
   const bool lists_;
+  std::int64_t lowest_start_;       ///< Earlier revisions may have been compacted before the watch.
   std::int64_t next_revision_;      ///< The first revision that is not queued yet; 0 if unknown.
   std::int64_t seen_revision_ = 0;  ///< The cluster has reached at least this revision.
   bool resuming_ = false;           ///< An earlier stream has covered the preceding revisions.

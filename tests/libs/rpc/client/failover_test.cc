@@ -134,6 +134,13 @@ TEST_CASE_FIXTURE(TwoMembers, "a watch resumes exactly, and reports a lost histo
   }
 }
 
+TEST_CASE_FIXTURE(TwoMembers, "a watch reports a later compaction at its start revision") {
+  serve_history(first, 0);
+  Watch watch = must(Watch::start(client, "k", {.start_revision = 11}));
+  serve_history(first, 0, 11);
+  CHECK(code_of(watch.next(kPatience)) == Code::kOutOfRange);
+}
+
 TEST_CASE_FIXTURE(TwoMembers, "a mirror reads all keys again after a compaction") {
   etcdserverpb::RangeResponse listing;
   listing.add_kvs()->set_key("old");
