@@ -72,8 +72,11 @@ void LeaseKeeper::renew(MonoTime deadline) {
     const auto response = decode<pb::LeaseKeepAliveResponse>(kKeepAlivePath, reply.response);
     if (!response) return;
     if (response->ttl() <= 0) return self->stop();
-    if (self->lock_key_.empty()) return self->extend(sent);
-    self->confirm(sent, response->header().raft_term(), deadline);
+    // A response can promise less than the granted TTL. It then counts as an older renewal.
+    const std::int64_t granted = self->ttl_ / std::chrono::seconds(1);
+    const MonoTime from = sent - std::chrono::seconds(granted - std::min(granted, response->ttl()));
+    if (self->lock_key_.empty()) return self->extend(from);
+    self->confirm(from, response->header().raft_term(), deadline);
   });
 }
 

@@ -163,6 +163,24 @@ struct SteppedClock final : Clock {
   std::atomic<Duration> time{};
 };
 
+TEST_CASE("a lease lasts no longer than its renewal has promised") {
+  SteppedClock clock;
+  ScriptedMember member;
+  etcdserverpb::LeaseGrantResponse response;
+  response.set_ttl(2);
+  member.respond("Lease/LeaseGrant", response);
+  response.set_ttl(1);
+  member.respond("Lease/LeaseKeepAlive", response);
+  Client client(clock, member.address, patient_options());
+  const Lease lease = must(Lease::grant(client, 2s));
+  REQUIRE(client.status());  // After a round trip, the client has set its timer.
+  clock.time = 900ms;
+  eventually([&] { return member.calls("Lease/LeaseKeepAlive") > 0; });
+  for (int i = 0; i < 2; ++i) REQUIRE(client.status());
+  clock.time = 1900ms;
+  CHECK_FALSE(lease.held());
+}
+
 TEST_CASE("a lock counts from the sending of its last renewal that the current leader has seen") {
   SteppedClock clock;
   ScriptedMember member;
