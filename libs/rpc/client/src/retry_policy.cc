@@ -8,10 +8,14 @@
 namespace truss::client {
 namespace {
 
+/// A Truss member with a local fault turns requests away with this text (api::kNotServing).
+constexpr std::string_view kDrainedRefusal = "this member is not serving clients";
+
 /// A member makes these checks before it proposes a request.
 bool is_unfit_member(const Error& error) {
   const ErrorKind kind = kind_of(error);
-  return kind == ErrorKind::kNoLeader || kind == ErrorKind::kUnsupportedByLearner;
+  return kind == ErrorKind::kNoLeader || kind == ErrorKind::kUnsupportedByLearner ||
+         error.message.starts_with(kDrainedRefusal);
 }
 
 }  // namespace

@@ -50,8 +50,11 @@ TEST_CASE("a transaction with a nested write is not repeated") {
   CHECK(writes == 1);
 }
 
-TEST_CASE_FIXTURE(TwoMembers, "a write that was rejected for lack of a leader fails over") {
-  first_fails("KV/Put", "etcdserver: no leader");
+TEST_CASE_FIXTURE(TwoMembers, "a write that was rejected before its proposal fails over") {
+  SUBCASE("no leader") { first_fails("KV/Put", "etcdserver: no leader"); }
+  SUBCASE("a local fault") {
+    first_fails("KV/Put", "this member is not serving clients: catching up; use another member");
+  }
   CHECK(client.put("k", "v"));
   CHECK(second.calls("KV/Put") == 1);
 }
