@@ -18,7 +18,7 @@ Request probe_request(bool needs_leader) {
 
 }  // namespace
 
-/// An idle stream whose end reveals that the probed connection is gone.
+/// An idle stream whose end reveals that the probed connection takes no more requests.
 struct Monitor::Sentinel final : net::ClientStreamHandler {
   explicit Sentinel(Monitor& owner) : monitor(owner) {}
   void on_message(SharedBytes) override {}
@@ -59,19 +59,27 @@ void Monitor::tick() {
   probe();
 }
 
-void Monitor::probe() {
+void Monitor::probe(bool may_repeat) {
   if (std::exchange(probing_, true)) return;
   Duration timeout = times_.failed;
   if (sentinel_ == nullptr) {
     timeout += times_.connect;
     sentinel_ = std::make_shared<Sentinel>(*this);
-    sentinel_->stream = link_.open(kWatchPath, sentinel_, {});
+    net::CallOptions options;
+    options.ends_on_goaway = true;
+    sentinel_->stream = link_.open(kWatchPath, sentinel_, options);
   }
   late_timer_ = loop_.after(times_.late, [this] {
     late_ = probing_;
     changed_();
   });
-  link_.send(probe_request(true), timeout, [this](const Result<SharedBytes>& response) {
+  link_.send(probe_request(true), timeout, [=, this](const Result<SharedBytes>& response) {
+    // The last response of a connection says nothing about the next connection.
+    if (response && sentinel_ == nullptr && may_repeat) {
+      loop_.thread().cancel(late_timer_);
+      probing_ = false;
+      return probe(false);
+    }
     const bool rejected = !response && !is_transport_error(response.error()) &&
                           response.error().code != Code::kDeadlineExceeded;
     if (rejected) return identify(response.error());

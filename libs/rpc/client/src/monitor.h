@@ -47,7 +47,7 @@ class Monitor {
  private:
   struct Sentinel;
   void tick();
-  void probe();
+  void probe(bool may_repeat = true);
   void identify(const Error& rejection);
   void finish_probe(const Result<SharedBytes>& response, Health health, Error reason);
   void drop_sentinel();

@@ -1,4 +1,6 @@
 // Failover, resumption and lease timing, against scripted members.
+#include <filesystem>
+
 #include "scripted_member.h"
 #include "truss/test_support/temp_dir.h"
 
@@ -99,6 +101,26 @@ TEST_CASE("another cluster gets no request, even at the address of a former memb
   CHECK(member->calls("KV/Range") == 0);
   member.emplace(1, net::ListenAddress{address});
   reader.join();
+}
+
+TEST_CASE("another cluster gets no write after the server has asked for a new connection") {
+  const test_support::TempDir directory;
+  const std::string path = directory.path() + "/socket";
+  const net::ListenAddress at{"unix:" + path};
+  ScriptedMember former(1, at);
+  Client client = must(Client::connect(former.clock, {at.address}, patient_options()));
+  std::filesystem::remove(path);
+  std::optional<ScriptedMember> member(std::in_place, 2, at);
+  std::atomic<bool> done = false;
+  std::thread writer([&] {
+    while (!done) (void)client.put("k", "v");  // The shutdown may interrupt a write.
+  });
+  former.shut_down();
+  eventually([&] { return member->calls("KV/Txn") >= 2; });
+  CHECK(member->calls("KV/Put") == 0);
+  done = true;
+  member.emplace(1, at);
+  writer.join();
 }
 
 /// Each stream sends two revisions of a history that ends at `last`, and then breaks.

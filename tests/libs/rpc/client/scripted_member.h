@@ -63,6 +63,7 @@ class ScriptedMember {
     server_.start();
   }
   ~ScriptedMember() { stop(); }
+  void shut_down() { server_.shutdown(kPatience); }
   void stop() { server_.stop(); }
 
   void on(const std::string& method, Script script) {

@@ -113,6 +113,7 @@ void GrpcClientSession::start(const std::shared_ptr<ClientCall>& call, bool half
     call->deadline = clock_.now() + *call->options.timeout;
     deadlines_.emplace(std::pair(*call->deadline, call->stream_id()), call.get());
   }
+  if (call->options.ends_on_goaway) ending_on_goaway_.push_back(call.get());
   if (half_close) http2_.end_body(*call, false);
   owner_.session_changed();
 }
@@ -247,12 +248,18 @@ void GrpcClientSession::on_goaway(std::int32_t /*last*/, Http2Code code, ByteVie
       options_.keepalive < kLongestDoubledKeepalive) {
     options_.keepalive *= 2;
   }
+  while (!ending_on_goaway_.empty()) {
+    ClientCall& call = *ending_on_goaway_.back();
+    cancel(call, {Code::kUnavailable, "the server is closing the connection"});
+    end(call, *call.status);
+  }
 }
 
 void GrpcClientSession::end(ClientCall& call, Error status) {
   if (call.over.exchange(true)) return;
   const std::shared_ptr<ClientCall> keep = call.shared_from_this();
   call.session = nullptr;
+  if (call.options.ends_on_goaway) std::erase(ending_on_goaway_, &call);
   if (call.deadline) deadlines_.erase(std::pair(*call.deadline, call.stream_id()));
   if (const auto handler = std::move(call.handler)) {
     return handler->on_done(status, call.trailers);

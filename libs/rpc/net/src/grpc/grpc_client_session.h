@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "io/io_thread_impl.h"
 #include "io/session.h"
@@ -116,6 +117,7 @@ class GrpcClientSession final : public Session, private Http2Handler {
   SessionOwner& owner_;
   Http2Session http2_;
   absl::btree_map<std::pair<MonoTime, std::int32_t>, ClientCall*> deadlines_;
+  std::vector<ClientCall*> ending_on_goaway_;  ///< end() removes each call.
   std::optional<MonoTime> handshake_deadline_;
   MonoTime alive_at_{};                ///< with keepalive: when the server last said something
   std::optional<MonoTime> pinged_at_;  ///< since then

@@ -44,6 +44,8 @@ struct ChannelOptions {
 struct CallOptions {
   Metadata metadata;                ///< lower-case names; `-bin` values in the clear
   std::optional<Duration> timeout;  ///< sent as grpc-timeout and enforced here
+  /// Ends the call with kUnavailable as soon as the server asks for a new connection.
+  bool ends_on_goaway = false;
 };
 
 /// The answer side of a client's streaming call.
