@@ -13,7 +13,9 @@ namespace truss::client {
 ///
 /// The lease is lost when nine tenths of the TTL have passed since the last successful renewal was
 /// sent, so the holder knows before the server expires it. It is also lost when a renewal finds it
-/// revoked, or when the client is destroyed. A lost lease is never renewed again. Thread: any.
+/// revoked, or when the client is destroyed. A lost lease is never renewed again.
+/// etcd 3.4 can confirm a renewal just after it has lost the leadership, which only a Lock detects.
+/// Thread: any.
 class Lease {
  public:
   /// Creates a lease. The server may raise a short TTL. Errors: those of Client; kInvalidArgument
