@@ -10,6 +10,7 @@
 #include "truss/cluster/revision_bump.h"
 #include "truss/common/url.h"
 #include "truss/tool/exit_code.h"
+#include "truss/tool/given.h"
 #include "truss/tool/json_writer.h"
 #include "truss/tool/lock_holder.h"
 
@@ -74,6 +75,15 @@ Result<NewCluster> cluster_of(const RememberOptions& options, const std::string&
   std::ranges::sort(out.members, {}, &cluster::Member::id);
   out.id = cluster::compute_cluster_id(ids).value();
   return out;
+}
+
+/// Scripts that use the name `remember` rely on the last --initial-cluster replacing earlier ones.
+void apply_older_name(std::string& members, tool::Console& console) {
+  const std::vector<tool::GivenValue> given = tool::given_values("--initial-cluster");
+  if (given.size() < 2 || tool::given_command() != "remember") return;
+  members = given.back().value;
+  console.err << "walctl: warning: " << given.back().spelling
+              << " was given more than once; only the last value is used\n";
 }
 
 void print(Session& session, tool::Console& console, const NewCluster& cluster,
@@ -212,6 +222,7 @@ void add_remember(tool::Command& root, Session& session) {
             "print the steps of the membership change without changing any file; cannot "
             "be combined with --undo",
             &options->dry_run)
+      .comma_list("--initial-cluster")
       .ignores_with(
           "--initial-cluster,--name,--initial-cluster-token,--bump-revision,--mark-compacted",
           "--undo")
@@ -226,6 +237,7 @@ void add_remember(tool::Command& root, Session& session) {
       .example("Undo the change before any member has started:",
                "walctl reset-members --undo /var/lib/etcd/s1/member/remember.undo /var/lib/etcd/s1")
       .run([&session, options](tool::Console& console) {
+        apply_older_name(options->members, console);
         return session.run(console, [&] { return remember(session, *options, console); });
       });
 }
