@@ -15,7 +15,7 @@ env:
   WEEKLY: |
     crash simulate
     kill9 cluster
-    e2e sanitized
+    e2e sanitized releases
     fuzz builds consistency
     upstream kubernetes deploy
     anywhere guest
@@ -46,7 +46,7 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
-          fetch-depth: 0 # One test builds the examples of earlier releases.
+          fetch-depth: 0 # Some tests build earlier releases or their examples.
       - run: git config --global --add safe.directory "$PWD"
       - uses: mamba-org/setup-micromamba@v3
         if: matrix.part == 'newest' || matrix.part == 'guest'

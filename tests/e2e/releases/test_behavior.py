@@ -1,0 +1,54 @@
+"""Today's programs behave as earlier releases did, apart from the accepted differences. See behavior/README.md."""
+import os
+import sys
+from pathlib import Path
+
+import pytest
+
+from e2e.releases.behavior.record import SCENARIOS, observe
+from e2e.releases.behavior.recording import VERSIONS, parse, recorded
+from e2e.releases.behavior.verdict import ACCEPTED_FILE, failures, parse_accepted
+from e2e.releases.interface import RELEASES
+from harness import SOURCE, run
+
+ACCEPTED = parse_accepted(ACCEPTED_FILE.read_text())
+PREVIOUS = VERSIONS[-1]
+
+
+def assert_none(lines):
+    if lines:
+        pytest.fail("\n".join(lines), pytrace=False)
+
+
+@pytest.mark.parametrize("scenario", SCENARIOS)
+def test_behavior_matches_the_recordings(lab, scenario):
+    today = observe(lab, scenario)
+    accepted = {one for one in ACCEPTED if not one.needs_values}
+    assert_none([f"unknown command or flag: {case}" for case in sorted(today.unsupported)]
+                + [line for version in VERSIONS for line in failures(version, recorded(version, scenario), today.cases, accepted)])
+
+
+def test_every_recording_has_a_scenario():
+    assert {path.name for path in RELEASES.glob("*/behavior/*")} == set(SCENARIOS)
+
+
+def test_every_accepted_difference_is_checked():
+    cases = {(version, case) for version in VERSIONS for scenario in SCENARIOS for case in recorded(version, scenario)}
+    assert [one for one in ACCEPTED if (one.release, one.case) not in cases or one.needs_values and one.release != PREVIOUS] == []
+
+
+@pytest.fixture(scope="module")
+def previous_programs():
+    directory = os.environ.get("TRUSS_PREVIOUS_BIN")
+    if not directory:
+        directory = run(SOURCE / "tests/scripts/build-release.sh", PREVIOUS, env=dict(os.environ), timeout=None).lines[-1]
+    assert f"Truss Version: {PREVIOUS}" in run(Path(directory, "member"), "--version").lines
+    return Path(directory).resolve()
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("scenario", SCENARIOS)
+def test_values_and_effects_match_the_previous_release(lab, previous_programs, scenario):
+    run(sys.executable, "-B", "-m", "e2e.releases.behavior.record", lab.dir, "--only", scenario, "--reader", previous_programs,
+        env={"TRUSS_BIN": previous_programs, "PYTHONPATH": SOURCE / "tests"}, timeout=None)
+    assert_none(failures(PREVIOUS, parse((lab.dir / scenario).read_text()), observe(lab, scenario, previous_programs).cases, ACCEPTED))
