@@ -72,12 +72,14 @@ class Verifier {
     return true;
   }
 
-  /// Counts the small buckets that a truncated file still has. Their faults are not reported.
+  /// Counts the buckets that a truncated file still has. Their faults are not reported.
   Inventory count_remains(bolt::Tx& tx) {
     truncated_ = true;
     (void)meta(tx);
     (void)leases(tx);
     (void)membership(tx);
+    Inventory without_keys = out_;
+    if (!keys(tx) || out_.gaps > 0) return without_keys;
     return out_;
   }
 
