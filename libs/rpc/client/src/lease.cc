@@ -12,6 +12,8 @@ namespace {
 
 constexpr const char* kGrantPath = "/etcdserverpb.Lease/LeaseGrant";
 constexpr std::chrono::seconds kMaxLeaseTtl = std::chrono::days(366);
+/// A lease can outlast its TTL, because it does not expire while the cluster has no leader.
+constexpr Duration kRevocationGrace = std::chrono::minutes(10);
 
 /// Returns the granted TTL. The client chooses the ID, so a retry cannot create a second lease.
 Result<std::chrono::seconds> grant_with_id(Router& router, std::int64_t id,
@@ -31,6 +33,18 @@ std::string lock_key_of(const std::string& prefix, std::int64_t lease) {
   if (prefix.empty()) return {};
   char digits[16];
   return prefix + std::string(digits, std::to_chars(digits, std::end(digits), lease, 16).ptr);
+}
+
+/// Repeats a revocation until `request.deadline`, because the key of an abandoned lease would block
+/// a lock. Thread: the loop.
+void revoke_in_background(Router& router, const Request& request) {
+  router.start(request, [&router, request](const Router::Reply& reply) {
+    if (reply.response || !is_transient(reply.response.error()) ||
+        router.loop().now() >= request.deadline)
+      return;
+    router.loop().after(retry_pause(1),
+                        [&router, request] { revoke_in_background(router, request); });
+  });
 }
 
 }  // namespace
@@ -58,19 +72,17 @@ Lease::Impl::~Impl() {
 }
 
 Result<> Lease::Impl::release() {
-  released = true;
+  const bool first = !released.exchange(true);
   keeper->stop();
   pb::LeaseRevokeRequest revocation;
   revocation.set_id(keeper->id());
   Request request{"/etcdserverpb.Lease/LeaseRevoke", encode(revocation), Route::kRepeatable};
   Loop& loop = router->loop();
   request.deadline = loop.now() + keeper->ttl();
-  if (loop.thread().is_current()) {
-    loop.post([to = router.get(), request] { to->start(request, [](const Router::Reply&) {}); });
-    return loop.check_may_block();
-  }
   const auto response = router->call_with_retries(request);
   if (response || response.error().code == Code::kNotFound) return {};
+  request.deadline += kRevocationGrace;
+  if (first) loop.post([to = router.get(), request] { revoke_in_background(*to, request); });
   return Unexpected(response.error());
 }
 

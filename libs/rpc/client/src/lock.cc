@@ -12,7 +12,7 @@ namespace {
 constexpr Duration kCancellationInterval = std::chrono::milliseconds(100);
 
 Unexpected lock_lost(const std::string& key) {
-  return fail(Code::kAborted, "the lease of " + truss::quoted(key) + " was lost or released");
+  return unsent({Code::kAborted, "the lease of " + truss::quoted(key) + " was lost or released"});
 }
 
 /// One attempt to get a lock, on the application's thread.

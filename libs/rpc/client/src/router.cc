@@ -24,7 +24,10 @@ Monitor::Times probe_times(const ClientOptions& options, std::size_t endpoints) 
 
 ClientOptions failover_options(const std::string& endpoint, ClientOptions options) {
   if (!scheme_wants_tls(endpoint).value_or(true)) options.channel.tls = nullptr;
-  if (options.channel.keepalive == Duration::zero()) options.channel.keepalive = 10s;
+  if (options.channel.keepalive != Duration::zero()) return options;
+  options.channel.keepalive = 6s;  // By default, etcd tolerates one ping in five seconds.
+  if (options.channel.keepalive_timeout == Duration::zero())
+    options.channel.keepalive_timeout = std::clamp<Duration>(options.timeout, 3s, 10s);
   return options;
 }
 

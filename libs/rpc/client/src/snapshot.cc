@@ -42,11 +42,21 @@ class SnapshotStream final : public net::ClientStreamHandler,
   bool has_begun() const { return begun_; }
 
  private:
+  /// An exception would end the process, because the sink runs on the client's thread.
+  Result<> pass_to_sink(const Client::SnapshotPiece& piece) const {
+    try {
+      return sink_(piece);
+    } catch (const std::exception& thrown) {
+      return fail(Code::kAborted,
+                  std::string("the snapshot's sink threw an exception: ") + thrown.what());
+    }
+  }
+
   void on_message(SharedBytes message) override {
     if (failure_) return;
     begun_ = true;
     const auto piece = snapshot_piece(message.view());
-    const Result<void> taken = piece ? sink_(*piece) : Unexpected(piece.error());
+    const Result<void> taken = piece ? pass_to_sink(*piece) : Unexpected(piece.error());
     if (taken) {
       bytes_ += piece->bytes.size();
       return;

@@ -1,5 +1,7 @@
 #include "watcher.h"
 
+#include <cstdio>
+#include <tuple>
 #include <utility>
 
 #include "truss/client/error_kind.h"
@@ -22,6 +24,18 @@ Error watch_rejection(const std::string& reason) {
   if (kind_of(error) == ErrorKind::kPermissionDenied) error.code = Code::kPermissionDenied;
   if (needs_login(error)) error.code = Code::kUnauthenticated;
   return error;
+}
+
+/// etcd before 3.4.34 and 3.5.16 silently omits the deletions of the revision that it compacted at.
+bool keeps_compacted_deletions(const std::string& version) {
+  int major = 0, minor = 0, patch = 0;
+  if (std::sscanf(version.c_str(), "%4d.%4d.%4d", &major, &minor, &patch) != 3) return false;
+  return std::tuple(major, minor, patch) >=
+         (minor == 4 ? std::tuple(3, 4, 34) : std::tuple(3, 5, 16));
+}
+
+Error compaction_error() {
+  return {Code::kOutOfRange, "etcdserver: mvcc: required revision has been compacted"};
 }
 
 }  // namespace
@@ -111,7 +125,23 @@ void Watcher::on_read(const Router::Reply& reply) {
   }
   if (next_revision_ == 0) next_revision_ = revision + 1;
   lowest_start_ = std::min(lowest_start_, revision);
+  if (!lists_ && next_revision_ == known_compaction_) return open_at_compaction(*reply.from);
   open(*reply.from);
+}
+
+void Watcher::open_at_compaction(Router::Target& target) {
+  static constexpr const char* kPath = "/etcdserverpb.Maintenance/Status";
+  target.link.call({kPath},
+                   [self = shared_from_this(), &target](const Result<SharedBytes>& response) {
+                     if (const std::lock_guard lock(self->mutex_); self->end_) return;
+                     const auto status = decode<pb::StatusResponse>(kPath, response);
+                     if (!status && is_transient(status.error()))
+                       return self->retry_after(status.error());
+                     if (!status || !keeps_compacted_deletions(status->version()))
+                       return self->lose_history(compaction_error(), self->known_compaction_);
+                     self->resuming_ = false;
+                     self->open(target);
+                   });
 }
 
 void Watcher::open(Router::Target& target) {
@@ -119,8 +149,8 @@ void Watcher::open(Router::Target& target) {
   pb::WatchCreateRequest& create = *request.mutable_create_request();
   create.set_key(keys_.key);
   create.set_range_end(keys_.range_end);
-  // etcd before 3.4.34 and 3.5.16 silently omits the deletions of the revision that it compacted
-  // at. Resuming one revision early turns that gap into a reported compaction.
+  // Resuming one revision early reveals a compaction at the next revision, which can hide
+  // deletions.
   const std::int64_t overlap = std::exchange(resuming_, true) ? 1 : 0;
   create.set_start_revision(std::max(lowest_start_, next_revision_ - overlap));
   create.set_prev_kv(options_.previous);
@@ -170,8 +200,9 @@ void Watcher::on_events(const pb::WatchResponse& response, std::size_t bytes) {
 void Watcher::on_canceled(const pb::WatchResponse& response) {
   drop_stream();
   if (const std::int64_t revision = response.compact_revision(); revision != 0) {
-    return lose_history(
-        {Code::kOutOfRange, "etcdserver: mvcc: required revision has been compacted"}, revision);
+    const bool is_new = std::exchange(known_compaction_, revision) != revision;
+    if (!is_new || revision != next_revision_) lose_history(compaction_error(), revision);
+    return;
   }
   if (++rejections_ >= kMaxWatchRejections) end(watch_rejection(response.cancel_reason()));
 }
@@ -179,6 +210,8 @@ void Watcher::on_canceled(const pb::WatchResponse& response) {
 void Watcher::on_done(const Error& status, const net::Metadata&) {
   target_->monitor.release(hold_);
   stream_ = {};
+  // The cluster may be restored before the next stream, and then pass the same revision again.
+  if (lists_) lose_history(status, 0);
   retry_after(status);
 }
 

@@ -23,7 +23,7 @@ class Watcher final : public net::ClientStreamHandler,
     bool is_listing = false;  ///< The events are all existing keys.
     std::size_t bytes = 0;
   };
-  /// With `lists`, the watcher queues a listing at the start, and whenever it cannot resume.
+  /// With `lists`, the watcher queues a listing before each stream.
   Watcher(Router& router, Keys keys, WatchOptions options, bool lists);
 
   void start();
@@ -36,6 +36,7 @@ class Watcher final : public net::ClientStreamHandler,
   void read();
   void on_read(const Router::Reply& reply);
   void open(Router::Target& target);
+  void open_at_compaction(Router::Target& target);
   void on_message(SharedBytes message) override;
   void on_done(const Error& status, const net::Metadata&) override;
   void on_events(const pb::WatchResponse& response, std::size_t bytes);
@@ -54,8 +55,9 @@ class Watcher final : public net::ClientStreamHandler,
   std::int64_t lowest_start_;       ///< Earlier revisions may have been compacted before the watch.
   std::int64_t next_revision_;      ///< The first revision that is not queued yet; 0 if unknown.
   std::int64_t seen_revision_ = 0;  ///< The cluster has reached at least this revision.
-  bool resuming_ = false;           ///< An earlier stream has covered the preceding revisions.
-  net::ClientStream stream_;        ///< Null once the stream's messages no longer matter.
+  std::int64_t known_compaction_ = 0;
+  bool resuming_ = false;     ///< An earlier stream has covered the preceding revisions.
+  net::ClientStream stream_;  ///< Null once the stream's messages no longer matter.
   Router::Target* target_ = nullptr;
   std::uint64_t hold_ = 0;
   std::uint64_t failures_ = 0;

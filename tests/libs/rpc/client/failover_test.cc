@@ -153,6 +153,13 @@ TEST_CASE_FIXTURE(TwoMembers, "a watch resumes exactly, and reports a lost histo
     CHECK(code_of(watch.next(kPatience)) == Code::kOutOfRange);
     CHECK(watch.compact_revision() == 9);
   }
+  SUBCASE("the same compaction on a server that keeps those deletions") {
+    etcdserverpb::StatusResponse status;
+    status.set_version("3.5.16");
+    first.respond("Maintenance/Status", status);
+    serve_history(first, 9, 9);
+    CHECK(must(watch.next(kPatience)).at(0).kv.mod_revision == 9);
+  }
   SUBCASE("a restore") {
     first.revision = 3;
     CHECK(code_of(watch.next(kPatience)) == Code::kDataLoss);
@@ -166,7 +173,7 @@ TEST_CASE_FIXTURE(TwoMembers, "a watch reports a later compaction at its start r
   CHECK(code_of(watch.next(kPatience)) == Code::kOutOfRange);
 }
 
-TEST_CASE_FIXTURE(TwoMembers, "a mirror reads all keys again after a compaction") {
+TEST_CASE_FIXTURE(TwoMembers, "a mirror reads all keys again after an interruption") {
   etcdserverpb::RangeResponse listing;
   listing.add_kvs()->set_key("old");
   first.respond("KV/Range", listing);
@@ -176,7 +183,8 @@ TEST_CASE_FIXTURE(TwoMembers, "a mirror reads all keys again after a compaction"
   listing.mutable_kvs(0)->set_key("new");
   first.respond("KV/Range", listing);
   first.revision = 20;
-  serve_history(first, 0, 20);
+  SUBCASE("a compaction") { serve_history(first, 0, 20); }
+  SUBCASE("a restored cluster that has passed the old revision") {}
   const auto keys = must(mirror.next(kPatience));
   REQUIRE(keys.size() == 1);
   CHECK(keys[0].key == "new");
@@ -187,6 +195,22 @@ struct SteppedClock final : Clock {
   WallTime wall() const override { return {}; }
   std::atomic<Duration> time{};
 };
+
+TEST_CASE("a failed revocation is repeated in the background") {
+  SteppedClock clock;
+  ScriptedMember member;
+  etcdserverpb::LeaseGrantResponse response;
+  response.set_ttl(1);
+  member.respond("Lease/LeaseGrant", response);
+  member.fail_with("Lease/LeaseRevoke", "etcdserver: no leader");
+  Client client(clock, member.address, patient_options());
+  REQUIRE_FALSE(must(Lease::grant(client, 1s)).release());
+  const int attempts = member.calls("Lease/LeaseRevoke");
+  eventually([&] {
+    clock.time = clock.time.load() + 2ms;
+    return member.calls("Lease/LeaseRevoke") > attempts + 2;
+  });
+}
 
 TEST_CASE("a lease lasts no longer than its renewal has promised") {
   SteppedClock clock;

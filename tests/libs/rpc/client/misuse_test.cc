@@ -46,6 +46,13 @@ TEST_CASE("a callback cannot block, but can destroy anything") {
   }).cancel();
 }
 
+TEST_CASE("an exception in a snapshot's sink becomes an error") {
+  ScriptedMember member;
+  Client client(member.clock, member.address, patient_options());
+  const auto sink = [](const auto&) -> Result<> { throw std::runtime_error("full"); };
+  CHECK(code_of(client.snapshot(sink)) == Code::kAborted);
+}
+
 TEST_CASE("a stream outlives its client, and a moved client returns errors") {
   ScriptedMember member;
   const auto client = std::make_unique<Client>(member.clock, member.address, patient_options());
