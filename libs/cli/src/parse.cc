@@ -168,7 +168,7 @@ class Parser {
   void warn_of_replaced(const std::vector<std::string>& words, Console& console) const {
     for (const auto& node : nodes_) {
       for (const Option& option : node->what.command->options()) {
-        const auto& values = node->app->get_option("--" + option.long_name())->results();
+        const auto values = unshielded(node->app->get_option("--" + option.long_name())->results());
         if (std::ssize(effective_values(option, values)) + std::ranges::count(values, "") <
             std::ssize(values))
           console.err << root_.name() << ": warning: an empty " << spelling(option, words)
@@ -237,12 +237,13 @@ class Parser {
     return found;
   }
 
-  /// Shields the value in a word such as `--key=[a,b]` or `-k[a,b]`.
+  /// Shields the value in a word such as `--key=[a,b]` or `-k[a,b]`. An empty value is shielded
+  /// too, because CLI11 would take the next word as the value of `--key=`.
   std::string with_shielded_value(std::string word) const {
     const std::size_t name_end = word.starts_with("--") ? word.find('=') : 2;
     if (name_end >= word.size() || !takes_value(word.substr(0, name_end))) return word;
     const std::size_t value = name_end + (word.starts_with("--") ? 1 : 0);
-    if (needs_shield(word.substr(value))) word.insert(value, 1, kShield);
+    if (value == word.size() || needs_shield(word.substr(value))) word.insert(value, 1, kShield);
     return word;
   }
 
@@ -306,7 +307,7 @@ class Parser {
     CLI::Option* added = app.add_option_function<std::vector<std::string>>(
         option.names, [take, &option](const std::vector<std::string>& texts) {
           if (option.comma_list) return take(join_words(unshielded(texts), ","));
-          for (const std::string& text : effective_values(option, texts)) take(unshielded(text));
+          for (const std::string& text : effective_values(option, unshielded(texts))) take(text);
         });
     added->allow_extra_args(false)->multi_option_policy(
         adds_up(option) ? CLI::MultiOptionPolicy::TakeAll : CLI::MultiOptionPolicy::TakeLast);

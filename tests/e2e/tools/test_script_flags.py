@@ -36,6 +36,10 @@ def test_only_empty_selectors_are_like_none(data):
     assert not snapctl("get", data, "--only", "", code=2).out
 
 
+def test_an_empty_value_does_not_take_the_next_flag(data):
+    assert snapctl("extract", data, "--prefix=", "--keys-only", "--only=").lines == ["/app/a", "/secrets/b"]
+
+
 def test_only_extract_has_values_in_the_json_of_keys_only(data):
     for command, has_value in ("extract", True), ("get", False):
         assert ("value" in snapctl("-o", "json", command, data, "--only", "/app/a", "--keys-only").json) == has_value
