@@ -237,7 +237,8 @@ Result<> check_confirmed(const Side& side, std::int64_t revision, const Side& ot
                          std::int64_t other_revision) {
   if (!side.member || !side.member->mode.serializable || revision != 0) return {};
   if (other.member && !other.member->mode.serializable && other_revision == 0 &&
-      other.member->mode.header.cluster_id == side.member->mode.header.cluster_id)
+      other.member->mode.header.cluster_id == side.member->mode.header.cluster_id &&
+      other.member->mode.header.member_id != side.member->mode.header.member_id)
     return {};
   return fail(Code::kDeadlineExceeded,
               "found no difference, but no quorum has confirmed that " +

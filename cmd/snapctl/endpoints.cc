@@ -22,8 +22,8 @@ bool has_several_addresses(const snaptool::Endpoint& endpoint) {
   return endpoint.address.find(',') != std::string::npos;
 }
 
-GivenClusters ask_given_clusters(const Session& session, snaptool::Endpoint endpoint) {
-  std::vector<tool::GivenValue> given = tool::given_values("--endpoints");
+GivenClusters ask_given_clusters(const Session& session, snaptool::Endpoint endpoint,
+                                 std::vector<tool::GivenValue> given) {
   if (given.empty()) given.push_back({"", endpoint.address});
   GivenClusters out;
   for (const tool::GivenValue& each : given) {
@@ -44,6 +44,20 @@ std::string chosen_addresses(const GivenClusters& given, const Warn& warn) {
   return join_words(choice.used, ",");
 }
 
+/// A final --to replaces --endpoints, with which a script names its usual cluster.
+std::vector<tool::GivenValue> without_replaced(std::vector<tool::GivenValue> given,
+                                               const Warn& warn) {
+  if (given.empty() || given.back().spelling != "--to") return given;
+  std::vector<tool::GivenValue> out;
+  for (const tool::GivenValue& each : given) {
+    if (each.spelling == "--to")
+      out.push_back(each);
+    else
+      warn("ignoring " + tool::printable(each.value) + ", because --to replaces " + each.spelling);
+  }
+  return out;
+}
+
 bool may_respond_later(const ClusterReport& report) {
   return report.error && (report.error->code == Code::kDeadlineExceeded ||
                           report.error->code == Code::kUnavailable);
@@ -62,7 +76,8 @@ snaptool::Endpoint cluster_to_read(const Session& session, snaptool::Endpoint en
                                    const std::function<bool(const Error&)>& retry) {
   if (tool::given_values("--endpoints").size() < 2) return endpoint;
   while (true) {
-    const GivenClusters given = ask_given_clusters(session, endpoint);
+    const GivenClusters given =
+        ask_given_clusters(session, endpoint, tool::given_values("--endpoints"));
     const auto silent = std::ranges::find_if(given.last, may_respond_later);
     if (retry && silent != given.last.end() &&
         !snaptool::choose_cluster(given.earlier, given.last).identified && retry(*silent->error))
@@ -75,10 +90,10 @@ snaptool::Endpoint cluster_to_read(const Session& session, snaptool::Endpoint en
 Result<snaptool::Endpoint> cluster_to_write(const Session& session, snaptool::Endpoint endpoint,
                                             const Warn& warn) {
   if (!has_several_addresses(endpoint)) return endpoint;
-  const GivenClusters given = ask_given_clusters(session, endpoint);
-  std::vector<ClusterReport> targets = given.last;
-  if (!given.earlier.empty() && tool::given_values("--endpoints").back().spelling != "--to")
-    targets.insert(targets.begin(), given.earlier.begin(), given.earlier.end());
+  const GivenClusters given = ask_given_clusters(
+      session, endpoint, without_replaced(tool::given_values("--endpoints"), warn));
+  std::vector<ClusterReport> targets = given.earlier;
+  targets.insert(targets.end(), given.last.begin(), given.last.end());
   if (const std::string mixed = snaptool::describe_mixed_clusters(targets); !mixed.empty())
     return fail(Code::kFailedPrecondition,
                 mixed + "; give only the endpoints of the cluster that is to receive the keys");

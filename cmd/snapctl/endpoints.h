@@ -19,8 +19,8 @@ snaptool::Endpoint cluster_to_read(const Session& session, snaptool::Endpoint en
                                    const Warn& warn,
                                    const std::function<bool(const Error&)>& retry = {});
 
-/// Like cluster_to_read(), but fails with kFailedPrecondition for addresses of several clusters,
-/// unless a final --to replaces all but one of these clusters.
+/// Like cluster_to_read(), but fails with kFailedPrecondition for addresses of several clusters.
+/// A final --to replaces --endpoints.
 Result<snaptool::Endpoint> cluster_to_write(const Session& session, snaptool::Endpoint endpoint,
                                             const Warn& warn);
 

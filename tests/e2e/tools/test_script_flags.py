@@ -73,6 +73,13 @@ def test_two_clusters_are_never_treated_as_one(lab, data):
     assert production.count() == 0
 
 
+def test_clusters_with_the_same_ids_are_told_apart(lab, data):
+    url = f"http://127.0.0.1:{lab.port()}"
+    a, b = (lab.member(TRUSS, *QUICK, "--name=m", f"--initial-cluster=m={url}", f"--initial-advertise-peer-urls={url}") for _ in range(2))
+    assert a.status()[0] == b.status()[0]
+    undelete(data, "--to", f"{a.endpoint},{b.endpoint}", code=5)
+
+
 def test_the_archiver_waits_for_the_cluster_of_the_last_endpoints(lab):
     production, staging, archive = lab.member(TRUSS, *QUICK), lab.member(TRUSS, *QUICK, start=False), lab.dir / "archive"
     archiver = lab.spawn(BIN / "snapctl", "archive", "--to", archive, "--every=100ms", "--endpoints", production.endpoint, "--endpoints", staging.endpoint)

@@ -72,10 +72,14 @@ std::vector<ClusterReport> report_clusters(FileSystem& files, Clock& clock,
 bool in_different_clusters(const ClusterReport& a, const ClusterReport& b) {
   if (a.error || b.error) return (a.rejects_user() && !b.error) || (b.rejects_user() && !a.error);
   if (a.cluster_id != 0 && b.cluster_id != 0 && a.cluster_id != b.cluster_id) return true;
+  if (a.members.empty() || b.members.empty()) return false;
+  // Clusters that were created with the same flags have the same IDs, but one member has one list.
+  const auto urls = &client::Member::client_urls;
+  if (a.member_id != 0 && a.member_id == b.member_id)
+    return !std::ranges::is_permutation(a.members, b.members, {}, urls, urls);
   // A member that lags behind may not know a newer member yet, but the newer one knows it.
   const auto id = &client::Member::id;
-  return !a.members.empty() && !b.members.empty() &&
-         std::ranges::find_first_of(a.members, b.members, {}, id, id) == a.members.end();
+  return std::ranges::find_first_of(a.members, b.members, {}, id, id) == a.members.end();
 }
 
 std::string describe_mixed_clusters(const std::vector<ClusterReport>& reports) {

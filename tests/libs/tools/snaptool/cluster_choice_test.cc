@@ -29,8 +29,8 @@ std::string used_of(const std::vector<ClusterReport>& earlier, const ClusterRepo
 
 TEST_CASE("two servers are in different clusters only if their reports prove it") {
   const ClusterReport first = responding(1, 7, {1, 2});
-  for (const auto& other : {responding(2, 8, {1, 2}), responding(3, 7, {3}), responding(3, 0, {3}),
-                            failing("m2:1", Code::kUnauthenticated)}) {
+  for (const auto& other : {responding(2, 8, {1, 2}), responding(1, 7, {1}), responding(3, 7, {3}),
+                            responding(3, 0, {3}), failing("m2:1", Code::kUnauthenticated)}) {
     CHECK(in_different_clusters(first, other));
     CHECK(in_different_clusters(other, first));
   }
