@@ -11,8 +11,10 @@
 #include "truss/common/file_writes.h"
 #include "truss/common/metrics_text.h"
 #include "truss/common/own_files.h"
+#include "truss/common/visible_text.h"
 #include "truss/tool/child_process.h"
 #include "truss/tool/exit_code.h"
+#include "truss/tool/next.h"
 #include "truss/tool/program_names.h"
 #include "truss/waltool/output_path.h"
 
@@ -107,7 +109,11 @@ std::string verdict_json(const Result<archive::DrillResult>& drilled) {
 
 std::string verdict_text(const Result<archive::DrillResult>& drilled) {
   if (!drilled)
-    return "FAILED: " + tool::program_names().in_message(drilled.error().message) + "\n";
+    return "FAILED: " +
+           tool::program_names().in_message(visible_text(tool::message_of(drilled.error()))) +
+           tool::suggest(tool::has_suggestion(drilled.error()) ? tool::next_after(drilled.error())
+                                                               : "") +
+           "\n";
   std::array<char, 32> took{};
   std::snprintf(took.data(), took.size(), "%.1f s", seconds_of(drilled->restore_time));
   return "passed: revision " + std::to_string(drilled->moment.revision) + " of " +

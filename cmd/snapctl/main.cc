@@ -15,7 +15,10 @@ constexpr unsigned kMaxThreads = 8;
 
 std::string variable(const std::string& name) {
   const char* value = std::getenv(name.c_str());
-  return value != nullptr ? value : "";
+  if (value == nullptr) return "";
+  // For the AWS CLI, an empty path means no file, and not the file in ~/.aws.
+  const bool names_aws_file = name == "AWS_CONFIG_FILE" || name == "AWS_SHARED_CREDENTIALS_FILE";
+  return names_aws_file && *value == '\0' ? "/dev/null" : value;
 }
 
 }  // namespace

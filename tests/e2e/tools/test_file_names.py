@@ -39,6 +39,10 @@ def test_output_has_no_control_characters(shell, command):
     assert r"\x1b[2J" in output
 
 
+def test_a_failed_drill_shows_the_name_as_text(lab):
+    assert run(BIN / "snapctl", "drill", NAME, cwd=lab.dir, code=None).out.strip().isprintable()
+
+
 @pytest.mark.isolated  # A member that ignores its config file listens on the default ports.
 def test_the_member_names_a_file_in_one_line(lab):
     error = run(BIN / "member", "--config-file", NAME, cwd=lab.dir, code=1).err

@@ -95,3 +95,11 @@ def test_repeated_endpoints_of_one_cluster_survive_the_loss_of_the_last(lab, dat
     leader.put("other")
     assert "ignoring" not in undelete(data, "--endpoints", leader.endpoint, "--endpoints", lost.endpoint).err
     assert leader.count() == 2
+
+
+def test_a_variable_for_an_aws_file_never_selects_another_file(lab):
+    (lab.dir / ".aws").mkdir()
+    lab.write(".aws/config", "[profile backup]\naws_access_key_id = id\naws_secret_access_key = secret\n")
+    env = {"HOME": lab.dir, "AWS_PROFILE": "backup", "AWS_ENDPOINT_URL": f"http://127.0.0.1:{lab.port()}"}
+    for name, value, reason in ("AWS_CONFIG_FILE", "", "no such profile"), ("AWS_SHARED_CREDENTIALS_FILE", "~other/keys", "cannot expand"):
+        assert reason in snapctl("status", "s3://bucket/path", "--retry-for=1s", env=env | {name: value}, code=2).err

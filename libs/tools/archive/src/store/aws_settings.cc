@@ -35,6 +35,8 @@ Result<AwsFile> read_aws_file(const Host& host, const std::string& variable,
   if (!bytes) {
     if (bytes.error().sys_errno == 0 || exists(host.files, to.path))
       return Unexpected(bytes.error());
+    if (!named.empty() && (to.path.starts_with('~') || to.path.find('$') != std::string::npos))
+      return bad_aws_setting(variable + ": cannot expand " + to.path + "; give the full path");
     if (!named.empty())
       to.found = bad_aws_setting(variable + ": " + bytes.error().message +
                                  "; correct the path, or use /dev/null for no file");
