@@ -43,7 +43,8 @@ struct Endpoint::Impl {
       : self(id),
         tls(options.tls != nullptr),
         thread("peer", runtime.clock()),
-        transport(thread, runtime, logger, options),
+        snapshot_thread("peer-snapshots", runtime.clock()),
+        transport(thread, snapshot_thread, runtime, logger, options),
         server(port_options({}, options), thread, runtime.clock(), logger) {}
 
   const raft::NodeId self;
@@ -51,6 +52,7 @@ struct Endpoint::Impl {
   std::atomic<bool> started{false};
   std::shared_ptr<RaftInbox> inbox;
   net::IoThread thread;
+  net::IoThread snapshot_thread;
   Transport transport;
   net::Server server;
 };

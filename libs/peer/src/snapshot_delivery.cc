@@ -125,19 +125,29 @@ void SnapshotDelivery::go_on(std::uint64_t kept) {
 }
 
 void SnapshotDelivery::post_whole() {
-  std::string envelope;
-  write_snapshot_envelope(message_, context_->identity.form, envelope);
-  post("/raft/snapshot", SnapshotUpload::Form::kWhole, envelope, 0);
+  const auto encode = [message = message_, form = context_->identity.form] {
+    std::string envelope;
+    write_snapshot_envelope(message, form, envelope);
+    return SharedBytes::copy(envelope);
+  };
+  const auto send =
+      on_thread(*context_, shared_from_this(), [](SnapshotDelivery& self, SharedBytes envelope) {
+        if (!self.over_)
+          self.post("/raft/snapshot", SnapshotUpload::Form::kWhole, std::move(envelope), 0);
+      });
+  if (size_bytes_ > 0) return send(encode());
+  // This message holds the whole state, and copying it here would delay heartbeats.
+  context_->bulk.post([encode, send] { send(encode()); });
 }
 
 void SnapshotDelivery::post_chunks(std::uint64_t offset) {
   std::string head;
   write_snapshot_head({image_, size_bytes_, offset, message_}, context_->identity.form, head);
-  post(kSnapshotChunksPath, SnapshotUpload::Form::kChunks, head, offset);
+  post(kSnapshotChunksPath, SnapshotUpload::Form::kChunks, SharedBytes::copy(head), offset);
 }
 
-void SnapshotDelivery::post(const std::string& path, SnapshotUpload::Form form,
-                            const std::string& before, std::uint64_t offset) {
+void SnapshotDelivery::post(const std::string& path, SnapshotUpload::Form form, SharedBytes before,
+                            std::uint64_t offset) {
   net::HttpCall call;
   call.method = "POST";
   call.url = url_ + path;
@@ -147,8 +157,7 @@ void SnapshotDelivery::post(const std::string& path, SnapshotUpload::Form form,
   call.times.write = context_->options.snapshot_stall_timeout;
   call.times.response = context_->options.snapshot_answer_timeout;
   call.max_response_bytes = 64u << 10;
-  upload_ =
-      std::make_shared<SnapshotUpload>(context_, source_, form, SharedBytes::copy(before), offset);
+  upload_ = std::make_shared<SnapshotUpload>(context_, source_, form, std::move(before), offset);
   exchange_ = context_->uploads->upload(
       std::move(call), upload_,
       on_thread(*context_, shared_from_this(),

@@ -45,7 +45,7 @@ class SnapshotDelivery final : public std::enable_shared_from_this<SnapshotDeliv
   void go_on(std::uint64_t kept);
   void post_whole();
   void post_chunks(std::uint64_t offset);
-  void post(const std::string& path, SnapshotUpload::Form form, const std::string& before,
+  void post(const std::string& path, SnapshotUpload::Form form, SharedBytes before,
             std::uint64_t offset);
   void release_source_later(const std::weak_ptr<SnapshotUpload>& sent);
   void posted(const Answer& answer);

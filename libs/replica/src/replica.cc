@@ -20,6 +20,9 @@ Result<> validate(const Options& options) {
   };
   TRUSS_TRY(raft::validate(options.raft));
   if (options.raft.async_storage_writes) return invalid("async_storage_writes must be false");
+  if (options.wal.limits.max_record_bytes != 0)
+    return invalid(
+        "wal.limits.max_record_bytes must be 0, or a large entry would prevent the next start");
   if (options.snapshot_entries == 0) return invalid("snapshot_entries must be greater than 0");
   if (!options.members.empty() &&
       std::ranges::count(options.members, options.raft.id, &raft::Peer::id) != 1) {
@@ -121,6 +124,9 @@ class Replica::Impl {
   Result<> change_members(const raft::Entry& entry) {
     TRUSS_ASSIGN(const raft::ConfChangeV2 change, decode_change(entry));
     TRUSS_ASSIGN(applied_.conf_state, node_->apply_conf_change(change));
+    // Raft ignores a change without a node ID.
+    const auto is_canceled = [](const auto& one) { return one.node_id == raft::kNoNode; };
+    if (!change.changes.empty() && std::ranges::all_of(change.changes, is_canceled)) return {};
     if (entry.index > options_.raft.applied) application_->change_members(change);
     return {};
   }

@@ -147,3 +147,10 @@ TEST_CASE_FIXTURE(CountedNode, "a leader that removes itself lets the others con
   REQUIRE(run(5));
   CHECK(second.value == 101);
 }
+
+TEST_CASE_FIXTURE(CountedNode, "the application does not receive a change that raft ignores") {
+  const int before = first.member_changes;
+  REQUIRE(first.replica->node().propose_conf_change(raft::ConfChange{}));
+  REQUIRE(run(5));
+  CHECK(first.member_changes == before);
+}

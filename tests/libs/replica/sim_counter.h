@@ -58,6 +58,7 @@ struct SimCounter final : Application {
     REQUIRE(value >= std::stoull(std::string(context)));
     ++world.reads;
   }
+  void change_members(const raft::ConfChangeV2&) override { ++member_changes; }
   SharedBytes snapshot() override { return SharedBytes::copy(std::to_string(value)); }
   Result<> restore(const raft::Snapshot& from) override {
     if (restore_fails) return fail(Code::kUnavailable, "not now");
@@ -72,6 +73,7 @@ struct SimCounter final : Application {
   Options options;
   std::uint64_t value = 0;
   std::function<void(const raft::Entry&)> on_apply;
+  int member_changes = 0;
   bool restore_fails = false;
   testing::SimFileSystem disk{{.max_file_bytes = 1 << 20}};
   testing::SimProcess process;
