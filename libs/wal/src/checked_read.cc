@@ -36,6 +36,8 @@ Result<> check_no_blank_segment(const LogReader& reader) {
   for (const Place& place : reader.early_ends()) {
     if (place.offset == 0) return Unexpected(reader.damage(place, "the segment begins with zeros"));
   }
+  if (reader.end().offset == 0)
+    return Unexpected(reader.damage(reader.end(), "the segment has lost its first records"));
   return {};
 }
 

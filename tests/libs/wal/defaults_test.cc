@@ -60,6 +60,14 @@ TEST_CASE_FIXTURE(TestLog, "defaults: a finished segment that begins with zeros 
   CHECK_FALSE(read_log(fs, dir, {}).has_value());
 }
 
+TEST_CASE_FIXTURE(TestLog, "defaults: a blank last segment is not an empty log") {
+  create();
+  save({entry(1, 1)}, hard_state(1, 1, 0));
+  wal.reset();
+  overwrite(kFirstSegment, std::string(512, '\0'), 0);
+  CHECK_FALSE(open_and_read(fs, process, dir, {}, {}).has_value());
+}
+
 TEST_CASE_FIXTURE(TestLog, "defaults: a leader's snapshot is committed before anything follows") {
   create();
   save({entry(1, 1)}, hard_state(1, 1, 1));
