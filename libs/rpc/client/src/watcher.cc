@@ -1,10 +1,10 @@
 #include "watcher.h"
 
 #include <cstdio>
-#include <tuple>
 #include <utility>
 
 #include "truss/client/error_kind.h"
+#include "truss/client/server_bugs.h"
 
 namespace truss::client {
 namespace {
@@ -26,12 +26,10 @@ Error watch_rejection(const std::string& reason) {
   return error;
 }
 
-/// etcd before 3.4.34 and 3.5.16 silently omits the deletions of the revision that it compacted at.
 bool keeps_compacted_deletions(const std::string& version) {
   int major = 0, minor = 0, patch = 0;
   if (std::sscanf(version.c_str(), "%4d.%4d.%4d", &major, &minor, &patch) != 3) return false;
-  return std::tuple(major, minor, patch) >=
-         (minor == 4 ? std::tuple(3, 4, 34) : std::tuple(3, 5, 16));
+  return !omits_compacted_deletions(major, minor, patch);
 }
 
 Error compaction_error() {

@@ -148,14 +148,17 @@ TEST_CASE_FIXTURE(TwoMembers, "a watch resumes exactly, and reports a lost histo
     for (const Event& event : must(watch.next(kPatience)))
       CHECK(event.kv.mod_revision == expected++);
   }
-  SUBCASE("a compaction at the next revision, whose deletions etcd 3.4 drops") {
+  SUBCASE("a compaction at the next revision, whose deletions an old etcd drops") {
+    etcdserverpb::StatusResponse status;
+    status.set_version("3.5.17");
+    first.respond("Maintenance/Status", status);
     serve_history(first, 8, 9);
     CHECK(code_of(watch.next(kPatience)) == Code::kOutOfRange);
     CHECK(watch.compact_revision() == 9);
   }
   SUBCASE("the same compaction on a server that keeps those deletions") {
     etcdserverpb::StatusResponse status;
-    status.set_version("3.5.16");
+    status.set_version("3.5.18");
     first.respond("Maintenance/Status", status);
     serve_history(first, 9, 9);
     CHECK(must(watch.next(kPatience)).at(0).kv.mod_revision == 9);

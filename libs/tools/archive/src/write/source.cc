@@ -5,6 +5,7 @@
 #include <deque>
 
 #include "truss/client/error_kind.h"
+#include "truss/client/server_bugs.h"
 #include "write/inbox.h"
 
 namespace truss::archive {
@@ -146,8 +147,7 @@ Result<bool> Source::confirm(const Checkpoint& checkpoint) {
 }
 
 bool Source::compaction_loses_deletions() const {
-  return release_ < Release{3, 4, 34} ||
-         (release_ >= Release{3, 5, 0} && release_ < Release{3, 5, 16});
+  return std::apply(client::omits_compacted_deletions, release_);
 }
 
 Result<std::vector<std::int64_t>> Source::lease_ids() {

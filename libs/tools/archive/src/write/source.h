@@ -57,7 +57,7 @@ class Source {
   /// Returns true if the cluster confirms a checkpoint, and false if compaction has removed the
   /// evidence. *Errors:* kDataLoss if the cluster contradicts the checkpoint.
   Result<bool> confirm(const Checkpoint& checkpoint);
-  /// etcd before 3.4.34 and 3.5.16 drops the deletions of the revision that it compacts at, and a
+  /// etcd before 3.4.36 and 3.5.18 drops the deletions of the revision that it compacts at, and a
   /// watch that starts at that revision silently misses them.
   bool compaction_loses_deletions() const;
 
