@@ -65,6 +65,8 @@ void Link::call(const Request& request, int logins_left, Done done) {
     const bool may_log_in = logins_left > 0 && request.with_token && identity_.has_user();
     if (response || !may_log_in || !needs_login(response.error())) return done(std::move(response));
     log_in([=, this](const Result<>& login) {
+      // The router repeats a write itself, after it has checked the connection's cluster again.
+      if (login && request.needs_leader && request.route == Route::kOnce) return done(response);
       if (login) return call(request, logins_left - 1, done);
       done(had_no_effect(login.error()) ? Unexpected(login.error()) : unsent(login.error()));
     });

@@ -208,6 +208,8 @@ TEST_CASE("a failed revocation is repeated in the background") {
   member.fail_with("Lease/LeaseRevoke", "etcdserver: no leader");
   Client client(clock, member.address, patient_options());
   REQUIRE_FALSE(must(Lease::grant(client, 1s)).release());
+  clock.time = 2s;  // This ends the retries of release() itself.
+  REQUIRE(client.status());
   const int attempts = member.calls("Lease/LeaseRevoke");
   eventually([&] {
     clock.time = clock.time.load() + 2ms;
