@@ -98,6 +98,12 @@ Result<snaptool::Endpoint> cluster_to_write(const Session& session, snaptool::En
     return fail(Code::kFailedPrecondition,
                 mixed + "; give only the endpoints of the cluster that is to receive the keys");
   endpoint.address = chosen_addresses(given, warn);
+  // A server that returns after this check may belong to any cluster.
+  std::vector<std::string> checked = split(endpoint.address, ',');
+  for (const ClusterReport& report : targets) {
+    if (may_respond_later(report)) std::erase(checked, report.address);
+  }
+  if (!checked.empty()) endpoint.address = join_words(checked, ",");
   return endpoint;
 }
 

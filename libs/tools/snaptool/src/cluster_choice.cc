@@ -78,8 +78,11 @@ bool in_different_clusters(const ClusterReport& a, const ClusterReport& b) {
   if (a.member_id != 0 && a.member_id == b.member_id)
     return !std::ranges::is_permutation(a.members, b.members, {}, urls, urls);
   // A member that lags behind may not know a newer member yet, but the newer one knows it.
-  const auto id = &client::Member::id;
-  return std::ranges::find_first_of(a.members, b.members, {}, id, id) == a.members.end();
+  const auto same_member = [](const client::Member& x, const client::Member& y) {
+    return x.id == y.id &&
+           (x.client_urls.empty() || y.client_urls.empty() || x.client_urls == y.client_urls);
+  };
+  return std::ranges::find_first_of(a.members, b.members, same_member) == a.members.end();
 }
 
 std::string describe_mixed_clusters(const std::vector<ClusterReport>& reports) {

@@ -39,6 +39,14 @@ TEST_CASE("two servers are in different clusters only if their reports prove it"
     CHECK(describe_mixed_clusters({first, other}).empty());
 }
 
+TEST_CASE("clusters with the same IDs differ if all their members have other client URLs") {
+  ClusterReport copy = responding(2, 7, {1, 2});
+  copy.members[0].client_urls = {"http://staging1:1"};
+  CHECK_FALSE(in_different_clusters(responding(1, 7, {1, 2}), copy));
+  copy.members[1].client_urls = {"http://staging2:1"};
+  CHECK(in_different_clusters(responding(1, 7, {1, 2}), copy));
+}
+
 TEST_CASE("earlier endpoints are used only if they are in the cluster of the last one") {
   const ClusterReport first = responding(1, 7, {1, 2, 3});
   CHECK(used_of({first, responding(4, 8, {4})}, responding(2, 7, {1, 2, 3})) == "m2:1,m1:1");
