@@ -102,4 +102,4 @@ def test_a_variable_for_an_aws_file_never_selects_another_file(lab):
     lab.write(".aws/config", "[profile backup]\naws_access_key_id = id\naws_secret_access_key = secret\n")
     env = {"HOME": lab.dir, "AWS_PROFILE": "backup", "AWS_ENDPOINT_URL": f"http://127.0.0.1:{lab.port()}"}
     for name, value, reason in ("AWS_CONFIG_FILE", "", "no such profile"), ("AWS_SHARED_CREDENTIALS_FILE", "~other/keys", "cannot expand"):
-        assert reason in snapctl("status", "s3://bucket/path", "--retry-for=1s", env=env | {name: value}, code=2).err
+        assert reason in snapctl("status", "s3://bucket/path", env=env | {name: value}, code=2).err

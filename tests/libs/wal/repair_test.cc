@@ -52,9 +52,11 @@ TEST_CASE("each truncation of a log recovers the records before it") {
     const std::uint64_t good = whole == 0 ? 0 : log.ends[whole - 1];
 
     auto opened = open_and_read(log.fs, log.process, log.dir, {}, log.options);
-    REQUIRE(opened.has_value());
+    // No crash can tear a segment's first record, which was synced before the file got its name.
+    REQUIRE(opened.has_value() == (whole > 0));
+    if (whole == 0) continue;
     CHECK(opened->repaired == (good != size));
-    CHECK(opened->contents.entries.size() == (whole == 0 ? 0 : log.entries_at[whole - 1]));
+    CHECK(opened->contents.entries.size() == log.entries_at[whole - 1]);
     CHECK(opened->contents.report.tail_offset == good);
     CHECK(log.fs.stat(log.path(kFirstSegment))->size == good);
     CHECK(exists(log.fs, log.path(kFirstSegment) + ".broken") == opened->repaired);

@@ -196,7 +196,7 @@ TEST_CASE("changed key files are reloaded, and invalid ones leave the old keys i
   world.write("/secret", "");
   world.runtime.run_for(std::chrono::seconds(6));
   CHECK(tokens->info(old));
-  CHECK(world.logger.contains("missing key data"));
+  CHECK(world.logger.contains("/secret: the file is empty"));
   world.write("/secret", "two");
   world.runtime.run_for(std::chrono::seconds(6));
   CHECK_FALSE(tokens->info(old));
