@@ -14,6 +14,6 @@ def public_headers():
 
 
 def test_every_public_function_that_can_fail_is_nodiscard():
-    declaration = re.compile(r"^ *(\[\[nodiscard\]\] )?(?:virtual |static |inline )*(?:Result<.*>|StorageResult<.*>|StepResult)\s+(\w+)\(", re.MULTILINE)
+    declaration = re.compile(r"^ *(\[\[nodiscard\]\] )?(?:virtual |static |inline )*(?:\w*Result<.*>|StepResult)\s+(\w+)\(", re.MULTILINE)
     found = [(header.name, name, marked) for header in public_headers() for marked, name in declaration.findall(header.read_text())]
     assert len(found) > 100 and [(header, name) for header, name, marked in found if not marked] == []

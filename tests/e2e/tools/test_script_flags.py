@@ -82,7 +82,8 @@ def test_clusters_with_the_same_ids_are_told_apart(lab, data):
 
 def test_the_archiver_waits_for_the_cluster_of_the_last_endpoints(lab):
     production, staging, archive = lab.member(TRUSS, *QUICK), lab.member(TRUSS, *QUICK, start=False), lab.dir / "archive"
-    archiver = lab.spawn(BIN / "snapctl", "archive", "--to", archive, "--every=100ms", "--endpoints", production.endpoint, "--endpoints", staging.endpoint)
+    archiver = lab.spawn(BIN / "snapctl", "archive", "--to", archive, "--every=100ms",
+                         "--endpoints", production.endpoint, "--endpoints", staging.endpoint)
     wait_for(lambda: "waiting for the cluster" in archiver.log, "the archiver to wait")
     staging.start().put("staged")
     wait_for(lambda: snapctl("get", archive, "staged", code=None).code == 0, "the backup of the second cluster")

@@ -30,7 +30,7 @@ auto V3Registry::with_client(Work work) -> decltype(work(std::declval<client::Cl
   auto done = connect().and_then([&] { return work(*client_); });
   if (done) return done;
   client_.reset();
-  std::ranges::rotate(endpoints_, endpoints_.begin() + 1);
+  std::rotate(endpoints_.begin(), endpoints_.begin() + 1, endpoints_.end());
   timeout_factor_ = std::min(2 * timeout_factor_, kMaxTimeoutFactor);
   return done;
 }

@@ -495,7 +495,7 @@ Result<> Rejoin::send_to_any_voter(const cluster::PeerMembers& known, const Requ
     urls.insert(urls.end(), other.client_urls.begin(), other.client_urls.end());
   }
   if (urls.empty()) return fail(Code::kUnavailable, "no other voting member has a client URL");
-  std::ranges::rotate(urls, urls.begin() + attempts_++ % std::ssize(urls));
+  std::rotate(urls.begin(), urls.begin() + attempts_++ % std::ssize(urls), urls.end());
   TRUSS_ASSIGN(const auto client, env_.connect(urls, known.cluster));
   return request(*client);
 }
