@@ -8,6 +8,7 @@
 #include "truss/schema/meta.h"
 #include "truss/snaptool/save.h"
 #include "truss/tool/exit_code.h"
+#include "truss/tool/next.h"
 #include "truss/tool/unfinished.h"
 #include "truss/waltool/newer_entries.h"
 
