@@ -9,7 +9,6 @@
 #include "truss/bolt/live_check.h"
 #include "truss/bolt/sound_root.h"
 #include "truss/bolt/walk.h"
-#include "truss/common/coding.h"
 #include "truss/common/visible_text.h"
 #include "truss/schema/readable.h"
 #include "truss/tool/next.h"
@@ -32,23 +31,20 @@ struct Faults {
   /// The only error is that the freelist's page number is out of range.
   bool only_freelist = false;
   bool in_parts = false;  ///< the parts of the tree were checked in different commits
+  bool hashed = false;    ///< the file has a SHA-256 hash, which is correct
+  bool page_checksums = false;
 };
 
-/// Checks both meta pages: their checksums, and the page number and type in their headers, which
-/// the checksum does not cover.
-void check_metas(const Image& image, const bolt::FaultReport& report) {
-  for (std::size_t i = 0; i < 2; ++i) {
-    const std::string place = "bolt " + image.path() + ": meta page " + std::to_string(i) +
-                              " at offset " + std::to_string(i * image.page_size()) + ": ";
-    if (!image.metas()[i].meta) {
-      report(place + image.metas()[i].fault);
-      continue;
-    }
-    const char* page = image.page_bytes(i);
-    if (load_le<std::uint64_t>(page) != i || load_le<std::uint16_t>(page + 8) != bolt::kMetaFlag) {
-      report(place + "the page header has the wrong page number or type for a meta page");
-    }
-  }
+/// Checks the end of the file, and verifies the SHA-256 hash of a snapshot. Returns whether the
+/// file has a correct hash.
+Result<bool> check_end(Session& session, tool::Console& console, const Image& image,
+                       const bolt::FaultReport& report) {
+  // check_state() reports a truncation.
+  if (image.live() || image.file_pages() < image.meta().high_water) return false;
+  Result<bool> hashed = verify_hash(session, console, image);
+  if (hashed || hashed.error().code != Code::kCorruption) return hashed;
+  report(hashed.error().message);
+  return false;
 }
 
 /// Checks the subtree below `page`, for --from-page.
@@ -66,7 +62,8 @@ Result<> check_part(const Image& image, std::uint64_t page, const bolt::FaultRep
 Result<> check_image(Session& session, tool::Console& console, const CheckWanted& wanted,
                      const Image& image, const bolt::FaultReport& report) {
   if (wanted.from_page) return check_part(image, *wanted.from_page, report);
-  check_metas(image, report);
+  for (const bolt::MetaFault& fault : image.meta_faults())
+    report(fault.message(image.path(), image.page_size()));
   const auto threads =
       static_cast<unsigned>(wanted.threads == 0 ? session.environment.threads : wanted.threads);
   tool::Progress progress(console, session.clock, !session.output.no_progress, "checking", 0);
@@ -94,6 +91,10 @@ Result<std::optional<Faults>> check_one_state(Session& session, tool::Console& c
   if (image.moved_on()) return std::nullopt;
   Faults faults;
   TRUSS_TRY(check_image(session, console, wanted, image, collect_into(faults, wanted)));
+  faults.page_checksums = image.meta().root_checksum.has_value();
+  if (!wanted.from_page) {
+    TRUSS_ASSIGN(faults.hashed, check_end(session, console, image, collect_into(faults, wanted)));
+  }
   faults.only_freelist =
       faults.count == 1 && !wanted.from_page && bolt::freelist_out_of_range(image.meta());
   return image.moved_on() ? std::nullopt : std::optional(faults);
@@ -103,6 +104,7 @@ Result<Faults> check_in_parts(Session& session, tool::Console& console, const Ch
                               const Image& image) {
   Faults faults;
   faults.in_parts = true;
+  faults.page_checksums = image.meta().root_checksum.has_value();
   tool::Progress progress(console, session.clock, !session.output.no_progress, "checking", 0);
   TRUSS_TRY(bolt::check_live(session.files, image.path(), collect_into(faults, wanted),
                              [&](double done) { return progress.update_share(done), Result<>(); }));
@@ -142,6 +144,7 @@ void show(const Faults& faults, const std::string& next, tool::Format format,
     tool::JsonWriter json(text);
     json.begin_object().field("ok", faults.count == 0).field("faults", faults.count);
     if (faults.in_parts) json.field("checkedInParts", true);
+    json.field("hashChecked", faults.hashed).field("pageChecksums", faults.page_checksums);
     json.key("shown").begin_array();
     for (const std::string& fault : faults.shown) json.value(fault);
     json.end_array().field("next", next).end_object();
@@ -160,6 +163,8 @@ void show(const Faults& faults, const std::string& next, tool::Format format,
   }
   if (faults.count == 0) {
     console.out << "OK\n";
+    if (!faults.hashed && !faults.page_checksums)
+      console.err << "boltctl: the file has no checksums, so only its structure was checked\n";
   } else {
     console.out << faults.count << (faults.count == 1 ? " error\n" : " errors\n");
     console.out << "next: " << next << "\n";
@@ -173,7 +178,8 @@ void add_check(tool::Command& root, Session& session) {
   tool::Command& command = root.command("check", "check a file for corruption");
   command
       .describe(
-          "Checks both meta pages, page types, bounds and key order, and that every page is either "
+          "Verifies the page checksums and a snapshot's SHA-256 hash, if the file has them. Checks "
+          "both meta pages, page types, bounds and key order, and that every page is either "
           "free or used exactly once. For each error, the command prints the page, the offset, the "
           "path from the root and the keys that are unreachable. Exits with 0 if the file is "
           "intact and with 1 if it has errors. Uses two bits of memory per page.")
@@ -190,8 +196,7 @@ void add_check(tool::Command& root, Session& session) {
       .option("--limit,--show", "N", "maximum number of errors to list", &wanted->show)
       .ignores_with("--threads", "--from-page")
       .example("Check the database of a stopped member:", "boltctl check /var/lib/etcd/default")
-      .example("Check the database in a snapshot (this does not verify the snapshot's hash):",
-               "boltctl check backup.db")
+      .example("Check a snapshot:", "boltctl check backup.db")
       .example("Check one subtree:", "boltctl check db --from-page 17")
       .run([&session, wanted](tool::Console& console) -> int {
         auto faults = check_file(session, console, *wanted);

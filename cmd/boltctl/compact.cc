@@ -6,6 +6,9 @@
 #include "session.h"
 #include "truss/bolttool/census.h"
 #include "truss/bolttool/edited_copy.h"
+#include "truss/common/log_text.h"
+#include "truss/common/space_claims.h"
+#include "truss/datadir/data_dir.h"
 #include "truss/snap/image.h"
 #include "truss/tool/next.h"
 #include "truss/tool/size_option.h"
@@ -41,21 +44,46 @@ Result<> check_numbers(const CompactWanted& wanted) {
   return fail(Code::kInvalidArgument, "--fill must be between 0.1 and 1.0");
 }
 
-/// Prints the result of --dry-run. The new size is estimated as the used bytes divided by the fill
-/// factor, plus the four pages of an empty bolt file.
-void show_plan(Session& session, const Image& image, const CompactWanted& wanted,
-               tool::Console& console) {
-  const Census census = census_of(session, console, image);
+/// Estimates the new size as the used bytes divided by the fill factor, plus the four pages of an
+/// empty bolt file.
+std::uint64_t estimated_bytes(const Image& image, const Census& census, double fill) {
   std::uint64_t used = 0;
   for (const BucketUse& use : census.buckets) used += use.leaf_used + use.branch_used;
+  return static_cast<std::uint64_t>(static_cast<double>(used) / fill) + 4 * image.page_size();
+}
+
+/// Adds the space that the copy needs, and the ways to get it, to the error of a full volume.
+Error with_advice_for_full_volume(Session& session, const CompactWanted& wanted, Error error) {
+  const auto image = Image::open(session.files, wanted.file, {});
+  if (!image) return error;
+  const std::string target = wanted.out.in_place ? image->path() : wanted.out.to;
+  error.message = "the volume of " + target +
+                  " has no space for the compacted copy, which needs about " +
+                  binary_size_text(estimated_bytes(*image, take_census(*image), wanted.fill)) +
+                  " (" + error.message +
+                  "); nothing was changed. Free that much space, or write the copy to another "
+                  "volume with --to FILE";
+  if (wanted.out.in_place) error.message += " and then copy it over the original";
+  if (!datadir::find(session.files, image->path()).db.empty())
+    error.message +=
+        ". A Truss member can also start on a full volume, and `etcdctl defrag` then shrinks its "
+        "database without a copy";
+  error.message += tool::next_line({"df", "-h", parent_path(target)});
+  return error;
+}
+
+/// Prints the result of --dry-run.
+Result<> show_plan(Session& session, const Image& image, const CompactWanted& wanted,
+                   tool::Console& console) {
+  const Census census = census_of(session, console, image);
+  if (census.faults > 0) return fail(Code::kCorruption, census.first_fault);
   tool::Record record;
   record.add("would compact", "file", image.path())
       .add("bytes now", "oldBytes", image.file_bytes())
-      .add("estimated bytes after", "newBytes",
-           static_cast<std::uint64_t>(static_cast<double>(used) / wanted.fill) +
-               4 * image.page_size())
+      .add("estimated bytes after", "newBytes", estimated_bytes(image, census, wanted.fill))
       .add("free pages to reclaim", "freePages", census.free_pages);
   console.out << record.render(session.output.format());
+  return {};
 }
 
 /// Copies the live data into a new file, which write_output() then renames into place. The copy of
@@ -65,7 +93,7 @@ Result<int> run_compact(Session& session, const CompactWanted& wanted, tool::Con
   if (wanted.out.dry_run) {
     return with_image(session, console, wanted.file, [&](const Image& image) -> Result<int> {
       TRUSS_TRY(check_size_and_hash(session.files, image));
-      show_plan(session, image, wanted, console);
+      TRUSS_TRY(show_plan(session, image, wanted, console));
       return tool::kFine;
     });
   }
@@ -110,7 +138,8 @@ Result<int> run_compact(Session& session, const CompactWanted& wanted, tool::Con
 void add_compact(tool::Command& root, Session& session) {
   auto wanted = std::make_shared<CompactWanted>();
   tool::Command& command =
-      root.command("compact", "shrink a file by rewriting it without its unused space");
+      root.command("compact", "shrink a file by rewriting it without its unused space")
+          .alias("defrag");
   command
       .describe(
           "Writes the compacted data to a temporary file in the target directory. That file is "
@@ -138,6 +167,8 @@ void add_compact(tool::Command& root, Session& session) {
       .example("Write a compacted copy of a snapshot:", "boltctl compact backup.db --to small.db")
       .run([&session, wanted](tool::Console& console) {
         auto code = run_compact(session, *wanted, console);
+        if (!code && is_out_of_space(code.error()))
+          code = Unexpected(with_advice_for_full_volume(session, *wanted, code.error()));
         return code ? *code : failed(session, console, code.error(), wanted->file);
       });
 }

@@ -55,7 +55,8 @@ Result<int> show(Session& session, const Image& image, const FreelistWanted& wan
   const bool stored = image.meta().freelist != bolt::kNoFreelist;
   tool::Record record;
   record.add("stored in the file", "stored", stored)
-      .add("first freelist page", "page", stored ? image.meta().freelist : std::uint64_t{0})
+      .add(stored ? "first freelist page" : "", "page",
+           stored ? image.meta().freelist : std::uint64_t{0})
       .add("freelist pages", "pages", census.freelist_pages)
       .add("free pages", "freePages", census.free_pages)
       .add("free bytes", "freeBytes", census.free_pages * image.page_size())

@@ -62,7 +62,7 @@ void write_etcd(tool::JsonWriter& json, const EtcdSummary& s) {
   json.key("etcd").begin_object().field("revision", s.revision);
   if (s.finished_compact) json.field("compactRevision", *s.finished_compact);
   if (s.scheduled_compact) json.field("scheduledCompactRevision", *s.scheduled_compact);
-  json.field("consistentIndex", s.consistent_index);
+  json.field("consistentIndex", s.consistent_index.value_or(0));
   if (s.term) json.field("term", *s.term);
   json.field("clusterVersion", s.cluster_version);
   if (!s.storage_version.empty()) json.field("storageVersion", s.storage_version);

@@ -211,7 +211,7 @@ void add_page(tool::Command& root, Session& session) {
         return with_image(
             session, console, one->file,
             [&](const Image& image) { return show_pages(session, image, *one, console); },
-            {.slot = static_cast<int>(one->slot)});
+            {.slot = static_cast<int>(one->slot), .raw = true});
       });
   one->forms.add_to(page);
   add_state_option(page, &one->slot);

@@ -112,7 +112,7 @@ void add_page_item(tool::Command& root, Session& session) {
         return with_image(
             session, console, wanted->file,
             [&](const Image& image) { return show_item(session, image, *wanted, console); },
-            {.slot = static_cast<int>(wanted->slot)});
+            {.slot = static_cast<int>(wanted->slot), .raw = true});
       });
   wanted->forms.add_to(command);
   add_state_option(command, &wanted->slot);

@@ -108,7 +108,7 @@ void add_pages(tool::Command& root, Session& session) {
         return with_image(
             session, console, list->file,
             [&](const Image& image) { return list_pages(session, image, *list, console); },
-            {.slot = static_cast<int>(list->slot)});
+            {.slot = static_cast<int>(list->slot), .raw = true});
       });
   add_state_option(pages, &list->slot);
 }

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "session.h"
-#include "truss/bolttool/census.h"
+#include "truss/bolttool/buckets.h"
 #include "truss/bolttool/etcd.h"
 #include "truss/bolttool/key_search.h"
 #include "truss/bolttool/typed_names.h"
@@ -52,9 +52,15 @@ class Printer {
         table_(console.out, {{"bucket", "bucket"}, {"key", "key"}, {"value", "value"}},
                tool::Format::kTable) {}
 
-  Result<> bucket(const FoundBucket& bucket, std::vector<ByteView>& path) {
+  Result<> bucket(const bolt::Bucket& bucket, std::vector<ByteView>& path) {
     std::vector<bolt::KeyValue> nested;
+    const char* shared = nullptr;
+    bool first = true;
     TRUSS_TRY(for_each_pair(image_, bucket, wanted_.reverse, [&](const bolt::KeyValue& kv) {
+      if (std::exchange(first, false) && !first_keys_.insert(kv.key.data()).second) {
+        shared = kv.key.data();
+        return false;
+      }
       if (kv.is_bucket && values_) {
         nested.push_back(kv);
         return true;
@@ -62,17 +68,11 @@ class Printer {
       if (filter_.matches(decoding_path(path), kv)) print(path, kv);
       return wanted_.limit == 0 || printed_ < wanted_.limit;
     }));
+    if (shared != nullptr)
+      return Unexpected(image_.view().corrupt(shared, "the page belongs to two buckets"));
     for (const bolt::KeyValue& kv : nested) {
-      if (path.size() > bolt::kMaxNesting)
-        return Unexpected(
-            image_.view().corrupt(kv.key.data(), "buckets are nested too deeply to be read"));
       if (wanted_.limit != 0 && printed_ >= wanted_.limit) break;
-      TRUSS_ASSIGN(const FoundBucket inside, as_bucket(image_, kv));
-      if (inside.root != 0 && !roots_.insert(inside.root).second) {
-        return Unexpected(image_.view().corrupt(
-            kv.value.data(),
-            "page " + std::to_string(inside.root) + " is the root of two buckets"));
-      }
+      TRUSS_ASSIGN(const bolt::Bucket inside, open_nested(image_, bucket, kv));
       path.push_back(kv.key);
       if (format_ == tool::Format::kText) heading_ = "bucket " + shown_path(path) + "\n";
       // If the bucket's name matches, print its heading now. Otherwise, its first match does that.
@@ -89,7 +89,7 @@ class Printer {
   }
 
   /// Reports what the search did not find or could not read, and returns the exit code.
-  Result<int> finish(const std::vector<ByteView>& path) {
+  int finish(const std::vector<ByteView>& path) {
     if (format_ == tool::Format::kTable) table_.finish();
     if (filter_.undecodable() > 0) {
       console_.err << "boltctl: " << image_.path() << ": the output omits " << filter_.undecodable()
@@ -101,11 +101,6 @@ class Printer {
     }
     // Whether the walk covered etcd's `key` bucket. At the top level, only `dump` descends into it.
     const bool searched_records = path.empty() ? values_ : path[0] == "key";
-    const bool reached_end = wanted_.limit == 0 || printed_ < wanted_.limit;
-    // Checksums are verified only after a complete search, so that a command that reads a few pages
-    // does not read the whole file.
-    if (searched_records && reached_end && (values_ || !wanted_.prefixes.empty()))
-      TRUSS_TRY(verify_checksums(image_));
     if (printed_ == 0 && !wanted_.prefixes.empty()) {
       std::vector<std::string> sought;
       for (const std::string& prefix : wanted_.prefixes) sought.push_back(truss::quoted(prefix));
@@ -175,6 +170,7 @@ class Printer {
 
   PairText raw_text(const bolt::KeyValue& kv) const {
     const bool hidden = shown_ == tool::Values::kHidden;
+    if (kv.is_bucket) return {truss::quoted(kv.key), "(bucket)"};
     return {truss::quoted(kv.key), hidden ? tool::hidden_value(kv.value) : truss::quoted(kv.value)};
   }
 
@@ -210,13 +206,14 @@ class Printer {
   tool::TableStream table_;
   std::string held_;  ///< output that has not been written yet
   std::uint64_t printed_ = 0;
-  std::set<std::uint64_t> roots_;  ///< root pages visited so far, to detect cycles of buckets
+  /// The address of the first key of each bucket so far, to detect cycles of buckets.
+  std::set<const char*> first_keys_;
 };
 
 Result<int> print_pairs(const Image& image, const PairsWanted& wanted, tool::Format format,
                         bool values, tool::Console& console) {
   TRUSS_ASSIGN(const auto names, resolve_bucket(image, wanted.words));
-  TRUSS_ASSIGN(const FoundBucket bucket, find_bucket(image, names));
+  TRUSS_ASSIGN(const bolt::Bucket bucket, find_bucket(image, names));
   std::vector<ByteView> path = views(names);
   Printer printer(image, wanted, format, values, console);
   const Result<> walked = printer.bucket(bucket, path);
@@ -235,9 +232,9 @@ Result<int> print_one(const Image& image, const PairsWanted& wanted, tool::Forma
   const std::vector<std::string> words(wanted.words.begin(), wanted.words.end() - 1);
   TRUSS_ASSIGN(const auto names, resolve_bucket(image, words));
   const auto path = is_db_of_etcd(image) ? views(names) : std::vector<ByteView>();
-  TRUSS_ASSIGN(const FoundBucket bucket, find_bucket(image, names));
+  TRUSS_ASSIGN(const bolt::Bucket bucket, find_bucket(image, names));
   const std::string& word = wanted.words.back();
-  const auto by_bytes = [&](const std::string& key) { return find_pair(image, bucket, key); };
+  const auto by_bytes = [&](const std::string& key) { return find_pair(bucket, key); };
   TRUSS_ASSIGN(auto kv, wanted.hex ? parse_key(path, word, true).and_then(by_bytes)
                                    : resolve_pair(image, bucket, path, word));
   if (!kv && path.size() == 1 && path[0] == "key") {
@@ -246,8 +243,6 @@ Result<int> print_one(const Image& image, const PairsWanted& wanted, tool::Forma
     TRUSS_ASSIGN(kv, find_record(image, bucket, typed));
   }
   if (!kv) TRUSS_TRY(parse_key(path, word, wanted.hex));  // reports an invalid escape in the key
-  // Corruption must not be reported as a missing key.
-  if (!kv) TRUSS_TRY(verify_checksums(image));
   if (!kv || kv->is_bucket) {
     console.err << "boltctl: " << (kv ? "the key names a bucket, not a value: " : "no such key: ")
                 << wanted.words.back() << "\n";

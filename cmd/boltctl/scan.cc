@@ -1,4 +1,5 @@
 #include "session.h"
+#include "truss/bolt/verify.h"
 #include "truss/bolttool/etcd.h"
 #include "truss/bolttool/key_search.h"
 #include "truss/bolttool/loose_leaf.h"
@@ -31,16 +32,16 @@ bool is_wanted(const ScanWanted& wanted, PrefixFilter& filter, const bolt::KeyVa
 
 /// Returns the pairs of etcd's `key` bucket if `kv` is that bucket and it is stored inline, which
 /// is the case in a very small database. Such a bucket has no page of its own to scan.
-std::vector<bolt::KeyValue> inline_revisions(const Image& image, const bolt::KeyValue& kv) {
+std::vector<bolt::KeyValue> inline_revisions(const bolt::KeyValue& kv) {
   std::vector<bolt::KeyValue> revisions;
   if (!kv.is_bucket || kv.key != "key") return revisions;
-  const auto bucket = as_bucket(image, kv);
-  if (!bucket || bucket->root != 0) return revisions;
+  bolt::PageRef page;
+  if (!bolt::View::load_inline(kv.value, page) || load_le<std::uint64_t>(kv.value.data()) != 0)
+    return revisions;
   // Like the rest of the scan, this keeps whatever is readable in a corrupt bucket.
-  (void)for_each_pair(image, *bucket, false, [&](const bolt::KeyValue& revision) {
-    revisions.push_back(revision);
-    return true;
-  });
+  for (std::uint32_t i = 0; i < page.count; ++i) {
+    if (bolt::KeyValue revision; page.pair(i, revision)) revisions.push_back(revision);
+  }
   return revisions;
 }
 
@@ -115,7 +116,7 @@ Result<int> scan(Session& session, const Image& image, const ScanWanted& wanted,
     const std::string use = known ? use_name(census.pages[id]) : "past the last page";
     for (const bolt::KeyValue& kv : leaf->pairs) {
       if (is_wanted(wanted, filter, kv)) findings.add(id, use, path, kv);
-      for (const bolt::KeyValue& revision : inline_revisions(image, kv))
+      for (const bolt::KeyValue& revision : inline_revisions(kv))
         if (is_wanted(wanted, filter, revision)) findings.add(id, use, {"key"}, revision);
     }
     id += reached ? leaf->pages : 1;
@@ -126,8 +127,13 @@ Result<int> scan(Session& session, const Image& image, const ScanWanted& wanted,
     console.err << place
                 << "the output omits what corrupt pages held; first error: " << census.first_fault
                 << "\n";
-  if (const auto verified = census.faults > 0 ? Result<>() : verify_checksums(image); !verified)
-    console.err << "boltctl: " << verified.error().message << "\n";
+  if (census.faults == 0 && image.meta().root_checksum) {
+    if (const auto corrupt = bolt::verify(image.view(), image.meta()); !corrupt.empty())
+      console.err << "boltctl: " << corrupt.front().message
+                  << "; the result may be wrong or incomplete\n";
+  } else if (const auto hashed = verify_hash(session, console, image); !hashed) {
+    console.err << "boltctl: " << hashed.error().message << "\n";
+  }
   if (const std::uint64_t omitted = unreadable + filter.undecodable())
     console.err << place << "the output omits elements of used or free pages that cannot be read: "
                 << omitted << "\n";

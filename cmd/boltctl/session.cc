@@ -1,8 +1,9 @@
 #include "session.h"
 
 #include "truss/bolt/format.h"
-#include "truss/bolttool/summary.h"
 #include "truss/datadir/data_dir.h"
+#include "truss/recovery/database_end.h"
+#include "truss/schema/meta.h"
 #include "truss/schema/readable.h"
 #include "truss/tool/checked_output.h"
 #include "truss/tool/file_kind.h"
@@ -14,10 +15,10 @@ namespace truss::boltctl {
 
 void warn_of_newer_entries(FileSystem& fs, tool::Console& console, const Image& image) {
   if (image.live() || datadir::find(fs, image.path()).db.empty()) return;
-  const auto summary = read_summary(image).value_or(std::nullopt);
-  if (!summary) return;
+  const auto meta = schema::read_meta(image.tx());
+  if (!meta || !is_db_of_etcd(image)) return;
   const std::string warning =
-      waltool::warning_of_newer_entries(fs, image.path(), summary->consistent_index);
+      waltool::warning_of_newer_entries(fs, image.path(), meta->consistent_index);
   if (warning.empty()) return;
   console.err << "boltctl: " << image.path() << ": " << warning
               << "; the member applies the committed ones when it starts\n";
@@ -58,12 +59,28 @@ Error moved_on(const std::string& path) {
 }
 
 std::string doubt_about_state(const Image& image) {
-  const int other = 1 - image.slot();
-  const MetaPage& page = image.metas()[static_cast<std::size_t>(other)];
-  if (page.meta) return {};
-  return "meta page " + std::to_string(other) + " is corrupt (" + page.fault +
-         "), so boltctl read the database as of transaction " + std::to_string(image.meta().txid) +
-         ", which may not be the latest";
+  for (const bolt::MetaFault& fault : image.meta_faults()) {
+    if (!fault.may_hide_commit) continue;
+    return "meta page " + std::to_string(fault.slot) + " is corrupt (" + fault.what +
+           "), so boltctl read the database as of transaction " +
+           std::to_string(image.meta().txid) + ", which may not be the latest";
+  }
+  return {};
+}
+
+Result<bool> verify_hash(Session& session, tool::Console& console, const Image& image) {
+  tool::Progress progress(console, session.clock, !session.output.no_progress, "hashing",
+                          image.file_bytes());
+  return recovery::verify_end(session.files, image.path(),
+                              [&](std::uint64_t done, std::uint64_t) { progress.update(done); });
+}
+
+Result<> check_hash_before_reading(Session& session, tool::Console& console, const Image& image) {
+  if (image.raw() || image.live() || image.meta().root_checksum) return {};
+  const Result<bool> hashed = recovery::ends_with_hash(session.files, image.path());
+  if (!hashed) console.err << "boltctl: " << hashed.error().message << "\n";
+  if (hashed.value_or(false)) TRUSS_TRY(verify_hash(session, console, image));
+  return {};
 }
 
 int with_image(Session& session, tool::Console& console, const std::string& path,
@@ -89,7 +106,8 @@ int with_image(Session& session, tool::Console& console, const std::string& path
   // file, the output stops if the file changes.
   std::optional<tool::CheckedOutput> output;
   if (!image->live()) output.emplace(console, [&] { return !image->moved_on(); });
-  auto code = body(*image);
+  auto code =
+      check_hash_before_reading(session, console, *image).and_then([&] { return body(*image); });
   output.reset();
   if (!image->moved_on()) return code ? *code : failed(session, console, code.error(), path);
   console.err << "boltctl: " << image->path()

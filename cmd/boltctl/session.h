@@ -59,16 +59,23 @@ int failed(Session& session, tool::Console& console, Error error, const std::str
 /// Returns the error for a file that another process modified during every attempt to read it.
 Error moved_on(const std::string& path);
 
-/// Returns a warning if the other meta page is corrupt, because the state being read may then not
+/// Returns a warning if a meta page is corrupt, because the state being read may then not
 /// be the last committed one. Returns an empty string otherwise.
 std::string doubt_about_state(const Image& image);
 
 /// Warns if the file belongs to a crashed member whose latest writes are only in its WAL.
 void warn_of_newer_entries(FileSystem& fs, tool::Console& console, const Image& image);
 
-/// Opens the file and runs `body`. Warns on stderr if another process is writing the file. Returns
-/// the exit code of `body`, or kFoundWrong if the file changed so that the output may mix two
-/// states.
+/// Runs recovery::verify_end() with a progress bar.
+Result<bool> verify_hash(Session& session, tool::Console& console, const Image& image);
+
+/// Verifies the SHA-256 hash of a snapshot whose pages have no checksums, because nothing else
+/// shows whether its values are right. Errors: kCorruption if the hash is wrong; I/O.
+Result<> check_hash_before_reading(Session& session, tool::Console& console, const Image& image);
+
+/// Opens the file and runs `body`, after check_hash_before_reading() unless the image is raw. Warns
+/// on stderr if another process is writing the file. Returns the exit code of `body`, or
+/// kFoundWrong if the file changed so that the output may mix two states.
 int with_image(Session& session, tool::Console& console, const std::string& path,
                const std::function<Result<int>(const Image&)>& body,
                const Image::Options& options = {});

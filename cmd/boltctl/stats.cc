@@ -51,9 +51,14 @@ std::uint64_t longest(const std::vector<bolt::Run>& runs) {
   return most;
 }
 
-tool::Record totals(const Image& image, const Census& census) {
+tool::Record totals(const Image& image, const Census& census, tool::Format format) {
   const TreeTotals t(census);
   const std::uint64_t room = (t.leaf + t.branch + t.overflow) * image.page_size();
+  // Without a stored freelist, the pages below a corrupt page look like free pages.
+  const auto if_known = [&](std::uint64_t count) {
+    return census.faults == 0 || format == tool::Format::kJson ? tool::Cell(count)
+                                                               : std::string("unknown");
+  };
   tool::Record record;
   record.add("file bytes", "fileBytes", image.file_bytes())
       .add("page size", "pageSize", image.page_size())
@@ -63,10 +68,10 @@ tool::Record totals(const Image& image, const Census& census) {
       .add("branch pages", "branchPages", t.branch)
       .add("overflow pages", "overflowPages", t.overflow)
       .add("freelist pages", "freelistPages", census.freelist_pages)
-      .add("free pages", "freePages", census.free_pages)
-      .add("free runs", "freeRuns", std::uint64_t{census.free_runs.size()})
-      .add("longest free run", "longestFreeRun", longest(census.free_runs))
-      .add("lost pages", "lostPages", census.lost_pages)
+      .add("free pages", "freePages", if_known(census.free_pages))
+      .add("free runs", "freeRuns", if_known(census.free_runs.size()))
+      .add("longest free run", "longestFreeRun", if_known(longest(census.free_runs)))
+      .add("lost pages", "lostPages", if_known(census.lost_pages))
       .add("buckets", "buckets", t.buckets)
       .add("inline buckets", "inlineBuckets", t.inlined)
       .add("pairs", "pairs", t.pairs)
@@ -78,6 +83,7 @@ tool::Record totals(const Image& image, const Census& census) {
            percent(census.reachable_pages * image.page_size(), image.file_bytes()))
       .also("fillShare", share(t.leaf_used + t.branch_used, room))
       .also("treeShare", share(census.reachable_pages * image.page_size(), image.file_bytes()));
+  if (census.faults > 0) record.add("errors", "faults", census.faults);
   return record;
 }
 
@@ -104,7 +110,7 @@ void add_stats(tool::Command& root, Session& session) {
   add(root.command("stats", "show page counts, page fill and free space for the entire file")
           .example("See how much space `boltctl compact` would reclaim:", "boltctl stats db"),
       session, [&session](const Image& image, const Census& census) {
-        return totals(image, census).render(session.output.format());
+        return totals(image, census, session.output.format()).render(session.output.format());
       });
   add(root.command("buckets",
                    "list all buckets, including nested ones, with their key counts and sizes")

@@ -18,12 +18,15 @@ struct TopWanted {
 
 constexpr std::uint64_t kRowsOfOneTable = 20;
 
-std::string json_of(const std::vector<UsageRow>& rows, const Image& image, bool revisions) {
+std::string json_of(const std::vector<UsageRow>& rows, const Image& image,
+                    const SpaceTotals& totals, bool revisions) {
   std::uint64_t sum = 0;
   for (const UsageRow& row : rows) sum += row.weight.total();
   std::string text;
   tool::JsonWriter json(text);
   json.begin_object().field("fileBytes", image.file_bytes()).field("sum", sum);
+  if (revisions)
+    json.field("leases", totals.leases).field("leasesWithoutKeys", totals.leases_without_keys);
   json.key("rows").begin_array();
   for (const auto& [name, w, is_data] : rows) {
     json.begin_object().field("name", name).field("bytes", w.total());
@@ -62,6 +65,10 @@ std::string totals_text(const SpaceTotals& totals, const Image& image, tool::For
   add("overhead", totals.overhead, "partly filled pages, the tree, leases and users");
   if (totals.preallocated > 0)
     add("preallocated", totals.preallocated, "beyond the last page in use");
+  if (totals.leases > 0)
+    record.add("leases", "",
+               size_column(std::to_string(totals.leases)) + "  " +
+                   std::to_string(totals.leases_without_keys) + " of them have no keys");
   return record.render(format);
 }
 
@@ -96,12 +103,13 @@ std::string overview_text(const SpaceUsage& usage, const TopWanted& wanted, tool
   std::string out =
       revisions_text(usage, {"prefix", wanted.rows.value_or(kPrefixRows), wanted.depth}, format) +
       revisions_text(usage, {"key", wanted.rows.value_or(kOtherRows)}, format);
-  if (!usage.has_leased_keys()) return out;
+  if (!usage.has_leases()) return out;
   return out + revisions_text(usage, {"lease", wanted.rows.value_or(kOtherRows)}, format);
 }
 
 Result<std::string> top_of(Session& session, const Image& image, TopWanted wanted,
                            tool::Console& console) {
+  TRUSS_TRY(check_hash_before_reading(session, console, image));
   const Census census = census_of(session, console, image);
   if (census.faults > 0) return fail(Code::kCorruption, census.first_fault);
   if (!is_db_of_etcd(image)) {
@@ -113,11 +121,14 @@ Result<std::string> top_of(Session& session, const Image& image, TopWanted wante
   }
   const bool revisions = wanted.by != "bucket";
   TRUSS_ASSIGN(const SpaceUsage usage, SpaceUsage::read(image, census, revisions));
+  if (const std::uint64_t corrupt = usage.totals().undecodable; corrupt > 0 && !image.moved_on())
+    console.err << "boltctl: " << image.path() << ": the figures for keys may be wrong, because "
+                << corrupt << " corrupt records cannot be decoded\n";
   UsageOptions options{wanted.by.empty() ? "prefix" : wanted.by,
                        wanted.rows.value_or(kRowsOfOneTable), wanted.depth};
   if (session.json()) {
     options.depth = wanted.depth.value_or(1);
-    return json_of(usage.rows(options), image, revisions);
+    return json_of(usage.rows(options), image, usage.totals(), revisions);
   }
   const tool::Format format = session.format();
   if (!revisions) return buckets_text(usage.rows(options), image, format);
@@ -167,7 +178,8 @@ void add_top(tool::Command& root, Session& session) {
       .describe(
           "Divides the file into live data, history, free pages and overhead, and lists the "
           "largest prefixes, keys and leases. Live data is what remains after a compaction. A "
-          "lease is shown with the common prefix of its keys. The command also works on a "
+          "lease is shown with the common prefix of its keys, and leases without keys come last. "
+          "The command also works on a "
           "running member. A file that is not an etcd database is always grouped by bucket.")
       .describe(
           "With -o json, the command prints one grouping, by default the first path segment, in "

@@ -11,6 +11,7 @@
 #include "truss/tool/checked_output.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/given.h"
+#include "truss/tool/lock_holder.h"
 #include "truss/tool/report.h"
 
 namespace truss::snapctl {
@@ -184,9 +185,10 @@ struct Side {
 };
 
 Result<Side> open_side(Session& session, const CompareArguments& args, const std::string& name,
-                       const std::string& at, std::int64_t revision, tool::Console& console) {
+                       const std::string& at, std::int64_t revision, tool::Console& console,
+                       bool while_running = false) {
   Side out;
-  const Source source{name, at, revision, args.skip_hash_check};
+  const Source source{name, at, revision, args.skip_hash_check, false, while_running};
   if (names_member(session, source)) {
     TRUSS_ASSIGN(const snaptool::KeySet range, args.range.range());
     TRUSS_ASSIGN(out.member, connect_to_read(session, name, range, console));
@@ -357,6 +359,36 @@ Result<Extracted> print_keys(const Session& session, const CompareArguments& arg
   return count;
 }
 
+/// Prints the keys of a file. If a running member commits before anything is printed, the file is
+/// read again.
+Result<Extracted> print_keys_of_file(Session& session, const CompareArguments& args, Side source,
+                                     const snaptool::KeySet& range,
+                                     const display::ValueDisplay& shown, tool::Console& console) {
+  constexpr int kAttempts = 8;
+  const bool running = source.file->lock() == snaptool::DbFile::Lock::kNone;
+  if (running)
+    console.err << "snapctl: " << source.file->path() << ": the file is being written"
+                << tool::held_by(source.file->path())
+                << "; reading its last commit, which may lack the latest writes\n";
+  for (int attempt = 1;; ++attempt) {
+    bool printed = false;
+    std::optional<tool::CheckedOutput> output(std::in_place, console, [&] {
+      const bool valid = source.file->unchanged().has_value();
+      printed = printed || valid;
+      return valid;
+    });
+    auto count = print_keys(session, args, source, range, shown, console);
+    output.reset();
+    const Result<> unchanged = check_unchanged(session, *source.file);
+    if (unchanged && !count) return Unexpected(with_advice(session, count.error(), source));
+    if (unchanged) return count;
+    if (!running || printed || attempt == kAttempts) return Unexpected(unchanged.error());
+    source.keys.reset();
+    TRUSS_ASSIGN(source,
+                 open_side(session, args, args.file, args.at, args.revision, console, true));
+  }
+}
+
 Result<Extracted> run_extract(Session& session, const CompareArguments& args,
                               tool::Console& console) {
   TRUSS_ASSIGN(const snaptool::KeySet range, args.range.range());
@@ -366,17 +398,14 @@ Result<Extracted> run_extract(Session& session, const CompareArguments& args,
     return fail(Code::kInvalidArgument, "--value-only requires --only KEY, and no other selector");
   if (args.value_only && args.redact)
     return fail(Code::kInvalidArgument, "--value-only and --redact cannot be used together");
-  TRUSS_ASSIGN(Side source, open_side(session, args, args.file, args.at, args.revision, console));
+  TRUSS_ASSIGN(Side source,
+               open_side(session, args, args.file, args.at, args.revision, console, true));
   if (source.member) {
     tool::warn_of_ignored(console, "--skip-hash-check", "on an endpoint");
     return print_keys(session, args, source, range, shown, console);
   }
   TRUSS_TRY(check_no_connection_options(console));
-  const tool::CheckedOutput output(console, [&] { return source.file->unchanged().has_value(); });
-  auto count = print_keys(session, args, source, range, shown, console);
-  TRUSS_TRY(check_unchanged(session, *source.file));
-  if (!count) return Unexpected(with_advice(session, count.error(), source));
-  return count;
+  return print_keys_of_file(session, args, std::move(source), range, shown, console);
 }
 
 /// Scripts rely on two differences between the names `get` and `extract`: the JSON of `extract

@@ -41,7 +41,49 @@ std::string db_of(Session& session, const std::string& path) {
   return snaptool::db_path_of(session.files, path).value_or(path);
 }
 
-std::string status_text(const Session& session, const snaptool::Status& s) {
+using Members = std::optional<std::vector<cluster::Member>>;
+
+/// A database does not store the ID of its cluster, so only its members identify the cluster.
+void add_members(tool::Record& record, const Members& members) {
+  if (!members) return;
+  for (const cluster::Member& member : *members) {
+    std::string text = cluster::id_text(member.id);
+    if (member.started()) text += " " + visible_text(member.name);
+    if (!member.peer_urls.empty()) text += " " + visible_text(member.peer_urls.front());
+    record.add(member.is_learner ? "learner" : "member", "", text);
+  }
+}
+
+void write_members(tool::JsonWriter& json, const Members& members) {
+  if (!members) return;
+  json.key("memberList").begin_array();
+  for (const cluster::Member& member : *members) {
+    json.begin_object().field("id", cluster::id_text(member.id)).field("name", member.name);
+    json.field("isLearner", member.is_learner).key("peerURLs").begin_array();
+    for (const std::string& url : member.peer_urls) json.value(url);
+    json.end_array().end_object();
+  }
+  json.end_array();
+}
+
+const char* trailer_text(snaptool::Trailer trailer) {
+  switch (trailer) {
+    case snaptool::Trailer::kSkipped:
+      return "not checked";
+    case snaptool::Trailer::kAbsent:
+      return "none";
+    case snaptool::Trailer::kLost:
+      return "not found, because the file has the wrong size";
+    case snaptool::Trailer::kWrong:
+      return "wrong";
+    case snaptool::Trailer::kVerified:
+      break;
+  }
+  return "verified";
+}
+
+std::string status_text(const Session& session, const snaptool::Status& s, bool skip_hash_check) {
+  using enum snaptool::Trailer;
   tool::Record record;
   record.add("hash", "hash", hex(s.hash))
       .add("revision", "revision", s.revision)
@@ -49,7 +91,12 @@ std::string status_text(const Session& session, const snaptool::Status& s) {
       .add("live keys", "liveKeys", s.live_keys)
       .add("total size", "totalSize", size_text(s.total_bytes))
       .add("storage version", "version", s.version.empty() ? "before 3.6" : s.version)
-      .add("sha256", "sha256", s.hashed ? "verified" : "not checked");
+      .add("sha256", "sha256",
+           trailer_text(s.hashed          ? kVerified
+                        : skip_hash_check ? kSkipped
+                                          : kAbsent));
+  add_members(record, s.members);
+  if (!s.members) record.add("members", "", std::string("unknown, because a record is corrupt"));
   add_damage(session, record);
   return record.text();
 }
@@ -64,6 +111,7 @@ std::string status_json(const Session& session, const snaptool::Status& s) {
         .field("version", s.version)
         .field("hashChecked", s.hashed)
         .field("imageBytes", s.total_bytes);
+    write_members(json, s.members);
     if (!session.damage.empty()) json.field("damage", session.damage);
   });
 }
@@ -93,9 +141,8 @@ int status(Session& session, const InspectArguments& args, tool::Console& consol
     return report(console, {Code::kInvalidArgument, "--max-age requires a backup archive, but " +
                                                         args.file + " is not one"});
   Bar bar(session, console, "checking");
-  const snaptool::StatusOptions options{.check_hash = args.check_hash,
-                                        .any_size = args.skip_hash_check,
-                                        .threads = session.processors};
+  const snaptool::StatusOptions options{
+      .check_hash = true, .any_size = args.skip_hash_check, .threads = session.processors};
   const auto got = snaptool::read_status(session.files, args.file, options, bar.sink());
   if (!got)
     return report(console, about_file(session.files, got.error(), db_of(session, args.file)));
@@ -111,9 +158,12 @@ int status(Session& session, const InspectArguments& args, tool::Console& consol
         console, "--check-hash",
         args.skip_hash_check ? "with --skip-hash-check" : "on a file without a SHA-256 checksum");
   warn_of_missing_writes(session, console, args.file);
+  for (const std::string& fault : snaptool::meta_page_faults(session.files, args.file)) {
+    if (session.damage.empty()) console.err << "snapctl: " << (session.damage = fault) << "\n";
+  }
   switch (session.format()) {
     case tool::Format::kText:
-      console.out << status_text(session, *got);
+      console.out << status_text(session, *got, args.skip_hash_check);
       break;
     case tool::Format::kJson:
       console.out << status_json(session, *got);
@@ -156,33 +206,73 @@ struct Fault {
   std::string what;
 };
 
+/// A figure of the report. A fault may have hidden its value.
+struct Figure {
+  const char* title;  ///< empty if only JSON has the figure
+  const char* key;
+  std::optional<std::int64_t> value;
+  std::int64_t placeholder = 0;  ///< JSON has always had a number in each field
+};
+
+std::vector<Figure> figures_of(const snaptool::Inventory& found) {
+  const auto known = [](bool is_known, std::uint64_t number) {
+    return is_known ? std::optional(static_cast<std::int64_t>(number)) : std::nullopt;
+  };
+  const bool opened = found.page_bytes > 0, counted = found.counts.has_value();
+  const schema::RecordCounts counts = found.counts.value_or(schema::RecordCounts());
+  return {{"", "imageBytes", known(opened, found.image_bytes)},
+          {"", "pageBytes", known(opened, found.page_bytes)},
+          {"records", "records", known(counted, counts.records)},
+          {"tombstones", "tombstones", known(counted, counts.tombstones)},
+          {"", "keys", known(counted, counts.keys)},
+          {"live keys", "liveKeys", known(counted, counts.live_keys)},
+          {"leases", "leases", known(found.leases.has_value(), found.leases.value_or(0))},
+          {"members", "members",
+           known(found.members.has_value(), found.members ? found.members->size() : 0)},
+          {"revision", "revision", found.revision},
+          {"", "compactRevision", found.compact_revision, -1}};
+}
+
+void write_figures(tool::JsonWriter& json, const snaptool::Inventory& found) {
+  const std::vector<Figure> figures = figures_of(found);
+  for (const Figure& figure : figures)
+    json.field(figure.key, figure.value.value_or(figure.placeholder));
+  json.key("unknown").begin_array();
+  for (const Figure& figure : figures) {
+    if (!figure.value) json.value(figure.key);
+  }
+  json.end_array().field("pageChecksums", found.page_checksums);
+  write_members(json, found.members);
+  if (!found.counts) json.field("recordsChecked", false);
+}
+
 void write_json(std::ostream& out, const snaptool::Inventory& found,
                 const std::vector<Fault>& faults, const std::string& next) {
   out << json_line([&](tool::JsonWriter& json) {
     json.field("sound", found.faults == 0)
         .field("faults", found.faults)
-        .field("hashChecked", found.hashed);
+        .field("hashChecked", found.trailer == snaptool::Trailer::kVerified);
     if (found.in_parts) {
       json.field("checkedInParts", true);
     } else {
-      json.field("imageBytes", found.image_bytes)
-          .field("pageBytes", found.page_bytes)
-          .field("records", found.records)
-          .field("tombstones", found.tombstones)
-          .field("keys", found.keys)
-          .field("liveKeys", found.live_keys)
-          .field("leases", found.leases)
-          .field("members", found.members)
-          .field("revision", found.revision)
-          .field("compactRevision", found.compact_revision);
+      write_figures(json, found);
     }
-    if (found.unread) json.field("recordsChecked", false);
     json.key("found").begin_array();
     for (const Fault& fault : faults) {
       json.begin_object().field("place", fault.place).field("what", fault.what).end_object();
     }
     json.end_array().field("next", next);
   });
+}
+
+void add_figures(tool::Record& record, const snaptool::Inventory& found) {
+  const std::string unknown = "unknown";
+  record.add("image", "", binary_size_text(found.image_bytes));
+  for (const Figure& figure : figures_of(found))
+    record.add(figure.title, "", figure.value ? std::to_string(*figure.value) : unknown);
+  record.add("compacted", "",
+             found.compact_revision ? compaction_text(*found.compact_revision) : unknown);
+  add_members(record, found.members);
 }
 
 void write_text(std::ostream& out, tool::Format format, const snaptool::Inventory& found,
@@ -195,20 +285,17 @@ void write_text(std::ostream& out, tool::Format format, const snaptool::Inventor
   tool::Record record;
   record.add("verdict", "sound", found.faults == 0 ? "sound" : bad_verdict)
       .add("faults", "faults", found.faults);
-  if (found.unread) {
-    record.add("not checked", "notChecked", "records");
-  } else if (found.in_parts) {
+  if (found.in_parts) {
     record.add("not checked", "notChecked", "records, freelist");
   } else {
-    record.add("sha256", "hashChecked", found.hashed ? "verified" : "not checked, wrong or missing")
-        .add("image", "imageBytes", binary_size_text(found.image_bytes))
-        .add("records", "records", found.records)
-        .add("tombstones", "tombstones", found.tombstones)
-        .add("live keys", "liveKeys", found.live_keys)
-        .add("leases", "leases", found.leases)
-        .add("members", "members", found.members)
-        .add("revision", "revision", found.revision)
-        .add("compacted", "compactRevision", compaction_text(found.compact_revision));
+    record.add("sha256", "hashChecked", trailer_text(found.trailer));
+    if (found.page_bytes > 0) add_figures(record, found);
+    if (!found.counts) {
+      record.add("not checked", "notChecked", "records");
+    } else if (!found.page_checksums && found.trailer != snaptool::Trailer::kVerified &&
+               found.trailer != snaptool::Trailer::kWrong) {
+      record.add("not checked", "notChecked", "values, because the pages have no checksums");
+    }
   }
   out << (format == tool::Format::kTable ? record.box() : record.text());
 }
@@ -255,31 +342,37 @@ int verify(Session& session, const InspectArguments& args, tool::Console& consol
                "check the records too, run `snapctl save - | snapctl verify -` on another host\n");
   std::string next;
   // A salvage neither removes a key without its lease nor fills a gap in an intact file.
-  const bool only_leases = found->faults > 0 && found->lost_leases == found->faults;
-  if (only_leases) next = tool::command_line({"etcdctl", "del", "--", found->key_without_lease});
-  const bool only_gaps =
-      found->hashed && found->gaps > 0 && found->gaps + found->lost_leases == found->faults;
-  if (only_gaps) next = tool::command_line({"snapctl", "restore", "--help"});
-  if (found->faults > 0 && !only_leases && !only_gaps)
-    next = waltool::advice_for_corrupt_file(session.files, db).next;
+  using enum schema::FaultKind;
   const auto other = found->faults > 0 ? other_than_etcds(session, db) : std::nullopt;
   if (other) {
     faults = {{db, other->what}};
     found->faults = 1;
+    found->kinds = {kUnreadable};
+  }
+  const bool only_leases = found->has_only({kMissingLease});
+  const bool only_gaps = !only_leases && found->trailer == snaptool::Trailer::kVerified &&
+                         found->has_only({kMissingRevisions, kMissingVersion, kMissingLease});
+  if (other) {
     next = other->next;
+  } else if (only_leases) {
+    next = tool::command_line({"etcdctl", "del", "--", found->key_without_lease});
+  } else if (only_gaps) {
+    next = tool::command_line({"snapctl", "restore", "--help"});
+  } else if (found->faults > 0) {
+    next = waltool::advice_for_corrupt_file(session.files, db).next;
   }
   if (session.json()) {
     write_json(console.out, *found, faults, next);
   } else {
     const char* verdict = only_gaps || only_leases ? "inconsistent" : "damaged";
     write_text(console.out, session.format(), *found, faults, other ? "no snapshot" : verdict);
-    if (only_gaps && !other)
-      console.out << "Every record is readable, but the history has gaps, as after a salvage that "
-                     "lost records. `snapctl restore` does not reject such gaps, so restored keys "
-                     "may be missing or wrong, and deleted keys may exist again. No repair can "
+    if (only_gaps)
+      console.out << "Every record is readable, but the history has gaps, as after a salvage that\n"
+                     "lost records. `snapctl restore` does not reject such gaps, so restored keys\n"
+                     "may be missing or wrong, and deleted keys may exist again. No repair can\n"
                      "fill the gaps, so restore this file only if there is no better backup.\n";
     if (only_leases)
-      console.out << "The file can be restored, but a key whose lease is missing never expires. "
+      console.out << "The file can be restored, but a key whose lease is missing never expires.\n"
                      "Delete each such key in the running cluster, or after the restore.\n";
     if (!next.empty()) console.out << "next: " << next << "\n";
   }
@@ -302,17 +395,20 @@ Holder add_inspect_commands(tool::Command& root, Session& session) {
           "all "
           "buckets, as etcdctl 3.4 and 3.5 do. liveKeys counts the keys that currently exist, as "
           "etcdutl "
-          "3.6 does. The command always checks the page structure. Like etcd's tools, it does not "
-          "verify the "
-          "SHA-256 trailer by default; use --check-hash or `snapctl verify` for that.")
+          "3.6 does. Unlike etcd's tools, the command verifies the SHA-256 trailer and the page "
+          "checksums. It also lists the members, which identify the cluster. Only `snapctl verify` "
+          "checks that the records are consistent.")
       .describe(
           "For a backup archive, status shows the period that can be restored and the age of the "
           "newest data.")
       .argument("FILE", kFileOrArchiveHelp, &args->file, tool::Hint::kFile)
-      .flag("--check-hash", "also verify the SHA-256 checksum at the end of the snapshot",
-            &args->check_hash)
+      .flag(
+          "--check-hash",
+          "warn if the file has no SHA-256 checksum; a checksum is verified even without this flag",
+          &args->check_hash)
       .flag("--skip-hash-check",
-            "read the snapshot even if it is truncated or has extra bytes at its end",
+            "do not verify the SHA-256 checksum, and read the snapshot even if it is truncated or "
+            "has extra bytes at its end",
             &args->skip_hash_check)
       .parsed("--max-age", "PERIOD",
               "exit with code 1 if the backup archive was last updated longer ago than this, or if "

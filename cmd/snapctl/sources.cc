@@ -20,7 +20,10 @@ namespace {
 
 Result<snaptool::DbFile> open_checked(Session& session, const Source& source,
                                       tool::Console& console) {
-  TRUSS_ASSIGN(snaptool::DbFile file, snaptool::DbFile::open(session.files, source.name));
+  auto opened = snaptool::DbFile::open(session.files, source.name);
+  if (!opened && opened.error().code == Code::kUnavailable && source.while_running)
+    return snaptool::DbFile::open(session.files, source.name, snaptool::DbFile::Lock::kNone);
+  TRUSS_ASSIGN(snaptool::DbFile file, std::move(opened));
   Bar bar(session, console, "checking " + source.name);
   if (!source.skip_hash_check)
     TRUSS_TRY(file.if_unchanged(snaptool::check_size_and_trailer(session.files, file, bar.sink())));

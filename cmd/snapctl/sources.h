@@ -19,6 +19,8 @@ struct Source {
   std::int64_t revision = 0;
   bool skip_hash_check = false;
   bool files_only = false;  ///< the command cannot read from an endpoint
+  /// The command also reads the database of a running member, without a lock.
+  bool while_running = false;
 };
 
 /// Whether the source is the endpoint of a running member. An existing file of that name takes

@@ -40,6 +40,7 @@ truss_library(bolt
     src/sequential_verifier.cc
     src/skim.cc
     src/live_check.cc
+    src/inspection.cc
     src/unused_space.cc
   PUBLIC common
   PRIVATE absl::btree absl::flat_hash_map absl::inlined_vector)

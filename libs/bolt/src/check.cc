@@ -2,7 +2,7 @@
 
 #include "database.h"
 #include "truss/bolt/freelist_page.h"
-#include "truss/bolt/walk.h"
+#include "truss/bolt/tree_walk.h"
 
 namespace truss::bolt {
 namespace {
@@ -73,6 +73,32 @@ class Audit {
   std::uint64_t faults_ = 0;
 };
 
+/// Walks the tree until it finds the reference to a page, and skips corrupt parts.
+class ReferenceSearch : public TreeWalk<ReferenceSearch> {
+ public:
+  ReferenceSearch(const View& view, PageSet& seen, std::uint64_t id)
+      : TreeWalk(view, nullptr, &seen), id_(id) {}
+  void visit_subtree(const Subtree& at) {
+    if (at.root != id_) return TreeWalk::visit_subtree(at);
+    found = Subtree{at.root, {}, 0, at.nesting, at.checksum, Verify::kAll};
+    stop();
+  }
+  void on_fault(const Subtree&, const Error&) {}
+
+  std::optional<Subtree> found;
+
+ private:
+  std::uint64_t id_;
+};
+
+std::optional<Subtree> find_subtree(const View& view, const Meta& meta, std::uint64_t id) {
+  if (!meta.root_checksum) return std::nullopt;
+  PageSet seen(view.page_limit);
+  ReferenceSearch search(view, seen, id);
+  search.visit_subtree(PageWalk::whole(meta, Verify::kLinks));
+  return search.found;
+}
+
 }  // namespace
 
 std::uint64_t check_state(const View& view, const Meta& meta, unsigned threads,
@@ -105,7 +131,9 @@ std::uint64_t check_below(const View& view, const Meta& meta, std::uint64_t root
     report(e.message);
   });
   const std::uint32_t nesting = root == meta.root ? 0 : 1;  // values are in buckets only
-  walk.part({root, {}, 0, nesting});
+  // A page's checksum is in its parent. Without a parent, only the page's trailer can be verified.
+  walk.part(
+      find_subtree(view, meta, root).value_or(Subtree{root, {}, 0, nesting, {}, Verify::kAll}));
   return faults;
 }
 

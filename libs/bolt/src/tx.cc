@@ -25,6 +25,13 @@ Tx::Impl::Impl(Database& database, const Meta& state, int state_slot, View file_
   if (database.options().defragment_in_commits) moves = database.options().defragment_pages;
 }
 
+Tx::Impl::Impl(const Meta& state, View file_view)
+    : meta(state), view(std::move(file_view)), root(*this, nullptr, {}) {
+  root.root = meta.root;
+  root.root_checksum = meta.root_checksum;
+  root.sequence = meta.sequence;
+}
+
 Tx::Impl::Impl() : root(*this, nullptr, {}), done(true) {
   static const std::string kNoPath = "(moved transaction)";
   view.path = &kNoPath;
@@ -51,6 +58,7 @@ void Tx::Impl::release() {
   view.map.reset();
   view.page_limit = 0;
   const auto callbacks = std::move(on_commit);  // They may hold buckets, and thus this object.
+  if (!db) return;
   if (!writer) return db->end_read(meta.txid);
   writer->freelist.rollback();
   db->end_write();
@@ -83,7 +91,7 @@ Error Tx::Impl::corrupt_page(std::uint64_t id) const {
   // A listener that reads the page again must not be called recursively.
   thread_local bool listening = false;
   const Pin pin(*this);
-  if (!done && !listening && !db->closed() && db->options().on_corruption) {
+  if (!done && !listening && db && !db->closed() && db->options().on_corruption) {
     listening = true;
     const absl::Cleanup reset = [] { listening = false; };
     for (const Corruption& found : locate_corruption(view, meta, id))

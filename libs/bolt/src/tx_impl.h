@@ -57,6 +57,8 @@ struct Tx::Impl : std::enable_shared_from_this<Impl> {
   /// Makes an ended transaction without a database, for a Tx that was moved from.
   Impl();
   Impl(Database& database, const Meta& state, int state_slot, View file_view, Writer* own_writer);
+  /// Makes a read transaction without a database, for read_mapped_state().
+  Impl(const Meta& state, View file_view);
   ~Impl();
 
   bool writable() const { return writer != nullptr; }

@@ -1,6 +1,7 @@
 truss_library(recovery
   SOURCES
     src/corrupt_pages.cc
+    src/database_end.cc
     src/database_protocol.cc
     src/database_rebuild.cc
     src/database_view.cc

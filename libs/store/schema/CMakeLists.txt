@@ -2,6 +2,7 @@ truss_library(schema
   SOURCES
     src/auth.cc
     src/buckets.cc
+    src/content_check.cc
     src/history.cc
     src/key_value.cc
     src/membership.cc
@@ -11,4 +12,4 @@ truss_library(schema
     src/revision.cc
     src/summary.cc
   PUBLIC common cluster
-  PRIVATE json bolt)
+  PRIVATE json bolt absl::flat_hash_map absl::flat_hash_set)

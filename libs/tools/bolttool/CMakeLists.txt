@@ -3,6 +3,7 @@ truss_library(bolttool
     src/image.cc
     src/auth_records.cc
     src/etcd.cc
+    src/buckets.cc
     src/census.cc
     src/summary.cc
     src/page_place.cc

@@ -6,7 +6,6 @@ truss_library(snaptool
     src/content_walk.cc
     src/status.cc
     src/hash_kv.cc
-    src/index_check.cc
     src/verify.cc
     src/restore_plan.cc
     src/restore_db.cc

@@ -87,6 +87,13 @@ std::string without_page(std::string image, std::uint64_t page) {
   return image.replace(page * 1024, 1024, 1024, '\0');
 }
 
+std::uint64_t root_of(const Image& image, const std::vector<ByteView>& path) {
+  const Census census = take_census(image);
+  const auto found = std::ranges::find(census.buckets, path, &BucketUse::path);
+  REQUIRE(found != census.buckets.end());
+  return found->root;
+}
+
 }  // namespace
 
 TEST_CASE("salvage never puts a pair into the wrong bucket, whichever page or file tail is lost") {
@@ -110,7 +117,7 @@ TEST_CASE("salvage does not guess the owner of a leaf that two buckets refer to"
   for (const char* account : {"a", "b"}) accounts.write(account, 0, 24);
   const Image sound = must(Image::open(accounts.fs, "/db", {}));
   const auto first_child = [&](const char* account) {
-    return must(find_bucket(sound, {account, "log"})).root * 1024 + 24;
+    return root_of(sound, {account, "log"}) * 1024 + 24;
   };
   std::string image = must(read_file(accounts.fs, "/db"));
   image.replace(first_child("a"), 8, image.substr(first_child("b"), 8));
@@ -125,7 +132,7 @@ TEST_CASE("salvage uses the freelist or the older state to prove which bucket ow
   const Image sound = must(Image::open(accounts.fs, "/db", {}));
   const std::string image = must(read_file(accounts.fs, "/db"));
   bolt::PageRef root, branch;
-  REQUIRE(sound.view().load(must(find_bucket(sound, {"a", "log"})).root, root));
+  REQUIRE(sound.view().load(root_of(sound, {"a", "log"}), root));
   REQUIRE(sound.view().load(root.child(0), branch));
   REQUIRE(!branch.leaf);
   CHECK(salvaged_from(without_page(image, branch.id())) == accounts.state());
@@ -137,9 +144,8 @@ TEST_CASE("salvage reports the lost+found buckets, and rename-bucket moves their
   SimFileSystem fs;
   const std::string image = small_image(true);
   store_file(fs, "/whole", image);
-  store_file(
-      fs, "/db",
-      without_page(image, must(find_bucket(must(Image::open(fs, "/whole", {})), {"data"})).root));
+  store_file(fs, "/db",
+             without_page(image, root_of(must(Image::open(fs, "/whole", {})), {"data"})));
   CHECK(mentions(run(fs, {"salvage", "/db", "--to", "/out"}),
                  "rename-bucket /out --bucket lost+found --as NAME"));
   CHECK(run(fs, {"surgery", "rename-bucket", "/out", "--bucket", "lost+found", "--as", "data",

@@ -63,8 +63,8 @@ void check_restore(testing::SimFileSystem& fs, const std::string& path, bool ski
                                (made ? std::string() : made.error().message));
   Inventory again = *verify(fs, "/d", true, ignore);
   expect(again.faults == 0, "a restored db is damaged");
-  expect(again.records == found.records && again.live_keys == found.live_keys &&
-             again.revision == found.revision,
+  expect(again.counts->records == found.counts->records &&
+             again.counts->live_keys == found.counts->live_keys && again.revision == found.revision,
          "a restored db holds something else");
   expect(hash_of(fs, path, 0) == hash_of(fs, "/d", 0), "a restored db has another HashKV");
 }
@@ -76,11 +76,12 @@ void check(const std::string& bytes, bool skip_hash_check) {
   const auto found = verify(fs, "/s", skip_hash_check, ignore);
   const auto hash = hash_of(fs, "/s", 0);
   if (!found || found->faults != 0) return;
-  expect(skip_hash_check || found->hashed, "verify believes a file without a hash");
+  expect(skip_hash_check || found->trailer == Trailer::kVerified,
+         "verify believes a file without a hash");
   expect(status.has_value(), "verify finds it sound, status doesn't: " +
                                  (status ? std::string() : status.error().message));
   // A file may say that a compaction is done which never was; then status believes it.
-  expect(found->compact_revision >= 0 || status->live_keys == found->live_keys,
+  expect(found->compact_revision >= 0 || status->live_keys == found->counts->live_keys,
          "status counts other living keys than verify");
   expect(hash.has_value(), "verify finds it sound, hashkv fails");
   check_restore(fs, "/s", skip_hash_check, *found);

@@ -92,7 +92,8 @@ void count_free(Census& census, const Image& image, const bolt::PageSet& seen) {
   for (std::uint64_t id = bolt::kFirstDataPage; id < limit; ++id) {
     if (census.pages[id] == PageUse::kFree) census.pages[id] = PageUse::kLost;
   }
-  auto list = bolt::read_freelist(image.view(), image.meta().freelist);
+  auto list = image.raw() ? bolt::read_freelist(image.view(), image.meta().freelist)
+                          : bolt::read_freelist(image.view(), image.meta());
   if (!list) return note(census, list.error());
   census.freelist_pages = list->pages.count;
   for (std::uint64_t i = 0; i < list->pages.count; ++i) {
@@ -109,38 +110,6 @@ void count_free(Census& census, const Image& image, const bolt::PageSet& seen) {
     }
   }
 }
-
-struct BucketOrder {
-  const bolt::View& view;
-  const std::function<bool(const bolt::KeyValue&)>& visit;
-  bool reverse = false;
-  bool ended = false;
-  bolt::PageSet seen;
-
-  Result<> leaf(const bolt::PageRef& page) {
-    for (std::uint32_t n = 0; n < page.count && !ended; ++n) {
-      const std::uint32_t i = reverse ? page.count - 1 - n : n;
-      bolt::KeyValue kv;
-      if (!page.pair(i, kv)) return Unexpected(view.explain_element(page, i));
-      ended = !visit(kv);
-    }
-    return {};
-  }
-
-  Result<> tree(std::uint64_t id, int depth) {
-    bolt::PageRef page;
-    if (!view.load(id, page)) return Unexpected(view.explain(id));
-    if (depth > bolt::kMaxDepth || !seen.insert({id, std::uint64_t{page.overflow()} + 1})) {
-      return Unexpected(
-          view.corrupt(page.data, "the page or one of its overflow pages is referenced twice"));
-    }
-    if (page.leaf) return leaf(page);
-    for (std::uint32_t n = 0; n < page.count && !ended; ++n) {
-      TRUSS_TRY(tree(page.child(reverse ? page.count - 1 - n : n), depth + 1));
-    }
-    return {};
-  }
-};
 
 }  // namespace
 
@@ -159,73 +128,11 @@ Census take_census(const Image& image, const std::function<void(std::uint64_t pa
   bolt::PageSet seen(limit);
   bolt::PageWalk walk(image.view(), seen, false, false, [&](const Error& e) { note(census, e); });
   walk.observe(&counter);
-  walk.tree(image.meta().root);
+  image.raw() ? walk.tree(image.meta().root) : walk.tree(image.meta());
   count_free(census, image, seen);
   for (const bolt::Run run : census.free_runs) census.free_pages += run.count;
   for (const PageUse use : census.pages) census.lost_pages += use == PageUse::kLost ? 1U : 0U;
   return census;
-}
-
-Result<> for_each_pair(const Image& image, const FoundBucket& bucket, bool reverse,
-                       const std::function<bool(const bolt::KeyValue&)>& visit) {
-  BucketOrder order{image.view(), visit, reverse, false, bolt::PageSet(image.view().page_limit)};
-  return bucket.root == 0 ? order.leaf(bucket.inlined) : order.tree(bucket.root, 0);
-}
-
-Result<std::optional<bolt::KeyValue>> find_pair(const Image& image, const FoundBucket& bucket,
-                                                ByteView key) {
-  const bolt::View& view = image.view();
-  bolt::PageRef page = bucket.inlined;
-  std::uint64_t id = bucket.root;
-  for (int depth = 0; depth < bolt::kMaxDepth; ++depth) {
-    if (id != 0 && !view.load(id, page)) return Unexpected(view.explain(id));
-    std::uint32_t i = 0;
-    if (!page.leaf) {
-      if (!page.child_index(key, i)) return Unexpected(view.explain_element(page, i));
-      id = page.child(i);
-      if (id == 0) return Unexpected(view.explain(id));
-      continue;
-    }
-    bool exact = false;
-    bolt::KeyValue kv;
-    if (!page.lower_bound(key, i, exact) || (exact && !page.pair(i, kv))) {
-      return Unexpected(view.explain_element(page, i));
-    }
-    if (!exact) return std::nullopt;
-    return kv;
-  }
-  return Unexpected(view.corrupt(
-      page.data, "the path to this page is too deep, which indicates a cycle in the tree"));
-}
-
-Result<FoundBucket> as_bucket(const Image& image, const bolt::KeyValue& kv) {
-  const bolt::View& view = image.view();
-  FoundBucket out;
-  if (kv.value.size() < bolt::kBucketHeaderBytes) {
-    return Unexpected(view.corrupt(kv.value.data(),
-                                   "bucket " + truss::quoted(kv.key) + " has a truncated header"));
-  }
-  out.root = load_le<std::uint64_t>(kv.value.data());
-  out.sequence = load_le<std::uint64_t>(kv.value.data() + 8);
-  if (out.root == 0 && !bolt::View::load_inline(kv.value, out.inlined)) {
-    return Unexpected(view.corrupt(
-        kv.value.data(), "bucket " + truss::quoted(kv.key) + " has an invalid inline page"));
-  }
-  return out;
-}
-
-Result<FoundBucket> find_bucket(const Image& image, const std::vector<std::string>& path) {
-  FoundBucket at{image.meta().root, image.meta().sequence, {}};
-  std::string way;
-  for (const std::string& name : path) {
-    way += (way.empty() ? "" : "/") + name;
-    TRUSS_ASSIGN(const auto kv, find_pair(image, at, name));
-    if (!kv || !kv->is_bucket) {
-      return fail(Code::kNotFound, "bolt " + image.path() + ": no bucket " + truss::quoted(way));
-    }
-    TRUSS_ASSIGN(at, as_bucket(image, *kv));
-  }
-  return at;
 }
 
 }  // namespace truss::bolttool

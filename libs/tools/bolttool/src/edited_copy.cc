@@ -1,6 +1,7 @@
 #include "truss/bolttool/edited_copy.h"
 
 #include "truss/bolt/unused_space.h"
+#include "truss/recovery/database_end.h"
 #include "truss/snap/image.h"
 
 namespace truss::bolttool {
@@ -10,12 +11,8 @@ Result<> check_snapshot_hash(FileSystem& fs, const Image& image) {
 }
 
 Result<> check_size_and_hash(FileSystem& fs, const Image& image) {
-  const std::uint64_t size = image.file_bytes();
-  if (snap::has_image_hash(size) || snap::has_image_hash(size + snap::kImageHashBytes))
-    return check_snapshot_hash(fs, image);
-  return fail(Code::kCorruption, image.path() +
-                                     ": the file is truncated or has extra bytes: it ends neither "
-                                     "with a complete page nor with a complete SHA-256 hash");
+  TRUSS_TRY(recovery::verify_end(fs, image.path()));
+  return {};
 }
 
 Result<> finish_edited_copy(FileSystem& fs, const Image& source, Edit edit, File& copy,

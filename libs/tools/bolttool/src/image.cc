@@ -25,13 +25,6 @@ std::uint32_t guess_page_size(const char* base, std::uint64_t bytes) {
   return best;
 }
 
-MetaPage read_meta(ByteView head, std::uint64_t offset) {
-  if (offset + bolt::kMetaBytes > head.size()) return {std::nullopt, "the file is too short"};
-  auto meta = bolt::decode_tree_meta(head.substr(offset));
-  if (!meta) return {std::nullopt, meta.error().message};
-  return {*meta, {}};
-}
-
 }  // namespace
 
 std::string db_path(FileSystem& fs, const std::string& path) {
@@ -50,12 +43,12 @@ Result<> Image::read_metas(const Options& options) {
     view_.page_size = options.page_size;
   }
   if (view_.page_size == 0) view_.page_size = guess_page_size(view_.base, file_bytes_);
-  metas_[0] = read_meta(head, 0);
-  metas_[1] = read_meta(head, view_.page_size);
-  for (MetaPage& page : metas_) {
-    if (!page.meta || page.meta->page_size == view_.page_size) continue;
-    page = {std::nullopt,
-            "it records an unexpected page size of " + std::to_string(page.meta->page_size)};
+  meta_faults_ = bolt::check_meta_pages(head, view_.page_size);
+  for (const bolt::MetaFault& fault : meta_faults_)
+    metas_[static_cast<std::size_t>(fault.slot)].fault = fault.what;
+  for (std::size_t i = 0; i < metas_.size() && i * view_.page_size < head.size(); ++i) {
+    const auto meta = bolt::decode_tree_meta(ByteView(head).substr(i * view_.page_size));
+    if (meta && meta->page_size == view_.page_size) metas_[i].meta = *meta;
   }
   return {};
 }
@@ -101,6 +94,8 @@ Result<Image> Image::open(FileSystem& fs, const std::string& path, const Options
   image.view_.base = image.view_.map->data();
   TRUSS_TRY(image.read_metas(options));
   TRUSS_TRY(image.choose(options));
+  image.raw_ = options.raw || options.pages_only;
+  image.tx_ = std::make_unique<bolt::Tx>(bolt::read_mapped_state(image.view_, image.meta_));
   return image;
 }
 

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "truss/bolt/verify.h"
 #include "truss/bolttool/etcd.h"
 #include "truss/bolttool/typed_names.h"
 #include "truss/schema/key_value.h"
@@ -42,7 +41,7 @@ bool PrefixFilter::matches(const std::vector<ByteView>& decoded, const bolt::Key
   return false;
 }
 
-Result<std::optional<bolt::KeyValue>> find_record(const Image& image, const FoundBucket& bucket,
+Result<std::optional<bolt::KeyValue>> find_record(const Image& image, const bolt::Bucket& bucket,
                                                   const std::string& word) {
   const std::vector<ByteView> path = {"key"};
   std::optional<bolt::KeyValue> found;
@@ -68,14 +67,6 @@ Result<std::optional<bolt::KeyValue>> find_record(const Image& image, const Foun
   return Unexpected(image.view().corrupt(
       found->key.data(), "the record of revision " + printed_key(path, *found) +
                              " cannot be decoded, and may belong to " + truss::quoted(word)));
-}
-
-Result<> verify_checksums(const Image& image) {
-  if (!image.meta().root_checksum) return {};
-  const auto corrupt = bolt::verify(image.view(), image.meta());
-  if (corrupt.empty()) return {};
-  return fail(Code::kCorruption,
-              corrupt.front().message + "; the result may be wrong or incomplete");
 }
 
 }  // namespace truss::bolttool

@@ -4,7 +4,7 @@
 #include <span>
 
 #include "truss/bolt/walk.h"
-#include "truss/bolttool/census.h"
+#include "truss/bolttool/buckets.h"
 
 namespace truss::bolttool {
 namespace {
@@ -25,18 +25,19 @@ struct Mover {
   std::uint64_t stayed = 0;  ///< the number of keys that remain in the source because of a conflict
 
   /// With `flatten`, the contents of each direct child bucket go into `to` itself.
-  Result<> copy_contents(const FoundBucket& from, bolt::Bucket to, bool flatten) {
-    if (from.sequence > to.sequence()) TRUSS_TRY(to.set_sequence(from.sequence));
+  Result<> copy_contents(const bolt::Bucket& from, bolt::Bucket to, bool flatten) {
+    if (from.sequence() > to.sequence()) TRUSS_TRY(to.set_sequence(from.sequence()));
     Result<> done;
     TRUSS_TRY(for_each_pair(image, from, false, [&](const bolt::KeyValue& kv) {
-      done = kv.is_bucket ? bucket(kv, to, flatten) : pair(kv, to);
+      done = kv.is_bucket ? bucket(from, kv, to, flatten) : pair(kv, to);
       return done.has_value();
     }));
     return done;
   }
 
-  Result<> bucket(const bolt::KeyValue& kv, bolt::Bucket to, bool flatten) {
-    TRUSS_ASSIGN(const FoundBucket inside, as_bucket(image, kv));
+  Result<> bucket(const bolt::Bucket& from, const bolt::KeyValue& kv, bolt::Bucket to,
+                  bool flatten) {
+    TRUSS_ASSIGN(const bolt::Bucket inside, open_nested(image, from, kv));
     if (!flatten) {
       TRUSS_ASSIGN(to, to.create_bucket_if_absent(kv.key));
     }
@@ -67,7 +68,7 @@ Result<std::uint64_t> move_bucket(const Image& image, bolt::Tx& tx, const Bucket
                 "cannot move the bucket, because the source and the destination are nested in one "
                 "another: move the bucket to a temporary name first");
   TRUSS_TRY(bolt::reachable_pages(image.view(), image.meta()));  // rejects cyclic buckets
-  TRUSS_ASSIGN(const FoundBucket from, find_bucket(image, move.from));
+  TRUSS_ASSIGN(const bolt::Bucket from, find_bucket(image, move.from));
   TRUSS_ASSIGN(bolt::Bucket parent,
                make_buckets(tx, std::span(move.from).first(move.from.size() - 1)));
   TRUSS_TRY(parent.remove_bucket(move.from.back()));

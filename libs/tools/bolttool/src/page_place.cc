@@ -5,8 +5,6 @@
 namespace truss::bolttool {
 namespace {
 
-constexpr int kMaxSearchedBuckets = 100;  // with more buckets, a census is as fast as a search
-
 /// Returns true if a search for `key` that starts at page `root` visits page `id`.
 bool leads_to(const bolt::View& view, std::uint64_t root, ByteView key, std::uint64_t id) {
   for (int depth = 0; depth < bolt::kMaxDepth; ++depth) {
@@ -20,7 +18,7 @@ bool leads_to(const bolt::View& view, std::uint64_t root, ByteView key, std::uin
 }
 
 /// Searches the root bucket and the top-level buckets for page `id`. Returns nullopt if the search
-/// does not reach it.
+/// does not reach it. The buckets are searched only if the top level is a single page.
 std::optional<PagePlace> find_place(const Image& image, std::uint64_t id) {
   bolt::PageRef page;
   ByteView key;
@@ -28,16 +26,15 @@ std::optional<PagePlace> find_place(const Image& image, std::uint64_t id) {
   const std::string use = use_name(page.leaf ? PageUse::kLeaf : PageUse::kBranch);
   const std::uint64_t root = image.meta().root;
   if (leads_to(image.view(), root, key, id)) return PagePlace{use};
-  std::optional<PagePlace> out;
-  int buckets = 0;
-  const auto look = [&](const bolt::KeyValue& kv) {
-    const auto bucket = kv.is_bucket ? as_bucket(image, kv) : Result<FoundBucket>();
-    if (bucket && bucket->root != 0 && leads_to(image.view(), bucket->root, key, id))
-      out = PagePlace{use, {kv.key}};
-    return !out && ++buckets < kMaxSearchedBuckets;
-  };
-  const auto walked = for_each_pair(image, {root, 0, {}}, false, look);
-  return walked ? out : std::nullopt;
+  bolt::PageRef top;
+  if (!image.view().load(root, top) || !top.leaf) return std::nullopt;
+  bolt::KeyValue kv;
+  for (std::uint32_t i = 0; i < top.count && top.pair(i, kv); ++i) {
+    if (!kv.is_bucket || kv.value.size() < bolt::kBucketHeaderBytes) continue;
+    if (leads_to(image.view(), load_le<std::uint64_t>(kv.value.data()), key, id))
+      return PagePlace{use, {kv.key}};
+  }
+  return std::nullopt;
 }
 
 }  // namespace

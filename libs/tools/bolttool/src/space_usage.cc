@@ -4,6 +4,7 @@
 
 #include <numeric>
 
+#include "truss/bolttool/buckets.h"
 #include "truss/bolttool/typed_names.h"
 #include "truss/common/format.h"
 #include "truss/schema/key_value.h"
@@ -24,17 +25,27 @@ Weight weight_of(const StoredRevision& r) {
           .revisions = 1};
 }
 
-/// Calls `visit` for each revision, after adding it to `keys`. Returns the bytes of other pairs.
-Result<std::uint64_t> scan_revisions(const Image& image, WeightsByKey& keys,
-                                     const std::function<void(const StoredRevision&)>& visit) {
-  TRUSS_ASSIGN(const FoundBucket bucket, find_bucket(image, {"key"}));
-  std::uint64_t other = 0;
+/// The pairs of the bucket `key` that belong to no key.
+struct OtherPairs {
+  std::uint64_t bytes = 0;
+  std::uint64_t undecodable = 0;  ///< The others are the empty records of revision bumps.
+};
+
+/// Calls `visit` for each revision, after adding it to `keys`.
+Result<OtherPairs> scan_revisions(const Image& image, WeightsByKey& keys,
+                                  const std::function<void(const StoredRevision&)>& visit) {
+  TRUSS_ASSIGN(const bolt::Bucket bucket, find_bucket(image, {"key"}));
+  OtherPairs other;
   TRUSS_TRY(for_each_pair(image, bucket, true, [&](const bolt::KeyValue& kv) {
     const ByteView stored(kv.key.data(), kv.key.size() + kv.value.size());
     const std::uint64_t bytes = bolt::kElementBytes + stored.size();
     const auto at = schema::decode_revision(kv.key);
     const auto record = schema::decode_key_value(kv.value);
-    if (!at || !record) return other += bytes, true;
+    if (!at || !record || record->key.empty()) {
+      other.bytes += bytes;
+      other.undecodable += at && kv.value.empty() ? 0U : 1U;
+      return true;
+    }
     Weight& weight = keys[record->key];
     const StoredRevision revision{at->revision.main,
                                   record->key,
@@ -129,20 +140,32 @@ struct Leases {
     known.common = known.common.substr(0, static_cast<std::size_t>(differs - known.common.begin()));
   }
 
-  /// Returns, for example, `694d77aa9e38260f (TTL 3600 s) /registry/events/*`.
-  std::string name_of(const Image& image, std::int64_t id) const {
-    if (id == 0) return "(no lease)";
-    const auto pair = find_bucket(image, {"lease"}).and_then([&](const FoundBucket& bucket) {
-      return find_pair(image, bucket, schema::lease_key(id));
+  /// Reads the bucket `lease`. Call it after the last add(). Errors: kCorruption.
+  Result<> read_stored(const Image& image) {
+    TRUSS_ASSIGN(const auto bucket, image.tx().bucket("lease"));
+    if (!bucket) return {};
+    return for_each_pair(image, *bucket, false, [&](const bolt::KeyValue& kv) {
+      if (kv.key.size() != sizeof(std::int64_t)) return true;
+      const auto id = static_cast<std::int64_t>(load_be64(kv.key.data()));
+      stored[id] = kv.value;
+      const Weight& weight = weights[id];  // A lease without keys gets a row too.
+      without_keys += weight.keys == 0 ? 1U : 0U;
+      return true;
     });
-    std::string state = pair ? "ended" : "unreadable";
-    if (pair && *pair) {
-      const auto lease = schema::decode_lease((*pair)->value);
+  }
+
+  /// Returns, for example, `694d77aa9e38260f (TTL 3600 s) /registry/events/*`.
+  std::string name_of(std::int64_t id) const {
+    if (id == 0) return "(no lease)";
+    std::string state = "ended";
+    if (const auto record = stored.find(id); record != stored.end()) {
+      const auto lease = schema::decode_lease(record->second);
       state = lease ? "TTL " + std::to_string(lease->ttl) + " s" : "unreadable";
     }
-    const Keys& known = keys.at(id);
-    return hex_text(static_cast<std::uint64_t>(id), 16) + " (" + state + ") " +
-           tool::printable(known.common) + (known.several ? "*" : "");
+    const std::string name = hex_text(static_cast<std::uint64_t>(id), 16) + " (" + state + ") ";
+    const auto known = keys.find(id);
+    if (known == keys.end()) return name + "no keys";
+    return name + tool::printable(known->second.common) + (known->second.several ? "*" : "");
   }
 
   struct Keys {
@@ -151,6 +174,8 @@ struct Leases {
   };
   absl::flat_hash_map<std::int64_t, Weight> weights;
   absl::flat_hash_map<std::int64_t, Keys> keys;
+  absl::flat_hash_map<std::int64_t, ByteView> stored;  ///< the records of the bucket `lease`
+  std::uint64_t without_keys = 0;
 };
 
 /// Tenths of the revisions, the newest first.
@@ -234,7 +259,7 @@ struct SpaceUsage::Impl {
     if (options.by == "age") return ages ? ages->rows() : Rows();
     if (options.by == "lease") {
       return largest(leases.weights, options.rows, false,
-                     [&](const auto& lease) { return leases.name_of(image, lease.first); });
+                     [&](const auto& lease) { return leases.name_of(lease.first); });
     }
     if (options.by != "prefix") {
       return largest(keys, options.rows, options.by == "versions", [](const auto& key) {
@@ -251,7 +276,7 @@ struct SpaceUsage::Impl {
   Rows measured_rows(const UsageOptions& options) const {
     if (options.by == "bucket") return by_bucket(census, image.page_size(), options.rows);
     Rows rows = revision_rows(options);
-    if (undecodable > 0) rows.push_back(overhead("(no revisions)", undecodable));
+    if (other.bytes > 0) rows.push_back(overhead("(no revisions)", other.bytes));
     std::uint64_t others = 0;
     for (const BucketUse& use : census.buckets) {
       if (!use.path.empty() && use.path[0] != "key") others += use.pages() * image.page_size();
@@ -266,7 +291,7 @@ struct SpaceUsage::Impl {
   Leases leases{};
   std::optional<Ages> ages{};
   Weight all{};
-  std::uint64_t undecodable = 0;
+  OtherPairs other{};
 };
 
 Result<> for_each_revision(const Image& image,
@@ -289,7 +314,8 @@ Result<SpaceUsage> SpaceUsage::read(const Image& image, const Census& census, bo
     impl->all.add(weight_of(r));
   };
   if (etcd) {
-    TRUSS_ASSIGN(impl->undecodable, scan_revisions(image, impl->keys, add));
+    TRUSS_ASSIGN(impl->other, scan_revisions(image, impl->keys, add));
+    TRUSS_TRY(impl->leases.read_stored(image));
   }
   return SpaceUsage(std::move(impl));
 }
@@ -309,12 +335,15 @@ SpaceTotals SpaceUsage::totals() const {
       std::min(image.file_bytes(), image.view().page_limit * image.page_size());
   SpaceTotals out{.keys = impl_->all,
                   .free = (impl_->census.free_pages + impl_->census.lost_pages) * image.page_size(),
-                  .preallocated = image.file_bytes() - used};
+                  .preallocated = image.file_bytes() - used,
+                  .leases = impl_->leases.stored.size(),
+                  .leases_without_keys = impl_->leases.without_keys,
+                  .undecodable = impl_->other.undecodable};
   out.overhead = used - std::min(used, out.keys.total() + out.free);
   return out;
 }
 
-bool SpaceUsage::has_leased_keys() const {
+bool SpaceUsage::has_leases() const {
   return impl_->leases.weights.size() > impl_->leases.weights.count(0);
 }
 

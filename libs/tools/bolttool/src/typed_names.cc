@@ -11,14 +11,14 @@ namespace {
 /// Resolves `word` and then `more` as a bucket path under `from`, and appends the bucket names to
 /// `names`. A name may itself contain slashes, so the longest match is tried first.
 /// Returns false if there is no such path.
-Result<bool> resolve_path(const Image& image, const FoundBucket& from, const std::string& word,
+Result<bool> resolve_path(const Image& image, const bolt::Bucket& from, const std::string& word,
                           std::span<const std::string> more, std::vector<std::string>& names) {
   if (names.size() > bolt::kMaxNesting) return false;
   for (std::size_t end = word.size(); end != 0 && end != std::string::npos;
        end = word.rfind('/', end - 1)) {
     TRUSS_ASSIGN(const auto kv, resolve_pair(image, from, {}, word.substr(0, end)));
     if (!kv || !kv->is_bucket) continue;
-    TRUSS_ASSIGN(const FoundBucket inside, as_bucket(image, *kv));
+    TRUSS_ASSIGN(const bolt::Bucket inside, open_nested(image, from, *kv));
     names.emplace_back(kv->key);
     if (end == word.size() && more.empty()) return true;
     TRUSS_ASSIGN(const bool found,
@@ -58,7 +58,7 @@ Result<std::vector<std::string>> resolve_bucket(const Image& image,
                                                 const std::vector<std::string>& words) {
   std::vector<std::string> names;
   if (words.empty()) return names;
-  TRUSS_ASSIGN(const FoundBucket top, find_bucket(image, {}));
+  TRUSS_ASSIGN(const bolt::Bucket top, find_bucket(image, {}));
   TRUSS_ASSIGN(const bool found,
                resolve_path(image, top, words[0], std::span(words).subspan(1), names));
   if (found) return names;
@@ -66,7 +66,7 @@ Result<std::vector<std::string>> resolve_bucket(const Image& image,
   return words;
 }
 
-Result<std::optional<bolt::KeyValue>> resolve_pair(const Image& image, const FoundBucket& bucket,
+Result<std::optional<bolt::KeyValue>> resolve_pair(const Image& image, const bolt::Bucket& bucket,
                                                    const std::vector<ByteView>& decoded,
                                                    const std::string& word) {
   std::vector<std::string> keys = readings_of(word);
@@ -74,7 +74,7 @@ Result<std::optional<bolt::KeyValue>> resolve_pair(const Image& image, const Fou
     keys.insert(keys.begin(), *key);
   std::optional<bolt::KeyValue> found;
   for (const std::string& key : keys) {
-    TRUSS_ASSIGN(found, find_pair(image, bucket, key));
+    TRUSS_ASSIGN(found, find_pair(bucket, key));
     if (found) return found;
   }
   if (decoded.size() != 1 || decoded[0] != "alarm") return found;

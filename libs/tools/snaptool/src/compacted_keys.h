@@ -6,7 +6,7 @@
 #include <atomic>
 #include <mutex>
 
-#include "fingerprint.h"
+#include "truss/schema/fingerprint.h"
 
 namespace truss::snaptool {
 
@@ -19,7 +19,7 @@ class CompactedKeys {
 
   /// A record at or below the revision compacted at.
   void put(ByteView key) {
-    const Fingerprint f = fingerprint(key);
+    const schema::Fingerprint f = schema::fingerprint(key);
     if (f.high > last_.load(std::memory_order_relaxed)) return;
     Shard& shard = shards_[f.low % kShards];
     const std::lock_guard lock(shard.mutex);
@@ -34,13 +34,13 @@ class CompactedKeys {
   static constexpr std::size_t kShards = 16;
   struct Shard {
     std::mutex mutex;
-    absl::flat_hash_set<Fingerprint, FingerprintHash> keys;
+    absl::flat_hash_set<schema::Fingerprint, schema::FingerprintHash> keys;
   };
 
   /// Half of the present share, until it fits. The other shards follow when they are full.
   void narrow(Shard& shard) {
     std::uint64_t last = last_.load(std::memory_order_relaxed);
-    const auto beyond = [&](const Fingerprint& f) { return f.high > last; };
+    const auto beyond = [&](const schema::Fingerprint& f) { return f.high > last; };
     absl::erase_if(shard.keys, beyond);
     while (shard.keys.size() > max_in_shard_ && last > 0) {
       last /= 2;

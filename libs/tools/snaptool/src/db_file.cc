@@ -3,7 +3,9 @@
 #include <optional>
 
 #include "revision_of.h"
+#include "truss/bolt/inspection.h"
 #include "truss/bolt/meta_pages.h"
+#include "truss/recovery/database_end.h"
 #include "truss/schema/buckets.h"
 #include "truss/snap/image.h"
 #include "truss/tool/file_kind.h"
@@ -14,9 +16,21 @@
 namespace truss::snaptool {
 namespace {
 
-// Trailer and pages are checked by reading; a file that can't even be opened is said to be cut off
-// when its size shows it.
-constexpr std::uint32_t kSectorBytes = 512;
+/// The meta pages of a file. Nothing is known about them if the file cannot be opened.
+struct MetaPages {
+  MetaPages(FileSystem& fs, const std::string& path) : db(db_path_of(fs, path).value_or(path)) {
+    const auto file = fs.open(db, {});
+    const std::string head = file ? bolt::read_head(**file).value_or("") : "";
+    const auto choice = bolt::choose_meta(head, db);
+    if (!choice) return;
+    newest = choice->meta;
+    faults = bolt::check_meta_pages(head, newest.page_size);
+  }
+
+  std::string db;
+  bolt::Meta newest;
+  std::vector<bolt::MetaFault> faults;
+};
 
 }  // namespace
 
@@ -45,14 +59,7 @@ bool is_members_own(FileSystem& fs, const std::string& path) {
 
 Result<bool> carries_hash(const std::string& path, std::uint64_t file_bytes,
                           std::uint32_t page_size) {
-  const bool hashed = snap::has_image_hash(file_bytes);
-  const std::uint64_t image = hashed ? file_bytes - snap::kImageHashBytes : file_bytes;
-  if (image % page_size == 0) return hashed;
-  return fail(Code::kCorruption,
-              path + ": the file is truncated or has extra bytes at its end: its size, " +
-                  std::to_string(file_bytes) + " bytes, is not a whole number of " +
-                  std::to_string(page_size) + "-byte pages, even allowing for a SHA-256 trailer (" +
-                  std::to_string(file_bytes % kSectorBytes) + " bytes past a sector boundary)");
+  return recovery::carries_hash(path, file_bytes, page_size);
 }
 
 Result<DbFile> DbFile::open(FileSystem& fs, const std::string& path, Lock lock) {
@@ -77,6 +84,7 @@ Result<DbFile> DbFile::open(FileSystem& fs, const std::string& path, Lock lock) 
 
 const std::string& DbFile::path() const { return impl_->db->path(); }
 std::uint64_t DbFile::file_bytes() const { return impl_->file_bytes; }
+DbFile::Lock DbFile::lock() const { return impl_->unlocked ? Lock::kNone : Lock::kShared; }
 bolt::DB& DbFile::db() { return *impl_->db; }
 bolt::Tx& DbFile::tx() { return *impl_->tx; }
 
@@ -106,9 +114,8 @@ Result<> check_trailer(FileSystem& fs, const std::string& path, bool required,
 }
 
 Result<> check_size_and_trailer(FileSystem& fs, DbFile& file, const Progress& progress) {
-  TRUSS_ASSIGN(const bool hashed,
-               carries_hash(file.path(), file.file_bytes(), file.db().page_size()));
-  return hashed ? check_trailer(fs, file.path(), true, progress) : Result<>();
+  TRUSS_TRY(recovery::verify_end(fs, file.path(), progress));
+  return {};
 }
 
 Result<> check_has_keys(DbFile& file) {
@@ -117,14 +124,24 @@ Result<> check_has_keys(DbFile& file) {
 }
 
 std::string lost_meta_page(FileSystem& fs, const std::string& path) {
-  const std::string db = db_path_of(fs, path).value_or(path);
-  const auto file = fs.open(db, {});
-  if (!file) return {};
-  const auto choice = bolt::choose_meta(bolt::read_head(**file).value_or(""), db);
-  if (!choice || choice->other_valid) return {};
-  return db + ": meta page " + std::to_string(1 - choice->slot) +
-         " is corrupt, so snapctl read transaction " + std::to_string(choice->meta.txid) +
-         ", which may not be the latest";
+  const MetaPages pages(fs, path);
+  for (const bolt::MetaFault& fault : pages.faults) {
+    if (!fault.may_hide_commit) continue;
+    return pages.db + ": meta page " + std::to_string(fault.slot) +
+           " is corrupt, so snapctl read transaction " + std::to_string(pages.newest.txid) +
+           ", which may not be the latest";
+  }
+  return {};
+}
+
+std::vector<std::string> meta_page_faults(FileSystem& fs, const std::string& path) {
+  if (std::string lost = lost_meta_page(fs, path); !lost.empty()) return {std::move(lost)};
+  const MetaPages pages(fs, path);
+  std::vector<std::string> out;
+  out.reserve(pages.faults.size());
+  for (const bolt::MetaFault& fault : pages.faults)
+    out.push_back(fault.message(pages.db, pages.newest.page_size));
+  return out;
 }
 
 Result<> check_pages(DbFile& file) {

@@ -2,8 +2,8 @@
 
 #include <absl/container/flat_hash_map.h>
 
-#include "fingerprint.h"
 #include "truss/common/crc32c.h"
+#include "truss/schema/fingerprint.h"
 #include "truss/snaptool/records.h"
 #include "truss/snaptool/status.h"
 
@@ -31,14 +31,14 @@ class KeepSet {
   bool empty() const { return empty_; }
   Result<bool> contains(const Record& r) const {
     TRUSS_ASSIGN(const auto kv, decode(r));
-    const auto it = newest_.find(fingerprint(kv.key));
+    const auto it = newest_.find(schema::fingerprint(kv.key));
     return it != newest_.end() && it->second == r.revision;
   }
 
  private:
   Result<bool> add(const Record& r, std::int64_t compact) {
     TRUSS_ASSIGN(const auto kv, decode(r));
-    const Fingerprint key = fingerprint(kv.key);
+    const schema::Fingerprint key = schema::fingerprint(kv.key);
     if (r.revision.main <= compact && !r.tombstone) {
       newest_[key] = r.revision;
     } else {
@@ -47,7 +47,7 @@ class KeepSet {
     return true;
   }
 
-  absl::flat_hash_map<Fingerprint, schema::Revision, FingerprintHash> newest_;
+  absl::flat_hash_map<schema::Fingerprint, schema::Revision, schema::FingerprintHash> newest_;
   bool empty_ = true;
 };
 

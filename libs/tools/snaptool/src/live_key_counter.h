@@ -2,7 +2,7 @@
 
 #include <absl/container/flat_hash_set.h>
 
-#include "fingerprint.h"
+#include "truss/schema/fingerprint.h"
 
 namespace truss::snaptool {
 
@@ -14,13 +14,13 @@ class LiveKeyCounter {
   explicit LiveKeyCounter(std::size_t max_keys = 2'000'000) : max_keys_(max_keys) {}
 
   void put(ByteView key) {
-    const Fingerprint f = fingerprint(key);
+    const schema::Fingerprint f = schema::fingerprint(key);
     if (f.high < from_ || f.high > last_) return;
     live_.insert(f);
     if (live_.size() > max_keys_) narrow();
   }
   void remove(ByteView key) {
-    const Fingerprint f = fingerprint(key);
+    const schema::Fingerprint f = schema::fingerprint(key);
     if (f.high >= from_ && f.high <= last_) live_.erase(f);
   }
   /// The history is over. True if it is wanted once more.
@@ -39,12 +39,12 @@ class LiveKeyCounter {
   void narrow() {
     while (live_.size() > max_keys_ && last_ > from_) {
       last_ = from_ + (last_ - from_) / 2;
-      absl::erase_if(live_, [&](const Fingerprint& f) { return f.high > last_; });
+      absl::erase_if(live_, [&](const schema::Fingerprint& f) { return f.high > last_; });
     }
   }
 
   const std::size_t max_keys_;
-  absl::flat_hash_set<Fingerprint, FingerprintHash> live_;
+  absl::flat_hash_set<schema::Fingerprint, schema::FingerprintHash> live_;
   std::uint64_t from_ = 0, last_ = UINT64_MAX;  // shares are ranges of `high`, both ends included
   std::uint64_t count_ = 0;
 };

@@ -5,7 +5,9 @@
 #include "trailer_check.h"
 #include "truss/bolt/meta.h"
 #include "truss/bolt/page.h"
+#include "truss/recovery/database_end.h"
 #include "truss/schema/buckets.h"
+#include "truss/schema/membership.h"
 #include "truss/schema/meta.h"
 #include "truss/snaptool/records.h"
 
@@ -55,14 +57,15 @@ Result<Status> walk_file(DbFile& file, unsigned threads) {
   TRUSS_ASSIGN(out.live_keys, count_one_by_one(file.tx(), content->live));
   out.total_bytes = file.tx().size_bytes();
   out.version = meta.storage_version.value_or("");
+  if (auto membership = schema::read_membership(file.tx()))
+    out.members = std::move(membership->members);
   return out;
 }
 
 Result<Status> status_of(FileSystem& fs, DbFile& file, const StatusOptions& options,
                          const Progress& progress) {
   if (options.any_size) return walk_file(file, options.threads);
-  TRUSS_ASSIGN(const bool hashed,
-               carries_hash(file.path(), file.file_bytes(), file.db().page_size()));
+  TRUSS_ASSIGN(const bool hashed, recovery::ends_with_hash(fs, file.path()));
   if (!hashed || !options.check_hash) return walk_file(file, options.threads);
   TrailerCheck trailer(fs, file.path(), options.threads, progress);
   Result<Status> out = walk_file(file, options.threads);

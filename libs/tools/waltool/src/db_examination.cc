@@ -3,16 +3,14 @@
 #include "db_against_log.h"
 #include "truss/bolt/bolt.h"
 #include "truss/bolt/freelist_page.h"
+#include "truss/bolt/inspection.h"
 #include "truss/bolt/live_check.h"
 #include "truss/bolt/meta_pages.h"
 #include "truss/bolt/sound_root.h"
 #include "truss/bolt/walk.h"
-#include "truss/schema/buckets.h"
-#include "truss/schema/key_value.h"
-#include "truss/schema/membership.h"
-#include "truss/schema/meta.h"
+#include "truss/recovery/database_end.h"
+#include "truss/schema/content_check.h"
 #include "truss/schema/readable.h"
-#include "truss/schema/revision.h"
 #include "truss/tool/unlocked_files.h"
 #include "truss/waltool/evidence.h"
 #include "truss/waltool/value_check.h"
@@ -43,44 +41,66 @@ Result<> read_pages(bolt::Tx& tx, const std::function<void(double)>& progress) {
   return {};
 }
 
-std::string missing_revisions_text(std::int64_t first, std::int64_t last) {
-  const std::string from = std::to_string(first);
-  return first == last ? "revision " + from + " is missing"
-                       : "revisions " + from + " to " + std::to_string(last) + " are missing";
+/// The faults that `boltctl check` or `snapctl verify` report, but that a member starts with.
+struct ToleratedFaults {
+  std::string wrong_data{};  ///< the first one that shows corrupt data
+  std::string other{};       ///< the first of the others
+
+  void add(const std::string& what, bool is_wrong_data = false) {
+    std::string& first = is_wrong_data ? wrong_data : other;
+    if (first.empty()) first = schema::with_revisions(what);
+  }
+};
+
+/// Checks the meta pages, the freelist and the end of the file. The end is a SHA-256 hash if the
+/// database is the copy of a snapshot.
+Result<> check_around_tree(FileSystem& fs, const std::string& path, bolt::Tx& tx,
+                           ToleratedFaults& tolerated) {
+  const bolt::Meta& meta = tx.meta();
+  for (const bolt::MetaFault& fault : bolt::check_meta_pages(
+           ByteView(tx.view().base, tx.view().page_limit * meta.page_size), meta.page_size))
+    tolerated.add(fault.message(path, meta.page_size));
+  if (meta.freelist != bolt::kNoFreelist || tx.view().page_limit < meta.high_water)
+    bolt::check_state(tx.view(), meta, 1, [&](const std::string& what) { tolerated.add(what); });
+  const Result<bool> hashed = recovery::verify_end(fs, path);
+  if (hashed) return {};
+  if (hashed.error().code != Code::kCorruption) return Unexpected(hashed.error());
+  tolerated.add(hashed.error().message,
+                !meta.root_checksum && recovery::ends_with_hash(fs, path).value_or(false));
+  return {};
 }
 
-/// Reads every record in the `key` bucket, and describes the first revisions after the last
-/// compaction that have no record. A lost page write leaves such a gap in a valid tree.
-Result<std::string> check_history(bolt::Tx& tx) {
-  TRUSS_ASSIGN(const schema::Meta meta, schema::read_meta(tx));
-  TRUSS_ASSIGN(const auto bucket, tx.bucket(schema::bucket_name(schema::BucketId::kKey)));
-  std::string gap;
-  if (!bucket) return gap;
-  std::int64_t next = std::max<std::int64_t>({meta.scheduled_compact.value_or(0),
-                                              meta.finished_compact.value_or(0), 1}) +
-                      1;
-  bolt::Cursor cursor = bucket->cursor();
-  TRUSS_ASSIGN(auto pair, cursor.first());
-  while (pair) {
-    TRUSS_ASSIGN(const auto at, schema::decode_revision(pair->key));
-    TRUSS_TRY(schema::decode_key_value(pair->value));
-    if (at.revision.main > next && gap.empty())
-      gap = missing_revisions_text(next, at.revision.main - 1);
-    next = std::max(next, at.revision.main + 1);
-    TRUSS_ASSIGN(pair, cursor.next());
-  }
+/// Reads every record, and describes the first revisions after the last compaction that have none.
+/// A lost page write leaves such a gap in a valid tree. Errors: kCorruption for an unreadable
+/// record.
+Result<std::string> check_records(bolt::Tx& tx, ToleratedFaults& tolerated) {
+  std::string gap, unreadable;
+  TRUSS_ASSIGN(const auto first_bucket, tx.cursor().first());
+  if (!first_bucket) return gap;  // A member creates the buckets at its first start.
+  TRUSS_TRY(schema::check_contents(tx, [&](const schema::ContentFault& fault) {
+    using enum schema::FaultKind;
+    const std::string what = "bucket " + std::string(fault.place) + ": " + fault.what;
+    if (fault.kind == kUnreadable) {
+      if (unreadable.empty()) unreadable = what;
+    } else if (fault.kind == kMissingRevisions) {
+      if (gap.empty()) gap = fault.what;
+    } else {
+      // Page checksums prove that a record is what its writer stored.
+      tolerated.add(what, fault.kind == kInvalid && !tx.meta().root_checksum);
+    }
+  }));
+  if (!unreadable.empty()) return fail(Code::kCorruption, unreadable);
   return gap;
 }
 
 Result<DbComparison> check_db(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
-                              const std::function<void(double)>& progress) {
+                              const std::function<void(double)>& progress,
+                              ToleratedFaults& tolerated) {
   TRUSS_ASSIGN(const auto db, bolt::DB::open(fs, dir.db, {.read_only = true, .low_memory = true}));
   TRUSS_ASSIGN(auto tx, db->begin_read());
   TRUSS_TRY(read_pages(tx, progress));
-  TRUSS_ASSIGN(const std::string gap, check_history(tx));
-  TRUSS_TRY(schema::read_leases(tx));
-  TRUSS_TRY(schema::read_alarms(tx));
-  TRUSS_TRY(schema::read_membership(tx));
+  TRUSS_TRY(check_around_tree(fs, dir.db, tx, tolerated));
+  TRUSS_ASSIGN(const std::string gap, check_records(tx, tolerated));
   if (!gap.empty()) return DbComparison{.missing = gap};
   return compare_with_log(fs, dir, evidence, tx);
 }
@@ -106,11 +126,12 @@ void check_previous_transaction(FileSystem& files, const std::string& path, Evid
 /// Checks the newest transaction, and retries if a concurrent commit may have caused a finding. If
 /// that happens in every attempt, it sets `db_unsettled` and falls back to bolt::check_live().
 Result<> examine_newest(FileSystem& files, const DataDir& dir, Evidence& evidence,
-                        const std::function<void(double)>& progress) {
+                        const std::function<void(double)>& progress, ToleratedFaults& tolerated) {
   for (int i = 1; i <= kExaminations; ++i) {
     TRUSS_ASSIGN(const auto file, files.open(dir.db, {}));
     TRUSS_ASSIGN(const auto watch, bolt::CommitWatch::begin(*file));
-    const auto fit = check_db(files, dir, evidence, progress);
+    const auto fit = check_db(files, dir, evidence, progress, tolerated);
+    if (watch.moved_on()) tolerated = {};
     if (!fit && fit.error().code != Code::kCorruption) return Unexpected(fit.error());
     if ((!fit || !fit->mismatch.empty() || !fit->missing.empty()) && watch.moved_on()) continue;
     if (fit) {
@@ -163,16 +184,33 @@ Result<> examine_values(FileSystem& files, const DataDir& dir, Evidence& evidenc
   return {};
 }
 
+/// Reports a tolerated fault, unless another finding already makes the database unusable.
+void report_tolerated(const ToleratedFaults& tolerated, Evidence& evidence) {
+  if (evidence.db_lost() || !evidence.db_mismatch.empty()) return;
+  if (!tolerated.wrong_data.empty()) {
+    evidence.db_error = tolerated.wrong_data;
+    evidence.db_loads = evidence.db_wrong_values = true;
+  } else if (!tolerated.other.empty()) {
+    std::string& remark = evidence.db_unchecked;
+    remark =
+        "the database has a fault that does not keep a member from starting: " + tolerated.other +
+        (remark.empty() ? "" : "; ") + remark;
+  }
+}
+
 }  // namespace
 
 Result<> examine_db(FileSystem& fs, const DataDir& dir, Evidence& evidence,
                     const std::function<void(double)>& progress) {
   if (!evidence.has_db || evidence.db_empty) return {};
   tool::UnlockedFiles files(fs);
-  if (evidence.db) TRUSS_TRY(examine_newest(files, dir, evidence, progress));
+  ToleratedFaults tolerated;
+  if (evidence.db) TRUSS_TRY(examine_newest(files, dir, evidence, progress, tolerated));
   if (!evidence.db_unsettled) check_previous_transaction(files, dir.db, evidence);
   if (!evidence.db || evidence.db_before || (evidence.db_lost() && !evidence.db_loads)) return {};
-  return examine_values(files, dir, evidence);
+  TRUSS_TRY(examine_values(files, dir, evidence));
+  report_tolerated(tolerated, evidence);
+  return {};
 }
 
 }  // namespace truss::waltool

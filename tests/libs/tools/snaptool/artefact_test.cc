@@ -51,11 +51,11 @@ void check_db(const std::string& path, const Value& db, bool hashed) {
         faults.push_back(std::string(place) + ": " + what);
       }).value();
   CHECK(faults == std::vector<std::string>{});
-  CHECK(found.tombstones == db["tombstones"].GetUint64());
-  CHECK(found.live_keys == db["live_keys"].GetUint64());
-  CHECK(found.members == db["members"].Size());
-  CHECK(found.leases == db["buckets"]["lease"]["entries"].GetUint64());
-  CHECK(found.records == db["buckets"]["key"]["entries"].GetUint64());
+  CHECK(found.counts.value().tombstones == db["tombstones"].GetUint64());
+  CHECK(found.counts.value().live_keys == db["live_keys"].GetUint64());
+  CHECK(found.members.value().size() == db["members"].Size());
+  CHECK(found.leases.value() == db["buckets"]["lease"]["entries"].GetUint64());
+  CHECK(found.counts.value().records == db["buckets"]["key"]["entries"].GetUint64());
   CHECK(snaptool_test::contents(file) == before);
 }
 

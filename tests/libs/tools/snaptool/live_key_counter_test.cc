@@ -67,16 +67,16 @@ TEST_CASE("a key met twice is noticed among as many as are remembered") {
 }
 
 TEST_CASE("keys that differ in one bit or in length have different fingerprints") {
-  std::set<truss::snaptool::Fingerprint> seen;
+  std::set<truss::schema::Fingerprint> seen;
   std::size_t made = 0;
   for (std::size_t size = 0; size < 40; ++size) {
     std::string key(size, '\0');
-    seen.insert(truss::snaptool::fingerprint(key));
+    seen.insert(truss::schema::fingerprint(key));
     ++made;
     for (std::size_t bit = 0; bit < size * 8; ++bit) {
       std::string other = key;
       other[bit / 8] = static_cast<char>(1u << (bit % 8));
-      seen.insert(truss::snaptool::fingerprint(other));
+      seen.insert(truss::schema::fingerprint(other));
       ++made;
     }
   }

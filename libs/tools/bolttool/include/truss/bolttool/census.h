@@ -46,24 +46,9 @@ struct Census {
   std::uint64_t faults = 0;
   std::string first_fault;
 };
+/// Verifies every checksum, unless the image was opened for its raw pages.
 /// \param progress  told of the pages reached so far
 Census take_census(const Image& image,
                    const std::function<void(std::uint64_t pages)>& progress = {});
-
-/// A bucket as its element has it: as_bucket() reads that, find_bucket() goes there from the top.
-/// Errors: kNotFound, kCorruption.
-struct FoundBucket {
-  std::uint64_t root = 0;  ///< 0: inline
-  std::uint64_t sequence = 0;
-  bolt::PageRef inlined;
-};
-Result<FoundBucket> as_bucket(const Image& image, const bolt::KeyValue& kv);
-Result<FoundBucket> find_bucket(const Image& image, const std::vector<std::string>& path);
-/// The pair with this key in a bucket, or nullopt. Errors: kCorruption.
-Result<std::optional<bolt::KeyValue>> find_pair(const Image& image, const FoundBucket& bucket,
-                                                ByteView key);
-/// As for_each_pair, of a bucket; backwards if `reverse`.
-Result<> for_each_pair(const Image& image, const FoundBucket& bucket, bool reverse,
-                       const std::function<bool(const bolt::KeyValue&)>& visit);
 
 }  // namespace truss::bolttool

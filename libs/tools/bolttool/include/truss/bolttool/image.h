@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "truss/bolt/inspection.h"
 #include "truss/bolt/meta.h"
 #include "truss/bolt/meta_pages.h"
 #include "truss/bolt/page.h"
@@ -20,13 +21,14 @@ struct MetaPage {
 };
 
 /// A bolt file opened to be looked at: nothing is ever written, a shared lock is taken if nobody
-/// holds it for writing, and no byte is trusted. *Thread:* any once opened.
+/// holds it for writing, and no byte is trusted. *Thread:* any once opened, but tx() on one.
 class Image {
  public:
   struct Options {
     int slot = -1;                ///< read the state of this meta page; -1: the newest
     bool pages_only = false;      ///< for salvage: no valid meta page is needed
     std::uint32_t page_size = 0;  ///< with pages_only: 0 = told by the meta pages or a guess
+    bool raw = false;  ///< for commands that show raw pages: a wrong checksum hides no page
   };
   /// \param path  a bolt file, or a data directory of etcd
   /// Errors: kNotFound and others of the file system; kCorruption if there is no valid meta page.
@@ -38,8 +40,12 @@ class Image {
   const bolt::View& view() const { return view_; }
   /// Of the state that is read. Without a valid one (pages_only): all zero.
   const bolt::Meta& meta() const { return meta_; }
+  /// The state that is read. Its keys and values point into view().
+  bolt::Tx& tx() const { return *tx_; }
+  bool raw() const { return raw_; }
   int slot() const { return slot_; }
   const std::array<MetaPage, 2>& metas() const { return metas_; }
+  const std::vector<bolt::MetaFault>& meta_faults() const { return meta_faults_; }
 
   /// Others hold the file for writing: the state read may be overwritten meanwhile.
   bool live() const { return live_; }
@@ -66,7 +72,10 @@ class Image {
   bolt::Meta meta_;
   int slot_ = 0;
   std::array<MetaPage, 2> metas_;
+  std::vector<bolt::MetaFault> meta_faults_;
   std::optional<bolt::CommitWatch> watch_;
+  std::unique_ptr<bolt::Tx> tx_;
+  bool raw_ = false;
   bool live_ = false;
   bool older_ = false;  ///< the state that is read is not the newest
 };

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "truss/bolttool/census.h"
+#include "truss/bolttool/buckets.h"
 
 namespace truss::bolttool {
 
@@ -35,11 +35,7 @@ class PrefixFilter {
 /// Searches etcd's bucket `key` for the first record of the revision `word`, even if that is a
 /// deletion, or else for the newest record of the etcd key `word`. It may read the whole bucket.
 /// Errors: kCorruption if an unreadable record could be the result.
-Result<std::optional<bolt::KeyValue>> find_record(const Image& image, const FoundBucket& bucket,
+Result<std::optional<bolt::KeyValue>> find_record(const Image& image, const bolt::Bucket& bucket,
                                                   const std::string& word);
-
-/// Verifies the whole tree if it has checksums, because a search misses a key with a corrupt byte.
-/// Errors: kCorruption, naming the first corrupt page.
-Result<> verify_checksums(const Image& image);
 
 }  // namespace truss::bolttool

@@ -65,12 +65,15 @@ struct UsageOptions {
   std::optional<std::uint64_t> depth = 1;
 };
 
-/// The parts of an etcd database. They add up to the size of the file.
+/// The parts of an etcd database. The sizes add up to the size of the file.
 struct SpaceTotals {
   Weight keys;
-  std::uint64_t free = 0;          ///< free and lost pages
-  std::uint64_t preallocated = 0;  ///< past the high-water mark
-  std::uint64_t overhead = 0;      ///< all other bytes
+  std::uint64_t free = 0;                 ///< free and lost pages
+  std::uint64_t preallocated = 0;         ///< past the high-water mark
+  std::uint64_t overhead = 0;             ///< all other bytes
+  std::uint64_t leases = 0;               ///< the number of leases that have not ended
+  std::uint64_t leases_without_keys = 0;  ///< the number of those that no live key is attached to
+  std::uint64_t undecodable = 0;          ///< the number of records, which count as overhead
 };
 
 /// One record of etcd's bucket `key`. Its views point into the image.
@@ -99,7 +102,7 @@ class SpaceUsage {
   /// Assigns every byte of the file to exactly one row.
   std::vector<UsageRow> rows(const UsageOptions& options) const;
   SpaceTotals totals() const;
-  bool has_leased_keys() const;
+  bool has_leases() const;
 
  private:
   struct Impl;

@@ -14,7 +14,7 @@ struct EtcdSummary {
   std::int64_t revision = 1;  ///< newest, or the compacted one if larger
   std::optional<std::int64_t> scheduled_compact;
   std::optional<std::int64_t> finished_compact;
-  std::uint64_t consistent_index = 0;
+  std::optional<std::uint64_t> consistent_index;
   std::optional<std::uint64_t> term;
   std::string storage_version;
   std::string cluster_version;

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "truss/bolttool/census.h"
+#include "truss/bolttool/buckets.h"
 
 /// Resolves bucket names and keys from the command line, given either in printed form or as raw
 /// bytes.
@@ -26,7 +26,7 @@ Result<std::vector<std::string>> resolve_bucket(const Image& image,
 /// Returns the pair in `bucket` whose key `word` denotes, or nullopt if there is none.
 /// \param decoded  the bucket path that selects etcd's key syntax, as in parse_key()
 /// Errors: kCorruption.
-Result<std::optional<bolt::KeyValue>> resolve_pair(const Image& image, const FoundBucket& bucket,
+Result<std::optional<bolt::KeyValue>> resolve_pair(const Image& image, const bolt::Bucket& bucket,
                                                    const std::vector<ByteView>& decoded,
                                                    const std::string& word);
 

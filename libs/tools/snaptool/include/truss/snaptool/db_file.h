@@ -4,6 +4,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "truss/bolt/bolt.h"
 #include "truss/common/error.h"
@@ -25,9 +26,8 @@ Result<std::string> db_path_of(FileSystem& fs, const std::string& path);
 /// True for the db of a member's directory: it never has a SHA-256.
 bool is_members_own(FileSystem& fs, const std::string& path);
 
-/// True if a file of that size carries a SHA-256 behind its image.
-/// *Errors:* kCorruption if the size is neither that of an image nor of an image with a hash: the
-/// file was cut off, or has grown.
+/// Returns recovery::carries_hash(): whether a file of that size has a SHA-256 after its image.
+/// *Errors:* kCorruption if the file was cut off, or has grown.
 Result<bool> carries_hash(const std::string& path, std::uint64_t file_bytes,
                           std::uint32_t page_size);
 
@@ -48,6 +48,7 @@ class DbFile {
 
   const std::string& path() const;
   std::uint64_t file_bytes() const;
+  Lock lock() const;
   bolt::DB& db();
   bolt::Tx& tx();
 
@@ -86,6 +87,9 @@ Result<> check_has_keys(DbFile& file);
 /// Describes the damage if one of the two meta pages is corrupt, because the last commit may then
 /// be lost. Returns an empty string otherwise.
 std::string lost_meta_page(FileSystem& fs, const std::string& path);
+
+/// Returns one line for each fault of the two meta pages, including those that lose no commit.
+std::vector<std::string> meta_page_faults(FileSystem& fs, const std::string& path);
 
 /// Counts the faults of the page structure. *Errors:* kCorruption naming the first of them.
 Result<> check_pages(DbFile& file);

@@ -1,8 +1,11 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
+#include <vector>
 
+#include "truss/cluster/member.h"
 #include "truss/snaptool/db_file.h"
 
 namespace truss::snaptool {
@@ -17,6 +20,8 @@ struct Status {
   std::string version;            ///< storage version, "3.6.0"; empty before 3.6
   bool hashed = false;            ///< a SHA-256 follows the image, and it was found right
   bool has_key_bucket = false;    ///< false: a bolt file that is not an etcd database
+  /// Empty if the membership cannot be decoded.
+  std::optional<std::vector<cluster::Member>> members{};
 };
 
 struct StatusOptions {

@@ -4,7 +4,7 @@
 
 #include "truss/common/coding.h"
 
-namespace truss::snaptool {
+namespace truss::schema {
 
 /// 128 bits that stand for a key where a million keys would take too much memory. Two keys of one
 /// file share one with a probability below 2^-80.
@@ -52,4 +52,4 @@ inline Fingerprint fingerprint(ByteView key) {
   return {a, b};
 }
 
-}  // namespace truss::snaptool
+}  // namespace truss::schema
