@@ -59,6 +59,7 @@ struct PasswordWorkers::Impl {
   struct Worker {
     std::unique_ptr<Executor> loop;
     bool busy = false;
+    bool yields = false;  ///< the current job runs at a low priority
   };
 
   Impl(Runtime& runtime, PasswordOptions given)
@@ -95,9 +96,11 @@ struct PasswordWorkers::Impl {
       const std::lock_guard lock(mutex);
       if (jobs.empty()) {
         worker.busy = false;
+        taken_in_a_row = 0;
         return;
       }
       job = jobs.pop();
+      worker.yields = ++taken_in_a_row > options.flood_after && &worker != &workers.front();
     }
     const bool late = clock.now() - job.since > options.patience;
     if (late) {
@@ -115,10 +118,10 @@ struct PasswordWorkers::Impl {
     worker.loop->post([this, &worker] { work(worker); });
   }
 
-  /// Runs bcrypt. A thread cannot raise its priority again, so every worker but the first uses a
+  /// Runs bcrypt. A thread cannot raise its priority again, so a worker that yields uses a
   /// temporary thread instead of lowering the priority of a pooled one.
   void compute(const Worker& worker, const std::function<void()>& bcrypt) {
-    if (&worker == &workers.front()) return bcrypt();
+    if (!worker.yields) return bcrypt();
     try {
       Thread("password", [&] {
         options.on_spare_thread();
@@ -162,8 +165,9 @@ struct PasswordWorkers::Impl {
   bool stopping = false;
   PasswordCache cache;
   Jobs jobs;
-  TextMap<CheckDones> waiters;  ///< the callbacks waiting for each check, by MAC
-  std::vector<Worker> workers;  // declared last, because its threads use the members above
+  std::size_t taken_in_a_row = 0;  ///< jobs taken since a worker last found the queue empty
+  TextMap<CheckDones> waiters;     ///< the callbacks waiting for each check, by MAC
+  std::vector<Worker> workers;     // declared last, because its threads use the members above
 };
 
 PasswordWorkers::PasswordWorkers(Runtime& runtime, PasswordOptions options)

@@ -145,3 +145,23 @@ TEST_CASE("requests after the stop fail because the server has stopped") {
   workers.check("alice", "", "x", note);
   CHECK(errors == std::vector<std::string>(2, "etcdserver: server stopped"));
 }
+
+TEST_CASE("only a flood of logins is hashed at a low priority") {
+  truss::testing::SimRuntime runtime(1);
+  PasswordOptions options = cheap();
+  options.flood_after = 4;
+  int yielded = 0;
+  options.on_spare_thread = [&] { ++yielded; };
+  PasswordWorkers workers(runtime, options);
+  const auto log_in_together = [&](int users) {
+    yielded = 0;
+    for (int i = 0; i < users; ++i) workers.check(std::to_string(i), "", "x", [](Result<bool>) {});
+    runtime.run_until_idle();
+    return yielded;
+  };
+  for (int round = 0; round < 4; ++round) CHECK(log_in_together(2) == 0);
+  const int during_flood = log_in_together(30);
+  CHECK(during_flood > 0);
+  CHECK(during_flood < 26);
+  CHECK(log_in_together(4) == 0);
+}

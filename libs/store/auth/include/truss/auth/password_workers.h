@@ -20,9 +20,13 @@ struct PasswordOptions {
   Duration patience = std::chrono::seconds(5);  ///< requests queued for longer than this time out
   /// How long a successful password check stays cached after its last use.
   Duration remembered = std::chrono::minutes(1);
-  /// Runs at startup on every worker thread except the first, so that the owner can lower their
-  /// priority. The first thread keeps its normal CPU share. Otherwise, no login would succeed on a
-  /// busy machine, and the clients' retries would keep the machine busy.
+  /// A flood begins when the workers have taken this many passwords without finding the queue
+  /// empty, and ends when one finds it empty.
+  std::size_t flood_after = 32;
+  /// During a flood, every worker but the first hashes on a temporary thread that first runs this
+  /// function, so that the owner can lower its priority. A low priority also yields to other
+  /// programs, so it is not used otherwise. The first worker always keeps its CPU share, or no
+  /// login would succeed on a busy machine, and the clients' retries would keep the machine busy.
   std::function<void()> on_spare_thread = [] {};
 };
 
