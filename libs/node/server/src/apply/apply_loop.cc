@@ -335,7 +335,9 @@ bool ApplyLoop::apply_to_data(const LogRequest& request) {
   mvcc::ResponseReads reads(may_read(request) && p_.waiters.waiting(request.id) ? kDeferLarge
                                                                                 : kSkip);
   ChangeLog* const change_log = p_.waiters.change_log();
-  Change change = change_log != nullptr ? prepare_change(request) : Change();
+  const bool is_own_txn = std::holds_alternative<mvcc::TxnRequest>(request.op) &&
+                          RequestIds::is_from(member_.id, request.id);
+  Change change = change_log != nullptr || is_own_txn ? prepare_change(request) : Change();
   const MonoTime start = member_.clock().now();
   Applier::Answer answer = applier_.apply(request, applied_ + 1, &reads);
   const bool succeeded = answer.has_value();
@@ -348,7 +350,9 @@ bool ApplyLoop::apply_to_data(const LogRequest& request) {
   Waiters::Applied waiter = p_.waiters.take_applied(request.id);
   origin_ = std::move(waiter.origin);
   if (origin_ != nullptr) origin_->applied_in(member_.clock().now() - start);
-  if (change_log != nullptr) report_change(*change_log, request, std::move(change));
+  if (change_log != nullptr || (is_own_txn && origin_ != nullptr && origin_->needs_outcome())) {
+    report_change(request, std::move(change));
+  }
   if (!waiter.done) return succeeded;
   if (succeeded && reads.has_deferred()) {
     complete_response(p_.response_executor, std::move(reads), *std::move(answer),
@@ -374,10 +378,11 @@ Change ApplyLoop::prepare_change(const LogRequest& request) const {
 
 /// Reports the revision that this member's request has created, if any. The response does not show
 /// that: a deletion may find no key, and a write over the quota is applied although it fails.
-void ApplyLoop::report_change(ChangeLog& log, const LogRequest& request, Change change) {
+void ApplyLoop::report_change(const LogRequest& request, Change change) {
   if (p_.store.current_revision() < change.revision) return;
   if (origin_ != nullptr) return origin_->changed(std::move(change));
-  if (RequestIds::is_from(member_.id, request.id)) log.missed(change.revision, change.revision);
+  if (!RequestIds::is_from(member_.id, request.id)) return;
+  p_.waiters.change_log()->missed(change.revision, change.revision);
 }
 
 /// A new leader has now applied all earlier terms, so it may expire leases and decide the version.

@@ -108,7 +108,7 @@ class ApplyLoop final : public StateMachine {
   bool apply_request(const LogRequest& request, bool fresh);
   bool apply_to_data(const LogRequest& request);
   Change prepare_change(const LogRequest& request) const;
-  void report_change(ChangeLog& log, const LogRequest& request, Change change);
+  void report_change(const LogRequest& request, Change change);
   void on_became_leader();
   void apply_conf_change(const raft::Entry& entry, bool fresh);
   void record_peer(const raft::ConfChange& change, const Member& peer);

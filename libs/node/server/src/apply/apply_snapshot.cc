@@ -122,12 +122,14 @@ void ApplyLoop::begin_install(raft::Snapshot snapshot) {
   });
 }
 
-/// Tells the change log, which records the revisions that this member's proposals create, that it
-/// may have missed some: the snapshot may contain pending proposals, which are then never applied.
+/// The snapshot may contain this member's pending proposals, which are then never applied. This
+/// function tells their origins, and the change log, which records the revisions that they create.
 void ApplyLoop::report_skipped_revisions(std::int64_t first) {
   ChangeLog* const log = p_.waiters.change_log();
   const std::int64_t last = p_.store.current_revision();
-  if (log != nullptr && first <= last && p_.waiters.has_undecided()) log->missed(first, last);
+  if (first > last) return;
+  if (log != nullptr && p_.waiters.has_undecided()) log->missed(first, last);
+  for (const auto& origin : p_.waiters.undecided_origins()) origin->may_be_in_snapshot();
 }
 
 void ApplyLoop::finish_install(const raft::Snapshot& snapshot) {

@@ -53,7 +53,7 @@ Waiters::Applied Waiters::take_applied(std::uint64_t id) {
 
 void Waiters::remember_failed(Shard& s, std::uint64_t id,
                               std::shared_ptr<RequestOrigin> origin) const {
-  if (origin == nullptr || change_log() == nullptr) return;
+  if (origin == nullptr || (change_log() == nullptr && !origin->needs_outcome())) return;
   s.failed.emplace(id, std::move(origin));
   if (s.failed.size() > kMaxFailedPerShard) s.failed.erase(s.failed.begin());
 }
@@ -68,6 +68,21 @@ bool Waiters::has_undecided() const {
     std::lock_guard lock(s.mutex);
     return !s.waiting.empty() || !s.failed.empty();
   });
+}
+
+std::vector<std::shared_ptr<RequestOrigin>> Waiters::undecided_origins() const {
+  std::map<std::uint64_t, std::shared_ptr<RequestOrigin>> by_id;
+  for (const Shard& s : shards_) {
+    std::lock_guard lock(s.mutex);
+    by_id.insert(s.failed.begin(), s.failed.end());
+    for (const auto& [id, waiter] : s.waiting) {
+      if (waiter.origin != nullptr) by_id.emplace(id, waiter.origin);
+    }
+  }
+  std::vector<std::shared_ptr<RequestOrigin>> origins;
+  origins.reserve(by_id.size());
+  for (auto& [id, origin] : by_id) origins.push_back(std::move(origin));
+  return origins;
 }
 
 bool Waiters::waiting(std::uint64_t id) const {

@@ -19,8 +19,8 @@ namespace truss::server {
 /// Callbacks of requests on their way through the log, by request id. Each runs exactly once:
 /// answered, failed, expired or stopped. Callbacks never run under a lock.
 ///
-/// A request that has failed may still be applied. With a change log, the origins of the latest
-/// such requests are therefore kept. Thread: any.
+/// A request that has failed may still be applied. The origins of the latest such requests are
+/// therefore kept if there is a change log or they need the outcome. Thread: any.
 class Waiters {
  public:
   using Callback = Server::ApplyCallback;
@@ -59,6 +59,8 @@ class Waiters {
   ChangeLog* change_log() const { return change_log_.load(std::memory_order_acquire); }
   /// Whether a request is waiting, or has failed and may still be applied.
   bool has_undecided() const;
+  /// Returns the known origins of those requests.
+  std::vector<std::shared_ptr<RequestOrigin>> undecided_origins() const;
 
  private:
   struct Waiter {

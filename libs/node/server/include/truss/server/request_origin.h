@@ -27,9 +27,16 @@ class RequestOrigin {
  public:
   virtual ~RequestOrigin() = default;
   virtual ClientNames client() const = 0;
-  /// Reports that the proposal has created a revision, if the server has a ChangeLog. The call
-  /// precedes the response, unless the request has already failed, for example with a timeout.
+  /// Whether this is the origin of a transaction that needs changed() even without a ChangeLog.
+  /// Thread: any.
+  virtual bool needs_outcome() const { return false; }
+  /// Reports that the proposal has created a revision, if the server has a ChangeLog or the origin
+  /// needs the outcome. The call precedes the response, unless the request has already failed, for
+  /// example with a timeout.
   virtual void changed(Change change) = 0;
+  /// Reports that the member has installed a snapshot that may contain the proposal. If it does,
+  /// changed() is never called.
+  virtual void may_be_in_snapshot() {}
   /// Reports how long this member took to apply the proposal, in the same order as changed().
   virtual void applied_in(Duration /*time*/) {}
 };
