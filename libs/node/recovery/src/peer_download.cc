@@ -29,7 +29,8 @@ std::vector<Member> listed_peers(const RepairPeers& peers, const Services& env) 
                                                             Poll::Answer answer) {
         queries.members(url, timeout, std::move(answer));
       },
-      [done = std::move(promise)](auto all) mutable { done.set_value(std::move(all)); });
+      [done = std::move(promise)](auto all) mutable { done.set_value(std::move(all)); },
+      [cluster = peers.cluster](const auto& list) { return list && list->cluster == cluster; });
   for (auto& list : await(peers.peer_rpc.executor(), std::move(lists))) {
     if (!list || list->cluster != peers.cluster) continue;
     std::erase_if(list->members, [&](const Member& member) { return member.id == peers.self; });

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <future>
+#include <set>
 #include <utility>
 
 #include "truss/client/error_kind.h"
@@ -10,6 +11,7 @@
 #include "truss/common/await.h"
 #include "truss/common/own_files.h"
 #include "truss/recovery/lost_data.h"
+#include "truss/recovery/peer_poll.h"
 
 /// Implements --rejoin for a member that has lost its data. prepare() finds the cluster, checks the
 /// preconditions, writes the marker file, removes the old identity, adds a new one, and configures
@@ -44,24 +46,19 @@ bool is_transient(const Error& error) {
          kind == kUnsupportedByLearner || kind == kPeerUrlsExist;
 }
 
-/// Sends a query to each URL concurrently, and returns the responses that arrive.
-template <class T, class Query>
-std::vector<T> query_all(Executor& executor, const std::vector<std::string>& urls, Query query) {
-  std::vector<std::future<Result<T>>> futures;
-  for (const std::string& url : urls) {
-    std::promise<Result<T>> promise;
-    futures.push_back(promise.get_future());
-    query(url, [promise = std::move(promise)](Result<T> response) mutable {
-      promise.set_value(std::move(response));
-    });
-  }
-  std::vector<T> responses;
-  for (auto& future : futures) {
-    if (Result<T> response = await(executor, std::move(future))) {
-      responses.push_back(*std::move(response));
-    }
-  }
-  return responses;
+/// Sends a query to each URL concurrently, and returns the results in the order of `urls`. A result
+/// that is `decisive` ends the wait for the others.
+template <class T>
+std::vector<Result<T>> query_all(Executor& executor, const std::vector<std::string>& urls,
+                                 typename recovery::PeerPoll<T>::Question query,
+                                 typename recovery::PeerPoll<T>::Decisive decisive) {
+  std::promise<std::vector<Result<T>>> promise;
+  auto future = promise.get_future();
+  recovery::PeerPoll<T>::begin(
+      recovery::one_target_per_url(urls), std::move(query),
+      [done = std::move(promise)](auto all) mutable { done.set_value(std::move(all)); },
+      std::move(decisive));
+  return await(executor, std::move(future));
 }
 
 bool share_a_url(const std::vector<std::string>& a, const std::vector<std::string>& b) {
@@ -149,11 +146,12 @@ bool Rejoin::is_old_identity(const Member& member) const {
 
 // --- Finding the cluster ---------------------------------------------------------------------
 
-std::vector<cluster::PeerMembers> Rejoin::member_lists_at(
-    const std::vector<std::string>& urls) const {
-  return query_all<cluster::PeerMembers>(env_.executor, urls, [this](const auto& url, auto done) {
+std::vector<Rejoin::MemberList> Rejoin::member_lists_at(
+    const std::vector<std::string>& urls, std::function<bool(const MemberList&)> decisive) const {
+  const auto query = [this](const auto& url, auto done) {
     env_.queries.members(url, kRejoinQueryTimeout, std::move(done));
-  });
+  };
+  return query_all<cluster::PeerMembers>(env_.executor, urls, query, std::move(decisive));
 }
 
 /// The cluster's ID cannot be computed from the flags after the cluster has grown or been restored.
@@ -167,14 +165,21 @@ std::optional<cluster::PeerMembers> Rejoin::find_cluster() const {
   }
   // A member that is joining or rejoining accepts a cluster with any ID.
   const bool expects_any = !config_.new_cluster || has_begun() || is_marked_wiped();
-  std::optional<cluster::PeerMembers> found;
-  for (cluster::PeerMembers& list : member_lists_at(others)) {
-    if (std::none_of(list.members.begin(), list.members.end(), server::has_run)) continue;
-    const cluster::Member* self = find_self(list.members);
+  const auto is_acceptable = [&](const MemberList& list) {
+    if (!list || std::ranges::none_of(list->members, server::has_run)) return false;
+    const cluster::Member* self = find_self(list->members);
     const bool knows_self = self != nullptr && (self->name == config_.name || self->name.empty());
-    if (!expects_any && !knows_self && list.cluster != bootstrap_cluster_id(config_)) continue;
-    if (self != nullptr && server::has_run(*self)) return std::move(list);
-    if (!found || self != nullptr) found = std::move(list);
+    return expects_any || knows_self || list->cluster == bootstrap_cluster_id(config_);
+  };
+  const auto is_preferred = [&](const MemberList& list) {
+    const cluster::Member* self = is_acceptable(list) ? find_self(list->members) : nullptr;
+    return self != nullptr && server::has_run(*self);
+  };
+  std::optional<cluster::PeerMembers> found;
+  for (MemberList& list : member_lists_at(others, is_preferred)) {
+    if (is_preferred(list)) return *std::move(list);
+    if (!is_acceptable(list)) continue;
+    if (!found || find_self(list->members) != nullptr) found = *std::move(list);
   }
   return found;
 }
@@ -204,7 +209,8 @@ Result<> Rejoin::check_not_running(const cluster::Member* self) const {
   if (self != nullptr && self->peer_urls != urls) {
     urls.insert(urls.end(), self->peer_urls.begin(), self->peer_urls.end());
   }
-  if (member_lists_at(urls).empty()) return {};
+  const auto responds = [](const MemberList& list) { return list.has_value(); };
+  if (std::ranges::none_of(member_lists_at(urls, responds), responds)) return {};
   return refuse("--rejoin: " + config_.name +
                 " is running and responds at its peer URL; stop it first, or check --name");
 }
@@ -215,8 +221,8 @@ Result<> Rejoin::check_can_return(const std::vector<client::Member>& members,
                                   const client::Member& old) const {
   std::uint32_t learners = 0;
   std::size_t voters = 0;
-  std::size_t responding = 0;
-  std::vector<std::string> responding_urls;
+  std::vector<std::string> voter_urls;
+  std::vector<std::size_t> voter_of_url;
   for (const client::Member& other : members) {
     if (other.id == old.id) continue;
     const bool is_namesake = other.name == config_.name && old.name != config_.name;
@@ -230,10 +236,19 @@ Result<> Rejoin::check_can_return(const std::vector<client::Member>& members,
       continue;
     }
     ++voters;
-    if (member_lists_at(other.peer_urls).empty()) continue;
-    ++responding;
-    responding_urls.insert(responding_urls.end(), other.peer_urls.begin(), other.peer_urls.end());
+    voter_urls.insert(voter_urls.end(), other.peer_urls.begin(), other.peer_urls.end());
+    voter_of_url.resize(voter_urls.size(), voters);
   }
+  // Every voter counts, because the oldest one decides the rules.
+  const std::vector<MemberList> lists = member_lists_at(voter_urls, nullptr);
+  std::set<std::size_t> responding_voters;
+  std::vector<std::string> responding_urls;
+  for (std::size_t i = 0; i < lists.size(); ++i) {
+    if (!lists[i]) continue;
+    responding_voters.insert(voter_of_url[i]);
+    responding_urls.push_back(voter_urls[i]);
+  }
+  const std::size_t responding = responding_voters.size();
   TRUSS_ASSIGN(const cluster::CompatLevel level, check_version(responding_urls));
   const std::uint32_t limit = level < cluster::CompatLevel::k36 ? 1 : config_.max_learners;
   if (learners >= limit && old.is_learner && !was_voter()) {
@@ -261,16 +276,19 @@ Result<> Rejoin::check_can_return(const std::vector<client::Member>& members,
 /// Checks that this member can join at the cluster's version. Returns the lowest level of the
 /// servers, whose rules apply to a membership change even if the cluster's version is still 3.0.
 Result<cluster::CompatLevel> Rejoin::check_version(const std::vector<std::string>& urls) const {
-  const auto versions =
-      query_all<cluster::PeerVersions>(env_.executor, urls, [this](const auto& url, auto done) {
+  const auto versions = query_all<cluster::PeerVersions>(
+      env_.executor, urls,
+      [this](const auto& url, auto done) {
         env_.queries.version(url, kRejoinQueryTimeout, std::move(done));
-      });
+      },
+      nullptr);
   std::optional<cluster::Version> agreed;
   std::optional<cluster::Version> oldest;
-  for (const cluster::PeerVersions& response : versions) {
-    const auto own = cluster::parse_version(response.server);
+  for (const auto& response : versions) {
+    if (!response) continue;
+    const auto own = cluster::parse_version(response->server);
     if (own && (!oldest || *own < *oldest)) oldest = own;
-    const auto version = cluster::parse_version(response.cluster);
+    const auto version = cluster::parse_version(response->cluster);
     if (version && (!agreed || *version > *agreed)) agreed = version->minor_only();
   }
   if (!agreed) return fail(Code::kUnavailable, "no other member reports the cluster's version");
@@ -280,10 +298,14 @@ Result<cluster::CompatLevel> Rejoin::check_version(const std::vector<std::string
                   std::string(cluster::level_name(highest)) +
                   "; run the archive or image for that version, or check --compat");
   }
-  const auto downgrades = query_all<bool>(env_.executor, urls, [this](const auto& url, auto done) {
-    env_.queries.downgrade_enabled(url, kRejoinQueryTimeout, std::move(done));
-  });
-  if (std::find(downgrades.begin(), downgrades.end(), true) != downgrades.end()) {
+  const auto is_enabled = [](const Result<bool>& enabled) { return enabled.value_or(false); };
+  const auto downgrades = query_all<bool>(
+      env_.executor, urls,
+      [this](const auto& url, auto done) {
+        env_.queries.downgrade_enabled(url, kRejoinQueryTimeout, std::move(done));
+      },
+      is_enabled);
+  if (std::ranges::any_of(downgrades, is_enabled)) {
     return refuse("the cluster is being downgraded; wait until the downgrade has finished");
   }
   return cluster::nearest_level(oldest.value_or(*agreed));

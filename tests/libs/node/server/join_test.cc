@@ -310,3 +310,29 @@ TEST_CASE("a new member joins although the membership has changed since it was a
                   cluster.error("d"));
   CHECK(cluster.id("d") == raft::NodeId(2));
 }
+
+TEST_CASE("a joiner waits for a silent member only to learn whether it has run before") {
+  PeerCluster cluster(0);
+  FakePeer peer = fake_cluster();
+  peer.members.members.insert(peer.members.members.begin(),
+                              {.id = raft::NodeId(3), .peer_urls = {"http://0:1"}});
+  Duration limit = std::chrono::milliseconds(1100);
+  bool has_run = false;
+  SUBCASE("it is new") {}
+  SUBCASE("the second list shows that it has run") {
+    has_run = true;
+    limit = std::chrono::milliseconds(100);
+    FakePeer second = peer;
+    second.members.members.back().client_urls = {"http://d"};
+    cluster.wire.fake("http://b:1", second);
+    peer.members.members.push_back({.id = raft::NodeId(4), .peer_urls = {"http://b:1"}});
+  }
+  cluster.wire.fake("http://a:1", peer);
+  cluster.wire.connects = [](const auto&, const auto& to, bool) { return to != "http://0:1"; };
+  const MonoTime start = cluster.world.clock().now();
+  const bool joined = cluster.join("d", [](Config& config) {
+    config.initial_cluster = {{"0", {"http://0:1"}}, {"a", {"http://a:1"}}, {"d", {"http://d:1"}}};
+  });
+  CHECK_MESSAGE(joined == !has_run, cluster.error("d"));
+  CHECK(cluster.world.clock().now() - start < limit);
+}

@@ -92,6 +92,43 @@ TEST_CASE("with a silent member a cluster is 3.0.0 until that one has told its r
   CHECK(all_at(cluster, {"a", "b", "c"}, "3.5.0"));
 }
 
+TEST_CASE("a new cluster does not wait for the version of a member that never responds") {
+  for (std::uint64_t seed = 1; seed <= 6; ++seed) {
+    CAPTURE(seed);
+    PeerCluster cluster(
+        3, [](Config& c) { c.compat = CompatLevel::k36; }, seed);
+    cluster.kill("c");
+    cluster.wire.connects = [](const auto&, const std::string& to, bool) {
+      return to != PeerCluster::url("c");
+    };
+    REQUIRE(!cluster.leader().empty());
+    const MonoTime elected = cluster.world.clock().now();
+    for (const char* name : {"a", "b"}) REQUIRE(cluster[name].run_until_ready());
+    CHECK(cluster.world.clock().now() - elected < cluster.config("a").election_timeout);
+  }
+}
+
+TEST_CASE("a starting member does not take its empty membership for a cluster of one") {
+  for (std::uint64_t seed = 1; seed <= 6; ++seed) {
+    CAPTURE(seed);
+    PeerCluster cluster(
+        3, [](Config& c) { c.compat = c.name == "b" ? CompatLevel::k34 : CompatLevel::k36; }, seed);
+    bool has_internal_form = false;
+    cluster.wire.tap = [&](const raft::Message& message) {
+      for (const raft::Entry& entry : message.entries) {
+        if (entry.type != raft::EntryType::kNormal) continue;
+        for (PbReader in(entry.data.view()); in.next();) has_internal_form |= in.field() == 1301;
+      }
+    };
+    for (const char* name : kNames) REQUIRE(cluster[name].run_until_ready());
+    cluster.stop("a");
+    REQUIRE(cluster.start("a"));
+    REQUIRE(cluster["a"].run_until_ready());
+    CHECK_FALSE(has_internal_form);
+    cluster.wire.tap = nullptr;
+  }
+}
+
 TEST_CASE("a downgrade lowers the version, and is over when every member runs the older release") {
   PeerCluster cluster(3, [](Config& c) { c.compat = CompatLevel::k36; });
   REQUIRE(!cluster.leader().empty());

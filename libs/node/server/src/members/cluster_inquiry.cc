@@ -30,53 +30,63 @@ T wait_for(Executor& executor, Ask ask) {
 
 Result<PeerMembers> ClusterInquiry::members(const std::vector<std::string>& urls,
                                             Duration timeout) {
-  for (const std::string& url : urls) {
-    auto answer = wait_for<Result<PeerMembers>>(
-        executor_, [&](auto done) { queries_.members(url, timeout, std::move(done)); });
-    if (answer && answer->members.empty()) {
-      return fail(Code::kUnavailable, "failed to get raft cluster member(s) from the given URLs (" +
-                                          url + " lists no members)");
+  const auto has_members = [](const Result<PeerMembers>& list) {
+    return list && !list->members.empty();
+  };
+  auto lists = member_lists(one_target_per_url(urls), timeout, has_members);
+  std::string problem = "could not retrieve cluster information from the given URLs";
+  for (std::size_t i = 0; i < urls.size(); ++i) {
+    if (has_members(lists[i])) return std::move(lists[i]);
+    if (lists[i]) {
+      problem = "failed to get raft cluster member(s) from the given URLs (" + urls[i] +
+                " lists no members)";
+    } else if (lists[i].error().code != Code::kCanceled) {
+      logger_.warn("failed to get cluster response",
+                   {{"address", urls[i] + "/members"}, {"error", lists[i].error().message}});
     }
-    if (answer) return answer;
-    logger_.warn("failed to get cluster response",
-                 {{"address", url + "/members"}, {"error", answer.error().message}});
   }
-  return fail(Code::kUnavailable, "could not retrieve cluster information from the given URLs");
+  return fail(Code::kUnavailable, std::move(problem));
 }
 
-std::vector<Result<PeerMembers>> ClusterInquiry::member_lists(const std::vector<Member>& members,
-                                                              Duration timeout) {
+std::vector<Result<PeerMembers>> ClusterInquiry::member_lists(
+    const std::vector<Member>& members, Duration timeout,
+    PeerPoll<PeerMembers>::Decisive decisive) {
   using Poll = PeerPoll<PeerMembers>;
-  const auto question = [this, timeout](const std::string& url, Poll::Answer answer) {
-    queries_.members(url, timeout, std::move(answer));
+  const auto question = [&queries = queries_, timeout](const std::string& url,
+                                                       Poll::Answer answer) {
+    queries.members(url, timeout, std::move(answer));
   };
-  return wait_for<std::vector<Result<PeerMembers>>>(
-      executor_, [&](auto done) { Poll::begin(members, question, std::move(done)); });
+  return wait_for<std::vector<Result<PeerMembers>>>(executor_, [&](auto done) {
+    Poll::begin(members, question, std::move(done), std::move(decisive));
+  });
 }
 
 std::vector<std::optional<PeerVersions>> ClusterInquiry::versions(
-    const std::vector<Member>& members, Duration timeout) {
-  return wait_for<std::vector<std::optional<PeerVersions>>>(
-      executor_, [&](auto done) { poll_versions(queries_, members, timeout, std::move(done)); });
+    const std::vector<Member>& members, Duration timeout, DecisiveVersions decisive) {
+  return wait_for<std::vector<std::optional<PeerVersions>>>(executor_, [&](auto done) {
+    poll_versions(queries_, members, timeout, std::move(done), std::move(decisive));
+  });
 }
 
 std::vector<PeerHash> ClusterInquiry::hashes(const std::vector<Member>& members, ClusterId cluster,
-                                             std::int64_t revision, Duration timeout) {
+                                             const mvcc::HashKv& own, Duration timeout) {
   return wait_for<std::vector<PeerHash>>(executor_, [&](auto done) {
-    poll_hashes(queries_, members, cluster, revision, timeout, std::move(done));
+    poll_hashes(queries_, members, cluster, own.hash_revision, timeout, std::move(done),
+                differs_from(own));
   });
 }
 
 bool ClusterInquiry::downgrade_enabled(const std::vector<Member>& members, Duration timeout) {
-  for (const Member& member : members) {
-    for (const std::string& url : member.peer_urls) {
-      const auto answer = wait_for<Result<bool>>(executor_, [&](auto done) {
-        queries_.downgrade_enabled(tidy_url(url), timeout, std::move(done));
-      });
-      if (answer) return *answer;
-    }
-  }
-  return false;
+  using Poll = PeerPoll<bool>;
+  const auto question = [&queries = queries_, timeout](const std::string& url,
+                                                       Poll::Answer answer) {
+    queries.downgrade_enabled(url, timeout, std::move(answer));
+  };
+  const auto answers = wait_for<std::vector<Result<bool>>>(executor_, [&](auto done) {
+    Poll::begin(members, question, std::move(done),
+                [](const Result<bool>& answer) { return answer.has_value(); });
+  });
+  return std::ranges::any_of(answers, [](const auto& answer) { return answer.value_or(false); });
 }
 
 /// Compares the URLs as text, and then by their resolved addresses. A pod's DNS records appear

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "members/corruption.h"
+#include "members/version_poll.h"
 #include "truss/common/executor.h"
 #include "truss/common/log.h"
 #include "truss/server/vocabulary.h"
@@ -12,7 +13,8 @@
 namespace truss::server {
 
 /// Queries the members of a cluster before this member runs. Each call blocks until it has a
-/// result.
+/// result. The members are queried concurrently, and a `decisive` answer ends the wait for the
+/// others; see PeerPoll.
 ///
 /// Thread: the one that starts the server. `executor` is used only for waiting.
 class ClusterInquiry {
@@ -20,19 +22,19 @@ class ClusterInquiry {
   ClusterInquiry(PeerQueries& queries, Executor& executor, Clock& clock, Logger& logger)
       : queries_(queries), executor_(executor), clock_(clock), logger_(logger) {}
 
-  /// Returns the member list from the first URL that sends a readable response.
+  /// Returns the member list from the first URL that responds with one.
   /// Errors: no URL responded, or the list is empty. Source: etcdserver.getClusterFromRemotePeers.
   Result<PeerMembers> members(const std::vector<std::string>& urls, Duration timeout);
-  /// Returns the member list of each of `members`. They are queried concurrently.
+  /// Returns the member list of each of `members`.
   std::vector<Result<PeerMembers>> member_lists(const std::vector<Member>& members,
-                                                Duration timeout);
-  /// Returns the versions of each of `members`, or nullopt for a member that did not respond. They
-  /// are queried concurrently.
+                                                Duration timeout,
+                                                PeerPoll<PeerMembers>::Decisive decisive);
+  /// Returns the versions of each of `members`, or nullopt for a member that did not respond.
   std::vector<std::optional<PeerVersions>> versions(const std::vector<Member>& members,
-                                                    Duration timeout);
-  /// Returns each member's hash of its data at `revision`. They are queried concurrently.
+                                                    Duration timeout, DecisiveVersions decisive);
+  /// Returns each member's hash of its data at the revision of `own`, until one differs from it.
   std::vector<PeerHash> hashes(const std::vector<Member>& members, ClusterId cluster,
-                               std::int64_t revision, Duration timeout);
+                               const mvcc::HashKv& own, Duration timeout);
   /// Returns whether the first member that responds reports a downgrade, or false if none responds.
   bool downgrade_enabled(const std::vector<Member>& members, Duration timeout);
   /// Finds the member of `cluster` that has these URLs, or returns `cluster.end()`. URLs are

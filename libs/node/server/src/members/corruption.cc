@@ -7,19 +7,24 @@ namespace truss::server {
 
 void poll_hashes(PeerQueries& queries, const std::vector<Member>& members, ClusterId cluster,
                  std::int64_t revision, Duration timeout,
-                 absl::AnyInvocable<void(std::vector<PeerHash>)> done) {
+                 absl::AnyInvocable<void(std::vector<PeerHash>)> done, DecisiveHash decisive) {
   const auto question = [&queries, cluster, revision, timeout](const std::string& url,
                                                                auto answer) {
     queries.hash_kv(url, cluster, revision, timeout, std::move(answer));
   };
-  poll_members<PeerHashKv>(members, question, std::move(done));
+  poll_members<PeerHashKv>(members, question, std::move(done), std::move(decisive));
+}
+
+DecisiveHash differs_from(const mvcc::HashKv& own) {
+  return [own](const Result<PeerHashKv>& answer) {
+    return answer && answer->compact_revision == own.compact_revision && answer->hash != own.hash;
+  };
 }
 
 std::vector<raft::NodeId> differing(const mvcc::HashKv& own, const std::vector<PeerHash>& others) {
   std::vector<raft::NodeId> out;
   for (const PeerHash& other : others) {
-    if (!other.answer || other.answer->compact_revision != own.compact_revision) continue;
-    if (other.answer->hash != own.hash) out.push_back(other.member);
+    if (differs_from(own)(other.answer)) out.push_back(other.member);
   }
   return out;
 }

@@ -15,10 +15,16 @@ namespace truss::server {
 /// What one other member said of its data.
 using PeerHash = MemberAnswer<PeerHashKv>;
 
-/// Asks all of `members` for their hash at `revision`. `done` as PeerPoll's.
+using DecisiveHash = PeerPoll<PeerHashKv>::Decisive;
+
+/// Asks all of `members` for their hash at `revision`. See PeerPoll for `done` and `decisive`.
 void poll_hashes(PeerQueries& queries, const std::vector<Member>& members, ClusterId cluster,
                  std::int64_t revision, Duration timeout,
-                 absl::AnyInvocable<void(std::vector<PeerHash>)> done);
+                 absl::AnyInvocable<void(std::vector<PeerHash>)> done,
+                 DecisiveHash decisive = nullptr);
+
+/// Returns a test for an answer that makes differing() report its member.
+DecisiveHash differs_from(const mvcc::HashKv& own);
 
 /// The members whose hash at this one's revision differs although they have the same compact
 /// revision. One that is behind or has compacted further proves nothing and is left out.

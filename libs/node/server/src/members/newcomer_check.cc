@@ -32,19 +32,17 @@ std::string url_problem(const Result<PeerMembers>& answer) {
 
 void NewcomerCheck::check(const std::vector<std::string>& urls, DoneCallback done) {
   if (!needed(urls)) return done({});
-  std::vector<Member> each;
-  each.reserve(urls.size());
-  for (const std::string& url : urls) each.push_back({.id = raft::kNoNode, .peer_urls = {url}});
   using Poll = PeerPoll<PeerMembers>;
   Poll::begin(
-      std::move(each),
+      one_target_per_url(urls),
       [this](const std::string& url, Poll::Answer answer) {
         member_.env.queries.members(url, kNewcomerTimeout, std::move(answer));
       },
       [this, urls,
        done = std::move(done)](const std::vector<Result<PeerMembers>>& answers) mutable {
         done(check_responses(urls, answers));
-      });
+      },
+      [](const Result<PeerMembers>& answer) { return url_problem(answer).empty(); });
 }
 
 /// Whether the URLs must be probed. A URL that is already in use is not probed, because applying

@@ -32,4 +32,11 @@ VersionForm form_by_servers(CompatLevel level, const PolledVersions& others) {
   return all_known || some_new ? VersionForm::kInternal : VersionForm::kLegacy;
 }
 
+bool decides_form(const PolledVersions& others) {
+  return lowest_server(others) || std::ranges::any_of(others, [](const auto& answer) {
+           const auto version = answer ? parse_version(answer->server) : std::nullopt;
+           return version && *version < k36Cluster;
+         });
+}
+
 }  // namespace truss::server

@@ -17,5 +17,7 @@ std::optional<VersionForm> form_by_cluster(CompatLevel level, std::string_view c
                                            bool alone);
 /// By the versions of the other servers; one that is not known may be old.
 VersionForm form_by_servers(CompatLevel level, const PolledVersions& others);
+/// Whether the versions that are still unknown cannot change the result of form_by_servers().
+bool decides_form(const PolledVersions& others);
 
 }  // namespace truss::server

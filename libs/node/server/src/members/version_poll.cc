@@ -5,7 +5,7 @@
 namespace truss::server {
 
 void poll_versions(PeerQueries& queries, const std::vector<Member>& members, Duration timeout,
-                   absl::AnyInvocable<void(PolledVersions)> done) {
+                   absl::AnyInvocable<void(PolledVersions)> done, DecisiveVersions decisive) {
   PeerPoll<PeerVersions>::begin(
       members,
       [&queries, timeout](const std::string& url, PeerPoll<PeerVersions>::Answer answer) {
@@ -17,7 +17,8 @@ void poll_versions(PeerQueries& queries, const std::vector<Member>& members, Dur
           versions.push_back(answer ? std::optional(*std::move(answer)) : std::nullopt);
         }
         done(std::move(versions));
-      });
+      },
+      std::move(decisive));
 }
 
 std::optional<Version> lowest_server(const PolledVersions& versions) {

@@ -32,10 +32,9 @@ Result<> compare_with_peers(const ThisMember& member, mvcc::Backend& backend, mv
   member.logger().info("starting initial corruption check",
                        {{"local-member-id", id_text(member.id)}});
   TRUSS_ASSIGN(const mvcc::HashKv own, store.hash_kv(0));
-  const auto hashes =
-      inquiry.hashes(others, member.cluster, own.hash_revision, member.config.request_timeout());
+  const auto hashes = inquiry.hashes(others, member.cluster, own, member.config.request_timeout());
   for (const PeerHash& other : hashes) {
-    if (other.answer) continue;
+    if (other.answer || other.answer.error().code == Code::kCanceled) continue;
     member.logger().warn(
         "initial corruption check skipped a member because its hash could not be fetched",
         {{"remote-peer-id", id_text(other.member)},

@@ -94,7 +94,12 @@ Result<raft::NodeId> find_own_id(const Config& config, PeerMembers& fetched,
                                  ClusterInquiry& inquiry) {
   Result<raft::NodeId> self = match_members(config, fetched, inquiry);
   if (self) return self;
-  for (auto& list : inquiry.member_lists(fetched.members, kBootstrapTimeout)) {
+  const auto lists_self = [&](const Result<PeerMembers>& list) {
+    const auto own = canonical_urls(config.initial_cluster.at(config.name));
+    const auto is_self = [&](const Member& m) { return canonical_urls(m.peer_urls) == own; };
+    return list && list->cluster == fetched.cluster && std::ranges::any_of(list->members, is_self);
+  };
+  for (auto& list : inquiry.member_lists(fetched.members, kBootstrapTimeout, lists_self)) {
     if (!list || list->cluster != fetched.cluster) continue;
     if (const auto listed = match_members(config, *list, inquiry)) {
       fetched = *std::move(list);
@@ -102,6 +107,14 @@ Result<raft::NodeId> find_own_id(const Config& config, PeerMembers& fetched,
     }
   }
   return self;
+}
+
+/// Whether the answer has the cluster's current version. A lagging member may report an older one,
+/// but the version cannot have risen above that of the member's own server.
+bool has_current_version(const Result<PeerVersions>& answer) {
+  const auto cluster = answer ? parse_version(answer->cluster) : std::nullopt;
+  const auto server = answer ? parse_version(answer->server) : std::nullopt;
+  return cluster && server && cluster->minor_only() == server->minor_only();
 }
 
 std::optional<CompatLevel> level_of(const PolledVersions& answers) {
@@ -146,8 +159,13 @@ std::vector<Member> without(std::vector<Member> members, raft::NodeId id) {
 
 Result<CompatLevel> choose_level(const Config& config, const std::vector<Member>& others,
                                  ClusterInquiry& inquiry) {
-  const auto answers = inquiry.versions(others, config.request_timeout());
   const Version highest = version_of(config.compat.value_or(cluster::kNewestLevel)).minor_only();
+  const auto decides = [&highest](const Result<PeerVersions>& answer) {
+    const bool is_unfit =
+        answer && parse_version(answer->cluster) && !compatible({*answer}, highest);
+    return is_unfit || has_current_version(answer);
+  };
+  const auto answers = inquiry.versions(others, config.request_timeout(), decides);
   if (!compatible(answers, highest)) {
     return fail(Code::kFailedPrecondition, "incompatible with current running cluster");
   }
@@ -167,6 +185,22 @@ Result<> check_never_ran(const Config& config, raft::NodeId self, const PeerMemb
   return {};
 }
 
+/// Asks all other `members` whether this member has run, because any one of them may be lagging or
+/// may have lost its data too. Only lists of `cluster` count, if it is given.
+Result<> ask_never_ran(const Config& config, raft::NodeId self, const std::vector<Member>& members,
+                       std::optional<ClusterId> cluster, ClusterInquiry& inquiry) {
+  const auto check = [&](const Result<PeerMembers>& list) {
+    const bool counts = list && list->cluster == cluster.value_or(list->cluster);
+    return counts ? check_never_ran(config, self, *list) : Result<>();
+  };
+  const auto knows_run = [&](const Result<PeerMembers>& list) { return !check(list); };
+  for (const auto& list :
+       inquiry.member_lists(without(members, self), kBootstrapTimeout, knows_run)) {
+    TRUSS_TRY(check(list));
+  }
+  return {};
+}
+
 }  // namespace
 
 Result<Joining> join_cluster(const Config& config, ClusterInquiry& inquiry) {
@@ -176,11 +210,7 @@ Result<Joining> join_cluster(const Config& config, ClusterInquiry& inquiry) {
   if (!fetched) return fail("cannot fetch cluster info from peer urls", fetched.error());
   TRUSS_ASSIGN(const raft::NodeId self, find_own_id(config, *fetched, inquiry));
   TRUSS_TRY(check_never_ran(config, self, *fetched));
-  // The first member to respond may be lagging.
-  for (const auto& list :
-       inquiry.member_lists(without(fetched->members, self), kBootstrapTimeout)) {
-    if (list && list->cluster == fetched->cluster) TRUSS_TRY(check_never_ran(config, self, *list));
-  }
+  TRUSS_TRY(ask_never_ran(config, self, fetched->members, fetched->cluster, inquiry));
   TRUSS_ASSIGN(const CompatLevel level,
                choose_level(config, without(fetched->members, self), inquiry));
   return Joining{self, fetched->cluster, level, std::move(fetched->members)};
@@ -191,7 +221,7 @@ std::optional<CompatLevel> ask_level(const Config& config, ClusterInquiry& inqui
   for (const auto& [name, urls] : config.initial_cluster) {
     if (name != config.name) others.push_back({.id = raft::kNoNode, .peer_urls = urls});
   }
-  return level_of(inquiry.versions(others, kBootstrapTimeout));
+  return level_of(inquiry.versions(others, kBootstrapTimeout, has_current_version));
 }
 
 Result<> check_not_bootstrapped(const Config& config, const std::vector<Member>& founders,
@@ -199,11 +229,7 @@ Result<> check_not_bootstrapped(const Config& config, const std::vector<Member>&
   const auto self = std::find_if(founders.begin(), founders.end(),
                                  [&](const Member& m) { return m.name == config.name; });
   if (self == founders.end()) return {};
-  // All are asked: the first to answer may have lost its data too.
-  for (const auto& list : inquiry.member_lists(without(founders, self->id), kBootstrapTimeout)) {
-    if (list) TRUSS_TRY(check_never_ran(config, self->id, *list));
-  }
-  return {};
+  return ask_never_ran(config, self->id, founders, std::nullopt, inquiry);
 }
 
 }  // namespace truss::server

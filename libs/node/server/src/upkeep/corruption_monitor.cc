@@ -9,10 +9,11 @@
 /// - check_compactions() compares the hashes of recent compactions, one compaction at a time.
 namespace truss::server {
 
-void CorruptionMonitor::query_others(const mvcc::HashKv& own, Comparison compare) {
+void CorruptionMonitor::query_others(const mvcc::HashKv& own, Comparison compare,
+                                     DecisiveHash decisive) {
   poll_hashes(member_.env.queries, member_.other_members(), member_.cluster, own.hash_revision,
               member_.config.request_timeout(),
-              continue_on(executor_, std::bind_front(compare, this, own)));
+              continue_on(executor_, std::bind_front(compare, this, own)), std::move(decisive));
 }
 
 void CorruptionMonitor::retry() {
@@ -23,7 +24,8 @@ void CorruptionMonitor::check_data() {
   data_check_due_ = member_.status.leader == 0;
   if (!may_check() || std::exchange(checking_data_, true)) return;
   maintenance_.hash_kv(0, continue_on(executor_, [this](const Result<mvcc::HashKv>& own) {
-                         own ? query_others(*own, &CorruptionMonitor::look_again)
+                         own ? query_others(*own, &CorruptionMonitor::look_again,
+                                            differs_from(*own))
                              : give_up(own.error());
                        }));
 }
@@ -77,7 +79,8 @@ void CorruptionMonitor::check_compactions() {
 void CorruptionMonitor::request_next_compaction() {
   checking_compactions_ = !left_.empty() && !member_.stopping;
   if (checking_compactions_) {
-    query_others(left_.back(), &CorruptionMonitor::compare_compaction);
+    // Every answer counts, because the alarm names each member outside the majority.
+    query_others(left_.back(), &CorruptionMonitor::compare_compaction, nullptr);
     return left_.pop_back();
   }
   // A member whose compaction was interrupted has no hash for it, so the same compaction may be

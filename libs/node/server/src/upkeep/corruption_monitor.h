@@ -39,7 +39,7 @@ class CorruptionMonitor {
                                                  const std::vector<PeerHash>& others);
 
   bool may_check() const { return member_.status.is_leader && !member_.stopping; }
-  void query_others(const mvcc::HashKv& own, Comparison compare);
+  void query_others(const mvcc::HashKv& own, Comparison compare, DecisiveHash decisive);
   void look_again(const mvcc::HashKv& before, const std::vector<PeerHash>& others);
   void compare_data(const mvcc::HashKv& before, const mvcc::HashKv& after,
                     const std::vector<PeerHash>& others);

@@ -13,13 +13,6 @@ namespace {
 
 using Urls = std::vector<std::string>;
 
-/// Makes a poll ask every URL, not only the first one that responds.
-std::vector<Member> one_target_per_url(const Urls& urls) {
-  std::vector<Member> targets;
-  for (const std::string& url : urls) targets.push_back({.id = raft::kNoNode, .peer_urls = {url}});
-  return targets;
-}
-
 struct PeerAddress {
   std::string host;  ///< `localhost` for every loopback address
   std::string port;
@@ -135,7 +128,8 @@ void PeerUrlCheck::check_listeners(const Urls& stored, State state) const {
              "this member is unreachable at the peer URLs that the cluster has stored for it, and "
              "--listen-peer-urls does not include those URLs",
              stored, "listen-peer-urls", member_.config.listen_peer_urls, "NEW_URLS");
-      });
+      },
+      [](const Result<PeerMembers>& response) { return !failed_to_connect(response); });
 }
 
 }  // namespace truss::server

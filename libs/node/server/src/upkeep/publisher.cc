@@ -5,11 +5,12 @@
 
 #include "truss/apply/log_request.h"
 #include "truss/cluster/member_json.h"
+#include "truss/recovery/peer_poll.h"
 #include "truss/server/errors.h"
 
 /// A member publishes its name and client URLs through raft, in these steps:
 /// 1. publish() chooses the form of the entry, which is a v2 request or an internal request. If the
-///    cluster version does not decide that, it polls the versions of the peers.
+///    cluster version does not decide that, it asks the peers for their versions.
 /// 2. propose() submits the entry, and finish() starts over after a failure.
 /// 3. announce() reports that the member is ready, as soon as it may serve clients.
 ///
@@ -21,29 +22,60 @@ namespace {
 constexpr Duration kPublishRetry = std::chrono::milliseconds(500);
 /// The interval at which look() and announce() check their conditions again.
 constexpr Duration kCheckInterval = std::chrono::milliseconds(20);
-constexpr Duration kLeaderCheck = std::chrono::milliseconds(50);
+constexpr Duration kFormCheck = std::chrono::milliseconds(50);
 
 }  // namespace
 
 void Publisher::publish() {
   if (member_.stopping || done_) return;
-  const auto others = member_.other_members();
-  const auto form = form_by_cluster(member_.level, member_.membership.version(), others.empty());
-  if (form) return propose(*form);
-  // Without a leader, most servers are probably not running yet, so polling them is useless.
-  if (member_.status.leader == 0) return again(kLeaderCheck);
-  auto choose_by = [this, attempt = attempt_](PolledVersions versions) {
-    executor_.post([this, attempt, versions = std::move(versions)] {
-      if (attempt == attempt_) choose(versions);
-    });
-  };
-  poll_versions(member_.env.queries, others, member_.poll_timeout(), std::move(choose_by));
+  const std::optional<VersionForm> form = choose_form();
+  choosing_ = !form;
+  if (choosing_) return again(kFormCheck);
+  versions_.clear();
+  asking_since_.reset();
+  propose(*form);
 }
 
-void Publisher::choose(const PolledVersions& others) {
-  // Poll a few more times while some peer's version is unknown.
-  if (!lowest_server(others) && --polls_left_ > 0) return again(kPublishRetry);
-  propose(form_by_servers(member_.level, others));
+void Publisher::reconsider() {
+  if (!choosing_) return;
+  ++attempt_;
+  publish();
+}
+
+/// Returns nullopt while the form is open. A peer without a raft connection is probably not
+/// running, and the leader sets a cluster version without it too. It gets only a short time.
+std::optional<VersionForm> Publisher::choose_form() {
+  const auto others = member_.other_members();
+  // The membership is also empty until a starting member has applied its log.
+  const bool alone = others.empty() && member_.status.is_leader;
+  if (auto form = form_by_cluster(member_.level, member_.membership.version(), alone)) return form;
+  // Without a leader, most servers are probably not running yet, so asking them is useless.
+  if (member_.status.leader == 0 || others.empty()) return std::nullopt;
+  const MonoTime now = member_.clock().now();
+  if (!asking_since_) asking_since_ = now;
+  PolledVersions versions;
+  Duration patience = member_.config.election_timeout / 2;
+  for (const Member& peer : others) {
+    const auto known = versions_.find(peer.id);
+    versions.push_back(known != versions_.end() ? std::optional(known->second) : std::nullopt);
+    if (versions.back()) continue;
+    ask(peer);
+    if (member_.env.transport.active_since(peer.id) != MonoTime{})
+      patience = member_.poll_timeout();
+  }
+  if (!decides_form(versions) && now - *asking_since_ < patience) return std::nullopt;
+  return form_by_servers(member_.level, versions);
+}
+
+void Publisher::ask(const Member& peer) {
+  if (!asked_.insert(peer.id).second) return;
+  poll_versions(member_.env.queries, {peer}, member_.poll_timeout(),
+                continue_on(executor_, [this, id = peer.id](const PolledVersions& answers) {
+                  asked_.erase(id);
+                  if (!answers.front()) return;
+                  versions_.insert_or_assign(id, *answers.front());
+                  reconsider();
+                }));
 }
 
 void Publisher::again(Duration pause) {

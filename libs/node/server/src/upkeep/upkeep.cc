@@ -101,7 +101,10 @@ bool Upkeep::database_may_need_wal() {
 }
 
 void Upkeep::leads() {
-  executor_.post([this] { check_version(); });
+  executor_.post([this] {
+    publisher_.reconsider();
+    check_version();
+  });
 }
 
 void Upkeep::out_of_space() {

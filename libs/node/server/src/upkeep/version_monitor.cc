@@ -18,10 +18,19 @@ void VersionMonitor::check() {
   busy_ = true;
   const auto others = member_.other_members();
   if (others.empty()) return decide({});
-  poll_versions(member_.env.queries, others, member_.poll_timeout(),
-                [this](PolledVersions versions) {
-                  executor_.post([this, versions = std::move(versions)] { decide(versions); });
-                });
+  // An existing version stays if one member is silent or, outside a downgrade, is not newer.
+  const auto keeps_version =
+      [present = parse_version(member_.membership.version()),
+       downgrades = member_.membership.downgrade().enabled](const Result<PeerVersions>& answer) {
+        const auto server = answer ? parse_version(answer->server) : std::nullopt;
+        return present && (!server || (!downgrades && server->minor_only() <= *present));
+      };
+  poll_versions(
+      member_.env.queries, others, member_.poll_timeout(),
+      [this](PolledVersions versions) {
+        executor_.post([this, versions = std::move(versions)] { decide(versions); });
+      },
+      keeps_version);
 }
 
 void VersionMonitor::end_downgrade() {

@@ -62,6 +62,7 @@ class Rejoin {
 
  private:
   using Request = std::function<Result<>(MembershipClient&)>;
+  using MemberList = Result<cluster::PeerMembers>;
 
   bool is_marked_wiped() const;
   bool has_data() const;
@@ -74,7 +75,8 @@ class Rejoin {
   template <class Member>
   bool is_old_identity(const Member& member) const;
 
-  std::vector<cluster::PeerMembers> member_lists_at(const std::vector<std::string>& urls) const;
+  std::vector<MemberList> member_lists_at(const std::vector<std::string>& urls,
+                                          std::function<bool(const MemberList&)> decisive) const;
   std::optional<cluster::PeerMembers> find_cluster() const;
   Result<std::optional<cluster::PeerMembers>> wait_for_cluster() const;
 
