@@ -368,7 +368,9 @@ Member::~Member() {
     const std::lock_guard lock(client_port_mutex);
     client_port_settled = true;
   }
+  if (api) api->end_waiting_calls(kPatience);
   if (client_listeners) client_listeners->shutdown(kPatience, kDrainLimit, api::is_open_ended);
+  if (api) api->await_withdrawals();
   if (metrics_listeners) metrics_listeners->stop();
   profiles.reset();
   if (ui) ui->stop();

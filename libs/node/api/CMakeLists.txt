@@ -31,6 +31,7 @@ truss_library(api
     src/services/observe_call.cc
     src/endpoints/peer_metrics_text.cc
     src/calls/permit.cc
+    src/calls/rejection_log.cc
     src/endpoints/probes.cc
     src/endpoints/serving_metrics.cc
     src/endpoints/truss_metrics.cc
@@ -44,6 +45,8 @@ truss_library(api
     src/calls/tracer.cc
     src/services/snapshot_stream.cc
     src/services/waiting_call.cc
+    src/services/waiting_calls.cc
+    src/services/withdrawal.cc
     src/services/watch_service.cc
     src/codec/wire_scan.cc
     src/codec/kv_rewrite.cc

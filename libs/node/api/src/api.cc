@@ -1,5 +1,6 @@
 #include "truss/api/api.h"
 
+#include <future>
 #include <mutex>
 
 #include "calls/api_errors.h"
@@ -8,6 +9,7 @@
 #include "endpoints/http_endpoints.h"
 #include "gateway/gateway.h"
 #include "services/services.h"
+#include "truss/common/await.h"
 
 namespace truss::api {
 namespace {
@@ -142,6 +144,25 @@ UsageReport Api::usage() const { return impl_->services.dispatcher.usage().repor
 
 void Api::audit(const ViewLogin& login) {
   if (AuditLog* const log = impl_->services.dispatcher.audit()) log->log_login(login);
+}
+
+void Api::end_waiting_calls(Duration patience) {
+  Services& services = impl_->services;
+  services.watches->post_at(services.context.clock.now() + patience,
+                            [&services] { services.composites.waiting.close(nullptr); });
+}
+
+void Api::await_withdrawals() {
+  Services& services = impl_->services;
+  const Context& context = services.context;
+  auto promise = std::make_shared<std::optional<std::promise<void>>>(std::in_place);
+  auto future = (*promise)->get_future();
+  const auto wake = [promise] {
+    if (*promise) std::exchange(*promise, std::nullopt)->set_value();
+  };
+  context.watches.post_at(context.clock.now() + 2 * context.server.config().election_timeout, wake);
+  context.watches.post([&services, wake] { services.composites.waiting.close(wake); });
+  await(context.watches, std::move(future));
 }
 
 void Api::stop() {

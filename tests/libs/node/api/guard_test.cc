@@ -1,5 +1,6 @@
 #include "api_fixture.h"
 #include "truss/auth/errors.h"
+#include "truss/proto/lock.pb.h"
 
 using namespace truss;
 using namespace truss::api;
@@ -250,4 +251,47 @@ TEST_CASE("guard: a renewal checks each of many keys that no single permission c
   renew();
   CHECK(port->sent.size() == 2);
   CHECK(port->finished == auth::errors::permission_denied());
+}
+
+TEST_CASE("guard: a waiter that loses its token or permission withdraws instead of locking") {
+  Secured member;
+  const auto lock = [&member](const CallInfo& by) {
+    etcdpb::LeaseGrantRequest grant;
+    grant.set_ttl(10'000);
+    v3lockpb::LockRequest request;
+    request.set_name("c");
+    request.set_lease(
+        member.api.call<etcdpb::LeaseGrantResponse>("/etcdserverpb.Lease/LeaseGrant", grant, by)
+            ->id());
+    auto port = std::make_shared<FakePort>();
+    member.api.open("/v3lockpb.Lock/Lock", port, by)->on_message(serialize(request));
+    member.api.settle();
+    return port;
+  };
+  v3lockpb::UnlockRequest unlock;
+  unlock.set_key(lock(member.root)->take<v3lockpb::LockResponse>().value().key());
+  const auto waiter = lock(member.alice);
+  std::string expected = "etcdserver: invalid auth token";
+  SUBCASE("the token expires") {
+    member.api.world.run_for(std::chrono::seconds(301));
+    member.root.token = member.log_in("root");
+  }
+  SUBCASE("the user is deleted") {
+    etcdpb::AuthUserDeleteRequest request;
+    request.set_name("alice");
+    member.must<etcdpb::AuthUserDeleteResponse>("UserDelete", request);
+  }
+  SUBCASE("the user may only read") {
+    etcdpb::AuthRoleGrantPermissionRequest request;
+    request.set_name("alice");
+    request.mutable_perm()->set_key("b");
+    request.mutable_perm()->set_range_end("d");
+    member.must<etcdpb::AuthRoleGrantPermissionResponse>("RoleGrantPermission", request);
+    expected = "etcdserver: permission denied";
+  }
+  const auto next = lock(member.root);
+  REQUIRE(member.api.call<v3lockpb::UnlockResponse>("/v3lockpb.Lock/Unlock", unlock, member.root));
+  member.api.settle();
+  CHECK(waiter->finished == Error{Code::kUnknown, expected});
+  CHECK(next->take<v3lockpb::LockResponse>());
 }

@@ -32,15 +32,17 @@ FinishedCall CallRecord::finished(const Result<SharedBytes>& answer, MonoTime no
 }
 
 void CallRecord::close(const FinishedCall& call) {
+  const bool may_be_kept = call.error != nullptr && call.kind != RequestKind::kRead;
   if (audit_ != nullptr) {
     const std::lock_guard lock(mutex_);
     audit_->log_call(call, change_ ? &*change_ : nullptr);
     // A failed write may still be applied later, so changed() needs the fields for its line.
-    if (call.error != nullptr && !change_ && call.kind != RequestKind::kRead) {
-      late_fields_ = AuditLog::late_write_fields(call);
-      // The server keeps this record alive, so copy the names and release the client's headers.
-      caller_ = Caller::copy_of(caller_.address, caller_.certificate, caller_.user_agent);
-    }
+    if (may_be_kept && !change_) late_fields_ = AuditLog::late_write_fields(call);
+  }
+  if (may_be_kept && (audit_ != nullptr || needs_outcome())) {
+    // The server keeps this record alive, so copy the names and release the client's headers.
+    const std::lock_guard lock(mutex_);
+    caller_ = Caller::copy_of(caller_.address, caller_.certificate, caller_.user_agent);
   }
   request_ = SharedBytes();
 }

@@ -13,6 +13,7 @@
 #include "admission/request_cost.h"
 #include "calls/api_errors.h"
 #include "calls/call_record.h"
+#include "calls/rejection_log.h"
 #include "calls/stream_record.h"
 #include "calls/tracer.h"
 #include "codec/kv_rewrite.h"
@@ -314,6 +315,7 @@ void Dispatcher::finish(UnaryCall& call, Result<SharedBytes> answer) {
   count_answer(finished, call.trace_parent);
   count_usage(call, finished, now);
   slow_calls_.note(finished);
+  log_if_denied_write(context_, finished);
   call.close(finished);
   std::exchange(call.done, nullptr)(std::move(answer));
 }
@@ -355,7 +357,8 @@ std::shared_ptr<net::StreamHandler> Dispatcher::open(const Method& method, CallI
     counting->finish(std::move(admitted).error());
     return nullptr;
   }
-  if (info.require_leader) keep_for_leader(counting);
+  // Lock and Campaign are unary calls. As in etcd, they require a leader only to begin.
+  if (info.require_leader && method.streaming()) keep_for_leader(counting);
   charge_to_client(context_, info);
   auto inner = method.stream(info, counting);
   if (inner == nullptr) return nullptr;

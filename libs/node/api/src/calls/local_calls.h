@@ -11,8 +11,7 @@
 namespace truss::api {
 
 /// Lets a composite service (Lock, Election) call other services with its caller's permissions.
-/// These calls are not counted in metrics. An error keeps its message but gets the code Unknown,
-/// because etcd's services make these calls through a client whose errors are not gRPC statuses.
+/// These calls are not counted in metrics.
 ///
 /// Thread: any. Responses are delivered on the watch executor.
 class LocalCalls {
@@ -20,16 +19,32 @@ class LocalCalls {
   LocalCalls(const Context& context, const MethodTable& methods, CallInfo info)
       : context_(context), methods_(methods), info_(std::move(info)) {}
 
-  /// Makes the following calls take effect even if the client has left.
-  void outlive_client() { info_.requester = {}; }
+  /// The caller, whose credentials and Requester the following calls use.
+  CallInfo& info() { return info_; }
 
-  /// Calls `then(Result<Response>)` once.
+  /// Calls `then(Result<Response>)` once. An error is ready to be returned to the client.
   template <class Response, class Request, class Then>
   void call(std::string_view path, const Request& request, Then then) const {
+    call_exact<Response>(path, request, [then = std::move(then)](Result<Response> answer) mutable {
+      if (!answer) answer.error() = for_client(std::move(answer).error());
+      then(std::move(answer));
+    });
+  }
+
+  /// Like call(), but an error keeps its code.
+  template <class Response, class Request, class Then>
+  void call_exact(std::string_view path, const Request& request, Then then) const {
     ask(path, serialize(request), [then = std::move(then)](Result<SharedBytes> answer) mutable {
       if (!answer) return then(Result<Response>(Unexpected(std::move(answer).error())));
       then(Result<Response>(parse<Response>(answer->view())));
     });
+  }
+
+  /// Gives an error the code Unknown, because etcd's services make these calls through a client
+  /// whose errors are not gRPC statuses.
+  static Error for_client(Error error) {
+    error.code = Code::kUnknown;
+    return error;
   }
 
  private:

@@ -51,6 +51,8 @@ struct CallInfo {
   bool from_watch_cache = false;
   /// Of the verified certificate of a gRPC client, if users may be known by that.
   std::optional<std::string> common_name = std::nullopt;
+  /// The user for whom the member itself makes this call. It replaces the token and the name above.
+  std::optional<std::string> verified_user = std::nullopt;
   auth::AuthInfo by = {};  ///< who it is, as far as that is known
   /// Why he may not; code kOk: he may. Only methods with RpcNeeds::service_tells see others.
   Error refusal = {Code::kOk, ""};

@@ -7,10 +7,12 @@
 #include <utility>
 
 #include "truss/common/duration_counts.h"
+#include "truss/common/log_rate_limit.h"
 
 namespace truss::api {
 
-/// Statistics on ranges, watch sends and health probes for /metrics. Thread: any.
+/// Statistics on ranges, watch sends and health probes for /metrics, and the rate limits of log
+/// lines that several services write. Thread: any.
 class Observed {
  public:
   /// Range latencies, with etcd's buckets from 0.1 ms to 52 s.
@@ -28,6 +30,10 @@ class Observed {
     DurationCounts progress;
   };
   WatchSends watch_sends;
+
+  LogRateLimit invalid_token_lines;
+  LogRateLimit denied_write_lines;
+  LogRateLimit abandoned_key_lines;
 
   struct Check {
     std::uint64_t successes = 0;

@@ -2,6 +2,7 @@
 
 #include <charconv>
 
+#include "calls/rejection_log.h"
 #include "truss/auth/errors.h"
 #include "truss/auth/store.h"
 
@@ -18,11 +19,10 @@ std::uint64_t index_of(std::string_view token) {
   return error == std::errc() && stop == end ? index : 0;
 }
 
-}  // namespace
-
-Result<auth::AuthInfo> identify(const Context& context, const CallInfo& info) {
+Result<auth::AuthInfo> look_up_caller(const Context& context, const CallInfo& info) {
   const auth::AuthStore& users = context.server.auth_store();
   if (!users.enabled()) return auth::AuthInfo{};
+  if (info.verified_user) return auth::AuthInfo{*info.verified_user, users.revision()};
   if (info.token) {
     auto found = users.info_from_token(*info.token);
     if (!found) return Unexpected(auth::errors::invalid_auth_token());
@@ -30,6 +30,19 @@ Result<auth::AuthInfo> identify(const Context& context, const CallInfo& info) {
   }
   if (!info.common_name || !context.options.common_names) return auth::AuthInfo{};
   return users.info_from_common_name(*info.common_name);
+}
+
+}  // namespace
+
+Result<auth::AuthInfo> identify(const Context& context, const CallInfo& info) {
+  auto by = look_up_caller(context, info);
+  if (!by && !is_token_ahead(context, info)) log_invalid_token(context, info);
+  return by;
+}
+
+std::string user_of(const Context& context, const CallInfo& info) {
+  auto by = look_up_caller(context, info);
+  return by ? std::move(by->user) : std::string();
 }
 
 Result<> permit(const Context& context, Need need, const auth::AuthInfo& by) {
@@ -47,17 +60,19 @@ bool is_token_ahead(const Context& context, const CallInfo& info) {
   // The login is the raft entry at that index or the next one. It may have been applied since the
   // caller's identify() failed, so the token is looked up again.
   return index >= context.server.maintenance().status().applied.value() ||
-         identify(context, info).has_value();
+         look_up_caller(context, info).has_value();
 }
 
 void when_identified(const Context& context, const CallInfo& info,
                      absl::AnyInvocable<void(Result<auth::AuthInfo>)> done) {
-  auto by = identify(context, info);
-  if (by || !is_token_ahead(context, info)) return done(std::move(by));
+  if (auto by = look_up_caller(context, info)) return done(std::move(by));
+  if (!is_token_ahead(context, info)) return done(identify(context, info));
   context.server.kv().linearizable_read_notify(
       [&context, info, done = std::move(done)](Result<> ready) mutable {
         if (!ready) return done(Unexpected(std::move(ready).error()));
-        done(identify(context, info));
+        auto by = look_up_caller(context, info);
+        if (!by) log_invalid_token(context, info);
+        done(std::move(by));
       });
 }
 

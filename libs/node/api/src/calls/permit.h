@@ -11,8 +11,12 @@
 namespace truss::api {
 
 /// Returns the user of the call's token, or else of its client certificate. The result is empty if
-/// the call has neither or authentication is disabled. Errors: invalid_auth_token.
+/// the call has neither or authentication is disabled. Errors: invalid_auth_token, which is logged
+/// unless is_token_ahead() holds.
 Result<auth::AuthInfo> identify(const Context& context, const CallInfo& info);
+
+/// Returns the name that identify() finds, or an empty string. It logs nothing.
+std::string user_of(const Context& context, const CallInfo& info);
 
 /// Checks that user `by` meets `need`, as far as that is possible without the request's keys.
 /// Errors: user_empty, user_not_found, permission_denied.

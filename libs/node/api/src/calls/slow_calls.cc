@@ -26,25 +26,6 @@ void hide_values(pb::TxnRequest& txn) {
   for (pb::RequestOp& op : *txn.mutable_failure()) hide_values(op);
 }
 
-/// Returns the request as text, without values. The result is empty for services other than KV,
-/// whose requests may contain passwords.
-std::string content_of(const Method& method, ByteView request) {
-  if (method.service != "etcdserverpb.KV") return {};
-  if (method.name == "Put") {
-    auto put = parse<pb::PutRequest>(request);
-    const std::string size = std::to_string(put.value().size());
-    put.clear_value();
-    return put.ShortDebugString() + " value_size:" + size;
-  }
-  if (method.name == "Txn") {
-    auto txn = parse<pb::TxnRequest>(request);
-    hide_values(txn);
-    return txn.ShortDebugString();
-  }
-  const auto message = new_message(*method.request);
-  return parse_into(*message, request) ? message->ShortDebugString() : "";
-}
-
 /// Returns etcd's `request count` and `response count`. They come from RangeResponse.count (field
 /// 4), DeleteRangeResponse.deleted (field 2) and TxnResponse.responses (field 3). Other RPCs have
 /// -1.
@@ -71,6 +52,23 @@ std::string_view remote_of(const Caller& caller) {
 }
 
 }  // namespace
+
+std::string request_content(const Method& method, ByteView request) {
+  if (method.service != "etcdserverpb.KV") return {};
+  if (method.name == "Put") {
+    auto put = parse<pb::PutRequest>(request);
+    const std::string size = std::to_string(put.value().size());
+    put.clear_value();
+    return put.ShortDebugString() + " value_size:" + size;
+  }
+  if (method.name == "Txn") {
+    auto txn = parse<pb::TxnRequest>(request);
+    hide_values(txn);
+    return txn.ShortDebugString();
+  }
+  const auto message = new_message(*method.request);
+  return parse_into(*message, request) ? message->ShortDebugString() : "";
+}
 
 void SlowCalls::note(const FinishedCall& call) {
   if (call.kind == RequestKind::kRead && call.took > context_.options.slow_range) {
@@ -107,7 +105,7 @@ void SlowCalls::log_stats(LogLevel level, const FinishedCall& call,
                        {"request size", call.bytes_in},
                        {"response count", response_count},
                        {"response size", call.bytes_out},
-                       {"request content", content_of(call.method, call.request)},
+                       {"request content", request_content(call.method, call.request)},
                        {"user", call.user.substr(0, kMaxLoggedName)},
                        {"certificate", call.caller.certificate.substr(0, kMaxLoggedName)},
                        {"user-agent", call.caller.user_agent.substr(0, kMaxLoggedName)},
@@ -121,7 +119,7 @@ void SlowCalls::log_slow_read(const FinishedCall& call, std::uint64_t suppressed
       {{"took", duration_text(call.took)},
        {"expected-duration", duration_text(context_.options.slow_range)},
        {"prefix", std::string_view(is_txn ? "read-only txn " : "read-only range ")},
-       {"request", content_of(call.method, call.request)},
+       {"request", request_content(call.method, call.request)},
        {"response", "size:" + std::to_string(call.bytes_out)},
        {"remote", remote_of(call.caller)},
        {"user", call.user.substr(0, kMaxLoggedName)},

@@ -9,6 +9,10 @@
 
 namespace truss::api {
 
+/// Returns the request as text, without values. The result is empty for services other than KV,
+/// whose requests may contain passwords.
+std::string request_content(const Method& method, ByteView request);
+
 /// Counts and logs slow unary calls, and logs every unary call at the debug level. The messages and
 /// their fields are etcd's, with the client's names added. The values of keys are never logged.
 /// Source: server/etcdserver/api/v3rpc/interceptor.go and server/etcdserver/txn/util.go.

@@ -34,11 +34,6 @@ WatchResponseSummary summarize_watch_response(ByteView fields) {
   return out;
 }
 
-std::string user_of_stream(const Context& context, const CallInfo& info) {
-  auto by = identify(context, info);
-  return by ? std::move(by->user) : std::string();
-}
-
 }  // namespace
 
 StreamRecord::StreamRecord(const Context& context, UsageMeter& meter, const Method& method,
@@ -49,7 +44,7 @@ StreamRecord::StreamRecord(const Context& context, UsageMeter& meter, const Meth
       audit_(info.audit != nullptr && info.audit->covers(method, RequestKind::kOther) ? info.audit
                                                                                       : nullptr),
       caller_(info.caller),
-      user_(user_of_stream(context, info)) {
+      user_(user_of(context, info)) {
   if (caller_.opens_connection) add_usage({}, {.connections = 1});
 }
 

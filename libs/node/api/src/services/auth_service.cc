@@ -80,7 +80,9 @@ void Login::check() {
         if (!matches) return self->refuse(std::move(matches).error());
         if (*matches) return self->assign(revision);
         self->context_.logger.warn("invalid authentication was requested",
-                                   {{"user", self->user_}, {"error", refusal.message}});
+                                   {{"user", self->user_.substr(0, kMaxLoggedName)},
+                                    {"error", refusal.message},
+                                    {"remote", self->host_}});
         self->refuse(refusal);
       },
       host_, work_);

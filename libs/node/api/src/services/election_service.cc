@@ -24,8 +24,8 @@ using v3electionpb::LeaderKey;
 class CampaignCall final : public WaitingCall {
  public:
   CampaignCall(const Context& context, const MethodTable& methods, const CallInfo& info,
-               std::shared_ptr<StreamPort> port, GrantedKeys& granted)
-      : WaitingCall(context, methods, info, std::move(port), granted, "election: not leader") {}
+               std::shared_ptr<StreamPort> port, WaitingCalls& all)
+      : WaitingCall(context, methods, info, std::move(port), all, "election: not leader") {}
 
  private:
   void begin(ByteView request) override;
@@ -112,7 +112,7 @@ void ElectionService::register_methods(MethodTable& table) {
   table.add_waiting("/v3electionpb.Election/Campaign",
                     [this, &table](const CallInfo& info, std::shared_ptr<StreamPort> port) {
                       return std::make_shared<CampaignCall>(context_, table, info, std::move(port),
-                                                            granted_);
+                                                            waiting_);
                     });
   table.add_stream("/v3electionpb.Election/Observe",
                    [this, &table](const CallInfo& info, std::shared_ptr<StreamPort> port) {

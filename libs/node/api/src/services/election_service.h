@@ -3,7 +3,7 @@
 #include "calls/context.h"
 #include "calls/local_calls.h"
 #include "calls/method.h"
-#include "services/granted_keys.h"
+#include "services/waiting_calls.h"
 #include "truss/proto/election.pb.h"
 
 namespace truss::api {
@@ -12,7 +12,7 @@ namespace truss::api {
 /// client/v3/concurrency/election.go.
 class ElectionService {
  public:
-  explicit ElectionService(Context& context) : context_(context) {}
+  ElectionService(Context& context, WaitingCalls& waiting) : context_(context), waiting_(waiting) {}
   /// `table` must outlive the calls and must contain the KV and Lease services.
   void register_methods(MethodTable& table);
 
@@ -25,7 +25,7 @@ class ElectionService {
                      Done done);
 
   Context& context_;
-  GrantedKeys granted_;
+  WaitingCalls& waiting_;
 };
 
 }  // namespace truss::api

@@ -11,9 +11,8 @@ namespace pb = etcdserverpb;
 class LockCall final : public WaitingCall {
  public:
   LockCall(const Context& context, const MethodTable& methods, const CallInfo& info,
-           std::shared_ptr<StreamPort> port, GrantedKeys& granted)
-      : WaitingCall(context, methods, info, std::move(port), granted, "mutex: session is expired") {
-  }
+           std::shared_ptr<StreamPort> port, WaitingCalls& all)
+      : WaitingCall(context, methods, info, std::move(port), all, "mutex: session is expired") {}
 
  private:
   void begin(ByteView request) override {
@@ -34,7 +33,7 @@ class LockCall final : public WaitingCall {
 void LockService::register_methods(MethodTable& table) {
   table.add_waiting("/v3lockpb.Lock/Lock", [this, &table](const CallInfo& info,
                                                           std::shared_ptr<StreamPort> port) {
-    return std::make_shared<LockCall>(context_, table, info, std::move(port), granted_);
+    return std::make_shared<LockCall>(context_, table, info, std::move(port), waiting_);
   });
   table.add_unary("/v3lockpb.Lock/Unlock",
                   [this, &table](const CallInfo& info, SharedBytes request, Done done) {

@@ -21,13 +21,15 @@ namespace truss::api {
 
 /// The services that are implemented by calling other services. `table` must outlive them.
 struct CompositeServices {
-  CompositeServices(Context& context, MethodTable& table) : lock(context), election(context) {
+  CompositeServices(Context& context, MethodTable& table)
+      : lock(context, waiting), election(context, waiting) {
     lock.register_methods(table);
     election.register_methods(table);
     // etcd has this method only since 3.7. Kubernetes detects it by calling it, so every level
     // serves it.
     register_range_stream(context, table);
   }
+  WaitingCalls waiting;
   LockService lock;
   ElectionService election;
 };

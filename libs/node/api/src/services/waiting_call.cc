@@ -6,14 +6,15 @@
 // 3. While older keys exist, wait_in_line() finds the preceding one and watch() awaits its
 //    deletion.
 // 4. first() runs when the key is the oldest, and answer() sends the response.
-// If the call fails or its client leaves, withdraw() removes the key from the queue.
+// If the call fails or its client leaves, end() hands the key to a Withdrawal.
 
 #include "services/waiting_call.h"
 
 #include <algorithm>
 
+#include "calls/permit.h"
 #include "services/recipe_keys.h"
-#include "truss/mvcc/errors.h"
+#include "truss/auth/store.h"
 
 namespace truss::api {
 namespace {
@@ -33,6 +34,8 @@ void WaitingCall::on_message(SharedBytes message) {
 }
 
 void WaitingCall::start(ByteView request) {
+  id_ = all_.add(weak_from_this());
+  if (id_ == 0) return shut_down();
   if (request.size() > kSmallWaitingRequestBytes) {
     share_ = context_.waiting_requests.take(client_, request.size());
     if (share_ == nullptr) return refuse(server::errors::too_many_requests());
@@ -48,12 +51,12 @@ void WaitingCall::on_half_close() {
 
 void WaitingCall::on_done(const Error& /*why*/) {
   context_.watches.post([self = shared_from_this()] {
-    if (std::exchange(self->over_, true)) return;
-    if (self->watch_ != nullptr) self->watch_->stop();
-    self->calls_.outlive_client();
-    self->withdraw();
+    self->error_.reset();
+    if (!self->over_) self->end();
   });
 }
+
+void WaitingCall::shut_down() { refuse({Code::kUnavailable, "the server is stopping"}); }
 
 void WaitingCall::queue_up(std::string name, std::int64_t lease, std::optional<std::string> value) {
   place_.name = std::move(name);
@@ -61,8 +64,12 @@ void WaitingCall::queue_up(std::string name, std::int64_t lease, std::optional<s
   if (lease != 0) return put_key(lease);
   pb::LeaseGrantRequest request;
   request.set_ttl(kSessionSeconds);
-  ask<pb::LeaseGrantResponse>("/etcdserverpb.Lease/LeaseGrant", request,
-                              [this](const auto& granted) { put_key(granted.id()); });
+  calls_.call<pb::LeaseGrantResponse>(
+      "/etcdserverpb.Lease/LeaseGrant", request,
+      [self = shared_from_this()](Result<pb::LeaseGrantResponse> granted) {
+        if (self->over_) return;
+        granted ? self->put_key(granted->id()) : self->refuse(std::move(granted).error());
+      });
 }
 
 void WaitingCall::put_key(std::int64_t lease) {
@@ -74,26 +81,32 @@ void WaitingCall::put_key(std::int64_t lease) {
   *txn.add_success()->mutable_request_range() = oldest_key(place_.name);
   *txn.add_failure() = get(place_.key);
   *txn.add_failure()->mutable_request_range() = oldest_key(place_.name);
-  // Handle the response even if the client has left, because the key must then be deleted.
-  ask<pb::TxnResponse>(
-      "/etcdserverpb.KV/Txn", txn, [this](const pb::TxnResponse& response) { queued(response); },
-      true);
+  withdrawal_ = std::make_shared<Withdrawal>(context_, calls_, place_.name, place_.key, lease);
+  LocalCalls calls = calls_;
+  calls.info().requester.origin = withdrawal_->origin();
+  queuing_ = true;
+  calls.call_exact<pb::TxnResponse>(
+      "/etcdserverpb.KV/Txn", txn, [self = shared_from_this()](Result<pb::TxnResponse> response) {
+        self->queuing_ = false;
+        response ? self->queued(*response) : self->not_queued(std::move(response).error());
+      });
 }
 
 void WaitingCall::queued(const pb::TxnResponse& response) {
   created_ = response.succeeded();
   place_.header = response.header();
-  if (created_) place_.create_revision = response.header().revision();
+  const mvccpb::KeyValue* const found =
+      created_ ? nullptr : &response.responses(0).response_range().kvs(0);
+  place_.create_revision = created_ ? response.header().revision() : found->create_revision();
+  modified_ = !created_ && found->version() > 1;
+  withdrawal_->queued(place_.create_revision, created_);
   if (over_) return withdraw();
-  if (!created_) {
-    const mvccpb::KeyValue& own = response.responses(0).response_range().kvs(0);
-    place_.create_revision = own.create_revision();
-    modified_ = own.version() > 1;
-    if (value_ && own.value() != *value_) {
-      modified_ = true;
-      return if_queued(put(place_.key, *value_, place_.lease),
-                       [this](const auto&) { wait_in_line(); });
-    }
+  if (created_) value_.reset();  // the key has it now
+  if (value_ && found->value() != *value_) {
+    modified_ = true;
+    // A repeated put could be applied after a later Proclaim.
+    return if_queued(put(place_.key, *value_, place_.lease), Retry::kNo,
+                     [this](const auto&) { wait_in_line(); });
   }
   const auto& oldest = response.responses(1).response_range().kvs();
   if (oldest.empty() || oldest[0].create_revision() == place_.create_revision) {
@@ -102,31 +115,58 @@ void WaitingCall::queued(const pb::TxnResponse& response) {
   wait_in_line();
 }
 
-/// Executes `op` and calls `then` if this call's key still exists. Otherwise fails the call.
-void WaitingCall::if_queued(pb::RequestOp op, std::function<void(const pb::TxnResponse&)> then) {
+void WaitingCall::not_queued(Error error) {
+  if (error.code == Code::kUnavailable) withdrawal_->timed_out();
+  if (over_) return withdraw();
+  const bool had_key = place_.create_revision != 0;
+  if (had_key && error == server::errors::lease_not_found()) error.message = lost_message_;
+  refuse(LocalCalls::for_client(std::move(error)));
+}
+
+void WaitingCall::if_queued(pb::RequestOp op, Retry retry, OnTxn then) {
   pb::TxnRequest txn;
   *txn.add_compare() = created_at(place_.key, place_.create_revision);
   *txn.add_success() = std::move(op);
-  ask<pb::TxnResponse>("/etcdserverpb.KV/Txn", txn,
-                       [this, then = std::move(then)](const pb::TxnResponse& response) {
-                         if (response.succeeded()) return then(response);
-                         place_.create_revision = 0;
-                         refuse({Code::kUnknown, lost_message_});
-                       });
+  calls_.call_exact<pb::TxnResponse>(
+      "/etcdserverpb.KV/Txn", txn,
+      [self = shared_from_this(), retry, then = std::move(then)](Result<pb::TxnResponse> response) {
+        if (self->over_) return;
+        if (response) return response->succeeded() ? then(*response) : self->lost_key();
+        if (retry == Retry::kYes && response.error().code == Code::kUnavailable) {
+          return self->wait_in_line_after(self->context_.server.config().heartbeat_interval);
+        }
+        self->refuse(LocalCalls::for_client(std::move(response).error()));
+      });
+}
+
+/// A key that another call created may have been withdrawn by that call, typically an earlier
+/// attempt of the same client. This call then starts again, as if it had arrived only now.
+void WaitingCall::lost_key() {
+  withdrawal_.reset();
+  created_ ? refuse({Code::kUnknown, lost_message_}) : put_key(place_.lease);
 }
 
 void WaitingCall::wait_in_line() {
-  value_.reset();  // the key has it now
   pb::RequestOp previous;
   *previous.mutable_request_range() = key_before(place_.name, place_.create_revision - 1);
-  if_queued(std::move(previous), [this](const pb::TxnResponse& response) {
+  if_queued(std::move(previous), Retry::kYes, [this](const pb::TxnResponse& response) {
     const auto& ahead = response.responses(0).response_range().kvs();
-    if (ahead.empty()) return first(response.header());
-    watch(ahead[0].key(), response.header().revision());
+    if (!ahead.empty()) return watch(ahead[0].key(), response.header().revision());
+    Result<> permitted = check_permission();
+    if (!permitted) return refuse(LocalCalls::for_client(std::move(permitted).error()));
+    first(response.header());
   });
 }
 
-/// Waits until `key` is deleted, then checks whether another key is still ahead in the queue.
+void WaitingCall::wait_in_line_after(Duration pause) {
+  context_.watches.post_at(context_.clock.now() + pause, [weak = weak_from_this()] {
+    const auto self = weak.lock();
+    if (self != nullptr && !self->over_) self->wait_in_line();
+  });
+}
+
+/// Waits until `key` is deleted, then checks whether another key is still ahead in the queue. A
+/// compaction may hide the deletion by canceling the watch, so the queue is checked then too.
 void WaitingCall::watch(const std::string& key, std::int64_t from) {
   const auto look = [weak = weak_from_this()](const mvcc::WatchResponse& response) {
     const auto self = weak.lock();
@@ -137,39 +177,70 @@ void WaitingCall::watch(const std::string& key, std::int64_t from) {
     if (!gone && !response.canceled) return;
     self->watch_->stop();
     if (gone) return self->wait_in_line();
-    self->refuse({Code::kUnknown, mvcc::errors::compacted().message});
+    self->wait_in_line_after(self->context_.server.config().heartbeat_interval);
   };
   watch_ = KeyWatch::start(context_, {.key = key, .start_revision = from}, look);
+}
+
+/// Checks that the caller may still write its key. Waiting in the queue takes only reads.
+Result<> WaitingCall::check_permission() {
+  TRUSS_ASSIGN(const auth::AuthInfo by, identify(context_, calls_.info()));
+  return context_.server.auth_store().is_put_permitted(by, place_.key);
 }
 
 /// Runs when this call's key is the oldest. If another call created the key, that call may still be
 /// pending on a stalled member, and would delete the key on withdrawal unless the key is modified.
 /// This call therefore rewrites the key first. That is unnecessary if the key is already modified,
-/// or if it is in `granted_`, the keys that this member has granted to their creators.
+/// or if this member has granted it to its creator.
 void WaitingCall::first(const pb::ResponseHeader& header) {
-  if (created_) granted_.add(place_.create_revision);
-  if (modified_ || granted_.contains(place_.create_revision)) return answer(header);
-  if_queued(rewrite(place_.key), [this](const auto& response) { answer(response.header()); });
+  // on_done() may be queued behind this step. A key that is granted now could not be withdrawn.
+  const server::Requester& client = calls_.info().requester;
+  const MonoTime now = context_.clock.now();
+  if (client.has_left(now)) return refuse(server::errors::abandoned(client, now));
+  if (created_) all_.granted().add(place_.create_revision);
+  if (modified_ || all_.granted().contains(place_.create_revision)) return answer(header);
+  if_queued(rewrite(place_.key), Retry::kYes,
+            [this](const auto& response) { answer(response.header()); });
 }
 
 void WaitingCall::answer(const pb::ResponseHeader& header) {
   over_ = true;
+  withdrawal_.reset();
+  all_.remove(id_);
   port_->send(response(place_, header));
   port_->finish({Code::kOk, ""});
 }
 
+/// Sends the error after the first attempt to withdraw, unless that attempt cannot succeed soon.
 void WaitingCall::refuse(Error error) {
-  if (std::exchange(over_, true)) return;
-  calls_.outlive_client();
-  withdraw();
-  port_->finish(std::move(error));
+  if (over_) return;
+  error_ = std::move(error);
+  end();
+  if (context_.server.leader_id() == raft::kNoNode) send_error();
+  if (!error_) return;
+  const Duration patience = 2 * context_.server.config().election_timeout;
+  context_.watches.post_at(context_.clock.now() + patience, [weak = weak_from_this()] {
+    if (const auto self = weak.lock()) self->send_error();
+  });
+}
+
+void WaitingCall::end() {
+  over_ = true;
+  if (watch_ != nullptr) watch_->stop();
+  if (!queuing_) withdraw();
 }
 
 void WaitingCall::withdraw() {
-  if (place_.create_revision == 0) return;
-  const pb::TxnRequest txn =
-      withdrawal(place_.name, place_.key, std::exchange(place_.create_revision, 0), created_);
-  ask<pb::TxnResponse>("/etcdserverpb.KV/Txn", txn, [](const pb::TxnResponse&) {});
+  const auto remove = [&all = all_, id = id_] { all.remove(id); };
+  if (const auto withdrawal = std::exchange(withdrawal_, nullptr)) {
+    return withdrawal->start([self = shared_from_this()] { self->send_error(); }, remove);
+  }
+  send_error();
+  remove();
+}
+
+void WaitingCall::send_error() {
+  if (error_) port_->finish(*std::exchange(error_, std::nullopt));
 }
 
 }  // namespace truss::api

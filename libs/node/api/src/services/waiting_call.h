@@ -8,8 +8,9 @@
 
 #include "calls/local_calls.h"
 #include "codec/proto_bytes.h"
-#include "services/granted_keys.h"
 #include "services/key_watch.h"
+#include "services/waiting_calls.h"
+#include "services/withdrawal.h"
 #include "truss/net/call.h"
 #include "truss/proto/rpc.pb.h"
 
@@ -20,7 +21,8 @@ namespace truss::api {
 ///
 /// A call succeeds only if the key that it queued still exists and is the oldest. Calls with the
 /// same lease share one key, for example when a client retries on another member. A call that fails
-/// never deletes a key that has been granted to another call.
+/// withdraws its key, but never one that may have been granted to another call. Once its key is
+/// queued, a call outlasts the loss of the leader.
 ///
 /// Lives on: the watch executor. The StreamHandler callbacks only post tasks to it.
 class WaitingCall : public net::StreamHandler, public std::enable_shared_from_this<WaitingCall> {
@@ -29,6 +31,8 @@ class WaitingCall : public net::StreamHandler, public std::enable_shared_from_th
   void on_half_close() final;
   /// May be called more than once.
   void on_done(const Error& why) final;
+  /// Fails the call because the member is stopping.
+  void shut_down();
 
  protected:
   /// This call's place in the queue.
@@ -42,12 +46,12 @@ class WaitingCall : public net::StreamHandler, public std::enable_shared_from_th
 
   /// `lost_message` is the error for a call whose key is deleted while it waits.
   WaitingCall(const Context& context, const MethodTable& methods, const CallInfo& info,
-              std::shared_ptr<StreamPort> port, GrantedKeys& granted, const char* lost_message)
+              std::shared_ptr<StreamPort> port, WaitingCalls& all, const char* lost_message)
       : context_(context),
         client_(client_key(info)),
         calls_(context, methods, info),
         port_(std::move(port)),
-        granted_(granted),
+        all_(all),
         lost_message_(lost_message) {}
 
   /// Must call queue_up().
@@ -61,46 +65,46 @@ class WaitingCall : public net::StreamHandler, public std::enable_shared_from_th
   void queue_up(std::string name, std::int64_t lease, std::optional<std::string> value);
 
  private:
-  /// Calls another service. A response that arrives after this call has ended is dropped, unless
-  /// `always` is true.
-  template <class Response, class Request, class Then>
-  void ask(std::string_view path, const Request& request, Then then, bool always = false) {
-    calls_.call<Response>(path, request,
-                          [self = shared_from_this(), then = std::move(then),
-                           always](Result<Response> answer) mutable {
-                            if (self->over_ && !always) return;
-                            if (answer) return then(*answer);
-                            self->refuse(std::move(answer).error());
-                          });
-  }
-  /// Executes `op` and calls `then` if this call's key still exists. Otherwise, fails the call.
-  void if_queued(etcdserverpb::RequestOp op,
-                 std::function<void(const etcdserverpb::TxnResponse&)> then);
+  using OnTxn = std::function<void(const etcdserverpb::TxnResponse&)>;
+  /// Whether a step is repeated while the cluster is unavailable.
+  enum class Retry : std::uint8_t { kNo, kYes };
 
   void start(ByteView request);
   void put_key(std::int64_t lease);
   void queued(const etcdserverpb::TxnResponse& response);
+  void not_queued(Error error);
+  /// Executes `op` and calls `then` if this call's key still exists.
+  void if_queued(etcdserverpb::RequestOp op, Retry retry, OnTxn then);
+  void lost_key();
   void wait_in_line();
+  void wait_in_line_after(Duration pause);
   void watch(const std::string& key, std::int64_t from);
+  Result<> check_permission();
   void first(const etcdserverpb::ResponseHeader& header);
   void answer(const etcdserverpb::ResponseHeader& header);
   void refuse(Error error);
+  void end();
   void withdraw();
+  void send_error();
 
   const Context& context_;
   const std::string client_;
   ClientQuota::Share share_;  ///< of Context::waiting_requests
   LocalCalls calls_;
   const std::shared_ptr<StreamPort> port_;
-  GrantedKeys& granted_;
+  WaitingCalls& all_;
+  std::uint64_t id_ = 0;  ///< in `all_`
   const char* const lost_message_;
   Place place_;
   std::optional<std::string> value_;
   std::shared_ptr<KeyWatch> watch_;
-  bool created_ = false;   ///< this call created the key
+  std::shared_ptr<Withdrawal> withdrawal_;  ///< null unless the call may have a key
+  std::optional<Error> error_;              ///< not yet sent, because the withdrawal comes first
+  bool queuing_ = false;                    ///< the transaction of put_key() is in flight
+  bool created_ = false;                    ///< this call created the key
   bool modified_ = false;  ///< the key is known to have been written after its creation
   bool begun_ = false;     ///< the request has arrived
-  bool over_ = false;      ///< the client has left or has received its response
+  bool over_ = false;      ///< the call has succeeded or failed, or the client has left
 };
 
 }  // namespace truss::api

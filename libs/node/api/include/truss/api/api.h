@@ -109,6 +109,12 @@ class Api {
   UsageReport usage() const;
   /// Adds a login to the audit log, if that is enabled. It never blocks. Thread: any.
   void audit(const ViewLogin& login);
+  /// After `patience`, makes all Lock and Campaign calls withdraw their keys and fail. It does not
+  /// block. Call it when the listeners begin to shut down.
+  void end_waiting_calls(Duration patience);
+  /// Ends those calls now, and blocks until they have withdrawn their keys, for two election
+  /// timeouts at most. Call it before the server::Server stops.
+  void await_withdrawals();
   /// Ends the threads; open calls are dropped. Idempotent.
   void stop();
 
