@@ -1,4 +1,5 @@
-// This file checks that the server's lock service excludes other clients for as long as the holder's key exists.
+// This file checks that the server's lock service excludes other clients for as long as the holder's key exists,
+// and that a failed call never removes the key of a holder.
 
 package main
 
@@ -8,11 +9,14 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	"google.golang.org/grpc/metadata"
 )
 
 const (
 	lockName     = "lock"
 	protectedKey = "protected"
+	// sharedLockName is the lock for which a client has several calls with one lease.
+	sharedLockName = lockName + "-shared"
 )
 
 // updateUnderLock reads a key and later overwrites it. If the client still holds the lock by then, the key must be unchanged.
@@ -22,7 +26,7 @@ func updateUnderLock(m *member) {
 		return
 	}
 	defer m.LeaseRevoke(ctx, &pb.LeaseRevokeRequest{ID: lease.ID}, within(time.Second))
-	holderKey, err := acquireLock(m, lease.ID)
+	holderKey, err := acquireLock(m, lockName, lease.ID, defaultTimeout)
 	if err != nil {
 		return
 	}
@@ -43,10 +47,51 @@ func updateUnderLock(m *member) {
 	}
 }
 
+// lockWithOneLease makes overlapping calls at random members, as a client does that retries. Many of them time out.
+// Once any of them has succeeded, the key must exist for as long as the lease does.
+func lockWithOneLease(m *member) {
+	lease, err := m.LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: 5})
+	if err != nil {
+		return
+	}
+	defer m.LeaseRevoke(ctx, &pb.LeaseRevokeRequest{ID: lease.ID}, within(time.Second))
+	timeouts := []time.Duration{rand.N(20 * time.Millisecond), rand.N(time.Second), defaultTimeout}
+	keys := make(chan []byte, len(timeouts))
+	for _, timeout := range timeouts {
+		go func() {
+			time.Sleep(rand.N(20 * time.Millisecond))
+			key, _ := acquireLock(anyMember(), sharedLockName, lease.ID, timeout)
+			keys <- key
+		}()
+	}
+	var holderKey []byte
+	for i := 0; i < len(timeouts) && holderKey == nil; i++ {
+		holderKey = <-keys
+	}
+	if holderKey == nil {
+		return
+	}
+	time.Sleep(rand.N(300 * time.Millisecond))
+	// The put fails if the lease has ended.
+	absent := &pb.Compare{Key: holderKey, Target: pb.Compare_VERSION, TargetUnion: &pb.Compare_Version{}}
+	response, err := m.Txn(ctx, &pb.TxnRequest{Compare: []*pb.Compare{absent}, Success: []*pb.RequestOp{putOp("lost-lock", nil, lease.ID)}})
+	if err != nil {
+		return
+	}
+	count(sharedLocks, 1)
+	if response.Succeeded {
+		report("lock", "the key %s was deleted while its lease held the lock", holderKey)
+	}
+}
+
 // acquireLock returns the key that exists while the lock is held.
 // LockRequest and LockResponse are defined in etcd's large server module, so this uses two messages with the same encoding.
-func acquireLock(m *member, lease int64) ([]byte, error) {
-	request, response := &mvccpb.KeyValue{Key: []byte(lockName), CreateRevision: lease}, &pb.PutRequest{}
-	err := m.Invoke(ctx, "/v3lockpb.Lock/Lock", request, response)
+func acquireLock(m *member, name string, lease int64, timeout time.Duration) ([]byte, error) {
+	request, response := &mvccpb.KeyValue{Key: []byte(name), CreateRevision: lease}, &pb.PutRequest{}
+	call := ctx
+	if oneIn(2) {
+		call = metadata.AppendToOutgoingContext(call, "hasleader", "true")
+	}
+	err := m.Invoke(call, "/v3lockpb.Lock/Lock", request, response, within(timeout))
 	return response.Value, err
 }

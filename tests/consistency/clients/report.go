@@ -18,6 +18,7 @@ const (
 	registerOperations = "operations on registers"
 	setElements        = "acknowledged elements of the set"
 	lockedUpdates      = "updates under the lock"
+	sharedLocks        = "locks taken by several calls with one lease"
 	leaseRenewals      = "lease renewals"
 	endedLeases        = "leases that were watched until their end"
 	watchEvents        = "watch events"
@@ -28,7 +29,8 @@ var (
 	reportMutex sync.Mutex
 	problems    = map[string]int{}
 	counters    = map[string]int{
-		listOperations: 0, registerOperations: 0, setElements: 0, lockedUpdates: 0, leaseRenewals: 0, endedLeases: 0, watchEvents: 0,
+		listOperations: 0, registerOperations: 0, setElements: 0, lockedUpdates: 0, sharedLocks: 0,
+		leaseRenewals: 0, endedLeases: 0, watchEvents: 0,
 	}
 )
 
