@@ -1,5 +1,6 @@
 #include <future>
 #include <memory>
+#include <mutex>
 #include <optional>
 
 #include "truss/apply/applied_state.h"
@@ -9,6 +10,8 @@
 #include "truss/apply/membership_applier.h"
 #include "truss/apply/offline_apply.h"
 #include "truss/auth/nop_tokens.h"
+#include "truss/common/forwarding_files.h"
+#include "truss/common/space_claims.h"
 #include "truss/schema/history.h"
 
 /// Drives the Applier and the MembershipApplier without raft, clients or peers. Two flags decide
@@ -20,13 +23,39 @@
 namespace truss::apply {
 namespace {
 
+/// Remembers the first claim for disk space that was refused. The backend then waits for free
+/// space, and closes without its last commit. A tool must fail instead.
+class WatchedClaims final : public ForwardingFileSystem, public SpaceClaims {
+ public:
+  using ForwardingFileSystem::ForwardingFileSystem;
+
+  Result<> claim(const std::string& path, std::uint64_t end) override {
+    const std::lock_guard lock(mutex_);
+    if (status_) status_ = claim_space(files_, path, end);
+    return status_;
+  }
+  Result<> permit_rewrite(const std::string& path) override {
+    return truss::permit_rewrite(files_, path);
+  }
+  Result<> status() const {
+    const std::lock_guard lock(mutex_);
+    return status_;
+  }
+
+ private:
+  mutable std::mutex mutex_;
+  Result<> status_;
+};
+
 /// Drives the Applier and the MembershipApplier without raft, clients or peers. An entry is `fresh`
 /// if it is beyond the database's consistent index. It is `repeated` if the database already has
 /// its effects on members and users, but its keys were rolled back; see Rollback.
 class OfflineApplier {
  public:
-  OfflineApplier(const OfflineDatabase& db, const ReplayStart& start)
-      : db_(db), start_(start), membership_(start.max_learners) {
+  /// Without `claims`, the applier waits for free space on a full disk.
+  OfflineApplier(const OfflineDatabase& db, const ReplayStart& start,
+                 const WatchedClaims* claims = nullptr)
+      : db_(db), start_(start), claims_(claims), membership_(start.max_learners) {
     membership_.load(start.membership);
   }
   OfflineApplier(const OfflineApplier&) = delete;
@@ -59,7 +88,7 @@ class OfflineApplier {
   }
 
   Result<> apply(const raft::Entry& entry) {
-    state_.backend->wait_for_room();
+    TRUSS_TRY(wait_for_room());
     const mvcc::Backend::Hold hold(*state_.backend);
     const bool fresh = entry.index.value() > state_.backend->consistent_index();
     if (const Result<> status = execute(entry, fresh); !status)
@@ -79,13 +108,35 @@ class OfflineApplier {
     // Repeating the last compaction is a barrier: it is rejected only after the running ones end.
     (void)state_.store->compact(state_.store->compact_revision(),
                                 [done](Result<> result) { done->set_value(std::move(result)); });
-    background_->wait([&] { return compacted.wait_for(Duration{}) == std::future_status::ready; },
-                      [&] { compacted.wait(); });
+    TRUSS_TRY(wait_for(compacted));
     TRUSS_TRY(only_corruption(compacted.get()));
     return membership_.document();
   }
 
  private:
+  Result<> space() const { return claims_ != nullptr ? claims_->status() : Result<>(); }
+
+  /// Waits until `event` is ready, or until the disk is full.
+  template <class T>
+  Result<> wait_for(const std::future<T>& event) {
+    const auto ends_within = [&](Duration time) {
+      return event.wait_for(time) == std::future_status::ready || !space();
+    };
+    const auto block = [&] {
+      while (!ends_within(std::chrono::milliseconds(50))) continue;
+    };
+    background_->wait([&] { return ends_within({}); }, block);
+    return space();
+  }
+
+  Result<> wait_for_room() {
+    if (state_.backend->has_room()) return space();
+    const auto room = std::make_shared<std::promise<void>>();
+    const std::future<void> has_room = room->get_future();
+    state_.backend->when_room([room] { room->set_value(); });
+    return wait_for(has_room);
+  }
+
   /// Ignores all errors except corruption. They are rejections that every member also made.
   template <class T>
   static Result<> only_corruption(const Result<T>& result) {
@@ -118,6 +169,7 @@ class OfflineApplier {
 
   const OfflineDatabase& db_;
   const ReplayStart& start_;
+  const WatchedClaims* const claims_;
   std::unique_ptr<Executor> backend_executor_ = db_.runtime.make_executor("backend");
   std::unique_ptr<Executor> background_ = db_.runtime.make_executor("watch");
   AppliedState state_;
@@ -148,16 +200,20 @@ Result<> apply_offline(const OfflineDatabase& db, const EntrySource& entries,
       entries([&](const raft::Entry& entry) { return raise_level({}, {entry}, db.path, found); }));
   const ReplayStart start{
       .level = found.level, .membership = membership_of(found.db), .rollback = rollback};
-  OfflineApplier applier(db, start);
-  TRUSS_TRY(applier.open());
-  const auto apply_entry = [&](const raft::Entry& entry) -> Result<> {
-    TRUSS_TRY(applier.apply(entry));
-    if (observe) observe(entry.index, applier.revision());
-    return {};
-  };
-  TRUSS_TRY(entries(apply_entry));
-  TRUSS_TRY(applier.finish());
-  return {};
+  WatchedClaims files(db.files);
+  const OfflineDatabase watched{db.runtime, files, db.process, db.logger, db.path};
+  {
+    OfflineApplier applier(watched, start, &files);
+    TRUSS_TRY(applier.open());
+    const auto apply_entry = [&](const raft::Entry& entry) -> Result<> {
+      TRUSS_TRY(applier.apply(entry));
+      if (observe) observe(entry.index, applier.revision());
+      return {};
+    };
+    TRUSS_TRY(entries(apply_entry));
+    TRUSS_TRY(applier.finish());
+  }
+  return files.status();  // The applier's destructor has made the last commit.
 }
 
 Result<std::int64_t> bump_database(const OfflineDatabase& db, std::uint64_t bump) {
