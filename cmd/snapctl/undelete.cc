@@ -1,6 +1,7 @@
 // The command undelete, which writes deleted keys back into a running cluster.
 #include "truss/snaptool/undelete.h"
 
+#include <optional>
 #include <ostream>
 
 #include "archive_options.h"
@@ -58,6 +59,18 @@ snaptool::IfChanged policy(const UndeleteArguments& args) {
   return snaptool::IfChanged::kRefuse;
 }
 
+/// The selected keys that the cluster has and the source lacks. undelete never deletes them.
+struct AddedKeys {
+  static constexpr std::size_t kMaxListed = 20;
+
+  void add(ByteView key) {
+    if (count++ < kMaxListed) first.emplace_back(key);
+  }
+
+  std::uint64_t count = 0;
+  std::vector<std::string> first{};
+};
+
 /// Prints each step as text or as a row. JSON is printed at the end.
 class Printer {
  public:
@@ -71,6 +84,8 @@ class Printer {
       out_ << "namespace " << tool::printable(state.key) << ", as of revision " << state.revision
            << "\n";
   }
+  /// Starts the list of added keys. Without this call, their number is unknown and not printed.
+  AddedKeys& track_added() { return added_.emplace(); }
   void step(const UndeleteStep& step) {
     if (boxed_) {
       table_.add({std::string(kind_name(step.kind)), tool::printable(step.key),
@@ -113,6 +128,7 @@ class Printer {
             .field("terminating", c.terminating)
             .field("ownerless", c.ownerless)
             .field("unreadable", c.unreadable);
+        if (added_) write_added(json, *added_);
         json.key("namespaces").begin_array();
         for (const snaptool::NamespaceState& state : namespaces_)
           json.begin_object()
@@ -147,14 +163,27 @@ class Printer {
             "Kubernetes deletes these objects, because their owners no longer exist");
     explain(c.unreadable, "unreadable",
             "encrypted or malformed, so their deletion marks and owners were not checked");
+    if (added_) explain_added(*added_);
   }
 
  private:
+  static void write_added(tool::JsonWriter& json, const AddedKeys& added) {
+    json.field("added", added.count).key("addedKeys").begin_array();
+    for (const std::string& key : added.first) json.begin_object().bytes("key", key).end_object();
+    json.end_array();
+  }
+  void explain_added(const AddedKeys& added) {
+    explain(added.count, "added", "not in the source; undelete leaves them in the cluster");
+    for (const std::string& key : added.first) out_ << "  " << tool::printable(key) << "\n";
+    if (added.count > added.first.size())
+      out_ << "  and " << added.count - added.first.size() << " more\n";
+  }
   void explain(std::uint64_t count, const char* name, const char* meaning) {
     if (count > 0) out_ << name << ": " << count << " (" << meaning << ")\n";
   }
 
   std::vector<snaptool::NamespaceState> namespaces_;
+  std::optional<AddedKeys> added_;
   const bool json_;
   const bool boxed_;
   std::ostream& out_;
@@ -171,9 +200,13 @@ Result<snaptool::UndeleteCounts> run_undelete(const UndeleteArguments& args, Sel
                                               Printer& printer) {
   TRUSS_TRY(selected.open());
   printer.start(selected.namespaces());
-  const snaptool::UndeleteOptions options{selected.range(), policy(args), args.dry_run,
-                                          args.unguarded,
-                                          [&](ByteView key) { return !selected.is_named(key); }};
+  snaptool::UndeleteOptions options{selected.range(), policy(args), args.dry_run, args.unguarded,
+                                    [&](ByteView key) { return !selected.is_named(key); }};
+  if (selected.has_all_named_keys()) {
+    options.on_added = [&selected, &added = printer.track_added()](ByteView key) {
+      if (selected.is_named(key)) added.add(key);
+    };
+  }
   return snaptool::undelete(selected.source(), selected.cluster(), options,
                             [&](const UndeleteStep& step) { printer.step(step); })
       .map_error([&](const Error& error) { return selected.with_advice(error); });
@@ -233,7 +266,8 @@ Holder add_undelete_command(tool::Command& root, Session& session) {
       "is written, "
       "unless --if-changed is skip or overwrite. An overwrite succeeds only if the key has not "
       "changed "
-      "since it was compared. Leases are not restored.");
+      "since it was compared. Leases are not restored. Keys that the source lacks are listed as "
+      "added, and are never deleted.");
   command.describe(
       "Without --from, the source is the cluster's own history since its last compaction. Every "
       "selected key that was deleted in that time gets the value that it had before its latest "

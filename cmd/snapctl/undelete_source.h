@@ -39,6 +39,8 @@ class SelectedKeys {
   snaptool::KeySet range() const { return snaptool::KeySet::of(ranges_); }
   /// Returns whether KEY, --only or --prefix selects the key.
   bool is_named(ByteView key) const { return named_ && named_->contains(key); }
+  /// Returns whether source() has all named keys of one revision, and not only the deleted ones.
+  bool has_all_named_keys() const { return named_ && (history_ == nullptr || args_.revision != 0); }
   const std::vector<snaptool::NamespaceState>& namespaces() const { return namespaces_; }
   /// The result borrows this object.
   snaptool::UndeleteSource source();

@@ -42,13 +42,16 @@ bool writes(Kind kind) { return kind == Kind::kRestore || kind == Kind::kOverwri
 
 /// Calls `visit` for each key of the source that the member lacks or has with another value.
 Result<DiffCounts> for_each_difference(const UndeleteSource& from, Client& to, const KeySet& range,
-                                       const DiffSink& visit) {
+                                       const DiffSink& visit,
+                                       const std::function<void(ByteView)>& on_added = {}) {
   auto opened = from.open();
   TRUSS_TRY(from.unchanged());
   TRUSS_ASSIGN(const auto source, std::move(opened));
   TRUSS_ASSIGN(const auto member, live_keys({to}, range, 0));
   auto compared = diff_sources(*source, *member, false, [&](const Difference& d) {
-    return d.kind == Difference::Kind::kAdded ? Result<>() : visit(d);
+    if (d.kind != Difference::Kind::kAdded) return visit(d);
+    if (on_added) on_added(d.b.key);
+    return Result<>();
   });
   TRUSS_TRY(from.unchanged());
   return compared;
@@ -78,7 +81,7 @@ Result<Survey> survey_keys(const UndeleteSource& from, Client& to, const Undelet
                            d.a.value.size(), options.by_namespace(d.a.key)});
     return {};
   };
-  TRUSS_ASSIGN(out.compared, for_each_difference(from, to, options.range, add));
+  TRUSS_ASSIGN(out.compared, for_each_difference(from, to, options.range, add, options.on_added));
   return out;
 }
 

@@ -43,6 +43,8 @@ struct UndeleteOptions {
   std::function<bool(ByteView key)> by_namespace = [](ByteView) { return false; };
   /// Kubernetes objects are not written in key order. So many bytes of them are read at a time.
   std::uint64_t object_budget_bytes = 256U << 20;
+  /// If set, is called once for each key in `range` that only the member has, before any write.
+  std::function<void(ByteView key)> on_added = {};
 };
 
 struct UndeleteCounts {
