@@ -40,10 +40,14 @@ constexpr Duration kStatusRetryPeriod = std::chrono::seconds(20);
 
 tool::Record end_record(const Session& session, const archive::Head& end) {
   const auto age = archive::time_now(session.clock) - end.time;
+  const std::string age_text =
+      age > -std::chrono::seconds(1)
+          ? archive::age_text(age)
+          : "unknown, because it is dated " + archive::age_text(-age) + " in the future";
   tool::Record record;
   record.add("last revision", "revision", end.revision)
       .add("complete up to", "time", archive::time_text(end.time))
-      .add("age of the newest state", "age", archive::age_text(age))
+      .add("age of the newest state", "age", age_text)
       .also("ageSeconds", std::chrono::duration<double>(age).count())
       .add("cluster", "clusterId", cluster::id_text(cluster::ClusterId(end.cluster_id)))
       .add(end.key_id.empty() ? "" : "encrypted to key", "keyId", to_hex(end.key_id))

@@ -39,7 +39,7 @@ class ChangePrinter {
     if (format_ == tool::Format::kJson) show_json(change);
     if (format_ == tool::Format::kText) show_text(change);
     if (format_ == tool::Format::kTable)
-      table_.add({change.timeline, when(change), change.revision, verb(change),
+      table_.add({timeline(change), when(change), change.revision, verb(change),
                   tool::printable(change.kv.key), value(change) + details(change)});
     timeline_ = change.timeline;
     if (out_) return {};
@@ -52,6 +52,9 @@ class ChangePrinter {
   }
 
  private:
+  static tool::Cell timeline(const archive::KeyChange& change) {
+    return change.timeline == 0 ? tool::Cell(std::string("-")) : tool::Cell(change.timeline);
+  }
   static std::string when(const archive::KeyChange& change) {
     return change.seen ? archive::time_text(*change.seen) : "-";
   }

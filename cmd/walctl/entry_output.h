@@ -21,6 +21,9 @@ struct EntryForm {
   bool fields = false;                    ///< the protobuf fields instead of the operation in words
   bool effects = false;                   ///< each entry comes with an Effect
   std::vector<std::string> prefixes{""};  ///< of the keys whose objects --objects prints
+  /// If not 0, the text has labelled columns, and is wrapped to a terminal of this width.
+  std::size_t terminal_columns = 0;
+  const waltool::EntryEffects* revisions = nullptr;  ///< fills the terminal's column REVISION
 };
 
 /// What an entry did to one key.
@@ -49,6 +52,7 @@ class EntryOutput {
   std::string text_of(const waltool::LogEntry& entry, const waltool::Operation& operation) const;
   /// Returns the changed fields and the whole objects, if the user has asked for them.
   std::string details(const waltool::Operation& operation, const Effect* effect) const;
+  void add_for_terminal(const waltool::LogEntry& entry, const waltool::Operation& operation);
   void add_json(const waltool::LogEntry& entry, const waltool::Operation& operation,
                 const Decoded* decoded, const Effect* effect);
 
@@ -58,6 +62,7 @@ class EntryOutput {
   const display::ValueDisplay& shown_;
   const EntryForm form_;
   bool empty_ = true;
+  bool has_titles_ = false;
   std::string held_;
   tool::TableStream table_;
 };

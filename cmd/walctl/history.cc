@@ -105,6 +105,11 @@ struct LogPrinter {
   bool skipped_revocation = false;
 };
 
+/// Returns the width to which `log` fits its text, or 0 if the output is not text on a terminal.
+std::size_t terminal_columns(const Session& session, const tool::Console& console) {
+  return session.format() == tool::Format::kText ? console.columns : 0;
+}
+
 Result<int> follow(Session& session, const LogOptions& options, tool::Console& console) {
   if (session.format() == tool::Format::kTable)
     return fail(Code::kInvalidArgument,
@@ -117,7 +122,9 @@ Result<int> follow(Session& session, const LogOptions& options, tool::Console& c
   LogSearch search(session, where, console, true);
   waltool::ReadableRequests requests(session.files, where, shown, search.coverage());
   EntryOutput output(session.format(), console.out, requests,
-                     {.live = true, .prefixes = options.prefixes});
+                     {.live = true,
+                      .prefixes = options.prefixes,
+                      .terminal_columns = terminal_columns(session, console)});
   LogPrinter printer{options, first, search, output};
   bool checked = false;
   while (!interrupt.raised() && console.out) {
@@ -141,8 +148,12 @@ Result<int> log(Session& session, const LogOptions& options, tool::Console& cons
   TRUSS_ASSIGN(const auto shown, options.forms.open(session, console, options.redact));
   LogSearch search(session, where, console);
   waltool::ReadableRequests requests(session.files, where, shown, search.coverage());
-  EntryOutput output(session.format(), console.out, requests,
-                     {.live = false, .prefixes = options.prefixes});
+  const std::size_t columns = terminal_columns(session, console);
+  waltool::EntryEffects revisions;  // Without a readable database, all revisions are unknown.
+  if (columns > 0) revisions = waltool::entry_effects(session.files, where).value_or(revisions);
+  EntryOutput output(
+      session.format(), console.out, requests,
+      {.prefixes = options.prefixes, .terminal_columns = columns, .revisions = &revisions});
   LogPrinter printer{options, first, search, output};
   TRUSS_TRY(search.each_entry([&](const LogEntry& entry) {
     printer.print_wanted(entry);
@@ -180,7 +191,8 @@ class KeyEffects {
     if (requests_.shown().readable) return requests_.possible_writes(event.entry(), key_);
     Writes out;
     for (const Touch& touch : operation.touches) {
-      if (touch.kind == OperationKind::kPut && touch.key == key_) out.emplace_back(touch.value);
+      if (touch.kind == OperationKind::kPut && touch.key == key_ && !touch.keeps_value)
+        out.emplace_back(touch.value);
     }
     return out;
   }
@@ -248,13 +260,22 @@ Result<int> top(Session& session, const TopOptions& options, tool::Console& cons
   TRUSS_ASSIGN(const auto where, session.locate(options.dir));
   waltool::WriteTotals totals(options.by);
   LogSearch search(session, where, console);
+  bool has_transactions = false;
   const auto count = [&](const LogEntry& entry) {
-    return totals.add(entry, search.decode(entry)), true;
+    const Operation operation = search.decode(entry);
+    has_transactions |= operation.kind == OperationKind::kTxn;
+    totals.add(entry, operation);
+    return true;
   };
   if (options.seconds > 0) {
     TRUSS_TRY(watch(session, where, options, search, count, console));
   } else {
     TRUSS_TRY(search.each_entry(count));
+  }
+  if (has_transactions && (options.by == "key" || options.by == "prefix")) {
+    search.coverage().add_note(
+        "the figures count requested writes, including both branches of each transaction, because "
+        "the WAL does not record which branch ran");
   }
   console.out << totals.table(options.limit).render(session.format());
   return search.finish();
@@ -267,6 +288,12 @@ void add_history(tool::Command& root, Session& session) {
   tool::Command& log_command =
       root.command("log", "print or follow the WAL entries that affect keys with a given prefix");
   log_command
+      .describe(
+          "On a terminal, each entry has its log index, which is its position in the WAL, and the "
+          "revision that it created. Other commands, such as `snapctl undelete --rev`, need the "
+          "revision. It is shown as \"-\" if the entry changed nothing or the database does not "
+          "reveal it, and --follow omits it. In a pipe, the columns are the raft term, the log "
+          "index, the entry's type and the operation.")
       .argument("DIR", "data directory, member directory or WAL directory", &options->dir,
                 tool::Hint::kFolder)
       .option("--prefix,--key", "PREFIX",
@@ -323,7 +350,8 @@ void add_history(tool::Command& root, Session& session) {
           "By default, top summarizes the whole WAL. With --duration, it watches a running member "
           "and "
           "counts "
-          "only new writes. The USERS column lists the users who sent the requests; it is empty "
+          "only new writes. The figures include requests that failed, and both branches of a "
+          "transaction. The USERS column lists the users who sent the requests; it is empty "
           "unless authentication is enabled. To see what fills the database, use `boltctl top`.")
       .argument("DIR", "data directory, member directory or WAL directory", &most->dir,
                 tool::Hint::kFolder)

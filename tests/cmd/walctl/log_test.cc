@@ -81,7 +81,7 @@ std::string put_line(std::uint64_t index, const std::string& key) {
 
 /// As -f prints it, which does not say what is not committed yet.
 std::string unmarked(std::string text) {
-  const std::string mark = "\t(not committed)";
+  const std::string mark = "\t(not known to be committed)";
   const std::size_t at = text.find(mark);
   return at == std::string::npos ? text : text.erase(at, mark.size());
 }

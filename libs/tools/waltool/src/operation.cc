@@ -49,7 +49,8 @@ std::string key_text(ByteView key, ByteView end) {
 std::string touch_text(const Touch& touch) {
   switch (touch.kind) {
     case OperationKind::kPut:
-      return "put " + truss::quoted(touch.key) + " " + std::to_string(touch.value.size()) + " B" +
+      return "put " + truss::quoted(touch.key) + " " +
+             (touch.keeps_value ? "(same value)" : std::to_string(touch.value.size()) + " B") +
              (touch.lease != 0 ? " lease " + lease_text(touch.lease) : "");
     case OperationKind::kDeleteRange:
       return "delete " + key_text(touch.key, touch.range_end);
@@ -59,7 +60,8 @@ std::string touch_text(const Touch& touch) {
 }
 
 Touch touch_of(const mvcc::PutRequest& r) {
-  return {OperationKind::kPut, r.key, {}, r.value, static_cast<std::int64_t>(r.lease)};
+  return {OperationKind::kPut, r.key, {}, r.value, static_cast<std::int64_t>(r.lease),
+          r.ignore_value};
 }
 Touch touch_of(const mvcc::DeleteRangeRequest& r) {
   return {OperationKind::kDeleteRange, r.key, r.range_end, {}, 0};
@@ -94,6 +96,24 @@ ByteView subject_of(const Request& request) {
     return request.user;
   } else if constexpr (requires { request.role; }) {
     return request.role;
+  } else {
+    return {};
+  }
+}
+
+/// Returns the role or the permission that an auth request grants or revokes, or an empty string.
+template <class Request>
+std::string grant_of(const Request& request) {
+  if constexpr (requires { request.user; }) {
+    return "role " + truss::quoted(request.role);
+  } else if constexpr (requires { request.permission; }) {
+    if (!request.permission) return {};
+    constexpr std::array kTypes = {"read ", "write ", "readwrite "};
+    const auto type = static_cast<std::size_t>(request.permission->type);
+    return (type < kTypes.size() ? kTypes[type] : "unknown ") +
+           key_text(request.permission->key, request.permission->range_end);
+  } else if constexpr (requires { request.range_end; }) {
+    return key_text(request.key, request.range_end);
   } else {
     return {};
   }
@@ -135,6 +155,7 @@ struct Describer {
   void operator()(const auth::Request& request) const {
     named(OperationKind::kAuth, auth::field_of(request),
           std::visit([](const auto& one) { return subject_of(one); }, request));
+    out.detail = std::visit([](const auto& one) { return grant_of(one); }, request);
   }
   void operator()(const apply::ClusterVersionSet& request) const {
     of_cluster(apply::Op::kClusterVersionSet, request.version);

@@ -37,6 +37,7 @@ struct Touch {
   ByteView range_end;
   ByteView value;
   std::int64_t lease = 0;
+  bool keeps_value = false;  ///< a put that leaves the value as it is, so `value` means nothing
 };
 
 struct Operation {
@@ -47,6 +48,7 @@ struct Operation {
   std::vector<Touch> touches;  ///< of a txn: those of both branches, in order
   std::string text;            ///< one line for people
   bool internal = false;       ///< an InternalRaftRequest, as an empty payload is, not a legacy one
+  std::string detail;          ///< continues `text` with what a grant or a revocation is about
 };
 
 /// Decodes an entry's payload as etcd does. Passwords are left out. Never fails: what does not
