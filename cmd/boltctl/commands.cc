@@ -23,10 +23,12 @@ Commands::Commands(const Environment& environment) : impl_(std::make_unique<Impl
       .remark("FILE is a database, a snapshot, a data directory or any other bbolt file.")
       .remark("Commands that only read also work while the member runs.")
       .remark("")
-      .remark("A member does not start, or may have lost data:  walctl fsck DIR")
-      .remark("Read keys, or their earlier values:              snapctl get, snapctl history")
-      .remark("Check or restore a backup:                       snapctl verify, snapctl restore")
-      .remark("Pages, surgery, plots and benchmarks:            boltctl --help-all");
+      .remark("Check and repair a member:          walctl fsck, walctl repair")
+      .remark("Inspect its WAL:                    walctl log")
+      .remark("Read keys, or their earlier values: snapctl get, snapctl history")
+      .remark("Cut or restore a snapshot:          snapctl cut, snapctl restore")
+      .remark("Benchmark stream against pipeline:  peerbench channels")
+      .remark("Pages, surgery and plots:           boltctl --help-all");
   root.describe(
       "FILE is a bolt file (bbolt's format, with pages of 1 KiB to 16 MiB) or the data directory "
       "of an etcd or Truss member. Read-only commands never modify the file. They take no lock, so "

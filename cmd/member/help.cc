@@ -104,6 +104,32 @@ constexpr const char* kFiles =
     "feature, the "
     "member reports the reason and exits without changing it.";
 
+/// Together with the title, this text fits a terminal of 24 lines and 80 columns.
+constexpr const char* kHowToStart = R"(
+Start a single member on localhost, or the first of three members:
+  member --data-dir /var/lib/truss
+  member --name m1 --data-dir /var/lib/truss \
+    --listen-client-urls http://10.0.0.1:2379 \
+    --advertise-client-urls http://10.0.0.1:2379 \
+    --listen-peer-urls http://10.0.0.1:2380 \
+    --initial-advertise-peer-urls http://10.0.0.1:2380 --initial-cluster \
+    m1=http://10.0.0.1:2380,m2=http://10.0.0.2:2380,m3=http://10.0.0.3:2380
+
+  --name NAME                         this member's name in --initial-cluster
+  --data-dir DIR                      directory for the database and the WAL
+  --listen-client-urls URLS           where to accept clients
+  --advertise-client-urls URLS        where clients can reach this member
+  --listen-peer-urls URLS             where to accept other members
+  --initial-advertise-peer-urls URLS  where other members can reach this one
+  --initial-cluster NAME=URL,...      all members, with their peer URLs
+  --initial-cluster-state STATE       new, or existing to join a cluster
+  --initial-cluster-token TOKEN       distinguishes this cluster from others
+  --auto-compaction-retention TIME    how much history to keep, such as 1h
+  --compat VERSION                    the etcd release to match, 3.4 to 3.8
+  --config-file FILE                  read all settings from a YAML file
+All flags follow, including those for TLS.
+)";
+
 void add_texts(tool::Command& root) {
   root.describe(kWhatItIs)
       .describe(kFiles)
@@ -157,6 +183,11 @@ tool::Command description() {
   add_proxy(root, gateway_command());
   add_proxy(root, grpc_proxy_command());
   return root;
+}
+
+std::string member_help() {
+  std::string text = tool::help_text(description());
+  return text.insert(text.find('\n') + 1, kHowToStart);
 }
 
 std::string proxy_help(const ProxyCommand& proxy) {

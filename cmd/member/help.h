@@ -16,6 +16,9 @@ std::string variable_name(std::string_view flag);
 /// the manual and completions in docs/.
 tool::Command description();
 
+/// Returns the text of `member --help`: how to start a cluster, followed by all flags.
+std::string member_help();
+
 /// Text of `member gateway start --help`.
 std::string proxy_help(const ProxyCommand& proxy);
 

@@ -15,7 +15,7 @@ Commands::Commands(const Environment& environment) : impl_(std::make_unique<Impl
   root.task("fsck DIR", "can the member start, and is data lost or wrong? Start here")
       .task("repair DIR", "fix what fsck found on a stopped member; keeps old files")
       .task("info DIR", "name, peers, revision and versions")
-      .task("log DIR", "recent writes (--prefix PREFIX; -f keeps printing)")
+      .task("log DIR", "recent writes in the WAL (--prefix PREFIX; -f follows)")
       .task("history DIR KEY", "who changed or deleted a key (--changes: which fields)")
       .task("top DIR", "the most written prefixes and keys, and their users")
       .remark("If members have different data, or the quorum is lost:")
@@ -24,12 +24,12 @@ Commands::Commands(const Environment& environment) : impl_(std::make_unique<Impl
       .remark("")
       .remark("DIR is the data directory of an etcd or Truss member.")
       .remark("")
-      .remark("Read keys, also without a quorum:       snapctl get")
-      .remark("List the keys that differ:              snapctl diff")
+      .remark("Read or compare keys without a quorum:  snapctl get, snapctl diff")
       .remark("Bring back deleted keys or a namespace: snapctl undelete")
-      .remark("Check or restore a backup:              snapctl verify, snapctl restore")
-      .remark("Find what fills the database (NOSPACE): boltctl top")
-      .remark("Find out why a cluster is slow:         peerbench top, peerbench doctor");
+      .remark("Cut or restore a snapshot:              snapctl cut, snapctl restore")
+      .remark("See what fills the database, shrink it: boltctl top, boltctl compact")
+      .remark("Find out why a cluster is slow:         peerbench top, peerbench doctor")
+      .remark("Benchmark stream against pipeline:      peerbench channels");
   root.describe(
       "walctl works on the data directories of Truss and of etcd 3.4 to 3.8. DIR may be a data "
       "directory, its member directory, or a directory of WAL segments. Only repair, reset-members "

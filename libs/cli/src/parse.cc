@@ -402,11 +402,20 @@ bool pipe_is_closed() {
   return ::poll(&out, 1, 0) == 1 && (out.revents & POLLERR) != 0;
 }
 
+/// Turns `help COMMAND` into `COMMAND --help`.
+std::vector<std::string> with_help_as_flag(const Command& root, std::vector<std::string> words) {
+  if (root.commands().empty() || words.empty() || words.front() != "help") return words;
+  words.erase(words.begin());
+  words.insert(std::ranges::find_if(words, [](const auto& word) { return word.starts_with('-'); }),
+               "--help");
+  return words;
+}
+
 }  // namespace
 
 int run_tool(const Command& root, const std::vector<std::string>& words, Console& console) {
   Parser parser(root);
-  const int code = parser.parse(words, console);
+  const int code = parser.parse(with_help_as_flag(root, words), console);
   if (code >= 0) {
     console.out.flush();
     return code;

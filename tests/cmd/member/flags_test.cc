@@ -1,6 +1,8 @@
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <set>
+#include <sstream>
 
 #include "command_line.h"
 #include "feature_gates.h"
@@ -139,8 +141,21 @@ TEST_CASE("flags: --help and --version") {
   const Exit help = exit_of({"--help"});
   CHECK(help.code == 0);
   CHECK(help.out.find("EXAMPLES") != std::string::npos);
+  const std::string first_screen = help.out.substr(0, help.out.find("\nUSAGE"));
+  CHECK(std::ranges::count(first_screen, '\n') <= 24);
+  CHECK(first_screen.find("\n  member --data-dir") != std::string::npos);
+  int first_flags = 0;
+  std::istringstream lines(first_screen);
+  for (std::string line; std::getline(lines, line);) {
+    CHECK_MESSAGE(line.size() <= 80, line);
+    if (!line.starts_with("  --")) continue;
+    ++first_flags;
+    CHECK_MESSAGE(find_flag(line.substr(4, line.find(' ', 4) - 4)) != nullptr, line);
+  }
+  CHECK(first_flags == 12);
   for (const Flag& flag : all_flags()) {
-    CHECK(help.out.find("\n  --" + std::string(flag.name)) != std::string::npos);
+    CHECK(help.out.find("\n  --" + std::string(flag.name), first_screen.size()) !=
+          std::string::npos);
   }
   const Exit version = exit_of({"--version", "--compat", "3.4"});
   CHECK(version.code == 0);

@@ -99,6 +99,8 @@ TEST_CASE("the first screen lists tasks, --help-all lists the rest, and aliases 
   };
   CHECK(printed({"--help"}).starts_with("sample: do things\n\n  get KEY  print a key\nSee also"));
   CHECK(printed({}, 2) == printed({"--help"}));
+  CHECK(printed({"help"}) == printed({"--help"}));
+  CHECK(printed({"help", "get"}) == printed({"get", "--help"}));
   CHECK(printed({"--help"}).find("surgery") == std::string::npos);
   CHECK(printed({"--help-all"}).find("surgery") != std::string::npos);
   CHECK(printed({"get", "--help"}).find("--rare") == std::string::npos);

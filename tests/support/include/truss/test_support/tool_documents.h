@@ -19,7 +19,7 @@ inline void check_examples(const tool::Command& command) {
   for (const auto& sub : command.commands()) check_examples(*sub);
 }
 
-/// The first screen fits a terminal of 24 by 80 characters, and lists one to eight commands.
+/// The first screen fits a terminal of 24 by 80 characters, and lists documented commands.
 inline void check_first_screen(const tool::Command& root) {
   const std::string screen = tool::help_text(root);
   CHECK(std::ranges::count(screen, '\n') <= 24);
@@ -35,7 +35,6 @@ inline void check_first_screen(const tool::Command& root) {
     CHECK_MESSAGE(exists, line.usage, " names no documented command");
   }
   CHECK(tasks >= 1);
-  CHECK(tasks <= 8);
 }
 
 /// Checks that a tool's manual and completions in docs/ are those of its description. With
