@@ -13,7 +13,8 @@ tool::Option ArchiveOptions::scratch_option() {
   return {.names = "--scratch",
           .value_name = "DIR",
           .help =
-              "directory for temporary files when using a backup archive or piped input; these "
+              "directory for temporary files, which a backup archive, piped input and the replay "
+              "of a WAL need; these "
               "files include an unencrypted copy of the database (default: $TMPDIR or /var/tmp)",
           .to = tool::Target(&scratch),
           .choices = {},

@@ -10,6 +10,7 @@ namespace {
 
 void add_first_screen(tool::Command& root) {
   root.task("save FILE", "take a snapshot of a running cluster")
+      .task("cut DIR FILE", "take a snapshot of a stopped member, including its WAL")
       .task("verify FILE", "check that a snapshot can be restored")
       .task("restore FILE", "create data directories (--all-members: a cluster)")
       .task("archive --to DIR", "keep a continuous backup in a directory or in S3")
@@ -20,11 +21,12 @@ void add_first_screen(tool::Command& root) {
       .task("diff SOURCE SOURCE", "show the keys that differ")
       .task("undelete KEY", "bring back deleted keys, or a Kubernetes --namespace")
       .remark("")
-      .remark("A member does not start:         walctl fsck DIR")
-      .remark("The quorum is lost:              walctl survey DIR...")
-      .remark("Who changed or deleted a key:    walctl history DIR KEY")
-      .remark("What fills the database:         boltctl top FILE")
-      .remark("A snapshot is corrupt:           boltctl salvage FILE");
+      .remark("Inspect a WAL, or who changed a key:  walctl log, walctl history")
+      .remark("Check and repair a member:            walctl fsck, walctl repair")
+      .remark("Recover from a lost quorum:           walctl survey")
+      .remark("See what fills a database, shrink it: boltctl top, boltctl compact")
+      .remark("Rescue a corrupt snapshot:            boltctl salvage")
+      .remark("Benchmark stream against pipeline:    peerbench channels");
 }
 
 }  // namespace
@@ -41,9 +43,9 @@ struct Commands::Impl {
         "snapctl works on snapshots of Truss and of etcd 3.4 to 3.8, on copies of a database file, "
         "on members' data directories, and on continuous backups. It never modifies its input. If "
         "another process is writing to a file, snapctl rejects the file and names the process; "
-        "only verify and copy-db --in-use read the database of a running member.");
+        "only verify and cut --in-use read the database of a running member.");
     root.describe(
-        "In place of a snapshot file, - means standard output for the result of save and copy-db, "
+        "In place of a snapshot file, - means standard output for the result of save and cut, "
         "and "
         "standard input everywhere else. Piped input is copied to a temporary file (see "
         "--scratch).");

@@ -3,8 +3,10 @@
 
 #include <algorithm>
 #include <ostream>
+#include <utility>
 
 #include "archive_options.h"
+#include "replayed_source.h"
 #include "session.h"
 #include "sources.h"
 #include "truss/cluster/member.h"
@@ -89,32 +91,43 @@ Result<std::vector<snaptool::RestoreOptions>> selected_members(const RestoreArgu
   return std::vector{args.options};
 }
 
-Result<snaptool::Restored> restore_member(Session& session, const snaptool::RestoreOptions& member,
-                                          tool::Console& console) {
+Result<snaptool::Restored> restore_member(Session& session, const ReplayedSource& source,
+                                          snaptool::RestoreOptions member, tool::Console& console) {
   SystemProcess process;
   const auto logger = make_json_logger(LogLevel::kError, {"stderr"});
   Bar bar(session, console, "restoring");
-  auto made = snaptool::restore(session.files, process, *logger, member, bar.sink());
+  const std::string from = std::exchange(member.snapshot, source.path());
+  // Like the member's own database, a file that stands in for it has no SHA-256 trailer.
+  member.skip_hash_check |= member.snapshot != from;
+  auto made = snaptool::restore(source.files(), process, *logger, member, bar.sink());
   if (made) return made;
-  const std::string& from = member.snapshot;
   return Unexpected(about_file(session.files, made.error(),
                                snaptool::db_path_of(session.files, from).value_or(from)));
 }
 
-Result<> restore_file(Session& session, const RestoreArguments& args, tool::Console& console) {
+Result<> restore_file(Session& session, const RestoreArguments& args, ReplayedSource& source,
+                      tool::Console& console) {
   TRUSS_ASSIGN(const auto members, selected_members(args));
   std::vector<snaptool::Restored> made(members.size());
   for (std::size_t i = 0; i < members.size(); ++i) {
     TRUSS_ASSIGN(made[i].plan, snaptool::plan_restore(session.files, members[i]));
   }
-  if (!args.dry_run) TRUSS_TRY(wait_for_file(session, args));
+  if (!args.dry_run) {
+    TRUSS_TRY(wait_for_file(session, args));
+    source.replay();
+  }
   for (std::size_t i = 0; i < members.size(); ++i) {
     if (!args.dry_run) {
-      TRUSS_ASSIGN(made[i], restore_member(session, members[i], console));
-      if (i == 0) warn_of_missing_writes(session, console, args.options.snapshot);
+      auto restored = restore_member(session, source, members[i], console);
+      // All members must get the same data, so the source can change only before the first one.
+      if (!restored && i == 0 && source.release_space(restored.error()))
+        restored = restore_member(session, source, members[i], console);
+      TRUSS_ASSIGN(made[i], std::move(restored));
+      if (i == 0) source.warn();
     }
     if (i == 0) warn_of_revision_reuse(args, console);
     tool::Record record = record_of(session, made[i], args.dry_run);
+    source.add_to(record);
     add_damage(session, record);
     console.out << (i == 0 || session.json() ? "" : "\n") << record.render(session.format());
     warn_about_member(made[i], console);
@@ -182,7 +195,7 @@ int restore(Session& session, RestoreArguments args, tool::Console& console) {
     return report(console,
                   {Code::kInvalidArgument, "specify exactly one source: FILE or --from ARCHIVE"});
   if (source.empty()) source = args.from;
-  prepare_sources(session, args.place, {source}, console);
+  ReplayedSource replayed(session, args.place, source, console);
   const bool absent = !args.from.empty() && !exists(session.files, source);
   if (absent || archive::names_archive(session.files, source))
     return restore_archive(session, args, console);
@@ -191,7 +204,7 @@ int restore(Session& session, RestoreArguments args, tool::Console& console) {
                             "--at, --rev and --timeline require a backup archive, but " + source +
                                 " is not one"});
   }
-  const auto done = restore_file(session, args, console);
+  const auto done = restore_file(session, args, replayed, console);
   return done ? exit_after_work(session) : report(console, done.error());
 }
 
@@ -244,6 +257,9 @@ Holder add_restore_command(tool::Command& root, Session& session) {
           "start each member with its name, its directory and its peer URL. The directory is built "
           "under a temporary name, and renamed when "
           "it is complete and synced to disk.")
+      .describe(
+          "If the source is a data directory, the entries of its WAL are applied as by `snapctl "
+          "cut`.")
       .describe(
           "The restored files get the same owner as the data directory or, if that directory does "
           "not exist yet, as its nearest existing parent. The data directory may be the root of a "

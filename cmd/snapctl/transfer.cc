@@ -1,7 +1,8 @@
-// save and copy-db: where snapshots come from.
+// save and cut: where snapshots come from.
 #include <ostream>
 
 #include "endpoints.h"
+#include "replayed_source.h"
 #include "session.h"
 #include "sources.h"
 #include "truss/snaptool/cut.h"
@@ -84,21 +85,40 @@ int save(Session& session, const TransferArguments& args, tool::Console& console
       .add("from", "endpoint", saved->from)
       .add("image bytes", "imageBytes", saved->image_bytes)
       .add("sha256", "sha256", hex(saved->hash))
-      .add("storage version", "version", saved->version)
+      .add("storage version", "version",
+           saved->version.empty() && !session.json() ? "unknown" : saved->version)
       .add("broken transfers", "brokenTransfers", saved->broken)
       .add("free bytes left out", "droppedBytes", saved->dropped_bytes);
   (args.to_stdout() ? console.err : console.out) << record.render(session.format());
   return tool::kFine;
 }
 
+Result<snaptool::Cut> run_cut(Session& session, const TransferArguments& args,
+                              ReplayedSource& source, tool::Console& console) {
+  if (args.in_use) {
+    source.skip_replay("--in-use copies only the database");
+  } else {
+    source.replay();
+  }
+  const auto attempt = [&] {
+    Bar bar(session, console, "copying");
+    // Given the directory, snaptool::cut() asks the user to choose between the two databases.
+    const std::string& from = source.lacks_received_database() ? args.source : source.path();
+    return snaptool::cut(
+        source.files(),
+        {from, args.path, args.in_use, args.to_stdout() ? stdout_sink(console) : nullptr},
+        bar.sink());
+  };
+  auto made = attempt();
+  if (!made && source.release_space(made.error())) made = attempt();
+  return made;
+}
+
 int cut(Session& session, const TransferArguments& args, tool::Console& console) {
-  prepare_sources(session, args.place, {args.source}, console);
+  ReplayedSource source(session, args.place, args.source, console);
   const auto allowed = check_destination(session, args, {args.source}, console);
   if (!allowed) return report(console, allowed.error());
-  Bar bar(session, console, "copying");
-  const snaptool::CutOptions options{args.source, args.path, args.in_use,
-                                     args.to_stdout() ? stdout_sink(console) : nullptr};
-  const auto made = snaptool::cut(session.files, options, bar.sink());
+  const auto made = run_cut(session, args, source, console);
   if (!made) {
     Error error = made.error();
     const std::string db = snaptool::db_path_of(session.files, args.source).value_or(args.source);
@@ -111,7 +131,7 @@ int cut(Session& session, const TransferArguments& args, tool::Console& console)
     return report(console,
                   about_file(session.files, error, error.code == Code::kUnavailable ? "" : db));
   }
-  warn_of_missing_writes(session, console, args.source);
+  source.warn();
   tool::Record record;
   record.add("saved", "path", args.path)
       .add("from", "source", args.source)
@@ -120,6 +140,7 @@ int cut(Session& session, const TransferArguments& args, tool::Console& console)
       .add("revision", "revision", made->revision)
       .add("consistent index", "consistentIndex", made->consistent_index)
       .add("tries", "tries", made->tries);
+  source.add_to(record);
   add_damage(session, record);
   (args.to_stdout() ? console.err : console.out) << record.render(session.format());
   return exit_after_work(session);
@@ -163,14 +184,20 @@ Holder add_transfer_commands(tool::Command& root, Session& session) {
       save_command, "--endpoints,--endpoint",
       "comma-separated member endpoints; the snapshot comes from the first one that is reachable");
   session.member.add_to(save_command);
-  root.command("copy-db", "create a snapshot from a stopped member's database")
-      .alias("cut")
+  root.command("cut", "create a snapshot from a stopped member's data directory")
+      .alias("copy-db")
       .describe(
           "Checks the database's pages, copies its newest commit and appends a SHA-256 trailer. "
-          "WAL entries after the database's consistent index are not included. The command fails "
-          "if another process has locked the database, unless you pass --in-use. With that flag, "
-          "the copy is kept only if no commit happened while it was being made, so the copy is "
-          "always consistent.")
+          "For a data directory, the command applies the committed entries of the WAL to the copy, "
+          "and reports the entries that may or may not be committed. For the only voter of a "
+          "cluster, it applies every intact entry, as a restart would. This needs space for a "
+          "second copy in --scratch. If that space is missing or the WAL is unreadable, the "
+          "command copies only the database, and warns. A database file is copied without the WAL.")
+      .describe(
+          "The command fails if another process has locked the database, unless you pass --in-use. "
+          "With that flag, the WAL is not applied, and the copy is kept only if no commit happened "
+          "while it was being made, so the copy is always consistent. copy-db is another name for "
+          "this command.")
       .argument("SOURCE", "data directory or database file", &args->source, tool::Hint::kFile)
       .argument("FILE",
                 "snapshot file to write, or - for standard output; an existing file is replaced",
@@ -180,10 +207,9 @@ Holder add_transfer_commands(tool::Command& root, Session& session) {
             "database changes, and the command fails if no attempt succeeds",
             &args->in_use)
       .add(args->place.scratch_option())
-      .exit_code(tool::kFoundWrong,
-                 "copy-db wrote the snapshot, but its source may have lost a commit")
+      .exit_code(tool::kFoundWrong, "cut wrote the snapshot, but its source may have lost a commit")
       .example("Create a snapshot after the cluster has lost its quorum:",
-               "snapctl copy-db /var/lib/etcd/default backup.db")
+               "snapctl cut /var/lib/etcd/default backup.db")
       .run([&session, args](tool::Console& c) { return cut(session, *args, c); });
   return args;
 }

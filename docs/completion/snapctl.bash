@@ -7,7 +7,7 @@ _snapctl() {
   for ((i = 1; i < COMP_CWORD; i++)); do
     case "$path ${COMP_WORDS[i]}" in
     'snapctl save') path='snapctl save' ;;
-    'snapctl copy-db') path='snapctl copy-db' ;;
+    'snapctl cut') path='snapctl cut' ;;
     'snapctl status') path='snapctl status' ;;
     'snapctl hashkv') path='snapctl hashkv' ;;
     'snapctl verify') path='snapctl verify' ;;
@@ -77,10 +77,10 @@ _snapctl() {
   --metrics) COMPREPLY=($(compgen -f -- "$word")); return ;;
   esac
   case "$path" in
-  'snapctl') COMPREPLY=($(compgen -W 'save copy-db status hashkv verify restore diff get undelete history archive keygen drill prune base-backup --output --write-out --no-progress --help --help-all' -- "$word")) ;;
+  'snapctl') COMPREPLY=($(compgen -W 'save cut status hashkv verify restore diff get undelete history archive keygen drill prune base-backup --output --write-out --no-progress --help --help-all' -- "$word")) ;;
   'snapctl save') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
     COMPREPLY=($(compgen -W '--output --write-out --no-progress --retries --keep-free-pages --scratch --endpoints --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help --help-all' -- "$word")) ;;
-  'snapctl copy-db') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
+  'snapctl cut') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
     COMPREPLY=($(compgen -W '--output --write-out --no-progress --in-use --scratch --help --help-all' -- "$word")) ;;
   'snapctl status') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
     COMPREPLY=($(compgen -W '--output --write-out --no-progress --check-hash --skip-hash-check --max-age --scratch --help --help-all' -- "$word")) ;;

@@ -215,7 +215,7 @@ std::string beside(std::string path, const std::string& ending) {
 }
 
 std::vector<std::string> copy_in_use_command(const std::string& db) {
-  return {"snapctl", "copy-db", "--in-use", db, db.substr(db.rfind('/') + 1) + ".copy"};
+  return {"snapctl", "cut", "--in-use", db, db.substr(db.rfind('/') + 1) + ".copy"};
 }
 
 }  // namespace truss::tool

@@ -16,6 +16,7 @@ truss_library(snaptool
     src/free_pages.cc
     src/save.cc
     src/cut.cc
+    src/scratch_database.cc
     src/key_source.cc
     src/diff.cc
     src/undelete.cc

@@ -31,6 +31,7 @@ truss_library(waltool
     src/output_path.cc
     src/replay_base.cc
     src/wal_replay.cc
+    src/wal_tail.cc
     src/write_totals.cc
     src/history/history.cc
     src/history/matching.cc

@@ -52,7 +52,7 @@ struct Surroundings {
   bool says(const std::string& part) const { return said.find(part) != std::string::npos; }
   std::vector<Words> readers() const {
     return {{"status", db},  {"hashkv", db},   {"verify", db, "--skip-hash-check"},
-            {"extract", db}, {"diff", db, db}, {"copy-db", db, dir / "cut"}};
+            {"extract", db}, {"diff", db, db}, {"cut", db, dir / "cut"}};
   }
 
   test_support::TempDir dir;
@@ -77,8 +77,7 @@ TEST_CASE_FIXTURE(Surroundings, "reading a locked database suggests a copy, not 
   const auto member = bolt::DB::open(posix, db, {.no_sync = true}).value();
   for (const Words& words : readers()) {
     CHECK(type(posix, words) == tool::kRefused);
-    CHECK_MESSAGE(says(words[0] == "verify" ? "next: boltctl check" : "next: snapctl copy-db"),
-                  said);
+    CHECK_MESSAGE(says(words[0] == "verify" ? "next: boltctl check" : "next: snapctl cut"), said);
   }
 }
 
@@ -101,7 +100,7 @@ TEST_CASE_FIXTURE(Surroundings, "unlocked reads during commits are correct or fa
         ++refused;
         CHECK_MESSAGE(says("changed while it was being read"), said);
         CHECK(posix.list(dir.path())->size() == 1);
-      } else if (words[0] == "copy-db") {
+      } else if (words[0] == "cut") {
         CHECK(type(posix, {"verify", dir / "cut"}) == tool::kFine);
       } else {
         CHECK(said == calm);

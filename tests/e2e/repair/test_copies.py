@@ -31,7 +31,7 @@ def killed_member(lab):
 
 def check_tools_warn(lab, member, warning):
     snapshot, restored = lab.unique_path("cut"), lab.unique_path("restored")
-    for command in (["cut", member.data, snapshot], ["restore", member.db, "--skip-hash-check", "--data-dir", restored], ["status", member.data],
+    for command in (["cut", member.db, snapshot], ["restore", member.db, "--skip-hash-check", "--data-dir", restored], ["status", member.data],
                     ["hashkv", member.data], ["verify", member.data, "--skip-hash-check"], ["diff", member.data, snapshot],
                     ["history", member.data]):
         assert warning in snapctl(*command).err, command

@@ -43,29 +43,7 @@ Result<Cut> check_source(FileSystem& fs, DbFile& file, const std::string& source
   TRUSS_ASSIGN(const schema::Meta meta, schema::read_meta(file.tx()));
   TRUSS_TRY(check_no_newer_database(fs, source, meta.consistent_index));
   TRUSS_ASSIGN(const Revisions revisions, read_revisions(file.tx()));
-  return Cut{.consistent_index = meta.consistent_index, .revision = revisions.newest};
-}
-
-/// Passes the image to `sink`, which never receives a page that a writer has reused.
-Result<> send_image(DbFile& file, const ByteSink& sink, const Progress& progress) {
-  constexpr std::size_t kChunkBytes = 256 << 10;
-  MemorySparer memory(file.tx());
-  std::uint64_t done = 0;
-  std::string chunk;
-  const auto flush = [&]() -> Result<> {
-    TRUSS_TRY(file.unchanged());
-    TRUSS_TRY(sink(chunk));
-    done += chunk.size();
-    memory.touched(chunk.size() / 8);  // neighbours: nothing is mapped around them in vain
-    chunk.clear();
-    if (progress) progress(done, file.tx().size_bytes());
-    return {};
-  };
-  TRUSS_TRY(file.tx().write_to([&](ByteView piece) {
-    chunk += piece;
-    return chunk.size() < kChunkBytes ? Result<>() : flush();
-  }));
-  return file.if_unchanged(flush());
+  return Cut{.consistent_index = meta.consistent_index, .revision = revisions.current};
 }
 
 Result<snap::ImageInfo> cut_to_stream(DbFile& file, const ByteSink& stream,
@@ -111,6 +89,27 @@ Result<Cut> cut_once(FileSystem& fs, const CutOptions& options, DbFile::Lock loc
 }
 
 }  // namespace
+
+Result<> send_image(DbFile& file, const ByteSink& sink, const Progress& progress) {
+  constexpr std::size_t kChunkBytes = 256 << 10;
+  MemorySparer memory(file.tx());
+  std::uint64_t done = 0;
+  std::string chunk;
+  const auto flush = [&]() -> Result<> {
+    TRUSS_TRY(file.unchanged());
+    TRUSS_TRY(sink(chunk));
+    done += chunk.size();
+    memory.touched(chunk.size() / 8);  // neighbours: nothing is mapped around them in vain
+    chunk.clear();
+    if (progress) progress(done, file.tx().size_bytes());
+    return {};
+  };
+  TRUSS_TRY(file.tx().write_to([&](ByteView piece) {
+    chunk += piece;
+    return chunk.size() < kChunkBytes ? Result<>() : flush();
+  }));
+  return file.if_unchanged(flush());
+}
 
 Result<Cut> cut(FileSystem& fs, const CutOptions& options, const Progress& progress) {
   if (!options.stream) TRUSS_TRY(check_replaceable(fs, options.path));

@@ -156,6 +156,8 @@ Result<EditedDb> edit_db(FileSystem& fs, Process& process, const RestoreOptions&
   TRUSS_TRY(write_membership(tx, plan));
   if (options.mark_compacted) TRUSS_TRY(bump(tx, options.bump_revision, out));
   TRUSS_TRY(tx.commit());
+  // A compaction may have removed the record of the newest revision.
+  out.revision = std::max(out.revision, out.compact_revision);
   return out;
 }
 

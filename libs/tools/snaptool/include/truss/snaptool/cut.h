@@ -24,6 +24,10 @@ struct Cut {
   std::uint64_t tries = 1;
 };
 
+/// Passes the image of `file` to `sink`, which never receives a page that a writer has reused.
+/// *Errors:* kUnavailable if the file changes; kCorruption; those of `sink`.
+Result<> send_image(DbFile& file, const ByteSink& sink, const Progress& progress);
+
 /// Makes a snapshot file, with its SHA-256, of a db that no member serves. The pages and any
 /// existing SHA-256 are checked first: a damaged db gets no seal. With `in_use` a db under a
 /// foreign lock is copied too, and the copy kept only if its proof holds: pages are never changed

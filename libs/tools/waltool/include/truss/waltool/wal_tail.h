@@ -1,0 +1,46 @@
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "truss/waltool/evidence.h"
+
+/// Brings a copy of a stopped member's database to the state that the member would serve after a
+/// restart. The "tail" is the part of the WAL after the database's consistent index.
+/// Thread: one that may block.
+namespace truss::waltool {
+
+/// Says which entries of the tail are to be applied.
+struct TailPlan {
+  std::uint64_t entries() const { return last.value() - applied.value(); }
+
+  raft::Index applied{};  ///< the database's consistent index
+  raft::Index last{};     ///< the last entry to apply, or `applied` if there is none
+  /// The number of intact entries after `last`. Only other members know whether they are committed.
+  std::uint64_t undecided = 0;
+  std::string problem{};  ///< why other acknowledged writes may be missing; empty if none can be
+};
+
+/// Selects the entries that are known to be committed or, for the only voter of a cluster, all
+/// intact entries. The selection ends before the first corrupt or missing entry, and is empty if
+/// the database belongs to another WAL. `evidence.db` must be set. Does no I/O.
+TailPlan plan_tail(const Evidence& evidence);
+
+struct WalTail {
+  /// `dir.db` is the database from which a restart would continue. That is a `.snap.db` file if the
+  /// WAL records a snapshot from the leader that the member has not installed yet.
+  DataDir dir;
+  Evidence evidence;
+  TailPlan plan;
+};
+
+/// Reads the data directory `path`, without a lock and without changing it.
+/// Errors: kNotFound if it has no WAL; kCorruption if its database is unreadable; I/O.
+Result<WalTail> read_tail(FileSystem& fs, const std::string& path);
+
+/// Applies the planned entries to the file `copy` in `copy_files`, a copy of `tail.dir.db`.
+/// Errors: those of apply::apply_offline(); kCorruption if the WAL has changed since read_tail().
+Result<> apply_tail(FileSystem& fs, const WalTail& tail, FileSystem& copy_files,
+                    const std::string& copy);
+
+}  // namespace truss::waltool

@@ -1,0 +1,145 @@
+#include "truss/waltool/wal_tail.h"
+
+#include <algorithm>
+
+#include "number.h"
+#include "truss/apply/offline_apply.h"
+#include "truss/cluster/member_json.h"
+#include "truss/snap/snap_file.h"
+#include "truss/waltool/history_match.h"
+#include "truss/waltool/known_members.h"
+#include "truss/waltool/repair.h"
+
+namespace truss::waltool {
+namespace {
+
+using raft::Index;
+
+bool has_intact_entry(const Evidence& e, raft::SnapshotMark entry) {
+  const auto* run = e.entries.find(entry.index);
+  return run != nullptr && run->kind == EntryKind::kGood && run->term == entry.term;
+}
+
+/// Returns the last of the intact entries up to `intact` that is known to be committed.
+Index proven_commit(const Evidence& e, Index intact) {
+  // After a fault, the commit index may come from the sync record. It then says nothing about the
+  // entries of earlier terms, because the lost records may have replaced them.
+  const bool trusted =
+      e.faults.empty() || has_intact_entry(e, {std::min(e.state.commit, intact), e.state.term});
+  Index commit = trusted ? e.state.commit : e.last_state.commit;
+  for (const raft::SnapshotMark& mark : e.marks) {
+    if (has_intact_entry(e, mark)) commit = std::max(commit, mark.index);
+  }
+  return std::min(commit, intact);
+}
+
+/// Whether the cluster has rejected the addition `at`, as it does if the peer URL is in use.
+/// `before` holds the accepted changes that precede it.
+bool is_rejected_addition(const Evidence& before, const ConfChangeAt& at) {
+  const std::uint64_t id = at.change.node_id.value();
+  const bool adds = at.change.type == raft::ConfChangeType::kAddNode ||
+                    at.change.type == raft::ConfChangeType::kAddLearnerNode;
+  if (!adds || before.db->find_member(id) != nullptr || before.db->has_removed(id)) return false;
+  if (at.index.value() <= before.db->meta.consistent_index)
+    return !before.db->membership.members.empty();
+  const auto added = cluster::parse_member_json(at.change.context.view());
+  if (!added) return false;
+  KnownMembers known = known_members(before);
+  known.peers.push_back(known.self);
+  return std::ranges::any_of(known.peers, [&](const cluster::Member& member) {
+    const std::vector<std::string>& urls = added->member.peer_urls;
+    return member.id != at.change.node_id &&
+           std::ranges::find_first_of(member.peer_urls, urls) != member.peer_urls.end();
+  });
+}
+
+/// Whether the member would elect itself after a restart, and thereby commit its whole log. Only
+/// the membership changes up to `commit` are in effect at that time.
+bool is_only_voter(const Evidence& e, Index commit) {
+  const Index founded = founded_through(e);
+  Evidence in_effect = e;
+  in_effect.conf_changes.clear();
+  for (const ConfChangeAt& at : e.conf_changes) {
+    if (at.index <= founded || (at.index <= commit && !is_rejected_addition(in_effect, at)))
+      in_effect.conf_changes.push_back(at);
+  }
+  const KnownMembers known = known_members(in_effect);
+  return known.has_list && !known.removed && !known.self.is_learner && known.other_voters() == 0;
+}
+
+/// Returns why no entry may be applied to the database, or an empty string.
+std::string obstacle_to_replay(const Evidence& e, Index applied) {
+  for (const Mismatch& mismatch : mismatches_of(e)) {
+    if (mismatch.snap.empty()) return mismatch.why;
+  }
+  if (applied == Index(0) && e.db->revision > 1)
+    return "the database has keys but no consistent index, so its place in the WAL is unknown";
+  // A snapshot from the leader replaces the entries before it, which may never have been committed.
+  for (const raft::SnapshotMark& mark : e.marks) {
+    const auto* run = e.entries.find(mark.index);
+    const bool received = run == nullptr || run->kind == EntryKind::kInSnapshot ||
+                          (run->kind == EntryKind::kGood && run->term != mark.term);
+    if (received && mark.index > applied && mark.index <= e.state.commit)
+      return "the database ends at entry " + number(applied) +
+             ", but the WAL continues from a snapshot at entry " + number(mark.index);
+  }
+  return {};
+}
+
+/// Returns why the directory may have held acknowledged writes after the entry `intact`.
+std::string loss_after(const Evidence& e, Index intact) {
+  const Index known = std::max({e.entries.last(), e.state.commit, e.synced_through});
+  if (known > intact || e.ends_before_sync || e.lost_data)
+    return "the WAL entries after " + number(intact) + " are corrupt or missing";
+  if (known < intact) return "the WAL ends before the database's last entry, " + number(intact);
+  const auto destroys = [](const Fault& f) { return !f.corrected && !wal::is_only_unusual(f); };
+  return std::ranges::any_of(e.faults, destroys) ? "the WAL has a torn or corrupt record" : "";
+}
+
+}  // namespace
+
+TailPlan plan_tail(const Evidence& evidence) {
+  const Index applied(evidence.db->meta.consistent_index);
+  TailPlan plan{applied, applied, 0, obstacle_to_replay(evidence, applied)};
+  if (!plan.problem.empty()) return plan;
+  const Index intact = evidence.entries.good_through(applied);
+  const Index commit = std::max(applied, proven_commit(evidence, intact));
+  plan.last = commit == intact || is_only_voter(evidence, commit) ? intact : commit;
+  plan.undecided = intact.value() - plan.last.value();
+  plan.problem = loss_after(evidence, intact);
+  return plan;
+}
+
+Result<WalTail> read_tail(FileSystem& fs, const std::string& path) {
+  WalTail tail;
+  TRUSS_ASSIGN(tail.dir, locate(fs, path));
+  TRUSS_ASSIGN(tail.evidence, gather(fs, tail.dir));
+  Evidence& e = tail.evidence;
+  const recovery::Start start = recovery::start_of(e, recovery::Bootstrap::kRecords);
+  if (start.received_db) {
+    tail.dir.db = join_path(tail.dir.snap, snap::snap_db_file_name(start.snapshot.index));
+    TRUSS_ASSIGN(e.db, read_db(fs, tail.dir.db));
+    // etcd 3.4 does not store the index of an entry that changes no key.
+    std::uint64_t& index = e.db->meta.consistent_index;
+    index = std::max(index, start.snapshot.index.value());
+  }
+  if (!e.db) return fail(Code::kCorruption, tail.dir.db + ": the database is unreadable");
+  tail.plan = plan_tail(e);
+  if (tail.plan.entries() == 0 || start.received_db) return tail;
+  // Only the revisions reveal a database from another history of a member with the same ID.
+  TRUSS_TRY(examine_db(fs, tail.dir, e));
+  tail.plan = plan_tail(e);
+  return tail;
+}
+
+Result<> apply_tail(FileSystem& fs, const WalTail& tail, FileSystem& copy_files,
+                    const std::string& copy) {
+  ThreadRuntime runtime;
+  SystemProcess process;
+  NullLogger logger;
+  const IndexRange range{tail.plan.applied + 1, tail.plan.last};
+  return apply::apply_offline({runtime, copy_files, process, logger, copy},
+                              entry_source(fs, tail.dir, tail.evidence, range));
+}
+
+}  // namespace truss::waltool

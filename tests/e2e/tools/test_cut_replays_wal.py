@@ -1,0 +1,222 @@
+"""`snapctl cut` and `snapctl restore DIR` keep what a restart of the member would serve."""
+import contextlib
+import itertools
+import os
+import random
+import shutil
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from e2e.repair.directories import QUICK
+from harness import ETCD, TRUSS, boltctl, etcd, snapctl, truss, wait_for, walctl
+from harness.clients import GatewayError, NoResponse
+from harness.faults import SmallDisk, flip_bit, overwrite
+
+MISSING = "acknowledged writes may be missing"
+LAST_VALUE = "last-value" * 300
+LATER_RELEASES = [pytest.param(etcd(release), marks=pytest.mark.long) for release in ("3.5", "3.6", "3.7")]
+
+
+def killed_after(lab, write, kind=TRUSS):
+    """Returns a killed single member whose database has the key `early`, and nothing that `write` has done."""
+    member = lab.member(kind, *QUICK)
+    member.put("early", "1")
+    member.stop()
+    before = member.db.read_bytes()
+    write(member.start())
+    member.kill()
+    member.db.write_bytes(before)
+    return member
+
+
+def put_keys(member):
+    for number in range(20):
+        member.put(f"key{number}", "value")
+    member.put("last", LAST_VALUE)
+
+
+def use_every_kind_of_request(member):
+    put_keys(member)
+    for lease in 1, 2:
+        member.call("lease/grant", ID=lease, TTL=600)
+        member.put(f"leased{lease}", lease=lease)
+    member.call("lease/revoke", ID=1)
+    member.call("kv/deleterange", key=b"key1", range_end=b"key2")
+    member.call("kv/compaction", revision=member.put("key0", "new"), physical=True)
+    alarm = {"memberID": member.id, "alarm": "NOSPACE"}
+    member.call("maintenance/alarm", alarm, action="ACTIVATE")
+    assert member.ctl("put", "rejected", "1", code=None).code != 0
+    member.call("maintenance/alarm", alarm, action="DEACTIVATE")
+    member.call("cluster/member/add", peerURLs=["http://127.0.0.1:1"], isLearner=True)
+    assert member.ctl("member", "add", "twin", f"--peer-urls={member.peer_url}", code=None).code != 0
+    member.enable_auth()
+    member.call("auth/user/add", name="guest", password="guest")
+    assert member.ctl("put", "denied", "1", "--user=guest:guest", code=None).code != 0
+    member.put("final", "acknowledged")
+
+
+def served(member):
+    member.log_in("root", "secret")
+    keys = member.call("kv/range", key=b"\0", range_end=b"\0")
+    hashed = member.call("maintenance/hashkv") if member.kind.is_truss else {}
+    return (keys["kvs"], keys["header"]["revision"], member.call("lease/leases")["leases"], member.call("auth/user/list")["users"],
+            member.call("maintenance/alarm").get("alarms"), hashed.get("hash"))
+
+
+def files_of(directory):
+    return {path: (path.stat().st_mtime_ns, path.stat().st_size) for path in [directory, *directory.rglob("*")]}
+
+
+def keys_in(source):
+    return set(snapctl("get", source, "--keys-only").lines)
+
+
+@pytest.mark.parametrize("kind", [TRUSS, ETCD, *LATER_RELEASES], ids=str)
+def test_the_result_serves_what_a_restart_serves(lab, kind):
+    member, snapshot = killed_after(lab, use_every_kind_of_request, kind), lab.dir / "cut.db"
+    foreign = lab.write("scratch/db.tmp", "A store would remove a file of this name from its directory.")
+    scratch = foreign.parent
+    before = files_of(member.data)
+    cut = snapctl("cut", member.data, snapshot, "--scratch", scratch, "-o", "json")
+    assert cut.err == "" and cut.json["replayedEntries"] > 30 and cut.json["undecidedEntries"] == 0
+    snapctl("verify", snapshot)
+    lab.write("piped.db", snapctl("copy-db", member.data, "-").out.encode(errors="surrogateescape"))
+    snapctl("diff", snapshot, lab.dir / "piped.db")
+    copies = [lab.member(kind, *QUICK, start=False) for _ in range(2)]
+    for copy, source in zip(copies, (snapshot, member.data)):
+        assert snapctl("restore", source, *copy.identity_flags, "-o", "json").json["revision"] == cut.json["revision"]
+    assert files_of(member.data) == before and list(scratch.iterdir()) == [foreign]
+    expected = served(member.start())
+    assert int(expected[1]) == cut.json["revision"] and member.get("final") == "acknowledged"
+    for copy in copies:
+        assert served(copy.start()) == expected
+
+
+@pytest.mark.parametrize("kind", [truss("3.4"), ETCD], ids=str)
+def test_a_member_of_three_keeps_committed_entries_and_reports_the_others(lab, kind):
+    cluster = lab.cluster(kind, kind, kind, flags=["--backend-batch-interval=1h"] * kind.is_truss)
+    leader = cluster.leader()
+    put_keys(leader)
+    for follower in cluster.followers():
+        follower.kill()
+    leader.ctl("put", "undecided", "1", "--command-timeout=500ms", code=1)
+    wait_for(lambda: "undecided" in walctl("log", leader.data).out, "the entry to reach the WAL")
+    leader.kill()
+    cut = snapctl("cut", leader.data, lab.dir / "cut.db", "-o", "json")
+    assert cut.json["undecidedEntries"] == 1 and "left out 1 WAL entry of unknown fate" in cut.err
+    assert keys_in(lab.dir / "cut.db") == {"last", *(f"key{number}" for number in range(20))}
+    assert "unknown fate" in snapctl("restore", leader.data, "--data-dir", lab.dir / "restored").err
+
+
+def test_a_database_from_the_leader_is_used_if_the_wal_records_it(lab):
+    cluster = lab.cluster(TRUSS, TRUSS, TRUSS, flags=["--snapshot-count=10", "--snapshot-catchup-entries=1"])
+    leader, follower = cluster.leader(), cluster.followers()[0]
+    follower.stop()
+    outdated = follower.db.read_bytes()
+    put_keys(leader)
+    follower.start("--snapshot-count=1000").stop()
+    received = follower.db.read_bytes()
+    follower.start("--snapshot-count=1000").put("after", "snapshot")
+    follower.stop()
+    follower.db.write_bytes(outdated)
+    assert MISSING in snapctl("cut", follower.data, lab.dir / "cut.db").err
+    index = max(int(path.stem.partition("-")[2], 16) for path in follower.db.parent.glob("*.snap"))
+    follower.db.with_name(f"{index:016x}.snap.db").write_bytes(received)
+    assert snapctl("cut", follower.data, lab.dir / "cut.db").err == ""
+    snapctl("restore", follower.data, "--data-dir", lab.dir / "restored")
+    assert keys_in(lab.dir / "cut.db") == keys_in(lab.dir / "restored") == set(leader.items())
+
+
+@pytest.fixture(scope="module")
+def killed(module_lab):
+    member = killed_after(module_lab, put_keys)
+    os.truncate(member.wal_files[0], 1 << 16)
+    for spare in member.data.glob("member/wal/*.tmp"):
+        spare.unlink()
+    return member
+
+
+def last_value_in(wal):
+    return wal.read_bytes().index(LAST_VALUE.encode())
+
+
+# Each case changes the only WAL segment, and has the number of keys that remain.
+DAMAGE = {
+    "torn": (lambda wal: os.truncate(wal, last_value_in(wal) + 100), 21),
+    "corrupt entry": (lambda wal: flip_bit(wal, wal.read_bytes().index(b"key10")), 11),
+    "garbage": (lambda wal: overwrite(wal, 0, b"x" * (1 << 16)), 1),
+    "elsewhere": (lambda wal: shutil.rmtree(wal.parent), 1),
+}
+
+
+@pytest.mark.parametrize("name", DAMAGE)
+def test_a_damaged_wal_gives_its_intact_beginning_and_a_warning(lab, killed, name):
+    damage, keys = DAMAGE[name]
+    data = shutil.copytree(killed.data, lab.dir / "data")
+    damage(next(data.glob("member/wal/*.wal")))
+    for words in ["cut", data, lab.dir / "cut.db"], ["restore", data, "--data-dir", lab.dir / "restored"]:
+        result = snapctl(*words, "-o", "json")
+        assert MISSING in result.err and result.json["walWarning"] in result.err
+        assert len(keys_in(words[-1])) == keys
+
+
+def test_a_wal_next_to_the_member_directory_is_found(lab, killed):
+    data = shutil.copytree(killed.data, lab.dir / "data")
+    shutil.move(data / "member/wal", data / "wal")
+    assert snapctl("cut", data, lab.dir / "cut.db").err == "" and len(keys_in(lab.dir / "cut.db")) == 22
+
+
+def test_without_a_replay_the_result_is_the_copy_of_the_database_file(lab, killed):
+    plain = snapctl("cut", killed.db, lab.dir / "plain.db", "-o", "json").json
+    assert "replayedEntries" not in plain and keys_in(lab.dir / "plain.db") == {"early"}
+    for flags in ["--in-use"], ["--scratch", lab.dir / "absent"]:
+        result = snapctl("cut", killed.data, lab.dir / "cut.db", *flags, "-o", "json")
+        assert MISSING in result.err and flags[0] in result.err and result.json["sha256"] == plain["sha256"]
+
+
+def test_the_wal_of_another_history_is_not_applied(lab, killed):
+    other = lab.member(TRUSS, *QUICK)
+    other.put("other", "1")
+    other.stop()
+    data = shutil.copytree(killed.data, lab.dir / "data")
+    shutil.copy(other.db, data / "member/snap/db")
+    assert "does not belong" in snapctl("cut", data, lab.dir / "cut.db").err and keys_in(lab.dir / "cut.db") == {"other"}
+
+
+@pytest.mark.isolated
+def test_a_scratch_volume_that_fills_up_during_the_replay(lab):
+    def write(member):
+        for number in range(4):
+            revision = member.put(f"large{number}", "x" * 1_000_000)
+        member.call("kv/compaction", revision=revision)
+    member, disk = killed_after(lab, write), SmallDisk(lab, lab.dir / "small", 2)
+    assert "--scratch" in snapctl("cut", member.data, lab.dir / "cut.db", "--scratch", disk.path).err
+    assert keys_in(lab.dir / "cut.db") == {"early"}
+    # The temporary copy fits this volume, but the output no longer fits next to it.
+    disk = SmallDisk(lab, lab.dir / "shared", 6)
+    assert "did not fit" in snapctl("cut", member.data, disk.path / "cut.db", "--scratch", disk.path).err
+    assert boltctl("check", disk.path / "cut.db").lines == ["OK"]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("seed", range(10))
+@pytest.mark.parametrize("kind", [TRUSS, truss("3.4"), ETCD, *LATER_RELEASES], ids=str)
+def test_a_member_that_is_killed_under_load(lab, kind, seed):
+    chance, acknowledged = random.Random(seed), set()
+    member = lab.member(kind, *QUICK, f"--snapshot-count={chance.choice([20, 10000])}", env={"ETCD_VERIFY": None})
+
+    def write(writer):
+        with contextlib.suppress(GatewayError, NoResponse):
+            for number in itertools.count():
+                member.put(key := f"{writer}/{number}", "x" * (number * 97 % 3000))
+                acknowledged.add(key)
+    with ThreadPoolExecutor() as pool:
+        writers = [pool.submit(write, writer) for writer in range(3)]
+        count = chance.randrange(1, 300)
+        wait_for(lambda: len(acknowledged) >= count, "the writes")
+        member.kill()
+    assert [writer.result() for writer in writers] == [None] * 3
+    snapctl("cut", member.data, lab.dir / "cut.db")
+    assert keys_in(lab.dir / "cut.db") >= acknowledged
+    assert "0 added, 0 removed, 0 changed" in snapctl("diff", lab.dir / "cut.db", member.start().endpoint, "--touched").out
