@@ -220,3 +220,17 @@ TEST_CASE("the page shows no figure that the member has not measured") {
   CHECK_FALSE(contains(html, "spent on the"));
   CHECK_FALSE(contains(html, "last 30 minutes"));
 }
+
+TEST_CASE("the heading names Truss, and not the etcd release that it is compatible with") {
+  const std::string html = page(calm());
+  const std::string heading =
+      html.substr(html.find("<header>"), html.find("</header>") - html.find("<header>"));
+  CHECK(contains(heading, "Truss "));
+  CHECK_FALSE(contains(heading, "etcd 3"));
+}
+
+TEST_CASE("a percentile above the histogram's last bucket is shown as a lower bound") {
+  Overview now = calm();
+  now.commit = {100, 0.001, 8.192, true};
+  CHECK(contains(page(now), "at least 8.19 s"));
+}

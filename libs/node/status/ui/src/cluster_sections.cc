@@ -172,7 +172,7 @@ Html traffic_sections(const Overview& now) {
   out << "</dl></section><section><h2>Request latency</h2><span class=big>";
   out.text(latency_text(top::recent_p99(now.load.minutes)))
       << "</span> p99 on the slowest member"
-      << minutes_chart(now.load, &top::Minute::p99_seconds, seconds_text) << "<dl>";
+      << minutes_chart(now.load, &top::Minute::p99_seconds, latency_text) << "<dl>";
   out << pair("Failed requests, last hour", count_text(hour.total.failed));
   out << pair("Time throttled, last hour",
               latency_text(static_cast<double>(hour.total.throttled_us) / 1e6));

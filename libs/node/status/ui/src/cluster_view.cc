@@ -65,10 +65,8 @@ void take_better_outage(const top::Outage& other, std::optional<top::Outage>& be
 void add_peer_view(const top::MemberReport& report, Member& member) {
   const auto view = std::ranges::find(report.peers, member.id, &top::PeerView::id);
   if (view == report.peers.end()) return;
-  if (view->lag) {
-    member.lag = std::max(member.lag.value_or(0), *view->lag);
-    member.lag_reason = view->lag_reason;
-  }
+  if (view->lag) member.lag = std::max(member.lag.value_or(0), *view->lag);
+  if (!view->lag_reason.empty()) member.lag_reason = view->lag_reason;
   if (view->down && !member.connected) take_better_outage(*view->down, member.status.down);
 }
 

@@ -187,7 +187,8 @@ std::vector<top::PeerView> Collector::peer_views() const {
     view.down = events_.outage(view.id);
     for (const raft::PeerStatus& peer : seen.peers) {
       if (peer.progress.id != m.id) continue;
-      view.lag = peer.behind;
+      // A new leader knows nothing about a peer's log until that peer has acknowledged an entry.
+      if (peer.progress.match > raft::Index(0)) view.lag = peer.behind;
       if (peer.behind > 0) view.lag_reason = sentence(raft::reason(peer.lag));
     }
     out.push_back(std::move(view));

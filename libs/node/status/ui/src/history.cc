@@ -28,7 +28,9 @@ Latency latency_between(const DurationCounts::Sample& before, const DurationCoun
   for (std::size_t i = 0; i < between.counts.size(); ++i) between.counts[i] -= before.counts[i];
   const auto all = std::accumulate(between.counts.begin(), between.counts.end(), std::uint64_t{0});
   if (all == 0) return {};
-  return {all, quantile(between, all, 0.5), quantile(between, all, 0.99)};
+  const std::uint64_t above_last_bucket = between.counts[between.bounds];
+  return {all, quantile(between, all, 0.5), quantile(between, all, 0.99),
+          above_last_bucket * 100 > all};
 }
 
 void History::add(Sample sample) {

@@ -40,7 +40,8 @@ Html event_count(Markup name, std::uint64_t count, const Overview& now) {
 }
 
 std::string p99_text(const Latency& latency) {
-  return latency.count == 0 ? "–" : seconds_text(latency.p99);
+  if (latency.count == 0) return "–";
+  return (latency.p99_is_lower_bound ? "at least " : "") + seconds_text(latency.p99);
 }
 
 // --- Findings ----------------------------------------------------------------------------------
@@ -238,8 +239,8 @@ Html head(const Overview& now) {
     out.text(plural(now.members.size(), "member", "members"));
   }
   out << "</span><span class=soft>";
-  out.text("raft term " + count_text(now.term) + " · etcd " + now.release + " · " + now.time +
-           " UTC");
+  out.text("Truss " + std::string(release_version()) + " · raft term " + count_text(now.term) +
+           " · " + now.time + " UTC");
   return out << "</span></header>";
 }
 
@@ -250,8 +251,9 @@ std::string page(const Overview& now) {
   out << head(now) << "<main>" << all_findings(now) << members_section(now) << traffic_sections(now)
       << usage_sections(now) << events_section(now) << "<h2 class=part>This member</h2>"
       << load(now) << latency(now) << space(now) << clients(now) << "</main><footer class=soft>";
-  out.text("Truss " + std::string(release_version()) + " · cluster " + now.cluster +
-           " · times are in UTC; the page refreshes every 10 seconds");
+  out.text("Compatible with etcd " + now.release + " · cluster " + now.cluster +
+           " · percentiles are estimated from histograms · times are in UTC; the page refreshes "
+           "every 10 seconds");
   return (out << "</footer></body></html>\n").take();
 }
 

@@ -15,9 +15,10 @@ namespace truss::ui {
 
 /// Recent latency of one kind of operation.
 struct Latency {
-  std::uint64_t count = 0;  ///< number of operations measured
-  double p50 = 0;           ///< median, in seconds
-  double p99 = 0;           ///< 99th percentile, in seconds
+  std::uint64_t count = 0;          ///< number of operations measured
+  double p50 = 0;                   ///< median, in seconds
+  double p99 = 0;                   ///< 99th percentile, in seconds
+  bool p99_is_lower_bound = false;  ///< the percentile is above the histogram's last bucket
 };
 
 struct Member {
