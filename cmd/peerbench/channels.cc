@@ -38,6 +38,18 @@ Result<> parse_sizes(const std::string& text, std::vector<std::uint64_t>& out) {
   return {};
 }
 
+/// Loopback needs less time than a link to reach its full rate, and carries larger messages.
+void use_local_defaults(Session& session) {
+  using namespace std::chrono_literals;
+  peertool::ChannelsOptions& options = session.channels;
+  if (!tool::was_given("--duration")) options.duration = 2s;
+  if (!tool::was_given("--warm-up")) options.warm_up = 500ms;
+  if (!tool::was_given("--saturation")) options.saturation = 1s;
+  if (!session.rig.program.empty()) return;
+  options.sizes = session.remote.sizes;
+  if (!tool::was_given("--sizes")) options.sizes.push_back(1U << 20);
+}
+
 }  // namespace
 
 int run_channels(Session& session, tool::Console& console) {
@@ -68,6 +80,7 @@ int run_channels(Session& session, tool::Console& console) {
                                            "--cacert,--cert,--key,--insecure-skip-tls-verify"));
     return finish(session, console, std::move(report), monitor.interrupted());
   }
+  use_local_defaults(session);
   auto rig = make_rig(session, monitor, session.channels.snapshot_bytes);
   if (!rig) return failed(console, rig.error());
   auto report = peertool::measure_channels(**rig, session.channels, monitor.tick());
@@ -115,20 +128,22 @@ void add_load(tool::Command& command, Session& session) {
 }
 
 void add_channels(tool::Command& root, Session& session) {
-  tool::Command& command = root.command("channels",
-                                        "measure the latency and throughput of the four channels "
-                                        "that carry messages between members");
+  tool::Command& command =
+      root.command("channels", "compare the rate and latency of the stream and the pipeline");
   command
       .describe(
-          "Generates load on the message stream, the msgapp stream, the pipeline and the snapshot "
-          "channel in turn. Reports throughput, queue wait, dropped messages, head-of-line "
-          "blocking and latency. Latency is measured from each message's scheduled send time, "
-          "which avoids coordinated omission. For comparison, the report also shows closed-loop "
-          "latency, which omits the time that a message waited to be sent.")
+          "Members send their messages over streams, which are long-lived connections. While no "
+          "stream is connected, they use the pipeline, which sends one HTTP request per message. "
+          "This command measures the highest rate and the latency of both by message size, and how "
+          "long a heartbeat waits behind a large message. It also measures snapshot transfers.")
       .describe(
-          "The two streams are long-lived connections that the receiver opens, and they carry all "
-          "small messages. The pipeline sends short POST requests and is used only while no stream "
-          "is connected. Each database snapshot is sent in a separate POST request.")
+          "The test runs on loopback, and takes about half a minute. Except with --target, the "
+          "defaults are therefore --duration 2s, --warm-up 500ms, --saturation 1s and --sizes "
+          "4KiB,128KiB,1MiB. With --against, the two channels are compared only for heartbeats.")
+      .describe(
+          "Latency is measured from each message's scheduled send time, which avoids coordinated "
+          "omission. With -o table, the report also shows queue waits, head-of-line blocking, and "
+          "the closed-loop latency, which omits the time that a message waited to be sent.")
       .describe(
           "With --target, peerbench sends only requests that cannot disturb a running member: it "
           "reads the probing, version, members and metrics endpoints and times connection setup. "
@@ -144,17 +159,18 @@ void add_channels(tool::Command& root, Session& session) {
                "and decode messages and transfer a snapshot over loopback",
                &session.measure_limits);
   const std::string load =
-      "--warm-up,--saturation,--append-bytes,--snapshot-size,--snapshots,--snapshot-rate";
+      "--warm-up,--saturation,--append-bytes,--sizes,--snapshot-size,--snapshots,--snapshot-rate";
   command.ignores_with(load, "--target");
   command.ignores_with(load + ",--rate,--duration,--plot", "--limits");
   command.ignores("--rate", "above 50 with --target", [&session] {
     return !session.target.url.empty() && session.channels.per_second > kMaxTargetRate;
   });
-  command.ignores_without("--sizes", "--remote");
+  command.ignores_with("--sizes", "--against");
   command.advanced("--limits");
-  command.hide("--remote,--listen,--database-size,--sizes");
+  command.hide("--remote,--listen,--database-size");
   command.exit_code(1, "requests or messages failed, or a direction could not be tested");
-  command.example("Measure Truss's peer transport on this machine:", "peerbench channels");
+  command.example("Compare the stream with the pipeline, and chart both:",
+                  "peerbench channels --plot channels.svg");
   command.example("Measure etcd, and save the report for a later comparison:",
                   "peerbench channels --against etcd -o json >etcd.json");
   command.example("Measure a running member without disturbing it:",

@@ -50,11 +50,12 @@ void add_doctor(tool::Command& root, Session& session) {
           "The command also fails if the peers belong to different clusters, or if a member has no "
           "leader.")
       .describe(
-          "Each check passes, warns or fails according to the limit printed next to it. The "
+          "Each check passes, warns or fails according to its limits, which -o table shows. The "
           "bottleneck is the worst of the disk, network and CPU checks. CPU starvation takes "
           "precedence, because it makes everything else look slow. Slow applies or slow peer "
           "channels are reported as the bottleneck only if the disk, network and CPU checks pass. "
-          "The report also recommends a heartbeat interval and an election timeout.");
+          "If the disk or a round trip was measured, the report also recommends a heartbeat "
+          "interval and an election timeout.");
   command.option("--data-dir", "DIR",
                  "directory in which to test the disk; choose one on the same file system as the "
                  "member's WAL (default: skip the disk test)",

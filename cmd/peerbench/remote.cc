@@ -37,7 +37,8 @@ void add_link(tool::Command& root, Session& session) {
       .describe(
           "The report begins with the sustained throughput, the round trip, the timeouts to set, "
           "the write rate that the link carries, and the time to transfer a database. Tables by "
-          "channel and message size follow. If you give --cacert or --cert, the test uses TLS.");
+          "channel and message size follow, in which * marks a rate that may be a burst. If you "
+          "give --cacert or --cert, the test uses TLS.");
   command.argument("HOST",
                    "host that runs `peerbench serve`: a name, an IP address, HOST:PORT or a URL "
                    "(default port: 2390)",

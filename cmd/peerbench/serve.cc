@@ -45,7 +45,7 @@ int run_serve(Session& session, tool::Console& console) {
         << tool::Record().add("listening on", "url", (*listener)->url()).render(session.format())
         << std::flush;
     if (session.tls.ca_file.empty())
-      console.err << "Anyone who reaches this port can saturate the link. Press Ctrl-C when "
+      console.err << "Anyone who reaches this port can saturate the link.\nPress Ctrl-C when "
                      "`peerbench link` has finished.\n"
                   << std::flush;
   }

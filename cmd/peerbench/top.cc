@@ -1,30 +1,33 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <ostream>
 #include <thread>
 
 #include "session.h"
 #include "top_source.h"
 #include "top_view.h"
+#include "truss/peertool/screen.h"
 #include "typed_options.h"
 
 namespace truss::peerbench {
 namespace {
 
-std::size_t screen_height() {
+/// Returns the terminal's height, and updates the width in `console`, because the user may have
+/// resized the window.
+std::size_t measure_screen(tool::Console& console) {
   constexpr std::size_t kDefaultHeight = 24;
   winsize size{};
-  const bool known = ::ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0 && size.ws_row > 0;
-  return known ? size.ws_row : kDefaultHeight;
+  if (::ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) != 0 || size.ws_row == 0) return kDefaultHeight;
+  if (size.ws_col > 0) console.columns = size.ws_col;
+  return size.ws_row;
 }
 
 /// The JSON report has no field for warnings, so they go to standard error in that format.
 TopView view_of(const Session& session, tool::Console& console, TopSource& source,
                 const top::Report& report) {
   TopView view{session.format(), session.top.period == "hour", session.top.limit,
-               source.warnings(report)};
+               source.warnings(report), console.columns};
   if (session.json()) {
     for (const std::string& warning : view.warnings)
       console.err << "peerbench: warning: " << warning << "\n";
@@ -36,8 +39,7 @@ TopView view_of(const Session& session, tool::Console& console, TopSource& sourc
 std::string fit_to_screen(const top::Report& report, TopView view, std::size_t height) {
   for (;; --view.rows) {
     std::string text = render_top(report, view);
-    if (view.rows <= 1 || static_cast<std::size_t>(std::ranges::count(text, '\n')) < height)
-      return text;
+    if (view.rows <= 1 || peertool::line_count(text) < height) return text;
   }
 }
 
@@ -45,10 +47,10 @@ std::string fit_to_screen(const top::Report& report, TopView view, std::size_t h
 void show(const Session& session, tool::Console& console, TopSource& source,
           const Result<top::Report>& report) {
   if (console.out_is_tty && !session.json() && !session.top.follow) {
-    const std::size_t height = screen_height();
+    const std::size_t height = measure_screen(console);
     console.out << repaint(
         report ? fit_to_screen(*report, view_of(session, console, source, *report), height)
-               : "Retrying: " + report.error().message,
+               : peertool::wrapped("Retrying: " + report.error().message, 2, console.columns),
         height);
   } else if (report) {
     console.out << render_top(*report, view_of(session, console, source, *report))
@@ -85,7 +87,10 @@ int run_top(Session& session, tool::Console& console) {
   if (!report) return failed(console, report.error());
   if (options.follow || (console.out_is_tty && !session.json() && !options.once))
     return follow(session, console, source, std::move(report));
-  console.out << render_top(*report, view_of(session, console, source, *report));
+  const TopView view = view_of(session, console, source, *report);
+  const bool fit = console.out_is_tty && !session.json() && !tool::was_given("--limit");
+  console.out << (fit ? fit_to_screen(*report, view, measure_screen(console))
+                      : render_top(*report, view));
   return tool::kFine;
 }
 

@@ -2,9 +2,12 @@
 
 #include <algorithm>
 #include <cmath>
+#include <initializer_list>
 #include <sstream>
+#include <string_view>
 #include <vector>
 
+#include "truss/peertool/screen.h"
 #include "truss/tool/report.h"
 #include "truss/top/json.h"
 #include "truss/top/text.h"
@@ -26,6 +29,31 @@ std::string render_rows(TextRows rows, std::size_t numeric_columns, tool::Format
   tool::Table table(std::move(columns));
   for (std::size_t i = 1; i < rows.size(); ++i) table.add({rows[i].begin(), rows[i].end()});
   return table.render(format);
+}
+
+/// Drops the columns with the titles `expendable`, in that order, until the last column fits or has
+/// `least` characters. Returns the width that is left for the last column.
+std::size_t drop_columns(TextRows& rows, std::initializer_list<std::string_view> expendable,
+                         std::size_t least, const TopView& view) {
+  if (view.columns == 0) return std::string::npos;
+  const auto width = [&](std::size_t column) {
+    std::size_t most = 0;
+    for (const auto& row : rows) most = std::max(most, row[column].size());
+    return most;
+  };
+  const auto space = [&] {
+    const bool boxed = view.format == tool::Format::kTable;
+    std::size_t used = boxed ? 4 : 0;
+    for (std::size_t i = 0; i + 1 < rows.front().size(); ++i) used += width(i) + (boxed ? 3 : 2);
+    return view.columns - std::min(used, view.columns);
+  };
+  least = std::min(least, width(rows.front().size() - 1));
+  for (const std::string_view title : expendable) {
+    const auto column = std::ranges::find(rows.front(), title) - rows.front().begin();
+    if (space() >= least || column == std::ssize(rows.front())) continue;
+    for (auto& row : rows) row.erase(row.begin() + column);
+  }
+  return std::max(space(), least);
 }
 
 /// Returns why the reporting member cannot commit writes, or an empty string if it can.
@@ -54,11 +82,12 @@ std::string quorum_problem(const top::Report& report) {
          "Start or reconnect the others. If they are lost, see `walctl --help`.\n";
 }
 
-std::string members_table(const top::Report& report, bool has_quorum, tool::Format format) {
+std::string members_table(const top::Report& report, bool has_quorum, const TopView& view) {
+  const std::size_t name_bytes = view.columns > 0 && view.columns < 120 ? 22 : 40;
   TextRows rows = {{"Member", "Role", "Software", "Database", "Lag", "Requests", "p99", "State"}};
   for (const top::Member& m : report.members) {
     const top::MemberStatus& s = m.status;
-    rows.push_back({m.name.empty() ? m.id : top::shortened(m.name, 40), m.role,
+    rows.push_back({m.name.empty() ? m.id : top::shortened(m.name, name_bytes), m.role,
                     s.software.empty() ? "-" : top::software_text(s),
                     s.database_bytes ? binary_size_text(*s.database_bytes) : "-",
                     m.lag ? top::count_text(*m.lag) : "-",
@@ -68,7 +97,8 @@ std::string members_table(const top::Report& report, bool has_quorum, tool::Form
                         (s.faults.empty() ? "" : ": " + s.faults) +
                         (s.requests_per_second ? "" : " (its clients are not counted)")});
   }
-  return render_rows(std::move(rows), 0, format);
+  drop_columns(rows, {"Software", "Database", "Requests", "Lag", "p99"}, 30, view);
+  return render_rows(std::move(rows), 0, view.format);
 }
 
 std::string entry_text(const top::Client& client) { return top::client_text(client.identity); }
@@ -94,9 +124,15 @@ std::string usage_table(const char* title, const std::vector<Entry>& entries,
     rows.front().emplace_back(cells.front()[column].title);
     for (std::size_t i = 0; i < shown; ++i) rows[i + 1].push_back(cells[i][column].text);
   }
-  const std::size_t numeric_columns = rows.front().size();
   rows.front().emplace_back(title);
   for (std::size_t i = 0; i < shown; ++i) rows[i + 1].push_back(entry_text(entries[i]));
+  const std::size_t name_bytes = drop_columns(
+      rows, {"Leases", "Events", "Scanned", "Throttled", "Watches", "In", "Writes", "Time", "Out"},
+      36, view);
+  for (auto& row : rows) {
+    if (row.back().size() > name_bytes) row.back() = top::shortened(row.back(), name_bytes - 1);
+  }
+  const std::size_t numeric_columns = rows.front().size() - 1;
   return "\n" + render_rows(std::move(rows), numeric_columns, view.format);
 }
 
@@ -123,19 +159,27 @@ std::string endpoint_warning(const top::Report& report, const std::string& addre
 std::string render_top(const top::Report& report, const TopView& view) {
   if (view.format == tool::Format::kJson) return top::to_json(report) + "\n";
   const top::Window& window = view.last_hour ? report.load.last_hour : report.load.last_minute;
-  std::string out = "Cluster " + report.cluster + " at " + top::time_text(report.time) +
-                    " UTC, as seen by " + report.reported_by + "\n";
+  std::string out;
+  const auto add_line = [&](const std::string& line) {
+    out += peertool::wrapped(line, 2, view.columns);
+  };
+  add_line("Cluster " + report.cluster + " at " + top::time_text(report.time) +
+           " UTC, as seen by " + report.reported_by);
   const std::string problem = quorum_problem(report);
-  out += problem;
-  for (const std::string& warning : view.warnings) out += warning + "\n";
-  for (const top::Noisy& noisy : report.noisy) out += "Noisy client: " + noisy.summary + "\n";
-  if (report.noisy.empty() && problem.empty()) out += "No client is noisy.\n";
-  out += "\n" + members_table(report, problem.empty(), view.format);
-  out += "\nTotals of the last " + std::to_string(std::llround(window.seconds)) +
-         " seconds: " + top::plural(window.total.requests, "request", "requests") + ", " +
-         top::count_text(window.total.failed) + " failed, " +
-         binary_size_text(window.total.bytes_in) + " in, " +
-         binary_size_text(window.total.bytes_out) + " out\n";
+  std::istringstream problem_lines(problem);
+  for (std::string line; std::getline(problem_lines, line);) add_line(line);
+  for (const std::string& warning : view.warnings) add_line(warning);
+  const std::size_t noisy = std::min(report.noisy.size(), view.rows);
+  for (std::size_t i = 0; i < noisy; ++i) add_line("Noisy client: " + report.noisy[i].summary);
+  if (noisy < report.noisy.size())
+    add_line("Other noisy clients: " + top::count_text(report.noisy.size() - noisy));
+  if (report.noisy.empty() && problem.empty()) add_line("No client is noisy.");
+  out += "\n" + members_table(report, problem.empty(), view) + "\n";
+  add_line("Totals of the last " + std::to_string(std::llround(window.seconds)) +
+           " seconds: " + top::plural(window.total.requests, "request", "requests") + ", " +
+           top::count_text(window.total.failed) + " failed, " +
+           binary_size_text(window.total.bytes_in) + " in, " +
+           binary_size_text(window.total.bytes_out) + " out");
   return out + usage_table("Client", window.clients, window.total, view) +
          usage_table("Prefix", window.prefixes, window.total, view);
 }

@@ -12,8 +12,9 @@ namespace truss::peerbench {
 struct TopView {
   tool::Format format = tool::Format::kText;
   bool last_hour = false;               ///< show the last hour instead of the last minute
-  std::size_t rows = 10;                ///< the most clients, and the most prefixes, that are shown
+  std::size_t rows = 10;                ///< the most noisy clients, clients and prefixes shown
   std::vector<std::string> warnings{};  ///< lines of endpoint_warning()
+  std::size_t columns = 0;              ///< the terminal's width, or 0 for no limit
 };
 
 /// What the member at an endpoint says about itself. The IDs are hexadecimal.

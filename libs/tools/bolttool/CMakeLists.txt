@@ -29,7 +29,7 @@ truss_library(bolttool
     src/salvage_history.cc
     src/edited_copy.cc
     src/key_search.cc
-  PUBLIC display bolt tool common waltool
+  PUBLIC display measure bolt tool common waltool
   PRIVATE snap schema absl::flat_hash_map absl::flat_hash_set)
 # Their local names, such as kFree, would clash with those of other files.
 set_source_files_properties(src/page_map.cc src/space_usage.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

@@ -1,5 +1,6 @@
 truss_library(measure
   SOURCES
+    src/chart.cc
     src/closed_loop_view.cc
     src/histogram.cc
     src/open_loop.cc

@@ -1,15 +1,17 @@
 truss_library(peertool
   SOURCES
     src/channels.cc
-    src/chart.cc
+    src/channels_text.cc
     src/codec_limits.cc
     src/compare.cc
     src/discard_files.cc
     src/doctor.cc
     src/doctor_probes.cc
+    src/doctor_text.cc
     src/drive.cc
-    src/driving_rig.cc
     src/heartbeat.cc
+    src/heartbeat_wait.cc
+    src/link_rig.cc
     src/machine.cc
     src/member_rig.cc
     src/member_watch.cc
@@ -20,10 +22,10 @@ truss_library(peertool
     src/raft_leader.cc
     src/render.cc
     src/report.cc
+    src/saturation.cc
     src/scratch_folder.cc
     src/self_rig.cc
     src/shared_connection.cc
-    src/station.cc
     src/target.cc
     src/transfer_limits.cc
     src/wait_meter.cc

@@ -161,6 +161,8 @@ TEST_CASE("a report of every kind comes as text, table and JSON") {
   const std::vector<std::vector<std::string>> commands = {
       {"mix", "--rate", "100", "--duration", "200ms", "--warm-up", "20ms"},
       {"heartbeat", "--during-snapshot", "1MiB", "--gaps", "20", "--interval", "1ms"},
+      {"channels", "--duration", "20ms", "--warm-up", "1ms", "--saturation", "5ms", "--sizes",
+       "256", "--snapshot-size", "1KiB"},
       {"doctor", "--duration", "50ms"}};
   for (const auto& command : commands) {
     for (const char* format : {"text", "table", "json"}) {

@@ -1,6 +1,7 @@
 #include <doctest/doctest.h>
 
 #include "top_view.h"
+#include "truss/common/join.h"
 
 TEST_CASE("top shows the noisy client, every member, and only the columns that have figures") {
   namespace top = truss::top;
@@ -26,6 +27,29 @@ Load  Requests      Out  Client
 Load  Requests      Out  Prefix
 100%     1,200  3.0 MiB  /p/
 )");
+}
+
+TEST_CASE("top drops columns and shortens names to fit a narrow terminal") {
+  namespace top = truss::top;
+  top::Usage usage;
+  for (const top::UsageField& field : top::kUsageFields) usage.*field.value = 1'234'567;
+  top::Report report{.cluster = "cdf818194e3a8c32", .reported_by = "control-plane-1"};
+  for (const char* name : {"control-plane-1", "control-plane-2", "control-plane-3"})
+    report.members.push_back(
+        {name, name, "leader", 0, {"truss", "0.8.0", "3.6.18", "serving", "", 2048, 2000, 0.01}});
+  const top::Client client{
+      {.user = "kube-apiserver", .address = "10.0.0.7", .user_agent = "grpc-go/1.71.0"}, usage};
+  report.load.last_minute = {60, usage, std::vector(9, client),
+                             std::vector(9, top::Prefix{"/registry/pods/", usage})};
+  const std::string text = truss::peerbench::render_top(report, {.rows = 4, .columns = 80});
+  CAPTURE(text);
+  const std::vector<std::string> lines = truss::split(text, '\n');
+  CHECK(lines.size() <= 24);
+  for (const std::string& line : lines)
+    CHECK(line.size() <= (line.find("…") == std::string::npos ? 80 : 82));
+  for (const char* part :
+       {"control-plane-3  leader", "p99", "serving", "user kube-apiserver", "/registry/pods/"})
+    CHECK(text.find(part) != std::string::npos);
 }
 
 TEST_CASE("a repainted screen never scrolls, and line wrapping is on again afterwards") {

@@ -85,8 +85,8 @@ def test_review_lost_and_found(machine):
 @pytest.mark.long
 def test_peerbench(machine):
     """These commands saturate the CPU for seconds. Exit code 1 only means that the machine is slow."""
-    phrases = {"peerbench-doctor": "--election-timeout=", "peerbench-channels": "msgapp", "peerbench-heartbeat": "p99", "peerbench-mix": "msgapp",
-               "peerbench-baseline": "", "peerbench-second-run": "", "peerbench-compare": "95% CI low"}
+    phrases = {"peerbench-doctor": "--election-timeout=", "peerbench-channels": "The stream carries", "peerbench-heartbeat": "p99",
+               "peerbench-mix": "msgapp", "peerbench-baseline": "", "peerbench-second-run": "", "peerbench-compare": "95% CI"}
     for name, phrase in phrases.items():
         output = machine.follow(name, lines=0)
         assert phrase in output and not re.search("exit code [^1]", output), output

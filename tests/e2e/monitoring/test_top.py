@@ -87,6 +87,40 @@ def test_a_cluster_with_etcd_and_a_member_that_goes_down(lab):
     assert first.endpoint in top(first, code=3).err
 
 
+def test_the_lag_of_a_stopped_leader_is_unknown(lab):
+    cluster = lab.cluster(*[TRUSS] * 5)
+    stopped = cluster.leader()
+    stopped.kill()
+    leader = cluster.leader()
+    # The new leader never hears from the stopped one. The lag of a follower that stops later shows that the leader's view is current.
+    follower = next(member for member in cluster if member not in (stopped, leader))
+    revision = leader.put("key", "before")
+    wait_for(lambda: follower.revision() == revision, "the follower to catch up")
+    follower.kill()
+
+    def members():
+        leader.put("key", "after")
+        found = by_name(leader.http("/top").json)
+        return found[follower.name].get("lag") and found[follower.name]["state"] == "unreachable" and found
+    assert wait_for(members, "the follower's lag")[stopped.name].get("lag") is None
+
+
+def test_a_standard_terminal_shows_three_members_and_their_clients(lab):
+    cluster = lab.cluster(TRUSS, TRUSS, TRUSS)
+    cluster[0].put("/busy/key", "value")
+    screen, terminal = pty.openpty()  # A terminal of unknown size counts as 80 by 24.
+    lab.defer(os.close, screen)
+    lab.defer(os.close, terminal)
+    subprocess.run([BIN / "peerbench", "top", "--once", "--endpoints", cluster[0].client_url], stdout=terminal, check=True)
+    os.write(terminal, b"END")
+    shown = b""
+    while not shown.endswith(b"END"):
+        shown += os.read(screen, 1 << 16)
+    lines = shown.decode().splitlines()
+    assert len(lines) <= 24 and max(map(len, lines)) <= 80, shown.decode()
+    assert all(any(line.startswith(member.name) for line in lines) for member in cluster) and b"127.0.0.1" in shown and b"/busy/" in shown
+
+
 def test_the_views_need_no_flag_and_the_page_says_which_it_needs(lab):
     member = lab.member()
     assert (response := member.http("/ui")).status == 404 and "--enable-ui" in response.text

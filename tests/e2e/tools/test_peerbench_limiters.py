@@ -43,10 +43,10 @@ def test_no_bandwidth_exceeds_that_of_iperf3(lab, round_trip_ms, megabits, bucke
     url = serve(lab, **on_far_host(network)).url
     report = peerbench("link", url, "-o", "json", timeout=900).json
     bulk = [8 * way["bulk_mb_per_second"] for way in report["link"]["directions"]]
-    rows = [8 * row["most_mb_per_second"] for row in report["channels"]]
+    rows = [8 * row["most_mb_per_second"] for row in report["channels"] if not row["may_be_burst"]]
     iperf3 = iperf3_megabits(lab, network, "--omit=5", "--time=20")
     print(f"\n{round_trip_ms} ms, {megabits} Mbit/s, {bucket_kib} KiB: iperf3 {iperf3:.2f}, link {bulk[0]:.2f} and {bulk[1]:.2f},",
-          f"fastest row {max(rows):.2f}, doctor {max(doctor, default='no figure')} ({check['verdict']})")
+          f"fastest unmarked row {max(rows):.2f} ({len(rows)} unmarked), doctor {max(doctor, default='no figure')} ({check['verdict']})")
     assert max(doctor + bulk + rows) <= 1.1 * iperf3
     assert min(bulk) >= 0.75 * iperf3
 

@@ -124,7 +124,7 @@ def test_serve_and_link_need_only_a_host(lab):
     lab.spawn(BIN / "peerbench", "serve").wait_for_log("listening on")
     for host in ["127.0.0.1", *["::1"] * Path("/proc/net/if_inet6").exists()]:
         result = peerbench("link", host, *BRIEF, "--sizes=512")
-        assert result.lines[0].startswith("outbound: ") and sum(line.startswith("snapshot ") for line in result.lines) == 2
+        assert result.lines[0].startswith("outbound: ") and sum(line.startswith("pipeline ") for line in result.lines) == 4
         assert "256 B" in result.out and "512 B" in result.out and "more than once" not in result.err
 
 

@@ -36,6 +36,7 @@ void OpenLoop::begin() {
     self->measured_from_ = self->start_at_ + self->spec_.warm_up;
     self->end_ = self->measured_from_ + self->spec_.duration;
     self->result_.seconds = std::chrono::duration<double>(self->spec_.duration).count();
+    self->result_.from = self->measured_from_;
     self->due_ = self->start_at_;
     self->turn();
   });
@@ -105,12 +106,20 @@ void OpenLoop::record(const Operation& operation, MonoTime at) {
   result_.batches[batch_of(operation.due)].add(at - operation.due);
 }
 
+void OpenLoop::set_size(std::uint64_t index, std::uint32_t bytes) {
+  if (Operation* operation = find(index)) operation->bytes = bytes;
+}
+
 void OpenLoop::finish(std::uint64_t index, MonoTime at) {
   Operation* operation = find(index);
   if (operation == nullptr || over_) return;
   operation->state = State::kOver;
   --waiting_;
   record(*operation, at);
+  if (counts(at)) {
+    ++result_.arrived;
+    result_.arrived_bytes += operation->bytes;
+  }
   if (counts(operation->due)) {
     ++result_.answered;
     closed_.add(operation->due, at);
@@ -148,11 +157,18 @@ void OpenLoop::end() {
     ++result_.unfinished;
     record(operation, now);
   }
-  cancel();
+  close();
   if (ended_) executor_.post(std::exchange(ended_, nullptr));
 }
 
 void OpenLoop::cancel() {
+  if (over_) return;
+  const double elapsed = std::chrono::duration<double>(clock_.now() - measured_from_).count();
+  result_.seconds = std::clamp(elapsed, 0.0, result_.seconds);
+  close();
+}
+
+void OpenLoop::close() {
   over_ = true;
   operations_.clear();
   first_ = next_;

@@ -1,15 +1,14 @@
 #include "truss/peertool/channels.h"
 
 #include <algorithm>
+#include <set>
 
 #include "drive.h"
+#include "heartbeat_wait.h"
+#include "saturation.h"
 
 namespace truss::peertool {
 namespace {
-
-/// How many may be under way when a channel is tried for the most: below its queue, so that nothing
-/// is dropped.
-std::size_t window_of(Channel channel) { return channel == Channel::kPipeline ? 32 : 1024; }
 
 std::string note_of(Channel channel) {
   switch (channel) {
@@ -38,57 +37,81 @@ class Measurement {
     report_.notes = {"latencies are " + rig_.measured() +
                      ", measured from each message's scheduled send time; the closed-loop rows "
                      "show the same responses without correcting for coordinated omission"};
-    constexpr Channel kSmall[] = {Channel::kMessage, Channel::kMsgApp, Channel::kPipeline};
+    std::set<std::uint64_t> sizes(options_.sizes.begin(), options_.sizes.end());
+    if (!sizes.empty()) sizes.insert(options_.append_bytes);
+    // The comparison of the sizes takes about as long as six channels do.
+    share_ = sizes.empty() ? 0.25 : 0.1;
     for (const Channel channel : kSmall) {
       if (stopped_) break;
       TRUSS_TRY(small(channel));
-      done_ += 0.25;
+      done_ += share_;
     }
     if (!stopped_) TRUSS_TRY(snapshots());
+    done_ += share_;
+    if (!sizes.empty()) TRUSS_TRY(compare_sizes(sizes));
     return std::move(report_);
   }
 
  private:
-  Tick part(double share) {
-    return [this, share](double done) {
-      stopped_ = stopped_ || (tick_ && !tick_(done_ + share * done));
-      return !stopped_;
-    };
+  static constexpr Channel kSmall[] = {Channel::kMessage, Channel::kMsgApp, Channel::kPipeline};
+
+  /// Reports that `done` (0 to 1) of the current step is complete. Returns false after a stop.
+  bool progress(double done) {
+    stopped_ = stopped_ || (tick_ && !tick_(done_ + share_ * done));
+    return !stopped_;
   }
 
   Result<> small(Channel channel) {
-    const std::size_t payload = channel == Channel::kMsgApp ? options_.append_bytes : 0;
-    ChannelReport out = start(channel, payload);
+    ChannelReport out = start(channel, channel == Channel::kMsgApp ? options_.append_bytes : 0);
     out.asked_per_second =
         channel == Channel::kPipeline ? options_.per_second / 10 : options_.per_second;
-    rig_.executor().post([this] { rig_.reset_waits(); });
-    const std::uint64_t dropped = rig_.dropped();
-    Stream stream{channel,
-                  {.per_second = out.asked_per_second,
-                   .warm_up = options_.warm_up,
-                   .duration = options_.duration},
-                  [payload](std::uint64_t) { return payload; }};
-    std::vector<Stream> streams;
-    streams.push_back(std::move(stream));
-    const measure::OpenLoopResult result =
-        std::move(drive_open(rig_, std::move(streams), part(0.2)).front());
-    if (result.answered == 0 && !stopped_) {
-      return fail(Code::kUnavailable, rig_.subject() + ": no response on the " + out.channel +
-                                          " channel (" + std::to_string(result.started) + " sent)");
-    }
-    out.sent = result.started;
-    out.answered = result.answered;
-    out.unfinished = result.unfinished;
-    out.dropped = rig_.dropped() - dropped;
-    out.generator_lag = figures(result.lag);
-    set_waits(channel, out);
-    out.messages_per_second = static_cast<double>(result.answered) / result.seconds;
-    out.mb_per_second = out.messages_per_second * static_cast<double>(out.message_bytes) / 1e6;
-    if (!stopped_ && options_.saturation > Duration::zero()) saturate(channel, payload, out);
+    TRUSS_ASSIGN(const auto result, measure_latency(
+                                        channel, options_.warm_up, options_.duration,
+                                        [this](double done) { return progress(0.7 * done); }, out));
+    TRUSS_TRY(saturate(channel, {}, 0.7, out));
     report_.series.push_back(series(out.channel + " latency",
                                     rig_.measured() + ", from the scheduled send time",
                                     result.batches, &result.closed_loop));
     report_.channels.push_back(std::move(out));
+    return {};
+  }
+
+  Result<> compare_sizes(const std::set<std::uint64_t>& sizes) {
+    share_ = 0.5 / static_cast<double>(sizes.size());
+    for (const std::uint64_t bytes : sizes) {
+      TRUSS_TRY(compare_size(bytes));
+      done_ += share_;
+    }
+    share_ = 0.1 / std::size(kSmall);
+    for (const Channel channel : kSmall) {
+      if (stopped_) break;
+      TRUSS_ASSIGN(HeartbeatWait wait,
+                   measure_heartbeat_wait(rig_, channel, *sizes.rbegin(), options_.duration / 2,
+                                          [this] { return progress(0); }));
+      if (!stopped_) report_.heartbeat_waits.push_back(std::move(wait));
+      done_ += share_;
+    }
+    return {};
+  }
+
+  /// Both latencies are measured at the same rate, which is well below the slower channel's limit.
+  Result<> compare_size(std::uint64_t bytes) {
+    const Duration warm_up = options_.warm_up / 2;
+    std::pair<Channel, ChannelReport> rows[] = {{Channel::kMsgApp, {}}, {Channel::kPipeline, {}}};
+    double per_second = options_.per_second / 10;
+    for (auto& [channel, row] : rows) {
+      row = start(channel, bytes);
+      TRUSS_TRY(saturate(channel, warm_up, 0, row));
+      if (row.most_messages_per_second > 0)
+        per_second = std::min(per_second, row.most_messages_per_second / 3);
+    }
+    const Tick tick = [this](double) { return progress(0.5); };
+    for (auto& [channel, row] : rows) {
+      row.asked_per_second = per_second;
+      if (!stopped_) TRUSS_TRY(measure_latency(channel, {}, options_.duration / 2, tick, row));
+    }
+    if (stopped_) return {};
+    for (auto& [channel, row] : rows) report_.sizes.push_back(std::move(row));
     return {};
   }
 
@@ -97,29 +120,46 @@ class Measurement {
     out.channel = channel_name(channel);
     out.driven = true;
     out.note = note_of(channel);
+    out.payload_bytes = payload;
     out.message_bytes = rig_.wire_bytes(channel, payload);
     return out;
   }
 
-  void set_waits(Channel channel, ChannelReport& out) {
-    const ChannelWaits waits = waits_of(rig_, channel);
-    out.queue_wait = figures(waits.queue_wait);
-    out.head_of_line = figures(waits.head_of_line);
+  Result<measure::OpenLoopResult> measure_latency(Channel channel, Duration warm_up,
+                                                  Duration duration, const Tick& tick,
+                                                  ChannelReport& out) {
+    rig_.executor().post([this] { rig_.reset_waits(); });
+    const std::uint64_t dropped = rig_.dropped();
+    const Stream stream{
+        channel,
+        {.per_second = out.asked_per_second, .warm_up = warm_up, .duration = duration},
+        [payload = out.payload_bytes](std::uint64_t) { return payload; }};
+    measure::OpenLoopResult result = std::move(drive_open(rig_, {stream}, tick).front());
+    if (result.answered == 0 && !stopped_) {
+      return fail(Code::kUnavailable, rig_.subject() + ": no response on the " + out.channel +
+                                          " channel (" + std::to_string(result.started) + " sent)");
+    }
+    out.dropped = rig_.dropped() - dropped;
+    set_open_loop(rig_, channel, result, out);
+    return result;
   }
 
-  void saturate(Channel channel, std::size_t payload, ChannelReport& out) {
-    const WindowResult most =
-        drive_window(rig_, channel, window_of(channel), payload, options_.saturation);
-    out.most_messages_per_second = static_cast<double>(most.arrived) / most.seconds;
-    out.most_mb_per_second =
-        out.most_messages_per_second * static_cast<double>(out.message_bytes) / 1e6;
+  Result<> saturate(Channel channel, Duration warm_up, double done, ChannelReport& out) {
+    if (stopped_ || options_.saturation <= Duration::zero()) return {};
+    const Saturation most =
+        saturate_channel(rig_, {channel, out.payload_bytes, warm_up, options_.saturation},
+                         [this, done] { return progress(done); });
+    if (stopped_) return {};
+    if (most.per_second == 0) return nothing_arrived(rig_, channel);
+    set_highest_rate(most, rig_.clock(), out);
+    return {};
   }
 
   Result<> snapshots() {
     ChannelReport out = start(Channel::kSnapshot, 0);
     out.message_bytes = options_.snapshot_bytes;
-    const TransferResult result =
-        drive_snapshots(rig_, options_.snapshot_bytes, options_.snapshots, part(0.25));
+    const TransferResult result = drive_snapshots(rig_, options_.snapshot_bytes, options_.snapshots,
+                                                  [this](double done) { return progress(done); });
     if (result.took.empty() && !stopped_) {
       return fail(Code::kUnavailable, rig_.subject() + ": no snapshot transfer succeeded");
     }
@@ -154,6 +194,7 @@ class Measurement {
   const Tick tick_;
   Report report_;
   double done_ = 0;
+  double share_ = 0;  ///< the current step's part of the progress
   bool stopped_ = false;
 };
 

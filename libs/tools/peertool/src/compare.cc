@@ -8,11 +8,13 @@
 #include <cmath>
 #include <map>
 #include <sstream>
+#include <tuple>
 
 #include "one_line.h"
 #include "truss/common/json_writer.h"
 #include "truss/common/visible_text.h"
 #include "truss/measure/resampling.h"
+#include "truss/peertool/screen.h"
 #include "truss/tool/report.h"
 #include "words.h"
 
@@ -147,6 +149,69 @@ std::string json(Comparison comparison) {
 
 std::string ratio_text(double ratio) { return text(ratio < 100 ? "%.2f" : "%.0f", ratio); }
 
+/// Omits the confidence intervals if the names leave no space for them.
+std::string difference_table(const std::vector<Difference>& differences, tool::Format format) {
+  constexpr std::size_t kLongName = 30;
+  const auto name_of = [](const Difference& d) { return d.name + " " + d.quantile; };
+  const bool narrow =
+      format == tool::Format::kText && std::ranges::any_of(differences, [&](const auto& d) {
+        return name_of(d).size() > kLongName;
+      });
+  const auto fitted = [narrow](auto cells) {
+    if (narrow) cells.erase(cells.begin() + 4);
+    return cells;
+  };
+  tool::Table table(fitted(std::vector<tool::Column>{{"distribution", "name"},
+                                                     {"earlier", "earlier"},
+                                                     {"later", "later"},
+                                                     {"ratio", "ratio"},
+                                                     {"95% CI", "interval"},
+                                                     {"verdict", "verdict"}}));
+  for (const Difference& d : differences) {
+    const std::string interval =
+        d.ratio_95.high > 0 ? ratio_text(d.ratio_95.low) + "-" + ratio_text(d.ratio_95.high) : "-";
+    table.add(fitted(std::vector<tool::Cell>{
+        name_of(d), time_text(d.earlier_us), time_text(d.later_us),
+        d.ratio > 0 ? ratio_text(d.ratio) : "-", interval, verdict_name(d.verdict)}));
+  }
+  return table.render(format);
+}
+
+/// Shows the first `rows` differences and `notes` notes, and counts the others.
+std::string comparison_text(Comparison comparison, std::size_t rows, std::size_t notes,
+                            tool::Format format) {
+  const std::size_t more_rows = comparison.differences.size() - rows;
+  const std::size_t more_notes = comparison.notes.size() - notes;
+  comparison.differences.resize(rows);
+  comparison.notes.resize(notes);
+  std::string out = verdict_name(comparison.verdict) + "\n\n" +
+                    wrapped("earlier: " + visible_text(comparison.earlier)) +
+                    wrapped("later:   " + visible_text(comparison.later)) + "\n" +
+                    difference_table(comparison.differences, format);
+  for (const std::string& note : comparison.notes) out += wrapped(visible_text(note));
+  if (more_rows + more_notes > 0)
+    out +=
+        text("omitted rows: %zu, omitted notes: %zu; -o table shows them\n", more_rows, more_notes);
+  return comparison.next.empty() ? out : out + "next: " + visible_text(comparison.next) + "\n";
+}
+
+/// Leaves out the least serious differences and the later notes until the text fits a screen.
+std::string comparison_summary(Comparison comparison) {
+  std::size_t rows = comparison.differences.size();
+  std::size_t notes = comparison.notes.size();
+  std::string out = comparison_text(comparison, rows, notes, tool::Format::kText);
+  if (line_count(out) <= kScreenLines) return out;
+  std::ranges::stable_sort(comparison.differences, {}, [](const Difference& d) {
+    return std::tuple(d.verdict != Change::kSlower, d.verdict != Change::kFaster,
+                      d.verdict != Change::kUncertain);
+  });
+  notes = std::min<std::size_t>(notes, 2);
+  for (rows = std::min(rows, kScreenLines);; --rows) {
+    out = comparison_text(comparison, rows, notes, tool::Format::kText);
+    if (rows <= 1 || line_count(out) <= kScreenLines) return out;
+  }
+}
+
 }  // namespace
 
 std::string verdict_name(Change verdict) {
@@ -206,24 +271,9 @@ bool any_slower(const Comparison& comparison) {
 
 std::string render(const Comparison& comparison, tool::Format format) {
   if (format == tool::Format::kJson) return json(comparison);
-  tool::Table table({{"distribution", "name"},
-                     {"quantile", "quantile"},
-                     {"earlier", "earlier"},
-                     {"later", "later"},
-                     {"ratio", "ratio"},
-                     {"95% CI", "interval"},
-                     {"verdict", "verdict"}});
-  for (const Difference& d : comparison.differences) {
-    const std::string interval =
-        d.ratio_95.high > 0 ? ratio_text(d.ratio_95.low) + "-" + ratio_text(d.ratio_95.high) : "-";
-    table.add({d.name, d.quantile, time_text(d.earlier_us), time_text(d.later_us),
-               ratio_text(d.ratio), interval, verdict_name(d.verdict)});
-  }
-  std::string out = verdict_name(comparison.verdict) +
-                    "\n\nearlier: " + visible_text(comparison.earlier) +
-                    "\nlater:   " + visible_text(comparison.later) + "\n\n" + table.render(format);
-  for (const std::string& note : comparison.notes) out += visible_text(note) + "\n";
-  return comparison.next.empty() ? out : out + "next: " + visible_text(comparison.next) + "\n";
+  if (format == tool::Format::kText) return comparison_summary(comparison);
+  return comparison_text(comparison, comparison.differences.size(), comparison.notes.size(),
+                         format);
 }
 
 }  // namespace truss::peertool

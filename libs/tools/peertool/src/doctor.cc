@@ -8,15 +8,14 @@
 #include <sstream>
 
 #include "advice.h"
+#include "doctor_text.h"
 #include "one_line.h"
 #include "path_verdict.h"
 #include "timeouts.h"
 #include "truss/common/join.h"
 #include "truss/common/log_text.h"
-#include "truss/common/visible_text.h"
 #include "truss/net/connection_failure.h"
 #include "truss/tool/next.h"
-#include "truss/tool/report.h"
 #include "words.h"
 
 namespace truss::peertool {
@@ -108,6 +107,21 @@ std::string limit_text(const Measure& m) {
          ", fail" + beyond + bound(m.fail, m.unit);
 }
 
+/// Returns the measures that exceed a limit, each with that limit, or all measures of a passed
+/// check.
+std::vector<std::string> summary_of(const std::vector<Measure>& measures, Verdict verdict) {
+  std::vector<std::string> out;
+  for (const Measure& m : measures) {
+    std::string part = label(m) + " " + amount(m.value, m.unit);
+    const bool fails = m.value > m.fail;
+    if (verdict != Verdict::kPass && !fails && m.value <= m.warn) continue;
+    if (verdict != Verdict::kPass && m.unit != "blocked" && m.fail > 0)
+      part += " (limit " + bound(fails ? m.fail : m.warn, m.unit) + ")";
+    out.push_back(std::move(part));
+  }
+  return out;
+}
+
 /// The check's limit is that of the measure that is worst.
 Check judge(CheckKind kind, std::string url, std::string name, std::vector<Measure> measures,
             const std::string& advice) {
@@ -127,6 +141,7 @@ Check judge(CheckKind kind, std::string url, std::string name, std::vector<Measu
                 : worst->value > worst->warn ? Verdict::kWarn
                                              : Verdict::kPass;
   if (out.verdict != Verdict::kPass) out.advice = advice;
+  out.summary = summary_of(measures, out.verdict);
   out.measures = std::move(measures);
   return out;
 }
@@ -140,7 +155,8 @@ Check judge_disk(const DiskFindings& disk) {
             {measure_of("fdatasync p99", us(disk.syncs.quantile(0.99)), "us", kSync)}, kDiskAdvice);
   out.value += ", p50 " + time_text(us(disk.syncs.quantile(0.5))) + ", longest " +
                time_text(us(static_cast<double>(disk.syncs.greatest()))) + ", on " +
-               disk.file_system + ", " + binary_size_text(disk.free_bytes) + " free";
+               disk.file_system + ", " + binary_size_text(disk.free_bytes) +
+               " free; the times exclude waiting for a CPU";
   return out;
 }
 
@@ -228,8 +244,11 @@ Check judge_network(const PeerFindings& peer) {
     out.value += "; bursts carried " + join_words(path.bursts, " and ") +
                  ", which does not show the sustained bandwidth";
   }
+  if (out.verdict == Verdict::kPass)
+    out.summary = {"round trip p50 " + time_text(p50), "p99 " + time_text(p99)};
   if (!peer.round_trips.empty() && !path.unmeasured.empty()) {
     out.value += "; not measured: " + join_words(path.unmeasured, ", ");
+    out.summary.push_back("not measured: " + join_words(path.unmeasured, ", "));
     if (out.verdict == Verdict::kPass) {
       out.verdict = Verdict::kWarn;
       out.advice =
@@ -247,18 +266,24 @@ Check judge_clock(const PeerFindings& peer) {
 }
 
 Check judge_processor(const ProcessorFindings& processor) {
-  return judge(
-      CheckKind::kProcessor, "", "processor",
-      {measure_of("wanted and not got", processor.stolen * 100, "%", kStolenPercent),
-       measure_of("wake-up p99", us(processor.wake_up.quantile(0.99)), "us", kWakeUp),
-       measure_of("taken by the host", processor.hypervisor * 100, "%", kHypervisorPercent)},
-      "other workloads compete for the CPU: give the member dedicated cores");
+  std::vector<Measure> measures = {
+      measure_of("wanted and not got", processor.stolen * 100, "%", kStolenPercent),
+      measure_of("wake-up p99", us(processor.wake_up.quantile(0.99)), "us", kWakeUp)};
+  if (processor.hypervisor)
+    measures.push_back(
+        measure_of("taken by the host", *processor.hypervisor * 100, "%", kHypervisorPercent));
+  return judge(CheckKind::kProcessor, "", "processor", std::move(measures),
+               "other workloads compete for the CPU: give the member dedicated cores");
 }
 
 /// What a member says of its own disk, of what it applies and of what it sends.
 void judge_member(const MemberFindings& member, Diagnosis& out) {
   const auto add = [&](Check check, const SelfReported& from) {
-    if (from.count > 0 && from.since_start) check.value += " (since the member started)";
+    if (from.count > 0) check.value += ", estimated from its histogram";
+    if (from.count > 0 && from.since_start) {
+      check.value += " (since the member started)";
+      check.summary.emplace_back("since its start");
+    }
     out.checks.push_back(std::move(check));
   };
   const double seconds = std::max(member.seconds, 1e-3);
@@ -271,7 +296,7 @@ void judge_member(const MemberFindings& member, Diagnosis& out) {
   std::vector<Measure> apply = {
       measure_of("committed, not applied", member.not_applied, "", kNotApplied)};
   if (member.applied >= 100) {
-    const double slow = std::min(100 * member.slow_applies / member.applied, 100.0);
+    const double slow = 100 * member.slow_applies / member.applied;
     apply.push_back(measure_of("slow", slow, "%", kSlowAppliesPercent));
   }
   if (member.commit.count > 0) {
@@ -292,13 +317,14 @@ void judge_member(const MemberFindings& member, Diagnosis& out) {
 }
 
 /// Returns a failed check of a condition that has no measure.
-Check cluster_failure(std::string name, std::string value, std::string advice) {
+Check cluster_failure(std::string name, const std::string& value, std::string advice) {
   return {.name = std::move(name),
           .verdict = Verdict::kFail,
-          .value = std::move(value),
+          .value = value,
           .limit = "always fails",
           .advice = std::move(advice),
-          .severity = 2};
+          .severity = 2,
+          .summary = {value}};
 }
 
 void judge_cluster(const Findings& findings, Diagnosis& out) {
@@ -359,16 +385,24 @@ void set_intervals(const Findings& findings, Diagnosis& out) {
     slowest = std::max(slowest, in_ms(peer.round_trips.quantile(0.99)));
   }
   const double sync = findings.disk ? in_ms(findings.disk->syncs.quantile(0.999)) : 0;
-  const Timeouts timeouts = recommend_timeouts(round_trip, sync, slowest);
-  out.election_timeout_ms = timeouts.election_ms;
-  out.heartbeat_interval_ms = timeouts.heartbeat_ms;
-  out.flags = timeouts.flags();
   const auto shown = [](bool known, double value) {
     return known ? time_text(value * kMs) : std::string("not measured");
   };
   out.reason = "round trip " + (round_trip > 0 ? "p50 " + shown(true, round_trip) + ", " : "") +
                "p99 " + shown(slowest > 0, slowest) + ", fdatasync p99.9 " +
-               shown(findings.disk.has_value(), sync) + "; use the same values on every member";
+               shown(findings.disk.has_value(), sync);
+  if (slowest == 0 && !findings.disk) return;
+  const Timeouts timeouts = recommend_timeouts(round_trip, sync, slowest);
+  out.election_timeout_ms = timeouts.election_ms;
+  out.heartbeat_interval_ms = timeouts.heartbeat_ms;
+  out.flags = timeouts.flags();
+  const bool complete =
+      findings.disk && slowest > 0 && std::ranges::none_of(findings.peers, [](const auto& peer) {
+        return peer.round_trips.empty();
+      });
+  if (timeouts.election_ms == kMaxElectionMs) out.reason += "; limited to etcd's maximum";
+  out.reason += complete ? "; use the same values on every member"
+                         : "; what was not measured may need higher values";
 }
 
 std::vector<std::string> left_out(const Findings& findings) {
@@ -499,24 +533,7 @@ std::string next_after(const Diagnosis& diagnosis, const Findings& findings,
 
 std::string render(const Diagnosis& diagnosis, tool::Format format) {
   if (format == tool::Format::kJson) return json(diagnosis);
-  tool::Table table(
-      {{"", "verdict"}, {"check", "name"}, {"measured", "value"}, {"limit", "limit"}});
-  for (const Check& c : diagnosis.checks)
-    table.add({verdict_name(c.verdict), c.name, c.value, c.limit});
-  std::string out = "bottleneck: " + visible_text(diagnosis.bottleneck) +
-                    "\nset: " + diagnosis.flags + "\n     (" + diagnosis.reason + ")\n\n" +
-                    visible_text(diagnosis.machine) + "\n\n" + table.render(format) + "\n";
-  for (const Check& c : diagnosis.checks) {
-    if (!c.advice.empty()) out += c.name + ": " + visible_text(c.advice) + "\n";
-  }
-  for (const std::string& note : diagnosis.notes) out += visible_text(note) + "\n";
-  const auto reached = [](const Check& c) { return c.kind == CheckKind::kClock; };
-  if (std::ranges::any_of(diagnosis.checks, reached)) {
-    out +=
-        "to measure a link's sustained bandwidth, run `peerbench serve` on the peer's host and "
-        "`peerbench link HOST` here, while no cluster depends on the link\n";
-  }
-  return diagnosis.next.empty() ? out : out + "next: " + diagnosis.next + "\n";
+  return doctor_text(diagnosis, format);
 }
 
 }  // namespace truss::peertool

@@ -201,6 +201,7 @@ ProcessorFindings probe_processor(Clock& clock, Duration duration, const Tick& t
     out.stolen = std::max(
         0.0, 1 - std::chrono::duration<double>(got) / std::chrono::duration<double>(wanted));
   }
+  out.hypervisor.reset();
   if (after.all > before.all) {
     out.hypervisor = (after.stolen - before.stolen) / (after.all - before.all);
   }

@@ -10,7 +10,6 @@ namespace {
 using std::chrono::milliseconds;
 
 constexpr auto kTick = milliseconds(200);
-constexpr auto kLost = milliseconds(500);
 
 /// Waits for the future, calling `tick` meanwhile. False if that wanted to stop.
 template <class T>
@@ -76,8 +75,12 @@ void add_loop(Rig& rig, const std::shared_ptr<OpenRun>& run, Stream stream) {
   run->lines.push_back(line);
   run->loops.push_back(std::make_shared<measure::OpenLoop>(
       rig.executor(), rig.clock(), stream.spec,
-      [&rig, line, channel = stream.channel, size = std::move(stream.size)](std::uint64_t index) {
-        rig.send(channel, line, index, size ? size(index) : 0);
+      [&rig, weak, at, line, channel = stream.channel,
+       size = std::move(stream.size)](std::uint64_t index) {
+        const std::size_t bytes = size ? size(index) : 0;
+        if (const auto self = weak.lock())
+          self->loops[at]->set_size(index, static_cast<std::uint32_t>(bytes));
+        rig.send(channel, line, index, bytes);
       },
       [weak] {
         const auto self = weak.lock();
@@ -114,82 +117,34 @@ ChannelWaits waits_of(Rig& rig, Channel channel) {
   return on_rig(rig, [&] { return rig.waits(channel); });
 }
 
-namespace {
+void poll_rig(Rig& rig, const std::function<bool()>& done, const std::function<bool()>& go_on) {
+  while (!on_rig(rig, done) && go_on()) pause(rig.executor(), rig.clock(), milliseconds(10));
+}
 
-/// A fixed number under way.
-class Window : public std::enable_shared_from_this<Window> {
- public:
-  Window(Rig& rig, Channel channel, std::size_t window, std::size_t payload_bytes)
-      : rig_(rig), channel_(channel), window_(window), payload_bytes_(payload_bytes) {}
+Unexpected nothing_arrived(const Rig& rig, Channel channel) {
+  return fail(Code::kUnavailable, rig.subject() + ": nothing arrived on the " +
+                                      channel_name(channel) + " channel for 25 s");
+}
 
-  void begin() {
-    line_ = rig_.open_line([weak = weak_from_this()](std::uint64_t, MonoTime) {
-      if (const auto self = weak.lock()) self->arrived();
-    });
-    started_ = rig_.clock().now();
-    fill();
-    look_for_losses();
-  }
-  WindowResult end() {
-    over_ = true;
-    rig_.close_line(line_);
-    return {arrived_, std::chrono::duration<double>(rig_.clock().now() - started_).count()};
-  }
+void set_rate_interval(const Clock& clock, MonoTime from, double seconds, ChannelReport& row) {
+  const auto wall = clock.wall() - (clock.now() - from);
+  row.rate_from_unix_us =
+      static_cast<std::uint64_t>(wall.time_since_epoch() / std::chrono::microseconds(1));
+  row.rate_seconds = seconds;
+}
 
- private:
-  void fill() {
-    for (; under_way_ < window_; ++under_way_) rig_.send(channel_, line_, next_++, payload_bytes_);
-  }
-  void arrived() {
-    if (over_) return;
-    ++arrived_;
-    if (under_way_ > 0) --under_way_;
-    if (!filling_) {  // once a turn, so that many leave together
-      filling_ = true;
-      rig_.executor().post([weak = weak_from_this()] {
-        const auto self = weak.lock();
-        if (!self || self->over_) return;
-        self->filling_ = false;
-        self->fill();
-      });
-    }
-  }
-  /// A channel that brings nothing for a while has lost what was under way.
-  void look_for_losses() {
-    const std::uint64_t before = arrived_;
-    rig_.executor().post_at(rig_.clock().now() + kLost, [weak = weak_from_this(), before] {
-      const auto self = weak.lock();
-      if (!self || self->over_) return;
-      if (self->arrived_ == before) self->under_way_ = 0;
-      self->fill();
-      self->look_for_losses();
-    });
-  }
-
-  Rig& rig_;
-  const Channel channel_;
-  const std::size_t window_;
-  const std::size_t payload_bytes_;
-  std::uint64_t line_ = 0;
-  MonoTime started_;
-  std::uint64_t next_ = 0;
-  std::size_t under_way_ = 0;
-  std::uint64_t arrived_ = 0;
-  bool filling_ = false;
-  bool over_ = false;
-};
-
-}  // namespace
-
-WindowResult drive_window(Rig& rig, Channel channel, std::size_t window, std::size_t payload_bytes,
-                          Duration duration) {
-  const auto run = std::make_shared<Window>(rig, channel, window, payload_bytes);
-  rig.executor().post([run] { run->begin(); });
-  std::promise<WindowResult> over;
-  auto future = over.get_future();
-  rig.executor().post_at(rig.clock().now() + duration,
-                         [run, &over] { over.set_value(run->end()); });
-  return await(rig.executor(), std::move(future));
+void set_open_loop(Rig& rig, Channel channel, const measure::OpenLoopResult& result,
+                   ChannelReport& row) {
+  const ChannelWaits waits = waits_of(rig, channel);
+  row.queue_wait = figures(waits.queue_wait);
+  row.head_of_line = figures(waits.head_of_line);
+  row.generator_lag = figures(result.lag);
+  row.latency = figures(result.latency());
+  row.sent = result.started;
+  row.answered = result.answered;
+  row.unfinished += result.unfinished;
+  row.messages_per_second = result.per_second();
+  row.mb_per_second = row.messages_per_second * static_cast<double>(row.message_bytes) / 1e6;
 }
 
 TransferResult drive_snapshots(Rig& rig, std::uint64_t bytes, std::size_t count, const Tick& tick) {

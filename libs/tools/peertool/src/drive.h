@@ -48,13 +48,18 @@ std::vector<measure::OpenLoopResult> drive_open(Rig& rig, std::vector<Stream> st
 /// Rig::waits() from another thread.
 ChannelWaits waits_of(Rig& rig, Channel channel);
 
-struct WindowResult {
-  std::uint64_t arrived = 0;
-  double seconds = 0;
-};
-/// As fast as it goes with `window` messages under way. Those that get lost are made up for.
-WindowResult drive_window(Rig& rig, Channel channel, std::size_t window, std::size_t payload_bytes,
-                          Duration duration);
+/// Evaluates `done` on the rig's thread until it returns true, or until `go_on` returns false.
+void poll_rig(Rig& rig, const std::function<bool()>& done, const std::function<bool()>& go_on);
+
+/// Returns the error for a channel that has stalled.
+Unexpected nothing_arrived(const Rig& rig, Channel channel);
+
+/// Records when the row's rate was measured.
+void set_rate_interval(const Clock& clock, MonoTime from, double seconds, ChannelReport& row);
+/// Fills in the results of an open loop, including the queue waits since Rig::reset_waits(). The
+/// row's `message_bytes` must be set.
+void set_open_loop(Rig& rig, Channel channel, const measure::OpenLoopResult& result,
+                   ChannelReport& row);
 
 struct TransferResult {
   std::vector<Duration> took;  ///< of each, from the call to the answer

@@ -17,8 +17,6 @@ class GapMeter {
     if (last_) add(at - *last_);
     last_ = at;
   }
-  /// The next arrival ends no gap.
-  void pause() { last_.reset(); }
   std::uint64_t count() const { return count_; }
   const std::vector<measure::Histogram>& batches() const { return batches_; }
   measure::Histogram all() const {
@@ -27,13 +25,13 @@ class GapMeter {
     return out;
   }
 
- private:
   void add(Duration gap) {
     if (batches_.empty() || batches_.back().count() >= batch_gaps_) batches_.emplace_back();
     batches_.back().add(gap);
     ++count_;
   }
 
+ private:
   const std::uint64_t batch_gaps_;
   std::optional<MonoTime> last_;
   std::uint64_t count_ = 0;

@@ -33,8 +33,7 @@ class Experiment : public std::enable_shared_from_this<Experiment> {
   void send_snapshots() {
     if (over_) return;
     transfer_started_ = rig_.clock().now();
-    in_transfer_ = true;
-    during_.pause();
+    in_transfer_ = gap_overlaps_transfer_ = true;
     rig_.send_snapshot(options_.snapshot_bytes, [weak = weak_from_this()](bool delivered) {
       if (const auto self = weak.lock()) self->sent(delivered);
     });
@@ -46,7 +45,8 @@ class Experiment : public std::enable_shared_from_this<Experiment> {
 
   const GapMeter& quiet() const { return quiet_; }
   const GapMeter& during() const { return during_; }
-  bool in_transfer() const { return in_transfer_; }
+  /// Stays true until the first heartbeat after the transfer has arrived.
+  bool in_transfer() const { return gap_overlaps_transfer_; }
   std::uint64_t transfers() const { return transfers_; }
   std::uint64_t failures() const { return failures_; }
   double transfer_seconds() const { return transfer_seconds_; }
@@ -63,12 +63,11 @@ class Experiment : public std::enable_shared_from_this<Experiment> {
     });
   }
   void arrived(MonoTime at) {
+    if (arrivals_++ > 0) (gap_overlaps_transfer_ ? during_ : quiet_).add(at - last_seen_);
     last_seen_ = at;
-    (in_transfer_ ? during_ : quiet_).arrived(at);
+    gap_overlaps_transfer_ = in_transfer_;
   }
   void sent(bool delivered) {
-    during_.pause();
-    quiet_.pause();
     in_transfer_ = false;
     ++(delivered ? transfers_ : failures_);
     if (delivered) {
@@ -85,7 +84,9 @@ class Experiment : public std::enable_shared_from_this<Experiment> {
   MonoTime next_;
   MonoTime last_seen_;
   MonoTime transfer_started_;
+  std::uint64_t arrivals_ = 0;
   bool in_transfer_ = false;
+  bool gap_overlaps_transfer_ = false;
   bool over_ = false;
   std::uint64_t transfers_ = 0;
   std::uint64_t failures_ = 0;

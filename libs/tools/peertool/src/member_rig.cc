@@ -3,9 +3,10 @@
 
 #include <deque>
 #include <future>
+#include <optional>
 
 #include "drive.h"
-#include "driving_rig.h"
+#include "link_rig.h"
 #include "numbers.h"
 #include "raft_leader.h"
 #include "scratch_folder.h"
@@ -46,18 +47,18 @@ SharedBytes put_entry(std::size_t value_bytes) {
   return SharedBytes::copy(request);
 }
 
-class MemberRig final : public DrivingRig {
+class MemberRig final : public LinkRig {
  public:
   MemberRig(Runtime& runtime, MemberRigOptions options)
-      : DrivingRig(runtime, options, inbox_),
+      : LinkRig(runtime, transport_options(options)),
         options_(std::move(options)),
-        queries_(station_.thread(), runtime, transport_options(options_).tls) {}
+        queries_(std::in_place, end_.thread(), runtime, transport_options(options_).tls) {}
 
   ~MemberRig() override {
-    queries_.stop();
+    queries_.reset();
     // Timers look at alive_ on that thread, so none touches us after this.
-    station_.thread().post([this] { alive_.reset(); });
-    stop_driving();
+    end_.thread().post([this] { alive_.reset(); });
+    end_.stop();
     stop_member();
   }
 
@@ -65,7 +66,7 @@ class MemberRig final : public DrivingRig {
     TRUSS_TRY(folder_.make(options_.temp_dir));
     if (options_.keep) folder_.keep();
     TRUSS_TRY(check_room());
-    TRUSS_TRY(station_.listen());
+    TRUSS_ASSIGN(url_, listen_on_loopback(end_, transport_options(options_).tls));
     TRUSS_TRY(start_member());
     TRUSS_ASSIGN(const auto members, ask_members());
     TRUSS_TRY(learn_ids(members));
@@ -88,17 +89,18 @@ class MemberRig final : public DrivingRig {
     raft::Message message = plain(MessageType::kHeartbeat);
     message.commit = leader_->committed();
     message.context = context_of(channel, number);
-    send_small(channel, std::move(message));
+    end_.send_messages(channel, {std::move(message)});
   }
 
   /// Of an index that the member has committed: it saves the database under that name (once), and
   /// its raft passes over it.
   void send_snapshot(std::uint64_t bytes, std::function<void(bool)> done) override {
-    send_filler(plain(MessageType::kSnap),
-                {.conf_state = {.voters = {std::min(self_, target_), std::max(self_, target_)}},
-                 .index = snapshot_index_,
-                 .term = leader_->term()},
-                bytes, std::move(done));
+    snapshot_done_ = std::move(done);
+    end_.send_snapshot(
+        {.conf_state = {.voters = {std::min(self_, target_), std::max(self_, target_)}},
+         .index = snapshot_index_,
+         .term = leader_->term()},
+        bytes);
   }
 
   std::size_t wire_bytes(Channel channel, std::size_t payload_bytes) const override {
@@ -114,22 +116,15 @@ class MemberRig final : public DrivingRig {
     message.term = raft::Term(2);
     message.commit = raft::Index(1000);
     message.context = context_of(channel, 0);
-    return raft::encoded(message, form_).size() + 8;
+    return raft::encoded(message, form_).size() + (channel == Channel::kMessage ? 8 : 0);
   }
 
  private:
-  /// What the member sends to its leader. Thread: the station's.
-  class Answers final : public Inbox {
-   public:
-    explicit Answers(MemberRig& rig) : rig_(rig) {}
-    void receive(raft::Message message) override { rig_.receive(std::move(message)); }
-    void report_unreachable(raft::NodeId id) override {
-      if (rig_.leader_) rig_.leader_->unreachable(id);
-    }
+  bool stopped() const { return options_.go_on && !options_.go_on(); }
 
-   private:
-    MemberRig& rig_;
-  };
+  void far_end_unreachable() override {
+    if (leader_) leader_->unreachable(target_);
+  }
 
   Result<> check_room() const {
     const std::uint64_t wanted = 2 * options_.snapshot_bytes + (256u << 20);
@@ -150,7 +145,7 @@ class MemberRig final : public DrivingRig {
         {options_.program, "--name=target", "--data-dir=" + folder_.path() + "/data",
          "--listen-client-urls=" + client, "--advertise-client-urls=" + client,
          "--listen-peer-urls=" + target_url_, "--initial-advertise-peer-urls=" + target_url_,
-         "--initial-cluster=target=" + target_url_ + ",peerbench=" + station_.url(),
+         "--initial-cluster=target=" + target_url_ + ",peerbench=" + url_,
          "--initial-cluster-token=peerbench-" + peer::id_text(entropy64()),
          "--initial-cluster-state=new", "--heartbeat-interval=1000", "--election-timeout=20000",
          "--initial-election-tick-advance=false", "--logger=zap", "--log-level=error",
@@ -176,7 +171,7 @@ class MemberRig final : public DrivingRig {
       if (stopped()) return fail(Code::kCanceled, "interrupted");  // a terminal's Ctrl-C ends both
       if (!child_.alive()) return died();
       if (clock_.now() > until) return fail(options_.program + " at " + target_url_, got.error());
-      pause(station_.thread(), clock_, kPoll);
+      pause(end_.thread(), clock_, kPoll);
     }
   }
   Unexpected died() const {
@@ -189,7 +184,7 @@ class MemberRig final : public DrivingRig {
   Result<cluster::PeerMembers> ask_members() {
     using Members = cluster::PeerMembers;
     return ask<Members>([this](auto done) {
-      queries_.members(target_url_, 1s, [done](Result<Members> got) {
+      queries_->members(target_url_, 1s, [done](Result<Members> got) {
         if (got && got->members.size() < 2)
           got = fail(Code::kUnavailable,
                      "the server started by --against does not yet list both itself and peerbench "
@@ -200,12 +195,12 @@ class MemberRig final : public DrivingRig {
   }
   Result<cluster::PeerVersions> ask_version() {
     return ask<cluster::PeerVersions>(
-        [this](auto done) { queries_.version(target_url_, 1s, std::move(done)); });
+        [this](auto done) { queries_->version(target_url_, 1s, std::move(done)); });
   }
 
   Result<> learn_ids(const cluster::PeerMembers& members) {
     for (const cluster::Member& member : members.members) {
-      if (member.peer_urls == std::vector<std::string>{station_.url()}) self_ = member.id;
+      if (member.peer_urls == std::vector<std::string>{url_}) self_ = member.id;
       if (member.peer_urls == std::vector<std::string>{target_url_}) target_ = member.id;
     }
     if (self_ != raft::kNoNode && target_ != raft::kNoNode) return {};
@@ -222,16 +217,17 @@ class MemberRig final : public DrivingRig {
                              .cluster = members.cluster,
                              .server_version = version ? version_ : "3.4.23",
                              .form = form_,
-                             .peer_urls = {station_.url()}};
-    start_driving(who, target_, target_url_, members.members);
+                             .peer_urls = {url_}};
+    end_.start(who, &meter_, members.members);
+    on_executor(end_.thread(), [this] { end_.connect(target_, {target_url_}); });
   }
 
   Result<> win_election() {
     std::promise<Result<>> won;
     auto future = won.get_future();
-    station_.thread().post([this, &won] {
+    end_.thread().post([this, &won] {
       auto leader = RaftLeader::create(self_, target_, [this](std::vector<raft::Message> out) {
-        station_.transport().send(std::move(out));
+        end_.send_messages(Channel::kMessage, std::move(out));
       });
       if (!leader) return won.set_value(Unexpected(leader.error()));
       leader_ = std::move(*leader);
@@ -244,7 +240,7 @@ class MemberRig final : public DrivingRig {
 
   /// Stands for election every second until it leads and both streams are dialled.
   void campaign(MonoTime until, std::promise<Result<>>& won) {
-    if (leader_->leads() && streams_attached()) {
+    if (leader_->leads() && end_.has_streams()) {
       snapshot_index_ = leader_->committed();
       tick();
       return won.set_value({});
@@ -270,13 +266,13 @@ class MemberRig final : public DrivingRig {
 
   template <class Body>
   void later(Duration delay, Body body) {
-    station_.thread().post_at(clock_.now() + delay,
-                              [alive = std::weak_ptr(alive_), body = std::move(body)] {
-                                if (alive.lock()) body();
-                              });
+    end_.thread().post_at(clock_.now() + delay,
+                          [alive = std::weak_ptr(alive_), body = std::move(body)] {
+                            if (alive.lock()) body();
+                          });
   }
 
-  void receive(raft::Message message) {
+  void receive_message(const raft::Message& message) override {
     if (!leader_) return;
     const MonoTime now = clock_.now();
     if (message.type == MessageType::kHeartbeatResp) {
@@ -286,7 +282,7 @@ class MemberRig final : public DrivingRig {
     }
     const bool acknowledged = message.type == MessageType::kAppResp && !message.reject;
     const raft::Index index = message.index;
-    leader_->step(std::move(message));
+    leader_->step(message);
     if (acknowledged) acknowledge(index, now);
   }
 
@@ -319,15 +315,15 @@ class MemberRig final : public DrivingRig {
   const MemberRigOptions options_;
   ScratchFolder folder_;
   tool::ChildProcess child_;
-  Answers inbox_{*this};
-  peer::Queries queries_;
+  std::optional<peer::Queries> queries_;
+  std::string url_;
   std::string target_url_;
   std::string version_;
   raft::NodeId self_;
   raft::NodeId target_;
   raft::MessageForm form_ = raft::MessageForm::k36;
 
-  // Thread: the station's.
+  // Thread: the rig's.
   std::unique_ptr<RaftLeader> leader_;
   raft::Index snapshot_index_;
   MonoTime next_campaign_{};

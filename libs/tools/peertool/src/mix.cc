@@ -26,15 +26,6 @@ class Sizes {
                          [](double value, const auto& bound) { return value < bound.first; });
     return static_cast<std::size_t>(found == bounds_.end() ? bounds_.back().second : found->second);
   }
-  double mean() const {
-    double sum = 0;
-    double before = 0;
-    for (const auto& [bound, bytes] : bounds_) {
-      sum += (bound - before) * static_cast<double>(bytes);
-      before = bound;
-    }
-    return sum / before;
-  }
 
  private:
   SeededRandom random_;
@@ -61,23 +52,17 @@ Stream stream_of(const Part& part, const MixOptions& options, const std::shared_
   return out;
 }
 
-ChannelReport channel_report(Rig& rig, const Part& part, const measure::OpenLoopResult& result,
-                             double mean_payload) {
+ChannelReport channel_report(Rig& rig, const Part& part, const measure::OpenLoopResult& result) {
   ChannelReport out;
   out.channel = channel_name(part.channel);
   out.driven = true;
   out.note = "open-loop load, concurrent with the other channels";
-  out.message_bytes = rig.wire_bytes(part.channel, static_cast<std::size_t>(mean_payload));
+  if (result.arrived > 0)
+    out.payload_bytes = (result.arrived_bytes + result.arrived / 2) / result.arrived;
+  out.message_bytes = rig.wire_bytes(part.channel, out.payload_bytes);
   out.asked_per_second = part.per_second;
-  out.sent = result.started;
-  out.answered = result.answered;
-  out.unfinished = result.unfinished;
-  out.messages_per_second = static_cast<double>(result.answered) / result.seconds;
-  out.mb_per_second = out.messages_per_second * static_cast<double>(out.message_bytes) / 1e6;
-  out.generator_lag = figures(result.lag);
-  const ChannelWaits waits = waits_of(rig, part.channel);
-  out.queue_wait = figures(waits.queue_wait);
-  out.head_of_line = figures(waits.head_of_line);
+  set_open_loop(rig, part.channel, result, out);
+  set_rate_interval(rig.clock(), result.from, result.seconds, out);
   return out;
 }
 
@@ -106,9 +91,7 @@ Result<Report> measure_mix(Rig& rig, const MixOptions& options, const Tick& tick
   const bool any_answered =
       std::ranges::any_of(results, [](const auto& result) { return result.answered > 0; });
   for (std::size_t i = 0; i < parts.size(); ++i) {
-    const bool append = parts[i].channel == Channel::kMsgApp;
-    report.channels.push_back(
-        channel_report(rig, parts[i], results[i], append ? sizes->mean() : 0));
+    report.channels.push_back(channel_report(rig, parts[i], results[i]));
     report.series.push_back(series(report.channels.back().channel + " latency",
                                    rig.measured() + ", from the scheduled send time",
                                    results[i].batches, &results[i].closed_loop));

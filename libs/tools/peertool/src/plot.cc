@@ -3,20 +3,24 @@
 #include <cmath>
 #include <map>
 
-#include "chart.h"
+#include "truss/measure/chart.h"
 #include "truss/peertool/heartbeat.h"
 #include "words.h"
 
 namespace truss::peertool {
 namespace {
 
+using measure::Chart;
+using measure::ChartAxis;
+using measure::ChartCurve;
+using measure::ChartPoint;
+using measure::logarithmic_axis;
+
 std::string time_label(double ns) {
   if (ns < 1e3) return text("%.4g ns", ns);
   if (ns < 1e6) return text("%.4g us", ns / 1e3);
   return ns < 1e9 ? text("%.4g ms", ns / 1e6) : text("%.4g s", ns / 1e9);
 }
-
-std::string number_label(double value) { return text("%.7g", value); }
 
 /// Counts the samples in columns of equal width on `axis`, and returns their outline.
 ChartCurve outline_of(const std::string& name, const measure::Histogram& samples,
@@ -46,16 +50,16 @@ Chart latency_chart(const std::vector<const Series*>& group) {
     for (const measure::Histogram& batch : histograms(*group[i])) samples[i].merge(batch);
     all.merge(samples[i]);
   }
-  Chart out{.title = "Distribution: " + group.front()->what, .filled = true};
-  out.x = round_axis("time", std::max(1.0, 0.98 * static_cast<double>(all.least())),
-                     1.02 * static_cast<double>(all.greatest()), time_label);
+  Chart out{.title = "Distribution: " + group.front()->what, .style = measure::CurveStyle::kArea};
+  out.x = logarithmic_axis("time", std::max(1.0, 0.98 * static_cast<double>(all.least())),
+                           1.02 * static_cast<double>(all.greatest()), time_label);
   double most = 10;
   for (std::size_t i = 0; i < group.size(); ++i) {
     for (const ChartPoint& point :
          out.curves.emplace_back(outline_of(group[i]->name, samples[i], out.x)).points)
       most = std::max(most, point.y);
   }
-  out.y = round_axis("samples", 1, most, number_label);
+  out.y = logarithmic_axis("samples", 1, most);
   out.y.low = 0.5;  // A single sample must remain visible.
   return out;
 }
@@ -66,7 +70,7 @@ void add_latency_charts(const Report& report, std::vector<Chart>& out) {
   std::vector<std::vector<const Series*>> groups;
   for (const Series& series : report.series) {
     if (series.latency.count == 0) continue;
-    if (groups.empty() || groups.back().size() == kMaxChartCurves ||
+    if (groups.empty() || groups.back().size() == measure::kMaxChartCurves ||
         (!together && series.what != groups.back().front()->what))
       groups.emplace_back();
     groups.back().push_back(&series);
@@ -74,33 +78,45 @@ void add_latency_charts(const Report& report, std::vector<Chart>& out) {
   for (const auto& group : groups) out.push_back(latency_chart(group));
 }
 
-/// Adds the chart of the channels' highest rates in one direction, if the report has any.
-void add_throughput_chart(const Report& report, const std::string& direction,
-                          std::vector<Chart>& out) {
-  Chart chart{.title = "Throughput by message size" + (direction.empty() ? "" : ", " + direction)};
+/// One figure of the rows, which is 0 if it was not measured.
+struct SizeFigure {
+  const char* title;
+  const char* unit;
+  double (*of)(const ChannelReport&);
+  std::string (*label)(double);
+};
+constexpr SizeFigure kThroughput{
+    "Throughput by message size", "Mbit/s",
+    [](const ChannelReport& row) { return 8 * row.most_mb_per_second; }, measure::number_label};
+constexpr SizeFigure kMedianLatency{
+    "Median latency by message size", "time",
+    [](const ChannelReport& row) { return 1e3 * row.latency.p50_us; }, time_label};
+
+/// Adds a chart with a curve for each channel in one direction, if any row has the figure.
+void add_size_chart(const std::vector<ChannelReport>& rows, const std::string& direction,
+                    const SizeFigure& figure, std::vector<Chart>& out) {
+  Chart chart{.title = figure.title + (direction.empty() ? "" : ", " + direction)};
   std::map<std::uint64_t, std::string> sizes;
-  std::vector<double> rates;
+  std::vector<double> values;
   for (const std::string channel : {"message", "msgapp", "pipeline"}) {
     ChartCurve curve{channel == "pipeline" ? channel : channel + " stream"};
-    for (const ChannelReport& row : report.channels) {
-      if (row.direction != direction || row.channel != channel || !(row.most_mb_per_second > 0))
-        continue;
+    for (const ChannelReport& row : rows) {
+      if (row.direction != direction || row.channel != channel || !(figure.of(row) > 0)) continue;
       const std::uint64_t bytes =
           row.payload_bytes > 0 ? row.payload_bytes : std::max<std::uint64_t>(row.message_bytes, 1);
       sizes[bytes] = binary_size_text(bytes);
-      curve.points.push_back(
-          {static_cast<double>(bytes), rates.emplace_back(8 * row.most_mb_per_second)});
+      curve.points.push_back({static_cast<double>(bytes), values.emplace_back(figure.of(row))});
     }
     std::ranges::sort(curve.points, {}, &ChartPoint::x);
     if (!curve.points.empty()) chart.curves.push_back(std::move(curve));
   }
-  if (rates.empty()) return;
+  if (values.empty()) return;
   chart.x = {"message size", static_cast<double>(sizes.begin()->first) / 1.5,
              static_cast<double>(sizes.rbegin()->first) * 1.5};
   for (const auto& [bytes, label] : sizes)
     chart.x.ticks.push_back({static_cast<double>(bytes), label});
-  const auto [least, most] = std::ranges::minmax(rates);
-  chart.y = round_axis("Mbit/s", 0.8 * least, 1.05 * most, number_label);
+  const auto [least, most] = std::ranges::minmax(values);
+  chart.y = logarithmic_axis(figure.unit, 0.8 * least, 1.05 * most, figure.label);
   out.push_back(std::move(chart));
 }
 
@@ -109,12 +125,14 @@ void add_throughput_chart(const Report& report, const std::string& direction,
 std::string svg(const Report& report) {
   std::vector<Chart> charts;
   for (const char* direction : {"", "outbound", "inbound"})
-    add_throughput_chart(report, direction, charts);
+    add_size_chart(report.sizes.empty() ? report.channels : report.sizes, direction, kThroughput,
+                   charts);
+  add_size_chart(report.sizes, "", kMedianLatency, charts);
   add_latency_charts(report, charts);
   const std::string verdict =
       report.kind == "heartbeat" ? ": " + verdict_name(report.heartbeat.verdict) : "";
-  return draw_charts(report.title() + ", " + report.subject + ", " + report.date + verdict,
-                     report.machine, charts);
+  return measure::draw_charts(report.title() + ", " + report.subject + ", " + report.date + verdict,
+                              report.machine, charts);
 }
 
 }  // namespace truss::peertool

@@ -1,10 +1,12 @@
 #include <algorithm>
 #include <cmath>
 
+#include "channels_text.h"
 #include "remote/link_text.h"
 #include "truss/common/log_text.h"
 #include "truss/common/visible_text.h"
 #include "truss/peertool/report.h"
+#include "truss/peertool/screen.h"
 #include "truss/tool/report.h"
 #include "words.h"
 
@@ -26,16 +28,16 @@ bool has_p9999(const Report& report) {
 
 std::vector<tool::Cell> figure_cells(const std::string& name, const Figures& f, bool p9999) {
   std::vector<tool::Cell> out = {name, f.count};
-  const auto add = [&](double us) { out.emplace_back(f.count == 0 ? "-" : time_text(us)); };
-  for (const double us : {f.p50_us, f.p90_us, f.p99_us, f.p999_us}) add(us);
+  const auto add = [&](double us) { out.emplace_back(time_cell(f, us)); };
+  for (const double us : {f.p50_us, f.p99_us, f.p999_us}) add(us);
   if (p9999) add(f.p9999_us);
   add(f.max_us);
   return out;
 }
 
 Table figure_table(const std::string& title, bool p9999) {
-  std::vector<tool::Column> columns = {{title, "name"}, {"count", "count"}, {"p50", "p50"},
-                                       {"p90", "p90"},  {"p99", "p99"},     {"p99.9", "p999"}};
+  std::vector<tool::Column> columns = {
+      {title, "name"}, {"count", "count"}, {"p50", "p50"}, {"p99", "p99"}, {"p99.9", "p999"}};
   if (p9999) columns.push_back({"p99.99", "p9999"});
   columns.push_back({"max", "max"});
   return Table(std::move(columns));
@@ -49,8 +51,7 @@ std::string rates(const Report& report, tool::Format format) {
                {"MB/s", "mb"},
                {"max msgs/s", "most"},
                {"max MB/s", "mostMb"},
-               {"dropped", "dropped"},
-               {"unfinished", "unfinished"}});
+               {"lost", "lost"}});
   for (const ChannelReport& c : report.channels) {
     if (!c.driven) continue;
     table.add(
@@ -58,8 +59,7 @@ std::string rates(const Report& report, tool::Format format) {
          c.asked_per_second > 0 ? count_text(c.asked_per_second) : std::string("-"),
          count_text(c.messages_per_second), count_text(c.mb_per_second),
          c.most_messages_per_second > 0 ? count_text(c.most_messages_per_second) : std::string("-"),
-         c.most_mb_per_second > 0 ? count_text(c.most_mb_per_second) : std::string("-"), c.dropped,
-         c.unfinished});
+         c.most_mb_per_second > 0 ? count_text(c.most_mb_per_second) : std::string("-"), c.lost()});
   }
   return table.rows() == 0 ? "" : table.render(format) + "\n";
 }
@@ -69,8 +69,8 @@ std::string distributions(const Report& report, tool::Format format) {
   Table table = figure_table("time", p9999);
   for (const Series& s : report.series) {
     table.add(figure_cells(s.name, s.latency, p9999));
-    if (s.closed_loop.count > 0)
-      table.add(figure_cells("  naive closed loop", s.closed_loop, p9999));
+    if (format != tool::Format::kTable) continue;
+    if (s.closed_loop.count > 0) table.add(figure_cells("  closed loop", s.closed_loop, p9999));
     for (const ChannelReport& c : report.channels) {
       if (s.name != c.channel + " latency" || c.queue_wait.count == 0) continue;
       table.add(figure_cells("  queue wait", c.queue_wait, p9999));
@@ -81,28 +81,32 @@ std::string distributions(const Report& report, tool::Format format) {
   return table.rows() == 0 ? "" : table.render(format);
 }
 
-std::string judgements(const Report& report) {
-  std::string out;
+std::string judgements(const Report& report, tool::Format format) {
+  Table table({{"95% confidence", "name"}, {"p50", "p50"}, {"p99", "p99"}, {"trend", "trend"}});
+  const auto range = [](const Range& r) { return time_text(r.low) + "-" + time_text(r.high); };
+  std::string drifts;
   for (const Series& s : report.series) {
     if (s.latency.count < 100) continue;
-    out += s.name + ": p50 " + time_text(s.p50_us_95.low) + " to " + time_text(s.p50_us_95.high) +
-           ", p99 " + time_text(s.p99_us_95.low) + " to " + time_text(s.p99_us_95.high) +
-           " (95% confidence); " + (s.steady ? "steady" : "NOT steady");
-    if (s.batches_still_warming > 0) {
-      out += text(", %llu of %zu batches still warming up",
-                  static_cast<unsigned long long>(s.batches_still_warming), s.batches.size());
-    }
-    if (!s.steady) out += text(", drift %+.0f%%", s.drift * 100);
-    out += "\n";
+    table.add({s.name, range(s.p50_us_95), range(s.p99_us_95), s.steady ? "steady" : "NOT steady"});
+    if (s.steady || format != tool::Format::kTable) continue;
+    drifts +=
+        wrapped(visible_text(s.name) +
+                text(": drift %+.0f%%, %llu of %zu batches still warming up", s.drift * 100,
+                     static_cast<unsigned long long>(s.batches_still_warming), s.batches.size()));
   }
-  return out;
+  return table.rows() == 0 ? "" : table.render(format) + drifts + "\n";
 }
 
 std::string ways(const Report& report) {
   std::string out;
-  for (const ChannelReport& c : report.channels) {
-    out += c.channel + (c.driven ? ": " : " (not tested): ") + c.note + "\n";
-  }
+  for (const ChannelReport& c : report.channels)
+    out += wrapped(c.channel + (c.driven ? ": " : " (not tested): ") + c.note);
+  return out;
+}
+
+std::string notes_text(const Report& report) {
+  std::string out;
+  for (const std::string& note : report.notes) out += wrapped(visible_text(note));
   return out;
 }
 
@@ -112,49 +116,40 @@ std::string limits_text(const LimitsReport& l) {
          text("msgappv2, empty entries   encode %6.2f M/s,  decode %6.2f M/s on one CPU\n",
               l.encode_empty_per_second / 1e6, l.decode_empty_per_second / 1e6) +
          text("plain copy over loopback  %8.0f MB/s\n", l.plain_copy_mb_per_second) +
-         text("snapshot channel          %8.0f MB/s: takes %.2f times as long as the plain copy\n",
+         text("snapshot channel          %8.0f MB/s: %.2f times the time of the plain copy\n",
               l.snapshot_channel_mb_per_second, l.plain_over_snapshot);
 }
 
-std::string heartbeat_text(const Report& report) {
-  const HeartbeatReport& h = report.heartbeat;
-  std::string out = "verdict: " + verdict_name(h.verdict) + ": " + h.explanation + "\n\n";
-  out +=
-      text("snapshots: %llu of %s each, %s MB/s; heartbeats every %.3g ms\n",
-           static_cast<unsigned long long>(h.transfers), binary_size_text(h.snapshot_bytes).c_str(),
-           count_text(h.snapshot_mb_per_second).c_str(), h.interval_ms);
-  out += text(
-      "gaps during snapshots: %llu, p50 %.3g ms, p99 %.3g ms, p99.9 %.3g ms, longest %.3g ms\n",
-      static_cast<unsigned long long>(h.gaps), h.gap_p50_ms, h.gap_p99_ms, h.gap_p999_ms,
-      h.gap_max_ms);
-  out += text("without a snapshot: p99.9 %.3g ms, longest %.3g ms\n", h.quiet_gap_p999_ms,
-              h.quiet_gap_max_ms);
-  if (h.shared_gap_max_ms > 0) {
-    out += text("on one shared connection: p99.9 %.3g ms, longest %.3g ms\n", h.shared_gap_p999_ms,
-                h.shared_gap_max_ms);
+std::string gap_line(const char* name, double p999_ms, double max_ms) {
+  if (max_ms == 0) return text("%s: not measured\n", name);
+  return text("%s: p99.9 %s, longest %s\n", name, time_text(1e3 * p999_ms).c_str(),
+              time_text(1e3 * max_ms).c_str());
+}
+
+std::string heartbeat_text(const HeartbeatReport& h) {
+  std::string out = wrapped("verdict: " + verdict_name(h.verdict) + ": " + h.explanation) +
+                    text("heartbeats: every %.3g ms, %llu gaps during snapshots\n", h.interval_ms,
+                         static_cast<unsigned long long>(h.gaps));
+  if (h.transfers > 0) {
+    out += "snapshots: " + std::to_string(h.transfers) + " of " +
+           binary_size_text(h.snapshot_bytes) + " each, " + count_text(h.snapshot_mb_per_second) +
+           (h.snapshot_may_be_burst ? " MB/s, which may be a burst\n" : " MB/s\n");
   }
-  for (const Series& s : report.series) {
-    measure::Histogram all;
-    for (const measure::Histogram& batch : histograms(s)) all.merge(batch);
-    out += "\n" + s.name + " (" + s.what + ")\n" + draw(all, 50);
-  }
+  out += gap_line("gaps during snapshots", h.gap_p999_ms, h.gap_max_ms) +
+         gap_line("without a snapshot", h.quiet_gap_p999_ms, h.quiet_gap_max_ms);
+  if (h.shared_gap_max_ms > 0)
+    out += gap_line("on one shared connection", h.shared_gap_p999_ms, h.shared_gap_max_ms);
   return out;
 }
 
-std::string heartbeat_table(const Report& report, tool::Format format) {
-  const HeartbeatReport& h = report.heartbeat;
-  Table table({{"interval", "interval"},
-               {"gaps", "gaps"},
-               {"p99.9", "p999"},
-               {"longest", "max"},
-               {"longest without snapshot", "quietMax"},
-               {"snapshots", "snapshots"},
-               {"MB/s", "mb"},
-               {"verdict", "verdict"}});
-  table.add({time_text(h.interval_ms * 1e3), h.gaps, time_text(h.gap_p999_ms * 1e3),
-             time_text(h.gap_max_ms * 1e3), time_text(h.quiet_gap_max_ms * 1e3), h.transfers,
-             count_text(h.snapshot_mb_per_second), verdict_name(h.verdict)});
-  return table.render(format) + h.explanation + "\n\n" + distributions(report, format);
+std::string gap_histograms(const Report& report) {
+  std::string out;
+  for (const Series& s : report.series) {
+    measure::Histogram all;
+    for (const measure::Histogram& batch : histograms(s)) all.merge(batch);
+    out += "\n" + wrapped(s.name + " (" + s.what + ")") + draw(all, 50);
+  }
+  return out;
 }
 
 std::string limits_table(const LimitsReport& l, tool::Format format) {
@@ -204,38 +199,56 @@ std::string draw(const measure::Histogram& histogram, std::size_t width) {
 
 namespace {
 
-std::string body_of(const Report& report, tool::Format format) {
-  std::string out = report.title() + ": " + visible_text(report.subject) + "\n" +
-                    visible_text(report.machine) + "\n\n";
-  const bool table = format == tool::Format::kTable;
+/// Returns the results that a report begins with, or an empty string if it has none.
+std::string conclusions_of(const Report& report) {
+  if (report.is_remote()) return link_conclusions(report);
+  if (report.kind == "channels") return channels_conclusions(report);
+  return report.kind == "heartbeat" ? heartbeat_text(report.heartbeat) : "";
+}
+
+/// Renders the tables of rates and latencies that the conclusions rest on.
+std::string results_of(const Report& report, tool::Format format) {
   if (report.is_remote()) {
-    if (report.heartbeat.gaps > 0)
-      out += (table ? heartbeat_table(report, format) : heartbeat_text(report)) + "\n";
-    return out + link_tables(report, format);
+    return (report.heartbeat.gaps > 0 ? heartbeat_text(report.heartbeat) : "") +
+           link_tables(report, format);
   }
-  if (table && report.kind == "limits") return out + limits_table(report.limits, format);
-  if (table && report.kind == "heartbeat") return out + heartbeat_table(report, format);
-  if (report.kind == "limits") return out + limits_text(report.limits);
-  if (report.kind == "heartbeat") return out + heartbeat_text(report);
-  const std::string judged = judgements(report);
-  if (!judged.empty()) out += judged + "\n";
-  out += rates(report, format) + distributions(report, format);
-  const std::string channels = ways(report);
-  if (!channels.empty()) out += "\n" + channels;
-  for (const std::string& note : report.notes) out += visible_text(note) + "\n";
-  return out;
+  if (report.kind == "limits") {
+    return format == tool::Format::kTable ? limits_table(report.limits, format)
+                                          : limits_text(report.limits);
+  }
+  if (report.kind == "heartbeat") return {};
+  if (!conclusions_of(report).empty()) return channels_tables(report, format);
+  if (format == tool::Format::kTable) return {};  // The details have the same tables.
+  return judgements(report, format) + rates(report, format) + distributions(report, format) +
+         notes_text(report);
+}
+
+std::string details_of(const Report& report) {
+  constexpr tool::Format kBoxes = tool::Format::kTable;
+  std::string out = report.is_remote() ? "" : judgements(report, kBoxes) + rates(report, kBoxes);
+  out += distributions(report, kBoxes);
+  if (report.kind == "heartbeat") out += gap_histograms(report);
+  return out + (report.is_remote() ? "" : ways(report)) + notes_text(report) +
+         wrapped(report.title() + ": " + visible_text(report.subject)) +
+         wrapped(visible_text(report.machine));
+}
+
+std::string footer_of(const Report& report) {
+  const std::string subject = visible_text(report.subject);
+  return wrapped((report.is_remote() ? "outbound is toward " : "measured: ") + subject +
+                 "; -o table shows the details");
 }
 
 }  // namespace
 
 std::string render(const Report& report, tool::Format format) {
   if (format == tool::Format::kJson) return to_json(report);
-  std::string problems;
+  std::string out;
   for (const std::string& problem : report.problems)
-    problems += "problem: " + visible_text(problem) + "\n";
-  const std::string first = report.is_remote() ? problems + link_conclusions(report) : "";
-  const std::string out =
-      first.empty() ? body_of(report, format) + problems : first + "\n" + body_of(report, format);
+    out += wrapped("problem: " + visible_text(problem));
+  out += conclusions_of(report);
+  out += (out.empty() ? "" : "\n") + results_of(report, format) +
+         (format == tool::Format::kTable ? details_of(report) : footer_of(report));
   return report.next.empty() ? out : out + "next: " + report.next + "\n";
 }
 

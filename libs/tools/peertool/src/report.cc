@@ -59,14 +59,24 @@ void serialize(Archive& archive, ChannelReport& c) {
           cereal::make_nvp("queue_wait", c.queue_wait),
           cereal::make_nvp("head_of_line", c.head_of_line),
           cereal::make_nvp("generator_lag", c.generator_lag));
+  added_fields(archive, cereal::make_nvp("payload_bytes", c.payload_bytes),
+               cereal::make_nvp("latency", c.latency),
+               cereal::make_nvp("rate_from_unix_us", c.rate_from_unix_us),
+               cereal::make_nvp("rate_seconds", c.rate_seconds));
   if (Archive::is_saving::value && c.direction.empty()) return;
   std::string limit = c.limit.name();
   added_fields(archive, cereal::make_nvp("direction", c.direction),
-               cereal::make_nvp("payload_bytes", c.payload_bytes),
-               cereal::make_nvp("latency", c.latency), cereal::make_nvp("packets", c.packets),
-               cereal::make_nvp("retransmitted", c.retransmitted),
-               cereal::make_nvp("limit", limit));
+               cereal::make_nvp("packets", c.packets),
+               cereal::make_nvp("retransmitted", c.retransmitted), cereal::make_nvp("limit", limit),
+               cereal::make_nvp("may_be_burst", c.may_be_burst));
   c.limit = RateLimit::named(limit);
+}
+
+template <class Archive>
+void serialize(Archive& archive, HeartbeatWait& w) {
+  archive(cereal::make_nvp("channel", w.channel),
+          cereal::make_nvp("payload_bytes", w.payload_bytes), cereal::make_nvp("alone", w.alone),
+          cereal::make_nvp("behind", w.behind));
 }
 
 template <class Archive>
@@ -80,6 +90,7 @@ void serialize(Archive& archive, DirectionReport& d) {
           cereal::make_nvp("transfer_seconds", d.transfer_seconds),
           cereal::make_nvp("write_bytes", d.write_bytes),
           cereal::make_nvp("writes_per_second", d.writes_per_second));
+  added_fields(archive, cereal::make_nvp("writes_may_be_burst", d.writes_may_be_burst));
   d.bulk_limit = RateLimit::named(limit);
 }
 
@@ -111,6 +122,7 @@ void serialize_heartbeat(Archive& archive, HeartbeatReport& h) {
       cereal::make_nvp("quiet_gap_max_ms", h.quiet_gap_max_ms),
       cereal::make_nvp("shared_gap_p999_ms", h.shared_gap_p999_ms),
       cereal::make_nvp("shared_gap_max_ms", h.shared_gap_max_ms));
+  added_fields(archive, cereal::make_nvp("snapshot_may_be_burst", h.snapshot_may_be_burst));
   using enum HeartbeatVerdict;
   for (const HeartbeatVerdict each : {kUnaffected, kDelayed, kAtRisk}) {
     if (verdict == verdict_name(each)) h.verdict = each;
@@ -140,6 +152,10 @@ void serialize_report(Archive& archive, Report& r) {
   // Earlier releases didn't write it.
   if constexpr (Archive::is_saving::value) archive(cereal::make_nvp("next", r.next));
   added_fields(archive, cereal::make_nvp("problems", r.problems));
+  if (r.kind == "channels") {
+    added_fields(archive, cereal::make_nvp("sizes", r.sizes),
+                 cereal::make_nvp("heartbeat_waits", r.heartbeat_waits));
+  }
   if (!Archive::is_saving::value || r.is_remote())
     added_fields(archive, cereal::make_nvp("link", r.link));
 }
@@ -222,14 +238,20 @@ std::string row_name(const ChannelReport& row) {
          (bytes % 1024 == 0 ? binary_size_text(bytes) : std::to_string(bytes) + " B");
 }
 
+std::uint64_t ChannelReport::lost() const {
+  // A message that a full queue has dropped can also count as unanswered.
+  return std::max({dropped, unfinished, sent - answered});
+}
+
 void note_lost_messages(Report& report) {
-  for (const ChannelReport& row : report.channels) {
-    // A message that a full queue has dropped can also count as unanswered.
-    const std::uint64_t lost = std::max({row.dropped, row.unfinished, row.sent - row.answered});
-    if (lost == 0) continue;
-    report.problems.push_back(row_name(row) + ": " + std::to_string(lost) +
+  const auto note = [&](const std::string& name, const ChannelReport& row) {
+    if (row.lost() == 0) return;
+    report.problems.push_back(name + ": " + std::to_string(row.lost()) +
                               " messages failed, were dropped or did not arrive in time");
-  }
+  };
+  for (const ChannelReport& row : report.channels) note(row_name(row), row);
+  for (const ChannelReport& row : report.sizes)
+    note(row.channel + " " + binary_size_text(row.payload_bytes), row);
 }
 
 Report new_report(std::string kind, std::string subject, Clock& clock) {
@@ -260,8 +282,10 @@ constexpr std::size_t kMostBatches = 10'000;
 constexpr std::uint64_t kMostCount = std::uint64_t{1} << 40;
 
 Result<> check(const Report& report) {
-  if (report.channels.size() > kMostChannels || report.link.directions.size() > 2)
-    return fail(Code::kCorruption, "the report has too many `channels` or `link.directions`");
+  if (report.channels.size() + report.sizes.size() > kMostChannels ||
+      report.link.directions.size() > 2)
+    return fail(Code::kCorruption,
+                "the report has too many `channels`, `sizes` or `link.directions`");
   if (report.series.size() > kMostSeries)
     return fail(
         Code::kCorruption,

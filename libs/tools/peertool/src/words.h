@@ -6,6 +6,7 @@
 #include <string>
 
 #include "truss/common/log_text.h"
+#include "truss/peertool/report.h"
 
 namespace truss::peertool {
 
@@ -19,5 +20,12 @@ std::string text(const char* format, Values... values) {
 
 /// Three digits that matter, with a unit that fits.
 inline std::string time_text(double us) { return us < 0 ? "-" : seconds_text(us / 1e6); }
+
+/// Formats one of the times of `all`, or a dash if there are no samples.
+inline std::string time_cell(const Figures& all, double us) {
+  return all.count > 0 ? time_text(us) : "-";
+}
+
+inline std::string rate_cell(double value) { return text(value >= 100 ? "%.0f" : "%.3g", value); }
 
 }  // namespace truss::peertool

@@ -1,5 +1,6 @@
 truss_test(measure
   SOURCES
+    chart_test.cc
     closed_loop_view_test.cc
     histogram_test.cc
     open_loop_test.cc

@@ -134,3 +134,19 @@ TEST_CASE("too many under way: the rest is counted as failed, not forgotten") {
   CHECK(result.unfinished == 10);
   CHECK(result.failed == 990);
 }
+
+TEST_CASE("the rate counts answers in the interval in which they arrive") {
+  Run run({.per_second = 200, .warm_up = 1s, .duration = 2s}, 10ms);
+  run.loop->begin();
+  run.world.run_for(10s);
+  CHECK(run.loop->result().answered == 400);
+  CHECK(run.loop->result().per_second() == doctest::Approx(100));
+}
+
+TEST_CASE("a loop that is cancelled has the rate of the time that it ran") {
+  Run run({.per_second = 100, .warm_up = 1s, .duration = 60s}, 1ms);
+  run.loop->begin();
+  run.world.run_for(3s);
+  run.loop->cancel();
+  CHECK(run.loop->result().per_second() == doctest::Approx(100));
+}

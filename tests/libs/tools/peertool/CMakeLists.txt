@@ -1,11 +1,12 @@
 truss_test(peertool
   SOURCES
-    chart_test.cc
     compare_test.cc
     doctor_test.cc
     metrics_text_test.cc
+    plot_test.cc
     profile_test.cc
     report_test.cc
+    screen_test.cc
     link_test.cc
     path_probe_test.cc
   LINK peertool net peer tool wal truss_test_support)

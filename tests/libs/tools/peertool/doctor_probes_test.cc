@@ -4,8 +4,7 @@
 #include <sys/stat.h>
 
 #include "delay_proxy.h"
-#include "local_stub.h"
-#include "station.h"
+#include "link_rig.h"
 #include "truss/peertool/target.h"
 #include "truss/test_support/temp_dir.h"
 
@@ -16,31 +15,13 @@ using namespace std::chrono_literals;
 
 namespace {
 
-class Nobody final : public cluster::TransportSink {
- public:
-  void receive(raft::Message) override {}
-  void report_unreachable(raft::NodeId) override {}
-  void report_snapshot(raft::NodeId, bool) override {}
-  void removed() override {}
-};
-
 /// Something that answers on a peer port.
 struct Answering {
-  Answering() : station(runtime, logger, "answers", {}) {
-    REQUIRE(station.listen().has_value());
-    station.local().set({"3.4.23", "3.4.0", std::nullopt}, {});
-    station.start({.self = raft::NodeId(1),
-                   .cluster = cluster::ClusterId(2),
-                   .server_version = "3.4.23",
-                   .peer_urls = {station.url()}},
-                  nobody);
-  }
-  ~Answering() { station.stop(); }
+  Answering() { end.start(LinkEnd::identity(raft::NodeId(1)), nullptr); }
 
   ThreadRuntime runtime;
-  NullLogger logger;
-  Nobody nobody;
-  Station station;
+  LinkEnd end{runtime, {}, {[](const raft::Message&) {}}};
+  const std::string url = listen_on_loopback(end, nullptr).value();
 };
 
 timespec modified(const std::string& path) {
@@ -78,11 +59,10 @@ TEST_CASE("no such directory is said, not made") {
 
 TEST_CASE("round trips and clocks of peers; one that isn't there is lost") {
   Answering there;
-  const DelayProxy slow(there.station.url(), 10ms);
+  const DelayProxy slow(there.url, 10ms);
   const std::string nowhere = "http://127.0.0.1:1";
   const auto found = probe_peers(
-      there.runtime,
-      {.peers = {there.station.url(), slow.url(), nowhere}, .duration = 1s, .timeout = 5s});
+      there.runtime, {.peers = {there.url, slow.url(), nowhere}, .duration = 1s, .timeout = 5s});
   REQUIRE(found.size() == 3);
   CHECK(found[0].failed == 0);
   CHECK(found[0].sent == 21);  // The first probe only connects.
@@ -97,7 +77,7 @@ TEST_CASE("round trips and clocks of peers; one that isn't there is lost") {
 
 TEST_CASE("a link that loses packets, each sent again after 200 ms, is what the doctor names") {
   Answering there;
-  DelayProxy lossy(there.station.url(), 0ms);
+  DelayProxy lossy(there.url, 0ms);
   lossy.stall_every(20, 200ms);
   Findings findings;
   findings.processor.wake_up.add(100'000);
@@ -112,7 +92,7 @@ TEST_CASE("a link that loses packets, each sent again after 200 ms, is what the 
 TEST_CASE("the doctor ends as soon as it is told to") {
   test_support::TempDir dir;
   Answering there;
-  DoctorOptions options{.data_dir = dir.path(), .peers = {there.station.url()}, .duration = 60s};
+  DoctorOptions options{.data_dir = dir.path(), .peers = {there.url}, .duration = 60s};
   int ticks = 0;
   const auto found = examine(there.runtime, options, [&](double) { return ++ticks < 5; });
   REQUIRE_FALSE(found.has_value());
@@ -131,8 +111,8 @@ TEST_CASE("the processor's test sees a wake-up for every turn") {
 
 TEST_CASE("a live target is asked, not driven, and the channels are named") {
   Answering there;
-  const auto report = measure_target(
-      there.runtime, {.url = there.station.url(), .per_second = 50, .duration = 400ms}, {});
+  const auto report =
+      measure_target(there.runtime, {.url = there.url, .per_second = 50, .duration = 400ms}, {});
   REQUIRE(report.has_value());
   CHECK(report->kind == "target");
   REQUIRE(report->channels.size() == 4);
@@ -140,7 +120,7 @@ TEST_CASE("a live target is asked, not driven, and the channels are named") {
     CHECK_FALSE(channel.driven);
     CHECK_FALSE(channel.note.empty());
   }
-  CHECK(there.station.transport().counters().received_messages == 0);
+  CHECK(there.end.received() == 0);
   REQUIRE(report->series.size() == 2);
   CHECK(report->series[0].latency.count >= 15);
   CHECK(measure_target(there.runtime, {.url = "ftp://h:1"}, {}).error().code ==

@@ -116,6 +116,17 @@ TEST_CASE("what was not tested is said") {
   CHECK(found.reason.find("round trip p99 not measured") == 0);
 }
 
+TEST_CASE("doctor: timeouts are recommended only from measurements") {
+  Findings findings = good();
+  findings.peers[0] = {.url = "http://b:2380", .sent = 100, .failed = 100};
+  CHECK(diagnose(findings).reason.ends_with("what was not measured may need higher values"));
+  findings.disk.reset();
+  const Diagnosis found = diagnose(findings);
+  CHECK(found.flags.empty());
+  CHECK(found.election_timeout_ms == 0);
+  CHECK(render(found, tool::Format::kText).find("\ntimeouts: unknown") != std::string::npos);
+}
+
 TEST_CASE("clocks apart are told by peer") {
   Findings findings = good();
   findings.peers[0].clock_ahead = -1500ms;

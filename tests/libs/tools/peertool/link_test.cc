@@ -75,15 +75,19 @@ TEST_CASE("link: small messages that fill the link with their headers are limite
   CHECK(rows[1].limit.name() == "headers");
 }
 
-TEST_CASE("link: no row exceeds the sustained rate, if the snapshot showed that rate") {
-  const auto capped = [](RateLimit::Kind kind) {
-    ChannelReport row{.most_messages_per_second = 300, .most_mb_per_second = 3};
-    cap_at_sustained_rate({.bulk_mb_per_second = 1, .bulk_limit = {kind}}, row);
-    return row.most_messages_per_second;
+TEST_CASE("link: a row that may be a burst is marked, and keeps its rate") {
+  const auto marked = [](double mb_per_second, const DirectionReport& way) {
+    ChannelReport row{.most_mb_per_second = mb_per_second};
+    mark_burst(way, row);
+    CHECK(row.most_mb_per_second == mb_per_second);
+    CHECK(row.note.empty() != row.may_be_burst);
+    return row.may_be_burst;
   };
-  CHECK(capped(RateLimit::kLink) == doctest::Approx(100));
-  CHECK(capped(RateLimit::kSnapshotRate) == 300);
-  CHECK(capped(RateLimit::kShortTransfer) == 300);
+  CHECK_FALSE(marked(1.05, {.bulk_mb_per_second = 1, .bulk_limit = {RateLimit::kLink}}));
+  CHECK(marked(3, {.bulk_mb_per_second = 1, .bulk_limit = {RateLimit::kLink}}));
+  CHECK(marked(3, {.bulk_mb_per_second = 1, .bulk_limit = {RateLimit::kSnapshotRate}}));
+  CHECK(marked(0.5, {.bulk_mb_per_second = 1, .bulk_limit = {RateLimit::kShortTransfer}}));
+  CHECK(marked(0.5, {}));
 }
 
 TEST_CASE("link: the last snapshot does not profit from a rate limiter's allowance") {

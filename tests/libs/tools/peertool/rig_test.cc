@@ -3,6 +3,7 @@
 
 #include <doctest/doctest.h>
 
+#include "saturation.h"
 #include "shared_connection.h"
 #include "truss/peertool/channels.h"
 #include "truss/peertool/heartbeat.h"
@@ -44,6 +45,45 @@ TEST_CASE("all four channels bring everything that was sent, and say how it fare
   for (const Series& series : report->series) CHECK(series.latency.p50_us > 0);
 }
 
+TEST_CASE("the stream and the pipeline are compared at every size") {
+  ThreadRuntime runtime;
+  const auto rig = make_self_rig(runtime, {}).value();
+  const ChannelsOptions options{.warm_up = 2ms,
+                                .duration = 40ms,
+                                .saturation = 10ms,
+                                .snapshot_bytes = 1000,
+                                .snapshots = 1,
+                                .sizes = {1U << 16}};
+  const Report report = measure_channels(*rig, options, {}).value();
+  REQUIRE(report.sizes.size() == 4);
+  for (const ChannelReport& row : report.sizes) {
+    CHECK(row.message_bytes > row.payload_bytes);
+    CHECK(row.most_mb_per_second > 0);
+    CHECK(row.latency.count > 0);
+    CHECK(row.lost() == 0);
+  }
+  CHECK(report.sizes[2].asked_per_second == report.sizes[3].asked_per_second);
+  REQUIRE(report.heartbeat_waits.size() == 3);
+  for (const HeartbeatWait& wait : report.heartbeat_waits) {
+    CHECK(wait.payload_bytes == 1U << 16);
+    CHECK(std::min(wait.alone.count, wait.behind.count) >= 5);
+  }
+}
+
+TEST_CASE("a suspicious rate is measured again, but not forever") {
+  ThreadRuntime runtime;
+  const auto rig = make_self_rig(runtime, {}).value();
+  for (const int suspicious : {0, 2, 99}) {
+    int asked = 0;
+    const SaturationPlan plan{
+        Channel::kMsgApp, 256, {}, 5ms, [&](double) { return ++asked <= suspicious; }};
+    const Saturation most = saturate_channel(*rig, plan, [] { return true; });
+    CHECK(asked == std::min(suspicious + 1, kMaxSaturationIntervals - 1));
+    CHECK(most.per_second > 0);
+    CHECK(most.lost == 0);
+  }
+}
+
 TEST_CASE("stopped early, a report holds what was measured until then") {
   ThreadRuntime runtime;
   const auto rig = make_self_rig(runtime, {});
@@ -82,6 +122,50 @@ TEST_CASE("heartbeats are counted while snapshots pass, and on one connection wi
   const std::string picture = svg(*report);
   CHECK(picture.find("</svg>") != std::string::npos);
   CHECK(picture.find("heartbeat gap during snapshots") != std::string::npos);
+}
+
+TEST_CASE("a gap that begins before a snapshot and ends after it is counted") {
+  /// Delivers no heartbeat during a snapshot, and pretends that the first snapshot takes an hour.
+  class Blocking final : public Rig {
+   public:
+    explicit Blocking(Runtime& runtime)
+        : clock_(runtime.clock()), executor_(runtime.make_executor("rig")) {}
+    ~Blocking() override { executor_->stop(); }
+    std::string subject() const override { return "blocking"; }
+    std::string measured() const override { return "one way"; }
+    Executor& executor() override { return *executor_; }
+    Clock& clock() override { return clock_; }
+    std::uint64_t open_line(Arrived arrived) override {
+      arrived_ = std::move(arrived);
+      return 1;
+    }
+    void close_line(std::uint64_t) override {}
+    void send(Channel, std::uint64_t, std::uint64_t index, std::size_t) override {
+      if (const auto done = std::exchange(done_, nullptr)) done(true);
+      arrived_(index, clock_.now() + delay_);
+    }
+    void send_snapshot(std::uint64_t, std::function<void(bool)> done) override {
+      delay_ = 1h;
+      done_ = std::move(done);
+    }
+    std::size_t wire_bytes(Channel, std::size_t) const override { return 0; }
+    ChannelWaits waits(Channel) const override { return {}; }
+    void reset_waits() override {}
+    std::uint64_t dropped() const override { return 0; }
+
+   private:
+    Clock& clock_;
+    std::unique_ptr<Executor> executor_;
+    Arrived arrived_;
+    std::function<void(bool)> done_;
+    Duration delay_{};
+  };
+  ThreadRuntime runtime;
+  Blocking rig(runtime);
+  const HeartbeatOptions options{
+      .interval = 1ms, .least_gaps = 20, .one_connection = false, .election_timeout = 30min};
+  CHECK(measure_heartbeats(rig, runtime, options, {}).value().heartbeat.verdict ==
+        HeartbeatVerdict::kAtRisk);
 }
 
 TEST_CASE("stopped before there were enough gaps, a run has no verdict") {

@@ -106,10 +106,8 @@ Result<> DirectionRun::operator()(HeartbeatOptions options) {
   auto part = measure_heartbeats(rig_, runtime_, options, second_half());
   TRUSS_TRY(rig_.status());
   if (!part) return Unexpected(part.error());
-  if (shows_sustained_rate(summary_)) {
-    part->heartbeat.snapshot_mb_per_second =
-        std::min(part->heartbeat.snapshot_mb_per_second, summary_.bulk_mb_per_second);
-  }
+  part->heartbeat.snapshot_may_be_burst =
+      may_be_burst(summary_, part->heartbeat.snapshot_mb_per_second);
   summary_.gap_max_ms = part->heartbeat.gap_max_ms;
   part->heartbeat.explanation += " (" + summary_.direction + ")";
   if (is_worse(part->heartbeat, report_.heartbeat)) report_.heartbeat = part->heartbeat;
@@ -137,10 +135,10 @@ Result<> DirectionRun::operator()(MixOptions options) {
                           std::to_string(all.retransmitted) + " of " + std::to_string(all.packets) +
                           " packets were retransmitted, and full queues dropped " +
                           std::to_string(all.dropped) + " messages");
-  for (std::size_t i = 0; i < part->channels.size(); ++i) {
-    ChannelReport& row = report_.channels.emplace_back(part->channels[i]);
+  for (const ChannelReport& measured : part->channels) {
+    ChannelReport& row = report_.channels.emplace_back(measured);
     row.direction = summary_.direction;
-    row.latency = part->series[i].latency;
+    mark_burst(summary_, row);
     if (row.channel == "msgapp") row.payload_bytes = summary_.write_bytes;
     all.unfinished += row.unfinished;
   }
@@ -191,17 +189,21 @@ Result<> DirectionRun::measure_snapshots(const ChannelsOptions& options, bool fi
   ChannelReport row;
   TRUSS_ASSIGN(Transfer last,
                fit ? fit_snapshot(length, row) : measure_snapshot(options.snapshot_bytes, row));
+  std::vector<Duration> times = {last.took};
   for (; row.sent < options.snapshots; row.answered = ++row.sent) {
     TRUSS_ASSIGN(const Transfer again, transfer_snapshot(rig_, last.bytes));
-    last.took += again.took;
+    last.took += times.emplace_back(again.took);
     last.heartbeats.insert(last.heartbeats.end(), again.heartbeats.begin(), again.heartbeats.end());
   }
+  row.latency = figures_of(times);
+  set_rate_interval(rig_.clock(), last.from, in_seconds(last.took), row);
   best_bytes_per_second_ = static_cast<double>(last.bytes * row.sent) / in_seconds(last.took);
   summary_.bulk_mb_per_second = row.most_mb_per_second = row.mb_per_second =
       best_bytes_per_second_ / 1e6;
   row.most_messages_per_second = row.messages_per_second =
       static_cast<double>(row.sent) / in_seconds(last.took);
   summary_.bulk_limit = row.limit;
+  mark_burst(summary_, row);
   summary_.transfer_seconds =
       in_seconds(setup) + static_cast<double>(options_.database_bytes) / best_bytes_per_second_;
   summary_.during_snapshot = figures_of(last.heartbeats);
@@ -229,7 +231,6 @@ Result<Transfer> DirectionRun::measure_snapshot(std::uint64_t bytes, ChannelRepo
   TRUSS_ASSIGN(Transfer transfer, transfer_snapshot(rig_, bytes));
   row = new_row(Channel::kSnapshot, bytes);
   row.sent = row.answered = 1;
-  row.latency = figures_of({transfer.took});
   row.most_mb_per_second = static_cast<double>(bytes) / in_seconds(transfer.took) / 1e6;
   TRUSS_TRY(account(before, 0, row));
   if (transfer.took < std::max<Duration>(40 * round_trip_, 100ms))
@@ -243,19 +244,20 @@ Result<ChannelReport> DirectionRun::measure_capacity(Channel channel, std::uint6
   if (channel != Channel::kPipeline) TRUSS_TRY(rig_.reconnect());
   const Duration slow_start = (channel == Channel::kPipeline ? 10 : 20) * round_trip_;
   TRUSS_ASSIGN(const RemoteTarget::Usage before, rig_.usage());
-  TRUSS_ASSIGN(const Saturation most,
-               saturate_channel(rig_, channel, bytes, std::max(options.warm_up, slow_start),
-                                std::max(options.saturation, slow_start)));
   ChannelReport row = new_row(channel, bytes);
-  row.unfinished = most.lost;
-  row.most_messages_per_second = most.per_second;
-  row.most_mb_per_second = most.per_second * static_cast<double>(row.message_bytes) / 1e6;
+  const auto suspicious = [way = summary_, mb = static_cast<double>(row.message_bytes) / 1e6](
+                              double per_second) { return needs_longer_run(way, per_second * mb); };
+  TRUSS_ASSIGN(const Saturation most,
+               saturate_link(rig_, {channel, bytes, std::max(options.warm_up, slow_start),
+                                    std::max(options.saturation, slow_start), suspicious}));
+  set_highest_rate(most, rig_.clock(), row);
   TRUSS_TRY(account(before, most.max_in_flight, row));
-  cap_at_sustained_rate(summary_, row);
+  mark_burst(summary_, row);
   best_bytes_per_second_ = std::max(best_bytes_per_second_, row.most_mb_per_second * 1e6);
   if (channel == Channel::kMsgApp && bytes == options.append_bytes) {
     summary_.write_bytes = bytes;
     summary_.writes_per_second = row.most_messages_per_second;
+    summary_.writes_may_be_burst = row.may_be_burst;
   }
   return row;
 }
@@ -275,16 +277,7 @@ Result<> DirectionRun::measure_size(Channel channel, std::uint64_t bytes,
   row.asked_per_second = std::min(options.per_second / (channel == Channel::kPipeline ? 10 : 1),
                                   row.most_messages_per_second / 3);
   TRUSS_ASSIGN(const auto result, drive(channel, bytes, row.asked_per_second, options.duration));
-  const ChannelWaits waits = waits_of(rig_, channel);
-  row.queue_wait = figures(waits.queue_wait);
-  row.head_of_line = figures(waits.head_of_line);
-  row.generator_lag = figures(result.lag);
-  row.latency = figures(result.latency());
-  row.sent = result.started;
-  row.answered = result.answered;
-  row.unfinished += result.unfinished;
-  row.messages_per_second = static_cast<double>(result.answered) / result.seconds;
-  row.mb_per_second = row.messages_per_second * static_cast<double>(row.message_bytes) / 1e6;
+  set_open_loop(rig_, channel, result, row);
   report_.series.push_back(
       series(row_name(row) + " latency",
              "round trip over the " + row.channel + " channel, from the scheduled send time",

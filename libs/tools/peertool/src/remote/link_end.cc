@@ -21,9 +21,7 @@ constexpr const char* kLinkVersion = "3.6.14";
 constexpr Duration kTcpSampleInterval = std::chrono::milliseconds(50);
 
 net::ServerOptions link_port_options(const peer::Options& options) {
-  net::ServerOptions out;
-  out.stream_high_water = options.unsent_bytes;
-  out.stream_low_water = out.unsent_kernel_bytes = options.unsent_bytes / 2;
+  net::ServerOptions out = peer::port_options({}, options);
   out.http_read_timeout = out.write_timeout = control::kSilenceLimit;
   out.handshake_timeout = out.http_header_timeout = control::kSilenceLimit;
   out.max_connections = 128;
@@ -82,9 +80,16 @@ raft::Message numbered_message(Channel channel, std::uint64_t number, std::uint6
 
 }  // namespace
 
-LinkEnd::LinkEnd(Runtime& runtime, raft::NodeId self, const peer::Options& options, Events events)
+peer::Identity LinkEnd::identity(raft::NodeId self) {
+  return {.self = self,
+          .cluster = kLinkCluster,
+          .server_version = kLinkVersion,
+          .form = raft::MessageForm::k36,
+          .peer_urls = {}};
+}
+
+LinkEnd::LinkEnd(Runtime& runtime, const peer::Options& options, Events events)
     : clock_(runtime.clock()),
-      self_(self),
       snapshot_rate_(options.snapshot_bytes_per_second),
       events_(std::move(events)),
       noise_(make_noise()),
@@ -94,7 +99,6 @@ LinkEnd::LinkEnd(Runtime& runtime, raft::NodeId self, const peer::Options& optio
                                                    with_small_messages(options))),
       pipeline_(std::make_unique<peer::Transport>(thread_, runtime, logger_, options)),
       server_(link_port_options(options), thread_, clock_, logger_) {
-  local_.set({kLinkVersion, "", std::nullopt}, {});
   transport_->install(server_);
 }
 
@@ -102,13 +106,12 @@ Result<std::string> LinkEnd::listen(const std::string& address, net::TlsProvider
   return server_.listen({address, net::Protocols::kHttpOnly, std::move(tls)});
 }
 
-void LinkEnd::start(peer::Observer* observer) {
+void LinkEnd::start(const peer::Identity& who, peer::Observer* observer,
+                    std::vector<cluster::Member> members) {
+  self_ = who.self;
+  local_.set({who.server_version, "", std::nullopt}, std::move(members));
   for (peer::Transport* transport : {transport_.get(), pipeline_.get()}) {
-    transport->identify(peer::Identity{.self = self_,
-                                       .cluster = kLinkCluster,
-                                       .server_version = kLinkVersion,
-                                       .form = raft::MessageForm::k36,
-                                       .peer_urls = {}});
+    transport->identify(who);
     transport->answer_by(local_);
     if (observer != nullptr) transport->observe(*observer);
   }
@@ -151,8 +154,8 @@ void LinkEnd::keep_sampling() {
 }
 
 void LinkEnd::send(Channel channel, std::uint64_t number, std::uint64_t bytes) {
-  if (peer_ == raft::kNoNode) return;
-  if (channel == Channel::kSnapshot) return send_snapshot(bytes);
+  if (channel == Channel::kSnapshot)
+    return send_snapshot({.index = raft::Index(1), .term = raft::Term(1)}, bytes);
   if (payload_.size() != bytes) payload_ = SharedBytes::copy(noise_.view().substr(0, bytes));
   // The msgapp stream uses its compact encoding only for consecutive indexes.
   const std::uint64_t index = channel == Channel::kMsgApp ? ++last_append_ : ++last_other_;
@@ -160,52 +163,69 @@ void LinkEnd::send(Channel channel, std::uint64_t number, std::uint64_t bytes) {
   one.push_back(numbered_message(channel, number, index, payload_));
   one.back().from = self_;
   one.back().to = peer_;
-  (channel == Channel::kPipeline ? pipeline_ : transport_)->send(std::move(one));
+  send_messages(channel, std::move(one));
 }
 
-void LinkEnd::send_snapshot(std::uint64_t bytes) {
-  if (std::exchange(sending_snapshot_, true)) return;
+void LinkEnd::send_messages(Channel channel, std::vector<raft::Message> messages) {
+  if (peer_ == raft::kNoNode) return;
+  (channel == Channel::kPipeline ? pipeline_ : transport_)->send(std::move(messages));
+}
+
+void LinkEnd::send_snapshot(raft::SnapshotMetadata metadata, std::uint64_t bytes) {
+  if (peer_ == raft::kNoNode || std::exchange(sending_snapshot_, true)) return;
   raft::Message message;
   message.type = raft::MessageType::kSnap;
   message.from = self_;
   message.to = peer_;
-  message.term = message.snapshot.metadata.term = raft::Term(1);
+  message.term = metadata.term;
   message.has_snapshot = true;
-  message.snapshot.metadata.index = raft::Index(1);
+  message.snapshot.data = SharedBytes::copy("{}");
+  message.snapshot.metadata = std::move(metadata);
   transport_->send_snapshot(std::move(message), std::make_unique<NoiseSnapshot>(noise_, bytes));
 }
 
 void LinkEnd::receive(raft::Message message) {
-  if (peer_ != raft::kNoNode && message.from == peer_) events_.arrived(message.commit.value());
+  if (peer_ != raft::kNoNode && message.from == peer_) events_.received(message);
+}
+
+void LinkEnd::report_unreachable(raft::NodeId id) {
+  if (id == peer_ && events_.unreachable) events_.unreachable();
 }
 
 void LinkEnd::report_snapshot(raft::NodeId id, bool delivered) {
-  if (id == peer_ && std::exchange(sending_snapshot_, false)) events_.snapshot_sent(delivered);
+  if (id == peer_ && std::exchange(sending_snapshot_, false) && events_.snapshot_sent)
+    events_.snapshot_sent(delivered);
 }
 
 control::Counters LinkEnd::counters() {
   const TcpCounts& tcp = tcp_.sample();
-  const peer::Counters streams = transport_->counters();
   control::Counters out{};
   out[control::kPackets] = tcp.sent;
   out[control::kRetransmitted] = tcp.retransmitted;
   out[control::kWindowLimitedUs] = tcp.window_limited_us;
   out[control::kBufferLimitedUs] = tcp.buffer_limited_us;
   out[control::kCpuUs] = static_cast<std::uint64_t>(std::clock());  // POSIX counts microseconds.
-  out[control::kDropped] = streams.dropped_messages + pipeline_->counters().dropped_messages;
-  out[control::kStreamsAttached] = streams.streams_attached;
+  out[control::kDropped] = dropped();
+  out[control::kStreamsAttached] = transport_->counters().streams_attached;
   out[control::kSnapshotRate] = snapshot_rate_;
   return out;
 }
 
-std::size_t LinkEnd::wire_bytes(Channel channel, std::size_t payload_bytes) {
+std::uint64_t LinkEnd::dropped() const {
+  return transport_->counters().dropped_messages + pipeline_->counters().dropped_messages;
+}
+
+std::size_t LinkEnd::wire_bytes(Channel channel, std::size_t payload_bytes) const {
   constexpr std::size_t kMessageFrameBytes = 8;
   constexpr std::size_t kAppendFrameBytes = 25;
-  const raft::Message message = numbered_message(
-      channel, number_of(1, 0), 1U << 20, SharedBytes::copy(std::string(payload_bytes, 'x')));
+  raft::Message message = numbered_message(channel, number_of(1, 0), 1U << 20,
+                                           SharedBytes::copy(std::string(payload_bytes, 'x')));
   if (channel == Channel::kMsgApp)
     return kAppendFrameBytes + raft::encoded_size(message.entries[0]);
-  return kMessageFrameBytes + raft::encoded(message, raft::MessageForm::k36).size();
+  message.from = self_;
+  message.to = control::kListenerId;
+  return (channel == Channel::kMessage ? kMessageFrameBytes : 0) +
+         raft::encoded(message, raft::MessageForm::k36).size();
 }
 
 std::string address_with_port(std::string_view host, std::string_view port) {

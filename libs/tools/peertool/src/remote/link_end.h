@@ -12,25 +12,35 @@
 namespace truss::peertool {
 
 /// One end of a measured link: a peer port and a transport, with the threads and options of a
-/// member. It exchanges numbered messages with one peer, and discards what it receives.
+/// member. It exchanges messages with one peer, and discards the snapshots that it receives.
 ///
-/// Thread: the owner's for listen(), start() and stop(), and thread() for everything else.
+/// Thread: the owner's for listen(), start() and stop(), any for the const methods, and thread()
+/// for everything else.
 class LinkEnd final : private cluster::TransportSink {
  public:
+  /// Only `received` is required.
   struct Events {
-    std::function<void(std::uint64_t number)> arrived{};
+    std::function<void(const raft::Message&)> received{};
     std::function<void(bool delivered)> snapshot_sent{};
+    std::function<void()> unreachable{};
   };
 
-  LinkEnd(Runtime& runtime, raft::NodeId self, const peer::Options& options, Events events);
+  /// Returns the identity of an end whose peer is another LinkEnd.
+  static peer::Identity identity(raft::NodeId self);
+  /// Returns the number that another LinkEnd's send() gave to a message.
+  static std::uint64_t number(const raft::Message& message) { return message.commit.value(); }
+
+  LinkEnd(Runtime& runtime, const peer::Options& options, Events events);
   ~LinkEnd() override { stop(); }
 
   net::IoThread& thread() { return thread_; }
   net::Server& server() { return server_; }
   /// Binds `address`, and returns it with its port filled in.
   Result<std::string> listen(const std::string& address, net::TlsProvider tls);
-  /// `observer` may be null.
-  void start(peer::Observer* observer);
+  /// `observer` may be null. `members` is the response to `GET /members`, which a new Truss member
+  /// requests before it trusts its first leader.
+  void start(const peer::Identity& who, peer::Observer* observer,
+             std::vector<cluster::Member> members = {});
   /// No event occurs and no task of thread() runs after this returns.
   void stop();
 
@@ -41,21 +51,30 @@ class LinkEnd final : private cluster::TransportSink {
   /// Sends a heartbeat if `bytes` is 0 and the channel carries heartbeats, and otherwise an entry
   /// or a snapshot of that size.
   void send(Channel channel, std::uint64_t number, std::uint64_t bytes);
+  /// Posts the messages if `channel` is the pipeline. Otherwise their types select the streams.
+  void send_messages(Channel channel, std::vector<raft::Message> messages);
+  /// Sends a database of `bytes`, unless another one is being sent.
+  void send_snapshot(raft::SnapshotMetadata metadata, std::uint64_t bytes);
   control::Counters counters();
 
-  /// Returns the size of a message on the wire, without HTTP. Thread: any.
-  static std::size_t wire_bytes(Channel channel, std::size_t payload_bytes);
+  /// Returns how many messages full queues have dropped.
+  std::uint64_t dropped() const;
+  /// Returns how many raft messages have arrived, from any sender.
+  std::uint64_t received() const { return transport_->counters().received_messages; }
+  /// Whether the peer has opened both streams on which this end sends.
+  bool has_streams() const { return transport_->counters().streams_attached >= 2; }
+  /// Returns the size of a message of send() on the wire, without HTTP.
+  std::size_t wire_bytes(Channel channel, std::size_t payload_bytes) const;
 
  private:
   void receive(raft::Message message) override;
   void report_snapshot(raft::NodeId id, bool delivered) override;
-  void report_unreachable(raft::NodeId) override {}
+  void report_unreachable(raft::NodeId id) override;
   void removed() override {}
-  void send_snapshot(std::uint64_t bytes);
   void keep_sampling();
 
   Clock& clock_;
-  const raft::NodeId self_;
+  raft::NodeId self_ = raft::kNoNode;
   const std::uint64_t snapshot_rate_;
   const Events events_;
   const SharedBytes noise_;  ///< random, so that a link that compresses gains nothing

@@ -40,20 +40,30 @@ inline RateLimit find_limit(const FullLoad& load) {
   return {RateLimit::kLink};
 }
 
-/// Whether the network limited a snapshot that lasted long enough to exhaust a burst allowance.
+/// Whether a snapshot lasted long enough to exhaust a rate limiter's burst allowance.
 inline bool shows_sustained_rate(const DirectionReport& way) {
-  const RateLimit::Kind kind = way.bulk_limit.kind;
-  return kind == RateLimit::kLink || kind == RateLimit::kReceiveBuffer ||
-         kind == RateLimit::kSendBuffer;
+  return way.bulk_mb_per_second > 0 && way.bulk_limit.kind != RateLimit::kShortTransfer;
 }
 
-/// Lowers the rate of `row` to the sustained rate of the snapshot. A row is measured briefly and
-/// after a pause, so a rate limiter may let it exceed the link's rate.
-inline void cap_at_sustained_rate(const DirectionReport& way, ChannelReport& row) {
-  if (!shows_sustained_rate(way) || row.most_mb_per_second <= way.bulk_mb_per_second) return;
-  row.most_messages_per_second *= way.bulk_mb_per_second / row.most_mb_per_second;
-  row.most_mb_per_second = way.bulk_mb_per_second;
-  row.limit = way.bulk_limit;
+/// Whether a row should be measured for longer, so that a burst allowance runs out.
+inline bool needs_longer_run(const DirectionReport& way, double mb_per_second) {
+  return shows_sustained_rate(way) && mb_per_second > 1.05 * way.bulk_mb_per_second;
+}
+
+/// Whether a rate may be due to a burst allowance, which grows again while the link is not full.
+/// A link that has become faster since the snapshot looks the same.
+inline bool may_be_burst(const DirectionReport& way, double mb_per_second) {
+  constexpr double kTolerance = 1.1;  // A snapshot's rate includes TCP's slow start.
+  return !shows_sustained_rate(way) || mb_per_second > kTolerance * way.bulk_mb_per_second;
+}
+
+/// Marks a row whose rate may be due to a burst allowance. The rate stays as it was measured.
+inline void mark_burst(const DirectionReport& way, ChannelReport& row) {
+  row.may_be_burst = may_be_burst(way, std::max(row.most_mb_per_second, row.mb_per_second));
+  if (!row.may_be_burst) return;
+  row.note = shows_sustained_rate(way)
+                 ? "faster than the snapshot, because of a burst allowance or a changing link"
+                 : "no snapshot showed the sustained rate, so this rate may be a burst";
 }
 
 /// Corrects the rows that blame the link although another row of that direction was much faster.

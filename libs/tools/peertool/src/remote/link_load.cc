@@ -1,6 +1,5 @@
 #include "remote/link_load.h"
 
-#include <algorithm>
 #include <map>
 
 #include "advice.h"
@@ -12,66 +11,8 @@
 namespace truss::peertool {
 namespace {
 
-constexpr Duration kStallLimit = control::kSilenceLimit + std::chrono::seconds(5);
+static_assert(kStallLimit > control::kSilenceLimit, "a lost listener must be reported as such");
 constexpr Duration kUnlimitedWait = Duration::max();
-
-/// Keeps enough messages in flight to fill the link. The window doubles with each round trip until
-/// messages begin to queue, so a slow link gets no long backlog. Thread: the rig's.
-class AdaptiveWindow {
- public:
-  AdaptiveWindow(std::size_t limit, MonoTime now, Duration warm_up, Duration duration)
-      : limit_(limit), warm_at_(now + warm_up), duration_(duration), last_arrival_(now) {}
-
-  /// Returns the index of the next message, or nullopt if none may be sent now.
-  std::optional<std::uint64_t> next(MonoTime now) {
-    if (per_second_ > 0 || in_flight_.size() >= window_) return std::nullopt;
-    in_flight_[++sent_] = now;
-    return sent_;
-  }
-
-  void arrived(std::uint64_t index, MonoTime at) {
-    const auto sent = in_flight_.extract(index);
-    if (!sent) return;
-    const Duration latency = at - sent.mapped();
-    fastest_ = std::min(fastest_, latency);
-    // A latency far above the fastest one shows that messages are queuing.
-    const bool queues = latency > 3 * fastest_ + kQueueAllowance;
-    window_ = std::clamp(queues ? window_ - 1 : window_ + 1, kMinWindow, limit_);
-    last_arrival_ = at;
-    count(at);
-  }
-
-  bool is_over(MonoTime now) const {
-    return (per_second_ > 0 && in_flight_.empty()) || now - last_arrival_ > kStallLimit;
-  }
-  double per_second() const { return per_second_; }
-  std::size_t in_flight() const { return in_flight_.size(); }
-
- private:
-  static constexpr std::size_t kMinWindow = 4;
-  static constexpr Duration kQueueAllowance = std::chrono::milliseconds(50);
-
-  /// Counts an arrival after the warm-up, and sets `per_second_` when enough time has passed. The
-  /// interval begins and ends with an arrival, so a few large messages give an exact rate.
-  void count(MonoTime at) {
-    if (at < warm_at_ || per_second_ > 0) return;
-    if (counted_++ == 0) counted_from_ = at;
-    if (at - counted_from_ > duration_ && counted_ > 2 * kMinWindow)
-      per_second_ = static_cast<double>(counted_ - 1) / in_seconds(at - counted_from_);
-  }
-
-  const std::size_t limit_;
-  const MonoTime warm_at_;
-  const Duration duration_;
-  MonoTime last_arrival_;
-  std::size_t window_ = kMinWindow;
-  std::map<std::uint64_t, MonoTime> in_flight_;
-  std::uint64_t sent_ = 0;
-  Duration fastest_ = Duration::max();
-  MonoTime counted_from_{};
-  std::uint64_t counted_ = 0;
-  double per_second_ = 0;  ///< 0 until the measurement is complete; no message is sent afterwards
-};
 
 /// Opens a line, which is a series of messages with one arrival callback. The destructor closes the
 /// line, so the callback may refer to local variables.
@@ -100,31 +41,12 @@ Unexpected link_failure(const Rig& rig, const std::string& what) {
 
 }  // namespace
 
-Result<Saturation> saturate_channel(RemoteTarget& rig, Channel channel, std::size_t payload_bytes,
-                                    Duration warm_up, Duration duration) {
-  const bool posts = channel == Channel::kPipeline;
-  const std::size_t limit =
-      posts ? peer::Options{}.pipeline_workers
-            : std::min(kRaftWindowMessages,
-                       kRaftWindowBytes / std::max<std::size_t>(payload_bytes, 1));
-  // The pipeline needs a short queue to keep its workers busy.
-  AdaptiveWindow window(posts ? 4 * limit : limit, rig.clock().now(), warm_up, duration);
-  std::function<void()> fill;
-  const ScopedLine line(rig, [&](std::uint64_t index, MonoTime at) {
-    window.arrived(index, at);
-    fill();
-  });
-  fill = [&] {
-    while (const auto index = window.next(rig.clock().now()))
-      line.send(channel, *index, payload_bytes);
-  };
-  on_executor(rig.executor(), fill);
-  TRUSS_TRY(rig.wait_until([&] { return window.is_over(rig.clock().now()); }, kUnlimitedWait));
-  const Saturation out = on_rig(rig, [&] {
-    return Saturation{window.per_second(), limit, window.in_flight()};
-  });
+Result<Saturation> saturate_link(RemoteTarget& rig, const SaturationPlan& plan) {
+  const Saturation out = saturate_channel(rig, plan, [&] { return rig.status().has_value(); });
+  TRUSS_TRY(rig.status());
   if (out.per_second > 0) return out;
-  return link_failure(rig, "nothing arrived on the " + channel_name(channel) + " channel for 25 s");
+  return link_failure(rig,
+                      "nothing arrived on the " + channel_name(plan.channel) + " channel for 25 s");
 }
 
 Result<Transfer> transfer_snapshot(RemoteTarget& rig, std::uint64_t bytes) {
@@ -161,6 +83,7 @@ Result<Transfer> transfer_snapshot(RemoteTarget& rig, std::uint64_t bytes) {
   TRUSS_TRY(rig.status());
   if (!outcome->delivered) return link_failure(rig, "a snapshot transfer failed");
   if (!complete) return link_failure(rig, "heartbeats were lost during a snapshot transfer");
+  out.from = start;
   out.took = *outcome->ended - start;
   return out;
 }

@@ -4,26 +4,18 @@
 #include <vector>
 
 #include "remote/remote_target.h"
+#include "saturation.h"
 
 /// Loads that adapt to a link of unknown speed, and that leave no backlog for the next measurement.
 /// Each function blocks. Errors: those of RemoteTarget::status(); kUnavailable if nothing arrives.
 namespace truss::peertool {
 
-/// A leader has at most this many messages and bytes in flight to a follower.
-inline constexpr std::size_t kRaftWindowMessages = 2048;
-inline constexpr std::size_t kRaftWindowBytes = 32U << 20;
-
-struct Saturation {
-  double per_second = 0;
-  std::size_t max_in_flight = 0;  ///< the transport's limit for this channel and size
-  std::uint64_t lost = 0;
-};
-/// Finds the highest rate of a channel.
-Result<Saturation> saturate_channel(RemoteTarget& rig, Channel channel, std::size_t payload_bytes,
-                                    Duration warm_up, Duration duration);
+/// Calls saturate_channel() until the session ends.
+Result<Saturation> saturate_link(RemoteTarget& rig, const SaturationPlan& plan);
 
 struct Transfer {
   std::uint64_t bytes = 0;
+  MonoTime from{};
   Duration took{};
   std::vector<Duration> heartbeats{};  ///< the round trips of the heartbeats during the transfer
 };

@@ -5,7 +5,7 @@
 // 3. The client's POST delivers records, which obey() executes.
 // 4. close() ends the session when either connection ends.
 #include "drive.h"
-#include "driving_rig.h"
+#include "link_rig.h"
 #include "remote/link_end.h"
 #include "truss/common/url.h"
 #include "truss/net/http_client.h"
@@ -40,8 +40,10 @@ class LinkListener final : public RemoteListener {
       : clock_(runtime.clock()),
         options_(options),
         scheme_(std::string(split_url(options.url).scheme) + "://"),
-        end_(runtime, control::kListenerId, transport,
-             {[this](std::uint64_t number) { tell(control::Kind::kArrived, number); },
+        end_(runtime, transport,
+             {[this](const raft::Message& message) {
+                tell(control::Kind::kArrived, LinkEnd::number(message));
+              },
               [this](bool delivered) { tell(control::Kind::kSnapshotSent, delivered ? 1 : 0); }}),
         http_(std::make_unique<net::HttpClient>(
             end_.thread(), clock_,
@@ -71,7 +73,7 @@ class LinkListener final : public RemoteListener {
                  end_.listen(std::string(parts.authority),
                              net::always(parts.is_tls() ? options_.tls : nullptr)));
     url_ = scheme_ + address;
-    end_.start(nullptr);
+    end_.start(LinkEnd::identity(control::kListenerId), nullptr);
     return {};
   }
 

@@ -2,7 +2,6 @@
 
 #include "advice.h"
 #include "drive.h"
-#include "driving_rig.h"
 #include "getter.h"
 #include "path_probe.h"
 #include "truss/common/random.h"
@@ -49,14 +48,11 @@ const char* connection_advice(const Error& error, bool tls) {
 
 RemoteTarget::RemoteTarget(Runtime& runtime, const RemoteOptions& options,
                            std::function<bool()> go_on)
-    : runtime_(runtime),
+    : LinkRig(runtime, dialing_options(options)),
+      runtime_(runtime),
       options_(options),
       go_on_(std::move(go_on)),
       id_(entropy64() | 1ULL << 63),
-      meter_(runtime.clock()),
-      end_(runtime, raft::NodeId(id_), dialing_options(options),
-           {[this](std::uint64_t number) { lines_.arrived(number, runtime_.clock().now()); },
-            [this](bool delivered) { snapshot_sent(delivered); }}),
       http_(std::make_unique<net::HttpClient>(
           end_.thread(), runtime.clock(),
           net::HttpClientOptions{.tls = net::always(options.tls)})) {}
@@ -72,7 +68,7 @@ RemoteTarget::~RemoteTarget() {
 Result<> RemoteTarget::connect() {
   TRUSS_ASSIGN(seen_host_, greet());
   TRUSS_TRY(listen());
-  end_.start(&meter_);
+  end_.start(LinkEnd::identity(raft::NodeId(id_)), &meter_);
   TRUSS_TRY(open_session());
   executor().post([this] { keep_alive(); });
   TRUSS_ASSIGN(const bool known,
@@ -255,10 +251,6 @@ void RemoteTarget::send(Channel channel, std::uint64_t line, std::uint64_t index
 void RemoteTarget::send_snapshot(std::uint64_t bytes, std::function<void(bool)> done) {
   snapshot_done_ = std::move(done);
   send(Channel::kSnapshot, 0, 0, bytes);
-}
-
-void RemoteTarget::snapshot_sent(bool delivered) {
-  if (const auto done = std::exchange(snapshot_done_, nullptr)) done(delivered);
 }
 
 void RemoteTarget::receive(const control::Record& record) {

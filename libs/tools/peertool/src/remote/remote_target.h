@@ -4,11 +4,9 @@
 #include <memory>
 #include <string>
 
-#include "lines.h"
+#include "link_rig.h"
 #include "remote/control_client.h"
-#include "remote/link_end.h"
 #include "truss/peertool/remote.h"
-#include "wait_meter.h"
 
 namespace truss::peertool {
 
@@ -19,7 +17,7 @@ enum class Direction : std::uint8_t { kOutbound, kInbound };
 /// messages with one arrival callback.
 ///
 /// Thread: as for Rig. The methods that Rig lacks block, and must not run on executor().
-class RemoteTarget final : public Rig {
+class RemoteTarget final : public LinkRig {
  public:
   struct Usage {
     control::Counters sender{};
@@ -53,18 +51,9 @@ class RemoteTarget final : public Rig {
 
   std::string subject() const override { return options_.url; }
   std::string measured() const override { return "round trip"; }
-  Executor& executor() override { return end_.thread(); }
-  Clock& clock() override { return runtime_.clock(); }
-  std::uint64_t open_line(Arrived arrived) override { return lines_.open(std::move(arrived)); }
-  void close_line(std::uint64_t line) override { lines_.close(line); }
   void send(Channel channel, std::uint64_t line, std::uint64_t index,
             std::size_t payload_bytes) override;
   void send_snapshot(std::uint64_t bytes, std::function<void(bool)> done) override;
-  std::size_t wire_bytes(Channel channel, std::size_t payload_bytes) const override {
-    return LinkEnd::wire_bytes(channel, payload_bytes);
-  }
-  ChannelWaits waits(Channel channel) const override { return meter_.waits(channel); }
-  void reset_waits() override { meter_.reset(); }
   /// Returns the sender's count at the last call of usage().
   std::uint64_t dropped() const override { return dropped_; }
 
@@ -74,7 +63,6 @@ class RemoteTarget final : public Rig {
   Result<> open_session();
   Result<> connect_streams();
   void receive(const control::Record& record);
-  void snapshot_sent(bool delivered);
   void keep_alive();
 
   Runtime& runtime_;
@@ -84,9 +72,6 @@ class RemoteTarget final : public Rig {
   std::string seen_host_;   ///< this host's address, as the listener sees it
   std::string port_ = "0";  ///< stays 0 if that address is not local
   std::uint64_t dropped_ = 0;
-  Lines lines_;
-  WaitMeter meter_;
-  LinkEnd end_;
   std::unique_ptr<net::HttpClient> http_;
 
   // Only executor() changes these.
@@ -94,7 +79,6 @@ class RemoteTarget final : public Rig {
   Direction direction_ = Direction::kOutbound;
   std::optional<bool> called_back_;   ///< whether the listener can connect to this host, once known
   control::Counters far_counters_{};  ///< the listener's counters
-  std::function<void(bool)> snapshot_done_;
 };
 
 }  // namespace truss::peertool

@@ -1,26 +1,14 @@
 #pragma once
 
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "truss/common/file_system.h"
+#include "truss/measure/chart.h"
 
 namespace truss::bolttool {
 
-/// A picture in SVG, made of rectangles, lines and words. Units: pixels.
-class Svg {
- public:
-  Svg(int width, int height);
-  void rectangle(double x, double y, double width, double height, const std::string& color);
-  void line(const std::vector<std::pair<double, double>>& points, const std::string& color);
-  void text(double x, double y, const std::string& words, const char* anchor = "start");
-  /// The whole document.
-  std::string finish() const { return body_ + "</svg>\n"; }
-
- private:
-  std::string body_;
-};
+using measure::Svg;
 
 /// One curve over the same x as its neighbours.
 struct Curve {

@@ -40,9 +40,15 @@ struct OpenLoopResult {
   std::uint64_t answered = 0;
   std::uint64_t failed = 0;
   std::uint64_t unfinished = 0;
-  double seconds = 0;  ///< measured time
+  MonoTime from{};     ///< the start of the measured time
+  double seconds = 0;  ///< measured time; shorter than the duration after cancel()
+  /// The answers that came during the measured time, whenever their operations were due.
+  std::uint64_t arrived = 0;
+  std::uint64_t arrived_bytes = 0;  ///< the sum of their sizes: see OpenLoop::set_size()
 
   Histogram latency() const;  ///< all batches
+  /// Returns the rate of answers during the measured time, or 0 if that time never began.
+  double per_second() const { return seconds > 0 ? static_cast<double>(arrived) / seconds : 0; }
 };
 
 /// Starts operations at times that were fixed before the first one, whatever becomes of them, and
@@ -60,6 +66,8 @@ class OpenLoop : public std::enable_shared_from_this<OpenLoop> {
 
   /// `ended` is called once, when all is answered or patience is over.
   void begin();
+  /// Records the size of an operation that has started and not yet finished.
+  void set_size(std::uint64_t index, std::uint32_t bytes);
   /// The answer to `index` came at `at` (in order of `at`). Unknown and repeated ones are ignored.
   void finish(std::uint64_t index, MonoTime at);
   void fail(std::uint64_t index);
@@ -73,6 +81,7 @@ class OpenLoop : public std::enable_shared_from_this<OpenLoop> {
   struct Operation {
     MonoTime due;
     State state = State::kWaiting;
+    std::uint32_t bytes = 0;
   };
 
   void turn();
@@ -85,6 +94,7 @@ class OpenLoop : public std::enable_shared_from_this<OpenLoop> {
   void drop_finished();
   void end_if_done();
   void end();
+  void close();
 
   Executor& executor_;
   Clock& clock_;

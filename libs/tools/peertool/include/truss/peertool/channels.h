@@ -20,10 +20,15 @@ struct ChannelsOptions {
   std::uint64_t append_bytes = 256;               ///< of one entry's payload
   std::uint64_t snapshot_bytes = 256u << 20;
   std::uint64_t snapshots = 4;
+  /// The payload sizes at which the stream is compared with the pipeline, in addition to
+  /// `append_bytes`. If the list is empty, there is no comparison. The rig must be able to send
+  /// payloads on every channel, which a temporary member's cannot.
+  std::vector<std::uint64_t> sizes{};
 };
 
-/// Drives the four channels of a rig, one after the other. Stopped early, the report holds what was
-/// measured until then. Errors: kUnavailable if nothing at all came back on a channel.
+/// Drives the four channels of a rig, one after the other, and then compares the sizes. Stopped
+/// early, the report holds what was measured until then. Errors: kUnavailable if nothing at all
+/// came back on a channel.
 Result<Report> measure_channels(Rig& rig, const ChannelsOptions& options, const Tick& tick);
 
 }  // namespace truss::peertool

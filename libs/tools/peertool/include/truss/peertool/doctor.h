@@ -60,7 +60,8 @@ struct PeerFindings {
 struct ProcessorFindings {
   double stolen = 0;             ///< share of busy time that we wanted and others had
   measure::Histogram wake_up{};  ///< how late a sleeping thread runs
-  double hypervisor = 0;         ///< share of the machine's time that the host took (steal)
+  /// share of the machine's time that the host took (steal); unknown without /proc/stat
+  std::optional<double> hypervisor = 0;
 };
 /// A distribution that a member keeps of itself.
 struct SelfReported {
@@ -137,6 +138,8 @@ struct Check {
   std::vector<Measure> measures{};
   /// For a network check, any of `large packets dropped`, `packet loss` and `low bandwidth`.
   std::vector<std::string> faults{};
+  /// The parts of `value` that decide the verdict, for the text format.
+  std::vector<std::string> summary{};
 };
 
 struct Diagnosis {
@@ -146,8 +149,9 @@ struct Diagnosis {
   std::string date{};
   std::vector<Check> checks{};
   std::string bottleneck{};  ///< name of the check that holds the cluster back; `none`
-  std::uint64_t heartbeat_interval_ms = 100;
-  std::uint64_t election_timeout_ms = 1000;
+  /// Both are 0, and `flags` is empty, if neither a round trip nor the disk was measured.
+  std::uint64_t heartbeat_interval_ms = 0;
+  std::uint64_t election_timeout_ms = 0;
   std::string flags{};               ///< `--heartbeat-interval=100 --election-timeout=1000`
   std::string reason{};              ///< of these
   std::vector<std::string> notes{};  ///< what was not tested, and why

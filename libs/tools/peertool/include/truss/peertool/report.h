@@ -102,13 +102,28 @@ struct ChannelReport {
   Figures queue_wait{};
   Figures head_of_line{};
   Figures generator_lag{};
-  // Only a measurement between two hosts sets the remaining fields.
-  std::string direction{};  ///< `outbound` or `inbound`
+  std::string direction{};  ///< `outbound` or `inbound` between two hosts, and otherwise empty
   std::uint64_t payload_bytes = 0;
   Figures latency{};
+  /// The interval over which the highest rate was counted, or else the only rate. 0 if unknown.
+  std::uint64_t rate_from_unix_us = 0;
+  double rate_seconds = 0;
+  // Only a measurement between two hosts sets the remaining fields.
   std::uint64_t packets = 0;  ///< the TCP packets that were sent at the highest rate
   std::uint64_t retransmitted = 0;
   RateLimit limit{};
+  bool may_be_burst = false;  ///< the rate may be due to a rate limiter's burst allowance
+
+  /// Returns how many messages failed, were dropped or did not arrive in time.
+  std::uint64_t lost() const;
+};
+
+/// The latency of a heartbeat that is sent directly after a large message.
+struct HeartbeatWait {
+  std::string channel{};  ///< of the large message
+  std::uint64_t payload_bytes = 0;
+  Figures alone{};  ///< the same heartbeat without that message
+  Figures behind{};
 };
 
 /// Returns a name such as `outbound msgapp 256 B`, or only the channel if there is no direction.
@@ -125,6 +140,7 @@ struct DirectionReport {
   double transfer_seconds = 0;
   std::uint64_t write_bytes = 0;
   double writes_per_second = 0;
+  bool writes_may_be_burst = false;
 };
 
 /// What a measurement between two hosts means. The conclusions hold for the worse direction, and
@@ -158,6 +174,7 @@ struct HeartbeatReport {
   std::uint64_t snapshot_bytes = 0;
   std::uint64_t transfers = 0;
   double snapshot_mb_per_second = 0;
+  bool snapshot_may_be_burst = false;  ///< see ChannelReport::may_be_burst
   double quiet_gap_p999_ms = 0;
   double quiet_gap_max_ms = 0;
   double shared_gap_p999_ms = 0;  ///< both on one connection; 0: not tried
@@ -190,6 +207,9 @@ struct Report {
   std::string next{};           ///< the command to type now; empty if all is well
   LinkReport link{};
   std::vector<std::string> problems{};  ///< what failed; any entry causes exit code 1
+  /// The msgapp stream and the pipeline at each payload size. Only the local benchmark has these.
+  std::vector<ChannelReport> sizes{};
+  std::vector<HeartbeatWait> heartbeat_waits{};
 
   bool is_remote() const { return !link.directions.empty(); }
   /// Returns the name of the measurement for headings.
@@ -206,7 +226,7 @@ std::string to_json(const Report& report);
 /// Errors: kCorruption, with what is wrong with it; kFailedPrecondition for a doctor's report or a
 /// comparison.
 Result<Report> from_json(const std::string& text, const std::string& path);
-/// For people; histograms are drawn, where there are any to look at.
+/// The text format is a summary for one screen. The table format has the details.
 std::string render(const Report& report, tool::Format format);
 
 /// `p50  p90 …` lines of a histogram with bars, `width` characters wide.

@@ -1,5 +1,3 @@
-#include "chart.h"
-
 #include <doctest/doctest.h>
 
 #include <cmath>
@@ -8,21 +6,6 @@
 
 using namespace truss;
 using namespace truss::peertool;
-
-TEST_CASE("chart: an axis covers its values with a few ticks at any scale") {
-  for (const double low : {0.003, 1.0, 7.0, 2.99e8, 1e9, 3e12}) {
-    for (const double ratio : {1.0, 1.01, 1.3, 2.0, 3.99, 4.0, 9.0, 300.0, 1e4, 1e6}) {
-      CAPTURE(low);
-      CAPTURE(ratio);
-      const ChartAxis axis = round_axis("", low, low * ratio, [](double) { return std::string(); });
-      CHECK(axis.low > 0);
-      CHECK(axis.low <= low * 1.000001);
-      CHECK(axis.high >= low * ratio);
-      CHECK(axis.ticks.size() >= 2);
-      CHECK(axis.ticks.size() <= 11);
-    }
-  }
-}
 
 TEST_CASE("chart: times between two powers of ten have labels") {
   std::vector<measure::Histogram> batches(1);
