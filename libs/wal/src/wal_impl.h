@@ -64,6 +64,8 @@ struct Wal::Impl {
   }
   /// Makes the writer append to `log`, the contents of the held segments.
   Result<> continue_after(const ReadResult& log);
+  /// Writes the records of `log` again that the sync record does not confirm, and syncs the tail.
+  Result<> sync_unconfirmed(const ReadResult& log);
   /// Ends the process if the step failed.
   void must(const Result<>& result, const char* step);
   /// Encodes the pending hard state: once for all appends between two syncs, and last.

@@ -1,3 +1,5 @@
+#include <algorithm>
+
 #include "checked_read.h"
 #include "truss/common/zeros.h"
 #include "truss/wal/maintenance.h"
@@ -26,6 +28,36 @@ Result<std::string> begun_block(const HeldSegment& segment, std::uint64_t end) {
   TRUSS_ASSIGN(const std::size_t got, segment.file->pread(bytes, end - bytes.size()));
   if (got == bytes.size()) return bytes;
   return fail(Code::kInternal, "wal " + segment.path + ": the file shrank while being read");
+}
+
+/// Returns the offset in `tail` up to which the sync record confirms `log`. The earlier segments
+/// were synced before the tail was created.
+std::uint64_t confirmed_offset(FileSystem& fs, const std::string& dir, const HeldSegment& tail,
+                               const ReadResult& log) {
+  const auto record = read_sync_record(fs, dir);
+  const bool confirms = record && decode_identity(log.metadata) == record->identity &&
+                        record->end.sequence == tail.name.sequence &&
+                        record->end.offset <= log.report.tail_offset;
+  return confirms ? record->end.offset : 0;
+}
+
+/// Checks that the records of `tail` after the offset `begin` are still those that `report` saw.
+Result<> check_unchanged(const HeldSegment& tail, std::uint64_t begin, const ReadReport& report) {
+  LogReader reader({{tail.path, tail.file.get()}});
+  const auto start = std::find_if(
+      report.resume_points.rbegin(), report.resume_points.rend(), [&](const ResumePoint& point) {
+        return point.sequence == tail.name.sequence && point.offset <= begin;
+      });
+  if (start != report.resume_points.rend()) reader.start_at(start->offset, start->crc);
+  Record record;
+  Result<bool> found = true;
+  while (found && *found && reader.end().offset < report.tail_offset) found = reader.next(record);
+  if (reader.end().offset == report.tail_offset && reader.crc() == report.tail_crc) return {};
+  if (!found && found.error().sys_errno != 0) return Unexpected(found.error());
+  return fail(Code::kUnavailable,
+              "wal " + tail.path +
+                  ": records that were never synced have vanished while the log was being read; "
+                  "open the log again");
 }
 
 ReadLimits limits_of(const Options& options) {
@@ -63,13 +95,32 @@ Result<> Wal::resume_after(const ReadResult& log) {
               "wal " + w.dir + ": another process has written the log while it was being read");
 }
 
-Result<> Wal::Impl::continue_after(const ReadResult& log) {
-  TRUSS_ASSIGN(const std::string begun, begun_block(tail(), log.report.tail_offset));
+/// After a failed sync, Linux keeps the unwritten pages in its cache, but treats them as clean.
+/// They can then be read, although no later sync stores them unless they are written again. The
+/// previous writer may have lacked direct I/O even if this one has it. The kernel may also drop
+/// such a page before it is copied, so the records are verified afterwards.
+Result<> Wal::Impl::sync_unconfirmed(const ReadResult& log) {
+  constexpr std::uint64_t kCopyBytes = 1 << 20;
+  if (!options.sync) return {};
+  File& file = *tail().file;
+  const std::uint64_t begin = confirmed_offset(fs, dir, tail(), log);
+  const std::uint64_t end = log.report.tail_offset;
+  std::string chunk;
+  for (std::uint64_t at = begin; at < end; at += chunk.size()) {
+    chunk.resize(std::min(kCopyBytes, end - at));
+    TRUSS_ASSIGN(const std::size_t got, file.pread(chunk, at));
+    must(file.pwrite(ByteView(chunk).substr(0, got), at), "write");
+  }
+  sync_file(file);
+  return begin == end ? Result<>() : check_unchanged(tail(), begin, log.report);
+}
 
+Result<> Wal::Impl::continue_after(const ReadResult& log) {
   // A predecessor that was killed may have left its last records and the tail's name in the
   // kernel's cache only: what we act on from here must outlive a power failure.
-  sync_file(*tail().file);
+  TRUSS_TRY(sync_unconfirmed(log));
   sync_directory(dir);
+  TRUSS_ASSIGN(const std::string begun, begun_block(tail(), log.report.tail_offset));
 
   stray_bytes = log.report.stray_bytes;
   metadata = log.metadata;

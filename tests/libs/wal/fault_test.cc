@@ -110,3 +110,55 @@ TEST_CASE("a log whose write failed can still be closed, as a teardown does") {
   log.wal->append(hard_state(2, 1, 1), {});
   log.wal->close();
 }
+
+namespace {
+
+/// A log whose entry 2 can be read, but is not on disk because its sync has failed.
+struct LogAfterFailedSync : TestLog {
+  void fail_sync(bool with_record) {
+    create(encode_identity({raft::NodeId(1), 2}));
+    if (with_record) wal->record_syncs();
+    save({entry(1, 1, "first")}, hard_state(1, 1, 0));
+    fs.inject([](const testing::SimOp& op) -> std::optional<testing::SimFault> {
+      if (op.kind != testing::OpKind::kSyncData) return std::nullopt;
+      return testing::SimFault::error(EIO);
+    });
+    CHECK_THROWS_AS(save({entry(1, 2, std::string(5000, 'x'))}), testing::SimDeath);
+    fs.inject({});
+  }
+};
+
+}  // namespace
+
+TEST_CASE_FIXTURE(LogAfterFailedSync, "what a log returns after a failed sync is on disk") {
+  SUBCASE("with a sync record") { fail_sync(true); }
+  SUBCASE("without one") { fail_sync(false); }
+  REQUIRE(reopen().entries.size() == 2);
+  save({entry(1, 3, "third")});
+  wal.reset();
+  SeededRandom random(1);
+  fs.crash(random, testing::CrashStyle::kLoseAll);
+  const auto opened = open_and_read(fs, process, dir, {}, options);
+  REQUIRE(opened);
+  CHECK(opened->contents.entries.size() == 3);
+}
+
+TEST_CASE_FIXTURE(LogAfterFailedSync, "a log does not continue after records that have vanished") {
+  fail_sync(true);
+  const ReadResult log = read_log(fs, dir, {}).value();
+  overwrite(kFirstSegment, std::string(512, '\0'), 1024);  // The kernel has dropped a page.
+  open();
+  CHECK_FALSE(wal->resume_after(log));
+}
+
+TEST_CASE("a log that its sync record confirms is not written again") {
+  TestLog log;
+  log.create(encode_identity({raft::NodeId(1), 2}));
+  log.wal->record_syncs();
+  log.save({entry(1, 1, "first")}, hard_state(1, 1, 0));
+  int writes = 0;
+  log.fs.observe([&](const testing::SimOp& op) { writes += op.kind == testing::OpKind::kWrite; });
+  CHECK(log.reopen().entries.size() == 1);
+  log.fs.observe({});
+  CHECK(writes == 0);
+}

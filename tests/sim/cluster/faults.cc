@@ -371,8 +371,8 @@ Faults::Undo Faults::fill_disk(Host& host, bool restart) {
   return [&host] { host.disk.unfill(); };
 }
 
-/// Fails one read, write or sync. After a failed sync the page cache no longer matches the disk, so
-/// the host reboots. Without the reboot, the fault would be a lost write.
+/// Fails one read, write or sync. After a failed sync the page cache no longer matches the disk,
+/// and the member may restart without a reboot.
 void Faults::arm_io_error(Host& host) {
   const OpKind kind = dice_.one_of({OpKind::kRead, OpKind::kWrite, OpKind::kSyncData});
   host.disk.trap = [this, &host, kind,
@@ -380,7 +380,7 @@ void Faults::arm_io_error(Host& host) {
     if (op.kind != kind || --countdown != 0) return std::nullopt;
     cluster_.trace.note(host.name, "EIO at " + op.label());
     host.excuse_exit();
-    if (is_sync(kind)) host.lose_power_at_exit();
+    if (is_sync(kind) && dice_.one_in(2)) host.lose_power_at_exit();
     return SimFault::error(EIO, dice_.below(op.length + 1));
   };
   if (kind == OpKind::kRead) host.kill();  // A member reads its files mostly at startup.
