@@ -194,6 +194,23 @@ TEST_CASE("a restarted member is compared at a revision from after its restart")
   CHECK(logged(cluster, cluster.id(name), "later"));
 }
 
+TEST_CASE("a member that first responds is compared at a revision from after that response") {
+  PeerCluster cluster;
+  put(cluster, "first", "v");
+  const std::string name = cluster.follower();
+  const raft::NodeId member = cluster.id(name);
+  // The leader chooses a revision while the member replicates, but responds to no request.
+  cluster.wire.connects = [&](const std::string&, const std::string& to, bool) {
+    return to != PeerCluster::url(name);
+  };
+  cluster.world.run_for(std::chrono::seconds(20));
+  const std::int64_t revision = put(cluster, "later", "sound");
+  cluster.world.run_for(std::chrono::seconds(1));
+  edit(cluster, name, {revision, "later", "other"});
+  cluster.wire.connects = nullptr;
+  CHECK(found(cluster, member, 1));
+}
+
 TEST_CASE("a compaction reveals a divergence in a running member") {
   PeerCluster cluster;
   REQUIRE(!cluster.leader().empty());

@@ -74,6 +74,7 @@ void DivergenceMonitor::check() {
   if (!member_.status.is_leader || others.empty()) return forget();
   choose_revision();
   const auto round = std::make_shared<Round>(Round{revision_, others, {{member_.id, {}}}, {}});
+  round->is_current = revision_ == store_.current_revision();
   round_ = round;
   poll_members<SlotHashes>(
       others,
@@ -84,25 +85,26 @@ void DivergenceMonitor::check() {
       continue_on(executor_, std::bind_front(&DivergenceMonitor::take_slots, this, round)));
 }
 
-bool DivergenceMonitor::was_restarted(raft::NodeId member, std::uint64_t started) {
+/// Whether this is the first response from the member's current process.
+bool DivergenceMonitor::is_first_response(raft::NodeId member, std::uint64_t started) {
   const auto [known, first] = starts_.emplace(member, started);
-  return !first && std::exchange(known->second, started) != started;
+  return first || std::exchange(known->second, started) != started;
 }
 
-/// A restarted member may have a different database file, so a restart invalidates earlier
-/// comparisons.
+/// A member that has restarted, or was down until now, may differ in any revision up to the current
+/// one. Its first response therefore makes the comparison move to that revision.
 void DivergenceMonitor::take_slots(const SharedRound& round,
                                    std::vector<MemberAnswer<SlotHashes>> answers) {
   bool responded = false;
-  bool restarted = false;
+  bool has_newcomer = false;
   for (auto& [id, answer] : answers) {
     if (!answer || answer->revision != round->revision) continue;
     responded = true;
-    restarted = was_restarted(id, answer->started) || restarted;
+    has_newcomer = is_first_response(id, answer->started) || has_newcomer;
     // A member that is still reading its database responds without slots.
     if (answer->slots.size() == cluster::kSlots) round->slots.push_back({id, *std::move(answer)});
   }
-  if (restarted) {
+  if (has_newcomer && !round->is_current) {
     compare_at(store_.current_revision());
     round_.reset();
     return check();

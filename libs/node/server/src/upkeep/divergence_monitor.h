@@ -16,8 +16,8 @@ namespace truss::server {
 /// On the leader, logs the keys on which a member differs from the majority. It changes nothing,
 /// because a majority can be wrong. It compares per-slot hashes at one revision, then requests the
 /// keys of the slots that differ. Compactions compute these hashes as a side effect, so a full scan
-/// is needed only under a new leader, after a member restarts, or after a long time without
-/// compaction. etcd members do not take part, and no alarm is raised.
+/// is needed only under a new leader, after a member starts or first responds, or after a long time
+/// without compaction. etcd members do not take part, and no alarm is raised.
 ///
 /// Lives on: upkeep executor.
 class DivergenceMonitor {
@@ -42,11 +42,12 @@ class DivergenceMonitor {
     std::vector<MemberSlots> slots;
     std::vector<std::uint32_t> differing;
     std::size_t searched = 0;  ///< how many differing slots are searched for keys
+    bool is_current = false;   ///< `revision` was the newest one when the round began
   };
   using SharedRound = std::shared_ptr<Round>;
 
   void choose_revision();
-  bool was_restarted(raft::NodeId member, std::uint64_t started);
+  bool is_first_response(raft::NodeId member, std::uint64_t started);
   void take_slots(const SharedRound& round, std::vector<MemberAnswer<SlotHashes>> answers);
   void compare(const SharedRound& round, Result<SlotHashes> own);
   void request_keys(const SharedRound& round, const SlotKeysRequest& request, SlotKeys own);
