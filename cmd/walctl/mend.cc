@@ -2,6 +2,7 @@
 #include <ostream>
 
 #include "session.h"
+#include "truss/recovery/lost_commit.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/json_writer.h"
 #include "truss/tool/next.h"
@@ -57,7 +58,17 @@ Result<std::vector<std::string>> recover(Session& session, const std::string& di
   return steps;
 }
 
+/// The marker is checked directly, because a directory that was moved aside gets no forecast.
+Result<> check_no_lost_commit(Session& session, const std::string& dir) {
+  const datadir::DataDir own = datadir::find(session.files, dir);
+  const auto proof =
+      own.member.empty() ? std::nullopt : recovery::load_lost_commit(session.files, own);
+  if (!proof) return {};
+  return fail(Code::kFailedPrecondition, recovery::lost_commit_advice(*proof, own));
+}
+
 Result<int> repair(Session& session, const RepairOptions& options, tool::Console& console) {
+  TRUSS_TRY(check_no_lost_commit(session, options.dir));
   TRUSS_ASSIGN(const auto where, session.locate(options.dir));
   TRUSS_ASSIGN(const auto evidence, session.forecast(options.dir, console));
   auto judgement = waltool::judge(evidence);

@@ -227,6 +227,13 @@ groups:
           summary: The leader {{ $labels.instance }} reports different data on the member with the ID {{ $labels.server_id }}.
           runbook_url: '{{ or $externalLabels.truss_docs "file:///usr/share/doc/truss/docs" }}/guides/alerts.md#trussdatadiffers'
 
+      - alert: TrussWritesLost
+        expr: last_over_time(truss_lost_commit_members[5m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: The cluster of {{ $labels.instance }} has lost committed writes, which another member still holds.
+          runbook_url: '{{ or $externalLabels.truss_docs "file:///usr/share/doc/truss/docs" }}/guides/alerts.md#trusswriteslost'
+
       - alert: TrussMemoryNearLimit
         expr: last_over_time(truss_memory_used_bytes[5m]) / (last_over_time(truss_memory_limit_bytes[5m]) > 0) > 0.9
         for: 10m

@@ -11,6 +11,7 @@ truss_library(recovery
     src/known_peers.cc
     src/wal_coverage.cc
     src/log_gap.cc
+    src/lost_commit.cc
     src/lost_data.cc
     src/opening.cc
     src/peer_download.cc

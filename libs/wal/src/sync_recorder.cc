@@ -16,6 +16,19 @@ void SyncRecorder::start(FileSystem& fs, const std::string& dir, const Identity&
   path_ = join_path(dir, kSyncRecordName);
   background_ = background;
   record_.identity = identity;
+  const auto previous = read_sync_record(fs, dir);
+  if (previous && previous->identity == identity) inherit_terms(previous->log);
+}
+
+/// A reopened log is known only from its snapshot on. Two logs that share an entry also share all
+/// earlier ones, except that every bootstrap and every restore writes its own entries of term 1.
+void SyncRecorder::inherit_terms(LogTerms previous) {
+  if (record_.log.starts.empty()) return;
+  const raft::SnapshotMark first = record_.log.starts.front();
+  if (first.term <= raft::Term(1) || previous.term_at(first.index) != first.term) return;
+  for (const raft::SnapshotMark& start : record_.log.starts) previous.append(start);
+  previous.last_index = record_.log.last_index;
+  record_.log = std::move(previous);
 }
 
 void SyncRecorder::stop() {

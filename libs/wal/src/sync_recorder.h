@@ -36,6 +36,8 @@ class SyncRecorder {
   void forget_resume_point();
 
  private:
+  void inherit_terms(LogTerms previous);
+
   FileSystem* fs_ = nullptr;  ///< null unless started
   std::string path_;
   Executor* background_ = nullptr;

@@ -1,4 +1,4 @@
-"""Follows snapshots.md, snapctl.md, disaster-recovery.md and the restore of several members in point-in-time-restore.md."""
+"""Follows snapshots.md, snapctl.md, disaster-recovery.md, lost-writes.md and the restore of several members in point-in-time-restore.md."""
 import shutil
 
 import pytest
@@ -59,6 +59,19 @@ class TestRecovery(Scenario):
         on_each(self.members, "archive-install-member")
         await_health(self.m1)
         assert [machine.value("/app/owner") for machine in self.members] == ["alice"] * 3
+
+    def test_lost_writes(self):
+        m1, m2, m3 = self.members
+        m3.shell("etcdctl --endpoints 10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379 move-leader $(etcdctl member list | grep m3, | cut -d, -f1)")
+        m1.shell("systemctl stop truss-member; cp -a /var/lib/truss/default old; systemctl start truss-member")
+        m2.shell("systemctl stop truss-member")
+        m3.shell("for i in $(seq 30); do etcdctl put /app/order paid && break; done; systemctl stop truss-member")
+        m1.shell("systemctl stop truss-member; rm -r /var/lib/truss/default; mv old /var/lib/truss/default")
+        on_each([m1, m2], "restore-start")
+        m1.shell("for i in $(seq 30); do etcdctl endpoint health && break; done")
+        m3.shell("systemctl start --no-block truss-member\n"
+                 "for i in $(seq 300); do [ -e /var/lib/truss/default/member/lost-commit ] && exit; sleep 0.1; done; exit 1")
+        assert "- /app/order" in m3.follow("lost-writes-compare")
 
     def test_force_new_cluster(self):
         self.lose_the_quorum()

@@ -177,6 +177,17 @@ tests:
         exp_samples:
           - {labels: '{alertname="TrussDataDiffers", instance="leader"}', value: 1}
 
+  - name: Lost writes are reported at once
+    interval: 1m
+    input_series:
+      - {series: 'truss_lost_commit_members{job="j", instance="notified"}', values: 0 0 1}
+      - {series: 'truss_lost_commit_members{job="j", instance="other"}', values: 0 0 0}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 2m
+        exp_samples:
+          - {labels: '{alertname="TrussWritesLost", instance="notified"}', value: 1}
+
   - name: Memory, with and without a limit
     interval: 1m
     input_series:

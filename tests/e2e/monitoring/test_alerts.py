@@ -9,6 +9,7 @@ import pytest
 
 from e2e.backup.archive import Archive, Clock
 from e2e.cluster.test_database_repair import MARKERS, commit, corrupt, fill
+from e2e.cluster.test_lost_commit import lose_writes
 from e2e.cluster.workloads import exhaust_window
 from e2e.monitoring.prometheus import Prometheus, monitored_cluster, textfile_exporter, validity
 from harness import ETCD, TRUSS, GatewayError, Transient, truss, wait_for
@@ -238,6 +239,14 @@ def test_a_value_that_was_corrupted_under_etcd(lab):
         member.kind = TRUSS
     cluster.start().make_leader(cluster[0])
     Prometheus(lab, {"truss": cluster}).wait_until_firing("TrussDataDiffers", cluster[0], server_id=f"{cluster[2].id:x}")
+
+
+def test_a_rollback_that_has_lost_writes(lab):
+    cluster = monitored_cluster(lab, TRUSS, TRUSS, TRUSS).start()
+    lose_writes(lab, cluster)
+    prometheus = Prometheus(lab, {"truss": cluster[1:]})
+    cluster[0].launch()
+    prometheus.wait_until_firing("TrussWritesLost", cluster[1])
 
 
 def test_keys_that_outgrow_the_memory_limit(lab):

@@ -44,6 +44,7 @@ FAULTS = {
     "TrussCorruptDatabase": MEMBER | {"truss_db_corrupt_pages_total": 1},
     "TrussStorageRepaired": MEMBER | {"truss_storage_last_repair_timestamp_seconds": 1},
     "TrussDataDiffers": MEMBER | {'truss_diverging_keys{server_id="b"}': 1},
+    "TrussWritesLost": MEMBER | {"truss_lost_commit_members": 1},
     "TrussMemoryNearLimit": MEMBER | {"truss_memory_used_bytes": 95, "truss_memory_limit_bytes": 100},
     "TrussMemoryRejections": MEMBER | {"truss_memory_rejections_total": 1},
     "TrussCertificateExpiresSoon": MEMBER | EXPIRED,

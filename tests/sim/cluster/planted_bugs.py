@@ -67,7 +67,7 @@ BUGS = [
         "if (must_sync && BUG) executor_.post([this] { sync(); });\n  if (must_sync && !BUG) sync();", test=CRASH_SWEEP),
     Bug("database-omits-consistent-index", MVCC + "backend/backend_commit.cc",
         "if (batch.consistent_index == 0) return {};", "if (BUG || batch.consistent_index == 0) return {};", test=CRASH_SWEEP),
-    unless_bug("database-does-not-wait-for-wal", SERVER + "node.cc", "state_.backend->set_wal_gate(wal_.get());"),
+    unless_bug("database-does-not-wait-for-wal", SERVER + "node.cc", "state_.backend->set_wal_gate(&gate);"),
     Bug("checkpoint-keeps-compacted-records", MVCC + "checkpoint/segment.cc",
         "if (selected_[read_record()])", "if (selected_[read_record()] || BUG)"),
     Bug("checkpoint-frees-overflow-pages", MVCC + "checkpoint/checkpoint_load.cc",

@@ -339,11 +339,14 @@ TableInputs Inspection::table_inputs(const Settings& config) const {
           .corrupt_database = database_fault.has_value(),
           .repairs_used_up = !admitted,
           .auto_repair = config.auto_repair,
-          .force_new_cluster = config.force_new_cluster};
+          .force_new_cluster = config.force_new_cluster,
+          .lost_commit = lost_commit.has_value()};
 }
 
 Error rejection_for(Case row, const Inspection& found, const Settings& config) {
   switch (row) {
+    case Case::kLostCommit:
+      return {Code::kFailedPrecondition, lost_commit_advice(*found.lost_commit, config.dir())};
     case Case::kWiped:
       return {Code::kFailedPrecondition,
               lost_data_advice(config, found.opening->identity.node_id) +
@@ -389,6 +392,10 @@ Inspection inspect_directory(const Settings& config, const Services& env, Execut
   if (const auto loss = load_lost_data(env.files, config).value_or(std::nullopt)) {
     found.marker = loss->kind == LostData::Kind::kWiped ? TableInputs::Marker::kWiped
                                                         : TableInputs::Marker::kBehind;
+  }
+  if (auto proof = load_lost_commit(env.files, config.dir());
+      proof && applies_to(*proof, found.opening)) {
+    found.lost_commit = std::move(proof);
   }
   Inspector(config, env, progress, found).run();
   return found;

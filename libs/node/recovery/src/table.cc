@@ -23,6 +23,11 @@ bool may_repair_database(const TableInputs& f) { return f.corrupt_database && f.
 constexpr auto kTable = std::to_array<Row>({
     {Case::kInUse, "in-use", "Another process has locked the database or the WAL.", "Exits.",
      kRefuse, [](const TableInputs& f) { return f.in_use; }},
+    {Case::kLostCommit, "lost-commit",
+     "`member/lost-commit` shows that the cluster has lost writes that this member had committed.",
+     "Exits without any repair, unless `--force-new-cluster` is set. [Compare both "
+     "sides](../guides/lost-writes.md).",
+     kRefuse, [](const TableInputs& f) { return f.lost_commit && !f.force_new_cluster; }},
     {Case::kInterruptedRepair, "interrupted-repair",
      "A crash interrupted the replacement of the WAL.",
      "Finishes the replacement by moving the old segments aside.", kFinishRewrite,

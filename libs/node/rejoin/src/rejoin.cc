@@ -89,7 +89,8 @@ bool Rejoin::is_marked_wiped() const {
 }
 
 bool Rejoin::has_data() const {
-  if (is_marked_wiped() && !config_.force_new_cluster) return false;
+  const bool is_kept = config_.force_new_cluster || exists(env_.files, dir_.lost_commit());
+  if (is_marked_wiped() && !is_kept) return false;
   const auto names = env_.files.list(dir_.wal);
   if (!names && names.error().code != Code::kNotFound) return true;  // Startup reports the error.
   const auto is_segment = [](const std::string& name) { return name.ends_with(".wal"); };

@@ -126,6 +126,15 @@ bool has_restored_keys(const Opened& opened, std::int64_t revision) {
          revision - 1 > std::ranges::count_if(opened.entries, std::not_fn(is_startup_entry));
 }
 
+/// The WAL's executor may be overwriting the record, so a failed read is repeated.
+std::optional<wal::SyncRecord> current_sync_record(const ThisMember& member) {
+  constexpr int kAttempts = 3;
+  for (int i = 0; i < kAttempts && !member.config.unsafe_no_fsync; ++i) {
+    if (auto record = wal::read_sync_record(member.env.files, member.dir.wal)) return record;
+  }
+  return std::nullopt;
+}
+
 LostDataGuard::History history_of(const Opened& opened) {
   const auto& removed = opened.membership.removed;
   LostDataGuard::History history{opened.fresh, opened.loss, {removed.begin(), removed.end()}};
@@ -271,10 +280,15 @@ Result<> Node::make_loops(Opened opened) {
   auto log = log_in_memory(opened);
   wal_ = std::make_unique<WalThread>(
       WalThread::Parts{*member_, *wal_executor_, std::move(opened.wal), opened.hard_state});
-  state_.backend->set_wal_gate(wal_.get());
+  commit_gate_ =
+      std::make_unique<CommitGate>(*wal_, *backend_executor_, env_.files, member_->dir.wal);
+  // Without syncs, the sync record is not maintained.
+  mvcc::WalGate& gate =
+      config().unsafe_no_fsync ? static_cast<mvcc::WalGate&>(*wal_) : *commit_gate_;
+  state_.backend->set_wal_gate(&gate);
   const FaultDetector::Database database{*backend_executor_, state_.backend->metrics()};
-  RaftPolicies::Dependencies policies{waiters_, *state_.lessor, *removal_, history_of(opened),
-                                      database};
+  RaftPolicies::Dependencies policies{
+      waiters_, *state_.lessor, *removal_, history_of(opened), database, opened.commit_is_inferred};
   TRUSS_ASSIGN(raft_, RaftLoop::create({*member_, *raft_executor_, *wal_, std::move(log),
                                         snapshot.index, std::move(policies)}));
   snapshots_.reset(new Snapshots(
@@ -288,6 +302,11 @@ Result<> Node::make_loops(Opened opened) {
   raft_->apply_to(*apply_);
   peer_rpc_.counts().last_unix_seconds =
       Quarantine(env_.files, env_.runtime.clock(), configured_).last_repair_seconds();
+  serve_raft_extensions();
+  return {};
+}
+
+void Node::serve_raft_extensions() {
   peer_rpc_.handle(kLeaseTimesExtension,
                    [this](const std::string& times, PeerRpcService::Reply reply) {
                      raft_->policies().leases.take_over(times, std::move(reply));
@@ -297,7 +316,18 @@ Result<> Node::make_loops(Opened opened) {
       reply(raft_->policies().lost_data.respond(request));
     });
   });
-  return {};
+  peer_rpc_.handle(kLostCommitExtension, [this](std::string report, PeerRpcService::Reply reply) {
+    raft_->mailbox().run([this, body = std::move(report), done = std::move(reply)]() mutable {
+      done(raft_->policies().lost_commit.receive_report(body));
+    });
+  });
+  peer_rpc_.handle(
+      commit_check::kExtension, [this](std::string request, PeerRpcService::Reply reply) {
+        raft_->mailbox().run([this, record = current_sync_record(*member_),
+                              body = std::move(request), done = std::move(reply)]() mutable {
+          done(raft_->policies().lost_commit.respond(body, record));
+        });
+      });
 }
 
 void Node::make_requests() {

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "apply/apply_loop.h"
+#include "consensus/commit_gate.h"
 #include "repair/database_donor.h"
 #include "repair/online_repair.h"
 #include "serve/downgrade_requests.h"
@@ -71,6 +72,7 @@ class Node final : public Server {
   void close_storage();
   Result<> open_store(const Opened& opened);
   Result<> make_loops(Opened opened);
+  void serve_raft_extensions();
   void make_requests();
   void make_upkeep();
   void connect_peers();
@@ -107,6 +109,7 @@ class Node final : public Server {
   std::unique_ptr<mvcc::CheckpointWriter> checkpoint_writer_;
 
   std::unique_ptr<WalThread> wal_;
+  std::unique_ptr<CommitGate> commit_gate_;
   std::unique_ptr<RaftLoop> raft_;
   std::unique_ptr<Snapshots> snapshots_;
 

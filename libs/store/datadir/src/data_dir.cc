@@ -41,9 +41,10 @@ DataDir DataDir::in_member(const std::string& member_dir) {
 bool DataDir::is_marker(std::string_view name) {
   // With an empty `member`, the paths are bare file names.
   const DataDir names;
-  return name.starts_with(names.lost_data()) || name == names.wal_location() ||
-         name == names.authoritative() || name == names.rejoin_as_voter() ||
-         name == names.rejoin_as_learner() || name == names.remember_undo();
+  return name.starts_with(names.lost_data()) || name == names.lost_commit() ||
+         name == names.wal_location() || name == names.authoritative() ||
+         name == names.rejoin_as_voter() || name == names.rejoin_as_learner() ||
+         name == names.remember_undo();
 }
 
 DataDir find(FileSystem& fs, const std::string& path) {

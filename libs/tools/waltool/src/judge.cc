@@ -64,6 +64,14 @@ class Judge {
                                          : repairable_verdict());
   }
 
+  /// The directory may hold the only copy of writes that its cluster has lost.
+  Judgement forbid_repair() {
+    out_.why = {"the cluster has lost writes that this member had committed"};
+    explain();
+    out_.repair.kind = RepairKind::kRefused;
+    return conclude(Verdict::kUnknown);
+  }
+
   /// Returns the judgement of a WAL that is_intact(). `why` comes before the other reasons.
   Judgement conclude_intact(Verdict verdict, RepairKind kind, std::vector<std::string> why) {
     out_.why = std::move(why);
@@ -415,6 +423,7 @@ int verdict_exit_code(Verdict verdict) {
 }
 
 Judgement judge(const Evidence& evidence) {
+  if (evidence.member_ends_at(Case::kLostCommit)) return Judge(evidence).forbid_repair();
   if (auto before = judge_before(evidence)) return *std::move(before);
   return Judge(evidence).run();
 }

@@ -7,7 +7,7 @@
 namespace truss::recovery {
 namespace {
 
-constexpr int kCombinations = 5 * 5 * 3 << 10;
+constexpr int kCombinations = 5 * 5 * 3 << 11;
 
 TableInputs combination(int number) {
   const auto take = [&number](int values) {
@@ -17,10 +17,10 @@ TableInputs combination(int number) {
   };
   TableInputs f{static_cast<TableInputs::Opening>(take(5)), static_cast<TableInputs::Wal>(take(5)),
                 static_cast<TableInputs::Marker>(take(3))};
-  static_assert(sizeof(TableInputs) == 13, "a new fact must be enumerated");
+  static_assert(sizeof(TableInputs) == 14, "a new fact must be enumerated");
   for (bool* flag : {&f.in_use, &f.rewrite_interrupted, &f.is_copy, &f.record_is_ahead,
                      &f.restored_backup, &f.foreign_database, &f.corrupt_database,
-                     &f.repairs_used_up, &f.auto_repair, &f.force_new_cluster}) {
+                     &f.repairs_used_up, &f.auto_repair, &f.force_new_cluster, &f.lost_commit}) {
     *flag = take(2) == 1;
   }
   return f;
@@ -29,7 +29,7 @@ TableInputs combination(int number) {
 /// States the safety rules without the table's order or its helper functions.
 bool is_allowed(Action action, const TableInputs& f) {
   using enum TableInputs::Wal;
-  if (f.in_use) return false;
+  if (f.in_use || (f.lost_commit && !f.force_new_cluster)) return false;
   if (f.rewrite_interrupted) return action == Action::kFinishRewrite;
   if (f.opening != TableInputs::Opening::kFails && (f.wal == kNeedsNoRepair || f.is_copy))
     return action == Action::kStart &&

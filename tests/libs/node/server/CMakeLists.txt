@@ -18,6 +18,7 @@ truss_test(server
     join_test.cc
     lease_forward_test.cc
     lease_stall_test.cc
+    lost_commit_test.cc
     lost_data_test.cc
     newcomer_test.cc
     online_repair_test.cc

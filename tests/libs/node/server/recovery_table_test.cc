@@ -131,6 +131,12 @@ struct Example {
 const std::map<std::string, Example>& examples() {
   static const std::map<std::string, Example> all = {
       {"in-use", {kRefuses, [](Directory& d) { d.start({"a"}); }}},
+      {"lost-commit",
+       {kRefuses,
+        [](Directory& d) {
+          corrupt_entry(d.disk(), "applied");
+          write_file(d.disk(), d.config().dir().lost_commit(), "");
+        }}},
       {"interrupted-repair",
        {kRepairs,
         [](Directory& d) {

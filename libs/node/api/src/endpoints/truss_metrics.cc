@@ -63,6 +63,9 @@ void add_repairs(MetricsText& out, const server::Counters& c) {
 }
 
 void add_divergence(MetricsText& out, const server::Counters& c) {
+  out.gauge("truss_lost_commit_members",
+            "Number of members that are known to hold committed writes which the cluster has lost.",
+            static_cast<double>(c.lost_commit_holders));
   for (const server::DivergingKeys& d : c.diverging_keys) {
     out.gauge(
         "truss_diverging_keys",

@@ -51,6 +51,7 @@ class LostDataGuard {
 
   /// Returns what the member may do in its current state.
   const lost_data::Permissions& may() const { return may_; }
+  const lost_data::State& state() const { return state_; }
   /// Returns true if raft must not process `message` now. Call it for every message.
   bool intercepts(const raft::Message& message);
   void tick() { handle(lost_data::Event::kTick, observe()); }

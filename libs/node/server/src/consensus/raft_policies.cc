@@ -10,6 +10,7 @@ namespace truss::server {
 
 RaftPolicies::RaftPolicies(RaftContext& raft, Dependencies dependencies)
     : lost_data(raft, dependencies.removal, std::move(dependencies.history)),
+      lost_commit(raft, lost_data, dependencies.commit_is_inferred),
       early_transfer([&raft](raft::Message transfer) {
         raft.mailbox.run([&raft, message = std::move(transfer)] { raft.step(message); });
       }),
@@ -44,7 +45,7 @@ bool RaftPolicies::admit_inbound(raft::Message& message) {
   // 1. Safety comes first, because a member that may have lost data must not act on the message. A
   //    leadership transfer to this member waits for the first heartbeat, which can reveal a loss.
   if (!early_transfer.admit(message, raft_.term())) return false;
-  if (lost_data.intercepts(message)) return false;
+  if (lost_data.intercepts(message) || lost_commit.intercepts(message)) return false;
   // 2. The observers precede the limits, because a message that is dropped for lack of memory or
   //    disk space still shows that its sender is alive.
   faults.observe(message);
@@ -170,6 +171,7 @@ void RaftPolicies::before_tick(MonoTime now, Duration lateness) {
   if (!status.disk_full) responder.throttle().record_space();
   status.raft_queued_bytes = backlog.unsynced().bytes() + raft_.log->payload_bytes();
   lost_data.tick();
+  lost_commit.tick();
   read_quorum.tick();
 }
 

@@ -13,6 +13,7 @@
 #include "consensus/lease_handover.h"
 #include "consensus/local_proposals.h"
 #include "consensus/log_retention.h"
+#include "consensus/lost_commit_guard.h"
 #include "consensus/lost_data_guard.h"
 #include "consensus/outdated_acks.h"
 #include "consensus/planned_stop.h"
@@ -47,6 +48,7 @@ class RaftPolicies {
     Removal& removal;
     LostDataGuard::History history;
     FaultDetector::Database database;
+    bool commit_is_inferred = false;  ///< see LostCommitGuard
   };
   RaftPolicies(RaftContext& raft, Dependencies dependencies);
 
@@ -81,6 +83,7 @@ class RaftPolicies {
   void on_peer_down(raft::NodeId peer);
 
   LostDataGuard lost_data;
+  LostCommitGuard lost_commit;
   EarlyTransfer early_transfer;
   FaultMonitor faults;
   EntryBacklog backlog;

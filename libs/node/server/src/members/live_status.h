@@ -45,7 +45,8 @@ struct LiveStatus {
   std::atomic<MonoTime> etcd_renews_until{};
   /// Until this time, a missing leader is due to a leadership transfer.
   std::atomic<MonoTime> transfer_until{};
-  std::atomic<std::uint64_t> raft_queued_bytes{0};  ///< see Counters
+  std::atomic<std::uint64_t> raft_queued_bytes{0};    ///< see Counters
+  std::atomic<std::uint64_t> lost_commit_holders{0};  ///< see Counters
   StallRecord stalls;
   PendingRevocations revocations;
 

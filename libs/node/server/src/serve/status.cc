@@ -102,6 +102,7 @@ Counters MaintenanceRequests::counters() const {
   c.apply_times = &member_.status.apply_times;
   c.auth_revision = p_.auth_store.revision();
   c.diverging_keys = p_.diverging_keys();
+  c.lost_commit_holders = member_.status.lost_commit_holders;
   c.database_repairs = p_.repairs.database_repairs;
   c.wal_repairs = p_.repairs.wal_repairs;
   c.repair_fetched_bytes = p_.repairs.fetched_bytes;

@@ -10,6 +10,7 @@
 #include "truss/cluster/membership.h"
 #include "truss/common/check.h"
 #include "truss/raft/codec.h"
+#include "truss/recovery/lost_commit.h"
 #include "truss/recovery/lost_data.h"
 #include "truss/recovery/quarantine.h"
 #include "truss/recovery/recovery.h"
@@ -173,7 +174,9 @@ Result<> check_advertised(const Config& config, const std::vector<std::string>& 
 Result<> make_directory(const Config& config, FileSystem& files, Process& process,
                         Executor& allocator, Opened& opened) {
   opened.fresh = true;
-  TRUSS_TRY(clear_lost_data(files, config));  // The marker describes a WAL that is gone.
+  // These markers describe a WAL that is gone.
+  TRUSS_TRY(clear_lost_data(files, config));
+  TRUSS_TRY(clear_lost_commit(files, opened.dir));
   TRUSS_TRY(make_durable_dirs(files, opened.dir.snap));
   TRUSS_TRY(make_durable_dirs(files, parent_path(opened.dir.wal)));
   TRUSS_ASSIGN(opened.wal,
@@ -378,6 +381,9 @@ Result<Opened> reopen(OpenPlan plan, bool force, const Config& config, ClusterIn
   }
   if (log.repaired) logger.info("repaired WAL", {{"path", std::string_view(dir.wal)}});
   opened.wal = std::move(log.wal);
+  opened.commit_is_inferred =
+      plan.db.meta.consistent_index > log.contents.hard_state.commit.value() ||
+      exists(files, dir.quarantine());
   raise_commit(plan.db.meta.consistent_index, log.contents, logger);
   opened.hard_state = log.contents.hard_state;
   opened.entries = std::move(log.contents.entries);
@@ -402,6 +408,8 @@ Result<Opened> reopen(OpenPlan plan, bool force, const Config& config, ClusterIn
     opened.loss.reset();
     TRUSS_TRY(clear_lost_data(files, config));
   }
+  // With this marker, the recovery table allows a start only after an operator has chosen a side.
+  TRUSS_TRY(clear_lost_commit(files, dir));
   record_wal_origin(opened, plan.db.foreign, env);
   return opened;
 }

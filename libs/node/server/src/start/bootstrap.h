@@ -32,6 +32,8 @@ struct Opened {
   std::optional<StartingRoot> db_root{};     ///< the newest of the db, if it was proved sound
   std::vector<Member> fetched{};  ///< of the cluster that is joined; none of them in the log yet
   std::optional<wal::ResumePoint> wal_skipped_to{};  ///< see OpenPlan
+  /// The commit index may stem from the database, or from a peer that has supplied a repair.
+  bool commit_is_inferred = false;
 };
 
 /// Opens an existing data directory, or makes one for a new member. A new cluster is founded in it

@@ -2,6 +2,7 @@
 
 #include <optional>
 
+#include "truss/recovery/lost_commit.h"
 #include "truss/recovery/opening.h"
 #include "truss/recovery/startup_repair.h"
 #include "truss/recovery/table.h"
@@ -29,6 +30,7 @@ struct Inspection {
 
   Result<OpenPlan> opening;  ///< how to open the files as they are, or why that is impossible
   TableInputs::Marker marker = TableInputs::Marker::kNone;
+  std::optional<LostCommit> lost_commit{};  ///< set if that marker file describes these files
 
   // The remaining facts are gathered only if the directory cannot be opened or its WAL is in doubt.
   bool in_use = false;

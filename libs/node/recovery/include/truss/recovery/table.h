@@ -42,11 +42,13 @@ struct TableInputs {
   bool repairs_used_up = false;
   bool auto_repair = true;
   bool force_new_cluster = false;
+  bool lost_commit = false;  ///< `member/lost-commit` describes these files
 };
 
 /// The rows of the table, in its order.
 enum class Case : std::uint8_t {
   kInUse,
+  kLostCommit,
   kInterruptedRepair,
   kWiped,
   kCatchingUp,

@@ -107,6 +107,8 @@ struct Counters {
   const ApplyTimes* apply_times = nullptr;  ///< lives as long as the server
   /// On the leader, the latest result for each member whose data could be compared.
   std::vector<DivergingKeys> diverging_keys;
+  /// The members that are known to hold committed writes which the cluster has lost.
+  std::uint64_t lost_commit_holders = 0;
   std::uint64_t database_repairs = 0;
   std::uint64_t wal_repairs = 0;
   std::uint64_t repair_fetched_bytes = 0;

@@ -35,6 +35,8 @@ struct DataDir {
   std::string lost_data() const { return join_path(member, "lost-data"); }
   /// The intact entries that followed the lost ones.
   std::string stranded_entries() const { return lost_data() + ".entries"; }
+  /// The member has committed entries that its cluster has lost.
+  std::string lost_commit() const { return join_path(member, "lost-commit"); }
   /// The operator has declared this member's data to be the cluster's.
   std::string authoritative() const { return join_path(member, "authoritative"); }
   /// An earlier release has raised an alarm because the disk was full.

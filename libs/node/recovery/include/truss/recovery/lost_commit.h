@@ -1,0 +1,48 @@
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "truss/recovery/opening.h"
+#include "truss/recovery/settings.h"
+
+/// A member that holds committed entries which its cluster has lost stops, and writes the marker
+/// file `member/lost-commit`. The directory may be the only copy of those entries, so no start and
+/// no repair changes it until an operator has chosen one side. Thread: any.
+namespace truss::recovery {
+
+/// The request is an encoded LostCommit without its peers, and the response is empty.
+inline constexpr const char* kLostCommitExtension = "lost-commit";
+
+struct LostCommit {
+  raft::NodeId member{};  ///< the member that holds the entries
+  ClusterId cluster{};
+  raft::Index commit{};  ///< that member's commit index
+  raft::NodeId leader{};
+  raft::Term leader_term{};
+  raft::Index conflict{};       ///< a committed entry that the leader lacks or contradicts
+  std::vector<Member> peers{};  ///< the IDs and peer URLs of the members to notify
+
+  std::string encode() const;
+  /// Returns nullopt if the bytes are malformed or name no member.
+  static std::optional<LostCommit> decode(ByteView bytes);
+  /// Returns the request that notifies a peer.
+  cluster::ExtensionRequest report() const;
+};
+
+/// Replaces the marker file atomically. The file is durable on return.
+Result<> save_lost_commit(FileSystem& files, const DataDir& dir, const LostCommit& proof);
+/// Returns nullopt if there is no marker file. An unreadable file yields a value without a member.
+std::optional<LostCommit> load_lost_commit(FileSystem& files, const DataDir& dir);
+/// Removes the marker file, if there is one. The removal is durable on return.
+Result<> clear_lost_commit(FileSystem& files, const DataDir& dir);
+
+/// Whether the marker still describes the files, which `opening` has examined. It does not after
+/// `walctl reset-members` has changed both IDs, or after a restore has replaced the WAL.
+bool applies_to(const LostCommit& proof, const Result<OpenPlan>& opening);
+
+/// Returns one line that says why the member does not serve, and what to do.
+std::string lost_commit_advice(const LostCommit& proof, const DataDir& dir);
+
+}  // namespace truss::recovery

@@ -1,0 +1,82 @@
+#include "truss/recovery/lost_commit.h"
+
+#include "truss/common/file_writes.h"
+#include "truss/common/message.h"
+
+namespace truss::recovery {
+namespace {
+
+constexpr std::uint64_t kMaxLostCommitBytes = 1 << 20;
+constexpr std::size_t kMaxNotifiedPeers = 256;
+
+constexpr auto kNotifiedPeerLayout = [](auto& peer, auto& field) {
+  field(1, peer.id);
+  field(2, peer.peer_urls);
+};
+
+constexpr auto kLostCommitLayout = [](auto& proof, auto& field) {
+  field(1, proof.member);
+  field(2, proof.cluster);
+  field(3, proof.commit);
+  field(4, proof.leader);
+  field(5, proof.leader_term);
+  field(6, proof.conflict);
+  field(7, proof.peers, kNotifiedPeerLayout, kMaxNotifiedPeers);
+};
+
+}  // namespace
+
+std::string LostCommit::encode() const { return encode_proto(*this, kLostCommitLayout); }
+
+std::optional<LostCommit> LostCommit::decode(ByteView bytes) {
+  auto proof = decode_proto<LostCommit>(bytes, kLostCommitLayout);
+  if (!proof || proof->member == raft::kNoNode) return std::nullopt;
+  return proof;
+}
+
+cluster::ExtensionRequest LostCommit::report() const {
+  LostCommit sent = *this;
+  sent.peers.clear();
+  return {cluster, kLostCommitExtension, sent.encode()};
+}
+
+Result<> save_lost_commit(FileSystem& files, const DataDir& dir, const LostCommit& proof) {
+  return replace_file(files, dir.lost_commit(), proof.encode());
+}
+
+std::optional<LostCommit> load_lost_commit(FileSystem& files, const DataDir& dir) {
+  if (!exists(files, dir.lost_commit())) return std::nullopt;
+  const std::string bytes = read_file(files, dir.lost_commit(), kMaxLostCommitBytes).value_or("");
+  return LostCommit::decode(bytes).value_or(LostCommit());
+}
+
+Result<> clear_lost_commit(FileSystem& files, const DataDir& dir) {
+  if (!exists(files, dir.lost_commit())) return {};
+  TRUSS_TRY(files.remove(dir.lost_commit()));
+  return files.sync_dir(dir.member);
+}
+
+bool applies_to(const LostCommit& proof, const Result<OpenPlan>& opening) {
+  if (!opening || opening->wal_in_doubt || proof.member == raft::kNoNode) return true;
+  const bool has_new_ids = opening->identity.node_id != proof.member &&
+                           opening->identity.cluster_id != proof.cluster.value();
+  const bool is_restored = opening->log && opening->start().term == kBootstrapTerm &&
+                           opening->log->hard_state.term <= kBootstrapTerm;
+  return !has_new_ids && !is_restored;
+}
+
+std::string lost_commit_advice(const LostCommit& proof, const DataDir& dir) {
+  const std::string evidence = proof.member == raft::kNoNode
+                                   ? ""
+                                   : " (leader " + id_text(proof.leader) + " of term " +
+                                         std::to_string(proof.leader_term.value()) +
+                                         " lacks the committed entry " +
+                                         std::to_string(proof.conflict.value()) + ")";
+  return dir.lost_commit() + ": the cluster has lost writes that this member had committed" +
+         evidence +
+         "; this directory may be their only copy, so the member neither serves nor repairs it; "
+         "save both this directory and a snapshot of the cluster, and compare them (see "
+         "docs/guides/lost-writes.md)";
+}
+
+}  // namespace truss::recovery

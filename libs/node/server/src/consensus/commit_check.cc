@@ -1,0 +1,95 @@
+#include "consensus/commit_check.h"
+
+#include <algorithm>
+
+#include "truss/common/message.h"
+
+namespace truss::server::commit_check {
+namespace {
+
+constexpr auto kRequestLayout = [](auto& request, auto& field) {
+  field(1, request.from);
+  field(2, request.leader);
+  field(3, request.term);
+  field(4, request.index);
+};
+
+constexpr auto kResponseLayout = [](auto& response, auto& field) {
+  field(1, response.origin);
+  field(2, response.leads);
+  field(3, response.last_index);
+  field(4, response.commit.index);
+  field(5, response.commit.term);
+  field(6, response.term);
+  field(7, response.checksum);
+};
+
+/// Whether no log can hold both the committed entries and the leader's `entry`.
+bool contradicts(const CommittedLog& log, raft::SnapshotMark entry) {
+  // etcd states the term 0 for an entry that it has compacted.
+  if (entry.term == raft::Term()) return false;
+  if (entry.index > log.last.index) return entry.term < log.last.term;
+  const raft::Term own = log.term_at(entry.index);
+  return own == raft::Term() ? entry.term > log.last.term : entry.term != own;
+}
+
+}  // namespace
+
+std::string Request::encode() const { return encode_proto(*this, kRequestLayout); }
+
+std::optional<Request> Request::decode(ByteView bytes) {
+  return decode_proto<Request>(bytes, kRequestLayout);
+}
+
+std::string Response::encode() const { return encode_proto(*this, kResponseLayout); }
+
+std::optional<Response> Response::decode(ByteView bytes) {
+  return decode_proto<Response>(bytes, kResponseLayout);
+}
+
+std::optional<Conflict> find_conflict(const CommittedLog& log, raft::SnapshotMark committed) {
+  if (!contradicts(log, committed)) return std::nullopt;
+  return Conflict{std::min(committed.index, log.last.index), true};
+}
+
+std::optional<Conflict> find_conflict(const CommittedLog& log, const raft::Message& message) {
+  const auto conflict_at = [&](raft::Index index) {
+    const raft::Index own = std::min(index, log.last.index);
+    return Conflict{own, own <= message.commit};
+  };
+  if (message.type == raft::MessageType::kSnap) {
+    const raft::SnapshotMetadata& snapshot = message.snapshot.metadata;
+    return find_conflict(log, raft::SnapshotMark{snapshot.index, snapshot.term});
+  }
+  if (message.type != raft::MessageType::kApp) return std::nullopt;
+  if (contradicts(log, {message.index, message.log_term})) {
+    return conflict_at(message.index);
+  }
+  for (const raft::Entry& entry : message.entries) {
+    if (entry.index > log.last.index) break;
+    if (contradicts(log, {entry.index, entry.term}) || log.has_other_data(entry)) {
+      return conflict_at(entry.index);
+    }
+  }
+  return std::nullopt;
+}
+
+std::optional<Conflict> find_conflict(raft::SnapshotMark last,
+                                      std::optional<std::uint32_t> checksum,
+                                      const Response& response) {
+  if (!response.leads) return std::nullopt;
+  const bool lacks = response.last_index < last.index;
+  const bool other_term = response.term != raft::Term() && response.term != last.term;
+  // Members that have forgotten their votes can elect a second leader of a term.
+  const bool other_data = checksum && response.checksum && checksum != response.checksum;
+  if (!lacks && !other_term && !other_data) return std::nullopt;
+  return Conflict{last.index, last.index <= response.commit.index};
+}
+
+Cause cause_of_conflict(Origin own, Origin leader, bool leader_is_member) {
+  if (own == Origin::kBootstrapped && leader == Origin::kChosen) return Cause::kNotRestored;
+  const bool leader_was_replaced = leader == Origin::kBootstrapped || !leader_is_member;
+  return own == Origin::kChosen && leader_was_replaced ? Cause::kFormerCluster : Cause::kLostCommit;
+}
+
+}  // namespace truss::server::commit_check

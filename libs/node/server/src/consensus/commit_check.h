@@ -1,0 +1,98 @@
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+
+#include "truss/raft/snapshot_mark.h"
+#include "truss/raft/types.h"
+
+/// Decides whether a leader lacks or contradicts the entries that a member has committed. All
+/// functions are pure. The argument below needs a leader of at least the member's term, unless
+/// the leader has committed its side of the conflict too.
+///
+/// Why no correct cluster has such a conflict:
+/// 1. A member learns of a commit from a leader whose term it has adopted. Its committed entries
+///    were therefore committed in its own term or an earlier one.
+/// 2. A leader has every entry that was committed in an earlier term (raft paper §5.4.3), and it
+///    has the entries that it has committed itself.
+/// 3. A leader never changes an entry during its term. What a message says about an entry thus
+///    stays true, however late or often the message arrives.
+/// 4. The terms in a log never decrease, and an index and a term identify one entry.
+///
+/// The end of a leader's log and its commit index do change, so a message proves nothing by them.
+/// Only a response to a request that was sent after the member's commit shows a missing entry.
+namespace truss::server::commit_check {
+
+/// The request is a Request, and the response is a Response.
+inline constexpr const char* kExtension = "commit-check";
+
+/// How a member's log began.
+enum class Origin : std::uint8_t {
+  kOther,         ///< the member has joined its cluster, or the origin is unknown
+  kBootstrapped,  ///< the member is one of the initial members, and was never restored
+  kChosen,        ///< a restore or --force-new-cluster has chosen the member's data
+};
+
+/// Asks the leader of `term` about the entry at `index`.
+struct Request {
+  raft::NodeId from{};
+  raft::NodeId leader{};
+  raft::Term term{};
+  raft::Index index{};
+
+  std::string encode() const;
+  static std::optional<Request> decode(ByteView bytes);
+};
+
+struct Response {
+  Origin origin = Origin::kOther;
+  /// Whether the responder is still the requested leader. Otherwise the following fields are empty.
+  bool leads = false;
+  raft::Index last_index{};
+  raft::SnapshotMark commit{};              ///< the leader's last committed entry
+  raft::Term term{};                        ///< of the requested entry; 0 if unknown
+  std::optional<std::uint32_t> checksum{};  ///< of that entry's data, if it is still in memory
+
+  std::string encode() const;
+  static std::optional<Response> decode(ByteView bytes);
+};
+
+/// The committed part of a member's log.
+struct CommittedLog {
+  raft::SnapshotMark last;
+  /// Returns 0 for a compacted entry.
+  std::function<raft::Term(raft::Index)> term_at;
+  /// Whether the member has a client's request with this index and term, but with other data.
+  std::function<bool(const raft::Entry&)> has_other_data;
+};
+
+struct Conflict {
+  raft::Index index;  ///< of an entry that the member has committed
+  /// Whether the leader has committed its side too. The conflict then does not depend on point 1.
+  bool committed = false;
+
+  friend bool operator==(const Conflict&, const Conflict&) = default;
+};
+
+/// Examines an entry that the leader has committed.
+std::optional<Conflict> find_conflict(const CommittedLog& log, raft::SnapshotMark committed);
+/// Examines an append or a snapshot. Other messages describe no entry.
+std::optional<Conflict> find_conflict(const CommittedLog& log, const raft::Message& message);
+/// Examines the response about `last`, the last committed entry. `checksum` is set if that entry is
+/// a client's request.
+std::optional<Conflict> find_conflict(raft::SnapshotMark last,
+                                      std::optional<std::uint32_t> checksum,
+                                      const Response& response);
+
+enum class Cause : std::uint8_t {
+  kLostCommit,
+  kNotRestored,    ///< the cluster was restored with the same IDs, but without this member
+  kFormerCluster,  ///< the leader belongs to the cluster that a restore or a forced start replaced
+};
+
+/// Explains a conflict. An operator who restores or forces a cluster gives up entries on purpose.
+Cause cause_of_conflict(Origin own, Origin leader, bool leader_is_member);
+
+}  // namespace truss::server::commit_check

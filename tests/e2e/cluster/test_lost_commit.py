@@ -1,0 +1,118 @@
+"""A member that holds committed writes which its cluster has lost stops, and nothing overwrites its files."""
+import shutil
+
+import pytest
+
+from harness import ETCD, TRUSS, snapctl, truss, wait_for, walctl
+from harness.faults import overwrite
+from harness.plugin import Scenario
+
+REPORT = "the cluster has lost writes"
+METRIC = "truss_lost_commit_members"
+
+
+def lose_writes(lab, cluster):
+    """Leaves the first member stopped with the only copy of 20 keys, and the other two running."""
+    holder, lagging, reverted = cluster
+    cluster.make_leader(holder)
+    copy = lab.unique_path("copy")
+    reverted.stop()
+    shutil.copytree(reverted.data, copy)
+    reverted.start()
+    lagging.stop()
+    for number in range(20):
+        holder.put(f"lost{number}", "value")
+    for member in reverted, holder:
+        member.stop()
+    reverted.wipe()
+    shutil.copytree(copy, reverted.data)
+    for member in lagging, reverted:
+        member.launch()
+    for member in lagging, reverted:
+        member.wait_serving()
+
+
+def contents(member):
+    return {path: hash(path.read_bytes()) for path in member.data.rglob("*") if path.is_file()}
+
+
+def assert_stops(member, text, *flags):
+    assert member.launch(*flags).wait() == 1 and text in member.last_line, member.last_line
+
+
+class TestLostCommit(Scenario):
+    def prepare(self):
+        self.cluster = self.lab.cluster(TRUSS, TRUSS, TRUSS, flags=["--snapshot-count=20", "--snapshot-catchup-entries=5"])
+        self.holder, *self.majority = self.cluster
+        self.holder_id = self.holder.id
+        lose_writes(self.lab, self.cluster)
+        for number in range(80):  # The leader compacts its log.
+            self.majority[0].put(f"new{number}", "value")
+
+    def test_the_holder_stops_and_the_majority_reports_the_loss(self):
+        assert [member.metrics()[METRIC] for member in self.majority] == [0, 0]
+        assert_stops(self.holder, REPORT)
+        for member in self.majority:
+            member.wait_for_log(REPORT)
+            assert member.metrics()[METRIC] == 1
+        assert "alarms" not in self.majority[0].call("maintenance/alarm")
+        self.majority[0].put("after", "value")
+
+    def test_both_sides_can_be_compared(self):
+        assert "- lost19 " in snapctl("diff", self.holder.data, self.majority[0].endpoint, code=1).out
+
+    def test_no_start_and_no_repair_changes_the_files(self):
+        shutil.copytree(self.holder.data, self.lab.dir / "saved")
+        overwrite(self.holder.wal_files[0], 600, b"corrupt")
+        before = contents(self.holder)
+        for flags in [], ["--rejoin"]:
+            assert_stops(self.holder, REPORT, *flags)
+        for command in "fsck", "repair":
+            result = walctl(command, self.holder.data, code=None)
+            assert result.code != 0 and REPORT in result.out + result.err
+        assert contents(self.holder) == before
+
+    def test_the_holder_returns_with_rejoin_on_an_empty_directory(self):
+        self.holder.wipe()
+        self.holder.launch("--rejoin").wait_for_log("is a voting member again")
+        wait_for(lambda: [member.metrics()[METRIC] for member in self.majority] == [0, 0], "the end of the report")
+
+    def test_reset_members_chooses_the_saved_directory(self):
+        chosen = self.lab.member(TRUSS, name="chosen", data=self.lab.dir / "saved", start=False)
+        walctl("reset-members", chosen.data, "--name=chosen", f"--initial-cluster=chosen={chosen.peer_url}")
+        assert chosen.start().count() == 20 and not (chosen.data / "member/lost-commit").exists()
+
+
+def test_a_member_notices_that_an_etcd_leader_lacks_its_writes(lab):
+    cluster = lab.cluster(truss("3.4"), ETCD, ETCD)
+    lose_writes(lab, cluster)
+    assert_stops(cluster[0], REPORT)
+    cluster[1].put("after", "value")
+
+
+@pytest.mark.parametrize("rollback", [False, True], ids=["alone", "and-a-later-rollback"])
+def test_a_restore_with_the_same_ids_raises_no_alarm(lab, rollback):
+    cluster = lab.cluster(TRUSS, TRUSS, TRUSS)
+    late, *early = cluster
+
+    def restore(member):
+        member.wipe()
+        snapctl("restore", lab.dir / "saved.db", *member.identity_flags)
+    snapctl("save", lab.dir / "saved.db", "--endpoints", late.endpoint)
+    for number in range(20):
+        late.put(f"abandoned{number}", "value")
+    for member in *cluster.followers(), cluster.leader():
+        member.kill()
+    for member in early:
+        restore(member)
+        member.launch()
+    for member in early:
+        member.wait_serving()
+    if not rollback:
+        assert_stops(late, "was restored from a backup")
+    restore(late)
+    late.start()
+    assert [(member.metrics()[METRIC], REPORT in member.log) for member in cluster] == [(0, False)] * 3
+    if rollback:
+        lose_writes(lab, cluster)
+        assert_stops(late, REPORT)
