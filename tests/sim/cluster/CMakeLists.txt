@@ -17,6 +17,7 @@ add_library(truss_simulator STATIC
   promises.cc
   raft_check.cc
   resource_check.cc
+  rollback_check.cc
   scheduler.cc
   simulation.cc
   stalling_executor.cc

@@ -58,6 +58,7 @@ constexpr FaultClass kClasses[] = {
     {Fault::kEtcdLeader, "etcd-leader", Timing::kOther, kSurvived},
     {Fault::kSlowConnect, "slow-connect", Timing::kRandom, kSurvived},
     {Fault::kUnreachableUrl, "unreachable-url", Timing::kRandom, kSurvived},
+    {Fault::kVolumeRollback, "volume-rollback", Timing::kOther, kSurvived},
 };
 static_assert(std::size(kClasses) == kFaultCount);
 static_assert(std::ranges::is_sorted(kClasses, {}, &FaultClass::fault));

@@ -60,6 +60,7 @@ enum class Fault : std::uint8_t {
   kEtcdLeader,
   kSlowConnect,
   kUnreachableUrl,
+  kVolumeRollback,
   kCount,
 };
 inline constexpr std::size_t kFaultCount = static_cast<std::size_t>(Fault::kCount);

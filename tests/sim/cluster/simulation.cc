@@ -8,6 +8,7 @@
 #include "administrator.h"
 #include "faults.h"
 #include "kv_client.h"
+#include "rollback_check.h"
 #include "service_check.h"
 #include "truss/bolt/verify.h"
 #include "workloads.h"
@@ -47,11 +48,7 @@ class Simulation {
     scheduler_.run([&] { return finished || !trace_.failure().empty(); });
     for (Host& host : cluster_.hosts()) host.kill();
     // A safety violation is reported in preference to the lack of progress that it may cause.
-    if (trace_.failure().empty()) {
-      if (const auto violation = check_history(cluster_.history)) {
-        trace_.fail(violation->check, violation->what);
-      }
-    }
+    check_history_once();
     if (!stuck_.empty() && !last_copy_is_gone()) trace_.fail("liveness", stuck_);
     trace_.checkpoint();
     return {trace_.failure(), trace_.statistics()};
@@ -85,6 +82,16 @@ class Simulation {
     trace_.note("phase", "convergence");
     check_convergence();
     check_corruption_has_not_spread();
+    if (!cluster_.configuration.uses(Fault::kVolumeRollback) || !stuck_.empty()) return;
+    check_history_once();
+    rollback_check_.run();
+  }
+
+  void check_history_once() {
+    if (!trace_.failure().empty() || std::exchange(history_checked_, true)) return;
+    if (const auto violation = check_history(cluster_.history)) {
+      trace_.fail(violation->check, violation->what);
+    }
   }
 
   void serve_without_faults() {
@@ -270,7 +277,9 @@ class Simulation {
   Workloads workloads_{cluster_};
   KvClient prober_{cluster_, "probe"};
   std::optional<ServiceCheck> service_check_;
+  RollbackCheck rollback_check_{cluster_};
   bool administering_ = false;
+  bool history_checked_ = false;
   std::string stuck_;         ///< the liveness check that failed
   bool awaits_copy_ = false;  ///< see member_awaits_copy(); at the time of that failure
   Host* probed_leader_ = nullptr;

@@ -51,7 +51,8 @@ TEST_CASE("the regression seeds pass with the faults of the fault model") {
   // Any change can give a seed another timeline, so this keeps the seeds from becoming trivial.
   for (const std::string state :
        {"snapshot installed", "database repaired", "corrupt WAL repaired", "rejoin completed",
-        "index loaded from its checkpoint", "learner promoted", "write that waits for admission"}) {
+        "index loaded from its checkpoint", "learner promoted", "write that waits for admission",
+        "lost writes reported"}) {
     CHECK_MESSAGE(times_reached(total, state) > 0, state);
   }
 }

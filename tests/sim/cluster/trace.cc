@@ -27,6 +27,7 @@ constexpr RareState kRareStates[] = {
     {"raft queue overflows", "the raft queue is full"},
     {"lost data detected", "has lost data"},
     {"caught up after losing data", "has caught up after losing data"},
+    {"lost writes reported"},
     {"rejoin completed", "rejoined:"},
     {"rejoin without a learner slot"},
     {"wipe during a membership change"},
@@ -98,7 +99,7 @@ void Trace::reach(std::string_view rare_state) {
 }
 
 void Trace::fail(std::string_view check, const std::string& what) {
-  if (!failure_.empty()) return;
+  if (!failure_.empty() || (!only_check_.empty() && check != only_check_)) return;
   failure_ = std::string(check) + ": " + what;
   note("check", "FAILED " + failure_);
 }
@@ -109,6 +110,9 @@ void TraceLogger::write(LogLevel level, std::string_view message, std::span<cons
     if (!state.log_text.empty() && message.find(state.log_text) != std::string_view::npos) {
       trace_.reach(state.name);
     }
+  }
+  if (message.starts_with("the cluster has lost writes")) {
+    trace_.fail("false alarm", member_ + " reports lost writes");
   }
   const bool retries = message == "cannot repair the database yet; retrying";
   if (message == "repaired the database" || message == "started the server") {

@@ -50,6 +50,8 @@ class Trace {
   void reach(std::string_view rare_state);
   /// Records a failed check, which ends the run. Only the first failure is kept.
   void fail(std::string_view check, const std::string& what);
+  /// From now on, ignores the failures of all other checks.
+  void check_only(std::string check) { only_check_ = std::move(check); }
 
   /// Makes checkpoint() copy the statistics to `copy`, which may be null.
   void mirror_to(Statistics* copy) { mirror_ = copy; }
@@ -63,6 +65,7 @@ class Trace {
   const Clock& clock_;
   const TraceSink sink_;
   std::string failure_;
+  std::string only_check_;
   Statistics statistics_;
   Statistics* mirror_ = nullptr;
 };

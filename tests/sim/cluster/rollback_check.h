@@ -1,0 +1,33 @@
+#pragma once
+
+#include <vector>
+
+#include "cluster.h"
+#include "kv_client.h"
+
+namespace truss::simulator {
+
+/// Rolls volumes back so that the cluster loses acknowledged writes, and checks that the loss is
+/// reported when the only member with those writes returns. The loss breaks the other guarantees,
+/// so this check comes last and turns the other checks off. run() blocks the calling fiber.
+class RollbackCheck {
+ public:
+  explicit RollbackCheck(Cluster& cluster) : cluster_(cluster), dice_(cluster.dice("rollback")) {}
+
+  /// Does nothing unless the cluster has a leader, three or more voters and no damaged member.
+  void run();
+
+ private:
+  /// Returns whether writes were lost that only `holder` still has. `holder` then stays down.
+  bool lose_writes(Host& holder, const std::vector<Host*>& others);
+  /// Returns the number of acknowledged puts.
+  int write(int count);
+  bool is_reported(Host& holder, const std::vector<Host*>& others);
+
+  Cluster& cluster_;
+  Dice dice_;
+  KvClient client_{cluster_, "rollback"};
+  raft::Term holder_term_;
+};
+
+}  // namespace truss::simulator
