@@ -57,6 +57,9 @@ class Database final : public std::enable_shared_from_this<Database> {
   std::vector<std::uint64_t> readers() const;
   Result<bool> defragment(std::uint64_t pages, bool from_start);
 
+  /// See join_gaps(). The caller must have the writer's turn.
+  bool begin_evacuation() { return writer_->defragmentation.begin_evacuation(writer_->freelist); }
+
   // -- check.cc
   Result<std::uint64_t> check(const std::function<void(const std::string&)>& report);
 

@@ -1,11 +1,14 @@
 #include "defragmentation.h"
 
 #include <algorithm>
+#include <deque>
 #include <optional>
 #include <utility>
 #include <vector>
 
 #include "bucket_impl.h"
+#include "open_database.h"
+#include "truss/bolt/unused_space.h"
 #include "tx_impl.h"
 
 // Shrinks a file that is in use. A pass sets `limit_`, a page ID slightly above the number of pages
@@ -46,13 +49,33 @@ struct Branch {
   TreeRef at;  ///< the branch, or the leaf itself if it is the root
   std::uint32_t index = 0;
   std::optional<ByteView> next;  ///< the first key after this branch
-  std::uint64_t highest = 0;     ///< the highest page ID on the path from the root
+  bool must_move = false;        ///< a page on the path from the root must move
 };
 
 std::uint64_t data_bytes(const PageRef& leaf) {
   KeyValue last;
   if (leaf.count == 0 || !leaf.pair(leaf.count - 1, last)) return kHeaderBytes;
   return static_cast<std::uint64_t>(last.value.data() + last.value.size() - leaf.data);
+}
+
+/// Returns the range from one gap to a later one that has the most free pages below `limit`, and at
+/// most `max_used` other pages. The range is empty if there is none.
+Run emptiest_range(const Freelist& list, std::uint64_t limit, std::uint64_t max_used) {
+  std::deque<Run> gaps;
+  std::uint64_t free = 0, most_free = 0;
+  Run best;
+  list.for_each_free([&](Run gap) {
+    if (gap.first >= limit) return;
+    gap.count = std::min(gap.count, limit - gap.first);
+    gaps.push_back(gap);
+    free += gap.count;
+    const auto length = [&] { return gap.first + gap.count - gaps.front().first; };
+    for (; length() - free > max_used; gaps.pop_front()) free -= gaps.front().count;
+    if (gaps.size() < 2 || free <= most_free) return;
+    most_free = free;
+    best = {gaps.front().first, length()};
+  });
+  return best;
 }
 
 }  // namespace
@@ -100,7 +123,7 @@ class Defragmentation::Pass {
   /// Finds the branch for the current key. Returns false for an inline bucket or a corrupt page.
   bool find(Bucket::Impl& tree, Branch& out) const {
     if (!tree.top(out.at)) return false;
-    if (!out.at.node) out.highest = tree.root;
+    if (!out.at.node) out.must_move = pass_.must_move(tree.root);
     if (out.at.leaf()) return true;
     for (int depth = 0; depth < kMaxDepth; ++depth) {
       if (!out.at.child_index(pass_.key_, out.index)) return false;
@@ -111,7 +134,7 @@ class Defragmentation::Pass {
         if (!out.at.key(out.index + 1, key)) return false;
         out.next = key;
       }
-      out.highest = std::max(out.highest, out.at.child_page(out.index));
+      out.must_move = out.must_move || pass_.must_move(out.at.child_page(out.index));
       out.at = below;
     }
     return false;
@@ -121,7 +144,7 @@ class Defragmentation::Pass {
   Result<> process_leaves(Bucket::Impl& tree, const Branch& branch) {
     if (branch.at.leaf()) {
       --scan_budget_;
-      if (branch.highest >= pass_.limit_) moved_ = tree.root_in_memory().has_value() || moved_;
+      if (branch.must_move) moved_ = tree.root_in_memory().has_value() || moved_;
       next_bucket();
       return {};
     }
@@ -131,10 +154,9 @@ class Defragmentation::Pass {
       if (read_leaf(branch.at, i, leaf)) leaves.push_back(leaf);
     }
     scan_budget_ -= std::min(scan_budget_, leaves.size() + 1);
-    const bool branch_above_limit = branch.highest >= pass_.limit_;
     const std::optional<ByteView> next = key_after(branch, i);
     // Rewriting any leaf also rewrites, and thus moves, the branches above it.
-    if (branch_above_limit && !leaves.empty()) load_leaf(tree, leaves.front());
+    if (branch.must_move && !leaves.empty()) load_leaf(tree, leaves.front());
     TRUSS_TRY(process_leaves(tree, leaves));
     go_to(next);
     return {};
@@ -165,7 +187,7 @@ class Defragmentation::Pass {
   }
 
   /// Merges runs of single-page leaves where that saves enough pages, and moves the other leaves if
-  /// they are at or above the limit.
+  /// they must move.
   Result<> process_leaves(Bucket::Impl& tree, std::span<const Leaf> leaves) {
     while (!leaves.empty()) {
       const auto large = std::find_if(leaves.begin(), leaves.end(),
@@ -214,9 +236,11 @@ class Defragmentation::Pass {
     return tree.join(*above.node, above.index, count);
   }
 
-  /// Moves a leaf at or above the limit, if the freelist has a lower place for it.
+  /// Moves a leaf out of the evacuated range, or from the end of the file to a lower place.
   void move(Bucket::Impl& tree, const Leaf& leaf) {
-    if (leaf.page < pass_.limit_) return;
+    pass_.largest_leaf_ = std::max(pass_.largest_leaf_, leaf.pages);
+    if (!pass_.must_move(leaf.page)) return;
+    if (pass_.evacuated_.count > 0) return load_leaf(tree, leaf);
     const auto place = tx_.writer->freelist.place(leaf.pages);
     if (place && *place < leaf.page) load_leaf(tree, leaf);
   }
@@ -257,6 +281,24 @@ void Defragmentation::begin(Freelist& list) {
   tree_.clear();
   key_.clear();
   settling_ = waited_ = 0;
+  evacuated_ = {};
+  largest_leaf_ = 0;
+}
+
+/// The range must be able to hold several of the largest leaves. It is not larger than necessary,
+/// because the file grows if its pages fit nowhere else.
+bool Defragmentation::begin_evacuation(Freelist& list) {
+  const std::uint64_t max_used = std::max(list.high_water() / 8, 4 * largest_leaf_);
+  const Run range = emptiest_range(list, limit_for(list), max_used);
+  if (range.count == 0) return false;
+  begin(list);
+  evacuated_ = range;
+  return true;
+}
+
+bool Defragmentation::must_move(std::uint64_t page) const {
+  if (evacuated_.count == 0) return page >= limit_;
+  return page >= evacuated_.first && page < evacuated_.first + evacuated_.count;
 }
 
 bool Defragmentation::is_old_reader(std::uint64_t reader_txid, std::uint64_t txid) {
@@ -290,6 +332,7 @@ Result<bool> Defragmentation::advance(Tx::Impl& tx, std::uint64_t pages) {
   if (!active() || pages == 0) return false;
   pages = std::min(pages, list.free_count() / 2);
   if (pages == 0 && ++waited_ >= kSettling) settling_ = kSettling;  // readers hold all freed pages
+  list.avoid(evacuated_);
   return Pass(*this, tx, pages).run();
 }
 
@@ -303,6 +346,12 @@ void Defragmentation::settle(Freelist& list) {
   next_rest_ = smaller ? kFirstRest : std::min(2 * next_rest_, kLongestRest);
   limit_ = 0;
   list.prefer_below(0);
+  evacuated_ = {};
+}
+
+Result<bool> join_gaps(DB& db) {
+  TRUSS_ASSIGN(const Tx writer_lock, db.begin_write());
+  return OpenDatabase::of(db).begin_evacuation();
 }
 
 }  // namespace truss::bolt

@@ -15,6 +15,9 @@ namespace truss::bolt {
 /// saves pages. A few commits after the pass, neither root uses the end of the file, and the file
 /// can be truncated.
 ///
+/// A leaf stays if no gap below it is large enough. An evacuation is a pass that instead empties
+/// one range of the file, so that the small gaps in that range become one large gap.
+///
 /// Thread: the writer's.
 class Defragmentation {
  public:
@@ -25,6 +28,9 @@ class Defragmentation {
 
   /// Starts a pass, regardless of the number of free pages.
   void begin(Freelist& list);
+  /// Starts an evacuation of the range that yields the largest gap. Returns false, and does
+  /// nothing, if no range has several gaps.
+  bool begin_evacuation(Freelist& list);
   /// Loads up to `pages` pages into memory so that the commit moves them. Call it once per commit,
   /// before the nodes are written. Returns whether any page was loaded.
   /// Errors: kCorruption, after which the commit must fail.
@@ -48,20 +54,23 @@ class Defragmentation {
   }
   static std::uint64_t limit_for(const Freelist& list);
   bool worthwhile(const Freelist& list) const;
+  bool must_move(std::uint64_t page) const;
   bool due(const Freelist& list);
   void settle(Freelist& list);
 
   const bool by_itself_;  ///< passes start automatically
   const std::uint64_t min_free_;
-  std::uint64_t limit_ = 0;       ///< the page limit, or 0 if no pass is active
-  std::uint64_t high_water_ = 0;  ///< the high-water mark at the start of the pass
-  std::string tree_;              ///< the current bucket, or empty for the top level
-  std::string key_;               ///< the first key in `tree_` not yet visited
-  unsigned settling_ = 0;         ///< commits left until all moved pages are free
-  unsigned waited_ = 0;           ///< commits spent waiting for pending pages to become free
-  std::uint64_t rest_ = 0;        ///< commits left before the next pass may start
-  bool blocked_ = false;          ///< an old reader was present during the last pass
-  std::uint64_t next_rest_ = 16;  ///< the value of `rest_` after an unsuccessful pass
+  std::uint64_t limit_ = 0;         ///< the page limit, or 0 if no pass is active
+  std::uint64_t high_water_ = 0;    ///< the high-water mark at the start of the pass
+  Run evacuated_;                   ///< the range to empty; no pages unless this is an evacuation
+  std::uint64_t largest_leaf_ = 0;  ///< in pages, of those that the pass has seen
+  std::string tree_;                ///< the current bucket, or empty for the top level
+  std::string key_;                 ///< the first key in `tree_` not yet visited
+  unsigned settling_ = 0;           ///< commits left until all moved pages are free
+  unsigned waited_ = 0;             ///< commits spent waiting for pending pages to become free
+  std::uint64_t rest_ = 0;          ///< commits left before the next pass may start
+  bool blocked_ = false;            ///< an old reader was present during the last pass
+  std::uint64_t next_rest_ = 16;    ///< the value of `rest_` after an unsuccessful pass
 };
 
 }  // namespace truss::bolt

@@ -1,5 +1,7 @@
 #include "free_spans.h"
 
+#include <algorithm>
+
 #include "truss/common/check.h"
 
 namespace truss::bolt {
@@ -64,8 +66,24 @@ FreeSpans::ByFirst::const_iterator FreeSpans::find_low(std::uint64_t count,
   return lowest;
 }
 
+FreeSpans::ByFirst::const_iterator FreeSpans::find_outside(std::uint64_t count) const {
+  const std::uint64_t end = avoided_.first + avoided_.count;
+  const auto is_outside = [&](std::uint64_t page) { return page < avoided_.first || page >= end; };
+  if (!indexed_) {
+    return std::find_if(by_first_.begin(), by_first_.end(), [&](const auto& run) {
+      return run.second >= count && is_outside(run.first);
+    });
+  }
+  auto fit = by_length_.lower_bound({count, 0});
+  while (fit != by_length_.end() && !is_outside(fit->second)) {
+    fit = by_length_.lower_bound({fit->first, end});
+  }
+  return fit == by_length_.end() ? by_first_.end() : by_first_.find(fit->second);
+}
+
 FreeSpans::ByFirst::const_iterator FreeSpans::find_fit(std::uint64_t count,
                                                        std::uint64_t limit) const {
+  if (avoided_.count > 0) return find_outside(count);
   if (indexed_ && limit > 0) return find_low(count, limit);
   if (indexed_) {
     const auto fit = by_length_.lower_bound({count, 0});

@@ -25,6 +25,9 @@ class FreeSpans {
   std::optional<std::uint64_t> take(std::uint64_t count, std::uint64_t limit = 0);
   /// Where take() would find them.
   std::optional<std::uint64_t> place(std::uint64_t count, std::uint64_t limit) const;
+  /// Until the next call, take() and place() skip the runs that begin in `range`, and ignore their
+  /// limit. An empty range ends that.
+  void avoid(Run range) { avoided_ = range; }
   /// Takes the last run if it ends at `high_water`.
   std::optional<Run> take_end(std::uint64_t high_water);
   std::uint64_t count() const { return count_; }
@@ -37,11 +40,13 @@ class FreeSpans {
   using ByFirst = absl::btree_map<std::uint64_t, std::uint64_t>;
   ByFirst::const_iterator find_fit(std::uint64_t count, std::uint64_t limit) const;
   ByFirst::const_iterator find_low(std::uint64_t count, std::uint64_t limit) const;
+  ByFirst::const_iterator find_outside(std::uint64_t count) const;
   void insert(Run run);
   ByFirst::iterator erase(ByFirst::const_iterator it);
 
   bool indexed_;
   std::uint64_t count_ = 0;
+  Run avoided_;
   ByFirst by_first_;                                                    // first -> length
   absl::btree_set<std::pair<std::uint64_t, std::uint64_t>> by_length_;  // (length, first)
 };

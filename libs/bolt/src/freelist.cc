@@ -93,6 +93,7 @@ void Freelist::commit(std::uint64_t txid, std::span<const std::uint64_t> readers
   freed_now_.clear();
   taken_now_.clear();
   trimmed_now_ = {};
+  spans_.avoid({});
 }
 
 void Freelist::rollback() {
@@ -116,6 +117,7 @@ void Freelist::rollback() {
   freed_now_.clear();
   taken_now_.clear();
   trimmed_now_ = {};
+  spans_.avoid({});
 }
 
 void Freelist::place(const Freed& freed, std::span<const std::uint64_t> readers) {

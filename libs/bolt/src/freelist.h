@@ -39,6 +39,8 @@ class Freelist {
   std::uint64_t allocate(std::uint64_t count);
   /// From now on takes pages below `limit` where it can; 0: wherever they fit best.
   void prefer_below(std::uint64_t limit) { limit_ = limit; }
+  /// Keeps the running transaction from allocating in `range`, even if the file must grow instead.
+  void avoid(Run range) { spans_.avoid(range); }
   /// Where allocate() would put them, nullopt for past the high-water mark.
   std::optional<std::uint64_t> place(std::uint64_t count) const {
     return spans_.place(count, limit_);

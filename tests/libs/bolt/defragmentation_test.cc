@@ -2,6 +2,7 @@
 #include <optional>
 
 #include "support.h"
+#include "truss/bolt/unused_space.h"
 #include "truss/common/random.h"
 #include "truss/common/testing/sim_file_system.h"
 #include "truss/test_support/soak.h"
@@ -201,4 +202,31 @@ TEST_CASE("bolt defragmentation: on demand, step by step, between other commits"
   CHECK(keys_in(*db) == left);
   check_sound(*db);
   CHECK_FALSE(must(db->defragment(64, false)));
+}
+
+TEST_CASE("bolt defragmentation: joined gaps take the leaves that were too large for them") {
+  for (const FreelistType type : {FreelistType::kHashMap, FreelistType::kArray}) {
+    truss::testing::SimFileSystem fs;
+    const auto db = open_db(fs, "/db", {.freelist_type = type});
+    fill(*db, "key", 0, 240, std::string(8000, 'v'));
+    fill(*db, "key", 240, 250, std::string(50'000, 'w'));
+    Tx thin = must(db->begin_write());
+    for (int k = 0; k < 240; ++k) {
+      if (k % 8 >= 2) must(bucket_of(thin, "key").remove(key_of(k)));
+    }
+    must(thin.commit());
+    const Pairs left = keys_in(*db);
+    const auto run_pass = [&db](bool from_start) {
+      while (must(db->defragment(64, std::exchange(from_start, false)))) check_sound(*db);
+    };
+    for (int pass = 0; pass < 3; ++pass) run_pass(true);
+    REQUIRE(db->stats().size_bytes > db->stats().in_use_bytes * 15 / 10);
+    for (int round = 0; round < 4 && must(join_gaps(*db)); ++round) {
+      run_pass(false);
+      run_pass(true);
+      run_pass(true);
+    }
+    CHECK(db->stats().size_bytes < db->stats().in_use_bytes * 13 / 10);
+    CHECK(keys_in(*db) == left);
+  }
 }

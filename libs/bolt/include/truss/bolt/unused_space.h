@@ -43,6 +43,13 @@ class UnusedPages {
 /// Durability: none, and a crash can corrupt the file.
 Result<bool> erase_unused_space(File& file, const std::string& path);
 
+/// Helps a file whose gaps are too small for the leaves at its end, after a pass of
+/// DB::defragment() has failed to shrink it. Starts a pass that moves the pages between many small
+/// gaps elsewhere, which can enlarge the file by about an eighth. Run that pass with
+/// `DB::defragment(pages, false)`, and then an ordinary one. Returns false if there are no gaps to
+/// join. Waits for the present writer. Errors: kFailedPrecondition if `db` is read-only.
+[[nodiscard]] Result<bool> join_gaps(DB& db);
+
 /// Zeroes the free pages of an open database in steps. It erases all data that was deleted before
 /// the first step. Commits may run between the steps, and the file is intact after a crash. Thread:
 /// one, which must not hold a write transaction.
