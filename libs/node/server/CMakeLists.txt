@@ -84,5 +84,6 @@ truss_library(server
     src/serve/defragmenter.cc
     src/space/quota_compactor.cc
     src/space/quota_policy.cc
+    src/space/quota_shrinker.cc
   PUBLIC recovery common raft cluster mvcc lease auth apply datadir
   PRIVATE wal snap bolt schema absl::flat_hash_map)

@@ -7,6 +7,7 @@ truss_library(mvcc
     src/backend/backend_replace.cc
     src/backend/read_view.cc
     src/backend/scrubber.cc
+    src/backend/snapshot_transfers.cc
     src/errors.cc
     src/index/generation_log.cc
     src/index/key_entry.cc

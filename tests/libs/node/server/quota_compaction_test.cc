@@ -2,6 +2,9 @@
 
 #include "peer_cluster.h"
 #include "space/quota_policy.h"
+#include "truss/apply/log_request.h"
+#include "truss/server/disk_reserve.h"
+#include "truss/server/snapshot_reader.h"
 
 /// `--auto-disarm` compacts the history of a Kubernetes cluster whose quota is full.
 using namespace truss;
@@ -12,6 +15,15 @@ namespace {
 
 constexpr std::int64_t kSmallQuota = 2 << 20;
 constexpr const char* kQuotaCompacted = "compacted the history to end the NOSPACE alarm";
+
+/// A disk whose reserve takes all writes, but that has no room for a copy of the database.
+struct TightDisk final : DiskReserve {
+  Result<DiskUsage> usage(GrowingFile, const std::string&) override {
+    return DiskUsage{.size_bytes = 1 << 30, .free_bytes = 6 << 20, .held_bytes = 256 << 20};
+  }
+  void hold(GrowingFile, const std::string&, const ReserveTarget&) override {}
+  void allow_waiting(bool) override {}
+};
 
 class FullCluster : public PeerCluster {
  public:
@@ -25,12 +37,29 @@ class FullCluster : public PeerCluster {
   }
 
   /// Writes `keys` different keys in turn, until the quota is full.
-  void fill(const std::string& name, int keys = 1) {
-    const std::string value(30'000, 'v');
+  void fill(const std::string& name, int keys = 1, std::size_t value_bytes = 30'000) {
+    const std::string value(value_bytes, 'v');
     for (int i = 0; *(*this)[name].put("k" + std::to_string(i % keys), value); ++i) {
       world.run_for(std::chrono::milliseconds(150));
     }
     REQUIRE(run_until([&] { return !(*this)[name]->maintenance().alarms().empty(); }));
+  }
+  /// Writes `count` values. Of every `period` values, the first `live` have keys of their own.
+  void write(const std::string& name, int count, std::size_t value_bytes, int live = 0,
+             int period = 1) {
+    const std::string value(value_bytes, 'v');
+    for (int i = 0; i < count; ++i) {
+      REQUIRE(*(*this)[name].put("w" + (i % period < live ? std::to_string(i) : ""), value));
+      if (i % 20 == 0) world.run_for(std::chrono::milliseconds(150));
+    }
+  }
+  std::uint64_t file_bytes(const std::string& name) {
+    return static_cast<std::uint64_t>((*this)[name]->maintenance().status().db_size_bytes);
+  }
+  /// Restarts the member on `disk`.
+  void move_to(const std::string& name, DiskReserve& disk) {
+    reserve = &disk;
+    reconfigure(name, kSmallQuota, true);
   }
   bool recovers(const std::string& name, int seconds = 60) {
     for (int i = 0; i < seconds; ++i) {
@@ -87,21 +116,37 @@ TEST_CASE("quota policy: a compaction removes as little as gives lasting space, 
 
 TEST_CASE("quota policy: the unused space of the pages counts toward the live data") {
   CHECK(plan_quota_compaction(1'000'000, 1'000'000, even_history(400, 100)).revision == 0);
-  CHECK(plan_quota_compaction(1'000'000, 1'000'000, even_history(100, 400)).revision == 250);
+  CHECK(plan_quota_compaction(1'000'000, 1'000'000, even_history(100, 400)).revision == 349);
+  CHECK(plan_quota_compaction(1'000'000, 1'000'000, even_history(410, 200)).revision == 0);
   CHECK(plan_quota_compaction(1'000'000, 1'000'000, even_history(0, 0)).revision == 0);
+}
+
+TEST_CASE("quota policy: an estimate above the real size is scaled down") {
+  CHECK(plan_quota_compaction(1'000'000, 1'000'000, even_history(200, 1800)).revision == 1000);
+  CHECK(plan_quota_compaction(1'000'000, 1'000'000, even_history(1600, 400)).revision == 0);
 }
 
 TEST_CASE("quota policy: in every state, it compacts exactly when that is needed and has waited") {
   using std::chrono::seconds;
-  for (unsigned bits = 0; bits < 1U << 11; ++bits) {
+  for (unsigned bits = 0; bits < 1U << 13; ++bits) {
     const auto bit = [bits](unsigned number) { return (bits >> number & 1U) != 0; };
-    QuotaState state{bit(0), bit(1), bit(2) || bit(3), bit(3), bit(4), bit(5), bit(6), 1600};
+    QuotaState state{.is_kubernetes = bit(0),
+                     .is_leader = bit(1),
+                     .any_alarm = bit(2) || bit(3),
+                     .own_alarm = bit(3),
+                     .is_busy = bit(4),
+                     .auto_defrag = bit(11),
+                     .defragmented = bit(5),
+                     .watchers_are_current = bit(6),
+                     .peers_disarm = bit(12),
+                     .quota_bytes = 1600};
     state.file_bytes = bit(7) ? 1200 : 1199;
     state.in_use_bytes = bit(8) ? 1126 : 1125;
     if (bit(9)) state.plan = QuotaCompaction{bit(10) ? 7 : 0};
     const bool has_duty = state.own_alarm || (state.is_leader && state.any_alarm);
     const bool is_needed = has_duty && bit(7) && bit(8);
-    const bool can_help = is_needed && state.is_kubernetes && !state.is_busy && bit(9) && bit(10);
+    const bool may_act = is_needed && state.auto_defrag && !state.is_busy;
+    const bool can_help = may_act && state.is_kubernetes && bit(9) && bit(10);
     const int wait = (state.watchers_are_current ? 3 : 20) + (state.is_leader ? 0 : 5);
     for (const int waited : {0, wait - 1, wait, 25}) {
       CAPTURE(bits);
@@ -109,21 +154,44 @@ TEST_CASE("quota policy: in every state, it compacts exactly when that is needed
       state.waited = seconds(waited);
       const QuotaStep step = next_quota_step(state);
       REQUIRE((step == QuotaStep::kNothing) == !is_needed);
-      REQUIRE((step == QuotaStep::kReportOtherStore) ==
-              (is_needed && !state.is_kubernetes && !state.is_busy));
-      if (step == QuotaStep::kDefragment) REQUIRE(state.is_kubernetes);
-      REQUIRE((step == QuotaStep::kCompact) == (can_help && waited >= wait));
+      REQUIRE((step == QuotaStep::kReportOtherStore) == (may_act && !state.is_kubernetes));
+      if (step == QuotaStep::kDefragment) REQUIRE((may_act && state.is_kubernetes));
+      REQUIRE((step == QuotaStep::kCompact) == (can_help && waited >= wait && state.peers_disarm));
       REQUIRE((step == QuotaStep::kWaitForWatchers) == (can_help && waited < wait));
     }
   }
 }
 
 TEST_CASE("quota policy: it defragments before it would remove the whole history") {
-  QuotaState state{true, true, true, true, false, true, true, 1000, 1000, 1000};
+  QuotaState state{
+      .is_kubernetes = true, .any_alarm = true, .own_alarm = true, .auto_defrag = true};
+  state.quota_bytes = state.file_bytes = state.in_use_bytes = 1000;
   state.plan = QuotaCompaction{7, 730};
   CHECK(next_quota_step(state) == QuotaStep::kDefragment);
-  state.may_defragment = false;
+  state.defragmented = true;
+  CHECK(next_quota_step(state) == QuotaStep::kReportNoRoom);
+  state.has_room_for_copy = true;
   CHECK(next_quota_step(state) == QuotaStep::kWaitForWatchers);
+}
+
+TEST_CASE("quota policy: a file is shrunk if that ends an alarm, or if it outgrows the quota") {
+  QuotaState state{.is_kubernetes = true, .auto_defrag = true, .quota_bytes = 1600};
+  const auto shrinks = [&state](std::uint64_t file_bytes, std::uint64_t in_use_bytes) {
+    state.file_bytes = file_bytes;
+    state.in_use_bytes = in_use_bytes;
+    return needs_shrinking(state);
+  };
+  CHECK(shrinks(1600, 1500));
+  CHECK(!shrinks(1600, 1501));
+  CHECK(!shrinks(1599, 100));
+  state.any_alarm = true;
+  CHECK(shrinks(1200, 1199));
+  CHECK(!shrinks(1199, 100));
+  CHECK(!shrinks(1600, 1200));
+  state.is_kubernetes = false;
+  CHECK(shrinks(1600, 1200));
+  state.auto_defrag = false;
+  CHECK(!shrinks(1600, 100));
 }
 
 TEST_CASE("quota: the leader compacts only the oldest history, each time that it fills the quota") {
@@ -234,4 +302,134 @@ TEST_CASE("quota: a slow watcher on a follower delays the compaction, but only f
     read_events();
     CHECK(canceled == !catches_up);
   }
+}
+
+TEST_CASE("quota: a fragmented file recovers, with and without room for a copy") {
+  for (const bool has_room : {true, false}) {
+    CAPTURE(has_room);
+    TightDisk tight;
+    FullCluster cluster(1);
+    if (!has_room) cluster.move_to("a", tight);
+    cluster.write("a", 150, 8000, 4, 12);
+    cluster.fill("a", 1, 100'000);
+    CHECK(cluster.recovers("a", 15));
+    CHECK(cluster.file_bytes("a") < disarm_bytes(kSmallQuota));
+    CHECK(cluster["a"].get("w0") == std::string(8000, 'v'));
+  }
+}
+
+TEST_CASE("quota: a stalled download is aborted only if the disk has no room for a copy") {
+  for (const bool has_room : {true, false}) {
+    CAPTURE(has_room);
+    TightDisk tight;
+    FullCluster cluster(1);
+    if (!has_room) cluster.move_to("a", tight);
+    cluster.write("a", 55, 30'000);
+    const auto download = cluster["a"]->maintenance().open_snapshot().value();
+    cluster.fill("a");
+    CHECK(cluster.recovers("a", has_room ? 10 : 40));
+    cluster.world.run_for(std::chrono::minutes(1));
+    std::string image(download->size_bytes(), '\0');
+    const Result<std::size_t> read = download->read(image);
+    CHECK((read ? Code::kOk : read.error().code) == (has_room ? Code::kOk : Code::kAborted));
+  }
+}
+
+TEST_CASE("quota: a slow download is never aborted, and the alarm ends after it") {
+  TightDisk tight;
+  FullCluster cluster(1);
+  cluster.move_to("a", tight);
+  cluster.write("a", 55, 30'000);
+  auto download = cluster["a"]->maintenance().open_snapshot().value();
+  std::size_t unsent = 0;
+  download->track_unsent([&unsent] { return unsent; });
+  cluster.fill("a");
+  std::string piece(download->size_bytes() / 2, '\0');
+  REQUIRE(download->read(piece));
+  for (unsent = 4; unsent > 0; --unsent) cluster.world.run_for(std::chrono::seconds(20));
+  CHECK(download->read(piece));
+  download.reset();
+  CHECK(cluster.recovers("a", 15));
+}
+
+TEST_CASE("quota: a download from a follower does not bring the alarm back") {
+  TightDisk tight;
+  FullCluster cluster(3);
+  cluster.move_to("c", tight);
+  cluster.make_follower("c");
+  const std::string leader = cluster.leader();
+  cluster.write(leader, 55, 30'000);
+  const auto download = cluster["c"]->maintenance().open_snapshot().value();
+  cluster.fill(leader);
+  REQUIRE(cluster.recovers(leader, 15));
+  cluster.write("c", 20, 30'000);
+  CHECK(cluster.file_bytes("c") > kSmallQuota);
+  cluster.world.run_for(std::chrono::seconds(40));
+  CHECK(cluster.file_bytes("c") < kSmallQuota);
+}
+
+TEST_CASE("quota: a member that has missed recoveries raises no alarm when it returns") {
+  for (const bool was_full : {true, false}) {
+    CAPTURE(was_full);
+    FullCluster cluster(3);
+    const std::string leader = cluster.leader();
+    const std::string away = cluster.follower();
+    if (was_full) cluster.fill(away);
+    cluster.kill(away);
+    for (int round = 0; round < (was_full ? 1 : 3); ++round) {
+      if (!was_full) cluster.fill(leader);
+      REQUIRE(cluster.recovers(leader, 40));
+    }
+    cluster.write(leader, 10, 30'000);
+    REQUIRE(cluster.start(away));
+    for (int i = 0; i < 15; ++i) {
+      cluster.write(leader, 1, 30'000);
+      cluster.world.run_for(std::chrono::milliseconds(300));
+    }
+    CHECK(*cluster[away].put("k", "v"));
+    CHECK(!cluster[away].logger().contains("raising alarm"));
+    CHECK(cluster.file_bytes(away) < kSmallQuota);
+  }
+}
+
+TEST_CASE("quota: the history stays with --auto-defrag=false") {
+  FullCluster cluster(1);
+  cluster.config("a").auto_defrag_bytes = 0;
+  cluster.reconfigure("a", kSmallQuota, true);
+  cluster.fill("a");
+  CHECK(!cluster.recovers("a"));
+  CHECK(cluster.compacted("a") == -1);
+  CHECK(cluster["a"].logger().contains("--auto-defrag=false"));
+  CHECK(!cluster["a"].logger().contains("defragmenting"));
+}
+
+TEST_CASE("quota: the history stays while a peer has an alarm that it will not clear") {
+  FullCluster cluster(3);
+  cluster.reconfigure("c", kSmallQuota, false);
+  cluster.make_follower("c");
+  const std::string leader = cluster.leader();
+  cluster.fill("c");
+  CHECK(!cluster.recovers(leader, 40));
+  CHECK(cluster.compacted(leader) == -1);
+  CHECK(cluster[leader].logger().contains("another member does not clear its own NOSPACE alarm"));
+  cluster.reconfigure("c", kSmallQuota, true);
+  CHECK(cluster.recovers(leader, 15));
+}
+
+TEST_CASE("quota: the half-empty pages of live keys are not mistaken for history") {
+  FullCluster cluster(1);
+  cluster.write("a", 410, 2100, 1);  // Each of these takes a page, so they fill 80% of the quota.
+  cluster.fill("a");
+  CHECK(!cluster.recovers("a"));
+  CHECK(cluster.compacted("a") == -1);
+}
+
+TEST_CASE("quota: the recovery leaves an operator's alarm") {
+  FullCluster cluster(1);
+  cluster.fill("a");
+  const AlarmMember by_operator{raft::kNoNode, AlarmType::kNoSpace};
+  REQUIRE(*cluster["a"].ask(Op::kAlarm,
+                            encode_body(AlarmRequest{AlarmAction::kActivate, by_operator})));
+  CHECK(!cluster.recovers("a", 20));
+  CHECK(cluster["a"]->maintenance().alarms() == std::vector{by_operator});
 }

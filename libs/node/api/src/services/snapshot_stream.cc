@@ -92,6 +92,7 @@ class SnapshotStream final : public net::StreamHandler,
     auto reader = context_.server.maintenance().open_snapshot();
     if (!reader) return finish(std::move(reader).error());
     reader_ = *std::move(reader);
+    reader_->track_unsent([port = port_] { return port->queued_bytes(); });
     total_ = remaining_ = reader_->size_bytes();
     if (context_.level() >= server::CompatLevel::k36) {
       version_ = context_.server.maintenance().status().storage_version;

@@ -68,8 +68,8 @@ void Proposer::propose_now(Op op, ByteView body, const auth::AuthInfo& by, Apply
     return done(Unexpected(errors::no_space()));
   }
   if (!has_space(op, body)) {
-    return raise_no_space(
-        [done = std::move(done)]() mutable { done(Unexpected(errors::no_space())); });
+    if (!p_.quota.expects_shrinking()) return reject_over_quota(std::move(done));
+    return reject_unless_outdated(op, body, by, std::move(done), requester);
   }
   const std::uint64_t id = member_.request_ids.next();
   SharedBytes data = encode_internal_request(op, body, id, by);
@@ -148,7 +148,34 @@ bool Proposer::has_space(Op op, ByteView body) const {
   return !txn || p_.quota.available(Quota::cost(*txn, member_.level));
 }
 
+/// A member that lags may not have applied the compaction that has ended the last alarm.
+void Proposer::reject_unless_outdated(Op op, ByteView body, const auth::AuthInfo& by,
+                                      ApplyCallback&& done, const Requester& requester) {
+  linearizable_read_notify([this, op, copy = SharedBytes::copy(body), by, requester,
+                            done = std::move(done)](const Result<>& current) mutable {
+    if (!current) return done(Unexpected(current.error()));
+    if (!has_space(op, copy.view())) return reject_over_quota(std::move(done));
+    propose_now(op, copy.view(), by, std::move(done), requester);
+  });
+}
+
+void Proposer::reject_over_quota(ApplyCallback&& done) {
+  activate_no_space([done = std::move(done)]() mutable { done(Unexpected(errors::no_space())); });
+}
+
+/// A member that catches up passes through every full state that the cluster has since left.
 void Proposer::raise_no_space(Task done) {
+  if (!p_.quota.expects_shrinking()) return activate_no_space(std::move(done));
+  if (p_.alarms.active(AlarmType::kNoSpace) || confirming_no_space_.exchange(true)) return done();
+  linearizable_read_notify([this, done = std::move(done)](const Result<>& current) mutable {
+    confirming_no_space_ = false;
+    // The write may have added a little less than its cost.
+    const bool is_full = current && !p_.quota.data_may_fit(p_.quota.limit_bytes() / 64);
+    is_full ? activate_no_space(std::move(done)) : done();
+  });
+}
+
+void Proposer::activate_no_space(Task done) {
   if (p_.alarms.active(AlarmType::kNoSpace) || raising_no_space_.exchange(true)) return done();
   member_.logger().warn(
       "message exceeded backend quota; raising alarm",

@@ -74,7 +74,9 @@ class Proposer final : public Kv {
   /// Errors: timeout, stopped.
   void confirm_leader(DoneCallback done) { p_.raft.mailbox().confirm_leader(std::move(done)); }
 
-  /// Raises NOSPACE for this member, then runs `done`.
+  /// Raises NOSPACE for this member because an applied write has exceeded the quota, and then runs
+  /// `done`. A member that shrinks its file automatically does so only if it is still full after
+  /// catching up.
   void raise_no_space(Task done);
   /// Raises the CORRUPT alarm for `member`. Up to level 3.5, the alarm names no member.
   void raise_corrupt(raft::NodeId member);
@@ -87,6 +89,10 @@ class Proposer final : public Kv {
   void propose_now(Op op, ByteView body, const auth::AuthInfo& by, ApplyCallback&& done,
                    const Requester& requester);
   bool has_space(Op op, ByteView body) const;
+  void reject_unless_outdated(Op op, ByteView body, const auth::AuthInfo& by, ApplyCallback&& done,
+                              const Requester& requester);
+  void reject_over_quota(ApplyCallback&& done);
+  void activate_no_space(Task done);
   void submit_unless_alarmed(std::uint64_t id, SharedBytes data, ApplyCallback&& done,
                              const Requester& requester);
   void hand_to_raft(ProposalQueue::Proposal proposal, MonoTime since, ApplyCallback&& done);
@@ -95,6 +101,7 @@ class Proposer final : public Kv {
   const Dependencies p_;
   ThisMember& member_;
   WriteAdmission admission_;
+  std::atomic<bool> confirming_no_space_{false};
   std::atomic<bool> raising_no_space_{false};
   const std::shared_ptr<QuotaQueue> quota_queue_ = std::make_shared<QuotaQueue>(
       [this] { return p_.quota.headroom(); }, member_.config.max_unapplied_bytes());

@@ -1,10 +1,8 @@
 #pragma once
 
 #include <memory>
-#include <string>
+#include <utility>
 
-#include "truss/bolt/image_verifier.h"
-#include "truss/bolt/unused_space.h"
 #include "truss/mvcc/backend.h"
 #include "truss/server/server.h"
 
@@ -19,18 +17,21 @@ class FileSnapshotReader final : public SnapshotReader {
   /// Errors: those of bolt; I/O. Thread: backend.
   static Result<std::unique_ptr<FileSnapshotReader>> open(mvcc::Backend& backend);
 
+  ~FileSnapshotReader() override;
+
   std::uint64_t size_bytes() const override { return size_; }
-  /// Of the image. Errors: kCorruption. Thread: backend.
+  /// Of the image. Errors: kCorruption, kAborted. Thread: backend.
   Result<std::uint64_t> consistent_index();
   Result<std::size_t> read_at(std::uint64_t offset, std::span<char> into) override;
+  void track_unsent(std::function<std::size_t()> unsent_bytes) override;
 
  private:
-  FileSnapshotReader(mvcc::Backend::Snapshot view, std::string head, bolt::UnusedPages unused);
+  struct Image;
+  struct Transfer;
+  FileSnapshotReader(std::shared_ptr<Transfer> transfer, std::uint64_t size_bytes)
+      : transfer_(std::move(transfer)), size_(size_bytes) {}
 
-  mvcc::Backend::Snapshot view_;
-  bolt::ImageVerifier verifier_;
-  const std::string head_;
-  const bolt::UnusedPages unused_;
+  const std::shared_ptr<Transfer> transfer_;
   const std::uint64_t size_;
 };
 

@@ -19,23 +19,33 @@ std::string no_space_request(AlarmAction action, raft::NodeId member) {
 
 /// Whether this member stands in for another one that cannot clear its own alarm. Any member does
 /// so for one that was removed, or that a restore gave a new ID. The leader also does so for one
-/// that is disconnected, which raises its alarm again if it returns with a full database.
+/// that is disconnected, which shrinks its own file when it returns.
 bool stands_in_for(const ThisMember& self, raft::NodeId id) {
-  if (id == raft::kNoNode) return false;  // An alarm without a member ID comes from an operator.
   if (std::ranges::count(*self.members(), id, &Member::id) == 0) return true;
   return self.status.is_leader && self.env.transport.active_since(id) == MonoTime{};
+}
+
+/// Returns the members that have a quota alarm. An alarm without a member ID comes from an
+/// operator.
+std::vector<raft::NodeId> all_quota_alarms(const Alarms& alarms,
+                                           const std::vector<raft::NodeId>& of_full_disks) {
+  std::vector<raft::NodeId> ids;
+  for (const AlarmMember& alarm : alarms.list(AlarmType::kNoSpace)) {
+    const raft::NodeId id = alarm.member;
+    if (id != raft::kNoNode && std::ranges::count(of_full_disks, id) == 0) ids.push_back(id);
+  }
+  return ids;
+}
+
+bool is_responsible_for(const ThisMember& self, raft::NodeId id) {
+  return self.config.auto_disarm && (id == self.id || stands_in_for(self, id));
 }
 
 /// Returns the members whose alarms `--auto-disarm` lets this member clear.
 std::vector<raft::NodeId> quota_alarms(const DiskAlarm::Dependencies& dependencies,
                                        const std::vector<raft::NodeId>& of_full_disks) {
-  if (!dependencies.member.config.auto_disarm) return {};
-  std::vector<raft::NodeId> ids;
-  for (const AlarmMember& alarm : dependencies.alarms.list(AlarmType::kNoSpace)) {
-    const raft::NodeId id = alarm.member;
-    if (std::ranges::count(of_full_disks, id) > 0) continue;
-    if (id == dependencies.member.id || stands_in_for(dependencies.member, id)) ids.push_back(id);
-  }
+  std::vector<raft::NodeId> ids = all_quota_alarms(dependencies.alarms, of_full_disks);
+  std::erase_if(ids, [&](raft::NodeId id) { return !is_responsible_for(dependencies.member, id); });
   return ids;
 }
 
@@ -57,10 +67,13 @@ bool DiskAlarm::awaits_smaller_database() const {
 }
 
 bool DiskAlarm::has_quota_alarm() const {
-  const std::vector<raft::NodeId> of_full_disks = automatic_alarms();
-  return std::ranges::any_of(p_.alarms.list(AlarmType::kNoSpace), [&](const AlarmMember& alarm) {
-    return alarm.member != raft::kNoNode && std::ranges::count(of_full_disks, alarm.member) == 0;
-  });
+  return !all_quota_alarms(p_.alarms, automatic_alarms()).empty();
+}
+
+std::vector<raft::NodeId> DiskAlarm::peers_with_quota_alarm() const {
+  std::vector<raft::NodeId> ids = all_quota_alarms(p_.alarms, automatic_alarms());
+  std::erase_if(ids, [this](raft::NodeId id) { return is_responsible_for(member_, id); });
+  return ids;
 }
 
 std::vector<raft::NodeId> DiskAlarm::automatic_alarms() const {
@@ -75,7 +88,7 @@ bool DiskAlarm::review() {
   const bool full = member_.status.disk_full;
   if (!full) announced_ = false;
   for (const raft::NodeId id : quota_alarms(p_, automatic_alarms())) {
-    if (full || !p_.quota.available(p_.quota.limit_bytes() / 4)) break;
+    if (full || !p_.quota.file_fits(p_.quota.limit_bytes() / 4)) break;
     clear(id,
           [this, id] { return std::ranges::count(quota_alarms(p_, automatic_alarms()), id) > 0; });
   }

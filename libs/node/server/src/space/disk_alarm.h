@@ -31,10 +31,13 @@ class DiskAlarm {
   bool awaits_smaller_database() const;
   /// Whether any member has a NOSPACE alarm because of its quota.
   bool has_quota_alarm() const;
+  /// Returns the other members whose quota alarms this member may not clear.
+  std::vector<raft::NodeId> peers_with_quota_alarm() const;
+  /// Whether `member` has a NOSPACE alarm of any cause. Thread: any.
+  bool is_on(raft::NodeId member) const;
 
  private:
   std::vector<raft::NodeId> automatic_alarms() const;
-  bool is_on(raft::NodeId member) const;
   void raise();
   /// Clears the alarm of `member`, if `still_wanted` holds for the cluster's current state.
   void clear(raft::NodeId member, std::function<bool()> still_wanted);

@@ -13,63 +13,89 @@
 namespace truss::server {
 namespace {
 
-/// The request is empty. The response is the number of slow watchers, in decimal.
+/// The request is empty. The response is the number of slow watchers in decimal, or kKeepsAlarmText
+/// if the member has an alarm that it cannot end automatically.
 constexpr const char* kSlowWatchersExtension = "slow-watchers";
+constexpr const char* kKeepsAlarmText = "keeps-alarm";
 /// The key that Kubernetes' API server writes before each compaction.
 constexpr const char* kKubernetesCompactionKey = "compact_rev_key";
 /// While deletions continue, the history is measured again at this interval.
 constexpr Duration kHistoryLifetime = std::chrono::seconds(5);
 
+std::string_view reason_for_keeping_history(QuotaStep step) {
+  switch (step) {
+    case QuotaStep::kReportNoDefrag:
+      return "--auto-disarm does not compact the history because --auto-defrag=false keeps the "
+             "file from shrinking; compact and defragment (see docs/guides/disk-space.md)";
+    case QuotaStep::kReportOtherStore:
+      return "--auto-disarm does not compact the history because the key compact_rev_key does not "
+             "exist; compact the history or delete keys (see docs/guides/disk-space.md)";
+    case QuotaStep::kReportNoRoom:
+      return "--auto-disarm does not compact the history because the live keys take almost three "
+             "quarters of the quota, and the disk has no room for a copy of the database; free "
+             "some disk space, or delete keys";
+    case QuotaStep::kReportPeerAlarm:
+      return "--auto-disarm does not compact the history because another member does not clear its "
+             "own NOSPACE alarm; compact, defragment and disarm (see docs/guides/disk-space.md)";
+    default:
+      return "a compaction cannot end the NOSPACE alarm because the live keys take at least three "
+             "quarters of the quota; delete keys, or raise --quota-backend-bytes";
+  }
+}
+
 }  // namespace
 
 QuotaCompactor::QuotaCompactor(Dependencies dependencies)
-    : p_(dependencies), member_(dependencies.member) {
+    : p_(dependencies),
+      member_(dependencies.member),
+      shrinker_({member_, p_.executor, p_.backend, p_.store}) {
+  const bool recovers = member_.config.auto_disarm && auto_defrag();
+  if (recovers) p_.quota.expect_shrinking(p_.store);
   p_.peer_rpc.handle(kSlowWatchersExtension,
-                     [&store = p_.store](const std::string&, PeerRpcService::Reply reply) {
-                       reply(std::to_string(store.watch_stats().slow_watchers));
+                     [this, recovers](const std::string&, PeerRpcService::Reply reply) {
+                       if (!recovers && p_.alarm.is_on(member_.id)) {
+                         return reply(std::string(kKeepsAlarmText));
+                       }
+                       reply(std::to_string(p_.store.watch_stats().slow_watchers));
                      });
 }
 
 void QuotaCompactor::review() {
-  if (!member_.config.auto_disarm || pending_) return;
+  if (!member_.config.auto_disarm || p_.quota.limit_bytes() < 0) return;
   drop_outdated_history();
-  const QuotaState state = observe();
-  state.any_alarm ? reclaim_space() : expedited_revision_.reset();
-  switch (next_quota_step(state)) {
+  QuotaState state = observe();
+  shrinker_.review(state);
+  if (pending_) return;
+  state.is_busy = state.is_busy || shrinker_.is_running();
+  switch (const QuotaStep step = next_quota_step(state)) {
     case QuotaStep::kNothing:
       attempt_ = {};
       return;
-    case QuotaStep::kReportOtherStore:
-      if (std::exchange(attempt_.reported, true)) return;
-      return member_.logger().warn(
-          "--auto-disarm does not compact the history because the key compact_rev_key does not "
-          "exist; compact the history or delete keys (see docs/guides/disk-space.md)");
     case QuotaStep::kWaitForStore:
       return;
     case QuotaStep::kMeasure:
       return measure();
     case QuotaStep::kDefragment:
-      attempt_.defragmented = pending_ = true;
-      return p_.backend.defragment(
-          [this](const Result<>&) { p_.executor.post([this] { pending_ = false; }); });
+      attempt_.shrunk = true;
+      attempt_.copied = state.has_room_for_copy;
+      return shrinker_.shrink(state);
+    case QuotaStep::kReportNoDefrag:
+    case QuotaStep::kReportOtherStore:
     case QuotaStep::kReportLiveData:
-      return report_live_data(state);
+    case QuotaStep::kReportNoRoom:
+      // The wait starts again when deletions make a compaction useful, so that watchers get them.
+      attempt_.waiting_since.reset();
+      attempt_.peers.clear();
+      return report(step, state);
     case QuotaStep::kWaitForWatchers:
       if (!attempt_.waiting_since) attempt_.waiting_since = member_.clock().now();
+      return query_peers();
+    case QuotaStep::kReportPeerAlarm:
+      report(step, state);
       return query_peers();
     case QuotaStep::kCompact:
       return compact(state);
   }
-}
-
-/// Shrinks the file, and finishes pending compactions. Members without an alarm of their own do
-/// this too, because each of them would otherwise raise the next alarm.
-void QuotaCompactor::reclaim_space() {
-  p_.reclaimer.shrink_database();
-  const std::int64_t revision = p_.store.compact_revision();
-  if (std::exchange(expedited_revision_, revision) == revision) return;
-  p_.store.finish_compactions(
-      [this] { p_.executor.post([this] { p_.reclaimer.expedite_shrinking(); }); });
 }
 
 void QuotaCompactor::drop_outdated_history() {
@@ -84,17 +110,22 @@ void QuotaCompactor::drop_outdated_history() {
 QuotaState QuotaCompactor::observe() const {
   QuotaState state;
   state.any_alarm = p_.alarm.has_quota_alarm();
-  if (!state.any_alarm || p_.quota.limit_bytes() < 0) return state;
-  state.is_kubernetes = p_.store.live_keys(kKubernetesCompactionKey, {}) > 0;
-  state.is_leader = member_.status.is_leader;
-  state.own_alarm = p_.alarm.awaits_smaller_database();
-  state.is_busy = p_.store.compacting() || p_.backend.metrics().defragmenting;
-  state.may_defragment = member_.config.auto_defrag_bytes > 0 && !attempt_.defragmented;
-  state.watchers_are_current = watchers_are_current();
+  state.auto_defrag = auto_defrag();
+  // The sizes are read afterwards, so that they are final if nothing is running.
+  state.is_busy =
+      p_.store.compacting() || p_.backend.metrics().defragmenting || shrinker_.is_running();
   const mvcc::Backend::ExpectedSize size = p_.backend.expected_size();
   state.quota_bytes = static_cast<std::uint64_t>(p_.quota.limit_bytes());
   state.file_bytes = size.size_bytes;
   state.in_use_bytes = size.in_use_bytes;
+  if (!state.any_alarm && state.file_bytes < state.quota_bytes) return state;
+  state.is_kubernetes = p_.store.live_keys(kKubernetesCompactionKey, {}) > 0;
+  state.is_leader = member_.status.is_leader;
+  state.own_alarm = p_.alarm.awaits_smaller_database();
+  state.has_room_for_copy = shrinker_.has_room_for_copy();
+  state.defragmented = attempt_.copied || (attempt_.shrunk && !state.has_room_for_copy);
+  state.watchers_are_current = watchers_are_current();
+  state.peers_disarm = peers_disarm();
   if (attempt_.history) {
     state.plan = plan_quota_compaction(state.quota_bytes, state.in_use_bytes, *attempt_.history);
   }
@@ -102,12 +133,24 @@ QuotaState QuotaCompactor::observe() const {
   return state;
 }
 
+QuotaCompactor::PeerReport QuotaCompactor::report_of(raft::NodeId peer) const {
+  const auto found = attempt_.peers.find(peer);
+  return found == attempt_.peers.end() ? PeerReport::kNone : found->second;
+}
+
 bool QuotaCompactor::watchers_are_current() const {
   const auto is_current = [this](const Member& peer) {
-    return attempt_.current_peers.contains(peer.id);
+    return report_of(peer.id) == PeerReport::kCurrent;
   };
   return p_.store.watch_stats().slow_watchers == 0 &&
          std::ranges::all_of(member_.other_members(), is_current);
+}
+
+/// An etcd member does not respond to the query, and never clears its alarm.
+bool QuotaCompactor::peers_disarm() const {
+  return std::ranges::all_of(p_.alarm.peers_with_quota_alarm(), [this](raft::NodeId peer) {
+    return report_of(peer) != PeerReport::kNone && report_of(peer) != PeerReport::kKeepsAlarm;
+  });
 }
 
 void QuotaCompactor::measure() {
@@ -132,26 +175,27 @@ void QuotaCompactor::continue_scan() {
   review();
 }
 
-/// The wait starts again when deletions make a compaction useful, so that watchers receive them.
-void QuotaCompactor::report_live_data(const QuotaState& state) {
-  attempt_.waiting_since.reset();
-  attempt_.current_peers.clear();
-  if (std::exchange(attempt_.reported, true)) return;
-  member_.logger().error(
-      "a compaction cannot end the NOSPACE alarm because the live keys take at least three "
-      "quarters of the quota; delete keys, or raise --quota-backend-bytes",
-      {{"live-size-bytes", state.plan->live_bytes}, {"quota-size-bytes", state.quota_bytes}});
+void QuotaCompactor::report(QuotaStep step, const QuotaState& state) {
+  if (std::exchange(attempt_.reported, step) == step) return;
+  const std::string_view reason = reason_for_keeping_history(step);
+  if (!state.plan) return member_.logger().warn(reason);
+  member_.logger().error(reason, {{"live-size-bytes", state.plan->live_bytes},
+                                  {"quota-size-bytes", state.quota_bytes}});
 }
 
 void QuotaCompactor::query_peers() {
+  const auto decode = [](const Result<std::string>& response) {
+    if (!response) return PeerReport::kNone;
+    if (*response == kKeepsAlarmText) return PeerReport::kKeepsAlarm;
+    return *response == "0" ? PeerReport::kCurrent : PeerReport::kSlowWatchers;
+  };
   for (const Member& peer : member_.other_members()) {
     if (!asked_peers_.insert(peer.id).second) continue;
     p_.peer_rpc.ask(peer, {member_.cluster, kSlowWatchersExtension, {}}, member_.poll_timeout(),
-                    [this, id = peer.id](Result<std::string> response) {
-                      p_.executor.post([this, id, is_current = response && *response == "0"] {
+                    [this, decode, id = peer.id](const Result<std::string>& response) {
+                      p_.executor.post([this, id, decoded = decode(response)] {
                         asked_peers_.erase(id);
-                        attempt_.current_peers.erase(id);
-                        if (is_current) attempt_.current_peers.insert(id);
+                        attempt_.peers[id] = decoded;
                       });
                     });
   }

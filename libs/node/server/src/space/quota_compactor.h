@@ -1,19 +1,20 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <set>
 
 #include "space/disk_alarm.h"
 #include "space/quota_policy.h"
-#include "space/space_reclaimer.h"
+#include "space/quota_shrinker.h"
 #include "truss/mvcc/store.h"
 #include "truss/recovery/peer_rpc_service.h"
 
 namespace truss::server {
 
-/// With `--auto-disarm`, frees space during a quota alarm: it shrinks the database file, and
-/// compacts the history of a Kubernetes cluster as quota_policy.h decides. DiskAlarm then clears
+/// With `--auto-disarm`, frees space during a quota alarm: it compacts the history of a Kubernetes
+/// cluster as quota_policy.h decides, and has QuotaShrinker shrink the file. DiskAlarm then clears
 /// the alarm.
 ///
 /// Invariants:
@@ -32,46 +33,49 @@ class QuotaCompactor {
     Proposer& proposer;
     PeerRpcService& peer_rpc;
     const DiskAlarm& alarm;
-    const Quota& quota;
+    Quota& quota;
     mvcc::Backend& backend;
     mvcc::Store& store;
-    SpaceReclaimer& reclaimer;
   };
-  /// Also starts to tell other members whether this member has slow watchers.
+  /// Also tells `quota` whether the file will be shrunk, and starts to respond to the peers.
   explicit QuotaCompactor(Dependencies dependencies);
 
   /// Takes the next step. It should be called about once a second.
   void review();
 
  private:
+  /// A peer's response to query_peers().
+  enum class PeerReport : std::uint8_t { kNone, kCurrent, kSlowWatchers, kKeepsAlarm };
   /// What this member has learned since the database became too large.
   struct Attempt {
     std::optional<mvcc::HistorySizes> history{};
     MonoTime measured_at{};
     std::optional<MonoTime> waiting_since{};
-    std::set<raft::NodeId> current_peers{};  ///< the peers that last reported no slow watcher
-    bool defragmented = false;               ///< a defragmentation was forced during this attempt
-    bool reported = false;                   ///< the log says why nothing is compacted
+    std::map<raft::NodeId, PeerReport> peers{};
+    bool shrunk = false;                       ///< a defragmentation was forced during this attempt
+    bool copied = false;                       ///< that defragmentation had room for a copy
+    QuotaStep reported = QuotaStep::kNothing;  ///< the last reason for not compacting in the log
   };
 
-  void reclaim_space();
+  bool auto_defrag() const { return member_.config.auto_defrag_bytes > 0; }
   void drop_outdated_history();
   QuotaState observe() const;
+  PeerReport report_of(raft::NodeId peer) const;
   bool watchers_are_current() const;
+  bool peers_disarm() const;
   void measure();
   void continue_scan();
-  void report_live_data(const QuotaState& state);
+  void report(QuotaStep step, const QuotaState& state);
   void query_peers();
   void compact(const QuotaState& state);
 
   const Dependencies p_;
   ThisMember& member_;
+  QuotaShrinker shrinker_;
   Attempt attempt_;
-  bool pending_ = false;  ///< A measurement, a defragmentation or a proposal is in progress.
+  bool pending_ = false;  ///< A measurement or a proposal is in progress.
   std::optional<mvcc::HistoryScan> scan_;
   std::set<raft::NodeId> asked_peers_;  ///< the peers whose response is outstanding
-  /// The compact revision for which this alarm has last expedited compaction and shrinking.
-  std::optional<std::int64_t> expedited_revision_;
 };
 
 }  // namespace truss::server

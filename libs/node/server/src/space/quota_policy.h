@@ -38,11 +38,14 @@ QuotaCompaction plan_quota_compaction(std::uint64_t quota_bytes, std::uint64_t i
 struct QuotaState {
   bool is_kubernetes = false;  ///< The key `compact_rev_key` exists.
   bool is_leader = false;
-  bool any_alarm = false;       ///< Some member has raised NOSPACE because of its quota.
-  bool own_alarm = false;       ///< This member will clear such an alarm when its file has shrunk.
-  bool is_busy = false;         ///< A compaction or a defragmentation is running.
-  bool may_defragment = false;  ///< Shrinking is enabled, and was not forced during this alarm.
+  bool any_alarm = false;  ///< Some member has raised NOSPACE because of its quota.
+  bool own_alarm = false;  ///< This member will clear such an alarm when its file has shrunk.
+  bool is_busy = false;    ///< A compaction or a defragmentation is running.
+  bool auto_defrag = false;
+  bool has_room_for_copy = false;     ///< The disk has space for a defragmented copy of the file.
+  bool defragmented = false;          ///< kDefragment was carried out during this alarm.
   bool watchers_are_current = false;  ///< All members have reported that no watcher is behind.
+  bool peers_disarm = false;  ///< All peers that must clear an alarm have reported that they will.
   std::uint64_t quota_bytes = 0;
   std::uint64_t file_bytes = 0;
   std::uint64_t in_use_bytes = 0;
@@ -50,17 +53,25 @@ struct QuotaState {
   Duration waited{};                      ///< since the first kWaitForWatchers
 };
 
+/// The history stays in each of the steps that only report.
 enum class QuotaStep : std::uint8_t {
   kNothing,           ///< This member need not compact, and forgets what it has measured.
+  kReportNoDefrag,    ///< The file would not shrink, because `--auto-defrag` is off.
   kReportOtherStore,  ///< The store may not be Kubernetes', so the operator must free the space.
   kWaitForStore,      ///< The sizes are still changing.
   kMeasure,           ///< The history must be measured.
   kDefragment,        ///< Half-empty pages may make the live data look larger than it is.
-  kReportLiveData,    ///< Only deletions or a larger quota can help, so the history stays.
+  kReportLiveData,    ///< Only deletions or a larger quota can help.
+  kReportNoRoom,      ///< Only a copy could make the file small enough.
   kWaitForWatchers,   ///< The compaction could cancel watches, including that of the archiver.
+  kReportPeerAlarm,   ///< The alarm of a peer, such as an etcd member, would remain.
   kCompact,
 };
 
 QuotaStep next_quota_step(const QuotaState& state);
+
+/// Whether this member should defragment its file once it is not busy. A member without an alarm of
+/// its own does so too, because its file would otherwise outgrow the quota.
+bool needs_shrinking(const QuotaState& state);
 
 }  // namespace truss::server

@@ -72,7 +72,7 @@ SpaceMonitor::SpaceMonitor(Dependencies dependencies)
       reclaimer_({member_, p_.executor, p_.purge_executor, p_.backend, p_.machine}),
       smaller_database_({member_, p_.executor, p_.raft, p_.peer_rpc, p_.backend, reclaimer_}),
       quota_compactor_({member_, p_.executor, p_.proposer, p_.peer_rpc, alarm_, p_.quota,
-                        p_.backend, p_.store, reclaimer_}) {
+                        p_.backend, p_.store}) {
   if (const auto plan = measure()) {
     const raft::Index stored(p_.backend.committed_consistent_index());
     p_.raft.enable_disk_admission(stored, [this] { p_.executor.post([this] { poll(); }); });

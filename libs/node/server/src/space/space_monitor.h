@@ -31,7 +31,7 @@ class SpaceMonitor {
     Proposer& proposer;
     PeerRpcService& peer_rpc;
     const Alarms& alarms;
-    const Quota& quota;
+    Quota& quota;
     mvcc::Backend& backend;
     mvcc::Store& store;
     Notification& ready;  ///< notified when the member begins to serve clients

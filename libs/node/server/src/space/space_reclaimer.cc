@@ -9,7 +9,6 @@ namespace truss::server {
 namespace {
 
 constexpr Duration kBetweenShrinks = std::chrono::seconds(30);
-constexpr Duration kBetweenExpeditedShrinks = std::chrono::milliseconds(500);
 constexpr std::uint64_t kMinShrinkBytes = 64 << 10;
 /// A snapshot may have been skipped because its file did not fit.
 constexpr Duration kSnapshotRetry = std::chrono::seconds(5);
@@ -30,8 +29,7 @@ SpaceReclaimer::SpaceReclaimer(Dependencies dependencies)
       member_(dependencies.member),
       purger_({p_.purge_executor, member_.clock(), member_.env.files, member_.logger(),
                member_.dir.wal, member_.dir.snap, 1, 0, Duration{},
-               [this] { return must_keep_wal(); }}),
-      shrink_pause_(kBetweenShrinks) {}
+               [this] { return must_keep_wal(); }}) {}
 
 /// The WAL may hold the only good copy of a record in an unverified or corrupt page.
 bool SpaceReclaimer::must_keep_wal() const {
@@ -80,11 +78,6 @@ void SpaceReclaimer::rewrite_older_root() {
   });
 }
 
-void SpaceReclaimer::expedite_shrinking() {
-  next_shrink_ = {};
-  shrink_pause_ = kBetweenExpeditedShrinks;
-}
-
 /// Automatic defragmentation is slow, and begins only when much of the file is free. This function
 /// defragments once a sixteenth of the file is free. It then pauses, unless the data in use shrinks
 /// by another sixteenth.
@@ -96,8 +89,7 @@ void SpaceReclaimer::shrink_database() {
   const bool due = now >= next_shrink_ || in_use + size / 16 < in_use_at_shrink_;
   if (member_.config.auto_defrag_bytes == 0 || !worthwhile || !due) return;
   if (p_.backend.metrics().defragmenting) return;
-  next_shrink_ = now + shrink_pause_;
-  shrink_pause_ = std::min(2 * shrink_pause_, kBetweenShrinks);
+  next_shrink_ = now + kBetweenShrinks;
   in_use_at_shrink_ = in_use;
   p_.backend.defragment([](const Result<>&) {});
 }

@@ -25,8 +25,6 @@ class SpaceReclaimer {
   void purge_wal();
   /// Defragments the database if that frees enough space.
   void shrink_database();
-  /// Shortens the next pauses of shrink_database(), because one defragmentation may not be enough.
-  void expedite_shrinking();
 
  private:
   bool must_keep_wal() const;
@@ -41,7 +39,6 @@ class SpaceReclaimer {
   raft::Index older_root_;  ///< both roots of the database have reached this entry
   bool rewriting_ = false;
   MonoTime next_shrink_;
-  Duration shrink_pause_;
   std::uint64_t in_use_at_shrink_ = 0;
 };
 

@@ -256,8 +256,7 @@ void Backend::update(std::function<Result<>(bolt::Tx&)> change,
 }
 
 void Backend::defragment(std::function<void(Result<>)> done) {
-  impl_->post(
-      [impl = impl_, done = std::move(done)] { impl->defragment(done, Impl::Method::kShrink); });
+  impl_->post([impl = impl_, done = std::move(done)] { impl->defragment(done, {}); });
 }
 
 Result<> Backend::defragment() {

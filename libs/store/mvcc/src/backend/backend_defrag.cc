@@ -7,6 +7,7 @@
 /// place:
 /// 1. defragment_step() moves pages toward the start of the file, in passes. Another pass follows
 ///    as long as the last one has shrunk the file by more than a sixteenth.
+///    If the file then still exceeds the request's target, a pass joins gaps, and step 1 repeats.
 /// 2. erase_step() overwrites the free pages with zeros, unless the request only shrinks.
 namespace truss::mvcc {
 namespace {
@@ -15,6 +16,8 @@ namespace {
 constexpr std::uint64_t kStepPages = 1024;
 /// The first pass merges half-empty leaves, and later passes truncate the space that this frees.
 constexpr int kMaxPasses = 5;
+/// A pass that joins gaps moves about an eighth of the file.
+constexpr int kMaxJoins = 12;
 /// Pages that readers still use cannot be truncated. Defragmentation waits briefly for them.
 constexpr Duration kReaderPause = std::chrono::milliseconds(20);
 constexpr int kMaxPauses = 100;
@@ -22,6 +25,14 @@ constexpr Duration kMaxErasureWait = std::chrono::seconds(30);
 constexpr Duration kShrinkRetryPause = std::chrono::seconds(30);
 
 }  // namespace
+
+void Backend::shrink_below(std::uint64_t target_bytes, bool by_copy,
+                           std::function<void(Result<>)> done) {
+  const Impl::Method method{.copies = by_copy, .target_bytes = target_bytes};
+  impl_->post([impl = impl_, method, done = std::move(done)] { impl->defragment(done, method); });
+}
+
+SnapshotTransfers& Backend::transfers() { return impl_->transfers; }
 
 void Backend::Impl::defragment(std::function<void(Result<>)> done, Method method) {
   TRUSS_CHECK(executor.is_current());
@@ -32,13 +43,14 @@ void Backend::Impl::defragment(std::function<void(Result<>)> done, Method method
         [this, done, method](const Result<>&) { defragment(done, method); });
   }
   if (defragmentation) {
-    defragmentation->erases |= method != Method::kShrink;
+    defragmentation->erases |= method.erases;
     return defragmentation->done.push_back(std::move(done));
   }
   const bolt::Stats now = db->stats();
   defragmentation = Defragmentation{};
   defragmentation->start = clock.now();
-  defragmentation->erases = method != Method::kShrink;
+  defragmentation->erases = method.erases;
+  defragmentation->target_bytes = method.target_bytes;
   defragmentation->before = now;
   defragmentation->last_size = now.size_bytes;
   defragmentation->done.push_back(std::move(done));
@@ -50,7 +62,7 @@ void Backend::Impl::defragment(std::function<void(Result<>)> done, Method method
                                 {"current-db-size", size},
                                 {"current-db-size-in-use-bytes", now.in_use_bytes},
                                 {"current-db-size-in-use", in_use}});
-  method == Method::kCopy ? begin_copy() : defragment_step(true);
+  method.copies ? begin_copy() : defragment_step(true);
 }
 
 void Backend::Impl::defragment_step(bool from_start) {
@@ -72,11 +84,24 @@ void Backend::Impl::defragment_step(bool from_start) {
     return;
   }
   const std::uint64_t size_before_pass = std::exchange(defragmentation->last_size, size);
+  if (std::exchange(defragmentation->joining_gaps, false)) return schedule_step(true);
   if (++defragmentation->passes <= kMaxPasses && size < size_before_pass - size_before_pass / 16)
     return schedule_step(true);
+  if (begin_joining_gaps(now)) return schedule_step(false);
   if (!defragmentation->erases) return end_defragmentation({});
   defragmentation->erasure.emplace();
   erase_step(clock.now() + kMaxErasureWait);
+}
+
+/// An old reader would keep the emptied pages from becoming a gap.
+bool Backend::Impl::begin_joining_gaps(const bolt::Stats& now) {
+  Defragmentation& running = *defragmentation;
+  const bool helps = now.size_bytes >= running.target_bytes &&
+                     now.in_use_bytes < running.target_bytes && !now.old_reader;
+  if (!helps || ++running.joins > kMaxJoins) return false;
+  running.passes = 1;
+  running.joining_gaps = bolt::join_gaps(*db).value_or(false);
+  return running.joining_gaps;
 }
 
 void Backend::Impl::erase_step(MonoTime deadline) {

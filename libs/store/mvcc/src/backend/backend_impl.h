@@ -18,6 +18,7 @@
 #include "shared_mutex.h"
 #include "truss/bolt/unused_space.h"
 #include "truss/mvcc/backend.h"
+#include "truss/mvcc/snapshot_transfers.h"
 
 namespace truss::mvcc {
 
@@ -98,7 +99,11 @@ struct Backend::Impl : std::enable_shared_from_this<Backend::Impl> {
   void run_update(const std::function<Result<>(bolt::Tx&)>& change,
                   const std::function<void(Result<>)>& done);
   // Thread of the following functions: backend.
-  enum class Method : std::uint8_t { kShrink, kShrinkAndErase, kCopy };
+  struct Method {
+    bool copies = false;  ///< into a new file, and in place only if that fails
+    bool erases = false;
+    std::uint64_t target_bytes = UINT64_MAX;  ///< gaps are joined until the file is smaller
+  };
   void defragment(std::function<void(Result<>)> done, Method method);
   void begin_copy();
   void copy_step();
@@ -107,6 +112,7 @@ struct Backend::Impl : std::enable_shared_from_this<Backend::Impl> {
   void abandon_copy();
   void end_copy();
   void defragment_step(bool from_start);
+  bool begin_joining_gaps(const bolt::Stats& now);
   void erase_step(MonoTime deadline);
   void end_defragmentation(const Result<>& outcome);
   /// Has the file go on growing smaller though nobody writes.
@@ -171,12 +177,16 @@ struct Backend::Impl : std::enable_shared_from_this<Backend::Impl> {
     int passes = 1;
     int pauses = 0;
     bool erases = false;
+    std::uint64_t target_bytes = UINT64_MAX;
+    int joins = 0;                               ///< the passes that have joined gaps
+    bool joining_gaps = false;                   ///< the present pass does so
     std::optional<bolt::OnlineErasure> erasure;  ///< set once the file has shrunk
     std::vector<std::function<void(Result<>)>> done;
   };
   std::optional<Defragmentation> defragmentation;
   std::shared_ptr<DatabaseCopy> copy;  ///< null unless a defragmentation writes a new file
   std::vector<Task> deferred_updates;  ///< They wait for `copy`, and their callers wait for them.
+  SnapshotTransfers transfers;
   bool idle_step_armed = false;
   MonoTime next_idle_step;
 };

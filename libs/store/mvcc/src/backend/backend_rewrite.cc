@@ -28,14 +28,13 @@ Result<DatabaseReaders> open_copy(FileSystem& fs, const BackendOptions& options)
 }  // namespace
 
 void Backend::rewrite(std::function<void(Result<>)> done) {
-  impl_->post(
-      [impl = impl_, done = std::move(done)] { impl->defragment(done, Impl::Method::kCopy); });
+  impl_->post([impl = impl_, done = std::move(done)] {
+    impl->defragment(done, {.copies = true, .erases = true});
+  });
 }
 
 void Backend::rewrite_in_place(std::function<void(Result<>)> done) {
-  impl_->post([impl = impl_, done = std::move(done)] {
-    impl->defragment(done, Impl::Method::kShrinkAndErase);
-  });
+  impl_->post([impl = impl_, done = std::move(done)] { impl->defragment(done, {.erases = true}); });
 }
 
 void Backend::Impl::begin_copy() {

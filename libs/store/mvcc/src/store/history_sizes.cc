@@ -3,13 +3,24 @@
 #include <algorithm>
 
 #include "store/store_impl.h"
+#include "truss/bolt/format.h"
 
 namespace truss::mvcc {
 namespace {
 
 constexpr std::size_t kHistoryScanKeys = 2'000;  // keys examined per acquisition of the lock
-/// A record also takes an element header and its revision key in a leaf page.
-constexpr std::uint64_t kLeafElementBytes = 16 + 17;
+/// A record also takes an element header, its revision key and a checksum in a leaf page.
+constexpr std::uint64_t kLeafElementBytes = 16 + 17 + bolt::kChecksumBytes;
+
+/// Returns the space that a record takes in a defragmented file of similar records. A leaf is
+/// filled to 90%, but holds at least two records, so a record can take twice its size.
+std::uint64_t stored_bytes(std::uint64_t record_bytes) {
+  constexpr std::uint64_t kPage = bolt::kDefaultPageSize;
+  const std::uint64_t bytes = record_bytes + kLeafElementBytes;
+  const std::uint64_t records = std::max<std::uint64_t>(kPage * 9 / 10 / bytes, 2);
+  const std::uint64_t leaf = bolt::kHeaderBytes + records * bytes + bolt::kTrailerBytes;
+  return (leaf + kPage - 1) / kPage * kPage / records;
+}
 
 }  // namespace
 
@@ -31,9 +42,10 @@ bool HistoryScan::advance() {
       const std::int64_t replaced_at = i + 1 < changes.size() ? changes[i + 1].main : INT64_MAX;
       if (change.tombstone) {
         // A compaction keeps a deletion at its own revision, so only the next one removes it.
-        add(change.main + 1, kLeafElementBytes + entry.key().size());
+        add(change.main + 1, stored_bytes(entry.key().size()));
       } else {
-        add(replaced_at, kLeafElementBytes + change.size.bytes());
+        // The index rounds sizes up, by about a twenty-fourth on average.
+        add(replaced_at, stored_bytes(change.size.bytes() - change.size.bytes() / 24));
       }
     }
   };

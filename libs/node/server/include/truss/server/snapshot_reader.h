@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <span>
 
 #include "truss/cluster/transport.h"
@@ -9,7 +10,8 @@
 namespace truss::server {
 
 /// A consistent copy of the database file, read piece by piece; the pages stay pinned until it is
-/// destroyed. Thread: one at a time.
+/// destroyed. If the transfer stalls while the member needs those pages, reads fail with kAborted.
+/// Thread: one at a time.
 class SnapshotReader : public cluster::SnapshotSource {
  public:
   /// Fills `into` with the next bytes, whole except at the end; returns how many came.
@@ -18,6 +20,9 @@ class SnapshotReader : public cluster::SnapshotSource {
     offset_ += got;
     return got;
   }
+  /// `unsent_bytes` returns how much of the data read so far still waits for the receiver. It shows
+  /// that a slow transfer advances between two reads. Any thread may call it.
+  virtual void track_unsent(std::function<std::size_t()> unsent_bytes) = 0;
 
  private:
   std::uint64_t offset_ = 0;

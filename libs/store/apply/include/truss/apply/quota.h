@@ -5,6 +5,7 @@
 
 #include "truss/apply/vocabulary.h"
 #include "truss/mvcc/backend.h"
+#include "truss/mvcc/store.h"
 #include "truss/mvcc/txn.h"
 
 namespace truss::apply {
@@ -19,10 +20,27 @@ class Quota {
   Quota(const mvcc::Backend& backend, std::int64_t configured)
       : backend_(backend), limit_(configured == 0 ? kDefaultBytes : configured) {}
 
-  /// Whether an operation that may add `cost` bytes still fits. Cost 0 always does.
+  /// Announces that the caller shrinks the file whenever it reaches the limit. The file may then
+  /// grow to twice the limit, while its data fits or a compaction of `store` is still removing
+  /// data. Call it before any other thread uses this object.
+  void expect_shrinking(const mvcc::Store& store) { shrinking_store_ = &store; }
+  bool expects_shrinking() const { return shrinking_store_ != nullptr; }
+
+  /// Whether an operation that may add `cost` bytes is allowed. Cost 0 always is.
   bool available(std::int64_t cost) const {
-    if (limit_ < 0 || cost == 0) return true;
-    return static_cast<std::int64_t>(backend_.expected_size().size_bytes) + cost < limit_;
+    if (cost == 0 || file_fits(cost)) return true;
+    return expects_shrinking() && file_fits(cost - limit_) && data_may_fit(cost);
+  }
+  /// Whether the file, including its free pages, stays below the limit with `cost` more bytes.
+  bool file_fits(std::int64_t cost) const {
+    return limit_ < 0 ||
+           static_cast<std::int64_t>(backend_.expected_size().size_bytes) + cost < limit_;
+  }
+  /// Whether the pages in use stay below the limit with `cost` more bytes, or may do so after the
+  /// running compaction. It requires expects_shrinking().
+  bool data_may_fit(std::int64_t cost) const {
+    // In the opposite order, a compaction could end between the two checks.
+    return shrinking_store_->compacting() || static_cast<std::uint64_t>(cost) < headroom();
   }
   /// Returns the bytes that the database can still take, counting its free pages.
   std::uint64_t headroom() const {
@@ -41,6 +59,7 @@ class Quota {
  private:
   const mvcc::Backend& backend_;
   const std::int64_t limit_;
+  const mvcc::Store* shrinking_store_ = nullptr;
 };
 
 }  // namespace truss::apply

@@ -63,6 +63,8 @@ struct DatabaseReaders {
   std::shared_ptr<File> direct;  ///< bypasses the page cache if possible; see kDirectAlign
 };
 
+class SnapshotTransfers;
+
 /// What the backend needs of the WAL before a bolt commit.
 class WalGate {
  public:
@@ -244,6 +246,8 @@ class Backend {
   Result<Snapshot> snapshot();
   /// The same for a short look, which metrics don't count as a snapshot.
   Result<Snapshot> committed();
+  /// The snapshots that are being sent. Their senders register them.
+  SnapshotTransfers& transfers();
 
   /// Hash of the whole db (disk-formats §7.2) of what is committed. Releases leave out different
   /// keys of bucket `meta`. Call commit first.
@@ -264,6 +268,10 @@ class Backend {
   /// Works like defragment(), and then overwrites all unused pages with zeros.
   /// Errors: kUnavailable if an older reader stays open for 30 seconds; those of a commit.
   void rewrite_in_place(std::function<void(Result<>)> done);
+  /// Tries everything to bring the file below `target_bytes`, and erases nothing. With `by_copy`,
+  /// it starts like rewrite(). In place, it also joins gaps that are too small for the large
+  /// values, which can enlarge the file for a while. `done` runs on the backend executor.
+  void shrink_below(std::uint64_t target_bytes, bool by_copy, std::function<void(Result<>)> done);
 
   /// Makes the index of a database that is to take the place of this one; must call `adopt` once,
   /// under whatever lock makes index and database change together.

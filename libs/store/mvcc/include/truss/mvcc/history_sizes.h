@@ -9,7 +9,7 @@ namespace truss::mvcc {
 class Store;
 
 /// Estimates how many bytes of records a compaction would remove, depending on its revision. The
-/// sizes include the overhead of each record in its page, but not the unused space of the pages.
+/// sizes include each record's share of the unused space in the pages of a defragmented file.
 struct HistorySizes {
   struct Step {
     std::int64_t revision = 0;

@@ -1,0 +1,128 @@
+"""`--auto-disarm` recovers within 60 seconds from any layout of a full quota whose live keys take less than 75% of it.
+
+A seed determines the layout, the size of the cluster, and a complication. TRUSS_SEED sets the first seed.
+"""
+import collections
+import concurrent.futures
+import contextlib
+import math
+import os
+import random
+import time
+
+import pytest
+
+from e2e.cluster.snapshot_download import SnapshotDownload
+from harness import TRUSS, wait_for
+from harness.clients import GatewayError
+from harness.faults import SmallDisk
+from harness.lab import Lab
+
+pytestmark = pytest.mark.isolated
+
+FIRST_SEED = int(os.environ.get("TRUSS_SEED", 1))
+CONCURRENT_LAYOUTS = 8
+MAX_LIVE_SHARE = 0.72
+COMPLICATIONS = ["none", "no room for a copy", "stalled download", "restart"]
+
+
+def stored_bytes(size):
+    """Returns an upper bound of the space that a value takes in a defragmented database."""
+    return min(2 * size + 200, size + 2200)
+
+
+class Layout:
+    """A cluster whose quota is full."""
+
+    def __init__(self, lab, seed):
+        self.random = dice = random.Random(seed)
+        self.quota, self.complication = dice.choice([4, 8, 16]) << 20, COMPLICATIONS[seed % len(COMPLICATIONS)]
+        self.live_budget, self.live = self.quota * min(dice.uniform(0.05, 0.9), MAX_LIVE_SHARE), {}
+        self.cluster = lab.cluster(*[TRUSS] * dice.choice([1, 1, 3]), start=False,
+                                   flags=("--auto-disarm", f"--quota-backend-bytes={self.quota}"))
+        self.name = f"seed {seed} ({len(self.cluster)} members, {self.quota >> 20} MiB, {self.complication})"
+        disks = [SmallDisk(lab, member.data, 200) for member in self.cluster if self.complication == "no room for a copy"]
+        self.member = dice.choice(list(self.cluster.start()))
+        self.member.put("compact_rev_key", "0")
+        self.fill()
+        self.full_at = time.monotonic()
+        for disk in disks:
+            disk.fill(leave=7 << 20)
+        if self.complication == "restart":
+            leader = self.cluster.leader()
+            leader.kill()
+            leader.start()
+
+    def fill(self):
+        """Writes phases with different sizes and patterns of live values, and then updates one key until the quota is full."""
+        dice, largest = self.random, min(self.quota // 16, 1_000_000)
+        phases = dice.randint(1, 4)
+        with pytest.raises(GatewayError, match="database space exceeded"):
+            for phase in range(phases):
+                typical = math.exp(dice.uniform(math.log(300), math.log(largest / 2)))
+                self.write_phase(phase, self.quota * dice.uniform(0.3, 0.7) / phases, typical)
+                if dice.random() < 0.2:
+                    self.member.call("kv/compaction", revision=self.member.revision(), physical=True)
+            if self.complication == "stalled download":
+                self.download = SnapshotDownload(dice.choice(list(self.cluster)))
+            size = int(largest * dice.choice([0.1, 0.5, 1]))
+            for _ in range(3 * self.quota // size):
+                self.member.put("updated", "v" * size)
+
+    def write_phase(self, phase, total_bytes, typical):
+        """Writes alternating runs of live values and of values that a later deletion turns into history."""
+        dice = self.random
+        live_run, dead_run, spread = dice.randint(1, 20), dice.randint(1, 40), dice.choice([0, 0.5, 0.9])
+        puts, batch_bytes = [], 0
+        for number in range(int(total_bytes / stored_bytes(typical)) + 1):
+            size = int(typical * dice.uniform(1 - spread, 1 + spread))
+            # The last value of the updated key is live too.
+            fits = stored_bytes(size) + self.quota / 16 <= self.live_budget
+            is_live = fits and (number % (live_run + dead_run) < live_run or self.live_budget > self.quota / 2)
+            key = f"{'live' if is_live else 'dead'}/{phase}/{number}"
+            self.live_budget -= is_live * stored_bytes(size)
+            puts.append((key, size))
+            batch_bytes += size
+            if len(puts) == 100 or batch_bytes > 200_000:
+                self.write(puts)
+                puts, batch_bytes = [], 0
+        self.write(puts)
+
+    def write(self, puts):
+        self.member.call("kv/txn", success=[{"request_put": {"key": key.encode(), "value": b"v" * size}} for key, size in puts])
+        self.live.update((key, size) for key, size in puts if key.startswith("live"))
+        self.member.call("kv/deleterange", key=b"dead/", range_end=b"dead0")
+
+    def recover(self):
+        """Returns the seconds from the first rejected write until every member accepts writes and has no alarm."""
+        def accepts_writes():
+            time.sleep(0.25)
+            return not self.member.call("maintenance/alarm").get("alarms") and all(member.put("probe", "v" * 1000) for member in self.cluster)
+        wait_for(lambda: self.member.call("maintenance/alarm").get("alarms") or "alarm disarmed" in self.member.full_log, f"the alarm of {self.name}")
+        wait_for(accepts_writes, f"writes to resume with {self.name}", 60)
+        seconds = time.monotonic() - self.full_at
+        stored = self.member.call("kv/range", key=b"live/", range_end=b"live0", count_only=True)
+        assert int(stored.get("count", 0)) >= len(self.live), self.name
+        self.cluster.assert_same_hashes()
+        return seconds, self.name
+
+
+@pytest.mark.parametrize("count", [pytest.param(4, id="short"), pytest.param(200, id="long", marks=pytest.mark.long)])
+def test_every_layout_recovers(count):
+    results, waiting = [], collections.deque()
+
+    def finish_oldest():
+        lab, recovery = waiting.popleft()
+        with lab:
+            results.append(recovery.result())
+
+    with contextlib.ExitStack() as labs, concurrent.futures.ThreadPoolExecutor(CONCURRENT_LAYOUTS) as pool:
+        for seed in range(FIRST_SEED, FIRST_SEED + count):
+            cleanup = labs.enter_context(contextlib.ExitStack())
+            waiting.append((cleanup, pool.submit(Layout(cleanup.enter_context(Lab()), seed).recover)))
+            if len(waiting) == CONCURRENT_LAYOUTS:
+                finish_oldest()
+        while waiting:
+            finish_oldest()
+    results.sort()
+    print(f"{count} layouts recovered: the median in {results[count // 2][0]:.1f} s, the slowest in {results[-1][0]:.1f} s with {results[-1][1]}")
