@@ -12,7 +12,7 @@
 #include "truss/recovery/startup_repair.h"
 #include "truss/snap/snapshotter.h"
 
-/// The constructor plans the repair without I/O:
+/// plan() plans the repair without I/O:
 /// 1. diagnose() decides whether anything needs a repair.
 /// 2. choose_base() picks the snapshot after which the new WAL begins (the base).
 /// 3. split_entries() keeps the consecutive entries after the base. Entries after a gap are
@@ -31,39 +31,52 @@ WalRepair::WalRepair(Remains remains, const Settings& config)
       applied_(db_.meta.consistent_index),
       salvageable_(remains.salvageable),
       log_(std::move(remains.log)),
-      snapshot_(std::move(remains.snapshot)) {
-  if (!diagnose()) {
-    log_.corruption.clear();
-    return;
-  }
-  is_copy_ = remains.looks_copied && !config.force_new_cluster && is_single_member();
-  if (!log_.identity) log_.identity = remains.recorded_identity;
-  if (!log_.identity) {
-    obstruct(Obstacle::kNoIdentity, "the member's ID is lost; " + replace_advice(config));
-  } else if (lacks_database()) {
-    obstruct(Obstacle::kDatabaseTooOld,
-             "the database is missing or empty; " + replace_advice(config));
-  } else {
-    keep_bootstrap_recognizable();
-    choose_base();
-    split_entries();
-    // A wrong term in the database makes it look newer than the entries that are lost.
-    if (!has_lost() && !gives_up() &&
-        kept_end().index < std::min(log_.state.commit, log_.last.index)) {
-      obstruct(Obstacle::kDatabaseCorrupt,
-               "the term in the database contradicts the WAL; " + replace_advice(config));
-    }
-    if (!has_lost() || !is_single_member() || gives_up()) return;
-    obstruct(Obstacle::kNoCopy,
-             lost_text() + ", and no other member has a copy; " +
-                 (salvage_keeps_more() ? salvage_advice(config) : give_up_advice(config)));
-  }
-}
+      snapshot_(std::move(remains.snapshot)) {}
 
 std::optional<WalRepair> WalRepair::plan(Remains remains, const Settings& config) {
+  const bool looks_copied = remains.looks_copied;
+  const std::optional<wal::Identity> recorded_identity = remains.recorded_identity;
   WalRepair repair(std::move(remains), config);
-  if (repair.log_.corruption.empty()) return std::nullopt;
+  if (!repair.diagnose()) return std::nullopt;
+  repair.is_copy_ = looks_copied && !config.force_new_cluster && repair.is_single_member();
+  if (!repair.log_.identity) repair.log_.identity = recorded_identity;
+  repair.plan_contents();
   return repair;
+}
+
+WalRepair WalRepair::plan_offline(Remains remains) {
+  static const Settings kDefaults;
+  WalRepair repair(std::move(remains), kDefaults);
+  repair.offline_ = true;
+  repair.plan_contents();
+  return repair;
+}
+
+/// Chooses the snapshot and the entries of the new WAL, or records why there can be none.
+void WalRepair::plan_contents() {
+  const Settings& config = *config_;
+  if (!log_.identity)
+    return obstruct(Obstacle::kNoIdentity, "the member's ID is lost; " + replace_advice(config));
+  // A WAL that begins with segment 0 keeps its bootstrap entries, and can rebuild the database.
+  if (!offline_) {
+    if (lacks_database()) {
+      return obstruct(Obstacle::kDatabaseTooOld,
+                      "the database is missing or empty; " + replace_advice(config));
+    }
+    keep_bootstrap_recognizable();
+  }
+  choose_base();
+  split_entries();
+  // A wrong term in the database makes it look newer than the entries that are lost.
+  if (!has_lost() && !gives_up() &&
+      kept_end().index < std::min(log_.state.commit, log_.last.index)) {
+    obstruct(Obstacle::kDatabaseCorrupt,
+             "the term in the database contradicts the WAL; " + replace_advice(config));
+  }
+  if (!has_lost() || gives_up() || !(offline_ || is_single_member())) return;
+  obstruct(Obstacle::kNoCopy,
+           lost_text() + ", and no other member has a copy; " +
+               (salvage_keeps_more() ? salvage_advice(config) : give_up_advice(config)));
 }
 
 /// Returns whether there is anything that a new WAL could repair. `log_.corruption` then names it.
@@ -162,10 +175,10 @@ void WalRepair::choose_base() {
   }
   // No other log exists that could disagree about the term.
   if (!term && gives_up() && is_single_member() && !log_.state.empty()) term = log_.state.term;
-  const bool can_snapshot = term && database_knows_members();
+  const bool can_snapshot = term && (offline_ || database_knows_members());
   // Releases before 0.4.0 refuse a WAL that has neither segment 0 nor a snapshot.
-  const bool needs_first =
-      snapshot_.empty() && applied_ > raft::Index() && can_snapshot && !only_bootstrap_;
+  const bool needs_first = !offline_ && snapshot_.empty() && applied_ > raft::Index() &&
+                           can_snapshot && !only_bootstrap_;
   if (snapshot_leads_to_database() && !needs_first) return;
   if (!can_snapshot) {
     const std::string why =
@@ -227,14 +240,19 @@ cluster::MemberIds WalRepair::members_after_replay() const {
 }
 
 raft::HardState WalRepair::hard_state() const {
+  TRUSS_CHECK(obstacle_ == Obstacle::kNone, why_);
   raft::HardState state = wal::merge_states(log_.state, {base().term, raft::kNoNode, applied_});
   state.commit = std::min(state.commit, kept_end().index);
   // The only voter has committed whatever it has synced.
   if (has_lost() && is_single_member()) state.commit = kept_end().index;
   // Committing only the first of several bootstrap entries would make this member the only voter.
-  if (has_lost() && !is_single_member() && applied_ == raft::Index() && kept_.size() == 1) {
+  if (records_loss() && applied_ == raft::Index() && kept_.size() == 1)
     state.commit = raft::Index();
-  }
+  TRUSS_CHECK(keeps_term_and_vote(log_.state, state), "a repair would lose the term or the vote");
+  TRUSS_CHECK(state.commit >= applied_, "a repair would drop an applied entry");
+  TRUSS_CHECK(
+      state.commit >= std::min(log_.state.commit, log_.last.index) || records_loss() || gives_up(),
+      "a repair would drop a committed entry");
   return state;
 }
 
@@ -266,14 +284,7 @@ Result<> WalRepair::query_peers(const Services& env, PeerRpcService& peer_rpc,
 }
 
 Result<> WalRepair::write(const Services& env) const {
-  TRUSS_CHECK(obstacle_ == Obstacle::kNone, why_);
   const raft::HardState state = hard_state();
-  const bool records_loss = has_lost() && !is_single_member();
-  TRUSS_CHECK(keeps_term_and_vote(log_.state, state), "a repair would lose the term or the vote");
-  TRUSS_CHECK(state.commit >= applied_, "a repair would drop an applied entry");
-  TRUSS_CHECK(
-      state.commit >= std::min(log_.state.commit, log_.last.index) || records_loss || gives_up(),
-      "a repair would drop a committed entry");
   const DataDir dir = config_->dir();
   // The new WAL drops entries that the database covers. The process that wrote the database may
   // have ended before it synced the last transaction or the file's name.
@@ -286,7 +297,7 @@ Result<> WalRepair::write(const Services& env) const {
     TRUSS_TRY(env.files.make_dir(dir.wal));
     TRUSS_TRY(env.files.sync_dir(join_path(dir.wal, "..")));
   }
-  if (records_loss) {
+  if (records_loss()) {
     const raft::SnapshotMark floor = log_.end_known ? log_.last : raft::SnapshotMark();
     TRUSS_TRY(record_lost_entries(env.files, *config_, floor, stranded_));
   }

@@ -14,7 +14,7 @@ namespace truss::recovery {
 /// The WAL that would replace a corrupt one. It consists of a snapshot that the database covers,
 /// and of the entries that are left after that snapshot.
 ///
-/// write() asserts that a repair never lowers the term or changes a vote. It drops a committed
+/// hard_state() asserts that a repair never lowers the term or changes a vote. It drops a committed
 /// entry only if gives_up() holds, or if it records the loss so that the member fetches the entry
 /// again.
 class WalRepair {
@@ -44,6 +44,11 @@ class WalRepair {
   /// Returns nullopt if a new WAL would repair nothing. Does no I/O. `config` is borrowed.
   static std::optional<WalRepair> plan(Remains remains, const Settings& config);
 
+  /// Plans for walctl, which has decided that the WAL must be replaced and has checked the member
+  /// list. The caller writes the new WAL, beginning with segment 0, so the entries need no payload.
+  /// No peer can help, so a lost entry is the obstacle kNoCopy. Does no I/O.
+  static WalRepair plan_offline(Remains remains);
+
   /// Invariant: the obstacle is not kNoIdentity.
   wal::Identity identity() const { return *log_.identity; }
   Obstacle obstacle() const { return obstacle_; }
@@ -63,7 +68,11 @@ class WalRepair {
   /// Whether the new WAL lacks anything that the member may have acknowledged.
   bool has_lost() const { return !log_.end_known || wal::is_behind(kept_end(), log_.last); }
   std::string lost_text() const;
+  /// The snapshot after which the new WAL begins, or {0, 0} if it begins with the first entry.
+  raft::SnapshotMark base() const { return {snapshot_.metadata.index, snapshot_.metadata.term}; }
   raft::SnapshotMark kept_end() const;
+  /// The hard state of the new WAL. Invariant: there is no obstacle.
+  raft::HardState hard_state() const;
 
   /// Waits for the peers if entries are lost; see find_entries_without_copy(). Records the obstacle
   /// kNoCopy if none of them can help. Changes no file. Errors: the peer port cannot be opened.
@@ -76,8 +85,9 @@ class WalRepair {
  private:
   WalRepair(Remains remains, const Settings& config);
 
-  raft::SnapshotMark base() const { return {snapshot_.metadata.index, snapshot_.metadata.term}; }
   bool diagnose();
+  void plan_contents();
+  bool records_loss() const { return has_lost() && !is_single_member(); }
   void record_database_ahead();
   void keep_bootstrap_recognizable();
   void choose_base();
@@ -90,7 +100,6 @@ class WalRepair {
   bool database_knows_members() const;
   bool is_single_member() const;
   cluster::MemberIds members_after_replay() const;
-  raft::HardState hard_state() const;
 
   const Settings* config_;
   DbSummary db_;
@@ -99,6 +108,7 @@ class WalRepair {
   wal::Salvage log_;
   raft::Snapshot snapshot_;  ///< the new WAL begins after it; empty for the first entry
   bool snapshot_is_new_ = false;
+  bool offline_ = false;  ///< see plan_offline()
   bool is_copy_ = false;
   bool only_bootstrap_ = false;        ///< the new WAL holds exactly the bootstrap entries
   std::vector<raft::Entry> kept_;      ///< consecutive entries after the snapshot
