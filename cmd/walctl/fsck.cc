@@ -2,7 +2,6 @@
 #include <ostream>
 
 #include "session.h"
-#include "truss/common/visible_text.h"
 #include "truss/tool/json_writer.h"
 #include "truss/tool/next.h"
 #include "truss/tool/report.h"
@@ -146,6 +145,15 @@ void write_json(std::ostream& out, const Evidence& evidence, const Judgement& ju
   json.field("refusal", judgement.refusal);
   write_lines(json, "why", judgement.why);
   write_lines(json, "cannotExclude", judgement.cannot_exclude);
+  if (!evidence.full_volumes.empty()) {
+    json.key("fullVolumes").begin_array();
+    for (const waltool::FullVolume& volume : evidence.full_volumes) {
+      json.begin_object().field("dir", volume.dir).field("freeBytes", volume.free_bytes);
+      json.field("neededBytes", volume.needed_bytes).field("lacksInodes", volume.lacks_inodes);
+      json.end_object();
+    }
+    json.end_array();
+  }
   json.field("before37", judgement.before_3_7);
   json.key("releases");
   release_table(evidence).write_json(json);
@@ -163,43 +171,73 @@ void write_json(std::ostream& out, const Evidence& evidence, const Judgement& ju
   out << text << "\n";
 }
 
-void write_text(std::ostream& out, const Evidence& evidence, const Judgement& judgement,
+/// The table of faults is too wide for a terminal, which gets one sentence for each fault.
+void print_faults(tool::Console& console, const Evidence& evidence, tool::Format format) {
+  if (evidence.faults.empty()) return;
+  console.out << "\n";
+  if (console.columns == 0) {
+    console.out << fault_table(evidence).render(format);
+    return;
+  }
+  for (const Fault& fault : evidence.faults) {
+    print_line(console, std::string(waltool::fault_name(fault.kind)) + " in " +
+                            evidence.segments[fault.segment].name.file_name() + ", bytes " +
+                            std::to_string(fault.begin) + " to " + std::to_string(fault.end) +
+                            (fault.resumed ? ", with records after it: " : ": ") + fault.detail);
+  }
+}
+
+std::string repair_text(const Evidence& evidence, const waltool::RepairPlan& plan) {
+  std::string out = std::string("repair: ") + repair_name(plan.kind);
+  const std::string base = std::to_string(plan.base.index.value());
+  if (plan.kind == waltool::RepairKind::kTrim)
+    out += " the last segment at offset " + std::to_string(plan.trim_offset);
+  if (plan.kind == waltool::RepairKind::kRebuild) {
+    out += " the WAL (snapshot index " + base + ", last index " +
+           std::to_string(plan.last.value()) + ")";
+    if (!plan.given_up.empty()) out += ", and discard entries " + ranges_text(plan.given_up);
+    if (evidence.has_snap_dir && (!evidence.db || evidence.db_lost()) &&
+        plan.base.index == raft::Index())
+      out += "; the next start then rebuilds the database from the WAL";
+  }
+  if (plan.kind == waltool::RepairKind::kGoBack) out += " to the previous database transaction";
+  if (plan.kind == waltool::RepairKind::kAdopt)
+    out += " the database received with the snapshot at entry " + base;
+  return out;
+}
+
+void write_text(tool::Console& console, const Evidence& evidence, const Judgement& judgement,
                 const MemberStart& member, tool::Format format) {
+  std::ostream& out = console.out;
+  const auto paragraph = [&](const std::string& line) {
+    out << "\n";
+    print_line(console, line);
+  };
   out << waltool::verdict_name(judgement.verdict);
   if (!judgement.lost.empty())
     out << " " << range_text({judgement.lost.front().first, judgement.lost.back().last});
   out << "\n";
-  if (evidence.faults.size() > 0) out << "\n" << fault_table(evidence).render(format);
+  print_faults(console, evidence, format);
   if (!judgement.why.empty()) out << "\n";
-  for (const std::string& line : judgement.why) out << visible_text(line) << "\n";
+  for (const std::string& line : judgement.why) print_line(console, line);
   for (const LostKey& key : lost_keys(evidence, judgement))
     out << "entry " << key.index.value() << " appears to be: " << key.operation << " "
         << truss::quoted(key.key) << "\n";
-  if (!judgement.cannot_exclude.empty()) out << "\nThis check cannot rule out the following:\n";
-  for (const std::string& line : judgement.cannot_exclude)
-    out << "  " << visible_text(line) << "\n";
-  if (!judgement.before_3_7.empty()) out << "\n" << judgement.before_3_7 << "\n";
+  if (!judgement.cannot_exclude.empty()) paragraph("This check cannot rule out the following:");
+  for (const std::string& line : judgement.cannot_exclude) print_line(console, "  " + line);
+  if (!judgement.before_3_7.empty()) paragraph(judgement.before_3_7);
   if (!judgement.repair.members.empty()) out << "\n" << release_table(evidence).render(format);
-  if (member) out << "\n" << visible_text(waltool::member_start_text(*member)) << "\n";
-  if (judgement.repair.kind == waltool::RepairKind::kNone) return;
-  out << "\nrepair: " << repair_name(judgement.repair.kind);
-  if (judgement.repair.kind == waltool::RepairKind::kTrim)
-    out << " the last segment at offset " << judgement.repair.trim_offset;
-  if (judgement.repair.kind == waltool::RepairKind::kRebuild) {
-    out << " the WAL (snapshot index " << judgement.repair.base.index.value() << ", last index "
-        << judgement.repair.last.value() << ")";
-    if (!judgement.repair.given_up.empty())
-      out << ", and discard entries " << ranges_text(judgement.repair.given_up);
-    if (evidence.has_snap_dir && (!evidence.db || evidence.db_lost()) &&
-        judgement.repair.base.index == raft::Index())
-      out << "; the next start then rebuilds the database from the WAL";
-  }
-  if (judgement.repair.kind == waltool::RepairKind::kGoBack)
-    out << " to the previous database transaction";
-  if (judgement.repair.kind == waltool::RepairKind::kAdopt)
-    out << " the database received with the snapshot at entry "
-        << judgement.repair.base.index.value();
-  out << "\n";
+  if (member) paragraph(waltool::member_start_text(*member));
+  if (judgement.repair.kind != waltool::RepairKind::kNone)
+    paragraph(repair_text(evidence, judgement.repair));
+}
+
+/// A full volume does not change the verdict on the files, but it is the first thing to correct.
+void report_full_volumes(const Evidence& evidence, Judgement& judgement) {
+  std::vector<std::string> lines;
+  for (const waltool::FullVolume& volume : evidence.full_volumes) lines.push_back(volume.text());
+  judgement.why.insert(judgement.why.begin(), lines.begin(), lines.end());
+  if (judgement.refusal.empty() && !lines.empty()) judgement.refusal = lines.front();
 }
 
 /// Adds the forecast to an error of Session::locate(), if the directory has a database but no WAL.
@@ -232,8 +270,10 @@ void add_fsck(tool::Command& root, Session& session) {
           "database, and prints one verdict. A WAL that was truncated exactly at a record boundary "
           "is reported as CLEAN, unless another file shows that entries are missing. For a "
           "stopped member, the command also prints what Truss would do at startup with default "
-          "flags.")
-      .exit_code(0, "CLEAN: nothing is corrupt or missing, and the member can start")
+          "flags. It reports a volume that is too full for etcd, which does not change the "
+          "verdict. If DIR is only a WAL directory, the command checks only the WAL, and reports "
+          "UNKNOWN for damage that is not at its end.")
+      .exit_code(0, "CLEAN: none of the checked files is corrupt or missing")
       .exit_code(10,
                  "SAFE-TRIM: a file is corrupt or the member cannot start, but no entry known to "
                  "be committed "
@@ -260,13 +300,14 @@ void add_fsck(tool::Command& root, Session& session) {
               TRUSS_ASSIGN(const Evidence evidence, session.forecast(*dir, console));
               Judgement judgement = waltool::judge(evidence);
               const auto [notes, next] = session.advise(*dir, evidence, judgement);
+              report_full_volumes(evidence, judgement);
               judgement.why.insert(judgement.why.end(), notes.begin(), notes.end());
               const MemberStart shown = waltool::require_writable(
                   where, evidence, waltool::in_light_of(evidence, judgement));
               if (session.format() == tool::Format::kJson) {
                 write_json(console.out, evidence, judgement, shown, next);
               } else {
-                write_text(console.out, evidence, judgement, shown, session.format());
+                write_text(console, evidence, judgement, shown, session.format());
                 print_next(console, next);
               }
               return waltool::verdict_exit_code(judgement.verdict);

@@ -7,6 +7,7 @@
 #include "truss/tool/json_writer.h"
 #include "truss/tool/next.h"
 #include "truss/tool/unfinished.h"
+#include "truss/waltool/backup_repair.h"
 #include "truss/waltool/member_start.h"
 #include "truss/waltool/repair.h"
 
@@ -15,6 +16,7 @@ namespace {
 
 struct RepairOptions {
   std::string dir;
+  std::string backup;
   bool dry_run = false;
   bool discard_lost = false;
 };
@@ -67,8 +69,55 @@ Result<> check_no_lost_commit(Session& session, const std::string& dir) {
   return fail(Code::kFailedPrecondition, recovery::lost_commit_advice(*proof, own));
 }
 
+Result<std::vector<std::string>> carry_out(Session& session, const std::string& dir,
+                                           tool::Console& console,
+                                           const waltool::Evidence& evidence,
+                                           const waltool::Judgement& judgement, bool discard_lost) {
+  TRUSS_ASSIGN(const auto where, session.locate(dir));
+  const auto& env = session.environment;
+  auto steps =
+      judgement.repair.kind == waltool::RepairKind::kRecover
+          ? recover(session, dir, console, evidence, judgement, discard_lost)
+          : waltool::repair(session.files, env.names, env.process, where, evidence, judgement);
+  if (!steps) return Unexpected(session.with_holder(steps.error(), where));
+  return steps;
+}
+
+/// Installs the backup as the database. The usual repair then makes the WAL start early enough.
+Result<int> repair_from_backup(Session& session, const RepairOptions& options,
+                               tool::Console& console) {
+  if (options.discard_lost)
+    return fail(Code::kInvalidArgument, "--backup and --discard-lost cannot be combined");
+  const auto& env = session.environment;
+  TRUSS_ASSIGN(const auto where, session.locate(options.dir));
+  TRUSS_ASSIGN(const auto damaged, session.forecast(options.dir, console));
+  TRUSS_ASSIGN(const auto plan,
+               waltool::plan_backup_repair(session.files, env.process, where, damaged,
+                                           waltool::judge(damaged), options.backup));
+  warn(console, plan.warnings);
+  if (!damaged.faults.empty()) warn(console, plan.judgement.cannot_exclude);
+  std::vector<std::string> steps = {waltool::backup_step(plan)};
+  std::vector<std::string> rest;
+  if (!options.dry_run) {
+    const auto kept = waltool::install_backup(session.files, env.names, plan);
+    if (!kept) return Unexpected(session.with_holder(kept.error(), where));
+    if (!kept->empty()) steps.push_back("kept: " + *kept);
+    TRUSS_ASSIGN(const auto evidence, session.forecast(options.dir, console));
+    const auto judgement = waltool::judge(evidence);
+    if (judgement.repair.kind != waltool::RepairKind::kNone) {
+      TRUSS_ASSIGN(rest, carry_out(session, options.dir, console, evidence, judgement, false));
+    }
+  } else if (plan.judgement.repair.kind != waltool::RepairKind::kNone) {
+    rest = waltool::repair_steps(plan.dir, plan.evidence, plan.judgement);
+  }
+  steps.insert(steps.end(), rest.begin(), rest.end());
+  print(session, console, plan.judgement.verdict, !options.dry_run, steps, "");
+  return tool::kFine;
+}
+
 Result<int> repair(Session& session, const RepairOptions& options, tool::Console& console) {
   TRUSS_TRY(check_no_lost_commit(session, options.dir));
+  if (!options.backup.empty()) return repair_from_backup(session, options, console);
   TRUSS_ASSIGN(const auto where, session.locate(options.dir));
   TRUSS_ASSIGN(const auto evidence, session.forecast(options.dir, console));
   auto judgement = waltool::judge(evidence);
@@ -77,8 +126,9 @@ Result<int> repair(Session& session, const RepairOptions& options, tool::Console
   const bool refused = judgement.repair.kind == waltool::RepairKind::kRefused;
   // The repaired or restored files no longer show what was in doubt.
   if (!evidence.faults.empty()) warn(console, judgement.cannot_exclude);
-  if (judgement.verdict != waltool::Verdict::kClean && !evidence.db_unchecked.empty())
-    warn(console, {evidence.db_unchecked});
+  if (judgement.verdict != waltool::Verdict::kClean && !evidence.examination.unchecked.empty())
+    warn(console, {evidence.examination.unchecked});
+  for (const waltool::FullVolume& volume : evidence.full_volumes) warn(console, {volume.text()});
   if (options.dry_run || refused) {
     auto steps = waltool::repair_steps(where, evidence, judgement);
     auto [notes, next] = session.advise(options.dir, evidence, judgement);
@@ -87,16 +137,12 @@ Result<int> repair(Session& session, const RepairOptions& options, tool::Console
     print(session, console, judgement.verdict, false, steps, next);
     return refused ? tool::kRefused : tool::kFine;
   }
-  const auto& env = session.environment;
-  auto steps =
-      judgement.repair.kind == waltool::RepairKind::kRecover
-          ? recover(session, options.dir, console, evidence, judgement, discards)
-          : waltool::repair(session.files, env.names, env.process, where, evidence, judgement);
-  if (!steps) return Unexpected(session.with_holder(steps.error(), where));
+  TRUSS_ASSIGN(auto steps, carry_out(session, options.dir, console, evidence, judgement, discards));
+  if (evidence.is_wal_only()) warn(console, session.advise(options.dir, evidence, judgement).notes);
   const auto [notes, next] =
       discards ? session.advise(options.dir, waltool::Finding::kDiscarded) : waltool::Advice();
-  steps->insert(steps->end(), notes.begin(), notes.end());
-  print(session, console, judgement.verdict, true, *steps, next);
+  steps.insert(steps.end(), notes.begin(), notes.end());
+  print(session, console, judgement.verdict, true, steps, next);
   return tool::kFine;
 }
 
@@ -114,14 +160,20 @@ void add_repair(tool::Command& root, Session& session) {
           "parts as a Truss member does. The command also corrects a wrong member list in the "
           "database. "
           "Every replaced file is kept, with .broken added to its name. If the fsck verdict is "
-          "LOST or UNKNOWN, repair changes nothing unless --discard-lost applies.")
+          "LOST or UNKNOWN, repair changes nothing unless --backup or --discard-lost applies.")
       .argument("DIR", "data directory of a stopped member", &options->dir, tool::Hint::kFolder)
       .flag("-n,--dry-run", "print the repair steps without changing any file", &options->dry_run)
+      .option("--backup", "FILE",
+              "replace a lost or corrupt database with this snapshot, and keep the later writes "
+              "from the WAL; a snapshot that does not continue into the WAL is rejected",
+              &options->backup, tool::Hint::kFile)
       .flag("--discard-lost",
             "on a member without peers, give up the first lost WAL entry and all later ones; this "
             "loses acknowledged writes",
             &options->discard_lost)
       .example("Preview the repair:", "walctl repair --dry-run /var/lib/etcd/default")
+      .example("Recover a lost database from a backup and the WAL:",
+               "walctl repair --backup backup.db /var/lib/etcd/default")
       .run([&session, options](tool::Console& console) {
         return session.run(console, [&] { return repair(session, *options, console); });
       });

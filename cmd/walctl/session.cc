@@ -10,6 +10,7 @@
 #include <cstdio>
 #include <ostream>
 
+#include "prose.h"
 #include "truss/common/visible_text.h"
 #include "truss/datadir/data_dir.h"
 #include "truss/tool/exit_code.h"
@@ -80,6 +81,7 @@ Result<waltool::Evidence> Session::gather(const std::string& dir, tool::Console&
 
 Result<waltool::Evidence> Session::examine(const std::string& dir, tool::Console& console) {
   TRUSS_ASSIGN(const auto where, locate(dir));
+  TRUSS_TRY(waltool::check_reachable(files, where));
   TRUSS_ASSIGN(waltool::Evidence evidence, gather(dir, console));
   tool::Progress progress(console, clock, !output.no_progress, "checking the database", 0);
   TRUSS_TRY(waltool::examine_db(files, where, evidence,
@@ -130,19 +132,37 @@ tool::Table release_table(const waltool::Evidence& evidence) {
   return table;
 }
 
+tool::Cell cell_if(bool known, tool::Cell cell, tool::Format format) {
+  if (known || format == tool::Format::kJson) return cell;
+  return std::string("unknown");
+}
+
+void write_unknown(tool::JsonWriter& json, const std::vector<std::string>& fields) {
+  if (fields.empty()) return;
+  json.key("unknown").begin_array();
+  for (const std::string& field : fields) json.value(field);
+  json.end_array();
+}
+
+void print_line(tool::Console& console, const std::string& line) {
+  console.out << wrap_line(visible_text(line), console.columns);
+}
+
 void print_next(tool::Console& console, const std::string& next) {
   if (!next.empty()) console.out << "next: " << next << "\n";
 }
 
 void warn(tool::Console& console, const std::vector<std::string>& lines) {
-  for (const std::string& line : lines) console.err << "walctl: " << visible_text(line) << "\n";
+  for (const std::string& line : lines)
+    console.err << wrap_line("walctl: " + visible_text(line),
+                             console.err_is_tty ? console.columns : 0);
 }
 
 void print_steps(tool::Console& console, tool::Format format,
                  const std::vector<std::string>& steps) {
   tool::Table table(std::vector<tool::Column>{{"STEP", "step"}});
   for (const std::string& step : steps) {
-    if (format == tool::Format::kText) console.out << visible_text(step) << "\n";
+    if (format == tool::Format::kText) print_line(console, step);
     table.add({step});
   }
   if (format == tool::Format::kTable) console.out << table.box();

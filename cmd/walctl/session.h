@@ -74,6 +74,12 @@ void add_migrate(tool::Command& root, Session& session);
 
 /// Returns the result of waltool::starts_by_release() as a table.
 tool::Table release_table(const waltool::Evidence& evidence);
+/// Returns `cell`, or the word `unknown` for a person. JSON keeps the type of the placeholder.
+tool::Cell cell_if(bool known, tool::Cell cell, tool::Format format);
+/// Writes the JSON field `"unknown":[…]`, which names the fields that hold only a placeholder.
+void write_unknown(tool::JsonWriter& json, const std::vector<std::string>& fields);
+/// Prints one line of prose with its control characters escaped. On a terminal, it is wrapped.
+void print_line(tool::Console& console, const std::string& line);
 /// Prints the `next:` line, unless `next` is empty.
 void print_next(tool::Console& console, const std::string& next);
 /// Prints each line to standard error.

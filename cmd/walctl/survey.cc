@@ -19,7 +19,44 @@
 namespace truss::walctl {
 namespace {
 
-tool::Table choices(const std::vector<waltool::Survivor>& survivors) {
+std::vector<std::string> unknown_columns(const waltool::Survivor& s) {
+  std::vector<std::string> out;
+  if (s.node_id == raft::kNoNode) out = {"memberId", "clusterId"};
+  if (s.term == raft::Term()) out.emplace_back("term");
+  if (s.last_term == raft::Term()) out.emplace_back("lastTerm");
+  if (!s.db_read) out.insert(out.end(), {"consistentIndex", "revision"});
+  if (s.members.empty()) out.emplace_back("members");
+  return out;
+}
+
+tool::Cell survey_cell(const waltool::Survivor& s, const char* key, tool::Cell cell,
+                       tool::Format format) {
+  return cell_if(std::ranges::count(unknown_columns(s), key) == 0, std::move(cell), format);
+}
+
+/// The full table needs about 200 columns, so a terminal gets the columns that decide the ranking.
+void print_briefly(tool::Console& console, const std::vector<waltool::Survivor>& survivors) {
+  constexpr tool::Format kText = tool::Format::kText;
+  tool::Table table({{"RANK", ""},
+                     {"DIR", ""},
+                     {"VERDICT", ""},
+                     {"LAST TERM", ""},
+                     {"LAST", ""},
+                     {"COMMIT", ""},
+                     {"REVISION", ""}});
+  std::uint64_t rank = 0;
+  for (const waltool::Survivor& s : survivors) {
+    table.add({++rank, s.dir, waltool::verdict_name(s.verdict),
+               survey_cell(s, "lastTerm", s.last_term.value(), kText), s.usable_last.value(),
+               s.commit.value(), survey_cell(s, "revision", s.revision, kText)});
+  }
+  console.out << table.text() << "\n";
+  for (std::size_t i = 0; i < survivors.size(); ++i)
+    print_line(console, "choosing rank " + std::to_string(i + 1) + " loses " + survivors[i].loses);
+  console.out << "\n";
+}
+
+tool::Table choices(const std::vector<waltool::Survivor>& survivors, tool::Format format) {
   tool::Table table({{"RANK", "rank"},
                      {"DIR", "dir"},
                      {"MEMBER", "memberId"},
@@ -38,10 +75,14 @@ tool::Table choices(const std::vector<waltool::Survivor>& survivors) {
     std::string members;
     for (const auto& [id, learner] : s.members)
       members += (members.empty() ? "" : " ") + cluster::id_text(id) + (learner ? "(learner)" : "");
-    table.add({++rank, s.dir, cluster::id_text(s.node_id.value()), cluster::id_text(s.cluster_id),
-               waltool::verdict_name(s.verdict), s.term.value(), s.last_term.value(),
-               s.usable_last.value(), s.commit.value(), s.consistent_index, s.revision, members,
-               s.loses});
+    const auto cell = [&](const char* key, tool::Cell value) {
+      return survey_cell(s, key, std::move(value), format);
+    };
+    table.add({++rank, s.dir, cell("memberId", cluster::id_text(s.node_id.value())),
+               cell("clusterId", cluster::id_text(s.cluster_id)), waltool::verdict_name(s.verdict),
+               cell("term", s.term.value()), cell("lastTerm", s.last_term.value()),
+               s.usable_last.value(), s.commit.value(), cell("consistentIndex", s.consistent_index),
+               cell("revision", s.revision), cell("members", members), s.loses});
   }
   return table;
 }
@@ -56,12 +97,13 @@ void write_keys(tool::JsonWriter& json, const char* name, const waltool::Written
 std::string json_of(const std::vector<waltool::Survivor>& survivors) {
   std::string out;
   tool::JsonWriter json(out);
-  const tool::Table table = choices(survivors);
+  const tool::Table table = choices(survivors, tool::Format::kJson);
   json.begin_array();
   for (std::size_t i = 0; i < survivors.size(); ++i) {
     const waltool::Divergence& divergence = survivors[i].divergence;
     json.begin_object();
     table.write_row(json, i);
+    write_unknown(json, unknown_columns(survivors[i]));
     write_ids(json, survivors[i].members);
     json.field("differsFrom", divergence.first.value()).field("majority", divergence.majority);
     json.field("alone", divergence.alone).field("dbDiffersFrom", survivors[i].other_db);
@@ -131,8 +173,11 @@ waltool::Advice advice_for(const Session& session, const std::vector<SurveyedClu
   const std::string& other =
       clusters.size() > 1 ? clusters[1].survivors.front().dir : first.other_db;
   if (!other.empty()) return {.next = tool::command_line({"snapctl", "diff", first.dir, other})};
+  // The only member of a cluster needs no new cluster, but it may need a repair.
+  const bool needs_check =
+      first.unusable || (first.verdict != waltool::Verdict::kClean && first.members.size() <= 1);
   return session.advise(
-      first.dir, first.unusable ? waltool::Finding::kUnjudged : waltool::Finding::kBestSurvivor);
+      first.dir, needs_check ? waltool::Finding::kUnjudged : waltool::Finding::kBestSurvivor);
 }
 
 /// If a member's directory has no WAL, returns its database's revision, or 0 if that is unreadable.
@@ -141,7 +186,7 @@ std::optional<std::int64_t> revision_without_wal(Session& session, const std::st
   const datadir::DataDir member = datadir::find(session.files, dir);
   if (where || where.error().code != Code::kNotFound || member.snap.empty()) return std::nullopt;
   const auto db = waltool::read_db(session.files, member.db);
-  return db ? db->revision : 0;
+  return db ? waltool::current_revision(*db) : 0;
 }
 
 /// The directories that cannot be ranked, because they have no WAL.
@@ -160,7 +205,7 @@ struct Unranked {
     bool ahead = false;
     for (const auto& [dir, revision] : revisions) {
       ahead = ahead || revision > best.revision;
-      std::string line = dir + " is not ranked, because it has no WAL; its database ";
+      std::string line = dir + " is not ranked, because no WAL was found in it; its database ";
       line += revision == 0 ? "cannot be read" : "is at revision " + std::to_string(revision);
       if (revision > best.revision)
         line += ", so it may have writes that the ranked directories lack; `" +
@@ -186,6 +231,7 @@ Result<int> survey(Session& session, std::vector<std::string> dirs, tool::Consol
     in_use = session.report_lock_holder(where, console) || in_use;
     TRUSS_ASSIGN(const auto evidence, session.forecast(dir, console));
     warn(console, waltool::unreadable_parts(where, evidence));
+    for (const waltool::FullVolume& volume : evidence.full_volumes) warn(console, {volume.text()});
     const waltool::Survivor survivor = waltool::survivor_of(dir, evidence);
     auto own = std::ranges::find_if(clusters, [&](const auto& c) { return c.admits(survivor); });
     if (own == clusters.end()) own = clusters.emplace(own);
@@ -197,15 +243,23 @@ Result<int> survey(Session& session, std::vector<std::string> dirs, tool::Consol
   warn_of_separate(clusters, console);
   const bool undecided = unranked.report(survivors.front(), console);
   const int code = unranked.revisions.empty() ? tool::kFine : tool::kIo;
-  console.out << (session.json() ? json_of(survivors)
-                                 : choices(survivors).render(session.format()));
+  if (session.json()) {
+    console.out << json_of(survivors);
+  } else if (console.columns > 0 && session.format() == tool::Format::kText) {
+    print_briefly(console, survivors);
+  } else {
+    console.out << choices(survivors, session.format()).render(session.format());
+  }
   if (session.json() || undecided) return code;
   if (in_use) {
-    console.out << "a member is running, so this ranking can still change. If the cluster has lost "
-                   "its quorum for good, stop all members and run the survey again.\n";
-  } else {
-    console.out << advice_for(session, clusters).lines();
+    print_line(console,
+               "a member is running, so this ranking can still change. If the cluster has lost its "
+               "quorum for good, stop all members and run the survey again.");
+    return code;
   }
+  const waltool::Advice advice = advice_for(session, clusters);
+  for (const std::string& note : advice.notes) print_line(console, note);
+  print_next(console, advice.next);
   return code;
 }
 

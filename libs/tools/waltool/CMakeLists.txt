@@ -38,6 +38,8 @@ truss_library(waltool
     src/history/read_history.cc
     src/value_check.cc
     src/advice.cc
+    src/backup_repair.cc
+    src/free_space.cc
     src/known_members.cc
     src/member_start.cc
     src/situation.cc

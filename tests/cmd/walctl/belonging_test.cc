@@ -257,6 +257,38 @@ TEST_CASE("fsck: detects a restored database combined with the old WAL on a sepa
   }
 }
 
+TEST_CASE("repair: accepts the backups of its own history, and changes nothing for other ones") {
+  int accepted = 0;
+  int rejected = 0;
+  for (std::uint64_t seed = 0; seed < 60; ++seed) {
+    SeededRandom random(seed);
+    const std::vector<History> pasts = related_pasts(random);
+    const History& log = pasts[random.below(pasts.size())];
+    const History& source = random.below(2) == 0 ? log : pasts[random.below(pasts.size())];
+    constexpr std::size_t kPurged = 6;
+    const std::size_t applied = 3 + random.below(22);
+    Site site;
+    site.write_log("/m", log, 0, kPurged)->close();
+    REQUIRE(make_dirs(site.disk, "/b/snap"));
+    site.write_db("/b", source.went_on(random, 3), applied);
+    const int code = site.type({"repair", "--backup", "/b/snap/db", "/m"}, true);
+    INFO("seed ", seed, ": ", site.said);
+    const bool in_range = applied >= kPurged && applied <= log.requests.size();
+    if (code != 0) {
+      ++rejected;
+      CHECK((code == 5 && !exists(site.disk, "/m/snap/db")));
+      CHECK((&source != &log || !in_range || site.says("none of the WAL's writes")));
+      continue;
+    }
+    ++accepted;
+    CHECK((in_range && source.first_id == log.first_id));
+    if (source.state_at(applied) != log.state_at(applied))
+      CHECK(site.says("would be accepted too"));
+    CHECK(site.type({"fsck", "/m"}) == 0);
+  }
+  CHECK((accepted > 10 && rejected > 10));
+}
+
 TEST_CASE("survey: reports no loss only if the members were restored from the same backup") {
   for (std::uint64_t seed : test_support::rotated_seeds(10 + test_support::usual_share(100), 0)) {
     SeededRandom random(seed);

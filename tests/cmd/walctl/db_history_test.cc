@@ -63,21 +63,21 @@ struct PlainPuts {
 // Simulates a page write that never reached the disk and left a stale page in its place.
 TEST_CASE("fsck: detects missing revisions in a database whose pages are all valid") {
   PlainPuts member;
-  CHECK(member.examined().db_error.empty());
+  CHECK(member.examined().database.error.empty());
 
   SUBCASE("in the middle") {
     member.lose({20, 21, 22});
     const auto evidence = member.examined();
-    CHECK(evidence.db_error.starts_with("revisions 20 to 22 are missing"));
+    CHECK(evidence.database.error.starts_with("revisions 20 to 22 are missing"));
     CHECK(waltool::judge(evidence).verdict == waltool::Verdict::kSafeTrim);
     member.check_forecast();
     member.mark_missing();
-    CHECK(member.examined().db_error.empty());
+    CHECK(member.examined().database.error.empty());
   }
   SUBCASE("at the end, where only the WAL reveals the gap") {
     member.lose({70, 71});
     member.check_forecast();
-    CHECK(member.examined().db_error.starts_with(
+    CHECK(member.examined().database.error.starts_with(
         "the database has applied entry 74 but does not contain the value that the entry wrote"));
   }
 }

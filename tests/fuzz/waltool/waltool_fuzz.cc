@@ -69,7 +69,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const ByteView bytes(reinterpret_cast<const char*>(data), size);
   decode(raft::EntryType::kNormal, bytes);
   put(fs, bytes);
-  const DataDir dir{"/w", "", ""};
+  // Without a data directory, walctl would never write a new WAL.
+  const DataDir dir{.wal = "/w", .data = "/"};
   const Evidence evidence = gather(fs, dir).value();
   const Judgement judgement = judge(evidence);
   TRUSS_CHECK(judge(gather(fs, dir).value()).verdict == judgement.verdict);

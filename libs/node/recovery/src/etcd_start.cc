@@ -34,15 +34,16 @@ SnapshotMark choose(const StoredFiles& stored, Bootstrap bootstrap) {
 }
 
 std::string db_state(const StoredFiles& stored) {
-  if (!stored.has_db) return "there is no database";
-  if (stored.db_empty) return "the database is empty";
+  if (!stored.has_db()) return "there is no database";
+  if (stored.db_is(DatabaseCondition::kEmpty)) return "the database is empty";
   return "the database has applied only up to entry " +
          std::to_string(stored.db ? stored.db->meta.consistent_index : 0);
 }
 
 std::string db_rejection(const StoredFiles& stored, const Start& start) {
-  if (!stored.db_is_other.empty()) return "the database file " + stored.db_is_other;
-  if (stored.db_lost()) return "the database is corrupt: " + stored.db_error;
+  if (stored.db_is(DatabaseCondition::kOtherFile))
+    return "the database file " + stored.database.file_kind;
+  if (stored.db_lost()) return "the database is corrupt: " + stored.database.error;
   const Index applied(stored.db ? stored.db->meta.consistent_index : 0);
   if (start.snapshot.index <= applied) return {};
   if (!start.received_db)
@@ -51,7 +52,7 @@ std::string db_rejection(const StoredFiles& stored, const Start& start) {
            db_state(stored);
   // Caution: if the member has no database of its own, etcd switches to the received database and
   // then deletes it.
-  return stored.has_db ? "" : "database file of the backend is missing";
+  return stored.has_db() ? "" : "database file of the backend is missing";
 }
 
 std::string log_rejection(const StoredFiles& stored, Index from) {

@@ -34,6 +34,9 @@ class Adviser {
       : s_(situation), self_(s_.members.self), own_urls_(usable_urls(self_.peer_urls)) {}
 
   Advice run() {
+    if (s_.saw_only_wal) ask_for_data_dir();
+    if (s_.lacks_space) explain_full_volume();
+    if (s_.finding == Finding::kNothing || s_.finding == Finding::kRepairable) warn_of_unstarted();
     // Advise a plain start first if that should repair the files (`only_starts`), or if the member
     // refuses to start although no file is corrupt (`only_refused`). Replacing or salvaging a
     // member gives up intact data that its peers may need, so that command becomes only a note.
@@ -63,6 +66,8 @@ class Adviser {
         return walctl({"fsck"});
       case Finding::kRepairable:
         return walctl({"repair"});
+      case Finding::kWalOnly:
+        return s_.file.empty() ? "" : command_line({"walctl", "fsck", s_.file});
       case Finding::kCompressedWal:
         note("unpack the segments under their present names, and run `" + walctl({"fsck"}) + "`");
         return command_line({"ls", "-l", s_.file});
@@ -88,15 +93,65 @@ class Adviser {
         return command_line({"boltctl", "salvage", "--help"});
       case Finding::kUnsalvageable:
         if (has_peers() && s_.has_wal) return walctl({"fsck"});
+        offer_backup_repair();
         restore_backup();
         return command_line({"snapctl", "restore", "--help"});
       case Finding::kSalvaged:
         return after_salvage();
-      case Finding::kDiscarded:
       case Finding::kBestSurvivor:
+        if (s_.members.is_single_member()) {
+          note("this is the only member of its cluster, so it needs no recovery from quorum loss");
+          return {};
+        }
+        return new_cluster(reset_members());
+      case Finding::kDiscarded:
         return new_cluster(reset_members());
     }
     return {};
+  }
+
+  void ask_for_data_dir() {
+    note("only the WAL was checked. To check the member, run `" +
+         command_line({"walctl", "fsck", "--wal-dir", s_.wal_dir.empty() ? s_.dir : s_.wal_dir,
+                       "DATA-DIR"}) +
+         "` with its data directory, or with a new, empty directory if that is lost");
+  }
+
+  void explain_full_volume() {
+    note(
+        "remove other files from the volume, enlarge it, or move the member's files to a larger "
+        "one, but delete no WAL segment. A repair needs free space too");
+    note(
+        "if the database fills the volume, start a Truss member on the directory, which needs less "
+        "free space than etcd. Then delete keys, compact and defragment; see "
+        "docs/guides/disk-space.md");
+  }
+
+  void warn_of_unstarted() {
+    const std::vector<cluster::Member>& unstarted = s_.members.unstarted;
+    if (unstarted.empty() || s_.members.removed) return;
+    for (const cluster::Member& voter : unstarted) {
+      note("voter " + cluster::id_text(voter.id) + " (" +
+           join_words(usable_urls(voter.peer_urls), ",") +
+           ") was added, but had never started when these files were last written");
+    }
+    const std::size_t voters = s_.members.other_voters() + (self_.is_learner ? 0 : 1);
+    if (voters - unstarted.size() > voters / 2) {
+      note("start each such voter, or remove it with `etcdctl member remove ID`");
+      return;
+    }
+    note("the cluster has no quorum until such a voter starts at that peer URL. " +
+         last_resort(reset_members()));
+  }
+
+  /// This repair loses nothing, so it precedes every restore, salvage and replacement.
+  void offer_backup_repair() {
+    if (!s_.oldest_backup) return;
+    note("if you have a backup of this cluster, run `" + walctl({"repair", "--backup", "BACKUP"}) +
+         "`, which keeps all later writes from the WAL. It changes nothing unless the backup "
+         "includes entry " +
+         number(*s_.oldest_backup) +
+         " and continues into this WAL. The other advice applies only without such a backup");
   }
 
   std::string after_loss() {
@@ -104,6 +159,7 @@ class Adviser {
       note("put the unpacked database in place of this file, and run `" + walctl({"fsck"}) + "`");
       return s_.unpack;
     }
+    offer_backup_repair();
     if (has_peers()) return replace_member();
     // `first_lost` is the first WAL entry that must be given up, or 0.
     if (s_.first_lost > raft::Index() && s_.applied == raft::Index()) return force_start();
@@ -131,6 +187,7 @@ class Adviser {
       if (const std::string next = restore(s_.db); !next.empty()) note("run `" + next + "`");
       return {};
     }
+    if (s_.replay == Situation::Replay::kIncomplete) offer_backup_repair();
     if (s_.replay != Situation::Replay::kIncomplete && s_.members.is_single_member()) {
       std::string replay = move_aside() + " && " + walctl({"repair"});
       note("the WAL holds the whole history of this member; to recover its keys, run `" + replay +

@@ -1,5 +1,6 @@
 #include "truss/waltool/data_dir.h"
 
+#include "truss/common/file_identity.h"
 #include "truss/tool/file_kind.h"
 #include "truss/tool/member_files.h"
 #include "truss/tool/next.h"
@@ -40,6 +41,14 @@ std::string separate_wal_dir(FileSystem& fs, const std::string& dir, const std::
   return wal::has_wal(fs, inside) ? inside : "";
 }
 
+std::string data_dir_of(const std::string& member) {
+  if (member == "member" || member.ends_with("/member")) return parent_path(member);
+  std::string data = join_path(member, "..");
+  const auto given = identify_file(member);
+  const auto expected = identify_file(DataDir::at(data).member);
+  return given && expected && given->inode == expected->inode ? data : "";
+}
+
 Result<DataDir> locate(FileSystem& fs, const std::string& dir, const std::string& given_wal_dir) {
   TRUSS_TRY(tool::check_access(fs, dir));
   const std::string wal_dir = separate_wal_dir(fs, dir, given_wal_dir);
@@ -56,7 +65,9 @@ Result<DataDir> locate(FileSystem& fs, const std::string& dir, const std::string
     out.member =
         exists(fs, inner) || !exists(fs, DataDir::in_member(dir).wal_location()) ? inner : dir;
   }
-  out.data = parent_path(out.member);
+  const bool only_wal = out.snap.empty() && (wal::has_wal(fs, dir) || !exists(fs, dir) ||
+                                             data_dir_of(out.member).empty());
+  if (!only_wal) out.data = parent_path(out.member);
   TRUSS_TRY(refuse_folders(fs, out));
   if (!out.wal.empty() && wal::has_wal(fs, out.wal)) return out;
   if (const auto names = fs.list(out.wal.empty() ? dir : out.wal);

@@ -7,8 +7,7 @@
 
 namespace truss::waltool {
 
-/// The result of comparing a database with its WAL. See `db_mismatch` and `db_unproved` in
-/// Evidence.
+/// The result of comparing a database with its WAL. See Examination.
 struct DbComparison {
   std::string mismatch{};
   bool unproved = false;

@@ -17,11 +17,8 @@
 
 // Implements examine_db(), which runs three checks and records their findings in the Evidence:
 // 1. examine_newest() reads all pages and records, and compares the newest revisions with the WAL.
-// 2. check_previous_transaction() stores an intact older transaction in `db_before`.
+// 2. check_previous_transaction() looks for an intact older transaction.
 // 3. examine_values() compares the stored values with their puts in the WAL.
-// `db_error` describes corruption and makes db_lost() true. `db_loads` means that a member would
-// load the database despite that error. `db_mismatch` says why the database belongs to another WAL,
-// and `db_unproved` means that the database shows none of the WAL's changes.
 namespace truss::waltool {
 namespace {
 
@@ -111,6 +108,12 @@ Result<std::uint64_t> newest_transaction(FileSystem& fs, const std::string& path
   return tx.id().value();
 }
 
+/// Records a fault that makes a page or a record unreadable, unless a fault is known already.
+void note_corruption(Evidence& evidence, const std::string& fault) {
+  if (!evidence.db_lost())
+    evidence.database = {DatabaseCondition::kCorrupt, schema::with_revisions(fault)};
+}
+
 /// Records the previous transaction as a fallback if the last one is corrupt. If some pages of the
 /// last transaction never reached the disk, each page can still look valid on its own.
 void check_previous_transaction(FileSystem& files, const std::string& path, Evidence& evidence) {
@@ -119,12 +122,12 @@ void check_previous_transaction(FileSystem& files, const std::string& path, Evid
   if (!root || !root->older) return;
   auto before = read_db(files, path, root->meta.txid);
   if (!before || newest != newest_transaction(files, path)) return;  // another process is writing
-  evidence.db_before = *std::move(before);
-  if (evidence.db_error.empty()) evidence.db_error = schema::with_revisions(root->damage);
+  evidence.examination.previous = *std::move(before);
+  note_corruption(evidence, root->damage);
 }
 
 /// Checks the newest transaction, and retries if a concurrent commit may have caused a finding. If
-/// that happens in every attempt, it sets `db_unsettled` and falls back to bolt::check_live().
+/// that happens in every attempt, it records that doubt and falls back to bolt::check_live().
 Result<> examine_newest(FileSystem& files, const DataDir& dir, Evidence& evidence,
                         const std::function<void(double)>& progress, ToleratedFaults& tolerated) {
   for (int i = 1; i <= kExaminations; ++i) {
@@ -135,20 +138,17 @@ Result<> examine_newest(FileSystem& files, const DataDir& dir, Evidence& evidenc
     if (!fit && fit.error().code != Code::kCorruption) return Unexpected(fit.error());
     if ((!fit || !fit->mismatch.empty() || !fit->missing.empty()) && watch.moved_on()) continue;
     if (fit) {
-      evidence.db_mismatch = fit->mismatch;
-      evidence.db_unproved = fit->unproved;
-      evidence.db_error = fit->missing;
-      // A member does not notice missing revisions at startup.
-      evidence.db_loads = !fit->missing.empty();
+      evidence.examination.mismatch = fit->mismatch;
+      if (fit->unproved) evidence.examination.doubt = Examination::Doubt::kNoCommonWrite;
+      if (!fit->missing.empty())
+        evidence.database = {DatabaseCondition::kMissingRevisions, fit->missing};
     } else {
-      evidence.db_error = schema::with_revisions(fit.error().message);
+      note_corruption(evidence, fit.error().message);
     }
     return {};
   }
-  evidence.db_unsettled = true;
-  const auto note = [&](const std::string& fault) {
-    if (evidence.db_error.empty()) evidence.db_error = schema::with_revisions(fault);
-  };
+  evidence.examination.doubt = Examination::Doubt::kKeptChanging;
+  const auto note = [&](const std::string& fault) { note_corruption(evidence, fault); };
   TRUSS_TRY(bolt::check_live(files, dir.db, note, [&](double done) {
     if (progress) progress(done);
     return Result<>();
@@ -165,9 +165,9 @@ Result<> examine_values(FileSystem& files, const DataDir& dir, Evidence& evidenc
   const auto choice = bolt::choose_meta(head, dir.db);
   const auto values = compare_values(files, dir, evidence);
   const bool compared = values && !watch.moved_on();
-  evidence.db_lacks_checksums = choice && !choice->meta.root_checksum;
-  if (evidence.db_lacks_checksums && (!compared || values->unchecked > 0)) {
-    evidence.db_unchecked =
+  evidence.examination.lacks_checksums = choice && !choice->meta.root_checksum;
+  if (evidence.examination.lacks_checksums && (!compared || values->unchecked > 0)) {
+    evidence.examination.unchecked =
         "the database has no checksums, and " +
         (compared ? std::to_string(values->unchecked) + " of its" : std::string("its")) +
         " values could not be compared with the WAL; keys that last changed at or before "
@@ -177,21 +177,20 @@ Result<> examine_values(FileSystem& files, const DataDir& dir, Evidence& evidenc
   }
   if (!compared || (values->wrong.empty() && values->wrong_metadata.empty())) return {};
   // Wrong values replace an earlier finding only if they are `isolated`: the rest fits the WAL.
-  if (!values->isolated && (!evidence.db_mismatch.empty() || evidence.db_loads)) return {};
-  evidence.db_mismatch.clear();
-  evidence.db_error = values->message();
-  evidence.db_loads = evidence.db_wrong_values = true;
+  if (!values->isolated && (!evidence.examination.mismatch.empty() || evidence.db_lost()))
+    return {};
+  evidence.examination.mismatch.clear();
+  evidence.database = {DatabaseCondition::kWrongValues, values->message()};
   return {};
 }
 
 /// Reports a tolerated fault, unless another finding already makes the database unusable.
 void report_tolerated(const ToleratedFaults& tolerated, Evidence& evidence) {
-  if (evidence.db_lost() || !evidence.db_mismatch.empty()) return;
+  if (evidence.db_lost() || !evidence.examination.mismatch.empty()) return;
   if (!tolerated.wrong_data.empty()) {
-    evidence.db_error = tolerated.wrong_data;
-    evidence.db_loads = evidence.db_wrong_values = true;
+    evidence.database = {DatabaseCondition::kWrongValues, tolerated.wrong_data};
   } else if (!tolerated.other.empty()) {
-    std::string& remark = evidence.db_unchecked;
+    std::string& remark = evidence.examination.unchecked;
     remark =
         "the database has a fault that does not keep a member from starting: " + tolerated.other +
         (remark.empty() ? "" : "; ") + remark;
@@ -202,12 +201,14 @@ void report_tolerated(const ToleratedFaults& tolerated, Evidence& evidence) {
 
 Result<> examine_db(FileSystem& fs, const DataDir& dir, Evidence& evidence,
                     const std::function<void(double)>& progress) {
-  if (!evidence.has_db || evidence.db_empty) return {};
+  if (!evidence.has_db() || evidence.db_is(DatabaseCondition::kEmpty)) return {};
   tool::UnlockedFiles files(fs);
   ToleratedFaults tolerated;
   if (evidence.db) TRUSS_TRY(examine_newest(files, dir, evidence, progress, tolerated));
-  if (!evidence.db_unsettled) check_previous_transaction(files, dir.db, evidence);
-  if (!evidence.db || evidence.db_before || (evidence.db_lost() && !evidence.db_loads)) return {};
+  if (evidence.examination.doubt != Examination::Doubt::kKeptChanging)
+    check_previous_transaction(files, dir.db, evidence);
+  if (!evidence.db || evidence.examination.previous || evidence.db_is(DatabaseCondition::kCorrupt))
+    return {};
   TRUSS_TRY(examine_values(files, dir, evidence));
   report_tolerated(tolerated, evidence);
   return {};

@@ -1,3 +1,7 @@
+#include <algorithm>
+#include <array>
+#include <cerrno>
+
 #include "truss/bolt/bolt.h"
 #include "truss/common/coding.h"
 #include "truss/schema/buckets.h"
@@ -32,6 +36,17 @@ Result<schema::Summary> read_once(FileSystem& fs, const std::string& path, std::
 }
 
 }  // namespace
+
+std::int64_t current_revision(const schema::Summary& db) {
+  return std::max<std::int64_t>({1, db.revision, db.meta.scheduled_compact.value_or(0),
+                                 db.meta.finished_compact.value_or(0)});
+}
+
+bool is_fault_of_file(const Error& error) {
+  constexpr std::array kOfProcess = {ENOMEM, EMFILE, ENFILE, ESTALE, ETIMEDOUT, ENOTCONN, ENODEV};
+  return error.code != Code::kPermissionDenied &&
+         std::ranges::count(kOfProcess, error.sys_errno) == 0;
+}
 
 Result<schema::Summary> read_db(FileSystem& fs, const std::string& path, std::uint64_t txid) {
   tool::UnlockedFiles files(fs);

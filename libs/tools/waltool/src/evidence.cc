@@ -83,6 +83,7 @@ std::optional<std::vector<wal::SegmentName>> chained_order(const std::vector<Seg
 
 Result<> read_snap_folder(FileSystem& fs, const DataDir& dir, Evidence& out) {
   out.has_snap_dir = !dir.snap.empty();
+  out.has_data_dir = !dir.data.empty();
   out.lost_data = !dir.member.empty() && exists(fs, dir.lost_data());
   if (out.has_snap_dir) {
     TRUSS_ASSIGN(out.snaps, read_snaps(fs, dir.snap));
@@ -92,19 +93,22 @@ Result<> read_snap_folder(FileSystem& fs, const DataDir& dir, Evidence& out) {
         out.received_dbs.push_back(*index);
     }
   }
-  out.has_db = !dir.db.empty();
-  if (!out.has_db) return {};
+  if (dir.db.empty()) return {};
   TRUSS_ASSIGN(const FileInfo file, fs.stat(dir.db));
-  out.db_empty = file.size == 0;
   auto db = read_db(fs, dir.db);
   if (db) {
     out.db = *std::move(db);
-    return {};
+    out.database = {DatabaseCondition::kReadable};
+  } else if (!is_fault_of_file(db.error())) {
+    return Unexpected(db.error());
+  } else if (file.size == 0) {
+    out.database = {DatabaseCondition::kEmpty, db.error().message};
+  } else if (const auto other = tool::other_file(fs, dir.db)) {
+    out.database = {DatabaseCondition::kOtherFile, "the file " + other->what, other->what};
+    if (other->packing != tool::OtherFile::Packing::kNone) out.unpack_db = other->next;
+  } else {
+    out.database = {DatabaseCondition::kCorrupt, db.error().message};
   }
-  if (db.error().code == Code::kPermissionDenied) return Unexpected(db.error());
-  if (!out.db_empty) out.db_other = tool::other_file(fs, dir.db);
-  if (out.db_other) out.db_is_other = out.db_other->what;
-  out.db_error = out.db_other ? "the file " + out.db_other->what : db.error().message;
   return {};
 }
 
@@ -188,7 +192,9 @@ Result<Evidence> gather(FileSystem& fs, const DataDir& dir,
     if (out && out->ends_before_sync && segments_of(fs, dir.wal).value_or(names) != names) continue;
     const bool moved_on = out ? end_has_healed(fs, dir, *out) || db_has_caught_up(fs, dir, *out)
                               : segments_of(fs, dir.wal).value_or(names) != names;
-    if (!moved_on) return out;
+    if (moved_on) continue;
+    if (out) out->full_volumes = find_full_volumes(fs, dir, out->segments.back().path);
+    return out;
   }
   return fail(
       Code::kUnavailable,

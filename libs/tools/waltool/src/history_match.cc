@@ -123,7 +123,8 @@ std::vector<Mismatch> mismatches_of(const Evidence& e) {
   std::vector<Mismatch> out;
   if (!e.identity) return out;
   if (e.db) {
-    for (const std::string& why : {e.db_mismatch, db_term_mismatch(e), db_members_mismatch(e)})
+    for (const std::string& why :
+         {e.examination.mismatch, db_term_mismatch(e), db_members_mismatch(e)})
       if (!why.empty()) out.push_back({"the database does not belong to this WAL: " + why});
   }
   for (const SnapFacts& snap : e.snaps) {

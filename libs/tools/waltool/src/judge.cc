@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <utility>
 
 #include "number.h"
 #include "repair_plan.h"
@@ -110,7 +111,8 @@ class Judge {
   /// and if the corruption is of a kind that a member notices.
   bool member_repairs_everything() const {
     return e_.member_would(Outcome::kRepairs) && e_.member->last_index >= out_.needed &&
-           out_.mismatches.empty() && e_.packed_segment.empty() && (!e_.db_loads || e_.db_before);
+           out_.mismatches.empty() && e_.packed_segment.empty() &&
+           (!e_.database.goes_unnoticed() || e_.examination.previous);
   }
 
   Judgement judge_repair_by_member() {
@@ -121,7 +123,7 @@ class Judge {
     out_.repair.last = e_.member->last_index;
     out_.why = {"the files together hold a good copy of everything up to entry " +
                 number(out_.repair.last)};
-    if (e_.db_lost()) out_.why.push_back("the database is corrupt: " + e_.db_error);
+    if (e_.db_lost()) out_.why.push_back("the database is corrupt: " + e_.database.error);
     return conclude(repairable_verdict());
   }
 
@@ -251,9 +253,14 @@ class Judge {
     const bool missing = !out_.lost.empty() || !out_.covered.empty();
     if (!e_.packed_segment.empty()) {
       unknown(e_.packed_segment);
+    } else if (e_.is_wal_only() && (missing || (!e_.faults.empty() && !can_trim(e_)))) {
+      // Only the database shows whether these entries are lost, and which ones a new WAL needs.
+      for (const IndexRange& range : std::exchange(out_.lost, {}))
+        out_.why.push_back(text(range) + ": missing from the WAL");
+      unknown("the WAL is damaged, and only the member's database can show whether data is lost");
     } else if (!out_.mismatches.empty()) {
       for (const Mismatch& mismatch : out_.mismatches) unknown(mismatch.why);
-    } else if (!e_.identity && (!e_.other_programs || e_.has_db)) {
+    } else if (!e_.identity && (!e_.other_programs || e_.has_db())) {
       unknown(
           "no METADATA record is readable, so the member and cluster that own this WAL are "
           "unknown");
@@ -265,14 +272,15 @@ class Judge {
       unknown(
           "walctl reached its search limit while looking for valid records after the corrupt "
           "region, so more records may exist");
-    } else if (missing && e_.db_lost() && e_.db_loads && e_.faults.empty() && is_all_applied()) {
+    } else if (missing && e_.database.goes_unnoticed() && e_.faults.empty() && is_all_applied()) {
       // These entries were never in this WAL or were purged, which is no loss.
       out_.lost.clear();
       unknown("the WAL is intact, but does not reach back far enough to rebuild the database");
     } else if (missing && e_.db_lost()) {
-      unknown(std::string(e_.db_other ? "the database is unreadable" : "the database is corrupt") +
-              ", and the WAL is not complete enough to rebuild it: " + e_.db_error);
-    } else if (e_.db_wrong_values &&
+      unknown(std::string(e_.db_is(DatabaseCondition::kOtherFile) ? "the database is unreadable"
+                                                                  : "the database is corrupt") +
+              ", and the WAL is not complete enough to rebuild it: " + e_.database.error);
+    } else if (e_.db_is(DatabaseCondition::kWrongValues) &&
                std::ranges::any_of(e_.conf_changes, is_forced, &ConfChangeAt::change)) {
       unknown(
           "the WAL cannot replace the database, because it may lack the last writes before "
@@ -290,12 +298,12 @@ class Judge {
       out_.why.emplace_back(
           "this WAL uses etcd's format but belongs to another program, so only its records were "
           "checked");
-    if (!e_.db_unchecked.empty()) out_.why.push_back(e_.db_unchecked);
-    if (e_.db_wrong_values)
-      out_.why.push_back("the database is corrupt: " + e_.db_error +
+    if (!e_.examination.unchecked.empty()) out_.why.push_back(e_.examination.unchecked);
+    if (e_.db_is(DatabaseCondition::kWrongValues))
+      out_.why.push_back("the database is corrupt: " + e_.database.error +
                          "; etcd and Truss do not notice that");
-    else if (e_.db_loads && e_.db_lost())
-      out_.why.push_back(e_.db_error +
+    else if (e_.database.goes_unnoticed())
+      out_.why.push_back(e_.database.error +
                          "; etcd and Truss do not notice that. Unless you deleted these records on "
                          "purpose, for example with bbolt, the disk has lost a write");
     else if (e_.faults.empty() && !out_.refusal.empty())
@@ -336,7 +344,7 @@ class Judge {
     if (plan.kind != RepairKind::kRebuild) return;
     for (const SnapFacts& snap : e_.snaps)
       if (!objection_to(snap).empty()) plan.aside.push_back(snap.name);
-    if (e_.has_db && !from_.has_state) plan.aside.emplace_back("db");
+    if (e_.has_db() && !from_.has_state) plan.aside.emplace_back("db");
   }
 
   /// Adds what later releases of etcd need besides the repair.
@@ -371,14 +379,22 @@ class Judge {
     if (!e_.has_snap_dir)
       out_.cannot_exclude.push_back(
           "the WAL may not match its database: no database was found to compare it with");
-    if (e_.db_lacks_checksums)
+    if (e_.faults.empty() && e_.has_snap_dir && from_.applied > e_.entries.last())
+      out_.cannot_exclude.push_back(
+          "this may be an outdated copy of the WAL, because the database is newer: if the member "
+          "keeps its WAL in another directory, pass that directory as --wal-dir");
+    if (from_.received.index > Index(0))
+      out_.cannot_exclude.push_back("the database that was received with the snapshot at entry " +
+                                    number(from_.received.index) +
+                                    " may be corrupt: its contents were not checked");
+    if (e_.examination.lacks_checksums)
       out_.cannot_exclude.push_back(
           "a lease, user or role may be corrupt: the database has no checksums");
-    if (e_.db_unproved)
+    if (e_.examination.doubt == Examination::Doubt::kNoCommonWrite)
       out_.cannot_exclude.push_back(
           "the database may come from a different cluster history: the database contains none of "
           "the WAL's writes");
-    if (e_.db_unsettled)
+    if (e_.examination.doubt == Examination::Doubt::kKeptChanging)
       out_.cannot_exclude.push_back(
           "the database may lack records: it kept changing, so only its pages were checked");
   }
@@ -392,19 +408,20 @@ class Judge {
 /// The member decides whether the previous database transaction is usable. Returns nullopt unless
 /// etcd would need no other repair than the same rollback.
 std::optional<Judgement> judge_before(const Evidence& evidence) {
-  if (!evidence.db_before || (evidence.member && !evidence.member->opens)) return std::nullopt;
+  if (!evidence.examination.previous || (evidence.member && !evidence.member->opens))
+    return std::nullopt;
   Evidence before = evidence;
-  before.db = evidence.db_before;
+  before.db = evidence.examination.previous;
   before.member.reset();
-  before.db_error.clear();
-  before.db_mismatch.clear();  // found in the damaged transaction
+  before.database = {DatabaseCondition::kReadable};
+  before.examination.mismatch.clear();  // found in the damaged transaction
   Judge previous(before);
   if (!previous.is_intact()) return std::nullopt;
   Judgement out = previous.conclude_intact(
       Verdict::kSafeTrim, RepairKind::kGoBack,
-      {"the last database transaction is corrupt: " + evidence.db_error,
+      {"the last database transaction is corrupt: " + evidence.database.error,
        "the previous transaction is intact and includes entries up to " +
-           std::to_string(evidence.db_before->meta.consistent_index) +
+           std::to_string(evidence.examination.previous->meta.consistent_index) +
            ", and the WAL has the rest; a Truss member rolls back automatically at startup, "
            "but etcd needs walctl repair"});
   out.refusal = refusal_of(evidence);

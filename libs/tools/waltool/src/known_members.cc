@@ -45,11 +45,13 @@ class MemberSearch {
     add_traces();
     for (const raft::NodeId id : removed_) ids_.erase(id.value());
     if (self_ == raft::kNoNode && ids_.size() == 1) self_ = raft::NodeId(ids_.begin()->first);
-    KnownMembers out{describe(self_), {}, has_list(), removed_.contains(self_)};
+    KnownMembers out{describe(self_), {}, {}, has_list(), removed_.contains(self_)};
     for (const auto& [id, is_learner] : ids_) {
       cluster::Member& member =
           id == self_.value() ? out.self : out.peers.emplace_back(describe(raft::NodeId(id)));
       member.is_learner = is_learner;
+      if (id != self_.value() && !is_learner && is_unstarted(member))
+        out.unstarted.push_back(member);
     }
     return out;
   }
@@ -136,6 +138,18 @@ class MemberSearch {
       if (member.id == id) update_member(out, member);
     }
     return out;
+  }
+
+  /// `member add` stores only peer URLs, and a member publishes its name when it starts.
+  bool is_unstarted(const cluster::Member& member) const {
+    if (!member.name.empty() || !member.client_urls.empty() || member.peer_urls.empty())
+      return false;
+    if (db_ == nullptr || e_.entries.good_through(applied_) < end()) return false;
+    // An applied addition that the database does not list was rejected.
+    return db_->find_member(member.id.value()) != nullptr ||
+           std::ranges::any_of(e_.conf_changes, [&](const ConfChangeAt& at) {
+             return at.index > applied_ && at.change.node_id == member.id;
+           });
   }
 
   raft::Index end() const {

@@ -11,9 +11,7 @@
 #include "truss/tool/unlocked_files.h"
 #include "truss/waltool/known_members.h"
 
-// Runs the member's own recovery code to forecast or carry out a start. In the Evidence, db_lost()
-// means that the database is corrupt, `db_loads` that a member would not notice that, `db_before`
-// that the previous transaction is intact, and `db_unsettled` that a process is writing to it.
+// Runs the member's own recovery code to forecast or carry out a start.
 namespace truss::waltool {
 namespace {
 
@@ -36,17 +34,16 @@ const OutcomeWords& words_for(Outcome outcome) {
 /// Returns the settings of a member that uses `where`. Returns nullopt unless the snapshot
 /// directory is the `member/snap` of some data directory.
 std::optional<recovery::Settings> config_of(const DataDir& where) {
-  const std::string& member = where.member;
   recovery::Settings config;
   config.wal_dir = where.wal;
   config.map_populate = false;
-  config.data_dir = parent_path(member);
-  if (member == "member" || member.ends_with("/member")) return config;
-  config.data_dir = join_path(member, "..");
-  const auto given = identify_file(member);
-  const auto expected = identify_file(config.dir().member);
-  if (given && expected && given->inode == expected->inode) return config;
-  return std::nullopt;
+  config.data_dir = data_dir_of(where.member);
+  return config.data_dir.empty() ? std::nullopt : std::optional(config);
+}
+
+/// Whether a member would fail to load the database.
+bool fails_to_load(const Evidence& evidence) {
+  return evidence.db_lost() && !evidence.database.goes_unnoticed();
 }
 
 /// Calls `body` with the environment of a member that has no network.
@@ -74,7 +71,8 @@ void assume_initial_cluster(const KnownMembers& members, recovery::Settings& con
 MemberStart forecast_member(FileSystem& fs, Process& process, const DataDir& where,
                             const Evidence& evidence) {
   auto config = config_of(where);
-  if (!config || evidence.other_programs || evidence.db_unsettled ||
+  if (!config || evidence.other_programs || evidence.is_wal_only() ||
+      evidence.examination.doubt == Examination::Doubt::kKeptChanging ||
       (!evidence.segments.empty() && !tool::held_by(evidence.segments.back().path).empty())) {
     return std::nullopt;
   }
@@ -83,10 +81,11 @@ MemberStart forecast_member(FileSystem& fs, Process& process, const DataDir& whe
   tool::UnlockedFiles files(fs);
   recovery::StartForecast forecast =
       with_offline_member(files, process, [&](const recovery::Services& env) {
-        return recovery::forecast_start(*config, env, evidence.db_lost() && !evidence.db_loads);
+        return recovery::forecast_start(*config, env, fails_to_load(evidence));
       });
-  if (forecast.outcome == Outcome::kRepairs && evidence.db_loads && !evidence.db_before)
-    forecast.detail = evidence.db_wrong_values
+  if (forecast.outcome == Outcome::kRepairs && evidence.database.goes_unnoticed() &&
+      !evidence.examination.previous)
+    forecast.detail = evidence.db_is(DatabaseCondition::kWrongValues)
                           ? "the wrong values in the database stay wrong"
                           : "the revisions that the database already lacks stay missing";
   return forecast;
@@ -123,7 +122,7 @@ Result<> repair_as_member(FileSystem& fs, tool::Names& names, Process& process,
     TRUSS_TRY(fs.sync_dir(paths.member));
   }
   const Result<> repaired = with_offline_member(fs, process, [&](const recovery::Services& env) {
-    return recovery::repair_data_dir(config, env, evidence.db_lost() && !evidence.db_loads);
+    return recovery::repair_data_dir(config, env, fails_to_load(evidence));
   });
   for (const std::string& dir : {where.wal, paths.snap, paths.quarantine()}) {
     if (exists(fs, dir)) TRUSS_TRY(names.keep_owner(where.wal, dir));
@@ -143,9 +142,9 @@ MemberStart in_light_of(const Evidence& evidence, const Judgement& judgement) {
   MemberStart member = evidence.member;
   if (!member || judgement.verdict == Verdict::kClean) return member;
   if (member->outcome == Outcome::kStarts) {
-    if (evidence.db_wrong_values) {
+    if (evidence.db_is(DatabaseCondition::kWrongValues)) {
       member->detail = "it does not notice the corruption, and serves the wrong values";
-    } else if (evidence.db_loads) {
+    } else if (evidence.db_is(DatabaseCondition::kMissingRevisions)) {
       member->detail = "it does not notice the missing revisions, and serves wrong data";
     } else if (!judgement.mismatches.empty()) {
       member->detail = "it does not notice the mismatch, and may serve wrong data";

@@ -96,8 +96,8 @@ Result<Migration> plan_migration(FileSystem& fs, const DataDir& dir, const Evide
                                  unsigned to_minor) {
   if (!evidence.db)
     return fail(Code::kFailedPrecondition,
-                evidence.has_db && !evidence.db_empty
-                    ? "cannot read the database: " + evidence.db_error
+                evidence.db_lost()
+                    ? "cannot read the database: " + evidence.database.error
                     : "the data directory has no database yet: start the member once with the "
                       "release that wrote the WAL" +
                           tool::next_line({"walctl", "info", dir.wal}));

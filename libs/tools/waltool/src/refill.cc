@@ -130,14 +130,13 @@ Result<Refill> restore_keys(FileSystem& fs, const DataDir& dir, const Evidence& 
   if (!foreign) values = compare_values(fs, dir, evidence).value_or(values);
   const std::string finding = !values.wrong.empty() ? values.message()
                               : losses.any          ? ""
-                                                    : evidence.db_error;
-  // The database lacks revisions that its applied entries must have created.
-  const bool lacks_end = evidence.db_loads && !evidence.db_wrong_values;
+                                                    : evidence.database.error;
+  const bool lacks_end = evidence.db_is(DatabaseCondition::kMissingRevisions);
   TRUSS_ASSIGN(auto lost, incomplete_revisions(fs, dir.db, losses));
   // A wrong record can be matched with its put only if no records are missing.
   if (!values.wrong.empty() && !losses.any && lost.empty())
     TRUSS_TRY(correct_values(fs, dir, values.wrong));
-  if (!losses.any && evidence.db_wrong_values && values.wrong.empty())
+  if (!losses.any && evidence.db_is(DatabaseCondition::kWrongValues) && values.wrong.empty())
     values.wrong = values.wrong_metadata;
   losses.any |= !values.wrong.empty() || lacks_end;
   std::set<std::int64_t> corrupt;
@@ -174,7 +173,7 @@ Result<Refill> refill(FileSystem& fs, const DataDir& dir, const std::string& db,
   // from --wal-dir is rejected.
   const std::string own_wal = dir.default_wal();
   const bool separate = dir.wal != own_wal;
-  if (!examine_db(fs, dir, evidence) || evidence.db_lost()) evidence.db_mismatch.clear();
+  if (!examine_db(fs, dir, evidence) || evidence.db_lost()) evidence.examination.mismatch.clear();
   evidence.db = read_db(fs, db).value_or(schema::Summary());
   const std::vector<Mismatch> mismatches = mismatches_of(evidence);
   const bool foreign = !mismatches.empty() && mismatches.front().snap.empty();

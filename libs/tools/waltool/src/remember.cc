@@ -352,7 +352,7 @@ Result<RememberPlan> plan_remember(const Evidence& evidence, const Judgement& ju
     return fail(Code::kFailedPrecondition,
                 "cannot use this directory because `walctl fsck` rates it as " +
                     verdict_name(judgement.verdict) + ": run walctl fsck for details");
-  if (!evidence.has_db && evidence.has_snap_dir && judgement.verdict == Verdict::kClean)
+  if (!evidence.has_db() && evidence.has_snap_dir && judgement.verdict == Verdict::kClean)
     return fail(Code::kFailedPrecondition,
                 "cannot use this directory yet because its database is missing: start the member "
                 "once, which rebuilds the database from the WAL even without a quorum, then stop "

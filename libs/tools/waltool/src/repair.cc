@@ -16,12 +16,6 @@ namespace {
 
 using raft::Index;
 
-std::string broken_name(FileSystem& fs, const std::string& path) {
-  std::string out = path + ".broken";
-  for (int n = 1; exists(fs, out); ++n) out = path + ".broken." + std::to_string(n);
-  return out;
-}
-
 Result<std::string> trim(FileSystem& fs, tool::Names& names, const DataDir& dir,
                          const Evidence& evidence, std::uint64_t offset) {
   const std::string path = evidence.segments.back().path;
@@ -37,17 +31,6 @@ Result<std::string> trim(FileSystem& fs, tool::Names& names, const DataDir& dir,
   // than a frame's length field has would be a torn write again.
   if (size >= offset + sizeof(std::uint64_t) && file->allocate(size)) TRUSS_TRY(file->sync());
   return kept;
-}
-
-raft::HardState state_of(const Evidence& evidence, const Judgement& judgement) {
-  const RepairPlan& plan = judgement.repair;
-  raft::HardState out = evidence.state;
-  const auto* last = evidence.entries.find(plan.last);
-  const raft::Term highest = std::max(last ? last->term : raft::Term(0), plan.base.term);
-  if (highest > out.term) out = {highest, raft::kNoNode, out.commit};
-  out.commit = std::clamp(std::max(out.commit, judgement.committed), plan.base.index,
-                          std::max(plan.last, plan.base.index));
-  return out;
 }
 
 /// A member on a small volume uses small segments, and one of the default size could fill it.
@@ -77,6 +60,14 @@ Result<std::string> rebuild(FileSystem& fs, tool::Names& names, Process& process
     if (membership.members.empty())
       return fail(Code::kFailedPrecondition,
                   dir.db + ": cannot create a .snap file because the database lists no members");
+    // An unusable file may have the name of the new one.
+    if (const std::string path = join_path(dir.snap, snap::snap_file_name(plan.base));
+        exists(fs, path)) {
+      const std::string kept = broken_name(fs, path);
+      TRUSS_TRY(copy_and_sync(fs, path, kept));
+      TRUSS_TRY(names.keep_owner(path, kept));
+      TRUSS_TRY(fs.sync_dir(dir.snap));
+    }
     TRUSS_ASSIGN(conf, save_snapshot(fs, names, dir, plan.base, membership));
   }
   if (!names.check_exchangeable(dir.wal)) {
@@ -85,8 +76,7 @@ Result<std::string> rebuild(FileSystem& fs, tool::Names& names, Process& process
                  read_entries(fs, dir, evidence, {plan.base.index + 1, plan.last}));
     TRUSS_ASSIGN(const auto old, segments_of(fs, dir.wal));
     lock = {};  // rewrite() takes the locks itself.
-    const wal::Rewrite contents{
-        *evidence.identity, {plan.base, conf}, entries, state_of(evidence, judgement)};
+    const wal::Rewrite contents{*evidence.identity, {plan.base, conf}, entries, plan.state};
     TRUSS_TRY(wal::rewrite(fs, dir.wal, contents, old));
     TRUSS_ASSIGN(const auto written, segments_of(fs, dir.wal));
     TRUSS_TRY(names.keep_owner(join_path(dir.wal, old.back().file_name() + ".corrupt"),
@@ -97,7 +87,7 @@ Result<std::string> rebuild(FileSystem& fs, tool::Names& names, Process& process
                NewLog::create(fs, names, process, dir, *evidence.identity, plan.base,
                               conf ? &*conf : nullptr, rebuilt_segment_bytes(fs, evidence)));
   TRUSS_TRY(log.copy(evidence, plan.last, false));
-  TRUSS_TRY(log.finish(state_of(evidence, judgement)));
+  TRUSS_TRY(log.finish(plan.state));
   std::string kept = free_name(fs, dir.wal + ".broken");
   TRUSS_TRY(log.put_in_place(kept));
   return kept;
@@ -114,11 +104,7 @@ void release_reserve(FileSystem& fs, const std::string& db) {
 /// Gives files of the snap folder names ending in `.broken`.
 Result<> put_aside(FileSystem& fs, const DataDir& dir, const std::vector<std::string>& names) {
   if (names.empty()) return {};
-  for (const std::string& name : names) {
-    const std::string path = join_path(dir.snap, name);
-    if (path == dir.db) release_reserve(fs, path);
-    TRUSS_TRY(fs.rename(path, broken_name(fs, path)));
-  }
+  for (const std::string& name : names) TRUSS_TRY(mark_broken(fs, dir, join_path(dir.snap, name)));
   return fs.sync_dir(dir.snap);
 }
 
@@ -142,6 +128,19 @@ Result<> adopt(FileSystem& fs, const DataDir& dir, raft::Index index) {
 }
 
 }  // namespace
+
+std::string broken_name(FileSystem& fs, const std::string& path) {
+  std::string out = path + ".broken";
+  for (int n = 1; exists(fs, out); ++n) out = path + ".broken." + std::to_string(n);
+  return out;
+}
+
+Result<std::string> mark_broken(FileSystem& fs, const DataDir& dir, const std::string& path) {
+  if (path == dir.db) release_reserve(fs, path);
+  std::string kept = broken_name(fs, path);
+  TRUSS_TRY(fs.rename(path, kept));
+  return kept;
+}
 
 Result<std::vector<std::string>> keep_originals(FileSystem& fs, tool::Names& names,
                                                 const DataDir& dir) {
@@ -233,7 +232,9 @@ Result<std::vector<std::string>> repair(FileSystem& fs, tool::Names& names, Proc
     TRUSS_TRY(adopt(fs, dir, plan.base.index));
   } else if (plan.kind == RepairKind::kRebuild) {
     TRUSS_ASSIGN(kept, rebuild(fs, names, process, dir, evidence, judgement, lock));
-    TRUSS_TRY(put_aside(fs, dir, plan.aside));
+    std::vector<std::string> aside = plan.aside;
+    if (plan.new_snapshot) std::erase(aside, snap::snap_file_name(plan.base));
+    TRUSS_TRY(put_aside(fs, dir, aside));
   }
   if (!kept.empty()) steps.push_back("kept: " + kept);
   if (!plan.members.empty()) {

@@ -2,12 +2,13 @@
 
 #include <algorithm>
 
+#include "truss/recovery/wal_repair.h"
 #include "truss/waltool/start.h"
 
 // plan_repair() chooses the first repair that applies:
 // 1. kAdopt: the database is missing, but a database received from the leader can replace it.
 // 2. kTrim: the only fault is at the end of the last segment, which is cut off.
-// 3. kRebuild: a new WAL is written from a snapshot (the "base") and the intact entries after it.
+// 3. kRebuild: a new WAL replaces the old one. The member's WalRepair chooses its contents.
 // A "mark" is a snapshot's index and term. A `.snap` file is `bare` if it has no v2 data. A fault
 // is `resumed` if intact records follow it. The sync record says how far the WAL was synced.
 namespace truss::waltool {
@@ -16,40 +17,53 @@ namespace {
 using raft::Index;
 using raft::SnapshotMark;
 
-/// Whether the only fault is at the end of the last segment. Trimming is not enough if the WAL ends
-/// before its last sync, because only a new WAL can keep the term and the vote of the sync record.
-bool can_trim(const Evidence& e) {
-  return e.faults.size() == 1 && !e.ends_before_sync && !e.faults.front().resumed &&
-         e.faults.front().segment + 1 == e.segments.size();
-}
-
-/// Returns the newest snapshot after which the WAL has every entry up to `needed`.
-std::optional<SnapshotMark> rebuild_base(const Evidence& e, const StartingPoint& from,
-                                         Index needed) {
-  const auto complete_after = [&](Index index) {
-    return index >= needed || e.entries.not_good({index + 1, needed}).empty();
-  };
-  if (from.snap && complete_after(from.snapshot_index)) return from.snap->mark;
-  // Start at entry 1, unless that would hide that the cluster was restored from a snapshot.
-  if (from.snapshot_index == Index(0) && !from.snap &&
-      (!from.has_state || founded_through(e) == Index(0)) && complete_after(Index(0)))
-    return SnapshotMark{};
-  if (!e.has_snap_dir) {
-    for (auto it = e.marks.rbegin(); it != e.marks.rend(); ++it)
-      if (complete_after(it->index)) return *it;
-    return std::nullopt;
+/// Describes the files to WalRepair. Unlike a member, walctl keeps no payloads in memory.
+recovery::WalRepair::Remains remains_of(const Evidence& e, const StartingPoint& from,
+                                        const Judgement& found) {
+  recovery::WalRepair::Remains out;
+  if (from.has_state) out.db = *e.db;
+  out.db.meta.consistent_index = from.applied.value();
+  out.db.meta.term = term_of_applied(e, from).value_or(raft::Term()).value();
+  wal::Salvage& log = out.log;
+  log.identity = e.identity;
+  log.state = wal::merge_states(e.state, {raft::Term(), raft::kNoNode, found.committed});
+  log.snapshots = e.marks;
+  // A WAL that began with the bootstrap entries of a restore would hide that the keys are older.
+  Index replaced = std::max(from.snapshot_index, std::min(founded_through(e), from.applied));
+  if (from.snap) {
+    replaced = from.snapshot_index;
+    out.snapshot.metadata.index = from.snap->mark.index;
+    out.snapshot.metadata.term = from.snap->mark.term;
+    log.snapshots.push_back(from.snap->mark);  // The new WAL records the snapshot in any case.
   }
-  const auto term = complete_after(from.applied) ? term_of_applied(e, from) : std::nullopt;
-  return term ? std::optional(SnapshotMark{from.applied, *term}) : std::nullopt;
+  for (const auto& [range, term, kind] : e.entries.runs()) {
+    if (kind != EntryKind::kGood) continue;
+    log.state = wal::merge_states(log.state, {term, raft::kNoNode, Index()});
+    if (range.last <= replaced) continue;
+    const Index first = std::max(range.first, replaced + 1);
+    // Entries after `needed` were never acknowledged, so their loss is no obstacle.
+    if (first <= found.needed) log.last = {std::min(range.last, found.needed), term};
+    for (std::uint64_t n = 0; n <= range.last.value() - first.value(); ++n)
+      log.entries.push_back({.term = term, .index = first + n});
+  }
+  return out;
 }
 
-RepairPlan plan_rebuild(const Evidence& e, SnapshotMark base) {
-  const auto is_base = [&](const SnapFacts& s) { return s.readable && !s.bare && s.mark == base; };
+RepairPlan plan_rebuild(const Evidence& e, const StartingPoint& from, const Judgement& found) {
+  const auto repair = recovery::WalRepair::plan_offline(remains_of(e, from, found));
   RepairPlan plan;
+  plan.kind = RepairKind::kRefused;
+  if (repair.obstacle() != recovery::WalRepair::Obstacle::kNone ||
+      repair.kept_end().index < found.needed)
+    return plan;
   plan.kind = RepairKind::kRebuild;
-  plan.base = base;
-  plan.new_snapshot = base.index > Index(0) && std::ranges::none_of(e.snaps, is_base);
-  plan.last = e.entries.good_through(base.index);
+  plan.base = repair.base();
+  plan.last = repair.kept_end().index;
+  plan.state = repair.hard_state();
+  plan.new_snapshot =
+      plan.base.index > Index(0) && std::ranges::none_of(e.snaps, [&](const SnapFacts& s) {
+        return s.readable && !s.bare && s.mark == plan.base;
+      });
   for (const auto& run : e.entries.runs()) {
     if (run.kind == EntryKind::kGood && run.range.last > plan.last)
       plan.given_up.push_back({std::max(run.range.first, plan.last + 1), run.range.last});
@@ -58,6 +72,11 @@ RepairPlan plan_rebuild(const Evidence& e, SnapshotMark base) {
 }
 
 }  // namespace
+
+bool can_trim(const Evidence& e) {
+  return e.faults.size() == 1 && !e.ends_before_sync && !e.faults.front().resumed &&
+         e.faults.front().segment + 1 == e.segments.size();
+}
 
 StartingPoint::StartingPoint(const Evidence& e) : has_state(e.db && !e.db_lost()) {
   const Bootstrap bootstrap = bootstrap_of(e);
@@ -101,7 +120,7 @@ std::optional<raft::Term> term_of_applied(const Evidence& e, const StartingPoint
 
 RepairPlan plan_repair(const Evidence& e, const StartingPoint& from, const Judgement& found) {
   RepairPlan plan;
-  if (from.received.index > Index(0) && !e.has_db) {
+  if (from.received.index > Index(0) && !e.has_db()) {
     plan.kind = RepairKind::kAdopt;
     plan.base = from.received;
     plan.last = e.entries.last();
@@ -109,10 +128,8 @@ RepairPlan plan_repair(const Evidence& e, const StartingPoint& from, const Judge
     plan.kind = RepairKind::kTrim;
     plan.trim_offset = e.faults.front().begin;
     plan.last = e.entries.last();
-  } else if (const auto base = rebuild_base(e, from, found.needed); base && e.identity) {
-    plan = plan_rebuild(e, *base);
   } else {
-    plan.kind = RepairKind::kRefused;
+    plan = plan_rebuild(e, from, found);
   }
   return plan;
 }

@@ -19,8 +19,12 @@ struct StartingPoint {
 /// Returns the term of the last applied entry, if the files show it.
 std::optional<raft::Term> term_of_applied(const Evidence& e, const StartingPoint& from);
 
+/// Whether the only fault is at the end of the last segment. Trimming is not enough if the WAL ends
+/// before its last sync, because only a new WAL can keep the term and the vote of the sync record.
+bool can_trim(const Evidence& e);
+
 /// Plans the repair of the WAL if `found` has no lost entries. The plan is kRefused if a new WAL is
-/// needed, but its owner or the term of its first snapshot is unknown.
+/// needed, but recovery::WalRepair cannot plan one that has every committed or synced entry.
 RepairPlan plan_repair(const Evidence& e, const StartingPoint& from, const Judgement& found);
 
 }  // namespace truss::waltool

@@ -4,6 +4,7 @@
 
 #include "truss/tool/next.h"
 #include "truss/tool/piped_input.h"
+#include "truss/waltool/backup_repair.h"
 #include "truss/waltool/repair.h"
 
 // Collects the input for advise(), which tells the operator what to do with corrupt files. Evidence
@@ -60,7 +61,8 @@ Situation with_paths(FileSystem& fs, const GivenPaths& given) {
 
 Situation::Database state_of_database(const Evidence& e) {
   using enum Situation::Database;
-  if (!e.has_db || e.db_empty || e.db_other) return kMissing;
+  if (!e.has_db() || e.db_is(DatabaseCondition::kEmpty) || e.db_is(DatabaseCondition::kOtherFile))
+    return kMissing;
   if (!e.db || e.db_lost()) return kCorrupt;
   return e.entries.last().value() > e.db->meta.consistent_index ? kBehindWal : kCurrent;
 }
@@ -92,7 +94,8 @@ void describe_mismatch(FileSystem& fs, const Evidence& e, const Mismatch& first,
   if (s.finding != Finding::kForeignDatabase) return;
   s.was_forced = std::ranges::any_of(e.conf_changes, is_forced, &ConfChangeAt::change);
   s.replay = result_of_replay(e, s.was_forced);
-  s.may_be_newly_restored = e.member_would(Outcome::kStarts) && e.db_unproved &&
+  s.may_be_newly_restored = e.member_would(Outcome::kStarts) &&
+                            e.examination.doubt == Examination::Doubt::kNoCommonWrite &&
                             e.db->meta.consistent_index == founded_through(e).value();
 }
 
@@ -102,6 +105,8 @@ Situation situation_of(FileSystem& fs, const GivenPaths& given, const Evidence& 
                        const Judgement& judgement) {
   Situation s = with_paths(fs, given);
   s.members = known_members(e, judgement.former_members);
+  s.saw_only_wal = e.is_wal_only();
+  s.lacks_space = !e.full_volumes.empty();
   if (judgement.repair.kind != RepairKind::kRefused) {
     if (judgement.repair.kind != RepairKind::kNone) s.finding = Finding::kRepairable;
     return s;
@@ -110,7 +115,7 @@ Situation situation_of(FileSystem& fs, const GivenPaths& given, const Evidence& 
   s.has_wal = true;
   s.ran_truss = e.synced || (s.ran_truss && !(e.db && e.db->foreign));
   s.database = state_of_database(e);
-  const auto& usable = e.db_before ? e.db_before : e.db;
+  const auto& usable = e.examination.previous ? e.examination.previous : e.db;
   s.applied = raft::Index(usable ? usable->meta.consistent_index : 0);
   s.only_refused = e.member_ends_at(Case::kUnusable) && e.db && e.faults.empty() &&
                    judgement.refusal.empty() && judgement.lost.empty() &&
@@ -120,11 +125,20 @@ Situation situation_of(FileSystem& fs, const GivenPaths& given, const Evidence& 
                  e.entries.last() >= judgement.needed;
   if (e.member_ends_at(Case::kNoCopy) && e.member->last_index > raft::Index())
     s.first_lost = e.member->last_index + 1;
-  if (e.db_other && e.db_other->packing != tool::OtherFile::Packing::kNone)
-    s.unpack = e.db_other->next;
+  s.unpack = e.unpack_db;
+  // A backup helps if the database is unusable, or is too old for an intact WAL.
+  if (!e.db || e.db_lost() || !judgement.mismatches.empty() ||
+      (e.faults.empty() && !judgement.lost.empty())) {
+    s.oldest_backup = oldest_usable_backup(e, judgement);
+  }
   if (!e.packed_segment.empty()) {
     s.finding = Finding::kCompressedWal;
     s.file = as_operand(parent_path(e.segments.front().path));
+  } else if (s.saw_only_wal) {
+    s.finding = Finding::kWalOnly;
+    // A WAL in `DIR/wal` belongs to the data directory DIR.
+    const std::string parent = datadir::find(fs, s.dir).member;
+    if (!parent.empty() && !separate_wal_dir(fs, parent).empty()) s.file = as_operand(parent);
   } else if (!judgement.mismatches.empty()) {
     describe_mismatch(fs, e, judgement.mismatches.front(), s);
   }
@@ -149,9 +163,11 @@ Situation situation_of(FileSystem& fs, const GivenPaths& given, Finding finding,
     s.restored = unused_path(fs, tool::beside(s.file, ".restored"));
   Result<Evidence> e = s.has_wal ? gather(fs, own) : gather_without_wal(fs, own);
   if (!e) return s;
-  if (finding == Finding::kUnsalvageable && s.has_wal && examine_db(fs, own, *e) &&
-      judge(*e).repair.kind != RepairKind::kRefused) {
-    s.finding = Finding::kUnjudged;  // The WAL can replace the database.
+  if (finding == Finding::kUnsalvageable && s.has_wal && examine_db(fs, own, *e)) {
+    const Judgement judgement = judge(*e);
+    // If the directory is repairable, the WAL can replace the database.
+    if (judgement.repair.kind != RepairKind::kRefused) s.finding = Finding::kUnjudged;
+    s.oldest_backup = oldest_usable_backup(*e, judgement);
   }
   s.database = state_of_database(*e);
   if (auto result = read_db(fs, salvaged);

@@ -33,7 +33,7 @@ Result<std::vector<SnapFacts>> read_snaps(FileSystem& fs, const std::string& dir
     if (!mark) continue;
     SnapFacts facts{.name = name, .mark = *mark};
     const auto read = read_into(fs, dir, facts);
-    if (!read && read.error().code == Code::kPermissionDenied) return Unexpected(read.error());
+    if (!read && !is_fault_of_file(read.error())) return Unexpected(read.error());
     facts.readable = read.has_value();
     if (!read) facts.error = read.error().message;
     out.push_back(std::move(facts));

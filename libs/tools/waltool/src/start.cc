@@ -5,16 +5,19 @@
 #include "truss/waltool/member_drift.h"
 
 // Predicts whether each etcd release starts on a data directory. "Drift" is a wrong member list in
-// the database. `db_loads` means that the database has corruption that a start does not notice.
+// the database.
 namespace truss::waltool {
 namespace {
 
 std::string outcome(const Evidence& e, const std::string& release, const MemberDrift& drift) {
   if (!e.faults.empty()) return "may not start: the WAL is corrupt";
-  if (e.db_wrong_values) return "may start, but the database has wrong values";
-  if (e.db_loads) return "may start, but the database lacks revisions";
+  if (e.db_is(DatabaseCondition::kWrongValues))
+    return "may start, but the database has wrong values";
+  if (e.db_is(DatabaseCondition::kMissingRevisions))
+    return "may start, but the database lacks revisions";
   const std::string refusal = release_refusal(e, release);
   if (!refusal.empty()) return "doesn't start: " + refusal;
+  if (!e.full_volumes.empty()) return "may not start: too little free space";
   if (const raft::Index v2 = unreadable_v2_request(e, release); v2 > raft::Index()) {
     return "doesn't start yet: entry " + number(v2) + " is a v2 API request" +
            (drift.empty() ? ""

@@ -103,7 +103,7 @@ std::string unseen_writes(const std::vector<Survivor>& survivors) {
       "an unknown number of later writes, because no intact directory was given for " +
       std::to_string(unseen) + " of " + std::to_string(voters) + " voters";
   for (const Survivor& s : survivors)
-    if (!s.complete) out += " (" + s.dir + " has lost data)";
+    if (!s.complete) out += " (" + s.dir + (s.wal_only ? " is only a WAL)" : " has lost data)");
   return out;
 }
 
@@ -119,8 +119,10 @@ Survivor survivor_of(std::string dir, const Evidence& e) {
   }
   out.verdict = judgement.verdict;
   const bool refused = judgement.repair.kind == RepairKind::kRefused;
+  out.db_read = e.db.has_value();
+  out.wal_only = e.is_wal_only();
   out.db_whole = e.db && !e.db_lost();
-  out.unusable = !judgement.mismatches.empty() || (refused && e.has_snap_dir && !out.db_whole);
+  out.unusable = !judgement.mismatches.empty() || out.wal_only || (refused && !out.db_whole);
   out.complete = !refused && !out.unusable && !e.lost_data &&
                  !e.member_would(Outcome::kNeedsPeers) &&
                  !e.member_would(Outcome::kStartsIncomplete) && !e.ends_before_sync &&
@@ -130,10 +132,11 @@ Survivor survivor_of(std::string dir, const Evidence& e) {
   out.commit = judgement.committed;
   if (e.db) {
     out.consistent_index = e.db->meta.consistent_index;
-    out.revision = e.db->revision;
+    out.revision = current_revision(*e.db);
     out.members = member_ids(e.db->membership.members);
-  } else if (!e.snaps.empty()) {
-    out.members = e.snaps.front().members;
+  } else if (const auto snap = std::ranges::find(e.snaps, true, &SnapFacts::readable);
+             snap != e.snaps.end()) {
+    out.members = snap->members;
   }
   out.membership_pending = std::ranges::any_of(e.conf_changes, [&](const ConfChangeAt& at) {
     return at.index > Index(out.consistent_index);
@@ -187,6 +190,7 @@ Result<> rank(std::vector<Survivor>& survivors) {
     if (s.unusable)
       s.loses =
           "an unknown amount of data: run walctl fsck to see what is wrong with this directory";
+    if (s.wal_only) s.loses = "an unknown amount of data: this is a WAL without its database";
     if (s.loses.empty()) s.loses = "no entry that is known to be committed";
   }
   return {};

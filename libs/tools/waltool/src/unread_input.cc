@@ -18,6 +18,23 @@ std::vector<std::string> ignored_segments(FileSystem& fs, const DataDir& dir) {
   return out;
 }
 
+Result<> check_reachable(FileSystem& fs, const DataDir& dir) {
+  const DataDir paths = DataDir::in_member(dir.member);
+  for (const std::string& path : {paths.snap, paths.db}) {
+    if (dir.data.empty() || exists(fs, path)) continue;
+    const auto names = fs.list(parent_path(path));
+    if (names && std::ranges::count(*names, path.substr(path.rfind('/') + 1)) > 0 &&
+        !exists(fs, path)) {
+      return fail(Code::kNotFound, path +
+                                       ": the target of this link cannot be reached: mount its "
+                                       "volume, or remove the link if the target is lost");
+    }
+  }
+  const auto record = fs.open(join_path(dir.wal, wal::kSyncRecordName), {});
+  if (!record && !is_fault_of_file(record.error())) return Unexpected(record.error());
+  return {};
+}
+
 std::vector<std::string> ignored_files(FileSystem& fs, const DataDir& dir,
                                        const Evidence& evidence) {
   std::vector<std::string> out = ignored_segments(fs, dir);
@@ -44,7 +61,8 @@ std::vector<std::string> unreadable_parts(const DataDir& dir, const Evidence& ev
   for (const SnapFacts& snap : evidence.snaps) {
     if (!snap.readable) out.push_back(join_path(dir.snap, snap.name) + ": left out: " + snap.error);
   }
-  if (evidence.db_lost()) out.push_back(dir.db + ": its keys were left out: " + evidence.db_error);
+  if (evidence.db_lost())
+    out.push_back(dir.db + ": its keys were left out: " + evidence.database.error);
   return out;
 }
 

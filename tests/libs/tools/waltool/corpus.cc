@@ -17,8 +17,8 @@ waltool::Evidence evidence_of(const Files& files, const Beside& beside) {
   }
   auto evidence = waltool::gather(fs, {"/wal", "", ""}).value();
   evidence.has_snap_dir = true;
-  evidence.has_db = beside.db;
   if (beside.db) {
+    evidence.database = {waltool::DatabaseCondition::kReadable};
     evidence.db.emplace();
     evidence.db->meta.consistent_index = beside.applied;
     if (beside.applied >= 1) evidence.db->membership.members = {{.id = raft::NodeId(7)}};

@@ -8,6 +8,7 @@
 #include "sim_member.h"
 #include "sim_names.h"
 #include "truss/common/testing/sweep.h"
+#include "truss/snap/snap_file.h"
 #include "truss/test_support/soak.h"
 
 using namespace truss;
@@ -164,6 +165,22 @@ TEST_CASE("repair: a database that is set aside keeps its contents, but not its 
   const std::string aside = dir.db + ".broken";
   CHECK(disk.stat(aside).value().size == garbage.size());
   CHECK(volume.open_blocks(aside).value()->allocated_bytes().value() == garbage.size());
+}
+
+TEST_CASE("repair: a corrupt .snap file at the applied entry is kept, and so is its replacement") {
+  const Case one = covered();
+  SimFileSystem disk;
+  make_member(disk, one.files, one.applied);
+  const auto dir = member_dir(disk);
+  const raft::SnapshotMark base = waltool::judge(waltool::gather(disk, dir).value()).repair.base;
+  const std::string path = join_path(dir.snap, snap::snap_file_name(base));
+  REQUIRE(disk.open(path, {.write = true, .create = true}).value()->pwrite("garbage", 0));
+  const auto evidence = waltool::gather(disk, dir).value();
+  SimNames names(disk);
+  SystemProcess process;
+  REQUIRE(waltool::repair(disk, names, process, dir, evidence, waltool::judge(evidence)));
+  CHECK(read_file(disk, path + ".broken") == "garbage");
+  CHECK(waltool::judge(waltool::gather(disk, dir).value()).verdict == waltool::Verdict::kClean);
 }
 
 TEST_CASE("repair: a rebuilt log does not get large segments if the old one had small ones") {

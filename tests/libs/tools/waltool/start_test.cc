@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "truss/waltool/backup_repair.h"
 #include "truss/waltool/judge.h"
 
 // Verdicts that depend on the WAL, the `.snap` files and the database together. The interop tests
@@ -40,7 +41,8 @@ Evidence member(std::uint64_t first = 1) {
                {raft::Index(60), raft::Term(2)},
                {raft::Index(90), raft::Term(2)}};
   out.snaps = {snap_at(90), snap_at(60), snap_at(30)};
-  out.has_snap_dir = out.has_db = true;
+  out.has_snap_dir = true;
+  out.database = {DatabaseCondition::kReadable};
   out.db.emplace();
   out.db->meta.consistent_index = 95;
   out.db->membership.members = {{.id = raft::NodeId(kSelf)}};
@@ -48,17 +50,17 @@ Evidence member(std::uint64_t first = 1) {
 }
 
 void without_db(Evidence& e) {
-  e.has_db = false;
+  e.database = {};
   e.db.reset();
 }
 
-void damaged_db(Evidence& e) { e.db_error = "page 7 is zero"; }
+void damaged_db(Evidence& e) { e.database = {DatabaseCondition::kCorrupt, "page 7 is zero"}; }
 
 /// Marks the last transaction as corrupt. The previous one is intact and at entry `applied`.
 void torn_db(Evidence& e, std::uint64_t applied) {
   damaged_db(e);
-  e.db_before = e.db;
-  e.db_before->meta.consistent_index = applied;
+  e.examination.previous = e.db;
+  e.examination.previous->meta.consistent_index = applied;
 }
 
 bool says(const Judgement& judgement, const std::string& what) {
@@ -95,7 +97,7 @@ TEST_CASE("start: without a database, the WAL must go back to the first entry") 
     CAPTURE(empty);
     Evidence e = member();
     without_db(e);
-    e.has_db = e.db_empty = empty;
+    if (empty) e.database = {DatabaseCondition::kEmpty};
     CHECK(judge(e).verdict == Verdict::kSafeTrim);
     CHECK(judge(e).repair.base.index == raft::Index(0));
     CHECK(judge(e).repair.aside.size() == (empty ? 1 : 0));
@@ -240,4 +242,46 @@ TEST_CASE("start: a database that was received from 3.8 needs no .snap file") {
   CHECK(judge(e).verdict == Verdict::kClean);
   e.received_dbs.clear();
   CHECK(judge(e).verdict == Verdict::kLost);
+}
+
+TEST_CASE("start: a new WAL keeps the term and the vote, and commits what the database has") {
+  Evidence e = member(61);
+  e.snaps.clear();
+  e.state.commit = e.last_state.commit = raft::Index(92);
+  const RepairPlan plan = judge(e).repair;
+  REQUIRE(plan.kind == RepairKind::kRebuild);
+  CHECK(plan.base == raft::SnapshotMark{raft::Index(95), raft::Term(2)});
+  CHECK(plan.state == raft::HardState{raft::Term(2), raft::NodeId(kSelf), raft::Index(95)});
+}
+
+TEST_CASE("start: a new WAL never begins in a lower term than an earlier entry has") {
+  Evidence e = member(61);
+  e.entries.put(raft::Index(94), raft::Term(2));
+  e.faults.push_back({FaultKind::kZeroFill});
+  e.state.commit = e.last_state.commit = raft::Index(94);
+  e.db->meta.conf_state.emplace();
+  e.db->meta.term = 2;
+  CHECK(judge(e).repair.kind == RepairKind::kRebuild);
+  e.db->meta.term = 1;
+  CHECK(judge(e).repair.kind == RepairKind::kRefused);
+}
+
+TEST_CASE("start: the oldest usable backup is the one after which the WAL has every entry") {
+  Evidence e = member(61);
+  without_db(e);
+  const auto oldest = [&e] { return oldest_usable_backup(e, judge(e)); };
+  CHECK(oldest() == raft::Index(60));
+  SUBCASE("an entry is corrupt") {
+    e.entries.doubt({raft::Index(70), raft::Index(71)});
+    CHECK(oldest() == raft::Index(71));
+  }
+  SUBCASE("--force-new-cluster may have discarded entries") {
+    e.conf_changes = {
+        {raft::Index(80), {0, raft::ConfChangeType::kRemoveNode, raft::NodeId(8), {}}}};
+    CHECK(oldest() == raft::Index(80));
+  }
+  SUBCASE("the end of the WAL is lost") {
+    e.synced_through = raft::Index(101);
+    CHECK_FALSE(oldest());
+  }
 }

@@ -107,7 +107,8 @@ Evidence evidence_of(const Node& node, std::uint64_t id, std::uint64_t applied) 
     out.marks.push_back(mark);
     out.snaps.push_back({.name = "s", .mark = mark, .readable = true});
   }
-  out.has_snap_dir = out.has_db = true;
+  out.has_snap_dir = true;
+  out.database = {waltool::DatabaseCondition::kReadable};
   out.db.emplace();
   out.db->meta.consistent_index = std::max(applied, node.snapshot);
   return out;

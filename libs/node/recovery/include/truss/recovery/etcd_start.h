@@ -25,19 +25,38 @@ struct SnapFacts {
   std::string version{};  ///< the cluster version
 };
 
+enum class DatabaseCondition : std::uint8_t {
+  kMissing,
+  kEmpty,     ///< the file has no bytes, so etcd creates a new database in it
+  kReadable,  ///< the checks that have run have found no fault
+  // In the remaining conditions, the member must not use the database.
+  kOtherFile,         ///< the file is not a bolt database
+  kCorrupt,           ///< a page or a record cannot be read
+  kMissingRevisions,  ///< the file loads, but lacks revisions that applied entries have created
+  kWrongValues,       ///< the file loads, but values differ from their puts in the WAL
+};
+
+struct DatabaseFinding {
+  /// Whether the database is wrong, but neither etcd nor Truss notices that at startup.
+  bool goes_unnoticed() const { return condition >= DatabaseCondition::kMissingRevisions; }
+
+  DatabaseCondition condition = DatabaseCondition::kMissing;
+  std::string error{};      ///< describes any condition other than kMissing and kReadable
+  std::string file_kind{};  ///< with kOtherFile, words such as `is compressed with gzip`
+};
+
 /// A member's WAL, `.snap` files and database, as values.
 struct StoredFiles : WalSummary {
-  /// Whether a database exists that a start cannot use.
-  bool db_lost() const { return has_db && !db_empty && !db_error.empty(); }
+  bool db_is(DatabaseCondition condition) const { return database.condition == condition; }
+  bool has_db() const { return !db_is(DatabaseCondition::kMissing); }
+  /// Whether a database exists that the member must not use.
+  bool db_lost() const { return database.condition > DatabaseCondition::kReadable; }
 
   bool has_snap_dir = false;
   std::vector<SnapFacts> snaps;
   std::vector<raft::Index> received_dbs;  ///< `.snap.db` files
-  bool has_db = false;
-  bool db_empty = false;  ///< the file has no bytes, so etcd creates a new database in it
-  std::optional<schema::Summary> db;
-  std::string db_error;  ///< why an existing database could not be read, or what examine_db() found
-  std::string db_is_other;  ///< what kind of file is in the place of the database
+  DatabaseFinding database;
+  std::optional<schema::Summary> db;  ///< may be readable although the database is corrupt
 };
 
 /// How etcd chooses the snapshot to start from.

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -14,6 +15,7 @@ enum class Finding : std::uint8_t {
   kNothing,
   kUnjudged,    ///< a member's files may need a repair, which only `walctl fsck` can determine
   kRepairable,  ///< walctl can repair the files without losing data
+  kWalOnly,     ///< only a WAL was named, and the verdict depends on the database
   kCompressedWal,
   kWrongWalDir,  ///< `--wal-dir` does not fit the database, and the data directory has a WAL too
   kForeignSnapFile,
@@ -50,6 +52,10 @@ struct Situation {
   bool only_refused = false;  ///< no file shows damage, but a Truss member would not start
   raft::Index applied{};  ///< the last entry that a usable transaction of the database has applied
   raft::Index first_lost{};  ///< the first entry that a forced start would give up, or 0
+  /// If set, a backup that includes this entry can replace the database without a loss.
+  std::optional<raft::Index> oldest_backup{};
+  bool saw_only_wal = false;  ///< the operator has named a WAL without its data directory
+  bool lacks_space = false;   ///< a volume of the member is too full for etcd
 
   std::string dir{};      ///< the operator's path
   std::string wal_dir{};  ///< the operator's `--wal-dir`

@@ -18,6 +18,7 @@
 #include "truss/tool/file_kind.h"
 #include "truss/wal/sync_record.h"
 #include "truss/waltool/data_dir.h"
+#include "truss/waltool/free_space.h"
 #include "truss/waltool/scan.h"
 
 /// All that a member's files say, as values: what judge() judges.
@@ -27,6 +28,7 @@ using cluster::member_ids;
 using cluster::MemberIds;
 using recovery::Case;
 using recovery::ConfChangeAt;
+using recovery::DatabaseCondition;
 using recovery::founded_through;
 using recovery::SnapFacts;
 using wal::EntryKind;
@@ -38,34 +40,46 @@ using Outcome = recovery::StartForecast::Outcome;
 /// \param txid  the transaction to read, or 0 for the newest
 /// *Errors:* kCorruption, I/O.
 Result<schema::Summary> read_db(FileSystem& fs, const std::string& path, std::uint64_t txid = 0);
+/// Returns the revision that a member serves from `db`, whose last records may be compacted.
+std::int64_t current_revision(const schema::Summary& db);
+/// Whether `error` shows a fault of the file itself, and not of the process that reads it.
+bool is_fault_of_file(const Error& error);
 /// All `.snap` files of the folder, newest first. *Errors:* I/O of the listing.
 Result<std::vector<SnapFacts>> read_snaps(FileSystem& fs, const std::string& dir);
 
+/// What examine_db() has found besides the condition of the database.
+struct Examination {
+  /// Why the comparison with the WAL may have missed a fault.
+  enum class Doubt : std::uint8_t {
+    kNone,
+    kNoCommonWrite,  ///< the WAL changes keys, but the database shows none of those changes
+    kKeptChanging,   ///< a process wrote during every attempt, so only the pages were checked
+  };
+
+  Doubt doubt = Doubt::kNone;
+  std::string mismatch{};  ///< why the WAL's entries cannot have created the database's revisions
+  /// The previous transaction, if it is intact and the last one is corrupt.
+  std::optional<schema::Summary> previous{};
+  bool lacks_checksums = false;
+  /// Says which values neither a checksum nor the WAL has verified; empty if there are none.
+  std::string unchecked{};
+};
+
 struct Evidence : recovery::StoredFiles {
+  /// If this is false, the operator has named only a WAL, and the database may be anywhere.
+  bool has_data_dir = false;
   std::optional<wal::SyncRecord> synced{};
   bool ends_before_sync = false;  ///< the sync record shows that the end of the WAL is lost
-  /// What the root before says, if the newest is damaged and that one isn't. A start of `member`
-  /// goes back to it.
-  std::optional<schema::Summary> db_before;
-  bool db_unsettled = false;  ///< written to during each try of examine_db()
-  /// What the file in the db's place is, if no bolt file.
-  std::optional<tool::OtherFile> db_other{};
-  /// What examine_db() found in the db's revisions that the log's entries can't have made.
-  std::string db_mismatch{};
-  /// The log has changes of keys, and examine_db() found none of them in the db.
-  bool db_unproved = false;
-  std::string packed_segment{};  ///< says which segment is compressed, and with what
+  std::string packed_segment{};   ///< says which segment is compressed, and with what
+  std::string unpack_db{};        ///< the command that unpacks a compressed or archived database
+  Examination examination{};
   /// What a Truss member would do. gather() leaves it empty, and so does a running member.
   std::optional<recovery::StartForecast> member{};
   bool lost_data = false;  ///< the marker `member/lost-data` exists
-  /// `db_error` reports only missing revisions, which neither etcd nor Truss notices at startup.
-  bool db_loads = false;
-  /// Set with `db_loads` if `db_error` reports values that differ from their puts in the WAL.
-  bool db_wrong_values = false;
-  /// Says which values neither a checksum nor the WAL has verified; empty if there are none.
-  std::string db_unchecked{};
-  bool db_lacks_checksums = false;  ///< set by examine_db() if the database is readable
+  std::vector<FullVolume> full_volumes{};
 
+  /// Whether this is a member's WAL whose database and `.snap` files were not seen.
+  bool is_wal_only() const { return !has_snap_dir && !has_data_dir && !other_programs; }
   std::uint64_t bytes() const;
   bool member_would(Outcome outcome) const { return member && member->outcome == outcome; }
   bool member_ends_at(Case row) const { return member && member->cases.back() == row; }
@@ -88,7 +102,7 @@ inline bool is_forced(const raft::ConfChange& change) {
 }
 
 /// Reads the db as a start does: every page of its tree, every record of its buckets. The first
-/// fault goes to `db_error`, and what there is to go back to to `db_before`.
+/// fault goes to `evidence.database`, and all other findings go to `evidence.examination`.
 /// \param progress  told of the share done; may be empty
 /// *Errors:* I/O.
 Result<> examine_db(FileSystem& fs, const DataDir& dir, Evidence& evidence,

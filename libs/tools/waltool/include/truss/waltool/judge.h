@@ -42,6 +42,7 @@ struct RepairPlan {
   raft::SnapshotMark base;           ///< the snapshot that the new log begins with
   bool new_snapshot = false;         ///< no .snap is there for it: it is made from the db
   raft::Index last;                  ///< last entry kept
+  raft::HardState state;             ///< the hard state of the new log
   std::vector<IndexRange> given_up;  ///< readable entries beyond what is kept, never committed
   std::vector<std::string> aside;    ///< useless files of the snap folder: `.snap` files, the db
   MemberDrift members{};             ///< corrected with any kind of repair

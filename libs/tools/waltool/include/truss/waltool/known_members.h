@@ -19,8 +19,9 @@ struct KnownMembers {
   /// Every other member that a file names, unless a newer file shows that it has left. If the
   /// member's own ID is lost, the member itself is among them.
   std::vector<cluster::Member> peers{};
-  bool has_list = false;  ///< a complete list of members has survived
-  bool removed = false;   ///< the member has been removed from its cluster
+  std::vector<cluster::Member> unstarted{};  ///< the voters among `peers` that have never started
+  bool has_list = false;                     ///< a complete list of members has survived
+  bool removed = false;                      ///< the member has been removed from its cluster
 };
 
 /// Combines the database, the `.snap` files, and the WAL's snapshot records, membership changes,

@@ -75,6 +75,12 @@ Result<raft::ConfState> save_snapshot(FileSystem& fs, tool::Names& names, const 
 /// The first of `path.1`, `path.2` … that is free.
 std::string free_name(FileSystem& fs, const std::string& path);
 
+/// Returns the first unused name among `path.broken`, `path.broken.1`, `path.broken.2` and so on.
+std::string broken_name(FileSystem& fs, const std::string& path);
+/// Renames a file of the member to broken_name(), and returns the new path.
+/// *Errors:* I/O. *Durability:* none before a sync of the file's directory.
+Result<std::string> mark_broken(FileSystem& fs, const DataDir& dir, const std::string& path);
+
 /// Copies the WAL and the database to names with `.broken`, and returns the paths of the copies.
 /// *Errors:* kUnavailable if a member holds the WAL; I/O. *Durability:* the copies are on disk.
 Result<std::vector<std::string>> keep_originals(FileSystem& fs, tool::Names& names,

@@ -28,7 +28,9 @@ struct Survivor {
   /// Its files don't belong together, or its db is damaged beyond repair.
   bool unusable = false;
   bool db_whole = false;
-  bool founded = false;  ///< from a snapshot, as far as the log goes back
+  bool db_read = false;   ///< `consistent_index` and `revision` are known
+  bool wal_only = false;  ///< see Evidence::is_wal_only()
+  bool founded = false;   ///< from a snapshot, as far as the log goes back
   /// By compare_dbs(): the directory of one whose db holds something else, and how.
   std::string other_db{};
   std::string db_difference{};

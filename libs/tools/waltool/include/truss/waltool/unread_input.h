@@ -7,6 +7,10 @@
 
 namespace truss::waltool {
 
+/// Checks that no file that a verdict depends on only seems to be missing.
+/// *Errors:* kNotFound for a dangling link; kPermissionDenied; I/O.
+Result<> check_reachable(FileSystem& fs, const DataDir& dir);
+
 /// Returns one warning for each `.wal` file that segments_of() ignores.
 std::vector<std::string> ignored_segments(FileSystem& fs, const DataDir& dir);
 

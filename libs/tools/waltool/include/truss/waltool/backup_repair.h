@@ -1,0 +1,46 @@
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "truss/common/process.h"
+#include "truss/tool/names.h"
+#include "truss/waltool/judge.h"
+
+/// Replaces a lost database with a backup. The backup is an earlier state of the same database, so
+/// the member's next start replays the WAL from there, and reaches the last write.
+namespace truss::waltool {
+
+/// Returns the first entry that a backup must include for the WAL to hold all later writes. Returns
+/// nullopt if no backup suffices, because the WAL has lost its end. Does no I/O.
+std::optional<raft::Index> oldest_usable_backup(const Evidence& evidence,
+                                                const Judgement& judgement);
+
+/// A backup that continues into the WAL, and the directory as it would be with that database.
+struct BackupPlan {
+  std::string backup;
+  std::uint64_t database_bytes = 0;  ///< the size of the backup without its hash
+  DataDir dir{};
+  Evidence evidence{};
+  Judgement judgement{};  ///< its repair must follow install_backup()
+  std::vector<std::string> warnings{};
+};
+
+/// Checks the snapshot or database file `backup` against the WAL, and changes nothing. `evidence`
+/// and `judgement` describe the directory as it is.
+/// *Errors:* kCorruption if the backup is corrupt; kFailedPrecondition if it comes from another
+/// cluster or history, is newer than the WAL, or is older than oldest_usable_backup(); I/O.
+Result<BackupPlan> plan_backup_repair(FileSystem& fs, Process& process, const DataDir& dir,
+                                      const Evidence& evidence, const Judgement& judgement,
+                                      const std::string& backup);
+
+/// Describes install_backup() in one line.
+std::string backup_step(const BackupPlan& plan);
+
+/// Copies the backup to the place of the database. Returns the new name of the old database, or ""
+/// if there was none. *Errors:* kUnavailable if a member holds the WAL; I/O.
+/// *Durability:* everything is on disk. A crash leaves the old database, none, or the backup.
+Result<std::string> install_backup(FileSystem& fs, tool::Names& names, const BackupPlan& plan);
+
+}  // namespace truss::waltool

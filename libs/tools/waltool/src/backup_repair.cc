@@ -1,0 +1,193 @@
+#include "truss/waltool/backup_repair.h"
+
+#include <algorithm>
+
+#include "number.h"
+#include "truss/common/file_writes.h"
+#include "truss/common/forwarding_files.h"
+#include "truss/common/own_files.h"
+#include "truss/snap/image.h"
+#include "truss/tool/unfinished.h"
+#include "truss/waltool/member_start.h"
+#include "truss/waltool/repair.h"
+#include "truss/waltool/value_check.h"
+
+namespace truss::waltool {
+namespace {
+
+using raft::Index;
+
+/// Shows the backup in the place of the member's database, so that the checks of `walctl fsck` can
+/// run before any file changes. The `snap` directory need not exist.
+class FilesWithBackup final : public ForwardingFileSystem {
+ public:
+  FilesWithBackup(FileSystem& files, const BackupPlan& plan)
+      : ForwardingFileSystem(files), plan_(plan) {}
+
+  Result<std::unique_ptr<File>> open(const std::string& path, OpenOptions options) override {
+    return files_.open(path == plan_.dir.db ? plan_.backup : path, options);
+  }
+  Result<FileInfo> stat(const std::string& path) override {
+    if (is_missing_snap_dir(path)) return FileInfo{.directory = true};
+    return files_.stat(path == plan_.dir.db ? plan_.backup : path);
+  }
+  Result<std::vector<std::string>> list(const std::string& path) override {
+    if (is_missing_snap_dir(path)) return std::vector<std::string>();
+    return files_.list(path);
+  }
+
+ private:
+  bool is_missing_snap_dir(const std::string& path) {
+    return path == plan_.dir.snap && !exists(files_, path);
+  }
+
+  const BackupPlan& plan_;
+};
+
+/// Whether the backup lists a member that the WAL or a `.snap` file names. Unlike mismatches_of(),
+/// this check needs proof, so a corrupt WAL or a freshly restored database is no excuse.
+bool shares_a_member(const Evidence& e) {
+  MemberIds ids = {{e.identity->node_id.value(), false}};
+  for (const auto& [index, conf] : e.mark_members) ids.merge(member_ids(conf));
+  for (const SnapFacts& snap : e.snaps) ids.merge(member_ids(snap.conf_state));
+  for (const ConfChangeAt& at : e.conf_changes) ids.emplace(at.change.node_id.value(), false);
+  return std::ranges::any_of(
+      ids, [&](const auto& id) { return e.db->find_member(id.first) != nullptr; });
+}
+
+/// Returns why the database in `e` does not continue into the WAL, or an empty string.
+std::string objection_to_backup(const Evidence& e, const Judgement& judgement, Index oldest) {
+  const Index applied(e.db->meta.consistent_index);
+  const std::string ends = "it ends at entry " + number(applied);
+  if (!shares_a_member(e)) return "it comes from another cluster, because it lists other members";
+  if (applied > e.entries.last()) {
+    return ends + ", but the WAL ends at entry " + number(e.entries.last()) +
+           ", so it is newer than the WAL or comes from another history";
+  }
+  if (applied < oldest) {
+    return ends + ", but the WAL can continue only from entry " + number(oldest) +
+           ", so the writes in between would be missing";
+  }
+  if (!judgement.mismatches.empty()) return judgement.mismatches.front().why;
+  if (e.database.goes_unnoticed())
+    return "it is corrupt or comes from another history: " + e.database.error;
+  if (e.examination.doubt != Examination::Doubt::kNone)
+    return "it comes from another history, because it has none of the WAL's writes";
+  // mismatches_of() compares only committed entries, and etcd 3.4 stores no term.
+  const auto* run = e.entries.find(applied);
+  if (applied > e.state.commit && e.db->membership.cluster_version >= "3.5" && run != nullptr &&
+      run->kind == EntryKind::kGood && run->term.value() != e.db->meta.term) {
+    return ends + ", which has another term in the WAL";
+  }
+  if (judgement.repair.kind == RepairKind::kRefused)
+    return "the directory would still be " + verdict_name(judgement.verdict) + ": " +
+           judgement.why.front();
+  return {};
+}
+
+Unexpected reject_backup(const std::string& backup, const std::string& why) {
+  return fail(Code::kFailedPrecondition, backup + ": this backup does not continue into the WAL: " +
+                                             why + "; nothing was changed");
+}
+
+}  // namespace
+
+std::optional<Index> oldest_usable_backup(const Evidence& e, const Judgement& judgement) {
+  if (!e.identity || e.is_wal_only() || e.lost_data || e.ends_before_sync ||
+      e.member_ends_at(Case::kLostCommit) || e.segments.back().records == 0 ||
+      std::ranges::any_of(e.faults, &Fault::gave_up)) {
+    return std::nullopt;
+  }
+  // The index of a file from another history proves nothing about this WAL.
+  const Index needed =
+      judgement.mismatches.empty() ? judgement.needed : std::max(e.state.commit, e.synced_through);
+  Index oldest = std::max({Index(1), superseded_through(e), founded_through(e)});
+  // With --force-new-cluster, etcd discards entries that the database may already have applied.
+  for (const auto& [index, change] : e.conf_changes)
+    if (is_forced(change)) oldest = std::max(oldest, index);
+  if (oldest >= needed) return oldest;
+  const std::vector<IndexRange> gaps = e.entries.not_good({oldest + 1, needed});
+  if (gaps.empty()) return oldest;
+  return gaps.back().last < needed ? std::optional(gaps.back().last) : std::nullopt;
+}
+
+Result<BackupPlan> plan_backup_repair(FileSystem& fs, Process& process, const DataDir& dir,
+                                      const Evidence& evidence, const Judgement& judgement,
+                                      const std::string& backup) {
+  if (evidence.is_wal_only()) {
+    return fail(Code::kFailedPrecondition,
+                dir.wal + ": --backup needs a data directory: pass one, and this WAL as --wal-dir");
+  }
+  TRUSS_ASSIGN(const FileInfo file, fs.stat(backup));
+  if (file.directory || file.size == 0) {
+    return fail(Code::kInvalidArgument,
+                backup + ": --backup needs a snapshot or a database file, but this is " +
+                    (file.directory ? "a directory" : "empty or a pipe"));
+  }
+  const auto oldest = oldest_usable_backup(evidence, judgement);
+  if (!oldest) return reject_backup(backup, "the end of the WAL is lost or unreadable");
+  TRUSS_ASSIGN(const snap::ImageInfo image, snap::verify_image(fs, backup));
+
+  BackupPlan plan{backup, image.image_bytes, DataDir::in_member(dir.member)};
+  plan.dir.wal = dir.wal;
+  FilesWithBackup files(fs, plan);
+  TRUSS_ASSIGN(plan.evidence, gather(files, plan.dir));
+  Evidence& with = plan.evidence;
+  TRUSS_TRY(examine_db(files, plan.dir, with));
+  if (!with.db || with.db_is(DatabaseCondition::kCorrupt) || with.examination.previous)
+    return fail(Code::kCorruption, backup + ": the backup is unusable: " + with.database.error);
+  with.member = forecast_member(files, process, plan.dir, with);
+  plan.judgement = judge(with);
+  if (const std::string why = objection_to_backup(with, plan.judgement, *oldest); !why.empty())
+    return reject_backup(backup, why);
+  if (compare_values(files, plan.dir, with).value_or(ValueCheck()).equal == 0) {
+    plan.warnings.push_back(backup +
+                            ": the WAL has none of the writes in this backup, so a backup of "
+                            "another cluster with the same member IDs would be accepted too");
+  }
+  return plan;
+}
+
+std::string backup_step(const BackupPlan& plan) {
+  const Index applied(plan.evidence.db->meta.consistent_index);
+  return "copy " + plan.backup + " (revision " +
+         std::to_string(current_revision(*plan.evidence.db)) + ", entry " + number(applied) +
+         ") to " + plan.dir.db + "; the next start replays the WAL from there to entry " +
+         number(plan.judgement.repair.last);
+}
+
+Result<std::string> install_backup(FileSystem& fs, tool::Names& names, const BackupPlan& plan) {
+  const DataDir& dir = plan.dir;
+  TRUSS_ASSIGN(const LogLock lock, LogLock::take(fs, dir));
+  for (const std::string& path : {dir.member, dir.snap}) {
+    if (exists(fs, path)) continue;
+    TRUSS_TRY(fs.make_dir(path));
+    TRUSS_TRY(names.keep_owner(dir.wal, path));
+    TRUSS_TRY(fs.sync_dir(parent_path(path)));
+  }
+  // etcd and Truss remove a file with this name at startup.
+  const std::string temporary = dir.db + ".tmp.repair";
+  const tool::Unfinished unfinished(temporary);
+  const auto copy = [&]() -> Result<> {
+    TRUSS_ASSIGN(const auto file, create_anew(fs, temporary));
+    TRUSS_TRY(copy_file(fs, plan.backup, *file));
+    TRUSS_TRY(file->truncate(plan.database_bytes));
+    TRUSS_TRY(names.keep_owner(dir.wal, temporary));
+    return file->sync();
+  };
+  if (const Result<> copied = copy(); !copied) {
+    (void)fs.remove(temporary);
+    return Unexpected(copied.error());
+  }
+  const tool::InterruptGuard guard;
+  std::string kept;
+  if (exists(fs, dir.db)) {
+    TRUSS_ASSIGN(kept, mark_broken(fs, dir, dir.db));
+    TRUSS_TRY(fs.sync_dir(dir.snap));
+  }
+  TRUSS_TRY(fs.rename(temporary, dir.db));
+  TRUSS_TRY(fs.sync_dir(dir.snap));
+  return kept;
+}
+
+}  // namespace truss::waltool
