@@ -9,7 +9,8 @@ from e2e.releases.behavior.record import SCENARIOS, observe
 from e2e.releases.behavior.recording import VERSIONS, parse, recorded
 from e2e.releases.behavior.verdict import ACCEPTED_FILE, failures, parse_accepted
 from e2e.releases.interface import RELEASES
-from harness import SOURCE, run
+from e2e.repair.compare_verdicts import Comparison
+from harness import BIN, SOURCE, run
 
 ACCEPTED = parse_accepted(ACCEPTED_FILE.read_text())
 PREVIOUS = VERSIONS[-1]
@@ -52,3 +53,12 @@ def test_values_and_effects_match_the_previous_release(lab, previous_programs, s
     run(sys.executable, "-B", "-m", "e2e.releases.behavior.record", lab.dir, "--only", scenario, "--reader", previous_programs,
         env={"TRUSS_BIN": previous_programs, "PYTHONPATH": SOURCE / "tests"}, timeout=None)
     assert_none(failures(PREVIOUS, parse((lab.dir / scenario).read_text()), observe(lab, scenario, previous_programs).cases, ACCEPTED))
+
+
+@pytest.mark.long
+def test_repairs_match_the_previous_release_and_etcd_starts_on_them(lab, previous_programs):
+    comparison = Comparison(lab, previous_programs, BIN)
+    for seed in range(50 * int(os.environ.get("TRUSS_SOAK_PERCENT", "100"))):
+        comparison.compare(seed)
+    print(comparison.summary())
+    assert_none(comparison.failures)

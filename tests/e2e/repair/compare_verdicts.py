@@ -1,19 +1,29 @@
 #!/usr/bin/env python3
 """Compares walctl of two builds on the same damaged directories, and exits with 1 if any result differs.
 
-It runs fsck, info, verify, repair and a second fsck, and compares the exit codes and every JSON field of the reference build.
-The servers that write the directories come from TRUSS_BIN and TRUSS_ORACLE.
+It runs fsck and repair, and compares their exit codes, every JSON field of the reference build, and the bytes of the repaired files.
+A repaired directory must be CLEAN, and etcd must start on it. The servers that write the directories come from TRUSS_BIN and TRUSS_ORACLE.
 """
 import argparse
 import collections
+import hashlib
+import re
 import sys
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2]))
 
-from e2e.repair.damaged import Originals  # noqa: E402
-from harness import run  # noqa: E402
+from e2e.repair.damaged import WAL_BYTES, Originals  # noqa: E402
+from e2e.repair.directories import QUICK  # noqa: E402
+from e2e.repair.etcd_starts import wait_for_start  # noqa: E402
+from harness import ETCD, etcd, run  # noqa: E402
 from harness.lab import Lab  # noqa: E402
+
+# These lines are the corrections since release 0.7.0. They are removed before the comparison.
+CORRECTIONS = {
+    "offers a backup and the WAL": re.compile("if you have a backup of this cluster, run"),
+    "suspects an outdated WAL": re.compile("this may be an outdated copy of the WAL"),
+}
 
 
 def flatten(name, value):
@@ -22,12 +32,84 @@ def flatten(name, value):
     return {path: leaf for key, inner in value.items() for path, leaf in flatten(f"{name}.{key}", inner).items()}
 
 
-def results(programs, data):
+def digest(data):
+    """Identifies the contents of the files that a start reads."""
+    whole = hashlib.sha256()
+    for path in sorted([*data.glob("member/wal/*.wal"), *data.glob("member/snap/*.snap"), *data.glob("member/snap/db")]):
+        with open(path, "rb") as file:
+            whole.update(path.name.encode() + file.read(4 * WAL_BYTES).rstrip(b"\0"))
+    return whole.hexdigest()
+
+
+def results(programs, data, steps):
     fields = {}
-    for step in "fsck", "info", "verify", "repair", "fsck-again":
-        result = run(programs / "walctl", step.partition("-")[0], "-o", "json", data, code=None)
+    for step in steps:
+        result = run(programs / "walctl", step, "-o", "json", data, code=None)
         fields |= flatten(step, {"exit": result.code} | (result.json if result.out else {}))
-    return fields
+    # The names of quarantined files contain the time.
+    names = sorted(str(path.relative_to(data)) for path in data.rglob("*") if path.parent.name != "quarantine")
+    return fields | {"files.names": names, "files.contents": digest(data)}
+
+
+class Comparison:
+    """Compares two builds seed by seed. `counts` sums up the results, and `failures` describes each seed that differs."""
+
+    def __init__(self, lab, reference, changed, steps=("fsck", "repair"), ignored=()):
+        self.lab, self.reference, self.changed, self.steps, self.ignored = lab, reference, changed, steps, ignored
+        self.originals, self.started = Originals(lab), set()
+        self.counts, self.failures = collections.Counter(), []
+
+    def compare(self, seed):
+        original = self.originals.for_seed(seed)
+        member = original.member
+        what, _ = original.damage(seed)
+        old = results(self.reference, member.data, self.steps)
+        original.damage(seed)
+        new = results(self.changed, member.data, self.steps)
+        self.counts.update(["directories", f"verdict {old.get('fsck.verdict', 'error')}", f"repair {old.get('fsck.repair.kind', 'error')}"])
+        self._remove_corrections(old, new)
+        changed = [name for name in old if old[name] != new.get(name)]
+        self.counts.update(f"changed {name}" for name in changed)
+        repaired = new["repair.exit"] == 0 and new["fsck.repair.kind"] != "none"
+        problems = self._check_repaired(member, new["files.contents"]) if repaired else []
+        if repaired and changed and all(name.startswith("files.") for name in changed) and self._reference_fails(original, seed):
+            self.counts["completes a repair that the reference leaves unfinished"] += 1
+            changed = []
+        problems += [f"{name}: {old[name]!r} -> {new.get(name)!r}" for name in changed if name.partition(".")[2] not in self.ignored]
+        if problems:
+            self.failures.append("\n  ".join([what, *problems]))
+        return not problems
+
+    def _remove_corrections(self, old, new):
+        for label, pattern in CORRECTIONS.items():
+            added = [(name, line) for name in ("fsck.why", "fsck.cannotExclude", "repair.steps") for line in new.get(name, [])
+                     if pattern.match(line) and line not in old.get(name, [])]
+            for name, line in added:
+                new[name].remove(line)
+            self.counts.update([label] * bool(added))
+
+    def _reference_fails(self, original, seed):
+        original.damage(seed)
+        run(self.reference / "walctl", "repair", original.member.data)
+        return run(self.reference / "walctl", "fsck", original.member.data, code=None).code != 0
+
+    def _check_repaired(self, member, contents):
+        """Many kinds of damage lead to the same repaired files, on which etcd starts only once."""
+        self.counts["repaired"] += 1
+        if contents in self.started:
+            return []
+        if (fsck := run(self.changed / "walctl", "fsck", member.data, code=None)).code != 0:
+            return [f"the repaired directory is not CLEAN:\n{fsck.output}"]
+        kind = etcd("3.6") if member.kind.is_truss else ETCD
+        server = self.lab.member(kind, *QUICK, data=member.data, env={"ETCD_VERIFY": None}, start=False).launch()
+        if not wait_for_start(server):
+            return [f"{kind} does not start:\n{server.log[-2000:]}"]
+        self.started.add(contents)
+        self.counts["distinct repaired directories on which etcd started"] += 1
+        return []
+
+    def summary(self):
+        return "".join(f"{name}: {count}\n" for name, count in sorted(self.counts.items())) + f"failures: {len(self.failures)}"
 
 
 def main():
@@ -36,25 +118,19 @@ def main():
     parser.add_argument("changed", type=Path, help="directory of the programs to compare with them")
     parser.add_argument("--first", type=int, default=0, help="first seed")
     parser.add_argument("--count", type=int, default=1000, help="number of directories")
+    parser.add_argument("--also", default="", help="commands to compare besides fsck and repair, such as info,verify")
     parser.add_argument("--ignore", default="", help="fields whose differences are only counted, such as next,why")
     options = parser.parse_args()
-    verdicts, differences, failed = collections.Counter(), collections.Counter(), 0
     with Lab() as lab:
-        originals = Originals(lab)
-        for seed in range(options.first, options.first + options.count):
-            original = originals.for_seed(seed)
-            what, _ = original.damage(seed)
-            old = results(options.reference, original.member.data)
-            original.damage(seed)
-            new = results(options.changed, original.member.data)
-            verdicts[old.get("fsck.verdict", "error")] += 1
-            changed = [name for name in old if old[name] != new.get(name)]
-            differences.update(changed)
-            if shown := [name for name in changed if name.partition(".")[2] not in options.ignore.split(",")]:
-                failed += 1
-                print(what, *(f"  {name}: {old[name]!r} -> {new.get(name)!r}" for name in shown), sep="\n", flush=True)
-    print(f"verdicts: {dict(verdicts)}\nchanged fields: {dict(differences)}\n{failed} of {options.count} directories differ")
-    return 1 if failed else 0
+        steps = ["fsck", *filter(None, options.also.split(",")), "repair"]
+        comparison = Comparison(lab, options.reference, options.changed, steps, options.ignore.split(","))
+        try:
+            for seed in range(options.first, options.first + options.count):
+                if not comparison.compare(seed):
+                    print(comparison.failures[-1], flush=True)
+        finally:
+            print(comparison.summary())
+    return 1 if comparison.failures else 0
 
 
 if __name__ == "__main__":

@@ -123,7 +123,7 @@ class Original:
 
 def _damage_file(rng, path):
     contents = path.read_bytes()
-    used = [offset for offset, byte in enumerate(contents.rstrip(b"\0")) if byte]
+    used = list(itertools.compress(itertools.count(), contents.rstrip(b"\0")))  # The offsets of all bytes other than zero.
     at = used[int(rng.random() * len(used))]
     kinds = {
         "flipped a bit": (5, lambda: flip_bit(path, at, 1 << rng.randrange(8))),

@@ -19,14 +19,19 @@ SETTLED = re.compile("serving client traffic|ready to serve client requests|perm
 SEARCHING = re.compile("starting a new election|prober detected unhealthy status")
 
 
+def wait_for_start(member):
+    """Returns whether a launched etcd has started, and kills it."""
+    wait_for(lambda: not member.running or SETTLED.search(member.log) or len(SEARCHING.findall(member.log)) > 1, f"{member} to start or exit")
+    started = member.running or SETTLED.search(member.log)
+    member.kill()
+    return bool(started)
+
+
 def start_failure(lab, kind, directory):
     """Starts etcd on a copy of a directory. Returns None if it starts, and its log if it exits."""
     copy = DataDir(directory).copy(lab.unique_path("copy"))
     member = lab.member(kind, data=copy.path, env={"ETCD_VERIFY": None}, start=False).launch()
-    wait_for(lambda: not member.running or SETTLED.search(member.log) or len(SEARCHING.findall(member.log)) > 1, f"{member} to start or exit")
-    started = member.running or SETTLED.search(member.log)
-    member.kill()
-    return None if started else member.log
+    return None if wait_for_start(member) else member.log
 
 
 def main(arguments):

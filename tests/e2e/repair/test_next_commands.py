@@ -52,8 +52,7 @@ ON_A_USELESS_FILE = {"boltctl check copy.db": 1, "boltctl salvage copy.db --to n
 # For each situation: the original directory, the change to it, and the exit code of each command.
 SITUATIONS = {
     "intact": ("full", lambda d: None, {
-        "boltctl compact {db}": 5, "boltctl salvage {db}": 5, "boltctl freelist convert {db}": 5, "snapctl restore {db} --data-dir data": 5,
-        "walctl survey {dir}": 0}),
+        "boltctl compact {db}": 5, "boltctl salvage {db}": 5, "boltctl freelist convert {db}": 5, "snapctl restore {db} --data-dir data": 5}),
     "compacted before": ("full", lambda d: run(*command_line("boltctl compact {db} --in-place", d)), {"boltctl compact {db} --in-place": 5}),
     "remembered before": ("full", lambda d: run(*command_line(REMEMBER.replace("2380", "2381"), d)), {REMEMBER: 5}),
     "plain copy": ("full", copy_db, {

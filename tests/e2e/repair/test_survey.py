@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 
-from e2e.repair.next_commands import follow, last_resort, next_command, type_in
+from e2e.repair.next_commands import last_resort, next_command, type_in
 from harness import TRUSS, walctl
 from harness.faults import flip_bit
 
@@ -49,11 +49,11 @@ def test_recommended_commands_keep_a_separate_wal_directory(lab):
     member = lab.member(TRUSS, f"--wal-dir={wal}")
     member.put("first", "value")
     member.restart().put("last", "value")
+    member.call("cluster/member/add", peerURLs=[f"http://127.0.0.1:{lab.port()}"])
     member.kill()
-    survey = walctl("survey", member.data, "--wal-dir", wal)
-    [(_, remembered)] = follow(lab, survey)
-    assert type_in(lab, re.search("to undo this .* run: (.*)", remembered.out)[1]).code == 0
-    follow(lab, survey)
+    command = last_resort(walctl("survey", member.data, "--wal-dir", wal))
+    assert type_in(lab, re.search("to undo this .* run: (.*)", type_in(lab, command).out)[1]).code == 0
+    assert type_in(lab, command).code == 0
     assert member.start().count() == 2
 
 
