@@ -23,7 +23,7 @@ truss_library(common
     src/log_rotation.cc
     src/log_text.cc
     src/mapped_file.cc
-    src/memory_ceiling.cc
+    src/memory_meter.cc
     src/posix_file.cc
     src/posix_file_system.cc
     src/process.cc

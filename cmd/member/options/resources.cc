@@ -2,76 +2,19 @@
 // docs/decisions/0028-container-limits.md.
 
 #include <algorithm>
-#include <functional>
-#include <memory>
-#include <mutex>
 
 #include "options/groups.h"
-#include "truss/common/memory_ceiling.h"
-
-/// jemalloc defines this function. It is null in a program that uses another allocator.
-extern "C" [[gnu::weak]] int mallctl(const char*, void*, std::size_t*, void*, std::size_t);
 
 namespace truss::member {
 namespace {
 
-/// Compares the process's memory use with a limit that changes when the container is resized. A
-/// MemoryCeiling has a fixed limit and samples at most ten times per second, which can miss a
-/// burst, so this class replaces its MemoryCeiling whenever it needs a new sample. Thread: any.
-class ResizableCeiling {
- public:
-  explicit ResizableCeiling(std::function<std::uint64_t()> limit) : limit_(std::move(limit)) {}
-
-  // Whether `bytes` more fit below the limit. The memory use is sampled again in three cases:
-  // - A second has passed. The limit is then reread too.
-  // - The requests since the last sample add up to 1/64 of the limit.
-  // - The result would differ from that of the last sample.
-  bool has_room(std::size_t bytes) {
-    const std::lock_guard lock(mutex_);
-    if (const MonoTime now = clock_.now(); !ceiling_ || now >= next_check_) {
-      limit_bytes_ = limit_();
-      next_check_ = now + std::chrono::seconds(1);
-      unsampled_bytes_ = limit_bytes_;  // forces a sample
-    }
-    unsampled_bytes_ += bytes;
-    if (unsampled_bytes_ < limit_bytes_ / 64 && had_capacity_ == ceiling_->has_room(bytes)) {
-      return had_capacity_;
-    }
-    if (sample(bytes)) return true;
-    // The allocator may still hold what an earlier burst has freed. 4096 stands for all arenas.
-    if (mallctl != nullptr) (void)mallctl("arena.4096.purge", nullptr, nullptr, nullptr, 0);
-    return sample(bytes);
-  }
-
- private:
-  // Measures the memory use now, and returns whether `bytes` more fit.
-  bool sample(std::size_t bytes) {
-    ceiling_ = std::make_unique<MemoryCeiling>(limit_bytes_, clock_, anonymous_memory);
-    unsampled_bytes_ = 0;
-    had_capacity_ = ceiling_->has_room(bytes);
-    return had_capacity_;
-  }
-
-  const std::function<std::uint64_t()> limit_;
-  SystemClock clock_;
-  std::mutex mutex_;
-  MonoTime next_check_{};
-  std::uint64_t limit_bytes_ = 0;
-  std::uint64_t unsampled_bytes_ = 0;
-  bool had_capacity_ = true;  ///< at the last sample
-  std::unique_ptr<MemoryCeiling> ceiling_;
-};
-
-/// Lets partly received requests use `share` bytes in total, while the process is below `limit`.
-/// etcd needs at least two copies of a request, so half of the memory covers any burst it serves.
-void limit_unfinished_requests(std::function<std::uint64_t()> limit, std::uint64_t share,
-                               net::ServerOptions& net) {
+/// Lets the partly received requests of each port use `share` bytes in total. etcd needs at least
+/// two copies of a request, so half of the memory covers any burst that it serves.
+void limit_unfinished_requests(std::uint64_t share, net::ServerOptions& net) {
   // The minimum has room for an incoming snapshot, and for the largest request encoded as JSON.
   const std::size_t least = (8U << 20) + 2 * net.max_receive_message_bytes;
   net.max_unfinished_request_bytes =
       std::max(least, std::min<std::size_t>(share, net.max_unfinished_request_bytes));
-  net.has_memory = [ceiling = std::make_shared<ResizableCeiling>(std::move(limit))](
-                       std::size_t bytes) { return ceiling->has_room(bytes); };
 }
 
 /// Applies a limit that comes from the environment instead of --memory-limit. The operator did not
@@ -84,7 +27,7 @@ void use_derived_limit(const ResourceSources& sources, const ResourceLimits& lim
     return read_cgroup_limits(read).memory_max.value;
   };
   const std::uint64_t hard = limits.hard_memory_bytes;
-  if (hard != 0) limit_unfinished_requests(options.api.hard_memory_limit, hard / 2, options.net);
+  if (hard != 0) limit_unfinished_requests(hard / 2, options.net);
 }
 
 /// Sizes the network buffers and, under a memory limit, the raft entries that are kept in memory.
@@ -119,7 +62,7 @@ void fit_to_resources(const ResourceSources& sources, bool memory_limit_given, O
   options.api.read_threads = std::clamp(options.server.processors * 3 / 4, 1U, 32U);
   std::string_view memory_source = memory_limit_given ? "--memory-limit" : "none";
   if (const std::uint64_t limit = options.api.memory_limit; limit != 0) {
-    limit_unfinished_requests([limit] { return limit; }, limit / 2, options.net);
+    limit_unfinished_requests(limit / 2, options.net);
   } else if (!memory_limit_given && limits.memory.value != 0) {
     use_derived_limit(sources, limits, options);
     memory_source = limits.memory.source;

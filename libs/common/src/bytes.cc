@@ -3,7 +3,7 @@
 #include <atomic>
 #include <new>
 
-#include "truss/common/memory_ceiling.h"
+#include "truss/common/memory_meter.h"
 
 namespace truss {
 namespace {

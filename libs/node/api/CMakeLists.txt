@@ -50,7 +50,6 @@ truss_library(api
     src/services/watch_service.cc
     src/codec/wire_scan.cc
     src/codec/kv_rewrite.cc
-    src/calls/memory_gate.cc
     src/endpoints/memory_metrics.cc
     src/gateway/json_pieces.cc
     src/gateway/large_response.cc
@@ -67,6 +66,7 @@ truss_library(api
     src/admission/read_pool.cc
     src/services/drain_round.cc
     src/codec/txn_limit.cc
+    src/services/watch_memory.cc
     src/services/watch_sender.cc
   PUBLIC server net absl::flat_hash_map absl::hash
   PRIVATE proto mvcc OpenSSL::Crypto)

@@ -45,6 +45,9 @@ truss_library(net
     src/http/redirect.cc
     src/io/rejection_log.cc
     src/tls/self_signed.cc
+    src/memory/memory_account.cc
+    src/memory/memory_claims.cc
+    src/memory/memory_policy.cc
     src/server.cc
     src/http/service_table.cc
     src/grpc/status_fields.cc
@@ -73,7 +76,6 @@ truss_library(net
     src/tls/certificate_policies.cc
     src/tls/name_constraints.cc
     src/tls/sent_chain.cc
-    src/io/client_memory.cc
   PUBLIC common
   PRIVATE truss_asio truss_boost PkgConfig::cares PkgConfig::isal PkgConfig::nghttp2 OpenSSL::SSL
     absl::btree absl::flat_hash_map absl::flat_hash_set absl::inlined_vector absl::strings)

@@ -86,6 +86,21 @@ def test_a_watcher_that_overflows_its_queue_misses_nothing(lab, proxied):
     assert receive(late, first, last) == {len(VALUE)}
 
 
+@BOTH_ROUTES
+def test_writes_that_are_applied_together_arrive_one_by_one_and_in_order(lab, proxied):
+    member = lab.member(TRUSS)
+    channel = grpc.insecure_channel(route(lab, member, proxied), [NO_PROXY])
+    lab.defer(channel.close)
+    keys, writer = [b"a", b"b"], connect(lab, member.endpoint)
+    requests = [etcdrpc.WatchRequest(create_request=etcdrpc.WatchCreateRequest(key=key)) for key in keys]
+    responses = etcdrpc.WatchStub(channel).Watch(iter(requests), TIMEOUT)
+    assert all(next(responses).created for _ in keys)
+    puts = [writer.kvstub.Put.future(etcdrpc.PutRequest(key=key), TIMEOUT) for key in keys * 50]
+    for revision in sorted(put.result().header.revision for put in puts):
+        response = next(responses)
+        assert ([event.kv.mod_revision for event in response.events], response.header.revision) == ([revision], revision)
+
+
 def test_the_proxy_divides_the_history_of_an_etcd_member(lab):
     member = lab.member(ETCD, "--unsafe-no-fsync")
     writer = connect(lab, member.endpoint)

@@ -1,6 +1,7 @@
 """A client that leaks what it opens is stopped within the memory limit, and other clients keep working."""
 import contextlib
 import socket
+from http.client import HTTPConnection
 
 import pytest
 
@@ -80,11 +81,13 @@ def test_watches_on_one_stream_count_until_they_are_canceled(member):
 
 def test_connections(member):
     with contextlib.ExitStack() as links:
-        for _ in range(900):
-            leaker = dial(member, OTHER_HOST)
+        leaked = [dial(member, OTHER_HOST) for _ in range(900)]
+        for leaker in leaked:
             links.enter_context(leaker.link)
             links.enter_context(leaker.input)
-            if leaker.closed:
-                break
-        assert leaker.closed
+        assert leaked[0].ping() and not leaked[-100].ping()
+        probe = HTTPConnection(member.endpoint, timeout=TIMEOUT, source_address=(OTHER_HOST, 0))
+        links.callback(probe.close)
+        probe.request("GET", "/health")
+        assert probe.getresponse().status == 200
         assert_only_the_leak_is_stopped(member, "connections")

@@ -9,7 +9,7 @@ truss_test(common
     go_sort_test.cc
     log_outputs_test.cc
     log_test.cc
-    memory_ceiling_test.cc
+    memory_meter_test.cc
     pem_test.cc
     resource_limits_test.cc
     text_test.cc

@@ -81,7 +81,7 @@ BUGS = [
     unless_bug("apply-keeps-old-leases-after-snapshot", SERVER + "apply/apply_snapshot.cc", "TRUSS_TRY(p_.lessor.restore());", liveness=True),
     unless_bug("apply-keeps-old-members-after-snapshot", SERVER + "apply/apply_snapshot.cc", "membership_.load(document);"),
     Bug("watch-repeats-event-after-full-queue", MVCC + "watch/watch_publish.cc",
-        "broadcast->next_revision = source_->current_revision() + 1;", "broadcast->next_revision = source_->current_revision() + !BUG;"),
+        "responses_[i].events.front().kv->mod_revision;", "responses_[i].events.front().kv->mod_revision - BUG;"),
     Bug("watch-skips-event-after-snapshot", MVCC + "watch/watch_hub.cc", "told + 1);", "told + 1 + BUG);"),
     Bug("watch-reports-progress-too-early", MVCC + "watch/watch_hub.cc", "return is_live &&", "return (BUG || is_live) &&"),
     Bug("watch-ignores-compaction", MVCC + "watch/watch_catch_up.cc",

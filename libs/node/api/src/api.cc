@@ -122,7 +122,7 @@ Api::Api(server::Server& server, Runtime& runtime, Logger& logger, Options optio
 Api::~Api() { stop(); }
 
 void Api::install(net::Server& net) {
-  net.set_client_memory(impl_->services.context.client_memory);
+  net.set_memory_account(impl_->services.context.memory);
   impl_->install_grpc(net);
   if (impl_->services.options.enable_grpc_gateway) impl_->gateway.install(net);
   impl_->http.install(net);

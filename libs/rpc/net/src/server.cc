@@ -6,6 +6,7 @@
 
 #include <atomic>
 #include <condition_variable>
+#include <iterator>
 #include <mutex>
 
 #include "grpc/grpc_server_session.h"
@@ -74,6 +75,14 @@ std::shared_ptr<const DrainPolicy> unless_spared(
 }
 
 /// One net thread and the connections that live on it.
+/// A connection that its host had no memory for. It is served all the same, so that health checks
+/// get through, until newer ones displace it.
+struct Provisional {
+  std::weak_ptr<Connection> connection;
+  std::shared_ptr<MemoryAccount::Charge> memory;
+  std::size_t bytes;
+};
+
 struct Worker {
   Worker(const std::string& name, Clock& clock, Turns* turns)
       : own(std::make_unique<IoThread>(name, clock, turns)), thread(*own) {}
@@ -82,13 +91,19 @@ struct Worker {
   /// Net thread only. The value says whether DrainPolicy::spares_loopback applies.
   absl::flat_hash_map<Connection*, bool> drainable;
   std::shared_ptr<const DrainPolicy> drain_policy;  ///< net thread only
+  std::vector<Provisional> provisional;             ///< net thread only; the oldest is first
   std::unique_ptr<IoThread> own;  ///< null: somebody else's; joined before the rest goes
   IoThread& thread;
   const std::shared_ptr<BusyConnections> busy = std::make_shared<BusyConnections>(thread.impl());
 };
 
-/// An estimate of the memory of an idle connection.
-constexpr std::size_t kIdleConnectionBytes = 32 << 10;
+/// The memory of an idle connection, and what TLS adds to it.
+constexpr std::size_t kIdleConnectionBytes = 28 << 10;
+constexpr std::size_t kTlsConnectionBytes = 20 << 10;
+/// All event loops together keep this many provisional connections, and a quarter as many idle
+/// ones.
+constexpr std::size_t kMaxProvisional = 96;
+constexpr std::size_t kMinProvisionalPerLoop = 16;
 
 struct Port {
   ListenAddress asked;
@@ -110,7 +125,9 @@ struct Server::Impl {
   void provide_workers(std::size_t count);
   void accepted(Socket socket, const Asked& port);
   void adopt(Worker& worker, SocketPtr socket, const Asked& port,
-             std::unique_ptr<ByteStream> stream, std::shared_ptr<ClientMemory::Account> memory);
+             std::unique_ptr<ByteStream> stream);
+  void keep_provisionally(Worker& worker, Provisional newest) const;
+  void report_backlogs(Worker& worker);
   /// What a port with TLS makes sure of before a client's first byte.
   void guard(ConnectionHooks& hooks, const Asked& port, const std::string& peer);
   ConnectionHooks::Choice choose(Worker& worker, Protocols protocols, RemoteEnd remote,
@@ -140,6 +157,8 @@ struct Server::Impl {
   bool on_network = false;  ///< other hosts can reach one of the ports; constant from start() on
   bool started = false;
   bool stopped = false;
+  /// Tells tasks that outlive stop() that the workers may be gone.
+  const std::shared_ptr<std::atomic<bool>> is_running = std::make_shared<std::atomic<bool>>(true);
 
   std::mutex drain_policy_mutex;  // guards the next two
   std::shared_ptr<const DrainPolicy> drain_policy;
@@ -185,21 +204,17 @@ void Server::Impl::accepted(Socket socket, const Asked& port) {
                      "raise the limit (ulimit -n, LimitNOFILE=)"});
     return;
   }
-  auto memory = std::make_shared<ClientMemory::Account>(
-      table.client_memory(), ClientMemory::Kind::kConnections, peer_name(socket));
-  if (!memory->grow_to(kIdleConnectionBytes)) return;
   Worker& worker = *workers[next_worker++ % workers.size()];
   std::error_code error;
   SocketPtr moved = move_to_loop(std::move(socket), worker.thread.impl().executor(), error);
   if (error) return rejections->add(port->rejection, "?", {go_error(error)});
   connection_count.fetch_add(1);
   std::unique_ptr<ByteStream> stream = open_stream(*moved, *port);
-  if (worker.thread.is_current())
-    return adopt(worker, std::move(moved), port, std::move(stream), std::move(memory));
-  worker.thread.post([this, &worker, port, memory, moved = std::move(moved),
-                      stream = std::move(stream)]() mutable {
-    adopt(worker, std::move(moved), port, std::move(stream), std::move(memory));
-  });
+  if (worker.thread.is_current()) return adopt(worker, std::move(moved), port, std::move(stream));
+  worker.thread.post(
+      [this, &worker, port, moved = std::move(moved), stream = std::move(stream)]() mutable {
+        adopt(worker, std::move(moved), port, std::move(stream));
+      });
 }
 
 void Server::Impl::guard(ConnectionHooks& hooks, const Asked& port, const std::string& peer) {
@@ -219,10 +234,10 @@ void Server::Impl::guard(ConnectionHooks& hooks, const Asked& port, const std::s
 }
 
 void Server::Impl::adopt(Worker& worker, SocketPtr socket, const Asked& port,
-                         std::unique_ptr<ByteStream> stream,
-                         std::shared_ptr<ClientMemory::Account> memory) {
+                         std::unique_ptr<ByteStream> stream) {
   ConnectionHooks hooks;
   hooks.busy = worker.busy;
+  hooks.memory = table.memory();
   hooks.first_byte_timeout = options.handshake_timeout;
   if (options.http_read_timeout > Duration::zero()) {
     hooks.first_byte_timeout = std::min(hooks.first_byte_timeout, options.http_read_timeout);
@@ -239,8 +254,10 @@ void Server::Impl::adopt(Worker& worker, SocketPtr socket, const Asked& port,
   };
   auto connection =
       std::make_shared<Connection>(worker.thread.impl(), std::move(socket), std::move(stream));
-  hooks.closed = [this, &worker, weak = std::weak_ptr(connection), account = std::move(memory)] {
-    account->shrink_to(0);
+  const auto memory = std::make_shared<MemoryAccount::Charge>(
+      table.memory(), MemoryAccount::Kind::kConnections, peer);
+  hooks.closed = [this, &worker, weak = std::weak_ptr(connection), memory] {
+    memory->shrink_to(0);
     forget(worker, weak.lock());
   };
   connection->set_hooks(std::move(hooks));
@@ -250,6 +267,48 @@ void Server::Impl::adopt(Worker& worker, SocketPtr socket, const Asked& port,
     connection->set_drain_policy(unless_spared(worker.drain_policy, on_loopback));
   }
   connection->start(nullptr);
+  const std::size_t bytes = kIdleConnectionBytes + (port->tls ? kTlsConnectionBytes : 0);
+  if (!memory->try_grow_to(bytes)) keep_provisionally(worker, {connection, memory, bytes});
+}
+
+/// Displaces idle connections first, because a health check is never idle for long. A displaced
+/// connection stays open if its host has memory for it by now.
+void Server::Impl::keep_provisionally(Worker& worker, Provisional newest) const {
+  std::vector<Provisional>& all = worker.provisional;
+  std::erase_if(all, [](const Provisional& one) {
+    const auto connection = one.connection.lock();
+    return connection == nullptr || connection->is_closed();
+  });
+  const auto is_idle = [](const Provisional& one) { return one.connection.lock()->is_idle(); };
+  const auto displace = [&all](std::vector<Provisional>::iterator oldest) {
+    if (!oldest->memory->grow_to(oldest->bytes))
+      oldest->connection.lock()->close(oldest->memory->rejection());
+    all.erase(oldest);
+  };
+  const std::size_t most = std::max(kMaxProvisional / workers.size(), kMinProvisionalPerLoop);
+  while (std::cmp_greater(std::ranges::count_if(all, is_idle), most / 4))
+    displace(std::ranges::find_if(all, is_idle));
+  if (all.size() >= most) displace(all.begin());
+  all.push_back(std::move(newest));
+}
+
+/// Lets the memory account find and drop the backlogs of the worker's connections.
+void Server::Impl::report_backlogs(Worker& worker) {
+  const auto thread = worker.thread.impl().shared_from_this();
+  const auto collect = [&worker, thread] {
+    std::vector<Backlog> all;
+    for (const auto& connection : worker.connections)
+      std::ranges::move(connection->backlogs(), std::back_inserter(all));
+    for (Backlog& backlog : all)
+      backlog.drop = [thread, drop = std::move(backlog.drop)] { thread->post(drop); };
+    return all;
+  };
+  table.memory()->add_backlog_source(
+      [thread, collect, running = is_running](const MemoryAccount::BacklogSink& sink) {
+        thread->post([collect, running, sink] {
+          if (*running) sink(collect());
+        });
+      });
 }
 
 ConnectionHooks::Choice Server::Impl::choose(Worker& worker, Protocols protocols, RemoteEnd remote,
@@ -338,9 +397,9 @@ void Server::set_grpc_dialect(GrpcDialect dialect) { impl_->options.grpc_dialect
 
 void Server::set_redirect_status(int status) { impl_->table.set_redirect_status(status); }
 
-void Server::set_client_memory(std::shared_ptr<ClientMemory> memory) {
+void Server::set_memory_account(std::shared_ptr<MemoryAccount> account) {
   TRUSS_CHECK(!impl_->started);
-  impl_->table.set_client_memory(std::move(memory));
+  if (account->is_set()) impl_->table.set_memory_account(std::move(account));
 }
 
 void Server::set_http_filter(HttpFilter filter) {
@@ -373,6 +432,9 @@ void Server::start() {
     const std::lock_guard lock(impl.drain_policy_mutex);
     impl.workers_run = true;
     if (impl.drain_policy != nullptr) impl.spread_drain_policy();
+  }
+  if (impl.table.memory() != nullptr) {
+    for (const auto& worker : impl.workers) impl.report_backlogs(*worker);
   }
   impl.rejections =
       std::make_shared<RejectionLog>(impl.workers.front()->thread.impl(), impl.logger);
@@ -426,6 +488,7 @@ void Server::stop() {
     const std::lock_guard lock(impl.drain_policy_mutex);
     impl.workers_run = false;
   }
+  *impl.is_running = false;
   impl.stop_listening();
   if (!impl.started) return;
   // Twice: a socket accepted before the listener closed may still have been on its way.

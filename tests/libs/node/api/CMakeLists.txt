@@ -22,7 +22,6 @@ truss_test(api
     watch_service_test.cc
     wire_scan_test.cc
     json_pieces_test.cc
-    memory_gate_test.cc
     usage_test.cc
     audit_log_test.cc
     read_admission_test.cc

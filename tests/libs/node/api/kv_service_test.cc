@@ -229,6 +229,25 @@ TEST_CASE("kv: with --memory-limit a large write is refused, and what frees memo
   CHECK(api.call<etcdpb::DeleteRangeResponse>("/etcdserverpb.KV/DeleteRange", remove));
 }
 
+TEST_CASE("kv: a large write waits while another client's response fills the memory") {
+  std::uint64_t used = 10 << 20;
+  Options options;
+  options.memory_limit = 64 << 20;
+  options.memory_used = [&used] { return used; };
+  SimApi api(k36, options);
+  auto list = api.services->context.memory->try_claim({.bytes = 50 << 20, .connection = 1});
+  REQUIRE(list);
+  used += 50 << 20;
+  list->allocated(50 << 20);
+  CHECK(api.put("fits", std::string(100'000, 'v')));
+  api.services->calls->post_at(api.world.clock().now() + std::chrono::seconds(3), [&] {
+    used -= 50 << 20;
+    list.reset();
+  });
+  CHECK(api.put("waits", std::string(1'200'000, 'v')));
+  CHECK_FALSE(list);
+}
+
 TEST_CASE("kv: with --memory-limit a large answer is refused, and small ones pass") {
   Options options;
   options.memory_limit = 1;  // this process holds more

@@ -99,14 +99,17 @@ TEST_CASE("a streamed range waits for its client and reads one revision") {
   CHECK(last.count() == 50);
 }
 
-TEST_CASE("the chunks of a streamed range stay a small part of the memory limit") {
+TEST_CASE("the chunks of a streamed range are bounded by bytes, however the values vary") {
   Options options;
   options.memory_limit = 16 << 20;
-  options.hard_memory_limit = [] { return std::uint64_t{0}; };
+  options.memory_used = [] { return std::uint64_t{9} << 20; };
   SimApi api(server::CompatLevel::k37, options);
-  for (int i = 0; i < 150; ++i) REQUIRE(api.put("key" + std::to_string(i), std::string(4000, 'v')));
+  for (int i = 100; i < 250; ++i) {
+    const bool is_large = i < 110 || i >= 220;
+    REQUIRE(api.put("key" + std::to_string(i), std::string(is_large ? 30'000 : 1, 'v')));
+  }
   Stream stream(api, everything());
-  for (const SharedBytes& chunk : stream.port->sent) CHECK(chunk.size() <= (16 << 20) / 128);
+  for (const SharedBytes& chunk : stream.port->sent) CHECK(chunk.size() <= kUnsentWhenShort);
   CHECK(stream.whole().kvs_size() == 150);
 }
 

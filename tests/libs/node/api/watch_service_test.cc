@@ -390,24 +390,34 @@ TEST_CASE("watch: only a watch cache is told of the revisions that follow its pr
   }
 }
 
-TEST_CASE("watch: a current watch cache is recognized by its leader and progress options") {
-  for (const bool require_leader : {true, false}) {
-    for (const bool progress_notify : {true, false}) {
-      SimApi api;
-      CallInfo info;
-      info.require_leader = require_leader;
-      Watcher w(api, info);
-      auto request = create("quiet");
-      request.mutable_create_request()->set_progress_notify(progress_notify);
-      w.send(request);
-      CHECK(w.next().created());
-      w.request_progress();
-      api.world.run_for(std::chrono::milliseconds(10));
-      CHECK(w.next().header().revision() == 1);
-      REQUIRE(api.put("other", "v"));
-      api.world.run_for(std::chrono::milliseconds(6));
-      CHECK(w.quiet() != (require_leader && progress_notify));
-    }
+TEST_CASE("watch: a current watch cache is recognized by its options and by Kubernetes' keys") {
+  struct Signs {
+    bool require_leader;
+    bool progress_notify;
+    std::string watched;
+    std::string stored;
+    bool is_cache;
+  };
+  for (const Signs& signs : {Signs{true, true, "/registry/pods/", "other", true},
+                             Signs{true, true, "/custom/pods/", "compact_rev_key", true},
+                             Signs{true, true, "/app/config", "/registry/pods/a", false},
+                             Signs{false, true, "/registry/pods/", "compact_rev_key", false},
+                             Signs{true, false, "/registry/pods/", "compact_rev_key", false}}) {
+    SimApi api;
+    REQUIRE(api.put(signs.stored, "v"));
+    CallInfo info;
+    info.require_leader = signs.require_leader;
+    Watcher w(api, info);
+    auto request = create(signs.watched);
+    request.mutable_create_request()->set_progress_notify(signs.progress_notify);
+    w.send(request);
+    CHECK(w.next().created());
+    w.request_progress();
+    api.world.run_for(std::chrono::milliseconds(10));
+    CHECK(w.next().header().revision() == 2);
+    REQUIRE(api.put("other", "v"));
+    api.world.run_for(std::chrono::milliseconds(6));
+    CHECK(w.quiet() != signs.is_cache);
   }
 }
 
@@ -447,7 +457,8 @@ TEST_CASE("watch: progress for a watch cache has a bounded rate, and never passe
   CHECK(reports <= kRequests + took / std::chrono::milliseconds(5));
 }
 
-TEST_CASE("watch: many streams divide the unsent bytes, and share the encoding of an event") {
+TEST_CASE(
+    "watch: streams share the encoding of an event, also if they replay it at different times") {
   struct SeriesPort final : StreamPort {
     std::size_t send(SharedBytes) override { return 0; }
     std::size_t send_series(const net::MessageSeries& messages) override {
@@ -470,33 +481,67 @@ TEST_CASE("watch: many streams divide the unsent bytes, and share the encoding o
     api.handlers.back()->on_message(serialize(create("k")));
   }
   api.settle();
-  ports[0]->queued = 256 << 10;
   REQUIRE(api.put("k", std::string(4000, 'v')));
   api.settle();
-  CHECK(ports[0]->sent.empty());
-  for (std::size_t i = 1; i < ports.size(); ++i) {
-    REQUIRE(ports[i]->sent.size() == 1);
-    REQUIRE((ports[i]->sent[0].tail().data() == ports[1]->sent[0].tail().data()));
+  for (const auto& port : ports) {
+    REQUIRE(port->sent.size() == 1);
+    REQUIRE((port->sent[0].tail().data() == ports[0]->sent[0].tail().data()));
+  }
+  REQUIRE(api.put("large", std::string(100'000, 'v')));
+  for (const std::size_t i : {0U, 1U}) {
+    ports[i]->queued = 100'000;
+    api.handlers[i]->on_message(serialize(create("large", 1)));
+    api.settle();
+    REQUIRE(ports[i]->sent.size() == 2);
+  }
+  CHECK((ports[0]->sent[1].tail().data() == ports[1]->sent[1].tail().data()));
+}
+
+TEST_CASE("watch: only a shortage of memory makes a replay's responses smaller") {
+  for (const std::uint64_t used_mib : {10U, 50U, 70U}) {
+    CAPTURE(used_mib);
+    Options options;
+    options.memory_limit = 64 << 20;
+    options.memory_used = [used_mib] { return used_mib << 20; };
+    SimApi api(k36, options);
+    for (int i = 0; i < 100; ++i) REQUIRE(api.put("k", std::string(4000, 'v')));
+    std::deque<Watcher> watchers;
+    for (int i = 0; i < 300; ++i) watchers.emplace_back(api);
+    watchers.front().send(create("k", 2));
+    CHECK(watchers.front().next().created());
+    int events = 0;
+    while (!watchers.front().quiet()) {
+      const int size = watchers.front().next().events_size();
+      CHECK((used_mib < 32 ? size == 100 : size < 10));
+      events += size;
+    }
+    CHECK(events == 100);
   }
 }
 
-TEST_CASE("watch: streams that catch up together divide an eighth of the memory limit") {
-  constexpr std::size_t kStreams = 300;
+TEST_CASE("watch: a replay waits while a large response fills the memory") {
+  std::uint64_t used = 10 << 20;
   Options options;
   options.memory_limit = 64 << 20;
-  options.hard_memory_limit = [] { return std::uint64_t{0}; };
+  options.memory_used = [&used] { return used; };
   SimApi api(k36, options);
-  for (int i = 0; i < 100; ++i) REQUIRE(api.put("k", std::string(4000, 'v')));
-  std::deque<Watcher> watchers;
-  for (std::size_t i = 0; i < kStreams; ++i) watchers.emplace_back(api);
-  watchers.front().send(create("k", 2));
-  CHECK(watchers.front().next().created());
-  int events = 0;
-  while (!watchers.front().quiet()) {
-    const auto response = watchers.front().next();
-    CHECK(response.ByteSizeLong() <= options.memory_limit / 8 / kStreams);
-    events += response.events_size();
-    api.settle();
-  }
-  CHECK(events == 100);
+  REQUIRE(api.put("k", "old"));
+  auto list = api.services->context.memory->try_claim({.bytes = 45 << 20});
+  REQUIRE(list);
+  used += 45 << 20;
+  list->allocated(45 << 20);
+  Watcher replaying(api);
+  Watcher live(api);
+  replaying.send(create("k", 2));
+  live.send(create("k"));
+  REQUIRE(api.put("k", "new"));
+  api.settle();
+  CHECK(live.port->sent.size() == 2);
+  CHECK(replaying.next().created());
+  CHECK(replaying.quiet());
+  used -= 45 << 20;
+  list.reset();
+  api.settle();
+  CHECK(replaying.next().events_size() == 2);
+  CHECK(api.services->context.memory->counts().waiting == 0);
 }

@@ -21,11 +21,11 @@ truss_test(net
     long_headers_test.cc
     malformed_call_test.cc
     malformed_test.cc
+    memory_account_test.cc
     redirect_test.cc
     tls_stream_test.cc
     websocket_test.cc
-    client_memory_test.cc
-  LINK net truss_asio truss_test_support PkgConfig::nghttp2 OpenSSL::SSL ${packages})
+  LINK net common_testing truss_asio truss_test_support PkgConfig::nghttp2 OpenSSL::SSL ${packages})
 target_include_directories(tests-net PRIVATE ${PROJECT_SOURCE_DIR}/libs/rpc/net/src)
 
 truss_test(net_allocation

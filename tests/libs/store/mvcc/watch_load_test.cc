@@ -94,7 +94,7 @@ TEST_CASE(
   std::map<std::int64_t, std::vector<std::size_t>> responses;
   for (int round = 0; round < 1000 && responses.size() < kWatches; ++round) {
     f.world.run_for(std::chrono::milliseconds(11));
-    CHECK(f.store->watch_stats().pending_events < kKeys * kWatches / 2);
+    CHECK(w.queue->events() < kKeys * kWatches / 2);
     while (const auto response = w.queue->take())
       responses[response->watch_id].push_back(response->events.size());
   }

@@ -83,29 +83,53 @@ TEST_CASE("a large backlog is delivered in several responses") {
   CHECK(events == std::vector<std::size_t>{2, 2, 1});
 }
 
-TEST_CASE("a full queue accepts no more events, and none are lost") {
+TEST_CASE("a full queue accepts no more live events, but an empty one accepts any") {
   std::size_t room = 4000;
   WatchQueue queue(nullptr, WatchQueue::kLimit, [&room] { return room; });
-  const auto response = [] {
-    WatchResponse out;
-    std::vector<Event> events(1);
-    events[0].kv = KeyValue::encode({.key = "k", .value = ByteView("0123456789")});
-    out.events = std::move(events);
-    return out;
+  const auto accepts_event = [&queue] {
+    WatchResponse response;
+    response.events = std::vector<Event>{{.kv = KeyValue::encode({.key = "k"}), .prev_kv = {}}};
+    response.event_bytes = response.events.front().size_bytes();
+    queue.offer_live({&response, 1});
+    return response.events.empty();
   };
   std::size_t taken = 0;
-  for (WatchResponse one = response(); queue.offer(one, false); one = response()) ++taken;
+  while (accepts_event()) ++taken;
   CHECK(taken > 5);
   CHECK(taken < WatchQueue::kLimit);
-  WatchResponse forced = response();
+  WatchResponse forced;
   CHECK(queue.offer(forced, true));
   CHECK(queue.batch_bytes() == room);
-  room = 0;  // the queue still accepts one response
+  room = 0;
   while (queue.take()) {
   }
-  WatchResponse last = response();
-  CHECK(queue.offer(last, false));
-  CHECK_FALSE(queue.offer(forced = response(), false));
+  CHECK(accepts_event());
+  CHECK_FALSE(accepts_event());
+}
+
+TEST_CASE("replays at different times share the values that a stream still holds") {
+  Fixture f;
+  f.put("a", std::string(100'000, 'v'));
+  f.backend->force_commit();
+  Watching early(f);
+  Watching late(f);
+  early.stream->create({.key = "a", .start_revision = 2});
+  f.world.run_until_idle();
+  late.stream->create({.key = "a", .range_end = "b", .start_revision = 1});
+  REQUIRE((early.next()->created && late.next()->created));
+  const WatchResponse first = early.next().value();
+  CHECK((late.next()->events.front().kv.record.data() == first.events.front().kv.record.data()));
+}
+
+TEST_CASE("history is not read for a stream that takes nothing") {
+  Fixture f;
+  for (int i = 0; i < 50; ++i) f.put("a", std::string(10'000, 'v'));
+  Watching w(f, WatchQueue::kLimit, 8000);
+  w.stream->create({.key = "a", .start_revision = 2});
+  f.world.run_for(std::chrono::seconds(1));
+  CHECK(w.queue->events() == 1);
+  CHECK(f.store->watch_stats().records_replayed <= 2);
+  CHECK(w.queue->is_held_back());
 }
 
 TEST_CASE("prev_kv of many replayed events, from the file and from memory") {
@@ -255,7 +279,7 @@ TEST_CASE("streams share the memory of a burst, and return it when they are read
           nullptr, WatchQueue::kLimit, [] { return 0; }, budget));
       streams.emplace_back(f.store->watch_stream(queues.back()))->create({.key = "a"});
     }
-    for (int i = 0; i < 6; ++i) f.put("a", std::string(10'000, 'v'));
+    for (int i = 0; i < 5; ++i) f.put("a", std::string(10'000, 'v'));
     CHECK(f.store->watch_stats().slow_watchers == 0);
     f.put("a", std::string(10'000, 'v'));
     CHECK(f.store->watch_stats().slow_watchers == 10);

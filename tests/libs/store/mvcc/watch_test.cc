@@ -191,8 +191,8 @@ TEST_CASE("watches that get the same share it: live, held back and replayed") {
   w.stream->create({.key = "b"});
   CHECK(w.all().size() == 5);
   for (int i = 0; i < 4; ++i) f.put("a", std::to_string(i));
-  // Room for one revision: for the three alike and the one that also wants the value before.
-  CHECK(w.queue->size() == 2);
+  // There is room for two revisions, each for the three alike and for the one with `prev_kv`.
+  CHECK(w.queue->size() == 4);
   const auto live = w.queue->take();
   REQUIRE(live);
   CHECK(live->watch_id == 0);
@@ -295,8 +295,28 @@ TEST_CASE("many random watches each see exactly the changes of their range") {
   }
 }
 
-TEST_CASE(
-    "gathered events come as one response, each once, and before what is said of later times") {
+TEST_CASE("revisions that are applied together come one by one, in order across all watches") {
+  constexpr int kKeys = 300;
+  Fixture f;
+  Watching w(f, 2);
+  for (int i = 0; i < kKeys; ++i) w.stream->create({.key = "k" + std::to_string(i)});
+  w.stream->create({.key = "k", .range_end = "l"});
+  w.all();
+  f.store->gather_events(true);
+  for (int i = 2 * kKeys; i-- > 0;) f.put("k" + std::to_string(i % kKeys), "v");
+  f.store->gather_events(false);
+  std::vector<std::int64_t> revisions;
+  while (const auto response = w.next()) {
+    REQUIRE(response->events.size() == 1);
+    REQUIRE(response->revision == response->events.front().kv->mod_revision);
+    revisions.push_back(response->revision);
+  }
+  CHECK(revisions.size() == 4 * kKeys);
+  CHECK(std::ranges::is_sorted(revisions));
+  CHECK(f.store->watch_stats().records_replayed == 0);
+}
+
+TEST_CASE("gathered events come once each, and before what is said of later times") {
   Fixture f;
   Watching w(f);
   w.stream->create({.key = "a"});
@@ -307,7 +327,7 @@ TEST_CASE(
   f.put("a", "2");
   f.put("b", "1");
   CHECK(w.all().empty());
-  const Strings gathered{"0: put a=1@2 put a=2@3 r3", "1: put a=2@3 r3"};
+  const Strings gathered{"0: put a=1@2 r2", "0: put a=2@3 r3", "1: put a=2@3 r3"};
   const auto then = [&](Strings later) {
     later.insert(later.begin(), gathered.begin(), gathered.end());
     return later;

@@ -31,7 +31,7 @@ constexpr Duration kUnsentCheckInterval = std::chrono::milliseconds(10);
 constexpr std::array<std::size_t, server::kCostClasses> kLargestResponseOfClass = {
     128 << 10, 1 << 20, 8 << 20, ReadAdmission::kMaxUnsentBytes / 2};
 
-/// A read holds its records in memory before the MemoryGate learns the size of its response.
+/// A read holds its records in memory before the memory account learns the size of its response.
 /// Another large read therefore starts only while the estimated responses of the running reads
 /// total less than a sixteenth of the memory limit.
 Duration large_reads_budget(std::uint64_t memory_limit) {

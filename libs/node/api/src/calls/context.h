@@ -6,15 +6,13 @@
 
 #include "admission/client_quota.h"
 #include "admission/read_admission.h"
-#include "calls/memory_gate.h"
 #include "calls/observed.h"
 #include "codec/kv_codec.h"
 #include "truss/api/api.h"
 #include "truss/auth/password_workers.h"
 #include "truss/common/executor.h"
 #include "truss/common/log.h"
-#include "truss/common/memory_ceiling.h"
-#include "truss/net/client_memory.h"
+#include "truss/net/memory_account.h"
 #include "truss/server/errors.h"
 #include "truss/server/server.h"
 
@@ -37,18 +35,15 @@ struct Context {
   Executor& hashes;   ///< the SHA-256 of what `bulk` reads meanwhile
   auth::PasswordWorkers& passwords;
   Observed& observed;
-  Tracer* tracer;  ///< null: off
-  MemoryCeiling& memory;
-  MemoryGate& memory_gate;
+  Tracer* tracer;                              ///< null: off
+  std::shared_ptr<net::MemoryAccount> memory;  ///< never null
   ReadAdmission& read_admission;
-  std::shared_ptr<net::ClientMemory> client_memory;  ///< null without a memory limit
-  std::atomic<bool> stopping{false};                 ///< long work that nobody began is refused
-  std::atomic<std::size_t> watch_streams{0};         ///< that are open
+  std::atomic<bool> stopping{false};  ///< long work that nobody began is refused
   ClientQuota waiting_requests{kMaxWaitingRequestBytes};
 
   /// How much may wait unsent for one client, by what a stream usually lets wait.
   std::size_t unsent_limit(std::size_t usual) const {
-    return memory.is_short() ? std::min(usual, kUnsentWhenShort) : usual;
+    return std::min(usual, std::max(memory->allowance(), kUnsentWhenShort));
   }
 
   server::CompatLevel level() const { return server.level(); }

@@ -133,7 +133,7 @@ class CheckedStream final : public net::StreamHandler {
       : method_(*info.method),
         port_(std::move(port)),
         inner_(std::move(inner)),
-        memory_(context.client_memory, net::ClientMemory::Kind::kStreams, info.caller.address) {}
+        memory_(context.memory, net::MemoryAccount::Kind::kStreams, info.caller.address) {}
 
   void on_message(SharedBytes message) override {
     const std::size_t bytes = message.size();
@@ -170,7 +170,7 @@ class CheckedStream final : public net::StreamHandler {
   const Method& method_;
   std::shared_ptr<CountingPort> port_;
   std::shared_ptr<net::StreamHandler> inner_;
-  net::ClientMemory::Account memory_;
+  net::MemoryAccount::Charge memory_;
 };
 
 }  // namespace

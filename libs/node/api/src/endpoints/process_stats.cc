@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "truss/common/memory_ceiling.h"
+#include "truss/common/memory_meter.h"
 
 namespace truss::api {
 namespace {

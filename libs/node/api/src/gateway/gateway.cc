@@ -271,16 +271,17 @@ void Gateway::unary(const Method& method, net::HttpRequest request, net::HttpRep
   }
   const std::size_t bytes = request.body.size();
   if (bytes <= kSmallJsonBytes) return call_unary(method, info, request.body, std::move(reply));
-  if (auto fits = context_.memory_gate.admit_write(bytes); !fits) {
-    return reply_error(reply, fits.error(), level, true);
-  }
+  auto charge = std::make_unique<net::MemoryAccount::Charge>(
+      context_.memory, net::MemoryAccount::Kind::kCalls, request.peer);
+  if (!charge->grow_to(bytes)) return reply_error(reply, charge->rejection(), level, true);
   charge_to_client(context_, info);
-  context_.read_admission.run(
-      info.requester, json_cost(bytes), bytes,
-      [this, &method, info, reply, json = std::move(request.body)](Result<> turn) mutable {
-        if (!turn) return reply_error(reply, turn.error(), context_.level(), true);
-        call_unary(method, info, json, std::move(reply));
-      });
+  context_.read_admission.run(info.requester, json_cost(bytes), bytes,
+                              [this, &method, info, reply, charge = std::move(charge),
+                               json = std::move(request.body)](Result<> turn) mutable {
+                                if (!turn)
+                                  return reply_error(reply, turn.error(), context_.level(), true);
+                                call_unary(method, info, json, std::move(reply));
+                              });
 }
 
 void Gateway::call_unary(const Method& method, const CallInfo& info, ByteView json,

@@ -23,8 +23,8 @@ constexpr std::size_t kSliceOverheadBytes = 1 << 10;
 constexpr std::size_t kRoundTaskBytes = 8 * DrainRound::kSliceBytes;
 /// Up to this many streams run in order of arrival, which saves the allocations of the queue.
 constexpr std::size_t kFewStreams = 4;
-constexpr std::size_t kMaxEncodedFrames = 32;
-constexpr std::size_t kMaxEncodedBytes = 8 << 20;
+constexpr std::size_t kMaxEncodedFrames = 1024;
+constexpr std::size_t kMaxEncodedBytes = 1 << 20;
 
 std::size_t slice_cost(std::size_t bytes) {
   return kSliceOverheadBytes + std::min(bytes, DrainRound::kSliceBytes);
@@ -81,16 +81,14 @@ void DrainRound::run_fairly() {
 WatchFrame DrainRound::frame_of(const Header& header, const mvcc::WatchResponse& response) {
   // The cache tells responses apart by their events, which a cancellation lacks.
   if (response.events.empty()) return encode_watch_frame(header, response);
-  for (const Encoded& known : encoded_) {
-    if (known.events.shares(response.events) && known.revision == response.revision)
-      return known.frame;
+  const FrameKey key{response.events.begin(), response.events.size(), response.revision};
+  if (const auto known = encoded_.find(key); known != encoded_.end()) return known->second.frame;
+  if (encoded_.size() >= kMaxEncodedFrames || encoded_bytes_ > kMaxEncodedBytes) {
+    encoded_.clear();
+    encoded_bytes_ = 0;
   }
   WatchFrame frame = encode_watch_frame(header, response);
-  while (encoded_.size() >= kMaxEncodedFrames || encoded_bytes_ > kMaxEncodedBytes) {
-    encoded_bytes_ -= encoded_.front().frame.tail.size();
-    encoded_.pop_front();
-  }
-  encoded_.push_back({response.events, response.revision, frame});
+  encoded_.emplace(key, Encoded{response.events, frame});
   encoded_bytes_ += frame.tail.size();
   return frame;
 }

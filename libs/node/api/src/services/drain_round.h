@@ -1,9 +1,11 @@
 #pragma once
 
+#include <absl/container/flat_hash_map.h>
+
 #include <cstddef>
-#include <deque>
 #include <memory>
 #include <mutex>
+#include <tuple>
 #include <vector>
 
 #include "codec/kv_codec.h"
@@ -58,10 +60,11 @@ class DrainRound {
     std::size_t bytes;
   };
   struct Encoded {
-    mvcc::EventList events;
-    std::int64_t revision;
+    mvcc::EventList events;  ///< keeps the address in the key from being reused
     WatchFrame frame;
   };
+  /// The address and the number of the events, and the revision in the header.
+  using FrameKey = std::tuple<const void*, std::size_t, std::int64_t>;
 
   void run();
   void run_fairly();
@@ -70,7 +73,7 @@ class DrainRound {
   std::vector<Turn> arrived_;  // taken from `added_` for the current task
   /// By class, client and connection. The quanta are in bytes.
   RoundRobinQueue<Turn, 3> turns_{{kSliceBytes, 32 << 10, 16 << 10}};
-  std::deque<Encoded> encoded_;  // the cache of frame_of(), oldest first
+  absl::flat_hash_map<FrameKey, Encoded> encoded_;  // the cache of frame_of()
   std::size_t encoded_bytes_ = 0;
   std::mutex mutex_;  // guards the next two
   std::vector<Turn> added_;

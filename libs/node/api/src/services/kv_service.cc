@@ -3,13 +3,12 @@
 //    PendingRead, and waits for a read index if it is linearizable.
 // 2. admit_read() waits for ReadAdmission, and resume_read() runs the read.
 // 3. If the response is much larger than estimated or does not fit in memory, the read drops its
-//    result and returns a Shortage. retry_read() then waits for admission or for the MemoryGate.
-// A write is validated and then proposed through raft. If its response may be large,
-// if_response_fits() first takes it through the same steps as a read.
-// A Shortage holds the bytes that the response needs. An empty one (`return {}`) means that the
-// call has been answered or passed on. ReadOptions are {serializable, estimated time, request
-// bytes}. admitted() returns the result of the authorization check, which etcd reports after
-// validation.
+//    result and returns a Shortage. retry_read() then waits for admission or for memory.
+// A write is validated, waits for memory if it is large, and is then proposed through raft. If its
+// response may be large, if_response_fits() first takes it through the same steps as a read. A
+// Shortage holds the bytes that the response needs. An empty one (`return {}`) means that the call
+// has been answered or passed on. ReadOptions are {serializable, estimated time, request bytes}.
+// admitted() returns the result of the authorization check, which etcd reports after validation.
 
 #include "services/kv_service.h"
 
@@ -31,6 +30,37 @@ namespace {
 
 /// A transaction with more compares and operations is not decoded on a network thread.
 constexpr std::size_t kMaxInlineOperations = 128;
+
+/// A write is copied into its raft entry and into its record.
+constexpr std::size_t kCopiesOfWrite = 2;
+
+using Grant = net::MemoryAccount::Grant;
+
+net::MemoryAccount::Claim claim_of(net::Purpose purpose, std::size_t bytes,
+                                   const server::Requester& client, std::size_t connection) {
+  return {purpose, bytes, connection, client.gone, client.deadline};
+}
+
+/// Returns the error for a claim of `bytes` that has failed.
+Unexpected claim_error(const Error& error, std::string_view what, std::size_t bytes) {
+  return Unexpected(error.code == Code::kCanceled ? errors::client_left()
+                                                  : errors::no_memory(what, bytes));
+}
+
+std::size_t memory_connection(const Context& context, const CallInfo& info) {
+  return context.memory->is_set() ? net::MemoryAccount::connection_of(info.caller.address) : 0;
+}
+
+/// Charges a client for the `bytes` of a request that has to wait. Returns null for a small one.
+Result<std::unique_ptr<net::MemoryAccount::Charge>> charge_request(const Context& context,
+                                                                   const CallInfo& info,
+                                                                   std::size_t bytes) {
+  if (bytes <= net::kSmallMessageBytes) return nullptr;
+  auto charge = std::make_unique<net::MemoryAccount::Charge>(
+      context.memory, net::MemoryAccount::Kind::kCalls, info.caller.address);
+  if (!charge->grow_to(bytes)) return Unexpected(charge->rejection());
+  return charge;
+}
 
 // Passes the error of a Result to `done`; true if there was one.
 template <class T>
@@ -70,11 +100,11 @@ std::optional<mvcc::RangeRequest> returned_range(const mvcc::RequestOp& op) {
 /// Whether the response may take so much of the memory limit that an additional read to measure its
 /// size is worthwhile. The bound assumes that every value has the maximum size.
 bool may_return_much(const Context& context, const mvcc::Cost& cost) {
-  if (!context.memory_gate.is_set()) return false;
+  if (!context.memory->is_set()) return false;
   const std::int64_t keys = cost.keys_returned;
   const std::uint64_t most_bytes =
       static_cast<std::uint64_t>(keys) * context.server.config().max_request_bytes;
-  return keys > 2 && most_bytes > context.memory_gate.limit() / 16;
+  return keys > 2 && most_bytes > context.memory->limit() / 16;
 }
 
 bool has_large_response(const Context& context, const mvcc::Cost& cost) {
@@ -165,6 +195,8 @@ struct KvService::PendingRead {
   std::size_t request_bytes;
   int waits_left = 4;  ///< waits for memory; without a bound, a read might wait forever
   CallInfo who;
+  std::size_t connection = 0;
+  std::unique_ptr<net::MemoryAccount::Charge> charge;
 };
 
 template <class Read>
@@ -172,14 +204,18 @@ void KvService::when_readable(ReadOptions options, const CallInfo& info, Done do
   Shortage shortage;
   if (options.serializable && options.cost <= ReadAdmission::kSmallRead &&
       !context_.read_admission.expects_stalls() && !context_.calls.is_current()) {
-    shortage = read(Attempt{info.by, info.requester, info.cost, options.cost, false}, done);
+    shortage = read(Attempt{info.by, info.requester, info.cost, options.cost,
+                            memory_connection(context_, info)},
+                    done);
     if (!shortage) return;
   }
   // The request stays in memory while it waits.
-  if (auto fits = context_.memory_gate.admit_write(options.request_bytes); failed(fits, done))
-    return;
+  auto charge = charge_request(context_, info, options.request_bytes);
+  if (failed(charge, done)) return;
   auto pending =
       std::make_unique<PendingRead<Read>>(info, options, std::move(done), std::move(read));
+  pending->connection = memory_connection(context_, info);
+  pending->charge = *std::move(charge);
   if (shortage) return retry_read(*shortage, std::move(pending));
   if (options.serializable) return admit_read(std::move(pending));
   server::Kv& kv = context_.server.kv();
@@ -192,21 +228,19 @@ template <class Read>
 void KvService::admit_read(std::unique_ptr<PendingRead<Read>> pending) {
   const Duration cost = pending->cost;
   if (context_.read_admission.may_skip_admission(cost)) {
-    return context_.read_admission.post(cost, [this, pending = std::move(pending)]() mutable {
-      resume_read(std::move(pending), false);
-    });
+    return context_.read_admission.post(
+        cost, [this, pending = std::move(pending)]() mutable { resume_read(std::move(pending)); });
   }
   const server::Requester client = pending->who.requester;
   const std::size_t bytes = pending->request_bytes;
   context_.read_admission.run(client, cost, bytes,
                               [this, pending = std::move(pending)](Result<> turn) mutable {
-                                if (!failed(turn, pending->done))
-                                  resume_read(std::move(pending), false);
+                                if (!failed(turn, pending->done)) resume_read(std::move(pending));
                               });
 }
 
 template <class Read>
-void KvService::resume_read(std::unique_ptr<PendingRead<Read>> pending, bool has_waited) {
+void KvService::resume_read(std::unique_ptr<PendingRead<Read>> pending, Grant* grant) {
   const CallInfo& who = pending->who;
   if (context_.stopping) return pending->done(Unexpected(server::errors::stopped()));
   if (who.requester.has_left({})) return pending->done(Unexpected(errors::client_left()));
@@ -214,7 +248,7 @@ void KvService::resume_read(std::unique_ptr<PendingRead<Read>> pending, bool has
   if (!by) return pending->done(Unexpected(by.error()));
   begin_work(who.cost, context_.clock);
   const Shortage shortage = pending->read(
-      Attempt{*by, who.requester, who.cost, pending->cost, has_waited, pending->waits_left > 0},
+      Attempt{*by, who.requester, who.cost, pending->cost, pending->connection, grant},
       pending->done);
   if (shortage) retry_read(*shortage, std::move(pending));
 }
@@ -227,25 +261,67 @@ void KvService::retry_read(std::size_t bytes, std::unique_ptr<PendingRead<Read>>
     pending->cost += response_cost(bytes);
     return admit_read(std::move(pending));
   }
-  --pending->waits_left;
-  server::Requester client = pending->who.requester;
-  context_.memory_gate.wait(bytes, std::move(client),
-                            [this, pending = std::move(pending)](Result<> turn) mutable {
-                              if (failed(turn, pending->done)) return;
-                              resume_read(std::move(pending), true);
-                            });
+  if (pending->waits_left-- == 0)
+    return pending->done(Unexpected(errors::no_memory("response", bytes)));
+  auto claim = claim_of(net::Purpose::kRead, bytes, pending->who.requester, pending->connection);
+  context_.memory->wait(
+      std::move(claim), [this, bytes, pending = std::move(pending)](Result<Grant> granted) mutable {
+        if (!granted) return pending->done(claim_error(granted.error(), "response", bytes));
+        const Duration cost = pending->cost;
+        context_.read_admission.executor_of(cost).post(
+            [this, waited = std::move(pending), grant = *std::move(granted)]() mutable {
+              resume_read(std::move(waited), &grant);
+            });
+      });
+}
+
+std::optional<Grant> KvService::claim_for(const Attempt& attempt, std::size_t bytes) {
+  if (attempt.grant != nullptr) {
+    Grant waited = std::move(*attempt.grant);
+    // The range may have grown a little since the read began to wait.
+    if (bytes <= waited.bytes() + waited.bytes() / 32) return waited;
+  }
+  if (bytes <= net::kSmallMessageBytes) return Grant();
+  return context_.memory->try_claim(
+      claim_of(net::Purpose::kRead, bytes, attempt.client, attempt.connection));
 }
 
 /// Sends the response and returns true, unless the read must first wait for admission or memory.
 bool KvService::respond(const Attempt& attempt, std::size_t bytes,
                         absl::FunctionRef<SharedBytes()> encode, Done& done) {
-  if (!attempt.has_waited && exceeds_estimate(bytes, attempt.cost)) return false;
-  auto response = context_.memory_gate.try_encode(bytes, attempt.client, attempt.has_waited, encode,
-                                                  attempt.may_wait_again);
-  if (!response) return false;
-  if (*response) context_.read_admission.note_response(attempt.client, bytes);
-  done(*std::move(response));
+  if (attempt.grant == nullptr && exceeds_estimate(bytes, attempt.cost)) return false;
+  std::optional<Grant> grant = claim_for(attempt, bytes);
+  if (!grant) return false;
+  SharedBytes response = encode();
+  grant->allocated(bytes);
+  std::move(*grant).keep_for(attempt.client.gone);
+  context_.read_admission.note_response(attempt.client, bytes);
+  done(std::move(response));
   return true;
+}
+
+template <class Write>
+void KvService::when_writable(const CallInfo& info, std::size_t bytes, Done done, Write write) {
+  if (bytes <= net::kSmallMessageBytes) {
+    context_.memory->note(kCopiesOfWrite * bytes);
+    return write(info, std::move(done));
+  }
+  auto claim = claim_of(net::Purpose::kWrite, kCopiesOfWrite * bytes, info.requester,
+                        memory_connection(context_, info));
+  if (auto grant = context_.memory->try_claim(claim)) {
+    std::move(*grant).keep_for(info.requester.gone);
+    return write(info, std::move(done));
+  }
+  // The connection has charged the request of a gRPC call, but not what the gateway has decoded.
+  auto charged = charge_request(context_, info, info.from_gateway ? bytes : 0);
+  if (failed(charged, done)) return;
+  context_.memory->wait(std::move(claim),
+                        [info, bytes, charge = *std::move(charged), answer = std::move(done),
+                         later = std::move(write)](Result<Grant> grant) mutable {
+                          if (!grant) return answer(claim_error(grant.error(), "request", bytes));
+                          std::move(*grant).keep_for(info.requester.gone);
+                          later(info, std::move(answer));
+                        });
 }
 
 void KvService::range(const CallInfo& info, SharedBytes request, Done done) {
@@ -339,8 +415,9 @@ void KvService::if_response_fits(const CallInfo& info, const SharedBytes& reques
                  known = info](const Attempt& attempt, Done& answer) -> Shortage {
                   const std::size_t bytes =
                       must_measure ? response_memory(context_.server.store(), txn) : 0;
-                  if (auto status = context_.memory_gate.admit_write(bytes); failed(status, answer))
-                    return {};
+                  std::optional<Grant> grant = claim_for(attempt, bytes);
+                  if (!grant) return bytes;
+                  std::move(*grant).keep_for(attempt.client.gone);
                   context_.read_admission.note_response(
                       attempt.client, static_cast<std::size_t>(cost.bytes_returned));
                   propose(known, std::move(answer));
@@ -353,8 +430,17 @@ void KvService::put(const CallInfo& info, SharedBytes request, Done done) {
   if (failed(decoded, done)) return;
   if (auto status = mvcc::check_put(*decoded); failed(status, done)) return;
   if (auto status = admitted(info); failed(status, done)) return;
-  if (auto status = context_.memory_gate.admit_write(request.size()); failed(status, done)) return;
   const mvcc::Cost cost = mvcc::estimate_cost(context_.server.store(), *decoded);
+  const std::size_t bytes = request.size();
+  when_writable(
+      info, bytes, std::move(done),
+      [this, cost, body = std::move(request)](const CallInfo& known, Done answer) mutable {
+        admit_put(known, std::move(body), cost, std::move(answer));
+      });
+}
+
+void KvService::admit_put(const CallInfo& info, SharedBytes request, const mvcc::Cost& cost,
+                          Done done) {
   if (!has_large_response(context_, cost)) {
     return propose(server::Op::kPut, std::move(request), info, cost, std::move(done));
   }
@@ -405,14 +491,17 @@ void KvService::start_txn(const CallInfo& info, SharedBytes request, Done done) 
   if (auto status = mvcc::check_txn(*decoded, max_ops, strict_sort()); failed(status, done)) return;
   if (auto status = admitted(info); failed(status, done)) return;
   if (!mvcc::is_read_only(*decoded)) {
-    if (auto status = context_.memory_gate.admit_write(request.size()); failed(status, done))
-      return;
     // Caution: etcd 3.4 and 3.5 accept an unknown sort target into the raft log and then crash on
     // it at every restart. Never propose such an entry.
     if (!strict_sort()) {
       if (auto status = mvcc::check_txn(*decoded, max_ops, true); failed(status, done)) return;
     }
-    return write_txn(info, std::move(request), *std::move(decoded), std::move(done));
+    const std::size_t bytes = request.size();
+    return when_writable(info, bytes, std::move(done),
+                         [this, body = std::move(request), txn = *std::move(decoded)](
+                             const CallInfo& known, Done answer) mutable {
+                           write_txn(known, std::move(body), std::move(txn), std::move(answer));
+                         });
   }
   const ReadOptions options{mvcc::is_serializable(*decoded),
                             read_cost(mvcc::estimate_cost(context_.server.store(), *decoded)) +

@@ -37,10 +37,10 @@ class KvService {
   struct Attempt {
     const auth::AuthInfo& by;
     const server::Requester& client;
-    CallCost* account;  ///< may be null
-    Duration cost;      ///< the cost for which the read was admitted
-    bool has_waited;    ///< the read has waited for memory
-    bool may_wait_again = false;
+    CallCost* account;                           ///< may be null
+    Duration cost;                               ///< the cost for which the read was admitted
+    std::size_t connection;                      ///< see net::MemoryAccount::connection_of()
+    net::MemoryAccount::Grant* grant = nullptr;  ///< set if the read has waited for memory
   };
   /// The result of one attempt at a read: the size of the response for which the read must wait, or
   /// nullopt if the read has responded.
@@ -59,7 +59,8 @@ class KvService {
   /// Runs a read that has waited. The caller is identified again, because users and roles may have
   /// changed.
   template <class Read>
-  void resume_read(std::unique_ptr<PendingRead<Read>> pending, bool has_waited);
+  void resume_read(std::unique_ptr<PendingRead<Read>> pending,
+                   net::MemoryAccount::Grant* grant = nullptr);
   template <class Read>
   void retry_read(std::size_t bytes, std::unique_ptr<PendingRead<Read>> pending);
   Shortage read_range(const Attempt& attempt, const mvcc::RangeRequest& range, Done& done);
@@ -70,10 +71,16 @@ class KvService {
   /// Responds with `encode()`, which has `bytes`, and returns true, unless the read has to wait.
   bool respond(const Attempt& attempt, std::size_t bytes, absl::FunctionRef<SharedBytes()> encode,
                Done& done);
+  /// Returns the grant that the read has waited for if that is large enough, or else a new one.
+  std::optional<net::MemoryAccount::Grant> claim_for(const Attempt& attempt, std::size_t bytes);
+  /// Calls write(info, done) when there is memory for the copies of a request of `bytes`.
+  template <class Write>
+  void when_writable(const CallInfo& info, std::size_t bytes, Done done, Write write);
+  void admit_put(const CallInfo& info, SharedBytes request, const mvcc::Cost& cost, Done done);
   /// `txn` is decoded from `request`.
   void write_txn(const CallInfo& info, SharedBytes request, mvcc::TxnRequest txn, Done done);
   /// Calls propose(info, done) when the connection may get a response of the size that `cost`
-  /// predicts, unless the response to `txn` would not fit in memory. A write cannot wait or be
+  /// predicts, and there is memory for the response to `txn`. A write cannot wait or be
   /// rejected after it is applied, so the size is estimated from the present state.
   template <class Propose>
   void if_response_fits(const CallInfo& info, const SharedBytes& request, mvcc::TxnRequest txn,

@@ -10,6 +10,7 @@
 #include "codec/proto_bytes.h"
 #include "codec/wire_peek.h"
 #include "codec/wire_write.h"
+#include "truss/mvcc/cost.h"
 #include "truss/proto/rpc.pb.h"
 
 namespace truss::api {
@@ -17,11 +18,8 @@ namespace {
 
 namespace pb = etcdserverpb;
 
-/// The key limit of the first chunk. next_limit() adapts it for later chunks.
+/// The key limit of the first chunk. It doubles for each later one, as far as the bytes allow.
 constexpr std::int64_t kFirstKeys = 10;
-/// Chunks aim at no more than this fraction of the memory limit, because a client that stops
-/// reading leaves one in memory.
-constexpr std::uint64_t kChunksPerMemoryLimit = 256;
 
 /// Rejects the options that Range supports but RangeStream does not.
 Result<> check(const pb::RangeRequest& r) {
@@ -40,13 +38,6 @@ Result<> check(const pb::RangeRequest& r) {
     return fail(Code::kUnimplemented, "RangeStream does not support revision filters");
   }
   return {};
-}
-
-/// Returns the key limit for the next chunk, so that a chunk has about `target_bytes`.
-std::int64_t next_limit(std::int64_t limit, std::size_t bytes, std::size_t target_bytes) {
-  if (bytes < target_bytes / 2)
-    return limit > std::numeric_limits<std::int64_t>::max() / 2 ? limit : 2 * limit;
-  return bytes > 2 * target_bytes ? std::max<std::int64_t>(1, limit / 2) : limit;
 }
 
 /// The fields of an encoded RangeResponse. The views point into it.
@@ -107,7 +98,7 @@ class RangeStreamCall final : public net::StreamHandler,
     if (!whole_) {
       request_.clear_sort_order();
       left_ = request_.limit() > 0 ? request_.limit() : std::numeric_limits<std::int64_t>::max();
-      request_.set_limit(std::min(kFirstKeys, left_));
+      limit_chunk(kFirstKeys);
     }
     ask();
   }
@@ -138,7 +129,7 @@ class RangeStreamCall final : public net::StreamHandler,
     }
     left_ -= std::ssize(fields.kvs);
     const bool last = whole_ || !fields.more || left_ == 0;
-    if (!last) continue_after(peek_text(fields.kvs.back(), 1), response.size());
+    if (!last) continue_after(peek_text(fields.kvs.back(), 1));
     const auto put_chunk = [&](auto& out) {
       if (last) out.element(1, header_);
       for (const ByteView kv : fields.kvs) out.element(2, kv);
@@ -149,20 +140,27 @@ class RangeStreamCall final : public net::StreamHandler,
   }
 
   /// Later chunks read the same revision, which is already applied, so they can be serializable.
-  void continue_after(ByteView key, std::size_t chunk_bytes) {
+  void continue_after(ByteView key) {
     request_.set_key(std::string(key) + '\0');
     // Field 3 of the response header is its revision.
     if (request_.revision() <= 0) request_.set_revision(peek_number(header_, 3));
     request_.set_serializable(true);
-    request_.set_limit(std::min(left_, next_limit(request_.limit(), chunk_bytes, target_bytes())));
+    limit_chunk(2 * request_.limit());
   }
 
-  /// As in etcd, a chunk is about as large as the maximum request, if the memory limit allows that.
-  std::size_t target_bytes() const {
-    const std::size_t usual = context_.server.config().max_request_bytes;
-    const MemoryGate& gate = context_.memory_gate;
-    return gate.is_set() ? std::min<std::size_t>(usual, gate.limit() / kChunksPerMemoryLimit)
-                         : usual;
+  /// Limits the next chunk to at most `keys` keys. As in etcd, it is about as large as the maximum
+  /// request, if the memory allows that. The index knows the sizes of the values, so only a chunk
+  /// of one key can be larger.
+  void limit_chunk(std::int64_t keys) {
+    const std::size_t max_bytes = context_.unsent_limit(context_.server.config().max_request_bytes);
+    mvcc::RangeRequest range{.key = request_.key(), .range_end = request_.range_end()};
+    range.revision = request_.revision();
+    range.keys_only = request_.keys_only();
+    for (range.limit = std::min(keys, left_); range.limit > 1; range.limit /= 2) {
+      const mvcc::Cost cost = mvcc::estimate_cost(context_.server.store(), range);
+      if (std::cmp_less_equal(cost.bytes_returned, max_bytes)) break;
+    }
+    request_.set_limit(range.limit);
   }
 
   void send(Chunk chunk) {

@@ -4,6 +4,7 @@
 
 #include "calls/guard.h"
 #include "truss/common/log_rate_limit.h"
+#include "truss/common/memory_meter.h"
 
 namespace truss::api {
 namespace {
@@ -25,29 +26,35 @@ ReadPool::Options large_read_pool(const Options& options) {
   return {.threads = threads, .cpus = threads};
 }
 
-/// Creates the accounting of the memory that each client holds. Returns null without a memory
-/// limit.
-std::shared_ptr<net::ClientMemory> make_client_memory(MemoryGate& gate, Clock& clock,
-                                                      Logger& logger) {
-  if (!gate.is_set()) return nullptr;
-  const auto on_reject = [&gate, &clock, &logger, rate = std::make_shared<LogRateLimit>()](
-                             std::string_view kind, std::string_view address,
-                             const net::ClientMemory::Holdings& holdings) {
-    gate.count_rejection();
+std::shared_ptr<net::MemoryAccount> make_memory_account(const Options& options, Clock& clock,
+                                                        Executor& executor, Logger& logger) {
+  const auto on_resize = [&logger](std::uint64_t bytes) {
+    logger.info("the memory limit has changed", {{"memory-limit", bytes}});
+  };
+  const auto on_reject = [&clock, &logger, rate = std::make_shared<LogRateLimit>()](
+                             std::string_view what, std::string_view address, std::uint64_t bytes) {
     const auto suppressed = rate->admit(clock.now());
     if (!suppressed) return;
     logger.warn(
-        "rejected a client that holds too much memory; fix its leak, or raise the memory limit",
+        "rejected a client that holds too much memory; fix the client, or raise the memory limit",
         {{"remote-addr", address},
-         {"too-many", kind},
-         {"held-bytes", holdings.host},
-         {"memory-limit", gate.hard_limit()},
+         {"too-many", what},
+         {"held-bytes", bytes},
          {"suppressed", *suppressed}});
   };
-  return std::make_shared<net::ClientMemory>(net::ClientMemory::Dependencies{
-      .limit = [&gate] { return gate.hard_limit(); },
-      .free_after = [&gate](std::size_t bytes) { return gate.free_after(bytes); },
-      .on_reject = on_reject});
+  const auto is_resumable = [](std::string_view path) {
+    return path == "/etcdserverpb.Watch/Watch" || path == "/v3/watch" || path == "/v3beta/watch";
+  };
+  return std::make_shared<net::MemoryAccount>(net::MemoryAccount::Dependencies{
+      .limit = options.memory_limit,
+      .hard_limit = options.hard_memory_limit,
+      .used = options.memory_used ? options.memory_used : anonymous_memory,
+      .buffers = shared_bytes_in_use,
+      .clock = clock,
+      .executor = executor,
+      .on_resize = on_resize,
+      .on_reject = on_reject,
+      .is_resumable = is_resumable});
 }
 
 }  // namespace
@@ -67,12 +74,6 @@ Services::Services(server::Server& server, Runtime& runtime, Logger& logger, Opt
       tracer(options.tracing
                  ? std::make_unique<Tracer>(*options.tracing, runtime.clock(), logger, entropy64())
                  : nullptr),
-      memory(options.memory_limit, runtime.clock(), anonymous_memory),
-      memory_gate({options.memory_limit, options.hard_memory_limit, anonymous_memory,
-                   runtime.clock(), long_reads.serial_executor(),
-                   [&logger](std::uint64_t bytes) {
-                     logger.info("the memory limit has changed", {{"memory-limit", bytes}});
-                   }}),
       read_admission(runtime.clock(), {short_reads, medium_reads, long_reads, *calls},
                      options.read_threads, options.memory_limit),
       context{server,
@@ -86,10 +87,8 @@ Services::Services(server::Server& server, Runtime& runtime, Logger& logger, Opt
               passwords,
               observed,
               tracer.get(),
-              memory,
-              memory_gate,
-              read_admission,
-              make_client_memory(memory_gate, runtime.clock(), logger)},
+              make_memory_account(options, runtime.clock(), *calls, logger),
+              read_admission},
       watch(context, runtime) {
   kv.register_methods(methods);
   watch.register_methods(methods);
@@ -106,6 +105,7 @@ Services::Services(server::Server& server, Runtime& runtime, Logger& logger, Opt
 
 void Services::stop() {
   context.stopping = true;
+  context.memory->stop();
   read_admission.stop();
   passwords.stop();
   hashes->stop();
@@ -115,7 +115,6 @@ void Services::stop() {
   watch.stop();
   watches->stop();
   calls->stop();
-  memory_gate.stop();
 }
 
 }  // namespace truss::api

@@ -53,8 +53,6 @@ struct Services {
   auth::PasswordWorkers passwords;
   Observed observed;
   std::unique_ptr<Tracer> tracer;  ///< null: off
-  MemoryCeiling memory;
-  MemoryGate memory_gate;
   ReadAdmission read_admission;
   Context context;
   KvService kv{context};

@@ -15,17 +15,6 @@ namespace {
 
 /// The fragment limit is the maximum request size plus this allowance.
 constexpr std::size_t kGrpcOverheadBytes = 512 * 1024;
-/// The most unsent bytes that one stream may have, however few streams there are.
-constexpr std::size_t kSendHighWater = 1u << 20;
-/// All streams divide this many bytes of encoded, unsent responses among themselves, but at most a
-/// sixteenth of the memory limit.
-constexpr std::size_t kAllUnsentWatchBytes = 32 << 20;
-/// Without a memory limit, watch streams take their shares from this many bytes.
-constexpr std::uint64_t kAssumedMemoryLimit = std::uint64_t{8} << 30;
-/// A stream may queue this much while all streams together stay within an eighth of the limit.
-constexpr std::size_t kUsualWatchShare = 256 << 10;
-/// A stream may queue this much, however many streams there are.
-constexpr std::size_t kMinWatchShare = 16 << 10;
 /// Streams share the encoding of a single event of this size. A smaller one is cheaper to repeat.
 constexpr std::size_t kMinSharedEventBytes = 1 << 10;
 /// Events of this size stay below 4 MiB as JSON.
@@ -38,50 +27,97 @@ constexpr std::size_t kManyPreviousValues = 64;
 constexpr std::size_t kJsonCostFactor = 32;
 constexpr std::size_t kWatchResponsesPerSlice = 128;
 
-std::uint64_t watch_memory_limit(const Context& context) {
-  return context.memory_gate.is_set() ? context.memory_gate.limit() : kAssumedMemoryLimit;
-}
-
-/// Returns one stream's part of `total` bytes that all open watch streams share.
-std::size_t watch_stream_share(const Context& context, std::uint64_t total) {
-  return total / std::max<std::size_t>(context.watch_streams, 1);
+bool lacks_previous_values(const mvcc::WatchResponse& response) {
+  return response.prev_kv && std::ranges::any_of(response.events, [](const mvcc::Event& event) {
+           return !event.prev_kv && !event.is_create();
+         });
 }
 
 }  // namespace
 
-/// A stalled stream holds up to three times its capacity: one response that is being sent, the
-/// queue, and one response that did not fit into the queue.
-std::size_t watch_queue_capacity(const Context& context) {
-  const std::size_t share = watch_stream_share(context, watch_memory_limit(context));
-  const std::size_t at_least = std::clamp(share / 8, kMinWatchShare, kUsualWatchShare);
-  return std::min(context.unsent_limit(mvcc::WatchQueue::kRoom), std::max(share / 32, at_least));
-}
-
-/// Returns whether more can be sent right away.
 Result<bool> WatchSender::send(mvcc::WatchQueue& queue, mvcc::WatchStream& watches,
                                DrainRound& round, bool may_send_large) {
-  const std::size_t max_bytes =
-      from_gateway_ ? kMaxJsonEventBytes : mvcc::WatchQueue::kMaxResponseBytes;
+  check_unsent();
+  needs_polling_ = false;
+  Result<bool> has_more = send_slice(queue, watches, round, may_send_large);
+  check_unsent();
+  return has_more;
+}
+
+/// Releases what the client has taken.
+void WatchSender::check_unsent() {
+  const std::size_t unsent = port_.queued_bytes();
+  // Below the mark, no slice may follow that could release the rest.
+  std::size_t kept = 0;
+  auto oldest = unsent_.end();
+  while (unsent >= kUnsentWhenShort && kept < unsent && oldest != unsent_.begin())
+    kept += (*--oldest)->size();
+  unsent_.erase(unsent_.begin(), oldest);
+  const bool has_room = unsent < memory_.buffers().unsent_bytes();
+  needs_polling_ = needs_polling_ || (!has_room && unsent < kUnsentWhenShort);
+  memory_.update(sent_bytes_, unsent, has_room);
+}
+
+Result<bool> WatchSender::send_slice(mvcc::WatchQueue& queue, mvcc::WatchStream& watches,
+                                     DrainRound& round, bool may_send_large) {
   std::size_t cost = 0;
-  for (std::size_t left = kWatchResponsesPerSlice; has_room(); --left) {
+  for (std::size_t left = kWatchResponsesPerSlice;; --left) {
+    if (const std::size_t unsent = port_.queued_bytes();
+        unsent >= memory_.buffers().unsent_bytes()) {
+      needs_polling_ = unsent < kUnsentWhenShort;
+      return false;
+    }
     if (!sending_) {
       TRUSS_ASSIGN(const bool has_response, take_response(queue));
       if (!has_response) return false;
     }
     if (left == 0 || cost >= DrainRound::kSliceBytes) return true;
     if (has_large_response() && !may_send_large) return true;
-    if (sent_ == 0) {
-      TRUSS_ASSIGN(rest_, watches.fill_and_split(*sending_, max_bytes));
-    }
+    TRUSS_ASSIGN(const bool is_prepared, prepare(watches));
+    if (!is_prepared) return false;
+    const std::size_t allocated = bytes_to_allocate();
+    if (!memory_.may_encode(allocated)) return false;
     const std::size_t sent_before = sent_;
     send_to_next_watches(round);
+    if (!sending_->events.empty()) memory_.on_encoded(allocated);
+    sent_bytes_ += sending_->event_bytes * (sent_ - sent_before);
     cost += cost_of(sending_->event_bytes) * (sent_ - sent_before);
     if (sent_ <= sending_->others.size()) continue;
     record_send_time(*sending_);
     sending_.reset();
     frame_.reset();
   }
-  return false;
+}
+
+/// Adds the previous values to the current response, and splits off what is too much for it.
+/// Returns false if that must wait for memory.
+Result<bool> WatchSender::prepare(mvcc::WatchStream& watches) {
+  if (is_prepared_) return true;
+  const net::MemoryAccount& account = *context_.memory;
+  if (account.is_short() && lacks_previous_values(*sending_) &&
+      !memory_.may_encode(memory_.replay_bytes())) {
+    return false;
+  }
+  std::size_t max_bytes = from_gateway_ ? kMaxJsonEventBytes : mvcc::WatchQueue::kMaxResponseBytes;
+  if (account.allowance() < mvcc::WatchQueue::kRoom) max_bytes = account.allowance();
+  TRUSS_ASSIGN(rest_, watches.fill_and_split(*sending_, max_bytes));
+  is_prepared_ = true;
+  return true;
+}
+
+/// Returns the memory that sending the current response to its next watch takes. It adopts the
+/// encoding of another stream that is sending the same events.
+std::size_t WatchSender::bytes_to_allocate() {
+  const std::size_t bytes = sending_->event_bytes;
+  // The gateway's JSON is a third larger, and is the stream's own.
+  if (from_gateway_) return bytes + bytes / 3;
+  if (needs_fragments()) return bytes;
+  if (frame_) return 0;
+  WatchBuffers::Encoding known = memory_.buffers().find(WatchBuffers::name_of(*sending_));
+  if (known == nullptr) return bytes;
+  frame_ = {encode_header_only(context_.header(sending_->revision)), *known};
+  unsent_.push_back(std::move(known));
+  return 0;
 }
 
 /// Whether the current response needs the executor for large responses. It does not once its shared
@@ -90,9 +126,8 @@ bool WatchSender::has_large_response() const {
   if (!sending_ || (frame_ && !from_gateway_)) return false;
   const mvcc::WatchResponse& response = *sending_;
   if (cost_of(response.event_bytes) >= kLargeWatchResponseBytes) return true;
-  const auto lacks_previous = [](const mvcc::Event& e) { return !e.prev_kv && !e.is_create(); };
-  return sent_ == 0 && response.prev_kv && response.events.size() > kManyPreviousValues &&
-         std::any_of(response.events.begin(), response.events.end(), lacks_previous);
+  return !is_prepared_ && response.events.size() > kManyPreviousValues &&
+         lacks_previous_values(response);
 }
 
 std::size_t WatchSender::cost_of(std::size_t bytes) const {
@@ -108,6 +143,7 @@ Result<bool> WatchSender::take_response(mvcc::WatchQueue& queue) {
   if (sending_->watch_id == kNoWatch && !sending_->created)
     progress_.reported_revision = sending_->revision;
   sent_ = 0;
+  is_prepared_ = false;
   return true;
 }
 
@@ -129,19 +165,30 @@ void WatchSender::send_to_next_watches(DrainRound& round) {
   mvcc::WatchResponse& response = *sending_;
   const bool is_worth_sharing = !response.others.empty() || response.events.size() > 1 ||
                                 (response.event_bytes >= kMinSharedEventBytes && !from_gateway_);
-  const bool needs_fragments = response.fragment && response.events.size() > 1 &&
-                               watch_size(context_.header(), response) >= fragment_limit();
-  if (is_worth_sharing && !needs_fragments) return send_shared_encoding(round);
+  const bool is_fragmented = needs_fragments();
+  if (is_worth_sharing && !is_fragmented && !frame_) encode_frame(round);
+  if (frame_) return send_shared_encoding();
   response.watch_id = next_watch();
-  if (needs_fragments) return send_fragments(response);
+  if (is_fragmented) return send_fragments(response);
   port_.send(encode_watch(context_.header(), response, 0, response.events.size(), false));
 }
 
+bool WatchSender::needs_fragments() const {
+  return !frame_ && sending_->fragment && sending_->events.size() > 1 &&
+         watch_size(context_.header(), *sending_) >= fragment_limit();
+}
+
+void WatchSender::encode_frame(DrainRound& round) {
+  frame_ = round.frame_of(context_.header(), *sending_);
+  if (from_gateway_) return;
+  if (std::string name = WatchBuffers::name_of(*sending_); !name.empty())
+    unsent_.push_back(memory_.buffers().add(std::move(name), frame_->tail));
+}
+
 /// Sends one encoding to as many watches as there is room for.
-void WatchSender::send_shared_encoding(DrainRound& round) {
-  if (!frame_) frame_ = round.frame_of(context_.header(), *sending_);
+void WatchSender::send_shared_encoding() {
   const std::size_t bytes_per_watch = frame_->head.size() + frame_->tail.size();
-  const std::size_t limit = send_limit();
+  const std::size_t limit = memory_.buffers().unsent_bytes();
   const std::size_t queued = std::min(port_.queued_bytes(), limit);
   const std::size_t room = from_gateway_ ? 0 : limit - queued;
   const std::size_t end = sent_ + std::max<std::size_t>(1, room / bytes_per_watch);
@@ -181,12 +228,6 @@ void WatchSender::record_send_time(const mvcc::WatchResponse& response) {
   if (response.events.empty()) return sends.progress.add(took);
   sends.events.add(took);
   sends.each_event.add(took / static_cast<std::int64_t>(response.events.size()));
-}
-
-std::size_t WatchSender::send_limit() const {
-  const std::size_t share = watch_stream_share(
-      context_, std::min<std::uint64_t>(kAllUnsentWatchBytes, watch_memory_limit(context_) / 16));
-  return context_.unsent_limit(std::clamp(share, kUnsentWhenShort, kSendHighWater));
 }
 
 std::size_t WatchSender::fragment_limit() const {

@@ -1,7 +1,5 @@
 #include "services/watch_service.h"
 
-#include <absl/container/flat_hash_map.h>
-
 #include <algorithm>
 #include <deque>
 #include <functional>
@@ -13,7 +11,7 @@
 #include "calls/permit.h"
 #include "codec/proto_bytes.h"
 #include "services/watch_sender.h"
-#include "truss/mvcc/burst_budget.h"
+#include "truss/mvcc/cost.h"
 #include "truss/mvcc/store.h"
 #include "truss/mvcc/watch.h"
 #include "truss/proto/rpc.pb.h"
@@ -24,67 +22,30 @@ namespace {
 using etcdserverpb::WatchCreateRequest;
 using etcdserverpb::WatchRequest;
 
-constexpr std::size_t kMaxBurstBytes = 1u << 30;
 /// A slice is one short turn of a stream on a shared executor; see WatchSession.
 constexpr std::size_t kWatchRequestsPerSlice = 32;
 /// A stream with this many unhandled requests or bytes is not read.
 constexpr std::size_t kMaxWaitingWatchRequests = 1024;
 constexpr std::size_t kMaxWaitingWatchBytes = 1 << 20;
-/// Requests are not handled while this many responses wait, because most requests add one.
+/// Requests are not handled while this many acknowledgments wait, because most requests add one.
 constexpr std::size_t kMaxQueuedWatchResponses = 2 * mvcc::WatchQueue::kLimit;
 /// Kubernetes' reads wait until its watch cache has reached the store's revision, but it requests
 /// progress only every 100 ms. After each request, its stream therefore gets "follow-ups" for a
 /// little longer than that: unrequested progress reports for new revisions.
 constexpr Duration kFollowUpPeriod = std::chrono::milliseconds(120);
 constexpr Duration kFollowUpInterval = std::chrono::milliseconds(5);
+/// Kubernetes stores its objects under this prefix by default, and its last compaction in this key.
+constexpr std::string_view kKubernetesPrefix = "/registry/";
+constexpr std::string_view kKubernetesCompactionKey = "compact_rev_key";
+/// A stream that must poll its connection doubles the interval while its client takes nothing.
+constexpr Duration kFirstPollInterval = std::chrono::milliseconds(1);
+constexpr Duration kLastPollInterval = std::chrono::milliseconds(250);
 constexpr std::string_view kCompacted = "etcdserver: mvcc: required revision has been compacted";
 
 // Formats an error as Go's gRPC library does.
 std::string status_text(const Error& error) {
   return "rpc error: code = " + std::string(code_name(error.code)) + " desc = " + error.message;
 }
-
-// Returns how many bytes of events all streams together may queue beyond watch_queue_capacity().
-std::size_t watch_burst_limit(const Context& context) {
-  if (!context.memory_gate.is_set()) return kMaxBurstBytes;
-  if (context.memory.is_short()) return 0;
-  return std::min<std::size_t>(context.memory_gate.limit() / 4, kMaxBurstBytes);
-}
-
-// Charges the watches of one stream to its client.
-class WatchMemory {
- public:
-  WatchMemory(const Context& context, const CallInfo& info)
-      : account_(context.client_memory, net::ClientMemory::Kind::kWatches, info.caller.address),
-        is_limited_(context.client_memory != nullptr) {}
-
-  // Reserves memory for a watch. The caller must then call add().
-  Result<> reserve(const mvcc::WatchRequest& request) {
-    if (account_.grow_to(total_ + bytes_of(request))) return {};
-    return Unexpected(account_.rejection());
-  }
-  // `id` is kNoWatch if the store has rejected the watch.
-  void add(std::int64_t id, const mvcc::WatchRequest& request) {
-    if (is_limited_ && id != kNoWatch) total_ += bytes_[id] = bytes_of(request);
-    account_.shrink_to(total_);
-  }
-  void remove(std::int64_t id) {
-    if (const auto node = bytes_.extract(id)) total_ -= node.mapped();
-    account_.shrink_to(total_);
-  }
-
- private:
-  // Estimates the memory of a watch: a fixed overhead, and the three copies of its keys that
-  // WatchHub keeps.
-  static std::size_t bytes_of(const mvcc::WatchRequest& request) {
-    return 768 + 3 * (request.key.size() + request.range_end.size());
-  }
-
-  net::ClientMemory::Account account_;
-  const bool is_limited_;
-  absl::flat_hash_map<std::int64_t, std::size_t> bytes_;  // by watch ID
-  std::size_t total_ = 0;
-};
 
 // One client stream. It handles the client's requests, and decides when progress is reported.
 //
@@ -108,15 +69,16 @@ class WatchSession final : public net::StreamHandler,
         info_(info),
         port_(std::move(port)),
         client_(std::hash<std::string_view>()(client_key(info))),
-        connection_(std::hash<std::string_view>()(info.caller.address)) {}
+        connection_(net::MemoryAccount::connection_of(info.caller.address)) {}
   // The hub may wake this object until the watches are gone.
   ~WatchSession() override { watches_.reset(); }
 
-  void start(std::shared_ptr<mvcc::BurstBudget> bursts) {
-    ++context_.watch_streams;
+  void start(WatchBuffers& buffers) {
+    memory_.emplace(buffers, connection_, weak_from_this(), [this] { notify(0, [](Inbox&) {}); });
+    sender_.emplace(context_, *port_, info_.from_gateway, progress_, *memory_);
     queue_ = std::make_shared<mvcc::WatchQueue>(
         [this](std::size_t bytes) { notify(bytes, [](Inbox&) {}); }, mvcc::WatchQueue::kLimit,
-        [&context = context_] { return watch_queue_capacity(context); }, std::move(bursts));
+        [&buffers] { return buffers.queue_bytes(); }, buffers.bursts(), &*memory_);
     watches_ = context_.server.store().watch_stream(queue_);
     schedule_progress();
   }
@@ -147,9 +109,11 @@ class WatchSession final : public net::StreamHandler,
     const bool more_requests = !closed_ && handle_requests();
     const bool more_progress = !closed_ && report_progress();
     const bool more_output = !closed_ && send_responses(round, is_large_round);
+    if (!closed_) continue_replays();
+    if (!closed_) poll_if_needed();
     if (is_large_round) std::this_thread::yield();  // lets writers run first
-    if (more_output && sender_.has_large_response())
-      return large_round_.add(handle(), sender_.response_bytes());
+    if (more_output && sender_->has_large_response())
+      return large_round_.add(handle(), sender_->response_bytes());
     const bool has_room = !closed_ && has_capacity_for_responses();
     end_slice(more_output || (has_room && (more_requests || more_progress)));
   }
@@ -163,6 +127,7 @@ class WatchSession final : public net::StreamHandler,
     bool is_paused = false;            // reading from the client is paused
     bool is_progress_due = false;
     bool is_follow_up_due = false;
+    bool has_polled = false;
     bool is_done = false;    // the call has ended
     bool has_slice = false;  // a slice is queued or running
   };
@@ -177,7 +142,7 @@ class WatchSession final : public net::StreamHandler,
       inbox_.woken = std::max(bytes, inbox_.woken.value_or(0));
       if (std::exchange(inbox_.has_slice, true)) return;
     }
-    round_.add(handle(), sender_.cost_of(bytes));
+    round_.add(handle(), sender_->cost_of(bytes));
   }
 
   void read_inbox() {
@@ -188,6 +153,7 @@ class WatchSession final : public net::StreamHandler,
     // A periodic report starts at the lowest watch ID.
     if (std::exchange(inbox_.is_progress_due, false)) progress_from_ = INT64_MIN;
     const bool is_follow_up_due = std::exchange(inbox_.is_follow_up_due, false);
+    if (std::exchange(inbox_.has_polled, false)) is_polling_ = false;
     lock.unlock();
     if (is_done) close();
     if (is_follow_up_due && !closed_) follow_up_progress();
@@ -204,13 +170,15 @@ class WatchSession final : public net::StreamHandler,
     std::unique_lock lock(mutex_);
     inbox_.has_slice = has_more || inbox_.woken;
     if (!inbox_.has_slice) return;
-    const std::size_t cost = has_more ? DrainRound::kSliceBytes : sender_.cost_of(*inbox_.woken);
+    const std::size_t cost = has_more ? DrainRound::kSliceBytes : sender_->cost_of(*inbox_.woken);
     lock.unlock();
     round_.add(handle(), cost);
   }
 
   DrainRound::Handle handle() { return {weak_from_this(), client_, connection_}; }
-  bool has_capacity_for_responses() const { return queue_->size() < kMaxQueuedWatchResponses; }
+  bool has_capacity_for_responses() const {
+    return queue_->acknowledgments() < kMaxQueuedWatchResponses;
+  }
 
   // Returns whether requests may be left. Requests wait while the user of a new watch is being
   // identified.
@@ -240,11 +208,31 @@ class WatchSession final : public net::StreamHandler,
   // Unavailable, because clients then resume their watches elsewhere, whereas they give up a
   // canceled watch.
   bool send_responses(DrainRound& round, bool is_large_round) {
-    const Result<bool> has_more = sender_.send(*queue_, *watches_, round, is_large_round);
+    const Result<bool> has_more = sender_->send(*queue_, *watches_, round, is_large_round);
     if (has_more) return *has_more;
     port_->finish({Code::kUnavailable, has_more.error().message});
     close();
     return false;
+  }
+
+  // Lets the hub read the next response from history without waiting for its timer.
+  void continue_replays() {
+    const bool has_grant = memory_->has_unused_grant();
+    if (!has_grant && (!queue_->is_held_back() || memory_->is_waiting())) return;
+    if (!sender_->has_room()) return memory_->end_unused_grant();
+    if (watches_->resume_replays()) return;
+    queue_->clear_held_back();
+    if (!sender_->is_sending()) memory_->end_unused_grant();
+  }
+
+  void poll_if_needed() {
+    if (!sender_->needs_polling() || std::exchange(is_polling_, true)) return;
+    if (std::exchange(polled_at_bytes_, sender_->sent_bytes()) != sender_->sent_bytes())
+      poll_interval_ = kFirstPollInterval;
+    round_.executor().post_at(context_.clock.now() + poll_interval_, [weak = weak_from_this()] {
+      if (auto self = weak.lock()) self->notify(0, [](Inbox& inbox) { inbox.has_polled = true; });
+    });
+    poll_interval_ = std::min(2 * poll_interval_, kLastPollInterval);
   }
 
   void take(const WatchRequest& request) {
@@ -293,10 +281,20 @@ class WatchSession final : public net::StreamHandler,
       if (filter == WatchCreateRequest::NOPUT) request.no_put = true;
       if (filter == WatchCreateRequest::NODELETE) request.no_delete = true;
     }
-    if (auto status = memory_.reserve(request); !status) return refuse(status_text(status.error()));
+    if (!charge_.grow_to(watch_bytes_ + mvcc::WatchStream::memory_bytes_of(request)))
+      return refuse(status_text(charge_.rejection()));
     const std::int64_t id = watches_->create(request);
-    memory_.add(id, request);
-    if (id != kNoWatch && r.progress_notify()) progress_.is_quiet[id] = true;
+    if (id != kNoWatch && r.progress_notify()) {
+      progress_.is_quiet[id] = true;
+      watches_kubernetes_ = watches_kubernetes_ || key.starts_with(kKubernetesPrefix);
+    }
+    update_charge();
+  }
+
+  void update_charge() {
+    if (!context_.memory->is_set()) return;
+    watch_bytes_ = watches_->memory_bytes();
+    charge_.shrink_to(watch_bytes_);
   }
 
   void report_progress_now() {
@@ -304,11 +302,15 @@ class WatchSession final : public net::StreamHandler,
   }
 
   // Since Kubernetes 1.33, the watch cache sends no metadata of its own. Its stream requires a
-  // leader, and has a watch with `progress_notify`, which accepts unrequested reports anyway.
-  // The gRPC proxy's streams look the same, so they name another source.
+  // leader, and has a watch with `progress_notify`. Other clients use these options too, so the
+  // keys must also be those of Kubernetes. The gRPC proxy's streams name another source.
   bool is_watch_cache() const {
     if (info_.from_watch_cache) return true;
-    return !names_source_ && info_.require_leader && !progress_.is_quiet.empty();
+    if (names_source_ || !info_.require_leader || progress_.is_quiet.empty()) return false;
+    const mvcc::RangeRequest marker{.key = kKubernetesCompactionKey};
+    // For one key, the estimate is exact, and unlike a read it appears in no metric.
+    return watches_kubernetes_ ||
+           mvcc::estimate_cost(context_.server.store(), marker).keys_returned > 0;
   }
 
   void extend_follow_ups() {
@@ -329,7 +331,7 @@ class WatchSession final : public net::StreamHandler,
   // is behind. Reports must not fill the queue of a client that is not reading.
   void follow_up_progress() {
     const bool is_new = context_.server.store().current_revision() > progress_.reported_revision;
-    if (is_new && sender_.has_room()) report_progress_now();
+    if (is_new && sender_->has_room()) report_progress_now();
     const MonoTime now = context_.clock.now();
     now < follow_up_until_ ? schedule_follow_up(now) : follow_up_until_.reset();
   }
@@ -348,7 +350,7 @@ class WatchSession final : public net::StreamHandler,
   void cancel(std::int64_t id) {
     if (!watches_->cancel(id)) return;
     progress_.is_quiet.erase(id);
-    memory_.remove(id);
+    update_charge();
   }
 
   // Schedules the next periodic report, in which each watch without an event since the last one
@@ -385,7 +387,6 @@ class WatchSession final : public net::StreamHandler,
   void release() {
     const std::lock_guard lock(mutex_);
     if (std::exchange(is_released_, true)) return;
-    --context_.watch_streams;
     round_.executor().cancel(timer_);
   }
 
@@ -399,14 +400,21 @@ class WatchSession final : public net::StreamHandler,
   std::mutex mutex_;  // guards the next three
   Inbox inbox_;
   TimerId timer_ = TimerId::kNone;
-  bool is_released_ = false;  // release() has stopped counting this stream and canceled its timer
+  bool is_released_ = false;                       // release() has canceled the timer
   std::optional<WatchCreateRequest> identifying_;  // a request whose user is not known yet
   std::shared_ptr<mvcc::WatchQueue> queue_;
   std::unique_ptr<mvcc::WatchStream> watches_;
-  WatchMemory memory_{context_, info_};
+  net::MemoryAccount::Charge charge_{context_.memory, net::MemoryAccount::Kind::kWatches,
+                                     info_.caller.address};
+  std::size_t watch_bytes_ = 0;        // the memory of `watches_`
+  std::optional<WatchMemory> memory_;  // set by start()
   const bool names_source_ = info_.call && info_.call->has_metadata("source");
   WatchProgress progress_;
-  WatchSender sender_{context_, *port_, info_.from_gateway, progress_};
+  std::optional<WatchSender> sender_;  // set by start()
+  bool watches_kubernetes_ = false;    // a watch with progress_notify began under kKubernetesPrefix
+  bool is_polling_ = false;            // the timer of poll_if_needed() is running
+  Duration poll_interval_ = kFirstPollInterval;
+  std::uint64_t polled_at_bytes_ = 0;
   std::optional<std::int64_t> progress_from_;  // the ID at which the periodic report continues
   std::optional<MonoTime> follow_up_until_;    // set while a follow-up report is scheduled or due
   bool closed_ = false;
@@ -414,10 +422,7 @@ class WatchSession final : public net::StreamHandler,
 
 }  // namespace
 
-WatchService::WatchService(Context& context, Runtime& runtime)
-    : context_(context),
-      bursts_(
-          std::make_shared<mvcc::BurstBudget>([&context] { return watch_burst_limit(context); })) {
+WatchService::WatchService(Context& context, Runtime& runtime) : context_(context) {
   rounds_.emplace_back(context.watches);
   for (std::size_t i = 1; i < context.options.watch_threads; ++i) {
     threads_.push_back(runtime.make_relay("api-watch-" + std::to_string(i), Lent::kNo));
@@ -439,7 +444,7 @@ void WatchService::register_methods(MethodTable& table) {
                      const std::size_t i = streams_opened_++ % rounds_.size();
                      auto session = std::make_shared<WatchSession>(
                          context_, rounds_[i], large_rounds_[i], info, std::move(port));
-                     session->start(bursts_);
+                     session->start(buffers_);
                      return session;
                    });
 }

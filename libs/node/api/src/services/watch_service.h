@@ -5,6 +5,7 @@
 #include "calls/context.h"
 #include "calls/method.h"
 #include "services/drain_round.h"
+#include "services/watch_memory.h"
 
 namespace truss::api {
 
@@ -18,7 +19,7 @@ class WatchService {
 
  private:
   Context& context_;
-  const std::shared_ptr<mvcc::BurstBudget> bursts_;
+  WatchBuffers buffers_{*context_.memory};
   std::vector<std::unique_ptr<Executor>> threads_;  // in addition to Context::watches
   std::deque<DrainRound> rounds_;
   std::deque<DrainRound> large_rounds_;  // for large responses; one for each of `rounds_`

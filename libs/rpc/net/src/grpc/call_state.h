@@ -126,6 +126,7 @@ struct CallState final : Http2Stream, CommandTarget, std::enable_shared_from_thi
   std::size_t request_memory = 0;  ///< what a unary request holds while its handler runs
   std::size_t charged_bytes = 0;   ///< what its waiting messages weigh on the connection's account
   std::size_t request_share = 0;   ///< of the RequestAccount
+  MonoTime moved_at{};  ///< when the client last sent to it, or read from its unsent output
   RequestHead head;
   bool packs = false;       ///< the client packs its messages by gzip, and gets ours so
   bool dispatched = false;  ///< the handler has got a message

@@ -93,7 +93,49 @@ void GrpcServerSession::weigh(CallState& call) {
       std::min(now, kLeadingReplyBytes) - std::min(call.charged_bytes, kLeadingReplyBytes);
   leading_reply_bytes_ += change;
   if (call.method == nullptr || !call.method->stream) unary_reply_bytes_ += change;
+  if (const auto& memory = table_.memory(); memory != nullptr && now > 0) {
+    if (now < call.charged_bytes || call.charged_bytes == 0) call.moved_at = clock_.now();
+    if (now > call.charged_bytes) memory->note(now - call.charged_bytes);
+  }
   call.charged_bytes = now;
+}
+
+std::vector<Backlog> GrpcServerSession::backlogs(MonoTime now) {
+  std::vector<Backlog> found;
+  http2_.for_each_stream([&](Http2Stream& stream) {
+    CallState& call = call_of(stream);
+    const bool is_unfinished =
+        !call.remote_ended() && call.held.empty() && call.request_share > kSmallMessageBytes;
+    if (call.charged_bytes == 0 && !is_unfinished) return;
+    const HttpRoute* const route = call.web != nullptr ? call.web->target().route : nullptr;
+    const bool is_resumable =
+        table_.memory()->is_resumable(route != nullptr ? route->path : call.path());
+    const auto drop = [weak = call.weak_from_this(), is_resumable] {
+      const auto state = weak.lock();
+      if (state && state->session != nullptr) state->session->drop_backlog(*state, is_resumable);
+    };
+    found.push_back({.address = remote_->address,
+                     .bytes = call.charged_bytes + call.request_share,
+                     .idle = now - call.moved_at,
+                     .is_resumable = is_resumable,
+                     .buffer = call.out().last_buffer(),
+                     .drop = drop});
+  });
+  return found;
+}
+
+/// A status would wait behind the backlog, so the stream is reset. etcd's clients resume a watch
+/// after INTERNAL_ERROR, and report ENHANCE_YOUR_CALM as RESOURCE_EXHAUSTED.
+void GrpcServerSession::drop_backlog(CallState& call, bool is_resumable) {
+  call.answered = true;
+  call.end_reason =
+      Error{Code::kResourceExhausted, "the client has stalled, and other clients need its memory"};
+  call.web.reset();
+  call.out().clear();
+  weigh(call);
+  hold_messages(call);
+  http2_.reset(call, is_resumable ? Http2Code::kInternalError : Http2Code::kEnhanceYourCalm);
+  owner_.session_changed();
 }
 
 bool GrpcServerSession::reply_room(Http2Stream& stream, std::size_t bytes) const {

@@ -42,6 +42,7 @@ std::size_t head_weight(const CallState& call) {
 
 bool GrpcServerSession::hold(Http2Stream& stream, std::size_t body_bytes) {
   CallState& call = call_of(stream);
+  if (call.charged_bytes == 0) call.moved_at = now_;
   return account_.hold(call.request_share, head_weight(call) + body_bytes);
 }
 
@@ -227,7 +228,7 @@ void GrpcServerSession::route(CallState& call) {
     return refuse(call, deadline_error());
   }
   const bool is_stream = static_cast<bool>(call.method->stream);
-  ClientMemory::Account& memory = is_stream ? stream_memory_ : call_memory_;
+  MemoryAccount::Charge& memory = is_stream ? stream_memory_ : call_memory_;
   if (!memory.grow_to(is_stream ? (open_streams_ + 1) * kOpenStreamBytes : call_bytes()))
     return fail_call(call, memory.rejection());
   if (call.deadline) deadlines_.emplace(DeadlineKey(*call.deadline, call.stream_id()), &call);
@@ -289,13 +290,11 @@ void GrpcServerSession::deliver_message(CallState& call, SharedBytes message) {
   const bool first = !std::exchange(call.dispatched, true);
   if (call.handler != nullptr) return call.handler->on_message(std::move(message));
   if (call.method->stream || !first) return;
-  // Charge a unary request for its copies: a write is copied into the raft log, the WAL's buffer
-  // and the database's batch. kOpenCallBytes, the estimate for any call, covers small requests. The
-  // handler must limit those above kMaxCountedBytes.
-  constexpr std::size_t kCopiesOfRequest = 4;
-  constexpr std::size_t kMaxCountedBytes = 64 << 10;
-  if (message.size() > kOpenCallBytes && message.size() <= kMaxCountedBytes) {
-    const std::size_t bytes = kCopiesOfRequest * message.size();
+  // kOpenCallBytes, the estimate for any call, covers the smallest requests. A handler copies a
+  // small request immediately, whereas it must claim memory before it copies a large one.
+  if (message.size() > kOpenCallBytes) {
+    const std::size_t bytes = message.size() * (message.size() > kSmallMessageBytes ? 1 : 2);
+    (void)hold(call, 0);  // The request is no longer unfinished.
     if (!call_memory_.grow_to(call_bytes() + bytes))
       return fail_call(call, call_memory_.rejection());
     call.request_memory = bytes;

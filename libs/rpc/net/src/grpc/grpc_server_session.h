@@ -54,6 +54,8 @@ class GrpcServerSession final : public Session, private Http2Handler, private Ht
     return draining_ && has_had_request_ && http2_.stream_count() == 0 && !ping_sent_;
   }
   void set_drain_policy(std::shared_ptr<const DrainPolicy> drain_policy) override;
+  std::vector<Backlog> backlogs(MonoTime now) override;
+  bool has_short_request() const override { return http2_.stream_count() > open_streams_; }
   void lost(const Error& why) override;
 
   /// Carries out a command of a call's handler.
@@ -114,6 +116,7 @@ class GrpcServerSession final : public Session, private Http2Handler, private Ht
   void send(CallState& call, MessageSeries messages);
   static void push_packed(CallState& call, const MessageSeries& messages);
   void weigh(CallState& call);
+  void drop_backlog(CallState& call, bool is_resumable);
   Error no_reply_room() const;
   Error too_large(std::size_t message_bytes) const;
 
@@ -127,7 +130,7 @@ class GrpcServerSession final : public Session, private Http2Handler, private Ht
   /// Estimates of the memory of any open call, and of what the handler of a stream adds.
   static constexpr std::size_t kOpenCallBytes = 2 << 10;
   static constexpr std::size_t kOpenStreamBytes = 8 << 10;
-  /// A connection can always have 31 calls and 7 streams open, because they fit into one step.
+  /// A connection can always have 31 calls open, because they fit into one step.
   static constexpr std::size_t kMemoryStepBytes = 64 << 10;
   /// Returns the memory of the calls that are not gRPC streams, with their unsent responses.
   std::size_t call_bytes() const {
@@ -148,17 +151,17 @@ class GrpcServerSession final : public Session, private Http2Handler, private Ht
   PingPolicy ping_policy_;
   ResetPolicy reset_policy_;
   absl::btree_map<DeadlineKey, CallState*> deadlines_;
-  RequestAccount account_{options_, table_.lent_bytes()};
+  RequestAccount account_{options_, table_, remote_->address};
   std::size_t header_share_ = 0;         ///< of `account_`, for an incomplete header field
   std::size_t request_memory_ = 0;       ///< sum of CallState::request_memory
   std::size_t queued_reply_bytes_ = 0;   ///< sum of CallState::charged_bytes
   std::size_t leading_reply_bytes_ = 0;  ///< the same, but at most 64 KiB of each call
   std::size_t unary_reply_bytes_ = 0;    ///< the part of the latter that is not of gRPC streams
   std::size_t open_streams_ = 0;         ///< the calls that have a StreamHandler
-  ClientMemory::Account call_memory_{table_.client_memory(), ClientMemory::Kind::kCalls,
-                                     remote_->address, kMemoryStepBytes};
-  ClientMemory::Account stream_memory_{table_.client_memory(), ClientMemory::Kind::kStreams,
-                                       remote_->address, kMemoryStepBytes};
+  MemoryAccount::Charge call_memory_{table_.memory(), MemoryAccount::Kind::kCalls, remote_->address,
+                                     kMemoryStepBytes};
+  MemoryAccount::Charge stream_memory_{table_.memory(), MemoryAccount::Kind::kStreams,
+                                       remote_->address};
   MonoTime now_;  ///< of the latest receive()
   std::optional<MonoTime> handshake_deadline_;
   std::optional<MonoTime> ping_sent_;

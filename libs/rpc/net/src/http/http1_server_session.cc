@@ -389,6 +389,17 @@ void Http1ServerSession::interrupt(const DrainPolicy& drain_policy, bool grace_i
   closing_ = true;
 }
 
+std::vector<Backlog> Http1ServerSession::backlogs(MonoTime now) {
+  const bool is_unfinished = !request_done_ && !body_held() && request_share_ > kSmallMessageBytes;
+  if (out_.empty() && in_flight_ == 0 && !is_unfinished) return {};
+  const bool is_resumable =
+      target_.streams_body() && table_.memory()->is_resumable(target_.route->path);
+  return {{.address = remote_.address,
+           .bytes = out_.size() + request_share_,
+           .idle = is_unfinished ? now - last_heard_ : Duration(),
+           .is_resumable = is_resumable}};
+}
+
 void Http1ServerSession::lost(const Error& /*why*/) {
   account_.release(request_share_);
   if (current_ == nullptr) return;

@@ -39,6 +39,8 @@ class Http1ServerSession final : public Session, public HttpCarrier, private Htt
   void finish_shutdown(const DrainPolicy& open_ended) override { interrupt(open_ended, true); }
   bool ends_with_response() const override { return answer_done_ || shutting_down_; }
   void set_drain_policy(std::shared_ptr<const DrainPolicy> drain_policy) override;
+  std::vector<Backlog> backlogs(MonoTime now) override;
+  bool has_short_request() const override { return current_ != nullptr && !target_.streams_body(); }
   void lost(const Error& why) override;
 
  private:
@@ -85,7 +87,7 @@ class Http1ServerSession final : public Session, public HttpCarrier, private Htt
   RemoteEnd remote_;
   SessionOwner& owner_;
   Http1Parser parser_;
-  RequestAccount account_{options_, table_.lent_bytes()};
+  RequestAccount account_{options_, table_, remote_.address};
   std::size_t request_share_ = 0;
 
   HttpRequest request_;

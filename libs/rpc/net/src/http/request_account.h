@@ -3,6 +3,7 @@
 #include <atomic>
 #include <cstddef>
 
+#include "http/service_table.h"
 #include "truss/net/server.h"
 
 namespace truss::net {
@@ -14,9 +15,11 @@ namespace truss::net {
 /// Thread: one net thread.
 class RequestAccount {
  public:
-  /// \param lent  the total bytes borrowed by all connections of the server
-  RequestAccount(const ServerOptions& options, std::atomic<std::size_t>& lent)
-      : options_(options), lent_(lent) {}
+  /// `address` is the client's, with its port.
+  RequestAccount(const ServerOptions& options, const ServiceTable& table, std::string_view address)
+      : options_(options),
+        lent_(table.lent_bytes()),
+        charge_(table.memory(), MemoryAccount::Kind::kCalls, address, kStepBytes) {}
 
   /// Sets `share`, the memory accounted to one request, to `bytes`. Returns false and changes
   /// nothing if that would exceed a limit.
@@ -25,7 +28,10 @@ class RequestAccount {
     const std::size_t held = held_ - share + bytes;
     const std::size_t needed = held / kStepBytes * kStepBytes;  // the rest is the allowance
     if (needed > borrowed_ && !borrow(needed - borrowed_)) return false;
-    if (needed < borrowed_) lent_.fetch_sub(borrowed_ - needed);
+    if (needed < borrowed_) {
+      lent_.fetch_sub(borrowed_ - needed);
+      charge_.shrink_to(needed);
+    }
     borrowed_ = needed;
     held_ = held;
     share = bytes;
@@ -40,21 +46,18 @@ class RequestAccount {
  private:
   /// Memory is borrowed in steps of this size, so typical requests never touch the shared counter.
   static constexpr std::size_t kStepBytes = 64u << 10;
-  /// This much can be borrowed even when memory is low, so that the server can still receive
-  /// requests that free memory.
-  static constexpr std::size_t kAlwaysLentBytes = 16u << 20;
 
   bool borrow(std::size_t bytes) {
     const std::size_t all = lent_.fetch_add(bytes) + bytes;
     const bool fits =
-        all <= options_.max_unfinished_request_bytes &&
-        (all <= kAlwaysLentBytes || !options_.has_memory || options_.has_memory(bytes));
+        all <= options_.max_unfinished_request_bytes && charge_.grow_to(borrowed_ + bytes);
     if (!fits) lent_.fetch_sub(bytes);
     return fits;
   }
 
   const ServerOptions& options_;
   std::atomic<std::size_t>& lent_;
+  MemoryAccount::Charge charge_;
   std::size_t held_ = 0;
   std::size_t borrowed_ = 0;
 };

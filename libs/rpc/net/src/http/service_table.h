@@ -12,8 +12,8 @@
 #include <vector>
 
 #include "truss/net/call.h"
-#include "truss/net/client_memory.h"
 #include "truss/net/http.h"
+#include "truss/net/memory_account.h"
 
 namespace truss::net {
 
@@ -31,7 +31,7 @@ class ServiceTable {
   void add_method(std::string path, Method method);
   void add_route(HttpRoute route);
   void set_filter(HttpFilter filter) { filter_ = std::move(filter); }
-  void set_client_memory(std::shared_ptr<ClientMemory> memory) { memory_ = std::move(memory); }
+  void set_memory_account(std::shared_ptr<MemoryAccount> account) { memory_ = std::move(account); }
   void set_redirect_status(int status) { redirect_status_ = status; }
 
   /// Null if there is no such method; then unknown_method_text says why.
@@ -49,14 +49,14 @@ class ServiceTable {
   /// What the connections that are served from here have borrowed, see RequestAccount.
   std::atomic<std::size_t>& lent_bytes() const { return *lent_bytes_; }
   /// Returns null if the memory of clients is not limited.
-  const std::shared_ptr<ClientMemory>& client_memory() const { return memory_; }
+  const std::shared_ptr<MemoryAccount>& memory() const { return memory_; }
 
  private:
   absl::flat_hash_map<std::string, Method> methods_;
   absl::flat_hash_set<std::string> services_;
   std::vector<HttpRoute> routes_;  ///< longest path first
   HttpFilter filter_;
-  std::shared_ptr<ClientMemory> memory_;
+  std::shared_ptr<MemoryAccount> memory_;
   std::shared_ptr<std::atomic<std::size_t>> lent_bytes_ =
       std::make_shared<std::atomic<std::size_t>>(0);
   int redirect_status_ = 301;

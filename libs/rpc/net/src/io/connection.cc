@@ -35,6 +35,8 @@ constexpr std::size_t kSlowLinkPullBytes = 64u << 10;
 /// One read may hold thousands of requests. The session gets it in slices, for about this long.
 constexpr Duration kInputTime = std::chrono::microseconds(500);
 constexpr std::size_t kInputSliceBytes = 8u << 10;
+/// A socket that has taken nothing for this long is blocked, rather than just full.
+constexpr Duration kBlockedAfter = std::chrono::seconds(1);
 constexpr int kTimeoutsPerHandshake = 3;  // limits a whole handshake, in handshake timeouts
 /// How long a closing connection waits for the peer to close its side.
 constexpr auto kLinger = std::chrono::milliseconds(500);
@@ -329,6 +331,7 @@ bool Connection::write_some(ByteView bytes, std::size_t& taken) {
   taken = put.bytes;
   if (taken == 0) return true;
   write_deadline_.reset();
+  if (hooks_.memory != nullptr) moved_at_ = thread_.clock().now();
   written_since_read_ += taken;
   session_->wrote(taken);
   return true;
@@ -424,7 +427,8 @@ void Connection::write_output() {
   const bool has_waited = std::exchange(has_waited_, false);
   const std::size_t share = is_contended && !has_waited ? kContendedWriteBytes : kWriteBytes;
   // Nothing can overtake output once it is pulled, so a slow link pulls smaller chunks.
-  const std::size_t pull_bytes = pending_.empty() ? share : std::min(share, kSlowLinkPullBytes);
+  std::size_t pull_bytes = pending_.empty() ? share : std::min(share, kSlowLinkPullBytes);
+  if (hooks_.memory != nullptr) pull_bytes = std::min(pull_bytes, hooks_.memory->allowance());
   for (std::size_t written = 0; write_pending();) {
     if (written >= share) {
       if (hooks_.busy == nullptr) return await_capacity();
@@ -438,11 +442,45 @@ void Connection::write_output() {
     written += out.size();
     std::size_t taken = 0;
     if (!write_some(out, taken)) return;
-    if (taken < out.size()) {
-      pending_.swap(out);
-      pending_from_ = taken;
-    }
+    if (taken < out.size()) keep_pending(out, taken);
   }
+}
+
+/// Keeps the output that the socket has not taken. Taking over the loop's large buffer saves a
+/// copy, but a client that has stalled would hold all of it.
+void Connection::keep_pending(std::string& out, std::size_t taken) {
+  if (hooks_.memory != nullptr) {
+    moved_at_ = thread_.clock().now();
+    hooks_.memory->note(out.capacity());
+    if (hooks_.memory->is_short()) return void(pending_.assign(out, taken));
+  }
+  pending_.swap(out);
+  pending_from_ = taken;
+}
+
+/// While the socket takes nothing, no stream can be reset, so the connection is one backlog.
+std::vector<Backlog> Connection::backlogs() {
+  if (session_ == nullptr || lingering_) return {};
+  const MonoTime now = thread_.clock().now();
+  std::vector<Backlog> found = session_->backlogs(now);
+  const bool has_pending = !pending_.empty() || stream_->held_bytes() > 0;
+  const Duration blocked = has_pending ? now - moved_at_ : Duration();
+  if (found.empty() || (found.front().drop && blocked < kBlockedAfter)) return found;
+  Backlog whole = std::move(found.front());
+  for (const Backlog& other : std::span(found).subspan(1)) {
+    whole.bytes += other.bytes;
+    whole.is_resumable = whole.is_resumable && other.is_resumable;
+  }
+  whole.bytes += pending_.size();
+  whole.idle = has_pending ? blocked : whole.idle;
+  whole.is_connection = true;
+  whole.buffer = nullptr;
+  whole.drop = [weak = weak_from_this()] {
+    if (const auto self = weak.lock())
+      self->close(
+          {Code::kResourceExhausted, "the client has stalled, and other clients need its memory"});
+  };
+  return {std::move(whole)};
 }
 
 /// Shuts down the sending side, and waits briefly for the peer to close. Closing with unread input

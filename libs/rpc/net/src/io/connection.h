@@ -10,6 +10,7 @@
 #include "io/io_thread_impl.h"
 #include "io/session.h"
 #include "io/socket.h"
+#include "truss/net/memory_account.h"
 
 namespace truss::net {
 
@@ -36,6 +37,8 @@ struct ConnectionHooks {
   /// Where the connection waits when it has used up its share of a turn. Null: it continues as soon
   /// as its socket is ready.
   std::shared_ptr<BusyConnections> busy;
+  /// Bounds the output that waits for the socket. Null: there is no memory limit.
+  std::shared_ptr<MemoryAccount> memory;
   /// Called if the peer is rejected or disconnects before the connection is open.
   std::function<void(const Rejection& why)> refused;
   /// Called last, when the socket is closed.
@@ -85,6 +88,11 @@ class Connection final : public Flushable,
   void set_drain_policy(std::shared_ptr<const DrainPolicy> drain_policy);
   /// Closes the socket immediately. Every open call fails with `why`.
   void close(const Error& why);
+  bool is_closed() const { return closed_; }
+  /// Whether the client has spoken, but waits for no response that will come soon.
+  bool is_idle() const { return session_ != nullptr && !session_->has_short_request(); }
+  /// See Session::backlogs(). Each Backlog::drop is set.
+  std::vector<Backlog> backlogs();
 
   void session_changed() override;
   std::optional<InputEnd> input_end() override;
@@ -113,6 +121,7 @@ class Connection final : public Flushable,
   void resume_turn();
   bool may_read() const;
   void write_output();
+  void keep_pending(std::string& out, std::size_t taken);
   void take(ByteView bytes);
   void take_end();
   void choose();
@@ -146,6 +155,7 @@ class Connection final : public Flushable,
   std::optional<MonoTime> own_deadline_;  ///< for the handshake, the first bytes or the close
   std::optional<MonoTime> write_deadline_;
   MonoTime started_;
+  MonoTime moved_at_;  ///< when the socket last took output; set only with a memory limit
   TimerId timer_ = TimerId::kNone;
   bool open_ = false;           ///< bytes can pass
   bool asking_ = false;         ///< waiting for ConnectionHooks::admit

@@ -4,11 +4,13 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "truss/common/bytes.h"
 #include "truss/common/clock.h"
 #include "truss/common/error.h"
 #include "truss/net/drain_policy.h"
+#include "truss/net/memory_policy.h"
 
 namespace truss::net {
 
@@ -71,6 +73,11 @@ class Session {
   virtual bool ends_with_response() const { return false; }
   /// Sends the client to another server, or stops doing so if the argument is null.
   virtual void set_drain_policy(std::shared_ptr<const DrainPolicy> /*drain_policy*/) {}
+  /// Returns the unsent output and the unfinished requests. Backlog::drop must run on the net
+  /// thread, and is empty if only closing the connection frees the backlog.
+  virtual std::vector<Backlog> backlogs(MonoTime /*now*/) { return {}; }
+  /// Whether a request is running that will end soon, unlike a stream.
+  virtual bool has_short_request() const { return false; }
   /// The connection is gone: ends every call with `why`. Idempotent; nothing else may be
   /// called after it.
   virtual void lost(const Error& why) = 0;

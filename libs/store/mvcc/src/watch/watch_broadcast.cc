@@ -32,7 +32,6 @@ void WatchBroadcast::remove(Watcher& watcher) {
 
 void WatchBroadcast::absorb(WatchBroadcast& other) {
   for (Watcher* watcher : other.watchers_) add(*watcher);
-  was_live = was_live || other.was_live;
   other.watchers_.clear();
   other.ids_.clear();
 }
@@ -49,7 +48,6 @@ WatchResponse WatchBroadcast::response(std::int64_t revision) {
   out.prev_kv = filter.prev_kv;
   out.fragment = fragment;
   out.progress_notify = progress_notify;
-  out.was_live = was_live;
   return out;
 }
 

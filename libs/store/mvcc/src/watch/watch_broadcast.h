@@ -42,6 +42,13 @@ struct SizedEvents {
   std::size_t bytes = 0;
 };
 
+/// The memory of a watcher: its node in the stream's map, and its places in its broadcast's lists.
+inline constexpr std::size_t kWatcherBytes = 112;
+/// Returns the memory of a broadcast with its group and its index entry, which each copy the keys.
+inline std::size_t broadcast_memory(ByteView key, ByteView end) {
+  return 560 + 3 * (key.size() + end.size());
+}
+
 struct Watcher {
   std::int64_t id = 0;
   std::int64_t start_revision = 0;
@@ -55,12 +62,11 @@ enum class WatchState : std::uint8_t {
   kBehind,
   kFarBehind,
   kReplaying,
-  kLive,    ///< it gets each revision when that is published; etcd calls this synced
-  kVictim,  ///< it holds events for which its queue had no room
-  kEnded,   ///< a compaction has canceled it, and its IDs stay taken
+  kLive,   ///< it gets each revision when that is published; etcd calls this synced
+  kEnded,  ///< a compaction has canceled it, and its IDs stay taken
 };
 inline constexpr std::size_t kReplayLanes = 3;
-inline constexpr std::size_t kWatchStates = 7;
+inline constexpr std::size_t kWatchStates = 6;
 
 /// The watches of one stream that get the same responses. They change their state together, so the
 /// cost of a write, of a full queue or of a replay does not depend on how many they are.
@@ -85,7 +91,6 @@ class WatchBroadcast {
   const WatchFilter filter;
   bool fragment = false;
   bool progress_notify = false;
-  bool was_live = false;  ///< it is live, or was live and is only just behind
   /// The first revision that the broadcast has not been offered. This is not updated while it is
   /// live.
   std::int64_t next_revision = 0;
@@ -94,8 +99,6 @@ class WatchBroadcast {
   std::list<WatchBroadcast>::iterator position;  ///< in the stream's list for `state`
   std::shared_ptr<WatchGroup> group;             ///< set while the broadcast is live
   std::size_t place = 0;                         ///< its index in `group`
-  SizedEvents held;                              ///< the events that a victim must offer again
-  std::int64_t held_revision = 0;
 
  private:
   std::vector<Watcher*> watchers_;
@@ -134,6 +137,7 @@ struct WatchStreamState {
   JoinableBroadcasts joinable_live;
   JoinableBroadcasts joinable_behind;
   absl::btree_multiset<std::int64_t> start_revisions;  ///< of the watchers that have one
+  std::size_t broadcast_bytes = 0;                     ///< the sum of broadcast_memory()
   std::int64_t next_id = 0;
   std::array<bool, kReplayLanes> waits_in_lane{};
   bool waits_for_retry = false;

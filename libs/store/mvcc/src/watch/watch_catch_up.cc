@@ -21,28 +21,66 @@ WatchState lane_for(std::int64_t next_revision, std::int64_t current) {
   return next_revision > current - kBehindRevisions ? WatchState::kBehind : WatchState::kFarBehind;
 }
 
+/// Whether a broadcast of the stream waits for a replay, or is in one.
+bool is_behind(const WatchStreamState& stream) {
+  return std::ranges::any_of(std::span(stream.broadcasts).first(kReplayLanes + 1),
+                             [](const auto& list) { return !list.empty(); });
+}
+
 }  // namespace
 
 std::int64_t WatchHub::oldest_replayable() const { return source_->compact_revision(); }
 
 void WatchHub::fall_behind(WatchBroadcast& broadcast, std::int64_t current) {
   set_state(broadcast, lane_for(broadcast.next_revision, current));
-  // `was_live` lets a response that exceeds its queue use memory that all streams share. A long
-  // replay would fill that memory with events that no other stream needs.
-  if (broadcast.state != WatchState::kJustBehind) broadcast.was_live = false;
   request_replays(broadcast.stream);
 }
 
-/// Queues the stream in each lane in which it has broadcasts. A victim is a broadcast whose events
-/// did not fit into the stream's queue, so a stream waits until its victims are gone.
+/// Queues the stream in each lane in which it has broadcasts.
 void WatchHub::request_replays(WatchStreamState& stream) {
-  if (stream.queue == nullptr || !stream.in(WatchState::kVictim).empty()) return;
+  if (stream.queue == nullptr) return;
   for (std::size_t lane = 0; lane < kReplayLanes; ++lane) {
     if (stream.broadcasts[lane].empty() || std::exchange(stream.waits_in_lane[lane], true))
       continue;
     lanes_[lane].streams.push_back(stream.id);
     schedule_slice(lane);
   }
+}
+
+void WatchHub::block(WatchStreamState& stream) {
+  if (!std::exchange(stream.waits_for_retry, true)) blocked_.push_back(stream.id);
+  schedule_retry();
+}
+
+void WatchHub::schedule_retry() {
+  if (std::exchange(retry_scheduled_, true)) return;
+  executor_.post_at(clock_.now() + retry_delay_,
+                    [hub = shared_from_this()] { hub->retry_blocked(SIZE_MAX); });
+}
+
+/// This takes as many tasks as necessary.
+void WatchHub::retry_blocked(std::size_t streams) {
+  const Lock lock = lock_after_writers();
+  if (down_) return;
+  streams = std::min(streams, blocked_.size());
+  for (std::size_t left = kMaxPicked; streams > 0 && left > 0; --streams, --left) {
+    WatchStreamState* const stream = pop_stream(blocked_);
+    if (stream == nullptr) continue;
+    stream->waits_for_retry = is_behind(*stream) && !stream->queue->may_replay();
+    stream->waits_for_retry ? blocked_.push_back(stream->id) : request_replays(*stream);
+  }
+  if (streams > 0)
+    return executor_.post([hub = shared_from_this(), streams] { hub->retry_blocked(streams); });
+  retry_scheduled_ = false;
+  if (!blocked_.empty()) schedule_retry();
+}
+
+bool WatchHub::resume_replays(std::uint64_t stream_id) {
+  const Lock lock = lock_after_writers();
+  WatchStreamState& stream = *streams_.at(stream_id);
+  if (down_ || !is_behind(stream)) return false;
+  request_replays(stream);
+  return true;
 }
 
 void WatchHub::schedule_slice(std::size_t lane) {
@@ -62,7 +100,11 @@ std::vector<WatchBroadcast*> WatchHub::pick(std::size_t lane, std::int64_t curre
     WatchStreamState* const stream = pop_stream(waiting);
     if (stream == nullptr) continue;
     stream->waits_in_lane[lane] = false;
-    if (stream->broadcasts[lane].empty() || !stream->in(WatchState::kVictim).empty()) continue;
+    if (stream->broadcasts[lane].empty()) continue;
+    if (!stream->queue->may_replay()) {
+      block(*stream);
+      continue;
+    }
     WatchBroadcast& broadcast = stream->broadcasts[lane].front();
     // After a snapshot a watcher may be ahead of the store; it just waits.
     if (broadcast.next_revision < compacted && broadcast.next_revision <= current) {
@@ -80,7 +122,7 @@ void WatchHub::cancel_compacted(WatchBroadcast& broadcast, std::int64_t compacte
   WatchResponse response = broadcast.response(0);
   response.canceled = true;
   response.compact_revision = compacted;
-  if (!broadcast.stream.queue->offer(response, false)) return hold(broadcast, {}, 0);
+  broadcast.stream.queue->offer(response, true);
   set_state(broadcast, WatchState::kEnded);
 }
 
@@ -93,7 +135,8 @@ void WatchHub::run_slice(std::size_t number) {
   if (lane.replay == nullptr) {
     const std::int64_t current = source_->current_revision();
     std::vector<WatchBroadcast*> picked = pick(number, current);
-    if (!picked.empty()) lane.replay = std::make_unique<WatchReplay>(std::move(picked), current);
+    if (!picked.empty())
+      lane.replay = std::make_unique<WatchReplay>(std::move(picked), current, replayed_values_);
     // A watch becomes live only if no revision is added during its last replay. The two lanes of
     // short replays therefore keep writers out during a replay's first slice.
     keeps_lock = number != static_cast<std::size_t>(WatchState::kFarBehind);
@@ -131,7 +174,7 @@ bool WatchHub::advance(WatchReplay& replay, Lock& lock, bool keeps_lock) {
     for (const std::uint64_t serial : target.serials) {
       const auto it = replaying_.find(serial);
       if (it == replaying_.end() || it->second->stream.queue == nullptr) continue;
-      it->second->stream.queue->add_replay_time(replay.time_per_broadcast());
+      it->second->stream.queue->end_replay(target.result.bytes, replay.time_per_broadcast());
       is_complete ? deliver(*it->second, target, current)
                   : cancel_corrupt(*it->second, is_complete.error(), current);
     }
@@ -144,9 +187,12 @@ void WatchHub::deliver(WatchBroadcast& broadcast, const WatchReplay::Target& tar
   broadcast.next_revision = std::max(broadcast.next_revision, target.next);
   // Some clients resume after the header's revision, so it must not cover events that are still to
   // come.
-  const std::int64_t covered = target.next - 1;
-  if (offer(broadcast, target.result, covered)) return resume(broadcast, current);
-  hold(broadcast, target.result, covered);
+  WatchResponse response = broadcast.response(target.next - 1);
+  response.events = target.result.list;
+  response.event_bytes = target.result.bytes;
+  events_total_ += response.events.size() * broadcast.size();
+  if (!response.events.empty()) broadcast.stream.queue->offer(response, true);
+  resume(broadcast, current);
 }
 
 /// Tells the watchers that their history cannot be read, and forgets them.

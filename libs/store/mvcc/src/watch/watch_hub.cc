@@ -6,9 +6,8 @@
 #include <utility>
 
 /// A broadcast is the watches of one stream that get identical responses. It is live (etcd's
-/// synced), behind and waiting for a replay from history, replaying, a victim (it holds events that
-/// did not fit into its stream's queue), or ended. Each stream has one list of broadcasts per
-/// state. `live_` groups the live broadcasts by filter.
+/// synced), behind and waiting for a replay from history, replaying, or ended. Each stream has one
+/// list of broadcasts per state. `live_` groups the live broadcasts by filter.
 ///
 /// Published events may be gathered for a while before they are queued. Functions call
 /// offer_gathered() first, so that their own responses do not overtake these events.
@@ -128,6 +127,7 @@ WatchBroadcast& WatchHub::add_watcher(WatchStreamState& stream, const WatchReque
       WatchFilter{std::string(watched_key(request)), std::string(request.range_end), request.no_put,
                   request.no_delete, request.prev_kv});
   broadcast.position = std::prev(list.end());
+  stream.broadcast_bytes += broadcast_memory(broadcast.filter.key, broadcast.filter.end);
   broadcast.fragment = request.fragment;
   broadcast.progress_notify = request.progress_notify;
   broadcast.add(stream.watchers[id] = {.id = id, .start_revision = request.start_revision});
@@ -150,21 +150,16 @@ void WatchHub::remove_watcher(WatchStreamState& stream, std::int64_t id) {
 
 void WatchHub::count(const WatchBroadcast& broadcast, std::int64_t watchers) {
   watchers_in_.at(static_cast<std::size_t>(broadcast.state)) += watchers;
-  pending_events_ += watchers * static_cast<std::int64_t>(broadcast.held.list.size());
 }
 
 void WatchHub::set_state(WatchBroadcast& broadcast, WatchState state) {
   count(broadcast, -watchers_of(broadcast));
   if (broadcast.state == WatchState::kLive) live_.remove(broadcast);
   if (broadcast.state == WatchState::kReplaying) replaying_.erase(broadcast.serial);
-  broadcast.held = {};
   std::list<WatchBroadcast>& list = broadcast.stream.in(state);
   list.splice(list.end(), broadcast.stream.in(broadcast.state), broadcast.position);
   broadcast.state = state;
-  if (state == WatchState::kLive) {
-    live_.add(broadcast);
-    broadcast.was_live = true;
-  }
+  if (state == WatchState::kLive) live_.add(broadcast);
   if (state == WatchState::kReplaying) replaying_.emplace(broadcast.serial, &broadcast);
   count(broadcast, watchers_of(broadcast));
 }
@@ -176,6 +171,7 @@ void WatchHub::destroy(WatchBroadcast& broadcast) {
   live_.prune(1);
   stream.joinable_live.erase(broadcast);
   stream.joinable_behind.erase(broadcast);
+  stream.broadcast_bytes -= broadcast_memory(broadcast.filter.key, broadcast.filter.end);
   stream.in(WatchState::kEnded).erase(broadcast.position);
 }
 
@@ -273,68 +269,16 @@ std::size_t WatchHub::stream_size(std::uint64_t stream_id) const {
   return streams_.at(stream_id)->watchers.size();
 }
 
-bool WatchHub::offer(WatchBroadcast& broadcast, const SizedEvents& events, std::int64_t revision) {
-  if (events.list.empty()) return true;
-  WatchResponse response = broadcast.response(revision);
-  response.events = events.list;
-  response.event_bytes = events.bytes;
-  if (!broadcast.stream.queue->offer(response, false)) return false;
-  events_total_ += events.list.size() * broadcast.size();
-  return true;
-}
-
-void WatchHub::hold(WatchBroadcast& broadcast, const SizedEvents& events, std::int64_t revision) {
-  set_state(broadcast, WatchState::kVictim);
-  broadcast.held = events;
-  broadcast.held_revision = revision;
-  pending_events_ += watchers_of(broadcast) * static_cast<std::int64_t>(events.list.size());
-  if (!std::exchange(broadcast.stream.waits_for_retry, true))
-    blocked_.push_back(broadcast.stream.id);
-  arm_victims();
-}
-
-void WatchHub::arm_victims() {
-  if (std::exchange(victims_armed_, true)) return;
-  executor_.post_at(clock_.now() + victim_retry_,
-                    [hub = shared_from_this()] { hub->retry_victims(SIZE_MAX); });
+std::size_t WatchHub::stream_memory(std::uint64_t stream_id) const {
+  const Lock lock = lock_after_writers();
+  const WatchStreamState& stream = *streams_.at(stream_id);
+  return stream.watchers.size() * kWatcherBytes + stream.broadcast_bytes;
 }
 
 WatchStreamState* WatchHub::pop_stream(std::deque<std::uint64_t>& ids) {
   const auto it = streams_.find(ids.front());
   ids.pop_front();
   return it == streams_.end() ? nullptr : it->second.get();
-}
-
-/// Retries the victims of the first `streams` blocked streams, in as many tasks as necessary.
-void WatchHub::retry_victims(std::size_t streams) {
-  const Lock lock = lock_after_writers();
-  if (down_) return;
-  offer_gathered();
-  streams = std::min(streams, blocked_.size());
-  for (std::size_t budget = kStepsPerLock; streams > 0 && budget > 0; --streams) {
-    --budget;
-    WatchStreamState* const stream = pop_stream(blocked_);
-    if (stream == nullptr) continue;
-    stream->waits_for_retry = !retry_victims_of(*stream, budget);
-    stream->waits_for_retry ? blocked_.push_back(stream->id) : request_replays(*stream);
-  }
-  if (streams > 0)
-    return executor_.post([hub = shared_from_this(), streams] { hub->retry_victims(streams); });
-  victims_armed_ = false;
-  if (!blocked_.empty()) arm_victims();
-}
-
-/// Returns whether the stream has no victims left.
-bool WatchHub::retry_victims_of(WatchStreamState& stream, std::size_t& budget) {
-  const std::int64_t current = source_->current_revision();
-  std::list<WatchBroadcast>& victims = stream.in(WatchState::kVictim);
-  for (std::size_t left = kStepsPerLock; left > 0 && !victims.empty(); --left) {
-    WatchBroadcast& victim = victims.front();
-    if (!offer(victim, victim.held, victim.held_revision)) break;
-    resume(victim, current);
-    if (budget > 0) --budget;
-  }
-  return victims.empty();
 }
 
 /// Calls `replace` to switch to another database, from whose history the live watches catch up.
@@ -364,7 +308,10 @@ WatchStats WatchHub::stats() const {
   out.watchers = static_cast<std::uint64_t>(all) - in(WatchState::kEnded);
   out.slow_watchers = out.watchers - in(WatchState::kLive);
   out.events_total = events_total_;
-  out.pending_events = static_cast<std::uint64_t>(pending_events_);
+  for (const std::uint64_t id : blocked_) {
+    const auto stream = streams_.find(id);
+    if (stream != streams_.end()) out.pending_events += stream->second->queue->events();
+  }
   out.records_replayed = records_replayed_;
   return out;
 }

@@ -51,10 +51,9 @@ struct Change {
 /// States of a broadcast (see WatchState):
 /// - Live: it receives each revision when the write is published. etcd calls this synced.
 /// - Behind: it needs earlier revisions. It waits for a replay in one of three queues (lanes),
-///   depending on how many revisions it lacks.
+///   depending on how many revisions it lacks. While its stream has no room, the stream is
+///   blocked, and is retried on a timer.
 /// - Replaying: its events are being read from the store's history.
-/// - Victim: its stream's queue was full. It holds the rejected events, and retries them on a
-///   timer.
 /// - Ended: the revisions that it needs have been compacted.
 ///
 /// Invariants:
@@ -70,8 +69,8 @@ struct Change {
 /// under the hub's lock.
 class WatchHub : public std::enable_shared_from_this<WatchHub> {
  public:
-  WatchHub(WatchSource& source, Executor& executor, Clock& clock, Duration victim_retry)
-      : source_(&source), executor_(executor), clock_(clock), victim_retry_(victim_retry) {}
+  WatchHub(WatchSource& source, Executor& executor, Clock& clock, Duration retry_delay)
+      : source_(&source), executor_(executor), clock_(clock), retry_delay_(retry_delay) {}
 
   std::unique_ptr<WatchStream> open_stream(std::shared_ptr<WatchQueue> queue);
   /// Calls `make_visible`, which must make `revision` visible to readers, and then passes its
@@ -94,7 +93,9 @@ class WatchHub : public std::enable_shared_from_this<WatchHub> {
   void request_progress(std::uint64_t stream);
   bool request_progress(std::uint64_t stream, std::int64_t watch_id);
   Result<> find_previous(std::span<Event* const> events) { return source_->find_previous(events); }
+  bool resume_replays(std::uint64_t stream);
   std::size_t stream_size(std::uint64_t stream) const;
+  std::size_t stream_memory(std::uint64_t stream) const;
 
  private:
   using Lock = std::unique_lock<std::mutex>;
@@ -115,15 +116,6 @@ class WatchHub : public std::enable_shared_from_this<WatchHub> {
   void resume(WatchBroadcast& broadcast, std::int64_t current);
   /// Whether a watch may be notified that it has received everything up to the current revision.
   bool has_reached(bool is_live, std::int64_t start_revision) const;
-  /// Returns false if the stream's queue is full.
-  bool offer(WatchBroadcast& broadcast, const SizedEvents& events, std::int64_t revision);
-  /// Makes the broadcast a victim that holds `events`, which did not fit into its stream's queue.
-  void hold(WatchBroadcast& broadcast, const SizedEvents& events, std::int64_t revision);
-  /// Starts the timer for retry_victims(), unless it is running.
-  void arm_victims();
-  /// Retries the victims of the first `streams` streams in `blocked_`. Takes the lock.
-  void retry_victims(std::size_t streams);
-  bool retry_victims_of(WatchStreamState& stream, std::size_t& budget);
   void schedule_cleanup();
   /// Frees a limited number of empty groups and of watchers of closed streams. Takes the lock.
   void clean_up();
@@ -143,9 +135,15 @@ class WatchHub : public std::enable_shared_from_this<WatchHub> {
   /// Offers the gathered events to their groups. It must be called before a broadcast becomes live
   /// or receives a response with the current revision.
   void offer_gathered();
-  void offer_to_group(WatchGroup& group, const SizedEvents& events);
+  struct Delivery {
+    WatchBroadcast* broadcast;
+    SizedEvents events;
+  };
+  void list_deliveries(WatchGroup& group, const SizedEvents& events);
+  void offer_to_stream(std::span<const Delivery> deliveries);
 
-  // watch_catch_up.cc. These functions require the lock, except for run_slice().
+  // watch_catch_up.cc. These functions require the lock, except for run_slice() and
+  // retry_blocked().
   struct Lane {
     std::deque<std::uint64_t> streams;  ///< the streams that have broadcasts in this lane
     std::unique_ptr<WatchReplay> replay;
@@ -154,6 +152,11 @@ class WatchHub : public std::enable_shared_from_this<WatchHub> {
   std::int64_t oldest_replayable() const;
   void fall_behind(WatchBroadcast& broadcast, std::int64_t current);
   void request_replays(WatchStreamState& stream);
+  /// Sets the stream aside until its queue has room for a replay.
+  void block(WatchStreamState& stream);
+  void schedule_retry();
+  /// Retries the first `streams` streams in `blocked_`.
+  void retry_blocked(std::size_t streams);
   void schedule_slice(std::size_t lane);
   void run_slice(std::size_t number);
   std::vector<WatchBroadcast*> pick(std::size_t lane, std::int64_t current);
@@ -165,25 +168,27 @@ class WatchHub : public std::enable_shared_from_this<WatchHub> {
   WatchSource* source_;
   Executor& executor_;
   Clock& clock_;
-  const Duration victim_retry_;
+  const Duration retry_delay_;
 
   std::atomic<int> waiting_writers_ = 0;
   mutable std::mutex mutex_;
   std::map<std::uint64_t, std::unique_ptr<WatchStreamState>> streams_;
   std::deque<std::unique_ptr<WatchStreamState>> closed_;  // their watchers are not freed yet
   WatchGroups live_;
-  Gathered gathered_;  // events that are published, but not offered yet
+  Gathered gathered_;                     // events that are published, but not offered yet
+  std::vector<Delivery> deliveries_;      // reused by offer_gathered()
+  std::vector<WatchResponse> responses_;  // reused by offer_to_stream()
+  ReplayedValues replayed_values_;        // used only on `executor_`
   bool gathering_ = false;
   std::array<Lane, kReplayLanes> lanes_;
   absl::flat_hash_map<std::uint64_t, WatchBroadcast*> replaying_;  // by serial number
-  std::deque<std::uint64_t> blocked_;                              // streams with victims
+  std::deque<std::uint64_t> blocked_;                              // see block()
   std::uint64_t next_stream_ = 1;
   std::uint64_t next_serial_ = 1;
   std::array<std::int64_t, kWatchStates> watchers_in_{};
-  std::int64_t pending_events_ = 0;
   std::uint64_t events_total_ = 0;
   std::uint64_t records_replayed_ = 0;
-  bool victims_armed_ = false;
+  bool retry_scheduled_ = false;
   bool cleanup_scheduled_ = false;
   bool down_ = false;  ///< shut_down() was called
 };

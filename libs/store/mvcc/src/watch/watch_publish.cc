@@ -8,12 +8,11 @@
 /// group is the live broadcasts that have the same filter. gather() builds each event once,
 /// including its previous value, and notes which groups want it. offer_gathered() then gives each
 /// group its events. While `gathering_` is set, that step is delayed, so the events of entries that
-/// are applied together reach a watcher in one response.
+/// are applied together reach a stream's queue as one batch, and its client in one write.
 namespace truss::mvcc {
 namespace {
 
-/// Gathered events are sent once they reach this size, which is far below the default 4 MiB message
-/// limit of gRPC clients.
+/// Gathered events are sent once they reach this size.
 constexpr std::size_t kMaxGatheredBytes = 128 << 10;
 /// Previous values are read immediately, because the next entry may be a compaction. That blocks
 /// writers, so once a revision's events exceed this size, the remaining values are read when the
@@ -115,29 +114,54 @@ void WatchHub::offer_gathered() {
       listed = group.get();
       events = select_events(all.events, *group);
     }
-    offer_to_group(*group, events);
+    list_deliveries(*group, events);
   }
+  // A stream gets all its events in one step, so that it can send them in revision order.
+  const auto stream_of = [](const Delivery& delivery) { return delivery.broadcast->stream.id; };
+  if (!std::ranges::is_sorted(deliveries_, {}, stream_of))
+    std::ranges::stable_sort(deliveries_, {}, stream_of);
+  for (std::span<const Delivery> rest = deliveries_; !rest.empty();) {
+    std::size_t count = 1;
+    while (count < rest.size() && stream_of(rest[count]) == stream_of(rest.front())) ++count;
+    offer_to_stream(rest.first(count));
+    rest = rest.subspan(count);
+  }
+  deliveries_.clear();
   for (const auto& group : all.groups) group->gathered.clear();
   if (live_.needs_pruning()) schedule_cleanup();
 }
 
-void WatchHub::offer_to_group(WatchGroup& group, const SizedEvents& events) {
+void WatchHub::list_deliveries(WatchGroup& group, const SizedEvents& events) {
   const std::int64_t revision = events.list.back().kv->mod_revision;
-  std::vector<std::pair<WatchBroadcast*, SizedEvents>> slow;
   for (WatchBroadcast* broadcast : group.broadcasts) {
     // Skip closed streams, and watches that start at a later revision.
     if (broadcast->stream.queue == nullptr || broadcast->next_revision > revision) continue;
-    SizedEvents later;
     const bool starts_later = broadcast->next_revision > events.list.front().kv->mod_revision;
-    if (starts_later) later = events_from(events, broadcast->next_revision);
-    const SizedEvents& own = starts_later ? later : events;
-    if (!offer(*broadcast, own, revision)) slow.emplace_back(broadcast, own);
+    deliveries_.push_back(
+        {broadcast, starts_later ? events_from(events, broadcast->next_revision) : events});
   }
-  // hold() removes a broadcast from its group, so it cannot run in the loop above.
-  for (const auto& [broadcast, own] : slow) {
-    broadcast->next_revision = source_->current_revision() + 1;
-    hold(*broadcast, own, revision);
+}
+
+/// A broadcast whose events do not fit into the queue catches up from history.
+void WatchHub::offer_to_stream(std::span<const Delivery> deliveries) {
+  for (const Delivery& delivery : deliveries) {
+    const EventList& events = delivery.events.list;
+    WatchResponse& response =
+        responses_.emplace_back(delivery.broadcast->response(events.back().kv->mod_revision));
+    response.events = events;
+    response.event_bytes = delivery.events.bytes;
   }
+  deliveries.front().broadcast->stream.queue->offer_live(responses_);
+  for (std::size_t i = 0; i < deliveries.size(); ++i) {
+    WatchBroadcast& broadcast = *deliveries[i].broadcast;
+    if (responses_[i].events.empty()) {
+      events_total_ += deliveries[i].events.list.size() * broadcast.size();
+      continue;
+    }
+    broadcast.next_revision = responses_[i].events.front().kv->mod_revision;
+    fall_behind(broadcast, source_->current_revision());
+  }
+  responses_.clear();
 }
 
 }  // namespace truss::mvcc

@@ -1,54 +1,132 @@
+#include <algorithm>
+#include <utility>
+
 #include "truss/mvcc/burst_budget.h"
 #include "truss/mvcc/watch.h"
 
-/// The queue of one watch stream accepts a response in one of three ways:
-/// 1. A forced response is always accepted.
-/// 2. An ordinary response must stay within `limit_` responses. Its events must also fit into
-///    `room_()` bytes, unless the queue holds no events.
-/// 3. If only the byte limit is exceeded, the events of a live watch can be charged, as a "burst",
-///    to the BurstBudget that all streams share.
+/// The queue of one watch stream accepts responses in three ways:
+/// 1. offer() takes a response without events, or a replayed one that may_replay() has allowed.
+/// 2. offer_live() takes the live events that fit into `room_()` bytes.
+/// 3. Further live events are charged, as a "burst", to the BurstBudget that all streams share.
+///
+/// A batch is what one offer has added. A live batch has one entry for each broadcast, which may
+/// hold several revisions. take() moves such a batch into the heap `merging_`, and returns one
+/// revision at a time. The work per revision is thus done by the stream, and not by the writer.
 namespace truss::mvcc {
 namespace {
 
-std::size_t bytes_of(const EventList& events) {
-  std::size_t bytes = 0;
-  for (const Event& event : events) bytes += event.size_bytes();
-  return bytes;
+/// A client that is reading may have this many times more batches queued. It is then the member
+/// that is busy, which must not make the client's watches fall behind.
+constexpr std::size_t kReadingFactor = 8;
+
+std::int64_t first_revision(const WatchResponse& response) {
+  return response.events.front().kv->mod_revision;
+}
+
+bool has_one_revision(const WatchResponse& response) {
+  return first_revision(response) == response.events.back().kv->mod_revision;
+}
+
+/// Removes the first of several revisions from `response`, and returns it.
+WatchResponse split_first_revision(WatchResponse& response) {
+  WatchResponse first = response;
+  first.revision = first_revision(response);
+  first.event_bytes = 0;
+  std::size_t count = 0;
+  for (; response.events[count].kv->mod_revision == first.revision; ++count)
+    first.event_bytes += response.events[count].size_bytes();
+  first.events = response.events.slice(0, count);
+  response.events = response.events.slice(count, response.events.size() - count);
+  response.event_bytes -= first.event_bytes;
+  return first;
 }
 
 }  // namespace
 
 WatchQueue::~WatchQueue() {
-  for (const Entry& entry : queue_) {
-    if (entry.in_burst) bursts_->release(entry.response.events.begin());
-  }
+  for (const Entry& entry : queue_) release(entry);
+  for (const Entry& entry : merging_) release(entry);
+}
+
+bool WatchQueue::is_full() const {
+  return batches_ / (pacer_ != nullptr && pacer_->keeps_up() ? kReadingFactor : 1) >= limit_;
 }
 
 bool WatchQueue::offer(WatchResponse& response, bool forced) {
-  bool was_empty = false;
-  if (response.event_bytes == 0) response.event_bytes = bytes_of(response.events);
   const std::size_t bytes = response.event_bytes;
-  const std::size_t watches = 1 + response.others.size();
-  {
-    std::lock_guard lock(mutex_);
-    if (!forced && queue_.size() - forced_ >= limit_) return false;
-    const auto hold_as_burst = [&] {
-      std::size_t own = bytes;
-      for (const Entry& entry : queue_) own += entry.in_burst ? entry.response.event_bytes : 0;
-      return own <= bursts_->stream_share() && bursts_->hold(response.events.begin(), bytes);
-    };
-    const bool fits = forced || bytes == 0 || bytes_ == 0 || bytes_ + bytes <= room_();
-    if (fits) {
-      bytes_ += bytes;
-    } else if (!response.was_live || !bursts_ || !hold_as_burst()) {
-      return false;
-    }
-    if (forced) ++forced_;
-    was_empty = queue_.empty();
-    queue_.push_back({std::move(response), forced, !fits});
-  }
-  if (was_empty && wake_) wake_(bytes * watches);
+  const std::size_t output = bytes * (1 + response.others.size());
+  const Source source = bytes > 0 ? Source::kReplay : forced ? Source::kForced : Source::kLive;
+  std::unique_lock lock(mutex_);
+  if (!forced && is_full()) return false;
+  const bool was_empty = queue_.empty() && merging_.empty();
+  push(response, source);
+  queue_.back().ends_batch = source != Source::kForced;
+  if (source != Source::kForced) ++batches_;
+  lock.unlock();
+  if (was_empty && wake_) wake_(output);
   return true;
+}
+
+void WatchQueue::offer_live(std::span<WatchResponse> responses) {
+  std::unique_lock lock(mutex_);
+  if (is_full()) return;
+  const bool was_empty = queue_.empty() && merging_.empty();
+  const std::size_t room = room_();
+  std::size_t output = 0;
+  std::size_t accepted = 0;
+  for (WatchResponse& response : responses) {
+    const std::size_t bytes = response.event_bytes;
+    const std::size_t live = bytes_of(Source::kLive);
+    Source source = Source::kLive;
+    if (live + sizeof(Entry) + bytes > room && (live > 0 || bursts_ != nullptr)) {
+      const std::size_t own = bytes_of(Source::kBurst);
+      if (bursts_ == nullptr || (own > 0 && own + bytes > bursts_->stream_share()) ||
+          !bursts_->hold(response.events.begin(), bytes)) {
+        continue;
+      }
+      source = Source::kBurst;
+    }
+    output += bytes * (1 + response.others.size());
+    ++accepted;
+    push(response, source);
+  }
+  if (accepted == 0) return;
+  queue_.back().ends_batch = true;
+  ++batches_;
+  lock.unlock();
+  if (pacer_ != nullptr) pacer_->on_live(accepted * sizeof(Entry));
+  if (was_empty && wake_) wake_(output);
+}
+
+void WatchQueue::push(WatchResponse& response, Source source) {
+  const std::size_t bytes = sizeof(Entry) + response.event_bytes;
+  const void* const events = response.events.begin();
+  bytes_of(source) += bytes;
+  events_ += response.events.size() * (1 + response.others.size());
+  queue_.push_back({std::exchange(response, {}), events, bytes, next_order_++, source});
+}
+
+void WatchQueue::release(const Entry& entry) {
+  bytes_of(entry.source) -= entry.bytes;
+  if (entry.source == Source::kBurst) bursts_->release(entry.events);
+  if (entry.ends_batch) --batches_;
+}
+
+bool WatchQueue::may_replay() {
+  std::unique_lock lock(mutex_);
+  const std::size_t replayed = bytes_of(Source::kReplay);
+  const bool has_room = !is_full() && (replayed == 0 || replayed < room_());
+  // This is set first, so a stream that makes room meanwhile cannot miss it.
+  is_held_back_ = true;
+  lock.unlock();
+  if (!has_room || (pacer_ != nullptr && !pacer_->may_replay(replayed > 0))) return false;
+  is_held_back_ = false;
+  return true;
+}
+
+void WatchQueue::end_replay(std::size_t bytes, Duration time) {
+  replay_time_ += time.count();
+  if (pacer_ != nullptr) pacer_->on_replayed(bytes);
 }
 
 std::size_t WatchQueue::batch_bytes() const {
@@ -57,23 +135,63 @@ std::size_t WatchQueue::batch_bytes() const {
 }
 
 std::optional<WatchResponse> WatchQueue::take() {
-  std::lock_guard lock(mutex_);
-  if (queue_.empty()) return std::nullopt;
-  Entry& entry = queue_.front();
-  if (entry.forced) --forced_;
-  if (entry.in_burst) {
-    bursts_->release(entry.response.events.begin());
-  } else {
-    bytes_ -= entry.response.event_bytes;
-  }
-  std::optional<WatchResponse> out(std::move(entry.response));
-  queue_.pop_front();
+  const std::lock_guard lock(mutex_);
+  if (merging_.empty() && queue_.empty()) return std::nullopt;
+  WatchResponse out = merging_.empty() ? take_from_queue() : take_next_revision();
+  events_ -= out.events.size() * (1 + out.others.size());
   return out;
 }
 
+WatchResponse WatchQueue::take_from_queue() {
+  Entry& first = queue_.front();
+  const bool is_live = first.source != Source::kReplay && !first.response.events.empty();
+  if (!is_live || (first.ends_batch && has_one_revision(first.response))) {
+    release(first);
+    WatchResponse out = std::move(first.response);
+    queue_.pop_front();
+    return out;
+  }
+  do {
+    merging_.push_back(std::move(queue_.front()));
+    queue_.pop_front();
+  } while (!merging_.back().ends_batch);
+  std::ranges::make_heap(merging_, is_later);
+  return take_next_revision();
+}
+
+WatchResponse WatchQueue::take_next_revision() {
+  std::ranges::pop_heap(merging_, is_later);
+  Entry& entry = merging_.back();
+  if (!has_one_revision(entry.response)) {
+    WatchResponse out = split_first_revision(entry.response);
+    std::ranges::push_heap(merging_, is_later);
+    return out;
+  }
+  release(entry);
+  WatchResponse out = std::move(entry.response);
+  merging_.pop_back();
+  if (merging_.empty() && merging_.capacity() > 1) merging_.shrink_to_fit();
+  return out;
+}
+
+bool WatchQueue::is_later(const Entry& a, const Entry& b) {
+  return std::pair(first_revision(a.response), a.order) >
+         std::pair(first_revision(b.response), b.order);
+}
+
 std::size_t WatchQueue::size() const {
-  std::lock_guard lock(mutex_);
-  return queue_.size();
+  const std::lock_guard lock(mutex_);
+  return queue_.size() + merging_.size();
+}
+
+std::size_t WatchQueue::acknowledgments() const {
+  const std::lock_guard lock(mutex_);
+  return bytes_[static_cast<std::size_t>(Source::kForced)] / sizeof(Entry);
+}
+
+std::size_t WatchQueue::events() const {
+  const std::lock_guard lock(mutex_);
+  return events_;
 }
 
 }  // namespace truss::mvcc

@@ -17,10 +17,17 @@ constexpr std::size_t kMaxRevisionsBatch = 1000;  // distinct revisions of one r
 /// A record, a matching target and kBytesPerWork bytes of an event each count as one unit of work.
 constexpr std::size_t kWorkPerSlice = 2000;
 constexpr std::size_t kBytesPerWork = 256;
-/// These bound the memory of one pass, whatever the number of its targets. The pass also holds one
-/// event for each record of its last revision.
-constexpr std::size_t kMaxPassEvents = 64 << 10;
-constexpr std::size_t kMaxPassBytes = 4 * WatchQueue::kMaxResponseBytes;
+/// A pass holds as much as this many responses, whatever the number of its targets. It also holds
+/// one event for each record of its last revision.
+constexpr std::size_t kResponsesPerPass = 4;
+constexpr std::size_t kMinPassBytes = 256 << 10;
+constexpr std::size_t kPassBytesPerEvent = 256;
+/// A smaller record is cheaper to copy than to look up.
+constexpr std::size_t kMinSharedRecordBytes = 4 << 10;
+
+std::pair<std::int64_t, std::size_t> identity_of(std::int64_t revision, ByteView key) {
+  return {revision, std::hash<ByteView>()(key)};
+}
 
 }  // namespace
 
@@ -37,8 +44,31 @@ Result<Event> make_event(const ReadView::Record& record) {
   return event;
 }
 
-WatchReplay::WatchReplay(std::vector<WatchBroadcast*> picked, std::int64_t current)
-    : last_(current), broadcasts_(std::ssize(picked)) {
+Result<Event> ReplayedValues::event_of(const ReadView::Record& record) const {
+  if (record.value.size() < kMinSharedRecordBytes || !record.owner.empty())
+    return make_event(record);
+  TRUSS_ASSIGN(const auto kv, schema::decode_key_value(record.value));
+  const auto known = events_.find(identity_of(record.revision.main, kv.key));
+  const auto event = known != events_.end() ? known->second.lock() : nullptr;
+  return event != nullptr && event->kv.record == record.value ? *event : make_event(record);
+}
+
+/// The oldest holder of a value is remembered, because it is the most likely one to have stalled.
+void ReplayedValues::add(const EventList& events) {
+  for (std::size_t i = 0; i < events.size(); ++i) {
+    const KeyValue& kv = events[i].kv;
+    if (kv.record.size() < kMinSharedRecordBytes) continue;
+    std::weak_ptr<const Event>& known = events_[identity_of(kv->mod_revision, kv->key)];
+    if (known.expired()) known = events.item(i);
+  }
+  if (events_.size() < prune_at_) return;
+  std::erase_if(events_, [](const auto& entry) { return entry.second.expired(); });
+  prune_at_ = std::max<std::size_t>(64, 2 * events_.size());
+}
+
+WatchReplay::WatchReplay(std::vector<WatchBroadcast*> picked, std::int64_t current,
+                         ReplayedValues& values)
+    : values_(values), last_(current), broadcasts_(std::ssize(picked)) {
   std::ranges::sort(picked, [](const WatchBroadcast* a, const WatchBroadcast* b) {
     return std::tie(a->next_revision, a->filter, a->serial) <
            std::tie(b->next_revision, b->filter, b->serial);
@@ -55,8 +85,11 @@ WatchReplay::WatchReplay(std::vector<WatchBroadcast*> picked, std::int64_t curre
     target.serials.push_back(broadcast->serial);
     target.max_bytes = std::min(target.max_bytes, broadcast->stream.queue->batch_bytes());
   }
-  for (Target& target : targets_)
+  for (Target& target : targets_) {
     by_key_.at(target.filter.key, target.filter.end).push_back(&target);
+    max_bytes_ = std::max({max_bytes_, kMinPassBytes, kResponsesPerPass * target.max_bytes});
+  }
+  max_events_ = max_bytes_ / kPassBytesPerEvent;
   position_ = {std::clamp<std::int64_t>(starts_.front(), 0, current + 1), 0};
 }
 
@@ -64,7 +97,10 @@ Result<bool> WatchReplay::run_slice(ReadView& view) {
   work_ = 0;
   TRUSS_ASSIGN(const bool is_complete, scan(view));
   if (!is_complete) return false;
-  for (Target& target : targets_) target.result = SizedEvents(std::move(target.events));
+  for (Target& target : targets_) {
+    target.result = SizedEvents(std::move(target.events));
+    values_.add(target.result.list);
+  }
   return true;
 }
 
@@ -105,7 +141,7 @@ Result<> WatchReplay::see(const ReadView::Record& record) {
     work_ += matches.size();
     for (Target* target : matches) {
       if (target->full || record.revision.main < target->from) continue;
-      if (!event) event = make_event(record);
+      if (!event) event = values_.event_of(record);
       if (*event) take(*target, **event);
     }
   });
@@ -120,7 +156,8 @@ void WatchReplay::take(Target& target, const Event& event) {
   if (!target.filter.wants(event)) return;
   const std::int64_t revision = event.kv->mod_revision;
   if (target.events.empty() || revision != target.events.back().kv->mod_revision) {
-    if (target.revisions == kMaxRevisionsBatch || target.bytes >= target.max_bytes) {
+    if (target.revisions == kMaxRevisionsBatch ||
+        (target.revisions > 0 && target.bytes >= target.max_bytes)) {
       return stop_at(target, revision);
     }
     ++target.revisions;
@@ -128,7 +165,7 @@ void WatchReplay::take(Target& target, const Event& event) {
   target.bytes += event.size_bytes();
   if (target.bytes > target.max_bytes && target.revisions > 1) return stop_at(target, revision);
   target.events.push_back(event);
-  const bool is_large = ++events_ > kMaxPassEvents || bytes_ > kMaxPassBytes;
+  const bool is_large = ++events_ > max_events_ || bytes_ > max_bytes_;
   if (is_large && targets_.size() > 1) limit_memory(revision);
 }
 
@@ -154,7 +191,7 @@ void WatchReplay::limit_memory(std::int64_t revision) {
   // `position_.sub` counts the records read of this revision, and each may add one event beyond the
   // limit. More events mean that overlapping targets hold copies of them. The largest target then
   // leaves this revision to a later pass.
-  if (events_ <= kMaxPassEvents + static_cast<std::size_t>(position_.sub)) return;
+  if (events_ <= max_events_ + static_cast<std::size_t>(position_.sub)) return;
   const auto size = [](const Target& target) { return target.full ? 0 : target.events.size(); };
   Target& largest = *std::ranges::max_element(targets_, {}, size);
   stop_at(largest, revision);

@@ -1,6 +1,8 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
+#include <memory>
 #include <optional>
 #include <span>
 #include <vector>
@@ -13,6 +15,20 @@ namespace truss::mvcc {
 
 /// Returns a record of the bucket `key` as an event. Errors: kCorruption.
 Result<Event> make_event(const ReadView::Record& record);
+
+/// Finds the large values that earlier replays have read and that streams still hold, so that all
+/// replays share one copy. It keeps no value alive. Thread: the hub's executor.
+class ReplayedValues {
+ public:
+  /// Like make_event(), but it shares the record if possible.
+  Result<Event> event_of(const ReadView::Record& record) const;
+  void add(const EventList& events);
+
+ private:
+  /// By revision and the hash of the key.
+  std::map<std::pair<std::int64_t, std::size_t>, std::weak_ptr<const Event>> events_;
+  std::size_t prune_at_ = 64;
+};
 
 /// One pass over the history, which collects one response for each of some broadcasts. A broadcast
 /// is the identical watches of one stream. The pass runs in slices, and keeps copies of what it
@@ -36,7 +52,7 @@ class WatchReplay {
   };
 
   /// The pass ends with the revision `current`, or earlier if it has collected many events.
-  WatchReplay(std::vector<WatchBroadcast*> picked, std::int64_t current);
+  WatchReplay(std::vector<WatchBroadcast*> picked, std::int64_t current, ReplayedValues& values);
 
   /// Continues for well under a millisecond. `view` must hold the records from position() on.
   /// Returns whether the pass is complete. Errors: kCorruption.
@@ -61,6 +77,7 @@ class WatchReplay {
   void limit_memory(std::int64_t revision);
   bool is_sated_at(std::int64_t revision);
 
+  ReplayedValues& values_;
   std::int64_t last_;  ///< the revision with which the pass ends
   const std::int64_t broadcasts_;
   Duration time_{0};
@@ -70,9 +87,11 @@ class WatchReplay {
   std::size_t begun_ = 0;             ///< the number of `starts_` that the scan has reached
   std::size_t full_ = 0;              ///< the number of full targets
   Revision position_;
-  std::size_t events_ = 0;  ///< the events that all targets hold
-  std::size_t bytes_ = 0;   ///< the size of the records of those events
-  std::size_t work_ = 0;    ///< the work done in the current slice
+  std::size_t max_bytes_ = 0;   ///< of `bytes_`
+  std::size_t max_events_ = 0;  ///< of `events_`
+  std::size_t events_ = 0;      ///< the events that all targets hold
+  std::size_t bytes_ = 0;       ///< the size of the records of those events
+  std::size_t work_ = 0;        ///< the work done in the current slice
   std::uint64_t records_read_ = 0;
 };
 

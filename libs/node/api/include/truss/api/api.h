@@ -68,6 +68,8 @@ struct Options {
   /// Returns the bytes above which large requests are rejected, or 0 if they never are. If the
   /// function is empty, that is `memory_limit`. It is called at most once per second.
   std::function<std::uint64_t()> hard_memory_limit;
+  /// Measures the memory of the process. If the function is empty, that is anonymous_memory().
+  std::function<std::uint64_t()> memory_used;
   bool client_fairness = true;    ///< serve clients fairly by cost, instead of in order of arrival
   std::size_t watch_threads = 1;  ///< that encode events; streams are dealt out to them in turn
   std::size_t read_threads = 1;   ///< how many CPUs the reads of each cost class may use

@@ -86,6 +86,8 @@ class GrpcOutBody {
   bool empty() const { return size_bytes_ == 0; }
   /// The number of pushes that are not yet written completely.
   std::size_t entries() const { return queue_.size() - head_; }
+  /// Identifies the bytes of the last message, which other streams may share. Null if empty.
+  const void* last_buffer() const { return empty() ? nullptr : queue_.back().tail().data(); }
   /// Appends exactly `count` <= size_bytes() bytes to `out` and forgets them.
   void write(std::size_t count, std::string& out);
   void clear();

@@ -19,7 +19,7 @@
 
 namespace truss::net {
 
-class ClientMemory;
+class MemoryAccount;
 
 /// What a listener takes. kBoth tells HTTP/2 from HTTP/1.x by the first bytes, and there gRPC from
 /// plain HTTP by each request. kHttpOnly takes HTTP/2 where TLS agreed on it.
@@ -110,9 +110,6 @@ struct ServerOptions {
   /// As `max_buffered_request_bytes`, of all connections together. The first 64 KiB of each don't
   /// count, so small requests are served whatever others hold.
   std::size_t max_unfinished_request_bytes = 1u << 30;
-  /// Whether the process has memory for so many bytes more. Asked on the net threads while
-  /// unfinished requests hold more than 16 MiB; null: it has.
-  std::function<bool(std::size_t bytes)> has_memory = nullptr;
   /// Connections that would take one of the process' last so many descriptors are closed on accept.
   std::size_t reserved_descriptors = 0;
 };
@@ -141,9 +138,9 @@ class Server {
   void add_stream(std::string path, StreamFactory factory);
   void add_http(HttpRoute route);
   void set_http_filter(HttpFilter filter);
-  /// Charges connections and HTTP/2 streams to their clients, and rejects those that `memory` does
-  /// not accept. Call it before start().
-  void set_client_memory(std::shared_ptr<ClientMemory> memory);
+  /// Charges connections, calls and streams to their clients, and lets `account` drop the backlogs
+  /// of clients that do not read. Call it before start().
+  void set_memory_account(std::shared_ptr<MemoryAccount> account);
   /// Instead of ServerOptions::grpc_dialect, for who learns it late. Before start().
   void set_grpc_dialect(GrpcDialect dialect);
   /// Status that sends `/a//b` to `/a/b` and `/tree` to `/tree/`: 301 (default) or 307. Before

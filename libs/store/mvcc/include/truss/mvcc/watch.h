@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <atomic>
 #include <cstdint>
 #include <deque>
@@ -7,6 +8,7 @@
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -38,21 +40,32 @@ class SharedList {
  public:
   SharedList() = default;
   SharedList(std::vector<Item> items)  // NOLINT: a list of them
-      : items_(std::make_shared<const std::vector<Item>>(std::move(items))) {}
+      : size_(items.size()) {
+    const auto all = std::make_shared<const std::vector<Item>>(std::move(items));
+    first_ = std::shared_ptr<const Item>(all, all->data());
+  }
 
   bool empty() const { return size() == 0; }
-  std::size_t size() const { return items_ == nullptr ? 0 : items_->size(); }
-  const Item& operator[](std::size_t index) const { return (*items_)[index]; }
-  const Item& front() const { return items_->front(); }
-  const Item& back() const { return items_->back(); }
-  const Item* begin() const { return items_ == nullptr ? nullptr : items_->data(); }
+  std::size_t size() const { return first_ == nullptr ? 0 : size_; }
+  const Item& operator[](std::size_t index) const { return begin()[index]; }
+  const Item& front() const { return *begin(); }
+  const Item& back() const { return begin()[size_ - 1]; }
+  const Item* begin() const { return first_.get(); }
   const Item* end() const { return begin() + size(); }
-  /// True if both are copies of one list.
-  bool shares(const SharedList& other) const { return items_ == other.items_; }
   std::vector<Item> copy() const { return {begin(), end()}; }
+  /// Returns `count` items from the index `first` on, without copying them.
+  SharedList slice(std::size_t first, std::size_t count) const {
+    SharedList part;
+    part.first_ = item(first);
+    part.size_ = count;
+    return part;
+  }
+  /// Returns a pointer that keeps the whole list alive.
+  std::shared_ptr<const Item> item(std::size_t index) const { return {first_, begin() + index}; }
 
  private:
-  std::shared_ptr<const std::vector<Item>> items_;
+  std::shared_ptr<const Item> first_;
+  std::size_t size_ = 0;
 };
 
 using EventList = SharedList<Event>;
@@ -70,19 +83,33 @@ struct WatchResponse {
   std::string cancel_reason;
   bool corrupt = false;  ///< the watch was canceled because this member could not read its history
   EventList events;      ///< by (main, sub); a main revision is never split
-  /// The total Event::size_bytes() when it was queued. If it is 0, WatchQueue::offer() computes it.
-  std::size_t event_bytes = 0;
+  std::size_t event_bytes = 0;  ///< the total Event::size_bytes()
 
   bool prev_kv = false;          ///< of the watcher
   bool fragment = false;         ///< of the watcher: this response may be split
   bool progress_notify = false;  ///< of the watcher
-  bool was_live = false;         ///< the watcher is live, or was and is only just behind
 };
 
-/// What waits to be sent on one client stream: at most `limit` responses, as in etcd, in addition
-/// to forced ones. Those that are for several watches alike count once. Their events may take
-/// `room()` bytes. Live watches may exceed that within a BurstBudget, because a
-/// compaction cancels a watch whose events are not queued. Thread: any.
+/// Lets the sender of a stream decide when its watches may read history. The hub calls these
+/// functions under its lock, so they must not block.
+class WatchPacer {
+ public:
+  virtual ~WatchPacer() = default;
+  /// Whether the client takes what is sent to it, and memory is plentiful.
+  virtual bool keeps_up() const = 0;
+  /// Whether another response may be read. `has_replayed` says that an earlier one is still queued.
+  virtual bool may_replay(bool has_replayed) = 0;
+  /// Reports that a replay has read `bytes` of events for the stream, which may be 0.
+  virtual void on_replayed(std::size_t bytes) = 0;
+  /// Reports that live events take `bytes` in the queue, in addition to what all streams share.
+  virtual void on_live(std::size_t bytes) = 0;
+};
+
+/// What waits to be sent on one client stream: about `limit` batches, in addition to forced
+/// responses. A batch is a replayed response, or the live events of revisions that were applied
+/// together. Live and replayed events may each take `room()` bytes. Live ones may exceed that
+/// within a BurstBudget, because a compaction cancels a watch whose events are not queued. Thread:
+/// any.
 class WatchQueue {
  public:
   using Wake = std::function<void(std::size_t bytes)>;
@@ -93,55 +120,91 @@ class WatchQueue {
   /// the default message limit of gRPC clients, which is 4 MiB.
   static constexpr std::size_t kMaxResponseBytes = (4u << 20) - 1024;
   /// `wake` runs on the offering thread when the queue stops being empty, with the bytes of the
-  /// events times the number of their watches; it must only post. `room` must not block.
+  /// events times the number of their watches; it must only post. `room` must not block. `pacer`
+  /// may be null, and must outlive the WatchStream.
   explicit WatchQueue(
       Wake wake, std::size_t limit = kLimit, Room room = [] { return kRoom; },
-      std::shared_ptr<BurstBudget> bursts = nullptr)
-      : wake_(std::move(wake)), limit_(limit), room_(std::move(room)), bursts_(std::move(bursts)) {}
+      std::shared_ptr<BurstBudget> bursts = nullptr, WatchPacer* pacer = nullptr)
+      : wake_(std::move(wake)),
+        limit_(limit),
+        room_(std::move(room)),
+        bursts_(std::move(bursts)),
+        pacer_(pacer) {}
   WatchQueue(const WatchQueue&) = delete;
   WatchQueue& operator=(const WatchQueue&) = delete;
   ~WatchQueue();
-  /// Moves from the response and returns true; or, if the queue is full and it is not `forced`,
-  /// leaves it untouched: the hub offers it again, in order. Acknowledgements of create and cancel
-  /// are forced.
+
+  /// Moves from the response and returns true, unless the queue is full and the response is not
+  /// `forced`. Acknowledgments of create and cancel are forced, and so are replayed events.
   bool offer(WatchResponse& response, bool forced);
+  /// Adds one batch of live events. It clears the responses that fit, and leaves the others.
+  void offer_live(std::span<WatchResponse> responses);
+  /// Whether the hub may read history for this stream now.
+  bool may_replay();
+  /// Whether may_replay() has last returned false; see WatchStream::resume_replays().
+  bool is_held_back() const { return is_held_back_; }
+  void clear_held_back() { is_held_back_ = false; }
   /// How many bytes of missed events one response may hold.
   std::size_t batch_bytes() const;
-  /// The oldest response, nullopt if none. What several watches get alike comes once, with
-  /// `others`.
-  std::optional<WatchResponse> take();
-  std::size_t size() const;
-
-  /// Adds to the time that reading history has taken for this stream.
-  void add_replay_time(Duration time) { replay_time_ += time.count(); }
-  /// Returns the time that was added since the last call.
+  /// Reports that reading history has found `bytes` of events for this stream, and has taken
+  /// `time`.
+  void end_replay(std::size_t bytes, Duration time);
+  /// Returns the time of the replays since the last call.
   Duration take_replay_time() { return Duration(replay_time_.exchange(0)); }
 
+  /// Returns the oldest response, or nullopt if there is none. A live response has one revision,
+  /// and live responses come in the order of their revisions. What several watches get alike comes
+  /// once, with `others`.
+  std::optional<WatchResponse> take();
+  /// Returns the number of entries, each of which is at least one response.
+  std::size_t size() const;
+  /// Returns the number of forced responses without events.
+  std::size_t acknowledgments() const;
+  /// Returns the number of events, each counted once for each of its watches.
+  std::size_t events() const;
+
  private:
+  enum class Source : std::uint8_t { kForced, kLive, kBurst, kReplay };
   struct Entry {
     WatchResponse response;
-    bool forced = false;
-    bool in_burst = false;  ///< its events count toward `bursts_` instead of `bytes_`
+    const void* events;  ///< its key in `bursts_`
+    std::size_t bytes;
+    std::uint64_t order;
+    Source source;
+    bool ends_batch = false;
   };
+
+  // These functions require `mutex_`.
+  std::size_t& bytes_of(Source source) { return bytes_[static_cast<std::size_t>(source)]; }
+  bool is_full() const;
+  void push(WatchResponse& response, Source source);
+  void release(const Entry& entry);
+  WatchResponse take_from_queue();
+  WatchResponse take_next_revision();
+  static bool is_later(const Entry& a, const Entry& b);
 
   Wake wake_;
   const std::size_t limit_;
   const Room room_;
   const std::shared_ptr<BurstBudget> bursts_;
+  WatchPacer* const pacer_;
   std::atomic<Duration::rep> replay_time_{0};
+  std::atomic<bool> is_held_back_{false};
   mutable std::mutex mutex_;
   std::deque<Entry> queue_;
-  std::size_t forced_ = 0;
-  std::size_t bytes_ = 0;  ///< of the events in it
+  std::vector<Entry> merging_;          ///< a heap of the live batch that is being taken
+  std::array<std::size_t, 4> bytes_{};  ///< by Source
+  std::size_t batches_ = 0;
+  std::size_t events_ = 0;
+  std::uint64_t next_order_ = 0;
 };
 
 /// The watches of one client stream.
 ///
-/// Every response with events has all events of each of its main revisions (never splits one).
-/// Live: one response for the revisions that were applied together. Replay from history: up to 1000
-/// distinct revisions a response. A watch whose queue is full becomes a victim: nothing is lost, it
-/// is offered again every 10 ms, and then caught up from history. Thread: any, one at a time (the
-/// queue is called from others).
+/// A response with events has all events of each of its revisions. A live watch gets one response
+/// per revision. A watch whose events do not fit into the queue falls behind and loses nothing: it
+/// catches up from history, with up to 1000 revisions in a response, once the queue has room.
+/// Thread: any, one at a time (the queue is called from others).
 class WatchStream {
  public:
   WatchStream(std::shared_ptr<WatchHub> hub, std::uint64_t id) : hub_(std::move(hub)), id_(id) {}
@@ -169,7 +232,14 @@ class WatchStream {
   /// Errors: kCorruption.
   Result<std::optional<WatchResponse>> fill_and_split(
       WatchResponse& response, std::size_t max_bytes = WatchQueue::kMaxResponseBytes);
+  /// Continues the replays that the queue has held back, which the hub otherwise retries every 10
+  /// ms. Returns whether any watch of the stream is behind.
+  bool resume_replays();
   std::size_t size() const;
+  /// Returns the memory of the stream's watches, in bytes.
+  std::size_t memory_bytes() const;
+  /// Returns the most that a watch for `request` adds to memory_bytes().
+  static std::size_t memory_bytes_of(const WatchRequest& request);
 
  private:
   std::shared_ptr<WatchHub> hub_;
@@ -180,9 +250,9 @@ class WatchStream {
 struct WatchStats {
   std::uint64_t streams = 0;
   std::uint64_t watchers = 0;
-  std::uint64_t slow_watchers = 0;     ///< unsynced and victims
+  std::uint64_t slow_watchers = 0;     ///< that are behind
   std::uint64_t events_total = 0;      ///< offered and taken
-  std::uint64_t pending_events = 0;    ///< in victims
+  std::uint64_t pending_events = 0;    ///< queued for the streams that are full
   std::uint64_t records_replayed = 0;  ///< read for watchers that were behind
 };
 

@@ -1,4 +1,4 @@
-#include "truss/common/memory_ceiling.h"
+#include "truss/common/memory_meter.h"
 
 #include <unistd.h>
 
@@ -10,8 +10,6 @@
 
 namespace truss {
 namespace {
-
-constexpr Duration kSampleInterval = std::chrono::milliseconds(100);
 
 std::uint64_t saturating_minus(std::uint64_t a, std::uint64_t b) { return a > b ? a - b : 0; }
 
@@ -30,22 +28,6 @@ std::string read_proc_file(const char* path) {
 }
 
 }  // namespace
-
-/// The use is the exact size of the SharedBytes buffers, plus a sample of all other memory
-/// (`rest_`).
-std::uint64_t MemoryCeiling::room() {
-  look();
-  return saturating_minus(limit_, rest_.load(std::memory_order_relaxed) + shared_bytes_in_use());
-}
-
-/// Samples the memory use. One thread takes the sample while the others use the previous value.
-void MemoryCeiling::look() {
-  const std::unique_lock lock(mutex_, std::try_to_lock);
-  const MonoTime now = clock_.now();
-  if (!lock || now < next_look_) return;
-  next_look_ = now + kSampleInterval;
-  rest_.store(saturating_minus(held_(), shared_bytes_in_use()), std::memory_order_relaxed);
-}
 
 std::uint64_t MemoryMeter::anonymous_bytes() {
   std::istringstream statm(read_("/proc/self/statm"));

@@ -1,0 +1,119 @@
+#pragma once
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <mutex>
+#include <string>
+
+#include "truss/common/bytes.h"
+#include "truss/mvcc/burst_budget.h"
+#include "truss/mvcc/watch.h"
+#include "truss/net/memory_account.h"
+
+namespace truss::api {
+
+/// What all watch streams of a member share. Thread: any.
+class WatchBuffers {
+ public:
+  /// An encoding stays known while a stream holds such a pointer to it.
+  using Encoding = std::shared_ptr<const SharedBytes>;
+
+  explicit WatchBuffers(net::MemoryAccount& account);
+
+  net::MemoryAccount& account() const { return account_; }
+  const std::shared_ptr<mvcc::BurstBudget>& bursts() const { return bursts_; }
+  /// Returns how many bytes of events one stream may queue, and how many one replay may read.
+  std::size_t queue_bytes() const;
+  /// Returns how many encoded bytes one stream may have unsent.
+  std::size_t unsent_bytes() const;
+  /// The number of streams that wait for their clients. A stream may outlive this object.
+  using Count = std::shared_ptr<std::atomic<std::ptrdiff_t>>;
+  const Count& backlogged() const { return backlogged_; }
+
+  /// Returns a name that is equal for all lists of the same events, wherever they were read. It is
+  /// empty if the events are too small to be worth sharing.
+  static std::string name_of(const mvcc::WatchResponse& response);
+  /// Returns null unless a stream holds an encoding of the events with this name.
+  Encoding find(const std::string& name);
+  Encoding add(std::string name, SharedBytes bytes);
+
+ private:
+  std::size_t share_of(std::size_t total) const;
+
+  net::MemoryAccount& account_;
+  const std::shared_ptr<mvcc::BurstBudget> bursts_;
+  const Count backlogged_ = std::make_shared<std::atomic<std::ptrdiff_t>>(0);
+  std::mutex mutex_;  // guards the next two
+  std::map<std::string, std::weak_ptr<const SharedBytes>> encodings_;
+  std::size_t prune_at_ = 64;
+};
+
+/// The memory of one watch stream's events.
+///
+/// While memory is short, a stream needs a grant before it reads history, and it reads only when
+/// its client has taken the previous response. A large encoding always needs a grant. A stream has
+/// one grant at a time, which passes through the values of State in order.
+///
+/// Thread: any. The hub calls the functions of WatchPacer, and the stream's slices call the others.
+class WatchMemory final : public mvcc::WatchPacer {
+ public:
+  /// Makes the stream run a slice. It must not call this object.
+  using Wake = std::function<void()>;
+
+  /// `owner` must own this object, and destroy it only after the stream's mvcc::WatchStream.
+  WatchMemory(WatchBuffers& buffers, std::size_t connection, std::weak_ptr<void> owner, Wake wake)
+      : buffers_(buffers),
+        connection_(connection),
+        owner_(std::move(owner)),
+        wake_(std::move(wake)) {}
+  WatchMemory(const WatchMemory&) = delete;
+  WatchMemory& operator=(const WatchMemory&) = delete;
+  ~WatchMemory() override;
+
+  WatchBuffers& buffers() const { return buffers_; }
+  /// Returns the most that reading one response from history is assumed to need.
+  std::size_t replay_bytes() const;
+  /// Whether `bytes` may be allocated for the next response. If not, the stream is woken later.
+  bool may_encode(std::size_t bytes);
+  /// Reports that a response was passed to the connection, for which `bytes` were allocated.
+  void on_encoded(std::size_t bytes);
+  /// Reports how much the stream has sent, and how much of that is unsent. It ends the grant of a
+  /// response that the client has taken.
+  void update(std::uint64_t sent_bytes, std::size_t unsent_bytes, bool has_room);
+  /// Whether the stream holds a grant for a response that it has not encoded.
+  bool has_unused_grant() const { return state_ == State::kGranted || state_ == State::kInUse; }
+  bool is_waiting() const { return state_ == State::kWaiting; }
+  /// Ends such a grant, unless events have been read with it.
+  void end_unused_grant();
+
+  bool keeps_up() const override { return has_room_ && !buffers_.account().is_short(); }
+  bool may_replay(bool has_replayed) override;
+  void on_replayed(std::size_t bytes) override;
+  void on_live(std::size_t bytes) override { buffers_.account().note(bytes); }
+
+ private:
+  enum class State : std::uint8_t { kNone, kWaiting, kGranted, kInUse, kSent };
+
+  // These functions require `mutex_`.
+  bool claim(std::size_t bytes);
+  void end_grant();
+
+  WatchBuffers& buffers_;
+  const WatchBuffers::Count backlogged_ = buffers_.backlogged();
+  const std::size_t connection_;
+  const std::weak_ptr<void> owner_;
+  const Wake wake_;
+  std::atomic<bool> has_room_{true};
+  std::atomic<bool> is_reading_{false};
+  bool is_backlogged_ = false;  ///< used only by slices
+  std::mutex mutex_;            // guards changes of the rest
+  std::atomic<State> state_{State::kNone};
+  net::MemoryAccount::Grant grant_;
+  std::shared_ptr<std::atomic<bool>> gone_;  ///< cancels a waiting claim
+};
+
+}  // namespace truss::api

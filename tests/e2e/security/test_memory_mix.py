@@ -1,0 +1,278 @@
+"""Ordinary clients see no error, and the member stays within its memory limit, whatever other clients do meanwhile.
+
+A seed chooses the limit, the sizes, and the clients that leak, stall or are greedy. TRUSS_SEED is the first seed of the long test.
+"""
+import collections
+import contextlib
+import itertools
+import json
+import os
+import random
+import resource
+import socket
+import struct
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from e2e.security import http2
+from e2e.security.exposure import MIB, NOT_SANITIZED
+from e2e.security.http2 import DATA, END_HEADERS, END_STREAM, HEADERS, PUT, RANGE, WATCH, Http2, data, fields, frame, message
+from e2e.security.plain_http import head
+from e2e.security.protobuf import number, parse, part
+from harness import TIMEOUT, TRUSS, b64
+
+pytestmark = NOT_SANITIZED
+RANGE_STREAM = "/etcdserverpb.KV/RangeStream"
+CANCEL = struct.pack(">I", 8)
+FIRST_SEED = int(os.environ.get("TRUSS_SEED", "100"))
+LIMITS_MIB = [64, 128, 256, 512, 1024]
+HISTORY = 150  # This many large values are stored, each in its own revision.
+
+
+class Client(Http2):
+    """A connection that queues the messages of each stream."""
+
+    def __init__(self, link):
+        self.messages, self.partial = collections.defaultdict(collections.deque), collections.defaultdict(bytearray)
+        super().__init__(link)
+
+    def _record(self, kind, flags, stream, content):
+        if kind == DATA and content:
+            self.send(frame(http2.WINDOW_UPDATE, 0, 0, struct.pack(">I", len(content))))
+            partial = self.partial[stream]
+            partial += content
+            while len(partial) >= (end := 5 + int.from_bytes(partial[1:5], "big")):
+                self.messages[stream].append(bytes(partial[5:end]))
+                del partial[:end]
+        super()._record(kind, flags, stream, b"" if kind == DATA else content)
+
+    def start(self, path, request, end=True):
+        self.stream += 2
+        ending = frame(DATA, END_STREAM, self.stream) if end else b""
+        self.send(frame(HEADERS, END_HEADERS, self.stream, fields(path)) + data(self.stream, message(request)) + ending)
+        return self.stream
+
+    def next(self, stream):
+        """Returns the next message, or None if the stream has ended."""
+        self.read_until(lambda: self.messages[stream] or stream in self.ended)
+        return self.messages[stream].popleft() if self.messages[stream] else None
+
+    def must(self, stream):
+        response = self.next(stream)
+        assert response is not None, f"closed: {self.closed}, reset: {self.resets.get(stream)}, trailers: {self.trailers.get(stream)}"
+        return parse(response)
+
+
+def put(key, size):
+    return part(1, key) + part(2, b"v" * size)
+
+
+def prefix(name):
+    return part(1, name + b"/") + part(2, name + b"0")
+
+
+def watch(keys, start=0, previous=False):
+    return part(1, keys + number(3, start) + number(6, previous))
+
+
+def revisions(response):
+    assert not response[4], response[6]
+    return [parse(parse(event)[2][0])[3][0] for event in response[11]]
+
+
+class Mix:
+    """Each method with the argument `rng` is a client, which runs on a thread of its own."""
+
+    def __init__(self, lab, limit, rng):
+        self.lab, self.limit, self.done, self.peak = lab, limit, threading.Event(), 0
+        self.member = lab.member(TRUSS, "--unsafe-no-fsync", f"--memory-limit={limit}", "--quota-backend-bytes=8000000000")
+        self.value_bytes, self.sockets, self.rounds = rng.randrange(200_000, 500_000), [], collections.Counter()
+        loader = self.dial().widen_windows()
+        for index in range(HISTORY):
+            loader.must(loader.start(PUT, put(b"history/%03d" % (index % 100), self.value_bytes)))
+
+    def connect(self, host="127.0.0.1"):
+        link = socket.create_connection((self.member.host, self.member.client_port), TIMEOUT, (host, 0))
+        self.sockets.append(link)
+        return link
+
+    def dial(self, host="127.0.0.1"):
+        return Client(self.connect(host))
+
+    def repeat(self, pause=0.0, most=None):
+        for count in itertools.islice(itertools.count(), most):
+            if self.done.wait(pause):
+                return
+            yield count
+
+    def crowd(self, most):
+        """Scales a number of clients to the limit, as far as descriptors allow."""
+        return min(most * self.limit // (64 * MIB), 2500)
+
+    # The ordinary clients. Each gets a connection that was established before the others began.
+
+    def application(self, rng, client):
+        for _ in self.repeat(0.02):
+            key, size = b"app/%d" % rng.randrange(4), rng.choice([100, 5_000, 100_000, 300_000])
+            client.must(client.start(PUT, put(key, size)))
+            assert len(parse(client.must(client.start(RANGE, part(1, key)))[2][0])[5][0]) == size
+            assert client.must(client.start(rng.choice([RANGE, RANGE_STREAM]), prefix(b"app")))
+            self.rounds["application"] += 1
+
+    def proxy(self, rng, client):
+        """Replaces some of its 1,000 watches, and receives each of its own writes."""
+        stream, watches = client.start(WATCH, watch(prefix(b"proxy")), end=False), collections.deque()
+        client.must(stream)
+        for count in self.repeat(0.02):
+            for index in range(20 if count else 1000):
+                if count:
+                    client.send(data(stream, message(part(2, number(1, watches.popleft())))))
+                    client.must(stream)
+                client.send(data(stream, message(watch(part(1, b"service/%d/%d" % (count, index))))))
+                created = client.must(stream)
+                assert not created[4], created[6]
+                watches.append(created[2][0])
+            written = client.must(client.start(PUT, put(b"proxy/key", rng.choice([10, 200_000]))))
+            assert revisions(client.must(stream)) == parse(written[1][0])[3]
+            self.rounds["proxy"] += 1
+
+    def replayer(self, rng, client):
+        for _ in self.repeat(0.1):
+            first = rng.randrange(HISTORY - 20, HISTORY)
+            stream, received = client.start(WATCH, watch(prefix(b"history"), first, rng.random() < 0.5), end=False), []
+            while received[-1:] != [HISTORY + 1]:
+                received += revisions(client.must(stream))
+            assert received == list(range(first, HISTORY + 2))
+            client.send(frame(http2.RST_STREAM, 0, stream, CANCEL))
+            self.rounds["replayer"] += 1
+
+    def health_check(self, rng, client):
+        for _ in self.repeat(0.1):
+            assert self.member.http("/health").status == 200
+            self.rounds["health_check"] += 1
+
+    # The other clients. They ignore every rejection.
+
+    def leaks_streams(self, rng, host):
+        clients = [self.dial(host).widen_windows() for _ in range(rng.choice([1, 5, 100]))]
+        for count in self.repeat(most=self.limit // 400_000):
+            client = rng.choice(clients)
+            streams = [client.start(WATCH, watch(part(1, b"leak/%d/%d" % (count, index))), end=False) for index in range(50)]
+            client.next(streams[-1])
+
+    def leaks_watches(self, rng, host):
+        client, size = self.dial(host).widen_windows(), rng.choice([1_000, 10_000])
+        stream = client.start(WATCH, b"", end=False)
+        for count in self.repeat(most=self.limit // size // 40):
+            client.send(data(stream, b"".join(message(watch(part(1, b"%0*d" % (size, 20 * count + index)))) for index in range(20))))
+            for _ in range(20):
+                client.next(stream)
+
+    def leaks_connections(self, rng, host):
+        for _ in self.repeat(most=2500):
+            with contextlib.suppress(OSError):
+                self.dial(host).start(WATCH, watch(part(1, b"leak")), end=False)
+
+    def stalls_replays(self, rng, host):
+        is_socket_full, previous = rng.random() < 0.5, rng.random() < 0.5
+        for _ in self.repeat(0.002, self.crowd(300)):
+            client = self.dial(host).widen_windows() if is_socket_full else self.dial(host)
+            client.start(WATCH, watch(prefix(b"history"), rng.randrange(2, HISTORY), previous), end=False)
+
+    def stalls_json_replays(self, rng, host):
+        for _ in self.repeat(0.005, self.crowd(60)):
+            create = {"key": b64("history/"), "range_end": b64("history0"), "start_revision": rng.randrange(2, HISTORY)}
+            body = json.dumps({"create_request": create}).encode()
+            self.connect(host).sendall(head("/v3/watch", {"Content-Length": len(body)}) + body)
+
+    def stalls_live_watches(self, rng, host):
+        count, writer = self.crowd(200), self.dial(host).widen_windows()
+        for index in self.repeat(most=count):
+            self.dial(host).start(WATCH, watch(part(1, b"live/%d" % index)), end=False)
+        for index in self.repeat(most=min(3 * count, 2000)):
+            writer.next(writer.start(PUT, put(b"live/%d" % (index % count), 200_000)))
+
+    def stalls_lists(self, rng, host):
+        clients = [self.dial(host) for _ in range(rng.choice([1, 50]))]
+        for _ in self.repeat(0.005, 300):
+            rng.choice(clients).start(rng.choice([RANGE, RANGE_STREAM]), prefix(b"history") + number(3, rng.choice([1, 10, 100])))
+
+    def stalls_requests(self, rng, host):
+        for _ in self.repeat(0.005, self.crowd(60)):
+            client = self.dial(host)
+            client.send(data(client.open(fields(PUT)), message(put(b"unfinished", 1_000_000))[:-1]))
+
+    def floods_lists(self, rng, host):
+        client = self.dial(host).widen_windows()
+        for _ in self.repeat():
+            for stream in [client.start(RANGE, prefix(b"history") + number(3, rng.randrange(1, 100))) for _ in range(8)]:
+                client.next(stream)
+
+    def floods_puts(self, rng, host):
+        client, size = self.dial(host).widen_windows(), rng.choice([30_000, 1_000_000])
+        for _ in self.repeat(most=10):
+            for stream in [client.start(PUT, put(b"flood", size)) for _ in range(40_000_000 // size)]:
+                client.next(stream)
+
+    def run(self, rng, others, seconds):
+        def run_other(client, seed, delay):
+            own = random.Random(seed)
+            with contextlib.suppress(OSError, ValueError):  # The member or the test may close its connections.
+                if not self.done.wait(delay):
+                    client(own, own.choice(["127.0.0.1", "127.0.0.2"]))
+
+        ordinary = [self.application, self.proxy, self.replayer, self.health_check]
+        with ThreadPoolExecutor(len(ordinary) + len(others)) as pool:
+            results = [pool.submit(client, random.Random(rng.random()), self.dial().widen_windows()) for client in ordinary]
+            try:
+                self.measure_until(lambda: len(self.rounds) == len(ordinary), results)
+                failures = [pool.submit(run_other, getattr(self, name), rng.random(), rng.random() * seconds / 3) for name in others]
+                end = time.monotonic() + seconds
+                self.measure_until(lambda: time.monotonic() > end, results)
+                before = self.rounds.copy()  # Each ordinary client must still make progress.
+                self.measure_until(lambda: len(self.rounds - before) == len(ordinary), results)
+                self.done.set()
+                for result in results:
+                    result.result()
+            finally:
+                self.done.set()
+                for link in list(self.sockets):
+                    with contextlib.suppress(OSError):
+                        link.shutdown(socket.SHUT_RDWR)
+        for link in self.sockets:
+            link.close()
+        for failure in failures:
+            failure.result()
+
+    def measure_until(self, condition, results):
+        while not condition() and not any(result.done() for result in results):
+            self.peak = max(self.peak, self.member.memory("RssAnon"))
+            time.sleep(0.005)
+
+
+OTHERS = [name for name in vars(Mix) if name.startswith(("leaks_", "stalls_", "floods_"))]
+
+
+def check_mix(lab, rng, limit_mib, others, seconds):
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    mix = Mix(lab, limit_mib * MIB, rng)
+    mix.run(rng, others, seconds)
+    metrics = mix.member.metrics()
+    print(f"peak {mix.peak // MIB} of {limit_mib} MiB; {metrics['truss_memory_delayed_requests_total']:.0f} waits, "
+          f"{metrics['truss_memory_rejections_total']:.0f} rejections; {dict(mix.rounds)}; {others}")
+    assert mix.peak < mix.limit
+
+
+def test_one_client_of_each_sort(lab):
+    check_mix(lab, random.Random(1), 64, ["leaks_watches", "stalls_replays", "floods_lists"], 3)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("seed", range(FIRST_SEED, FIRST_SEED + 20))
+def test_seeded_mix(lab, seed):
+    rng = random.Random(seed)
+    others = [rng.choice([name for name in OTHERS if name.startswith(sort)]) for sort in ("leaks_", "stalls_", "floods_", "")]
+    check_mix(lab, rng, LIMITS_MIB[seed % len(LIMITS_MIB)], others, 12)
