@@ -34,6 +34,7 @@ _walctl() {
   --from-rev) return ;;
   --by) COMPREPLY=($(compgen -W 'prefix key operation user' -- "$word")); return ;;
   --duration) return ;;
+  --backup) COMPREPLY=($(compgen -f -- "$word")); return ;;
   --initial-cluster) return ;;
   --name) return ;;
   --initial-cluster-token) return ;;
@@ -57,7 +58,7 @@ _walctl() {
   'walctl fsck') [[ $word == -* ]] || { COMPREPLY=($(compgen -d -- "$word")); return; }
     COMPREPLY=($(compgen -W '--output --write-out --no-progress --wal-dir --help --help-all' -- "$word")) ;;
   'walctl repair') [[ $word == -* ]] || { COMPREPLY=($(compgen -d -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --write-out --no-progress --wal-dir --dry-run --discard-lost --help --help-all' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --wal-dir --dry-run --backup --discard-lost --help --help-all' -- "$word")) ;;
   'walctl survey') [[ $word == -* ]] || { COMPREPLY=($(compgen -d -- "$word")); return; }
     COMPREPLY=($(compgen -W '--output --write-out --no-progress --wal-dir --help --help-all' -- "$word")) ;;
   'walctl reset-members') [[ $word == -* ]] || { COMPREPLY=($(compgen -d -- "$word")); return; }

@@ -42,12 +42,15 @@ std::string without_path(std::string text, const std::vector<std::string>& words
 }
 
 /// Compares what the command prints with NAME.txt and NAME.json. Returns the JSON.
-std::string check_forms(const std::string& name, std::vector<std::string> words) {
+/// Standard error must contain `note`, or be empty if that is.
+std::string check_forms(const std::string& name, std::vector<std::string> words,
+                        const std::string& note = "") {
   const Run text = run(words);
   words.insert(words.end(), {"-o", "json"});
   const Run json = run(words);
   CHECK(text.code == json.code);
-  CHECK(text.err.empty());
+  CHECK(text.err.empty() == note.empty());
+  CHECK(text.err.find(note) != std::string::npos);
   check_golden(name + ".txt", without_path(text.out, words));
   check_golden(name + ".json", without_path(json.out, words));
   return json.out;
@@ -148,8 +151,10 @@ TEST_CASE("golden: the artefacts of real etcd, as text and JSON, with their mani
 TEST_CASE("golden: what happened to a key, and who writes most") {
   const std::string dir = test_support::unpacked("single.tar.xz") + "/s1.etcd";
   check_forms("single-s1.etcd.history", {"history", dir, "key/021"});
-  for (const std::string by : {"prefix", "key", "operation", "user"})
-    check_forms("single-s1.etcd.top-" + by, {"top", "-n", "5", "--by", by, dir});
+  for (const std::string by : {"prefix", "key", "operation", "user"}) {
+    check_forms("single-s1.etcd.top-" + by, {"top", "-n", "5", "--by", by, dir},
+                by == "prefix" || by == "key" ? "both branches of each transaction" : "");
+  }
 }
 
 TEST_CASE("golden: which member of a cluster to go on with") {
