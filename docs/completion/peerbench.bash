@@ -6,12 +6,12 @@ _peerbench() {
   if [ "$word" = '=' ]; then word=; elif [ "$last" = '=' ]; then last=${COMP_WORDS[COMP_CWORD-2]}; fi
   for ((i = 1; i < COMP_CWORD; i++)); do
     case "$path ${COMP_WORDS[i]}" in
+    'peerbench channels') path='peerbench channels' ;;
     'peerbench doctor') path='peerbench doctor' ;;
     'peerbench top') path='peerbench top' ;;
     'peerbench serve') path='peerbench serve' ;;
     'peerbench link') path='peerbench link' ;;
     'peerbench compare') path='peerbench compare' ;;
-    'peerbench channels') path='peerbench channels' ;;
     'peerbench heartbeat') path='peerbench heartbeat' ;;
     'peerbench mix') path='peerbench mix' ;;
     esac
@@ -19,12 +19,24 @@ _peerbench() {
   case "$last" in
   --output | -o) COMPREPLY=($(compgen -W 'text json table' -- "$word")); return ;;
   --write-out | -w) return ;;
-  --data-dir) COMPREPLY=($(compgen -d -- "$word")); return ;;
-  --peers) return ;;
+  --against) COMPREPLY=($(compgen -f -- "$word")); return ;;
+  --scratch) COMPREPLY=($(compgen -d -- "$word")); return ;;
+  --snapshot-rate) return ;;
   --cacert) COMPREPLY=($(compgen -f -- "$word")); return ;;
   --cert) COMPREPLY=($(compgen -f -- "$word")); return ;;
   --key) COMPREPLY=($(compgen -f -- "$word")); return ;;
+  --plot) COMPREPLY=($(compgen -f -- "$word")); return ;;
+  --target) return ;;
+  --rate) return ;;
   --duration) return ;;
+  --warm-up) return ;;
+  --saturation) return ;;
+  --append-bytes) return ;;
+  --sizes) return ;;
+  --snapshot-size) return ;;
+  --snapshots) return ;;
+  --data-dir) COMPREPLY=($(compgen -d -- "$word")); return ;;
+  --peers) return ;;
   --endpoints) return ;;
   --interval) return ;;
   --period) COMPREPLY=($(compgen -W 'minute hour' -- "$word")); return ;;
@@ -34,19 +46,7 @@ _peerbench() {
   --dial-timeout) return ;;
   --command-timeout) return ;;
   --listen) return ;;
-  --snapshot-rate) return ;;
   --database-size) return ;;
-  --rate) return ;;
-  --warm-up) return ;;
-  --saturation) return ;;
-  --append-bytes) return ;;
-  --sizes) return ;;
-  --snapshot-size) return ;;
-  --snapshots) return ;;
-  --plot) COMPREPLY=($(compgen -f -- "$word")); return ;;
-  --against) COMPREPLY=($(compgen -f -- "$word")); return ;;
-  --scratch) COMPREPLY=($(compgen -d -- "$word")); return ;;
-  --target) return ;;
   --remote) return ;;
   --heartbeat-interval) return ;;
   --gaps) return ;;
@@ -55,14 +55,14 @@ _peerbench() {
   --seed) return ;;
   esac
   case "$path" in
-  'peerbench') COMPREPLY=($(compgen -W 'doctor top serve link compare channels heartbeat mix --output --write-out --no-progress --help --help-all' -- "$word")) ;;
+  'peerbench') COMPREPLY=($(compgen -W 'channels doctor top serve link compare heartbeat mix --output --write-out --no-progress --help --help-all' -- "$word")) ;;
+  'peerbench channels') COMPREPLY=($(compgen -W '--output --write-out --no-progress --self --against --scratch --keep-data --tls --snapshot-rate --cacert --cert --key --insecure-skip-tls-verify --plot --target --rate --duration --warm-up --saturation --append-bytes --sizes --snapshot-size --snapshots --limits --help --help-all' -- "$word")) ;;
   'peerbench doctor') COMPREPLY=($(compgen -W '--output --write-out --no-progress --data-dir --peers --cacert --cert --key --insecure-skip-tls-verify --duration --help --help-all' -- "$word")) ;;
   'peerbench top') COMPREPLY=($(compgen -W '--output --write-out --no-progress --endpoints --once --follow --interval --period --limit --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help --help-all' -- "$word")) ;;
   'peerbench serve') COMPREPLY=($(compgen -W '--output --write-out --no-progress --listen --cacert --cert --key --snapshot-rate --help --help-all' -- "$word")) ;;
   'peerbench link') COMPREPLY=($(compgen -W '--output --write-out --no-progress --listen --database-size --cacert --cert --key --insecure-skip-tls-verify --rate --duration --warm-up --saturation --append-bytes --sizes --snapshot-size --snapshots --snapshot-rate --plot --help --help-all' -- "$word")) ;;
   'peerbench compare') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
     COMPREPLY=($(compgen -W '--output --write-out --no-progress --help --help-all' -- "$word")) ;;
-  'peerbench channels') COMPREPLY=($(compgen -W '--output --write-out --no-progress --self --against --scratch --keep-data --tls --snapshot-rate --cacert --cert --key --insecure-skip-tls-verify --plot --target --rate --duration --warm-up --saturation --append-bytes --snapshot-size --snapshots --limits --help --help-all' -- "$word")) ;;
   'peerbench heartbeat') COMPREPLY=($(compgen -W '--output --write-out --no-progress --self --against --scratch --keep-data --tls --snapshot-rate --remote --listen --database-size --cacert --cert --key --insecure-skip-tls-verify --plot --snapshot-size --heartbeat-interval --gaps --election-timeout --no-contrast --help --help-all' -- "$word")) ;;
   'peerbench mix') COMPREPLY=($(compgen -W '--output --write-out --no-progress --self --against --scratch --keep-data --tls --snapshot-rate --remote --listen --database-size --cacert --cert --key --insecure-skip-tls-verify --plot --profile --data-dir --rate --duration --warm-up --seed --help --help-all' -- "$word")) ;;
   esac
