@@ -163,8 +163,6 @@ void show(const Faults& faults, const std::string& next, tool::Format format,
   }
   if (faults.count == 0) {
     console.out << "OK\n";
-    if (!faults.hashed && !faults.page_checksums)
-      console.err << "boltctl: the file has no checksums, so only its structure was checked\n";
   } else {
     console.out << faults.count << (faults.count == 1 ? " error\n" : " errors\n");
     console.out << "next: " << next << "\n";
@@ -212,6 +210,9 @@ void add_check(tool::Command& root, Session& session) {
                 : waltool::advise(waltool::situation_of(session.files, {wanted->file}, finding))
                       .next;
         show(*faults, next, session.output.format(), console);
+        if (faults->count == 0 && !faults->hashed && !faults->page_checksums)
+          console.err
+              << "boltctl: the pages have no checksums, so only the structure was checked\n";
         return faults->count == 0 ? tool::kFine : tool::kFoundWrong;
       });
   add_state_option(command, &wanted->slot);

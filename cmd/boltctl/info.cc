@@ -1,5 +1,6 @@
 #include "session.h"
 #include "truss/bolttool/summary.h"
+#include "truss/schema/readable.h"
 
 namespace truss::boltctl {
 namespace {
@@ -59,7 +60,8 @@ void write_meta_json(tool::JsonWriter& json, const MetaPage& page) {
 }
 
 void write_etcd(tool::JsonWriter& json, const EtcdSummary& s) {
-  json.key("etcd").begin_object().field("revision", s.revision);
+  json.key("etcd").begin_object().key("revision");
+  s.revision ? json.value(*s.revision) : json.null();
   if (s.finished_compact) json.field("compactRevision", *s.finished_compact);
   if (s.scheduled_compact) json.field("scheduledCompactRevision", *s.scheduled_compact);
   json.field("consistentIndex", s.consistent_index.value_or(0));
@@ -106,6 +108,11 @@ void add_info(tool::Command& root, Session& session) {
         return with_image(session, console, wanted->file,
                           [&](const Image& image) -> Result<int> {
                             TRUSS_ASSIGN(const auto summary, read_summary(image));
+                            if (summary && !summary->revision)
+                              console.err
+                                  << "boltctl: the revision is unknown: "
+                                  << schema::with_revisions(summary->revision.error().message)
+                                  << "\n";
                             if (session.output.format() == tool::Format::kJson) {
                               show_json(image, summary, console);
                             } else {

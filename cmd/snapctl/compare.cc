@@ -398,8 +398,8 @@ Result<Extracted> run_extract(Session& session, const CompareArguments& args,
     return fail(Code::kInvalidArgument, "--value-only requires --only KEY, and no other selector");
   if (args.value_only && args.redact)
     return fail(Code::kInvalidArgument, "--value-only and --redact cannot be used together");
-  TRUSS_ASSIGN(Side source,
-               open_side(session, args, args.file, args.at, args.revision, console, true));
+  TRUSS_ASSIGN(Side source, open_side(session, args, args.file, args.at, args.revision, console,
+                                      tool::given_command() != "extract"));
   if (source.member) {
     tool::warn_of_ignored(console, "--skip-hash-check", "on an endpoint");
     return print_keys(session, args, source, range, shown, console);
@@ -408,8 +408,9 @@ Result<Extracted> run_extract(Session& session, const CompareArguments& args,
   return print_keys_of_file(session, args, std::move(source), range, shown, console);
 }
 
-/// Scripts rely on two differences between the names `get` and `extract`: the JSON of `extract
-/// --keys-only` has values, and `extract --only ''` prints all keys.
+/// Scripts rely on three differences between the names `get` and `extract`: the JSON of `extract
+/// --keys-only` has values, `extract --only ''` prints all keys, and run_extract() rejects a
+/// database that is in use.
 Result<> apply_command_name(const Session& session, CompareArguments& args,
                             tool::Console& console) {
   if (tool::given_command() != "extract") {

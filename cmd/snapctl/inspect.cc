@@ -233,6 +233,9 @@ std::vector<Figure> figures_of(const snaptool::Inventory& found) {
           {"", "compactRevision", found.compact_revision, -1}};
 }
 
+/// The records of a truncated file are only counted.
+bool checked_records(const snaptool::Inventory& found) { return found.counts && !found.truncated; }
+
 void write_figures(tool::JsonWriter& json, const snaptool::Inventory& found) {
   const std::vector<Figure> figures = figures_of(found);
   for (const Figure& figure : figures)
@@ -243,7 +246,7 @@ void write_figures(tool::JsonWriter& json, const snaptool::Inventory& found) {
   }
   json.end_array().field("pageChecksums", found.page_checksums);
   write_members(json, found.members);
-  if (!found.counts) json.field("recordsChecked", false);
+  if (!checked_records(found)) json.field("recordsChecked", false);
 }
 
 void write_json(std::ostream& out, const snaptool::Inventory& found,
@@ -290,7 +293,7 @@ void write_text(std::ostream& out, tool::Format format, const snaptool::Inventor
   } else {
     record.add("sha256", "hashChecked", trailer_text(found.trailer));
     if (found.page_bytes > 0) add_figures(record, found);
-    if (!found.counts) {
+    if (!checked_records(found)) {
       record.add("not checked", "notChecked", "records");
     } else if (!found.page_checksums && found.trailer != snaptool::Trailer::kVerified &&
                found.trailer != snaptool::Trailer::kWrong) {

@@ -35,8 +35,8 @@ complete -c snapctl -n '__fish_seen_subcommand_from save' -F
 complete -c snapctl -n '__fish_seen_subcommand_from cut' -l in-use -d 'copy the database even if a running process has locked it; the copy is retried if the database changes, and the command fails if no attempt succeeds'
 complete -c snapctl -n '__fish_seen_subcommand_from cut' -l scratch -x -a '(__fish_complete_directories)' -d 'directory for temporary files, which a backup archive, piped input and the replay of a WAL need; these files include an unencrypted copy of the database (default: $TMPDIR or /var/tmp)'
 complete -c snapctl -n '__fish_seen_subcommand_from cut' -F
-complete -c snapctl -n '__fish_seen_subcommand_from status' -l check-hash -d 'also verify the SHA-256 checksum at the end of the snapshot'
-complete -c snapctl -n '__fish_seen_subcommand_from status' -l skip-hash-check -d 'read the snapshot even if it is truncated or has extra bytes at its end'
+complete -c snapctl -n '__fish_seen_subcommand_from status' -l check-hash -d 'warn if the file has no SHA-256 checksum; a checksum is verified even without this flag'
+complete -c snapctl -n '__fish_seen_subcommand_from status' -l skip-hash-check -d 'do not verify the SHA-256 checksum, and read the snapshot even if it is truncated or has extra bytes at its end'
 complete -c snapctl -n '__fish_seen_subcommand_from status' -l max-age -x -d 'exit with code 1 if the backup archive was last updated longer ago than this, or if its last update is dated in the future'
 complete -c snapctl -n '__fish_seen_subcommand_from status' -l scratch -x -a '(__fish_complete_directories)' -d 'directory for temporary files, which a backup archive, piped input and the replay of a WAL need; these files include an unencrypted copy of the database (default: $TMPDIR or /var/tmp)'
 complete -c snapctl -n '__fish_seen_subcommand_from status' -F

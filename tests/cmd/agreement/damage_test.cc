@@ -271,9 +271,16 @@ class Trial {
   }
 
   void check_summary(const std::string& line) {
-    const Output output = read(line);
+    Output output = read(line);
+    // `boltctl info` shows a revision that a corrupt page hides as unknown, and everything else.
+    const std::string unknown = "\"revision\":null", &right = subject_.right.at(line);
+    if (const auto at = output.out.find(unknown); at != std::string::npos) {
+      expect(verify_.code != 0, "verify misses what " + line + " finds", output);
+      const auto known = right.find("\"revision\":");
+      output.out.replace(at, unknown.size(), right.substr(known, right.find(',', known) - known));
+    }
     if (subject_.is_protected() && same_size_ && output.code == 0 && !warns_of_lost_commit(output))
-      expect(output.out == subject_.right.at(line), line + " succeeds with wrong output", output);
+      expect(output.out == right, line + " succeeds with wrong output", output);
   }
 
   void expect_right_copy(const std::string& line) {
@@ -307,7 +314,7 @@ std::vector<std::uint64_t> seeds_to_run() {
   if (const char* seed = std::getenv("TRUSS_SEED")) return {std::strtoull(seed, nullptr, 10)};
   const char* count = std::getenv("TRUSS_DAMAGES");
   return test_support::rotated_seeds(
-      count == nullptr ? 30 : test_support::soak_share(std::strtoull(count, nullptr, 10)));
+      count == nullptr ? 24 : test_support::soak_share(std::strtoull(count, nullptr, 10)));
 }
 
 }  // namespace

@@ -144,7 +144,7 @@ TEST_CASE("fsck and verify agree about a user that cannot be decoded") {
 
 TEST_CASE("a check says what it could not verify, and which members the file lists") {
   Tools tools(stored().etcd_member);
-  CHECK(tools.run("boltctl check /data").says("only its structure was checked"));
+  CHECK(tools.run("boltctl check /data").says("only the structure was checked"));
   CHECK(tools.run("snapctl verify /data").says("values, because the pages have no checksums"));
   for (const char* line : {"snapctl verify /data", "snapctl status /data"})
     CHECK_MESSAGE(tools.run(line).says(" s1 http://"), line);

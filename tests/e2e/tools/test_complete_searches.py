@@ -3,7 +3,7 @@ import shutil
 
 import pytest
 
-from harness import TRUSS, boltctl, walctl
+from harness import ETCD, TRUSS, boltctl, walctl
 
 
 @pytest.fixture(scope="module")
@@ -47,7 +47,12 @@ def test_get_finds_deletions_and_etcd_keys(original):
     boltctl("get", original, "key", "/app/d", code=1)
 
 
-def test_an_undecodable_record_is_not_called_absent(data):
+def test_an_undecodable_record_is_not_called_absent(lab):
+    member = lab.member(ETCD)  # Only a database without checksums lets a reader reach such a record.
+    for name in "abc":
+        member.put(f"/app/{name}", f"value-{name}" * 100)
+    member.stop()
+    data = member.data
     overwrite(data / "member/snap/db", b"\n\x06/app/b", b"\x0f\x06/app/b")
     assert "cannot be decoded" in boltctl("dump", data, "key", "--prefix=/app/b", code=1).err
     assert "cannot be decoded" in boltctl("get", data, "key", "/app/b", code=4).err
@@ -58,7 +63,7 @@ def test_an_undecodable_record_is_not_called_absent(data):
 def test_a_key_with_a_corrupt_byte_is_not_called_absent(data):
     overwrite(data / "member/snap/db", b"/app/b", b"/app/x")
     for command, *words in ["dump"], ["keys", "key", "--prefix=/app/b"], ["get", "key", "/app/b"]:
-        assert "may be wrong" in boltctl(command, data, *words, code=4).err
+        assert "checksum mismatch" in boltctl(command, data, *words, code=4).err
     assert "may be wrong" in boltctl("scan", data, "--key=/app/b").err
 
 

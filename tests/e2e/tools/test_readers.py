@@ -92,3 +92,24 @@ def test_verify_of_a_busy_member_reports_only_what_it_checked(lab):
     finally:
         done.set()
         writer.join()
+
+
+@pytest.mark.parametrize("kind", [ETCD, TRUSS], ids=str)
+def test_get_reads_the_database_of_a_running_member(lab, kind):
+    member = lab.member(kind, *QUICK)
+    member.put("key", "value")
+    member.restart().pause()
+    result = snapctl("get", member.data, "key")
+    assert result.lines == ["key", "value"] and "may lack the latest writes" in result.err
+    member.kill()
+
+
+def test_verify_accepts_a_negative_lease_and_a_compaction_at_the_last_deletion(lab):
+    member, file = lab.member(ETCD, *QUICK), lab.dir / "backup.db"
+    member.call("lease/grant", ID=-5, TTL=5000)
+    member.put("kept")
+    revision = member.put("deleted")
+    member.call("kv/deleterange", key=b"deleted")
+    member.call("kv/compaction", revision=revision + 1, physical=True)
+    member.ctl("snapshot", "save", file)
+    assert snapctl("verify", file, "-o", "json").json["sound"]

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "truss/bolt/bolt.h"
+#include "truss/recovery/database_end.h"
 #include "truss/schema/buckets.h"
 #include "truss/schema/key_value.h"
 #include "truss/schema/revision.h"
@@ -75,16 +76,16 @@ waltool::SalvageLosses losses_of(const SalvageReport& report, const schema::Meta
 }
 
 Result<> check_snapshot_hash(FileSystem& fs, const std::string& path, Salvaged& salvaged) {
-  const auto image = snap::verify_image(fs, path);
-  if (!image && image.error().code != Code::kCorruption) return Unexpected(image.error());
-  if (!image) {
+  const Result<bool> hashed = recovery::verify_end(fs, path);
+  if (!hashed && hashed.error().code != Code::kCorruption) return Unexpected(hashed.error());
+  if (hashed) {
+    if (*hashed) salvaged.hash = SnapshotHash::kValid;
+  } else if (snap::has_image_hash(fs.stat(path).value_or(FileInfo()).size)) {
     salvaged.hash = SnapshotHash::kWrong;
     salvaged.damage.emplace_back(
         "the snapshot does not match its SHA-256 hash; the new hash of the result does not show "
         "that its data is correct");
-  } else if (image->hashed) {
-    salvaged.hash = SnapshotHash::kValid;
-  } else if (salvaged.report.whole() && image->image_bytes % 512 != 0) {
+  } else if (salvaged.report.whole()) {
     salvaged.damage.emplace_back(
         "the file ends neither with a complete page nor with a complete SHA-256 hash");
   }

@@ -24,7 +24,7 @@ Result<std::optional<EtcdSummary>> read_summary(const Image& image) {
   TRUSS_ASSIGN(const schema::Meta meta, schema::read_meta(tx));
   TRUSS_ASSIGN(const schema::Membership membership, schema::read_membership(tx));
   EtcdSummary out;
-  TRUSS_ASSIGN(out.revision, schema::current_revision(tx));
+  out.revision = schema::current_revision(tx);
   out.scheduled_compact = meta.scheduled_compact;
   out.finished_compact = meta.finished_compact;
   // schema::Meta does not distinguish an absent number from 0.
@@ -42,7 +42,7 @@ Result<std::optional<EtcdSummary>> read_summary(const Image& image) {
 }
 
 void add_summary(tool::Record& record, const EtcdSummary& s) {
-  record.add("revision", "revision", s.revision);
+  record.add("revision", "revision", s.revision ? tool::Cell(*s.revision) : std::string("unknown"));
   if (s.finished_compact) record.add("compacted at", "compactRevision", *s.finished_compact);
   if (s.scheduled_compact && s.scheduled_compact != s.finished_compact) {
     record.add("compaction in progress to", "scheduledCompactRevision", *s.scheduled_compact);

@@ -61,6 +61,7 @@ class Verifier {
     say("pages", file.path() + ": the file is truncated: it has " +
                      std::to_string(file.file_bytes()) + " of the database's " +
                      std::to_string(out_.image_bytes) + " bytes");
+    out_.truncated = true;
     out_.trailer = is_members_own(fs_, file.path()) ? Trailer::kAbsent : Trailer::kLost;
     schema::Contents& contents = out_;
     TRUSS_ASSIGN(contents, schema::check_contents(file.tx(), [](const schema::ContentFault&) {}));

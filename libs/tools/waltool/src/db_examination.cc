@@ -43,6 +43,7 @@ struct ToleratedFaults {
   std::string wrong_data{};  ///< the first one that shows corrupt data
   std::string other{};       ///< the first of the others
 
+  bool empty() const { return wrong_data.empty() && other.empty(); }
   void add(const std::string& what, bool is_wrong_data = false) {
     std::string& first = is_wrong_data ? wrong_data : other;
     if (first.empty()) first = schema::with_revisions(what);
@@ -134,9 +135,12 @@ Result<> examine_newest(FileSystem& files, const DataDir& dir, Evidence& evidenc
     TRUSS_ASSIGN(const auto file, files.open(dir.db, {}));
     TRUSS_ASSIGN(const auto watch, bolt::CommitWatch::begin(*file));
     const auto fit = check_db(files, dir, evidence, progress, tolerated);
-    if (watch.moved_on()) tolerated = {};
     if (!fit && fit.error().code != Code::kCorruption) return Unexpected(fit.error());
-    if ((!fit || !fit->mismatch.empty() || !fit->missing.empty()) && watch.moved_on()) continue;
+    if ((!fit || !fit->mismatch.empty() || !fit->missing.empty() || !tolerated.empty()) &&
+        watch.moved_on()) {
+      tolerated = {};
+      continue;
+    }
     if (fit) {
       evidence.examination.mismatch = fit->mismatch;
       if (fit->unproved) evidence.examination.doubt = Examination::Doubt::kNoCommonWrite;

@@ -11,7 +11,8 @@ namespace truss::bolttool {
 
 /// What an etcd db says about itself, without a scan.
 struct EtcdSummary {
-  std::int64_t revision = 1;  ///< newest, or the compacted one if larger
+  /// The newest, or the compacted one if larger. A corrupt page of the keys hides only this field.
+  Result<std::int64_t> revision = 1;
   std::optional<std::int64_t> scheduled_compact;
   std::optional<std::int64_t> finished_compact;
   std::optional<std::uint64_t> consistent_index;

@@ -29,8 +29,9 @@ struct Inventory : schema::Contents {
   /// The kinds of those faults. A fault of the trailer or of a page is kUnreadable.
   std::set<schema::FaultKind> kinds{};
   std::string key_without_lease{};  ///< the key of the first kMissingLease
-  bool running = false;             ///< a member has the database open
-  bool in_parts = false;            ///< only bolt::check_live() completed, so no record was read
+  bool truncated = false;  ///< the file ends before its last page; no other fault is reported
+  bool running = false;    ///< a member has the database open
+  bool in_parts = false;   ///< only bolt::check_live() completed, so no record was read
 
   void count(schema::FaultKind kind);
   /// Whether there are faults, and all of them have one of these kinds.
