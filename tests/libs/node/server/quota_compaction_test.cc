@@ -383,6 +383,7 @@ TEST_CASE("quota: a member that has missed recoveries raises no alarm when it re
     cluster.write(leader, 10, 30'000);
     REQUIRE(cluster.start(away));
     for (int i = 0; i < 15; ++i) {
+      (void)cluster[away].put("k", "v");  // This may fail until the file has shrunk.
       cluster.write(leader, 1, 30'000);
       cluster.world.run_for(std::chrono::milliseconds(300));
     }

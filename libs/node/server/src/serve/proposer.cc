@@ -154,8 +154,15 @@ void Proposer::reject_unless_outdated(Op op, ByteView body, const auth::AuthInfo
   linearizable_read_notify([this, op, copy = SharedBytes::copy(body), by, requester,
                             done = std::move(done)](const Result<>& current) mutable {
     if (!current) return done(Unexpected(current.error()));
-    if (!has_space(op, copy.view())) return reject_over_quota(std::move(done));
-    propose_now(op, copy.view(), by, std::move(done), requester);
+    if (has_space(op, copy.view())) {
+      return propose_now(op, copy.view(), by, std::move(done), requester);
+    }
+    // A file that is far too large for its data is no reason to stop the other members.
+    const auto bytes = static_cast<std::int64_t>(copy.size());
+    if (!p_.quota.file_fits(bytes - p_.quota.limit_bytes()) && p_.quota.data_may_fit(bytes)) {
+      return done(Unexpected(errors::no_space()));
+    }
+    reject_over_quota(std::move(done));
   });
 }
 
