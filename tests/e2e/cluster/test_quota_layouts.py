@@ -31,6 +31,10 @@ def stored_bytes(size):
     return min(2 * size + 200, size + 2200)
 
 
+class QuotaIsFull(Exception):
+    pass
+
+
 class Layout:
     """A cluster whose quota is full."""
 
@@ -57,17 +61,17 @@ class Layout:
         """Writes phases with different sizes and patterns of live values, and then updates one key until the quota is full."""
         dice, largest = self.random, min(self.quota // 16, 1_000_000)
         phases = dice.randint(1, 4)
-        with pytest.raises(GatewayError, match="database space exceeded"):
+        with pytest.raises(QuotaIsFull):
             for phase in range(phases):
                 typical = math.exp(dice.uniform(math.log(300), math.log(largest / 2)))
                 self.write_phase(phase, self.quota * dice.uniform(0.3, 0.7) / phases, typical)
                 if dice.random() < 0.2:
-                    self.member.call("kv/compaction", revision=self.member.revision(), physical=True)
+                    wait_for(lambda: self.member.call("kv/compaction", revision=self.member.put("compact_rev_key"), physical=True), "a compaction")
             if self.complication == "stalled download":
                 self.download = SnapshotDownload(dice.choice(list(self.cluster)))
             size = int(largest * dice.choice([0.1, 0.5, 1]))
             for _ in range(3 * self.quota // size):
-                self.member.put("updated", "v" * size)
+                self.call("kv/put", key=b"updated", value=b"v" * size)
 
     def write_phase(self, phase, total_bytes, typical):
         """Writes alternating runs of live values and of values that a later deletion turns into history."""
@@ -89,9 +93,18 @@ class Layout:
         self.write(puts)
 
     def write(self, puts):
-        self.member.call("kv/txn", success=[{"request_put": {"key": key.encode(), "value": b"v" * size}} for key, size in puts])
+        self.call("kv/txn", success=[{"request_put": {"key": key.encode(), "value": b"v" * size}} for key, size in puts])
         self.live.update((key, size) for key, size in puts if key.startswith("live"))
-        self.member.call("kv/deleterange", key=b"dead/", range_end=b"dead0")
+        self.call("kv/deleterange", key=b"dead/", range_end=b"dead0")
+
+    def call(self, path, **request):
+        """Repeats a request that an election has interrupted."""
+        def attempt():
+            try:
+                return self.member.call(path, **request)
+            except GatewayError as error:
+                raise QuotaIsFull if "database space exceeded" in str(error) else error from None
+        wait_for(attempt, f"a response to {path}")
 
     def recover(self):
         """Returns the seconds from the first rejected write until every member accepts writes and has no alarm."""
@@ -115,6 +128,7 @@ def test_every_layout_recovers(count):
         lab, recovery = waiting.popleft()
         with lab:
             results.append(recovery.result())
+        print(f"{results[-1][1]}: {results[-1][0]:.1f} s", flush=True)
 
     with contextlib.ExitStack() as labs, concurrent.futures.ThreadPoolExecutor(CONCURRENT_LAYOUTS) as pool:
         for seed in range(FIRST_SEED, FIRST_SEED + count):

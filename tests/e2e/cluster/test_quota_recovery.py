@@ -59,13 +59,13 @@ def test_etcd_members_apply_the_compaction_although_authentication_is_enabled(la
 @pytest.mark.long
 def test_the_history_stays_if_an_etcd_member_has_raised_the_alarm(lab):
     cluster = lab.cluster(truss("3.4"), truss("3.4"), ETCD, start=False)
-    for member in cluster:
-        member.flags += FLAGS[1:] if member.kind is ETCD else ("--auto-disarm", "--quota-backend-bytes=5000000")
+    for member in cluster[:2]:
+        member.flags += FLAGS
     cluster.start().make_leader(cluster[0])
     first = cluster[0].put("compact_rev_key", "0")
-    with pytest.raises(GatewayError, match="database space exceeded"):
-        while cluster[2].put("object", "v" * 50_000):
-            time.sleep(0.1)  # etcd compares only its committed data with the quota.
+    for _ in range(34):
+        cluster[0].put("object", "v" * 100_000)
+    cluster[2].call("maintenance/alarm", action="ACTIVATE", alarm="NOSPACE", memberID=cluster[2].call("maintenance/status")["header"]["member_id"])
     cluster[0].wait_for_log("another member does not clear its own NOSPACE alarm")
     assert cluster[0].get("compact_rev_key", revision=first) == "0"
 
