@@ -2,10 +2,9 @@
 
 A seed determines the layout, the size of the cluster, and a complication. TRUSS_SEED sets the first seed.
 """
-import collections
 import concurrent.futures
-import contextlib
 import math
+import multiprocessing
 import os
 import random
 import time
@@ -120,23 +119,17 @@ class Layout:
         return seconds, self.name
 
 
+def fill_and_recover(seed):
+    with Lab() as lab:
+        return Layout(lab, seed).recover()
+
+
 @pytest.mark.parametrize("count", [pytest.param(4, id="short"), pytest.param(200, id="long", marks=pytest.mark.long)])
 def test_every_layout_recovers(count):
-    results, waiting = [], collections.deque()
-
-    def finish_oldest():
-        lab, recovery = waiting.popleft()
-        with lab:
-            results.append(recovery.result())
-        print(f"{results[-1][1]}: {results[-1][0]:.1f} s", flush=True)
-
-    with contextlib.ExitStack() as labs, concurrent.futures.ThreadPoolExecutor(CONCURRENT_LAYOUTS) as pool:
-        for seed in range(FIRST_SEED, FIRST_SEED + count):
-            cleanup = labs.enter_context(contextlib.ExitStack())
-            waiting.append((cleanup, pool.submit(Layout(cleanup.enter_context(Lab()), seed).recover)))
-            if len(waiting) == CONCURRENT_LAYOUTS:
-                finish_oldest()
-        while waiting:
-            finish_oldest()
+    results = []
+    with concurrent.futures.ProcessPoolExecutor(min(count, CONCURRENT_LAYOUTS), multiprocessing.get_context("fork")) as pool:
+        for seconds, name in pool.map(fill_and_recover, range(FIRST_SEED, FIRST_SEED + count)):
+            print(f"{name}: {seconds:.1f} s", flush=True)
+            results.append((seconds, name))
     results.sort()
     print(f"{count} layouts recovered: the median in {results[count // 2][0]:.1f} s, the slowest in {results[-1][0]:.1f} s with {results[-1][1]}")
