@@ -8,7 +8,11 @@ permissions:
   contents: read
 jobs:
   check:
-    timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [release, asan, tsan]
+    timeout-minutes: 60
     runs-on: ubuntu-24.04
     container:
       image: golang:1.26-bookworm # Debian 12, with the Go release that builds etcd.
@@ -26,9 +30,9 @@ jobs:
       - uses: actions/cache@v6
         with:
           path: ${{ env.CCACHE_DIR }}
-          key: ccache-${{ github.sha }}
-          restore-keys: ccache-
-      - run: .ci/run
+          key: ccache-${{ matrix.part }}-${{ github.sha }}
+          restore-keys: ccache-${{ matrix.part }}-
+      - run: .ci/run ${{ matrix.part }}
         env:
           # A pull request is checked out as a merge, whose first parent is the target branch. A new tag has no earlier commit.
           TRUSS_BASE: ${{ github.event_name == 'push' && !github.event.created && github.event.before || 'HEAD^' }}
