@@ -1,17 +1,18 @@
 # Bash functions shared by scripts/run and scripts/cluster3. Source this file after common.sh.
 DATA=${TRUSS_DATA:-$TRUSS_ROOT/build}
-MEMBER=${TRUSS_BIN:-$TRUSS_ROOT/build/release/bin}/member
+PROGRAMS=${TRUSS_BIN:-$TRUSS_ROOT/build/release/bin}
+MEMBER=$PROGRAMS/member
 
-# have_member: builds the member. If TRUSS_BIN is set, it checks that this directory contains the member instead.
-have_member() {
+# have_program NAME: builds the program. If TRUSS_BIN is set, it checks that this directory contains the program instead.
+have_program() {
   if [ -n "${TRUSS_BIN:-}" ]; then
-    [ -x "$MEMBER" ] || { say "no member program found in $TRUSS_BIN: set TRUSS_BIN to the absolute path of the directory that contains the programs"; exit 2; }
+    [ -x "$PROGRAMS/$1" ] || { say "no $1 program found in $TRUSS_BIN: set TRUSS_BIN to the absolute path of the directory that contains the programs"; exit 2; }
     return
   fi
   provide_build
-  provide_client
-  [ -x "$MEMBER" ] || say "building the optimized member; the first build takes several minutes"
-  build release member
+  [ "$1" != member ] || provide_client
+  [ -x "$PROGRAMS/$1" ] || say "building the optimized $1; the first build takes several minutes"
+  build release "$1"
 }
 
 # answers PORT PATH: succeeds if a plain HTTP GET of PATH on 127.0.0.1 returns status 200.

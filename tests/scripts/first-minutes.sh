@@ -25,6 +25,26 @@ check "and work" soon type_hints etcdctl
 check "its page" page_is_there
 stop_server
 
+# The README's lines for the tools run in another directory, whose build/data is the directory that the member has just left.
+mkdir "$WORK/checkout" && ln -s "$scripts" "$TRUSS_SOURCE/CMakeLists.txt" "$WORK/checkout" && ln -s "$TRUSS_DATA" "$WORK/checkout/build"
+# The benchmark runs with shorter measurements, which change only its figures.
+type_toolkit() (
+  cd "$WORK/checkout" &&
+    bash -ec "$(block ../README toolkit | sed 's/peerbench channels/& --duration 200ms --warm-up 50ms --saturation 200ms/')" >"$screen"
+)
+without_figures() { sed -E 's/[0-9][0-9.]*/N/g; s/[[:space:]]+/ /g' | tr '\n' ' '; }
+shows_readme_output() {
+  local line printed
+  printed=$(without_figures <"$screen")
+  while read -r line; do
+    [[ $printed == *"$(without_figures <<<"$line")"* ]] || { echo "missing: $line"; cat "$screen"; return 1; }
+  done < <(sed -n '/^These lines are from the output/,/^```$/p' "$TRUSS_SOURCE/README.md" | sed '1,3d; $d; /^The stream carries/s/ [0-9].*//')
+  [[ $printed == *greeting* ]]
+}
+check "the README's lines for the tools work" type_toolkit
+check "they print what the README shows" shows_readme_output
+check "a tool reads paths from the caller's directory" says CLEAN env -C "$TRUSS_DATA" "$scripts/run" walctl fsck data
+
 check "cluster3 starts" begin cluster3 --listen-metrics-urls http://127.0.0.1:9000
 check "its hints work" soon type_hints 'export|etcdctl'
 check "each member has metrics" curl -sf --fail-early http://127.0.0.1:9{0,1,2}00/metrics
