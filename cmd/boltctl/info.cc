@@ -17,9 +17,9 @@ std::string freelist_text(std::uint64_t id) {
 std::string meta_text(const MetaPage& page) {
   if (!page.meta) return "corrupt: " + page.fault;
   const bolt::Meta& m = *page.meta;
-  return "transaction " + std::to_string(m.txid) + ", root " + std::to_string(m.root) +
-         ", freelist " + freelist_text(m.freelist) + ", high-water mark " +
-         std::to_string(m.high_water);
+  return "transaction " + std::to_string(m.txid) + ", root " + std::to_string(m.root) + ", " +
+         std::to_string(m.high_water) + " pages" +
+         (m.freelist == bolt::kNoFreelist ? "" : ", freelist " + std::to_string(m.freelist));
 }
 
 void show_text(const Image& image, const std::optional<EtcdSummary>& summary, tool::Format format,

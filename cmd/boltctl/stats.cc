@@ -45,6 +45,19 @@ tool::Table bucket_table(const Census& census) {
   return table;
 }
 
+/// The same table without the columns about storage, which a narrow terminal has no space for.
+tool::Table narrow_bucket_table(const Census& census) {
+  tool::Table table({{"bucket", ""},
+                     {"pairs", ""},
+                     {"buckets", ""},
+                     {"pages", ""},
+                     {"key bytes", ""},
+                     {"value bytes", ""}});
+  for (const BucketUse& use : census.buckets)
+    table.add({name_of(use), use.pairs, use.buckets, use.pages(), use.key_bytes, use.value_bytes});
+  return table;
+}
+
 std::uint64_t longest(const std::vector<bolt::Run>& runs) {
   std::uint64_t most = 0;
   for (const bolt::Run run : runs) most = std::max(most, run.count);
@@ -87,7 +100,7 @@ tool::Record totals(const Image& image, const Census& census, tool::Format forma
   return record;
 }
 
-using Show = std::function<std::string(const Image&, const Census&)>;
+using Show = std::function<std::string(const Image&, const Census&, const tool::Console&)>;
 
 void add(tool::Command& command, Session& session, const Show& show) {
   auto wanted = std::make_shared<StatsWanted>();
@@ -96,7 +109,7 @@ void add(tool::Command& command, Session& session, const Show& show) {
         return with_image(session, console, wanted->file,
                           [&](const Image& image) -> Result<int> {
                             const Census census = census_of(session, console, image);
-                            console.out << show(image, census);
+                            console.out << show(image, census, console);
                             return verdict(session, console, census, image);
                           },
                           {.slot = static_cast<int>(wanted->slot)});
@@ -109,15 +122,18 @@ void add(tool::Command& command, Session& session, const Show& show) {
 void add_stats(tool::Command& root, Session& session) {
   add(root.command("stats", "show page counts, page fill and free space for the entire file")
           .example("See how much space `boltctl compact` would reclaim:", "boltctl stats db"),
-      session, [&session](const Image& image, const Census& census) {
+      session, [&session](const Image& image, const Census& census, const tool::Console&) {
         return totals(image, census, session.output.format()).render(session.output.format());
       });
   add(root.command("buckets",
                    "list all buckets, including nested ones, with their key counts and sizes")
           .example("List the buckets of an etcd database:",
                    "boltctl buckets -o table member/snap/db"),
-      session, [&session](const Image&, const Census& census) {
-        return bucket_table(census).render(session.output.format());
+      session, [&session](const Image&, const Census& census, const tool::Console& console) {
+        constexpr std::size_t kFullWidth = 120;
+        const bool narrow = !session.json() && console.columns > 0 && console.columns < kFullWidth;
+        return (narrow ? narrow_bucket_table(census) : bucket_table(census))
+            .render(session.output.format());
       });
 }
 

@@ -91,7 +91,8 @@ def test_a_flag_without_effect_causes_a_warning(shell, line, flag):
 
 
 @pytest.mark.parametrize("line", ["walctl survey good", "walctl info good", "walctl fsck good", "walctl top good --by key",
-                                  "walctl dump good -o table", "boltctl buckets good", "boltctl dump good -o table", "snapctl history good -o table"])
+                                  "walctl dump good -o table", "boltctl buckets good", "boltctl info good", "boltctl top good", "snapctl verify good",
+                                  "boltctl dump good -o table", "snapctl history good -o table"])
 def test_tables_fit_the_terminal(module_lab, shell, line):
     screen, terminal = pty.openpty()
     termios.tcsetwinsize(terminal, (24, 80))
