@@ -93,7 +93,7 @@ TEST_CASE("histories that contradict themselves are told, with the revision") {
 }
 
 TEST_CASE("bytes that don't decode are told with bucket and key") {
-  CHECK(faults_with(BucketId::kKey, "short", "x").front().find("key: bucket key: key 73686f7274") ==
+  CHECK(faults_with(BucketId::kKey, "short", "x").front().find("key: bucket key, key \"short\"") ==
         0);
   CHECK(faults_with(BucketId::kMeta, schema::kConsistentIndexKey, "123").size() == 1);
   CHECK(faults_with(BucketId::kLease, schema::lease_key(5), "\xff").size() == 1);
