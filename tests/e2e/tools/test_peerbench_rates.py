@@ -1,4 +1,7 @@
-"""Every rate of peerbench is compared with the bytes that a relay counted at the same time. The tests print their figures with `-s`."""
+"""Every rate of peerbench is compared with the bytes that a relay counted at the same time. The tests print their figures with `-s`.
+
+The long test needs an idle machine. A host that is slower than the link never exhausts the burst allowance.
+"""
 import pytest
 
 from e2e.tools.counting_relay import CountingRelay

@@ -90,6 +90,16 @@ TEST_CASE("link: a row that may be a burst is marked, and keeps its rate") {
   CHECK(marked(0.5, {}));
 }
 
+TEST_CASE("link: snapshots whose rate keeps changing show no sustained rate") {
+  for (const double growth : {0.7, 1.0, 1.3}) {
+    SnapshotSearch search(std::chrono::seconds(1));
+    for (double rate = 65'536; const auto bytes = search.next_bytes(); rate *= growth)
+      search.add(
+          truss::Duration(static_cast<std::int64_t>(1e9 * static_cast<double>(*bytes) / rate)));
+    CHECK(search.settled() == (growth == 1));
+  }
+}
+
 TEST_CASE("link: the last snapshot does not profit from a rate limiter's allowance") {
   constexpr double kRate = 1.25e6;
   for (double bucket = 1e3; bucket < 2e8; bucket *= 1.5) {

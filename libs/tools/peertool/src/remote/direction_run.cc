@@ -223,6 +223,7 @@ Result<Transfer> DirectionRun::fit_snapshot(Duration length, ChannelReport& row)
     TRUSS_ASSIGN(last, measure_snapshot(*bytes, row));
     search.add(last.took);
   }
+  if (!search.settled()) row.limit = {RateLimit::kShortTransfer};
   return last;
 }
 

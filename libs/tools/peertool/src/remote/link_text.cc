@@ -88,9 +88,8 @@ std::string throughput_line(const ChannelReport& snapshot) {
   const auto count = static_cast<double>(snapshot.sent);
   const std::string sent = binary_size_text(snapshot.payload_bytes * snapshot.sent) + " in " +
                            seconds_text(count / snapshot.messages_per_second);
-  if (snapshot.limit.kind == RateLimit::kShortTransfer)
-    return snapshot.direction + ": " + sent + ", too short to show the sustained throughput\n";
-  return snapshot.direction + ": " + rate_cell(8 * snapshot.mb_per_second) + " Mbit/s (" + sent +
+  return snapshot.direction + ": " + rate_cell(8 * snapshot.mb_per_second) +
+         (snapshot.may_be_burst ? "*" : "") + " Mbit/s (" + sent +
          "; limited by: " + snapshot.limit.name() + ")\n";
 }
 
@@ -122,7 +121,7 @@ std::string link_conclusions(const Report& report) {
   });
   return out + "transfer: a database of " + binary_size_text(link.database_bytes) + " takes " +
          seconds_text(link.transfer_seconds) +
-         (too_short ? " (calculated from a burst)\n" : " (calculated)\n");
+         (too_short ? " (calculated from a rate with *)\n" : " (calculated)\n");
 }
 
 std::string link_tables(const Report& report, tool::Format format) {
@@ -130,10 +129,10 @@ std::string link_tables(const Report& report, tool::Format format) {
   for (const DirectionReport& way : report.link.directions)
     out += direction_table(report, way.direction, format);
   const auto is_marked = [&](const ChannelReport& row) {
-    return row.may_be_burst && is_shown(report, row, format);
+    return row.may_be_burst && (row.channel == "snapshot" || is_shown(report, row, format));
   };
   if (write_rate_may_be_burst(report.link) || std::ranges::any_of(report.channels, is_marked))
-    out += "* may be a burst, because no long snapshot reached this rate\n";
+    out += "* may be a burst, because no snapshot sustained this rate\n";
   if (format == tool::Format::kTable) out += "\n" + heartbeat_delay_table(report.link, format);
   return out;
 }
