@@ -140,9 +140,11 @@ Result<BackupPlan> plan_backup_repair(FileSystem& fs, Process& process, const Da
   plan.judgement = judge(with);
   if (const std::string why = objection_to_backup(with, plan.judgement, *oldest); !why.empty())
     return reject_backup(backup, why);
-  if (compare_values(files, plan.dir, with).value_or(ValueCheck()).equal == 0) {
+  // An equal value proves nothing unless an entry that the backup has applied wrote it.
+  const auto values = compare_values(files, plan.dir, with);
+  if (!values || values->equal == 0 || values->unchecked_through >= current_revision(*with.db)) {
     plan.warnings.push_back(backup +
-                            ": the WAL has none of the writes in this backup, so a backup of "
+                            ": no WAL entry confirms the writes in this backup, so a backup of "
                             "another cluster with the same member IDs would be accepted too");
   }
   return plan;

@@ -53,7 +53,8 @@ TEST_CASE("advice: no situation splits a cluster, renames a member, or ends with
     if (bootstraps) REQUIRE((has(next, "m1=https://m1:1") && has(next, "--bump-revision")));
     if (has(advice.text(), "restore nothing"))
       REQUIRE_FALSE(has(advice.text(), "\nafter the restore"));
-    if (has(next, "walctl") && s->finding != Finding::kWrongWalDir)
+    if (has(next, "walctl") && s->finding != Finding::kWrongWalDir &&
+        s->finding != Finding::kWalOnly)
       REQUIRE(has(next, "--wal-dir /w"));
     if (!has(next, "etcdctl")) continue;
     REQUIRE((s->finding == Finding::kLoss && !s->members.removed));
