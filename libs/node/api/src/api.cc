@@ -9,7 +9,6 @@
 #include "endpoints/http_endpoints.h"
 #include "gateway/gateway.h"
 #include "services/services.h"
-#include "truss/common/await.h"
 
 namespace truss::api {
 namespace {
@@ -152,17 +151,16 @@ void Api::end_waiting_calls(Duration patience) {
                             [&services] { services.composites.waiting.close(nullptr); });
 }
 
+/// The limit is not a timer of the watch executor, because a hung disk may block that executor.
 void Api::await_withdrawals() {
   Services& services = impl_->services;
-  const Context& context = services.context;
-  auto promise = std::make_shared<std::optional<std::promise<void>>>(std::in_place);
-  auto future = (*promise)->get_future();
-  const auto wake = [promise] {
-    if (*promise) std::exchange(*promise, std::nullopt)->set_value();
-  };
-  context.watches.post_at(context.clock.now() + 2 * context.server.config().election_timeout, wake);
-  context.watches.post([&services, wake] { services.composites.waiting.close(wake); });
-  await(context.watches, std::move(future));
+  std::promise<void> promise;
+  const auto idle = promise.get_future();
+  services.watches->post([&services, promise = std::move(promise)]() mutable {
+    services.composites.waiting.close(
+        [promise = std::move(promise)]() mutable { promise.set_value(); });
+  });
+  idle.wait_for(2 * services.context.server.config().election_timeout);
 }
 
 void Api::stop() {
