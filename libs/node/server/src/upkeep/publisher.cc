@@ -46,11 +46,13 @@ void Publisher::reconsider() {
 /// running, and the leader sets a cluster version without it too. It gets only a short time.
 std::optional<VersionForm> Publisher::choose_form() {
   const auto others = member_.other_members();
-  // The membership is also empty until a starting member has applied its log.
-  const bool alone = others.empty() && member_.status.is_leader;
-  if (auto form = form_by_cluster(member_.level, member_.membership.version(), alone)) return form;
+  const bool alone = others.empty();
+  const auto form = form_by_cluster(member_.level, member_.membership.version(), alone);
+  // A starting member also seems to be alone until it has applied its log.
+  if (alone && form == VersionForm::kInternal && !member_.status.is_leader) return std::nullopt;
+  if (form) return form;
   // Without a leader, most servers are probably not running yet, so asking them is useless.
-  if (member_.status.leader == 0 || others.empty()) return std::nullopt;
+  if (member_.status.leader == 0) return std::nullopt;
   const MonoTime now = member_.clock().now();
   if (!asking_since_) asking_since_ = now;
   PolledVersions versions;
