@@ -65,7 +65,6 @@ bool RollbackCheck::lose_writes(Host& holder, const std::vector<Host*>& others) 
   if (!loses) return false;
   holder_term_ = holder.server()->term();
   cluster_.trace.count_fault(Fault::kVolumeRollback, holder.name, "keeps the only copy");
-  cluster_.trace.check_only(kRollbackCheck);
   ++holder.held_down;
   holder.kill();
   for (Host* host : others) {
@@ -74,6 +73,8 @@ bool RollbackCheck::lose_writes(Host& holder, const std::vector<Host*>& others) 
     host->kill();
     host->disk.restore(*copies.at(host->name));
   }
+  check_history_();
+  cluster_.trace.check_only(kRollbackCheck);
   for (Host* host : others) --host->held_down;
   return true;
 }

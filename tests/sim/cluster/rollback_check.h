@@ -1,5 +1,7 @@
 #pragma once
 
+#include <functional>
+#include <utility>
 #include <vector>
 
 #include "cluster.h"
@@ -12,7 +14,11 @@ namespace truss::simulator {
 /// so this check comes last and turns the other checks off. run() blocks the calling fiber.
 class RollbackCheck {
  public:
-  explicit RollbackCheck(Cluster& cluster) : cluster_(cluster), dice_(cluster.dice("rollback")) {}
+  /// `check_history` runs just before the rollback, while all members are down.
+  RollbackCheck(Cluster& cluster, std::function<void()> check_history)
+      : cluster_(cluster),
+        check_history_(std::move(check_history)),
+        dice_(cluster.dice("rollback")) {}
 
   /// Does nothing unless the cluster has a leader, three or more voters and no damaged member.
   void run();
@@ -25,6 +31,7 @@ class RollbackCheck {
   bool is_reported(Host& holder, const std::vector<Host*>& others);
 
   Cluster& cluster_;
+  const std::function<void()> check_history_;
   Dice dice_;
   KvClient client_{cluster_, "rollback"};
   raft::Term holder_term_;

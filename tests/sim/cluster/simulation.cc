@@ -82,9 +82,8 @@ class Simulation {
     trace_.note("phase", "convergence");
     check_convergence();
     check_corruption_has_not_spread();
-    if (!cluster_.configuration.uses(Fault::kVolumeRollback) || !stuck_.empty()) return;
-    check_history_once();
-    rollback_check_.run();
+    if (cluster_.configuration.uses(Fault::kVolumeRollback) && stuck_.empty())
+      rollback_check_.run();
   }
 
   void check_history_once() {
@@ -277,7 +276,7 @@ class Simulation {
   Workloads workloads_{cluster_};
   KvClient prober_{cluster_, "probe"};
   std::optional<ServiceCheck> service_check_;
-  RollbackCheck rollback_check_{cluster_};
+  RollbackCheck rollback_check_{cluster_, [this] { check_history_once(); }};
   bool administering_ = false;
   bool history_checked_ = false;
   std::string stuck_;         ///< the liveness check that failed
