@@ -46,26 +46,38 @@ struct Forked {
     }
     cluster.settle();
     holder_id = cluster.id(holder);
-    auto copy = cluster.disk(reverted).clone();
+    const auto copy = cluster.disk(reverted).clone();
     cluster.kill(lagging);
     for (int i = 0; i < forgotten_terms; ++i) {
-      cluster.kill(holder);
-      start_until_ready(cluster, holder);
+      const std::string leader = cluster.leader();
+      cluster.kill(leader);
+      cluster.world.run_for(std::chrono::milliseconds(2370));
+      start_until_ready(cluster, leader);
     }
     put_keys(cluster, "old", 20);
     const raft::Term term = cluster[holder]->term();
     cluster.kill(holder);
     cluster.kill(reverted);
-    cluster.replace_disk(reverted, std::move(copy));
-    start_majority();
-    REQUIRE(cluster[cluster.leader()]->term() + forgotten_terms == term + 1);
+    // A split vote skips a term, so the election is repeated with another delay.
+    const auto lagging_copy = cluster.disk(lagging).clone();
+    for (int attempt = 1;; ++attempt) {
+      REQUIRE(attempt < 20);
+      cluster.replace_disk(lagging, lagging_copy->clone());
+      cluster.replace_disk(reverted, copy->clone());
+      start_majority(attempt * std::chrono::milliseconds(370));
+      const raft::Term elected = cluster[cluster.leader()]->term();
+      if ((term <=> elected) == (forgotten_terms <=> 1)) break;
+      for (const std::string& name : {lagging, reverted}) cluster.kill(name);
+      cluster.settle();
+    }
   }
 
-  void start_majority() {
+  void start_majority(Duration delay = {}) {
     for (const std::string& name : {lagging, reverted}) {
       cluster.config(name).snapshot_count = 100;
       cluster.config(name).snapshot_catchup_entries = 5;
       REQUIRE(cluster.start(name));
+      cluster.world.run_for(delay);
     }
     for (const std::string& name : {lagging, reverted}) REQUIRE(cluster[name].run_until_ready());
   }
@@ -139,6 +151,14 @@ TEST_CASE_FIXTURE(Forked, "lost commit: the holder stops, whatever the leader's 
     put_keys(cluster, "new", 40);
     restart_majority();
     block_requests();
+  }
+  SUBCASE("compacted, and the leader responds only when it sends its snapshot") {
+    put_keys(cluster, "new", 250);
+    restart_majority();
+    const MonoTime from = cluster.world.clock().now() + seconds(15);
+    cluster.wire.connects = [this, from](const std::string& url, const std::string&, bool bulk) {
+      return cluster.world.clock().now() >= from || (!bulk && url != PeerCluster::url(holder));
+    };
   }
   SUBCASE("compacted, and the response arrives after the snapshot") {
     put_keys(cluster, "new", 250);

@@ -34,7 +34,10 @@ class Asking {
     ++times_;
     const auto disk = cluster_.disk(name_).crashed(random_, truss::testing::CrashStyle::kLoseAll);
     truss::testing::SimProcess process;
-    auto kept = wal::open_and_read(*disk, process, "/data/member/wal", {}, {});
+    wal::Options options;
+    options.limits.check_completeness =
+        false;  // The sync record would reveal a skipped sync first.
+    auto kept = wal::open_and_read(*disk, process, "/data/member/wal", {}, options);
     REQUIRE_MESSAGE(kept, (kept ? "" : kept.error().message));
     const raft::HardState& state = kept->contents.hard_state;
     const auto& entries = kept->contents.entries;

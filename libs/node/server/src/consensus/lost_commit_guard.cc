@@ -73,6 +73,11 @@ bool LostCommitGuard::intercepts_leader(const raft::Message& message) {
   if (sender.term > check_.with.term || (sender != check_.with && !check_.is_open())) {
     begin_check(sender, last, std::nullopt);
   }
+  // The leader may have been unreachable when the check began.
+  if (is_snapshot_message(message) && !std::exchange(check_.saw_snapshot, true) &&
+      !check_.responded && check_.last.term > kBootstrapTerm) {
+    check_.attempts_left = kCommitCheckAttempts;
+  }
   return check_.is_open() && hold(message);
 }
 
@@ -165,10 +170,17 @@ void LostCommitGuard::ask() {
 void LostCommitGuard::on_response(const Result<std::string>& body) {
   check_.asking = false;
   // etcd and earlier releases reject the request. After other errors, the next tick repeats it.
-  const bool is_final =
+  check_.responded =
       body || body.error().code == Code::kNotFound || body.error().code == Code::kInternal;
-  if (!is_final && check_.attempts_left > 0) return;
-  conclude(commit_check::Response::decode(body.value_or("")).value_or(commit_check::Response()));
+  if (!check_.responded && check_.attempts_left > 0) return;
+  const auto response =
+      commit_check::Response::decode(body.value_or("")).value_or(commit_check::Response());
+  if (body && !response.leads) {
+    // The sender no longer leads, so nobody can vouch for its snapshot.
+    std::erase_if(held_, is_snapshot_message);
+    check_.responded = check_.saw_snapshot = false;
+  }
+  conclude(response);
 }
 
 void LostCommitGuard::conclude(const commit_check::Response& response) {
@@ -180,7 +192,14 @@ void LostCommitGuard::conclude(const commit_check::Response& response) {
   if (!check_.conflict) return release();
   held_.clear();
   const raft::NodeId leader = check_.with.leader;
-  switch (commit_check::cause_of_conflict(origin_, response.origin, is_member(leader))) {
+  // A forced member lists its former peers until it has replayed their removal. A newly restored
+  // member may meet a former peer that cannot state its origin, such as etcd.
+  const lost_data::State& own = lost_data_.state();
+  const bool may_be_former =
+      (own.forced && raft_.applied < raft_.commit_at_start) ||
+      (own.restored && !response.leads && response.origin == commit_check::Origin::kOther);
+  switch (commit_check::cause_of_conflict(origin_, response.origin,
+                                          is_member(leader) && !may_be_former)) {
     case commit_check::Cause::kLostCommit:
       return stop();
     case commit_check::Cause::kNotRestored:
@@ -193,8 +212,9 @@ void LostCommitGuard::conclude(const commit_check::Response& response) {
       check_.conflict.reset();
       ignored_ = check_.with;
       return member_.logger().warn(
-          "ignoring a leader that has the data from before this member was restored or started "
-          "with --force-new-cluster; stop that member, and keep its data directory",
+          "ignoring a leader that lacks this member's committed entries; if it has the data from "
+          "before this member was restored or started with --force-new-cluster, stop it; otherwise "
+          "see docs/guides/lost-writes.md",
           {{"from", id_text(leader)}});
   }
 }

@@ -58,6 +58,8 @@ class LostCommitGuard {
     MonoTime delays_until{};
     int attempts_left = 0;
     bool asking = false;
+    bool responded = false;     ///< the leader has responded, or has rejected the request
+    bool saw_snapshot = false;  ///< the leader has sent a snapshot
 
     bool is_open() const { return asking || attempts_left > 0; }
   };

@@ -342,6 +342,14 @@ void record_wal_origin(const Opened& opened, bool taken_over, const Environment&
   }
 }
 
+/// Whether a leader that was deposed before the last repair can still have messages in flight.
+bool was_just_repaired(const Config& config, const Environment& env) {
+  Clock& clock = env.runtime.clock();
+  const std::chrono::seconds repaired(Quarantine(env.files, clock, config).last_repair_seconds());
+  return repaired.count() != 0 &&
+         clock.wall().time_since_epoch() - repaired < std::chrono::hours(1);
+}
+
 /// Locks the WAL, and reads it unless the inspection has kept its contents.
 Result<wal::OpenedWal> open_wal(const DataDir& dir, const Environment& env,
                                 const wal::Options& options, OpenPlan& plan) {
@@ -383,7 +391,7 @@ Result<Opened> reopen(OpenPlan plan, bool force, const Config& config, ClusterIn
   opened.wal = std::move(log.wal);
   opened.commit_is_inferred =
       plan.db.meta.consistent_index > log.contents.hard_state.commit.value() ||
-      exists(files, dir.quarantine());
+      was_just_repaired(config, env);
   raise_commit(plan.db.meta.consistent_index, log.contents, logger);
   opened.hard_state = log.contents.hard_state;
   opened.entries = std::move(log.contents.entries);
