@@ -7,11 +7,13 @@ import math
 import multiprocessing
 import os
 import random
+import shutil
 import time
 
 import pytest
 
 from e2e.cluster.snapshot_download import SnapshotDownload
+from e2e.cluster.test_full_disk import wait_for_next_segment
 from harness import TRUSS, wait_for
 from harness.clients import GatewayError
 from harness.faults import SmallDisk
@@ -40,17 +42,23 @@ class Layout:
     def __init__(self, lab, seed):
         self.random = dice = random.Random(seed)
         self.quota, self.complication = dice.choice([4, 8, 16]) << 20, COMPLICATIONS[seed % len(COMPLICATIONS)]
+        if self.complication == "no room for a copy":
+            self.quota = min(self.quota, 8 << 20)  # The writes must fit into the first WAL segment.
         self.live_budget, self.live = self.quota * min(dice.uniform(0.05, 0.9), MAX_LIVE_SHARE), {}
         self.cluster = lab.cluster(*[TRUSS] * dice.choice([1, 1, 3]), start=False,
                                    flags=("--auto-disarm", f"--quota-backend-bytes={self.quota}"))
         self.name = f"seed {seed} ({len(self.cluster)} members, {self.quota >> 20} MiB, {self.complication})"
         disks = [SmallDisk(lab, member.data, 200) for member in self.cluster if self.complication == "no room for a copy"]
         self.member = dice.choice(list(self.cluster.start()))
-        self.member.put("compact_rev_key", "0")
+        self.call("kv/put", key=b"compact_rev_key")
+        for disk, member in zip(disks, self.cluster):
+            # A filler that ran later, or before these allocations, could take the member's reserve and really fill its disk.
+            wait_for_next_segment(member)
+            wait_for(lambda member=member: member.metrics()["truss_disk_reserve_bytes"] > 25 << 20, "the disk reserve")
+            with open(disk.path / "filler", "wb") as filler:
+                os.posix_fallocate(filler.fileno(), 0, shutil.disk_usage(disk.path).free - self.quota - (7 << 20))
         self.fill()
         self.full_at = time.monotonic()
-        for disk in disks:
-            disk.fill(leave=7 << 20)
         if self.complication == "restart":
             leader = self.cluster.leader()
             leader.kill()
@@ -103,7 +111,7 @@ class Layout:
                 return self.member.call(path, **request)
             except GatewayError as error:
                 raise QuotaIsFull if "database space exceeded" in str(error) else error from None
-        wait_for(attempt, f"a response to {path}")
+        return wait_for(attempt, f"a response to {path}")
 
     def recover(self):
         """Returns the seconds from the first rejected write until every member accepts writes and has no alarm."""
@@ -113,9 +121,9 @@ class Layout:
         wait_for(lambda: self.member.call("maintenance/alarm").get("alarms") or "alarm disarmed" in self.member.full_log, f"the alarm of {self.name}")
         wait_for(accepts_writes, f"writes to resume with {self.name}", 60)
         seconds = time.monotonic() - self.full_at
-        stored = self.member.call("kv/range", key=b"live/", range_end=b"live0", count_only=True)
+        stored = self.call("kv/range", key=b"live/", range_end=b"live0", count_only=True)
         assert int(stored.get("count", 0)) >= len(self.live), self.name
-        self.cluster.assert_same_hashes()
+        wait_for(self.cluster.assert_same_hashes, f"the hashes of {self.name}")
         return seconds, self.name
 
 
