@@ -1,6 +1,7 @@
 truss_library(waltool
   SOURCES
     src/history_match.cc
+    src/backup_history.cc
     src/changes.cc
     src/data_dir.cc
     src/db_against_log.cc

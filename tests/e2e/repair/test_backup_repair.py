@@ -105,3 +105,50 @@ def test_a_running_member_keeps_its_database(lab, history):
     member = lab.member(history.kind, *QUICK, data=data.path)
     walctl("repair", "--backup", history.backup, data.path, code=5)
     assert member.restart().count() == 30
+
+
+def test_a_truncated_hash_is_no_excuse(lab, history):
+    data = history.copy()
+    data.db.unlink()
+    assert "truncated" in walctl("repair", "--backup", lab.write("short.db", history.backup.read_bytes()[:-10]), data.path, code=4).err
+
+
+def test_the_snapshot_that_the_cluster_was_restored_from_works_after_another_restore(lab, history):
+    data, again = history.copy(), lab.unique_path("again")
+    data.db.write_bytes(b"")
+    assert "repeat that restore" in walctl("repair", "--backup", history.seed, data.path, code=5).err
+    snapctl("restore", history.seed, *(str(flag).replace(str(history.member.data), str(again)) for flag in history.member.identity_flags))
+    walctl("repair", "--backup", DataDir(again).db, data.path)
+    member = lab.member(history.kind, *QUICK, data=data.path)
+    assert (member.count(), member.hash_kv()) == (30, history.hash)
+
+
+FORKS = {
+    "deletes another key": (["del", "b"], ["role", "add", "r"], 5),
+    "adds another role": (["del", "a"], ["role", "add", "other"], 5),
+    "grants another lease": (["del", "a"], ["role", "add", "r"], 6),
+}
+
+
+def test_a_fork_with_the_same_puts_is_rejected(lab):
+    def continue_with(data, delete, role, lease):
+        member, backup = lab.member(TRUSS, *QUICK, data=data.path), lab.unique_path("backup", ".db")
+        member.ctl(*delete)
+        member.ctl(*role)
+        member.call("lease/grant", ID=lease, TTL=3600)
+        member.put("last", "equal")
+        snapctl("save", backup, "--endpoints", member.endpoint)
+        member.stop()
+        return backup
+
+    origin = lab.member(TRUSS, *QUICK)
+    for key in "ab":
+        origin.put(key, "common")
+    origin.stop()
+    data = DataDir(origin.data)
+    forks = [continue_with(data.copy(lab.unique_path("fork")), *requests) for requests in FORKS.values()]
+    own = continue_with(data, ["del", "a"], ["role", "add", "r"], 5)
+    data.db.write_bytes(b"")
+    for backup in forks:
+        assert re.search("not belong|another history", walctl("repair", "--backup", backup, data.path, code=5).err)
+    walctl("repair", "--backup", own, data.path)

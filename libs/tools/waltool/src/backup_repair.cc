@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "backup_history.h"
 #include "number.h"
 #include "truss/common/file_writes.h"
 #include "truss/common/forwarding_files.h"
@@ -16,6 +17,8 @@ namespace truss::waltool {
 namespace {
 
 using raft::Index;
+
+constexpr std::uint64_t kSmallestPageBytes = 512;
 
 /// Shows the backup in the place of the member's database, so that the checks of `walctl fsck` can
 /// run before any file changes. The `snap` directory need not exist.
@@ -59,7 +62,11 @@ bool shares_a_member(const Evidence& e) {
 std::string objection_to_backup(const Evidence& e, const Judgement& judgement, Index oldest) {
   const Index applied(e.db->meta.consistent_index);
   const std::string ends = "it ends at entry " + number(applied);
-  if (!shares_a_member(e)) return "it comes from another cluster, because it lists other members";
+  if (!shares_a_member(e)) {
+    return "it comes from another cluster, because it lists other members (if this cluster was "
+           "restored from it, repeat that restore into a new directory, and pass the file "
+           "member/snap/db of that directory)";
+  }
   if (applied > e.entries.last()) {
     return ends + ", but the WAL ends at entry " + number(e.entries.last()) +
            ", so it is newer than the WAL or comes from another history";
@@ -127,6 +134,9 @@ Result<BackupPlan> plan_backup_repair(FileSystem& fs, Process& process, const Da
   const auto oldest = oldest_usable_backup(evidence, judgement);
   if (!oldest) return reject_backup(backup, "the end of the WAL is lost or unreadable");
   TRUSS_ASSIGN(const snap::ImageInfo image, snap::verify_image(fs, backup));
+  // A database consists of whole pages, so the rest is what remains of a snapshot's hash.
+  if (image.image_bytes % kSmallestPageBytes != 0)
+    return fail(Code::kCorruption, backup + ": the backup is truncated; choose another one");
 
   BackupPlan plan{backup, image.image_bytes, DataDir::in_member(dir.member)};
   plan.dir.wal = dir.wal;
@@ -140,6 +150,13 @@ Result<BackupPlan> plan_backup_repair(FileSystem& fs, Process& process, const Da
   plan.judgement = judge(with);
   if (const std::string why = objection_to_backup(with, plan.judgement, *oldest); !why.empty())
     return reject_backup(backup, why);
+  TRUSS_ASSIGN(const std::string missing, find_missing_effect(files, plan.dir, with, *oldest));
+  if (!missing.empty()) return reject_backup(backup, "it comes from another history: " + missing);
+  if (!image.hashed && with.examination.lacks_checksums) {
+    plan.warnings.push_back(backup +
+                            ": this file has neither a hash nor checksums, so a corrupt value "
+                            "that is older than the WAL would go unnoticed");
+  }
   // An equal value proves nothing unless an entry that the backup has applied wrote it.
   const auto values = compare_values(files, plan.dir, with);
   if (!values || values->equal == 0 || values->unchecked_through >= current_revision(*with.db)) {

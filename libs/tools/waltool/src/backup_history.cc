@@ -1,0 +1,145 @@
+#include "backup_history.h"
+
+#include <absl/container/flat_hash_set.h>
+#include <fmt/format.h>
+
+#include <map>
+#include <optional>
+#include <variant>
+
+#include "history/history.h"
+#include "request.h"
+#include "truss/bolt/bolt.h"
+#include "truss/schema/buckets.h"
+#include "truss/schema/meta.h"
+#include "truss/schema/records.h"
+#include "truss/tool/unlocked_files.h"
+
+namespace truss::waltool {
+namespace {
+
+/// Each range is compared with every key, so only the newest ranges are checked.
+constexpr int kMaxCheckedRanges = 16;
+
+/// Returns a key that an unconditional request deleted, and that is live without a later put.
+std::string find_undeleted_key(const history::History& past) {
+  absl::flat_hash_set<const history::Key*> put_later;
+  const auto survives = [&](const history::Key& key) {
+    return !put_later.contains(&key) && past.live(key, past.revision) != nullptr;
+  };
+  const auto describe = [](const history::Request& request, const history::Key& key) {
+    return fmt::format("it has the key {}, which entry {} deletes", truss::quoted(key.first),
+                       request.index.value());
+  };
+  int ranges = 0;
+  for (auto request = past.requests.rbegin(); request != past.requests.rend(); ++request) {
+    for (const history::Step& step : request->steps)
+      if (step.kind == history::Step::Kind::kPut) put_later.insert(step.key);
+    if (request->may_fail || request->conditional()) continue;
+    for (const history::Step& step : request->steps) {
+      if (step.kind != history::Step::Kind::kDelete || !step.on_success) continue;
+      if (step.end == nullptr) {
+        if (survives(*step.key)) return describe(*request, *step.key);
+      } else if (++ranges <= kMaxCheckedRanges) {
+        for (const history::Key& key : past.keys)
+          if (step.covers(key.first) && survives(key)) return describe(*request, key);
+      }
+    }
+  }
+  return {};
+}
+
+/// The last entry that adds or removes each lease, user and role.
+struct LastMentions {
+  struct Mention {
+    raft::Index index;
+    bool adds = false;
+    std::string name;  ///< for the message
+  };
+
+  void note(schema::BucketId bucket, std::string key, bool adds, std::string name) {
+    by_record[{bucket, std::move(key)}] = {index, adds, std::move(name)};
+  }
+  void note_lease(std::int64_t id, bool adds) {
+    note(schema::BucketId::kLease, schema::lease_key(id), adds,
+         fmt::format("the lease {:x}", static_cast<std::uint64_t>(id)));
+  }
+  void note_user(const std::string& name, bool adds) {
+    if (!name.empty())
+      note(schema::BucketId::kAuthUsers, name, adds, "the user " + truss::quoted(name));
+  }
+  void note_role(const std::string& name, bool adds) {
+    if (!name.empty())
+      note(schema::BucketId::kAuthRoles, name, adds, "the role " + truss::quoted(name));
+  }
+
+  void operator()(const apply::LeaseGrantRequest& op) {
+    if (op.id != 0 && op.ttl_seconds <= lease::kMaxTtl) note_lease(op.id, true);
+  }
+  void operator()(const apply::LeaseRevokeRequest& op) { note_lease(op.id, false); }
+  void operator()(const apply::AlarmRequest& op) {
+    if (op.action != apply::AlarmAction::kGet) last_alarm = index;
+  }
+  void operator()(const auth::Request& op) { std::visit(*this, op); }
+  void operator()(const auth::EnableRequest&) { has_auth = true; }
+  void operator()(const auth::DisableRequest&) { has_auth = true; }
+  void operator()(const auth::UserAddRequest& op) {
+    // An entry with an unusable password fails, so only a user without one is certain.
+    if (op.no_password) return note_user(op.name, true);
+    by_record.erase({schema::BucketId::kAuthUsers, op.name});
+  }
+  void operator()(const auth::UserDeleteRequest& op) { note_user(op.name, false); }
+  void operator()(const auth::RoleAddRequest& op) { note_role(op.name, true); }
+  void operator()(const auth::RoleDeleteRequest& op) { note_role(op.name, false); }
+  void operator()(const auto&) {}
+
+  raft::Index index{};       ///< of the entry that is being visited
+  raft::Index last_alarm{};  ///< an alarm may have rejected the entries up to this one
+  bool has_auth = false;     ///< authentication may have rejected everything but a lease's grant
+  std::map<std::pair<schema::BucketId, std::string>, Mention> by_record{};
+};
+
+/// etcd 3.4 changes leases, users and roles without advancing its consistent index. A record
+/// therefore counts only if no entry after `applied` mentions it.
+Result<std::string> find_wrong_record(bolt::Tx& tx, const LastMentions& log, raft::Index applied) {
+  TRUSS_ASSIGN(const auto alarms, schema::read_alarms(tx));
+  TRUSS_ASSIGN(const bool auth_enabled, schema::read_auth_enabled(tx));
+  if (!alarms.empty()) return std::string();
+  for (const auto& [record, last] : log.by_record) {
+    const bool needs_permission = record.first != schema::BucketId::kLease || !last.adds;
+    if (last.index > applied || last.index < log.last_alarm) continue;
+    if (needs_permission && (auth_enabled || log.has_auth)) continue;
+    TRUSS_ASSIGN(const auto bucket, tx.bucket(schema::bucket_name(record.first)));
+    bool is_stored = false;
+    if (bucket) {
+      TRUSS_ASSIGN(const auto value, bucket->get(record.second));
+      is_stored = value.has_value();
+    }
+    if (is_stored == last.adds) continue;
+    return fmt::format("it {} {}, which entry {} {}", is_stored ? "has" : "lacks", last.name,
+                       last.index.value(), last.adds ? "adds" : "removes");
+  }
+  return std::string();
+}
+
+}  // namespace
+
+Result<std::string> find_missing_effect(FileSystem& fs, const DataDir& dir,
+                                        const Evidence& evidence, raft::Index after) {
+  TRUSS_ASSIGN(const history::History past, history::read_history(fs, dir, evidence));
+  if (std::string key = find_undeleted_key(past); !key.empty()) return key;
+  LastMentions log;
+  TRUSS_TRY(each_entry(fs, dir, [&](const LogEntry& entry) {
+    log.index = entry.index;
+    if (entry.index > after && entry.type == raft::EntryType::kNormal)
+      std::visit(log, decode_request(entry.data));
+    return true;
+  }));
+  tool::UnlockedFiles files(fs);
+  TRUSS_ASSIGN(const auto db,
+               bolt::DB::open(files, dir.db, {.read_only = true, .low_memory = true}));
+  TRUSS_ASSIGN(bolt::Tx tx, db->begin_read());
+  return find_wrong_record(tx, log, past.applied);
+}
+
+}  // namespace truss::waltool
