@@ -71,7 +71,12 @@ def test_http2(member, blocks, start):
         for block in blocks:
             link.send(data(link.open(block), start))
         link.settle()
-    assert_bounded(member, [link.link for link in links], lambda: sum(bool(link.ended) for link in links))
+
+    def rejected():  # An earlier request may be dropped in favor of a later one, once it has stalled.
+        for link in links:
+            link.settle()
+        return sum(bool(link.ended) for link in links)
+    assert_bounded(member, [link.link for link in links], rejected)
 
 
 @pytest.mark.parametrize("piece", [16384, len(FILLING), MIB], ids=["interleaved", "ends last", "in order"])

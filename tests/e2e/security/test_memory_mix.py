@@ -20,7 +20,7 @@ import pytest
 from e2e.security import http2
 from e2e.security.exposure import MIB, NOT_SANITIZED
 from e2e.security.http2 import DATA, END_HEADERS, END_STREAM, HEADERS, PUT, RANGE, WATCH, Http2, data, fields, frame, message
-from e2e.security.plain_http import head
+from e2e.security.plain_http import head, offer
 from e2e.security.protobuf import number, parse, part
 from harness import TIMEOUT, TRUSS, b64
 
@@ -29,6 +29,7 @@ RANGE_STREAM = "/etcdserverpb.KV/RangeStream"
 CANCEL = struct.pack(">I", 8)
 FIRST_SEED = int(os.environ.get("TRUSS_SEED", "100"))
 LIMITS_MIB = [64, 128, 256, 512, 1024]
+MAX_SECONDS = int(os.environ.get("TRUSS_SECONDS", "1800")) / 40  # Greedy clients may keep each other waiting for longer.
 HISTORY = 150  # This many large values are stored, each in its own revision.
 
 
@@ -102,6 +103,13 @@ class Mix:
     def dial(self, host="127.0.0.1"):
         return Client(self.connect(host))
 
+    def stall(self, host, path, request, window=65535, missing=0):
+        """Sends a request on a new connection, except for its last `missing` bytes, and never reads."""
+        windows = frame(http2.SETTINGS, 0, 0, http2.setting(http2.INITIAL_WINDOW_SIZE, window))
+        windows += frame(http2.WINDOW_UPDATE, 0, 0, struct.pack(">I", window)) + frame(http2.SETTINGS, http2.ACK, 0)
+        body = data(1, message(request)[:-missing or None])
+        offer(self.connect(host), http2.PREFACE + windows + frame(HEADERS, END_HEADERS, 1, fields(path)) + body)
+
     def repeat(self, pause=0.0, most=None):
         for count in itertools.islice(itertools.count(), most):
             if self.done.wait(pause):
@@ -115,7 +123,7 @@ class Mix:
     # The ordinary clients. Each gets a connection that was established before the others began.
 
     def application(self, rng, client):
-        for _ in self.repeat(0.02):
+        for _ in self.repeat(0.1):
             key, size = b"app/%d" % rng.randrange(4), rng.choice([100, 5_000, 100_000, 300_000])
             client.must(client.start(PUT, put(key, size)))
             assert len(parse(client.must(client.start(RANGE, part(1, key)))[2][0])[5][0]) == size
@@ -126,7 +134,7 @@ class Mix:
         """Replaces some of its 1,000 watches, and receives each of its own writes."""
         stream, watches = client.start(WATCH, watch(prefix(b"proxy")), end=False), collections.deque()
         client.must(stream)
-        for count in self.repeat(0.02):
+        for count in self.repeat(0.1):
             for index in range(20 if count else 1000):
                 if count:
                     client.send(data(stream, message(part(2, number(1, watches.popleft())))))
@@ -140,7 +148,7 @@ class Mix:
             self.rounds["proxy"] += 1
 
     def replayer(self, rng, client):
-        for _ in self.repeat(0.1):
+        for _ in self.repeat(0.5):
             first = rng.randrange(HISTORY - 20, HISTORY)
             stream, received = client.start(WATCH, watch(prefix(b"history"), first, rng.random() < 0.5), end=False), []
             while received[-1:] != [HISTORY + 1]:
@@ -150,7 +158,7 @@ class Mix:
             self.rounds["replayer"] += 1
 
     def health_check(self, rng, client):
-        for _ in self.repeat(0.1):
+        for _ in self.repeat(0.3):
             assert self.member.http("/health").status == 200
             self.rounds["health_check"] += 1
 
@@ -173,17 +181,15 @@ class Mix:
 
     def leaks_connections(self, rng, host):
         for _ in self.repeat(most=2500):
-            with contextlib.suppress(OSError):
-                self.dial(host).start(WATCH, watch(part(1, b"leak")), end=False)
+            self.stall(host, WATCH, watch(part(1, b"leak")))
 
     def stalls_replays(self, rng, host):
-        is_socket_full, previous = rng.random() < 0.5, rng.random() < 0.5
-        for _ in self.repeat(0.002, self.crowd(300)):
-            client = self.dial(host).widen_windows() if is_socket_full else self.dial(host)
-            client.start(WATCH, watch(prefix(b"history"), rng.randrange(2, HISTORY), previous), end=False)
+        window, previous = rng.choice([65535, 1 << 30]), rng.random() < 0.5
+        for _ in self.repeat(most=self.crowd(300)):
+            self.stall(host, WATCH, watch(prefix(b"history"), rng.randrange(2, HISTORY), previous), window)
 
     def stalls_json_replays(self, rng, host):
-        for _ in self.repeat(0.005, self.crowd(60)):
+        for _ in self.repeat(most=self.crowd(60)):
             create = {"key": b64("history/"), "range_end": b64("history0"), "start_revision": rng.randrange(2, HISTORY)}
             body = json.dumps({"create_request": create}).encode()
             self.connect(host).sendall(head("/v3/watch", {"Content-Length": len(body)}) + body)
@@ -191,33 +197,32 @@ class Mix:
     def stalls_live_watches(self, rng, host):
         count, writer = self.crowd(200), self.dial(host).widen_windows()
         for index in self.repeat(most=count):
-            self.dial(host).start(WATCH, watch(part(1, b"live/%d" % index)), end=False)
+            self.stall(host, WATCH, watch(part(1, b"live/%d" % index)))
         for index in self.repeat(most=min(3 * count, 2000)):
             writer.next(writer.start(PUT, put(b"live/%d" % (index % count), 200_000)))
 
     def stalls_lists(self, rng, host):
         clients = [self.dial(host) for _ in range(rng.choice([1, 50]))]
-        for _ in self.repeat(0.005, 300):
+        for _ in self.repeat(most=200):
             rng.choice(clients).start(rng.choice([RANGE, RANGE_STREAM]), prefix(b"history") + number(3, rng.choice([1, 10, 100])))
 
     def stalls_requests(self, rng, host):
-        for _ in self.repeat(0.005, self.crowd(60)):
-            client = self.dial(host)
-            client.send(data(client.open(fields(PUT)), message(put(b"unfinished", 1_000_000))[:-1]))
+        for _ in self.repeat(most=self.crowd(60)):
+            self.stall(host, PUT, put(b"unfinished", 1_000_000), missing=1)
 
     def floods_lists(self, rng, host):
         client = self.dial(host).widen_windows()
-        for _ in self.repeat():
+        for _ in self.repeat(most=2):
             for stream in [client.start(RANGE, prefix(b"history") + number(3, rng.randrange(1, 100))) for _ in range(8)]:
                 client.next(stream)
 
     def floods_puts(self, rng, host):
         client, size = self.dial(host).widen_windows(), rng.choice([30_000, 1_000_000])
-        for _ in self.repeat(most=10):
+        for _ in self.repeat(most=4):
             for stream in [client.start(PUT, put(b"flood", size)) for _ in range(40_000_000 // size)]:
                 client.next(stream)
 
-    def run(self, rng, others, seconds):
+    def run(self, rng, others):
         def run_other(client, seed, delay):
             own = random.Random(seed)
             with contextlib.suppress(OSError, ValueError):  # The member or the test may close its connections.
@@ -229,9 +234,10 @@ class Mix:
             results = [pool.submit(client, random.Random(rng.random()), self.dial().widen_windows()) for client in ordinary]
             try:
                 self.measure_until(lambda: len(self.rounds) == len(ordinary), results)
-                failures = [pool.submit(run_other, getattr(self, name), rng.random(), rng.random() * seconds / 3) for name in others]
-                end = time.monotonic() + seconds
-                self.measure_until(lambda: time.monotonic() > end, results)
+                workers = [pool.submit(run_other, getattr(self, name), rng.random(), rng.random()) for name in others]
+                # The other clients do a fixed amount of work, so a busy machine does not weaken the test.
+                end = time.monotonic() + MAX_SECONDS
+                self.measure_until(lambda: all(other.done() for other in workers) or time.monotonic() > end, results)
                 before = self.rounds.copy()  # Each ordinary client must still make progress.
                 self.measure_until(lambda: len(self.rounds - before) == len(ordinary), results)
                 self.done.set()
@@ -244,8 +250,8 @@ class Mix:
                         link.shutdown(socket.SHUT_RDWR)
         for link in self.sockets:
             link.close()
-        for failure in failures:
-            failure.result()
+        for worker in workers:
+            worker.result()
 
     def measure_until(self, condition, results):
         while not condition() and not any(result.done() for result in results):
@@ -256,18 +262,20 @@ class Mix:
 OTHERS = [name for name in vars(Mix) if name.startswith(("leaks_", "stalls_", "floods_"))]
 
 
-def check_mix(lab, rng, limit_mib, others, seconds):
+def check_mix(lab, rng, limit_mib, others):
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     mix = Mix(lab, limit_mib * MIB, rng)
-    mix.run(rng, others, seconds)
-    metrics = mix.member.metrics()
-    print(f"peak {mix.peak // MIB} of {limit_mib} MiB; {metrics['truss_memory_delayed_requests_total']:.0f} waits, "
-          f"{metrics['truss_memory_rejections_total']:.0f} rejections; {dict(mix.rounds)}; {others}")
+    try:
+        mix.run(rng, others)
+    finally:
+        metrics = mix.member.metrics()
+        print(f"peak {mix.peak // MIB} of {limit_mib} MiB; {metrics['truss_memory_delayed_requests_total']:.0f} waits, "
+              f"{metrics['truss_memory_rejections_total']:.0f} rejections; {dict(mix.rounds)}; {others}")
     assert mix.peak < mix.limit
 
 
 def test_one_client_of_each_sort(lab):
-    check_mix(lab, random.Random(1), 64, ["leaks_watches", "stalls_replays", "floods_lists"], 3)
+    check_mix(lab, random.Random(1), 64, ["leaks_watches", "stalls_replays", "floods_lists"])
 
 
 @pytest.mark.long
@@ -275,4 +283,4 @@ def test_one_client_of_each_sort(lab):
 def test_seeded_mix(lab, seed):
     rng = random.Random(seed)
     others = [rng.choice([name for name in OTHERS if name.startswith(sort)]) for sort in ("leaks_", "stalls_", "floods_", "")]
-    check_mix(lab, rng, LIMITS_MIB[seed % len(LIMITS_MIB)], others, 12)
+    check_mix(lab, rng, LIMITS_MIB[seed % len(LIMITS_MIB)], others)

@@ -4,6 +4,7 @@
 #include <absl/container/flat_hash_set.h>
 #include <sys/resource.h>
 
+#include <array>
 #include <atomic>
 #include <condition_variable>
 #include <iterator>
@@ -92,6 +93,7 @@ struct Worker {
   absl::flat_hash_map<Connection*, bool> drainable;
   std::shared_ptr<const DrainPolicy> drain_policy;  ///< net thread only
   std::vector<Provisional> provisional;             ///< net thread only; the oldest is first
+  bool is_limit_due = false;      ///< net thread only; limit_provisional() is queued
   std::unique_ptr<IoThread> own;  ///< null: somebody else's; joined before the rest goes
   IoThread& thread;
   const std::shared_ptr<BusyConnections> busy = std::make_shared<BusyConnections>(thread.impl());
@@ -100,10 +102,11 @@ struct Worker {
 /// The memory of an idle connection, and what TLS adds to it.
 constexpr std::size_t kIdleConnectionBytes = 28 << 10;
 constexpr std::size_t kTlsConnectionBytes = 20 << 10;
-/// All event loops together keep this many provisional connections, and a quarter as many idle
-/// ones.
-constexpr std::size_t kMaxProvisional = 96;
-constexpr std::size_t kMinProvisionalPerLoop = 16;
+/// All event loops together keep this many provisional connections of each Connection::Activity.
+/// A silent one without TLS needs little memory, so it counts only as a fraction.
+constexpr std::size_t kMaxProvisional = 48;
+constexpr std::size_t kMinProvisionalPerLoop = 8;
+constexpr std::size_t kSilentPerProvisional = 32;
 
 struct Port {
   ListenAddress asked;
@@ -126,7 +129,7 @@ struct Server::Impl {
   void accepted(Socket socket, const Asked& port);
   void adopt(Worker& worker, SocketPtr socket, const Asked& port,
              std::unique_ptr<ByteStream> stream);
-  void keep_provisionally(Worker& worker, Provisional newest) const;
+  void limit_provisional(Worker& worker) const;
   void report_backlogs(Worker& worker);
   /// What a port with TLS makes sure of before a client's first byte.
   void guard(ConnectionHooks& hooks, const Asked& port, const std::string& peer);
@@ -268,28 +271,32 @@ void Server::Impl::adopt(Worker& worker, SocketPtr socket, const Asked& port,
   }
   connection->start(nullptr);
   const std::size_t bytes = kIdleConnectionBytes + (port->tls ? kTlsConnectionBytes : 0);
-  if (!memory->try_grow_to(bytes)) keep_provisionally(worker, {connection, memory, bytes});
+  if (memory->try_grow_to(bytes)) return;
+  limit_provisional(worker);
+  worker.provisional.push_back({connection, memory, bytes});
 }
 
-/// Displaces idle connections first, because a health check is never idle for long. A displaced
-/// connection stays open if its host has memory for it by now.
-void Server::Impl::keep_provisionally(Worker& worker, Provisional newest) const {
-  std::vector<Provisional>& all = worker.provisional;
-  std::erase_if(all, [](const Provisional& one) {
-    const auto connection = one.connection.lock();
-    return connection == nullptr || connection->is_closed();
-  });
-  const auto is_idle = [](const Provisional& one) { return one.connection.lock()->is_idle(); };
-  const auto displace = [&all](std::vector<Provisional>::iterator oldest) {
-    if (!oldest->memory->grow_to(oldest->bytes))
-      oldest->connection.lock()->close(oldest->memory->rejection());
-    all.erase(oldest);
-  };
+/// Displaces the oldest provisional connections of each activity, so that leaked connections, which
+/// are idle, do not displace a health check. A connection stays if its host has memory for it by
+/// now.
+void Server::Impl::limit_provisional(Worker& worker) const {
   const std::size_t most = std::max(kMaxProvisional / workers.size(), kMinProvisionalPerLoop);
-  while (std::cmp_greater(std::ranges::count_if(all, is_idle), most / 4))
-    displace(std::ranges::find_if(all, is_idle));
-  if (all.size() >= most) displace(all.begin());
-  all.push_back(std::move(newest));
+  std::array<std::size_t, 3> weights{};
+  std::vector<Provisional>& all = worker.provisional;
+  for (auto one = all.rbegin(); one != all.rend(); ++one) {
+    const auto connection = one->connection.lock();
+    if (connection != nullptr && !connection->is_closed()) {
+      const Connection::Activity activity = connection->activity();
+      const bool is_cheap =
+          activity == Connection::Activity::kSilent && one->bytes == kIdleConnectionBytes;
+      std::size_t& weight = weights.at(static_cast<std::size_t>(activity));
+      weight += is_cheap ? 1 : kSilentPerProvisional;
+      if (weight <= most * kSilentPerProvisional) continue;
+      if (!one->memory->grow_to(one->bytes)) connection->close(one->memory->rejection());
+    }
+    one->memory.reset();
+  }
+  std::erase_if(all, [](const Provisional& one) { return one.memory == nullptr; });
 }
 
 /// Lets the memory account find and drop the backlogs of the worker's connections.
@@ -314,6 +321,14 @@ void Server::Impl::report_backlogs(Worker& worker) {
 ConnectionHooks::Choice Server::Impl::choose(Worker& worker, Protocols protocols, RemoteEnd remote,
                                              Sniffed spoken, SessionOwner& owner) {
   if (spoken == Sniffed::kNeedMore) return {false, nullptr};
+  // The caller must not be closed while it runs, so the limit is applied afterwards.
+  if (!worker.provisional.empty() && !std::exchange(worker.is_limit_due, true)) {
+    worker.thread.post([this, &worker, running = is_running] {
+      if (!*running) return;
+      worker.is_limit_due = false;
+      limit_provisional(worker);
+    });
+  }
   const auto mailbox = worker.thread.impl().shared_from_this();
   if (spoken == Sniffed::kHttp2) {
     const WebRequests web = web_requests(protocols, remote.secure);

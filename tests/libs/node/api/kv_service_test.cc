@@ -235,13 +235,13 @@ TEST_CASE("kv: a large write waits while another client's response fills the mem
   options.memory_limit = 64 << 20;
   options.memory_used = [&used] { return used; };
   SimApi api(k36, options);
-  auto list = api.services->context.memory->try_claim({.bytes = 50 << 20, .connection = 1});
+  auto list = api.services->context.memory->try_claim({.bytes = 46 << 20, .connection = 1});
   REQUIRE(list);
-  used += 50 << 20;
-  list->allocated(50 << 20);
+  used += 46 << 20;
+  list->allocated(46 << 20);
   CHECK(api.put("fits", std::string(100'000, 'v')));
   api.services->calls->post_at(api.world.clock().now() + std::chrono::seconds(3), [&] {
-    used -= 50 << 20;
+    used -= 46 << 20;
     list.reset();
   });
   CHECK(api.put("waits", std::string(1'200'000, 'v')));

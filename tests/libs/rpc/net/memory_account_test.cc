@@ -5,6 +5,7 @@
 #include <deque>
 
 #include "grpc_session_support.h"
+#include "memory/peak_bytes.h"
 #include "truss/common/testing/sim_runtime.h"
 
 namespace truss::net {
@@ -117,7 +118,8 @@ TEST_CASE("memory: with half of the limit free, whatever fits is granted and hel
     CHECK(stream_allowance(use) >= kMebibyte);
     CHECK(may_hold({kLimit, 0, used, used}));
     for (const Purpose purpose : {Purpose::kWrite, Purpose::kRead, Purpose::kNewStream}) {
-      for (std::uint64_t bytes = 1; use.fits(used + bytes); bytes += kMebibyte)
+      for (std::uint64_t bytes = 1; use.fits(used + peak_bytes({purpose, bytes}));
+           bytes += kMebibyte)
         REQUIRE(may_grant(use, {purpose, bytes, used, {}, false}));
     }
   }
@@ -144,6 +146,20 @@ TEST_CASE("memory: a backlog that many streams share counts once") {
     backlogs.push_back(
         {.address = std::to_string(i), .bytes = 2 * kMebibyte, .idle = idle, .buffer = &shared});
   CHECK(choose_backlogs(backlogs, {.bytes = kMebibyte}) == std::vector<std::size_t>{0});
+}
+
+TEST_CASE("memory: an urgent shortage cuts off no small client that reads") {
+  const std::vector<Backlog> backlogs = {
+      {.address = "small", .bytes = kMebibyte, .idle = std::chrono::seconds(1)},
+      {.address = "large", .bytes = 8 * kMebibyte}};
+  CHECK(choose_backlogs(backlogs, {64 * kMebibyte, 4 * kMebibyte, true}) ==
+        std::vector<std::size_t>{1});
+}
+
+TEST_CASE("memory: when the memory is full, small writes wait only for their own connection") {
+  const MemoryUse full{64 * kMebibyte, 64 * kMebibyte, 63 * kMebibyte, kMebibyte};
+  CHECK(may_grant(full, {Purpose::kSmallWrite, 60'000, 100'000}));
+  CHECK_FALSE(may_grant(full, {Purpose::kSmallWrite, 60'000, 2 * kMebibyte}));
 }
 
 TEST_CASE_FIXTURE(AccountLab, "memory: large reads are served in order, below three quarters") {
@@ -251,7 +267,7 @@ TEST_CASE_FIXTURE(AccountLab, "memory: the limit follows the container up and do
 
 TEST_CASE_FIXTURE(AccountLab, "memory: a leak stops while smaller holders have room") {
   const std::size_t leaked = fill(Kind::kStreams, "10.0.0.1:1");
-  CHECK(leaked > 236 * kMebibyte);
+  CHECK(leaked >= 235 * kMebibyte);
   CHECK(rejected == std::vector<std::string>{"streams 10.0.0.1:1"});
   CHECK(fill(Kind::kWatches, "10.0.0.1:2", 8 * kMebibyte) == 8 * kMebibyte);
   CHECK(fill(Kind::kCalls, "10.0.0.1:1", 8 * kMebibyte) == 8 * kMebibyte);

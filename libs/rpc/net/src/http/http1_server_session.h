@@ -40,7 +40,9 @@ class Http1ServerSession final : public Session, public HttpCarrier, private Htt
   bool ends_with_response() const override { return answer_done_ || shutting_down_; }
   void set_drain_policy(std::shared_ptr<const DrainPolicy> drain_policy) override;
   std::vector<Backlog> backlogs(MonoTime now) override;
-  bool has_short_request() const override { return current_ != nullptr && !target_.streams_body(); }
+  bool has_short_request() const override {
+    return !target_.streams_body() && (current_ != nullptr || !out_.empty());
+  }
   void lost(const Error& why) override;
 
  private:

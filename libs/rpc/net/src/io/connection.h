@@ -89,8 +89,12 @@ class Connection final : public Flushable,
   /// Closes the socket immediately. Every open call fails with `why`.
   void close(const Error& why);
   bool is_closed() const { return closed_; }
-  /// Whether the client has spoken, but waits for no response that will come soon.
-  bool is_idle() const { return session_ != nullptr && !session_->has_short_request(); }
+  /// A connection is silent until its protocol is known, and busy while a short request runs.
+  enum class Activity : std::uint8_t { kSilent, kIdle, kBusy };
+  Activity activity() const {
+    if (session_ == nullptr) return Activity::kSilent;
+    return session_->has_short_request() ? Activity::kBusy : Activity::kIdle;
+  }
   /// See Session::backlogs(). Each Backlog::drop is set.
   std::vector<Backlog> backlogs();
 

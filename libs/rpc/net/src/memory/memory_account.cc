@@ -74,6 +74,7 @@ void MemoryAccount::refresh(std::size_t bytes) {
   const MonoTime now = p_.clock.now();
   if (now < next_sample_.load() && unsampled_bytes_ + bytes < limit() / kSamplesPerLimit) return;
   sample(now);
+  if (hard_limit_ != 0 && sampled_bytes_ > hard_limit_ / 8 * 7) release_freed_memory(now);
   if (!is_scanning_ && now >= next_scan_ && shortage().bytes > 0) serve_soon();
 }
 
@@ -154,9 +155,16 @@ bool MemoryAccount::grow(Charge& charge, std::size_t bytes, bool is_final) {
 bool MemoryAccount::is_within_share(const Charge& charge, Holdings& holdings) {
   if (sampled_bytes_ + unsampled_bytes_ <= hard_limit_ / 2) return true;
   holdings = holdings_of(charge);
-  // Small calls cannot wait, so a flood of them must stop when the memory is full, for any reason.
-  const bool is_flood = charge.kind_ == Kind::kCalls && holdings.client > hard_limit_ / 16;
-  if (is_flood && !use().fits(sampled_bytes_ + unsampled_bytes_)) return false;
+  // Growth cannot wait. Once the reserve is in use, for any reason, large holders must therefore
+  // stop until backlogs have been dropped. Calls go first, because clients repeat them.
+  const MemoryUse state = use();
+  const std::uint64_t used = sampled_bytes_ + unsampled_bytes_;
+  const bool is_call = charge.kind_ == Kind::kCalls;
+  if (is_call && !state.fits(used) && holdings.client > hard_limit_ / 16) return false;
+  const bool is_momentary = state.bulk > 0 || calls_.all > hard_limit_ / 8;
+  if (state.is_critical(used) && is_momentary &&
+      holdings.client > hard_limit_ / (is_call ? 128 : 16))
+    return false;
   if (may_hold(holdings)) return true;
   const Totals& hosts = ledger_of(charge.kind_).by_host;
   const std::uint64_t own = hosts.at(host_of_address(charge.address_));

@@ -3,12 +3,15 @@
 // While there is a shortage(), serve() also scans the connections for backlogs. drop_backlogs()
 // then ends the streams that choose_backlogs() selects.
 
+#include <absl/container/flat_hash_set.h>
+
 #include <algorithm>
 #include <bit>
 #include <iterator>
 #include <tuple>
 #include <utility>
 
+#include "memory/peak_bytes.h"
 #include "truss/net/memory_account.h"
 
 namespace truss::net {
@@ -153,17 +156,20 @@ void MemoryAccount::serve_soon() {
 }
 
 /// Orders the waiters by the magnitude of what their connections would hold, and then by arrival.
-/// Nothing tells a new stream that reads from one that will stall, so the newest and the oldest of
-/// them take turns. A crowd of stalled streams then delays neither a later nor an earlier one long.
+/// Connections that have stalled before come last. Nothing tells a new stream that reads from one
+/// that will stall, so the newest and the oldest of them take turns. A crowd of stalled streams
+/// then delays neither a later nor an earlier one long.
 std::vector<MemoryAccount::Waiters::iterator> MemoryAccount::waiters_in_turn() {
   absl::flat_hash_map<std::size_t, std::uint64_t> held = granted_by_connection_;
-  std::vector<std::pair<std::tuple<int, bool, std::ptrdiff_t>, Waiters::iterator>> ranked;
+  std::vector<std::pair<std::tuple<bool, int, bool, std::ptrdiff_t>, Waiters::iterator>> ranked;
   for (auto waiter = waiters_.begin(); waiter != waiters_.end(); ++waiter) {
     const Claim& claim = waiter->claim;
     const auto magnitude = static_cast<int>(std::bit_width(held[claim.connection] += claim.bytes));
     const bool is_new = claim.purpose == Purpose::kNewStream;
     const std::ptrdiff_t place = std::ssize(ranked);
-    ranked.push_back({{magnitude, is_new, is_new && newest_first_ ? -place : place}, waiter});
+    ranked.push_back(
+        {{waiter->has_stalled, magnitude, is_new, is_new && newest_first_ ? -place : place},
+         waiter});
   }
   std::ranges::sort(ranked, [](const auto& a, const auto& b) { return a.first < b.first; });
   std::vector<Waiters::iterator> order;
@@ -232,9 +238,10 @@ std::optional<Result<MemoryAccount::Grant>> MemoryAccount::decide(Waiter& waiter
   if (!is_hopeful) return std::nullopt;
   if (std::exchange(is_next, false)) {
     const std::uint64_t target = state.hard_limit / 4 * 3;
-    const std::uint64_t total = state.used + claim.bytes;
+    const std::uint64_t total = state.used + peak_bytes(demand);
     if (state.hard_limit != 0 && total > target) {
-      waiters_shortage_ = {total - target, demand.held + claim.bytes, stuck >= kSlowReadersAfter};
+      waiters_shortage_ = {total - target, demand.held + claim.bytes, stuck >= kSlowReadersAfter,
+                           demand.waited};
     }
   }
   return std::nullopt;
@@ -244,18 +251,21 @@ std::optional<Result<MemoryAccount::Grant>> MemoryAccount::decide(Waiter& waiter
 bool MemoryAccount::may_fit_later(const Waiter& waiter) const {
   const MemoryUse state = use();
   const std::uint64_t without_streams = state.used - std::min(state.used, resumable_backlog_);
-  if (!state.fits(std::min(base() + open_.all, without_streams) + waiter.claim.bytes)) return false;
-  return state.fits(state.used + waiter.claim.bytes) || state.bulk + state.light > 0 ||
-         resumable_backlog_ > 0 || calls_.all > waiter.claim.bytes;
+  const std::uint64_t bytes = peak_bytes(demand_of(waiter.claim));
+  if (!state.fits(std::min(base() + open_.all, without_streams) + bytes)) return false;
+  return state.fits(state.used + bytes) || state.bulk + state.light > 0 || resumable_backlog_ > 0 ||
+         calls_.all > waiter.claim.bytes;
 }
 
 Shortage MemoryAccount::shortage() const {
   if (hard_limit_ == 0) return {};
   const MemoryUse state = use();
   const std::uint64_t used = sampled_bytes_;
-  if (!state.fits(used))
-    return {std::max(used - hard_limit_ / 8 * 7, waiters_shortage_.bytes), kSmallMessageBytes,
-            state.is_critical(used) || waiters_shortage_.is_urgent};
+  if (!state.fits(used)) {
+    // Only a client that holds much can be the cause, so smaller ones that read are spared.
+    return {std::max(used - hard_limit_ / 8 * 7, waiters_shortage_.bytes), hard_limit_ / 16,
+            state.is_critical(used) || waiters_shortage_.is_urgent, Duration::max()};
+  }
   if (waiters_shortage_.bytes > 0) return waiters_shortage_;
   // An unfinished request cannot wait for memory, so stalled calls must make room in advance.
   if (used > hard_limit_ / 2 && calls_.all > hard_limit_ / 4)
@@ -302,8 +312,12 @@ void MemoryAccount::drop_backlogs(std::vector<Backlog> backlogs) {
       self->serve_soon();
     });
   }
+  const std::vector<std::size_t> chosen = choose_backlogs(backlogs, lacking);
+  absl::flat_hash_set<std::size_t> stalled;
+  for (const std::size_t index : chosen) stalled.insert(connection_of(backlogs[index].address));
+  for (Waiter& waiter : waiters_) waiter.has_stalled |= stalled.contains(waiter.claim.connection);
   lock.unlock();
-  for (const std::size_t index : choose_backlogs(backlogs, lacking)) {
+  for (const std::size_t index : chosen) {
     backlogs[index].drop();
     report_rejection("stalled messages", backlogs[index].address, backlogs[index].bytes);
   }

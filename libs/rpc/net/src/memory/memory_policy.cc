@@ -6,6 +6,8 @@
 #include <bit>
 #include <tuple>
 
+#include "memory/peak_bytes.h"
+
 namespace truss::net {
 namespace {
 
@@ -15,16 +17,14 @@ constexpr std::uint64_t kMinHolding = 24 << 10;
 /// A demand that has waited this long may exceed a soft limit. etcdctl gives up after 5 seconds.
 constexpr Duration kExceedSoftLimitAfter = std::chrono::seconds(1);
 /// A client has stalled after this long without progress. It gets the longer time if it would lose
-/// a response to a client that needs about as much.
+/// a response to a client that needs about as much, and has not waited that long yet.
 constexpr Duration kStalledAfter = std::chrono::seconds(2);
 constexpr Duration kStalledAmongEqualsAfter = std::chrono::seconds(10);
-/// Even an urgent shortage spares a small backlog that is moving.
-constexpr Duration kMovingWithin = std::chrono::milliseconds(100);
 
 std::uint64_t minus_or_zero(std::uint64_t a, std::uint64_t b) { return a > b ? a - b : 0; }
 
 std::uint64_t allowance_below(std::uint64_t limit, std::uint64_t used) {
-  return minus_or_zero(limit - limit / 16, used) / (used > limit / 2 ? 256 : 16);
+  return minus_or_zero(limit - memory_reserve(limit), used) / (used > limit / 2 ? 256 : 16);
 }
 
 }  // namespace
@@ -38,17 +38,21 @@ std::size_t stream_allowance(const MemoryUse& use) {
 }
 
 Priority priority_of(const MemoryUse& use, const MemoryDemand& demand) {
-  if (demand.purpose == Purpose::kNewStream || demand.held + demand.bytes > use.limit / 16 ||
-      use.is_critical(use.used + demand.bytes))
+  const std::uint64_t total = use.used + peak_bytes(demand);
+  const std::uint64_t most = use.limit / (use.fits(total) ? 16 : 64);
+  if (demand.purpose == Purpose::kNewStream || demand.held + demand.bytes > most ||
+      use.is_critical(total))
     return Priority::kBulk;
   // Many clients that do not read must not fill the memory that is kept for writes.
   const bool has_room =
-      demand.purpose == Purpose::kWrite || use.light + demand.bytes <= use.limit / 16;
+      demand.purpose <= Purpose::kWrite || use.light + demand.bytes <= use.limit / 16;
   return has_room ? Priority::kLight : Priority::kBulk;
 }
 
 bool may_grant(const MemoryUse& use, const MemoryDemand& demand) {
-  const std::uint64_t total = use.used + demand.bytes;
+  // A small write waits only for the earlier ones of its own connection.
+  if (demand.purpose == Purpose::kSmallWrite && demand.held <= use.limit / 64) return true;
+  const std::uint64_t total = use.used + peak_bytes(demand);
   if (priority_of(use, demand) == Priority::kLight) return true;
   if (!use.is_short() && use.fits(total)) return true;
   if (!demand.is_next) return false;
@@ -56,7 +60,9 @@ bool may_grant(const MemoryUse& use, const MemoryDemand& demand) {
   if (!use.fits(total)) return demand.is_stream() && use.bulk == 0;
   if (total <= use.limit / 4 * 3) return true;
   // Other grants are not what fills the memory, so waiting for them would not help.
-  if (use.bulk == 0 || use.bulk + demand.bytes <= use.limit / 8) return true;
+  if (use.bulk == 0) return true;
+  const bool has_margin = use.hard_limit == 0 || total <= use.hard_limit / 8 * 7;
+  if (has_margin && use.bulk + demand.bytes <= use.limit / 8) return true;
   return demand.waited >= kExceedSoftLimitAfter &&
          (use.hard_limit == 0 || total <= use.hard_limit / 4 * 3);
 }
@@ -64,7 +70,8 @@ bool may_grant(const MemoryUse& use, const MemoryDemand& demand) {
 bool may_hold(const Holdings& h) {
   if (h.limit == 0 || h.client <= kMinHolding || h.others + h.all <= h.limit / 2) return true;
   // Clients may fill only a part of the room. The rest is for responses, events and the raft log.
-  const std::uint64_t room = std::max(minus_or_zero(h.limit, h.others), h.limit / 8);
+  const std::uint64_t free = minus_or_zero(h.limit, h.others);
+  const std::uint64_t room = std::max(free - std::min(free / 4, h.limit / 8), h.limit / 8);
   const std::uint64_t left = minus_or_zero(room / 4 * 3, h.all);
   if (!h.on_largest_host) return h.client <= 4 * left;
   // The largest host stops earlier, except for its small holders.
@@ -73,6 +80,7 @@ bool may_hold(const Holdings& h) {
 
 std::vector<std::size_t> choose_backlogs(std::span<const Backlog> backlogs,
                                          const Shortage& shortage) {
+  if (shortage.bytes == 0) return {};
   absl::flat_hash_map<const void*, std::uint64_t> sharers;
   for (const Backlog& backlog : backlogs) ++sharers[backlog.buffer];
   const auto own_bytes = [&](const Backlog& backlog) {
@@ -85,10 +93,10 @@ std::vector<std::size_t> choose_backlogs(std::span<const Backlog> backlogs,
   for (std::size_t i = 0; i < backlogs.size(); ++i) {
     const Backlog& backlog = backlogs[i];
     const std::uint64_t held = by_client.at(backlog.address);
-    const bool yields = backlog.is_resumable || held >= 2 * shortage.wanted;
+    const bool yields = backlog.is_resumable || shortage.waited >= kStalledAmongEqualsAfter ||
+                        held >= 2 * shortage.wanted;
     const bool has_stalled = backlog.idle >= (yields ? kStalledAfter : kStalledAmongEqualsAfter);
-    const bool is_in_the_way = held > shortage.wanted || backlog.idle >= kMovingWithin;
-    if (has_stalled || (shortage.is_urgent && is_in_the_way))
+    if (has_stalled || (shortage.is_urgent && held > shortage.wanted))
       candidates.emplace_back(has_stalled, held, own_bytes(backlog), i);
   }
   std::ranges::sort(candidates, std::greater());

@@ -193,7 +193,8 @@ class MemoryAccount : public std::enable_shared_from_this<MemoryAccount> {
     Claim claim;
     Resume resume;
     MonoTime arrived;
-    MonoTime hopeful_at;  ///< the last time at which waiting could have helped
+    MonoTime hopeful_at;       ///< the last time at which waiting could have helped
+    bool has_stalled = false;  ///< a backlog of its connection has been dropped
   };
   using Waiters = std::list<Waiter>;
   struct Scan;

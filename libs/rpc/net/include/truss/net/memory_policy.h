@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -12,8 +13,14 @@
 /// The decisions of a MemoryAccount, as pure functions. All sizes are in bytes.
 namespace truss::net {
 
-/// Requests and responses of up to this size never wait for memory.
+/// Requests and responses of up to this size never wait for other clients' memory.
 inline constexpr std::size_t kSmallMessageBytes = 64 << 10;
+
+/// Returns the part of a limit that is kept for light work and for short-lived copies. These do not
+/// shrink with the limit, so a small limit keeps more than the usual sixteenth.
+constexpr std::uint64_t memory_reserve(std::uint64_t limit) {
+  return std::clamp<std::uint64_t>(8 << 20, limit / 16, limit / 8);
+}
 
 /// The state of the memory at one moment.
 struct MemoryUse {
@@ -25,13 +32,13 @@ struct MemoryUse {
 
   /// Whether less than half of the limit is free. Only then does the limit delay what fits.
   bool is_short() const { return used > limit / 2; }
-  /// Whether the process may use `total`. A sixteenth of the hard limit is kept for light work.
+  /// Whether the process may use `total` without touching the reserve.
   bool fits(std::uint64_t total) const {
-    return hard_limit == 0 || total <= hard_limit - hard_limit / 16;
+    return hard_limit == 0 || total <= hard_limit - memory_reserve(hard_limit);
   }
   /// Whether `total` leaves too little even for small messages.
   bool is_critical(std::uint64_t total) const {
-    return hard_limit != 0 && total > hard_limit - hard_limit / 32;
+    return hard_limit != 0 && total > hard_limit - memory_reserve(hard_limit) / 2;
   }
 };
 
@@ -40,8 +47,9 @@ struct MemoryUse {
 /// stalled streams approaches the limit only slowly.
 std::size_t stream_allowance(const MemoryUse& use);
 
-/// What a large piece of memory is needed for.
+/// What a piece of memory is needed for.
 enum class Purpose : std::uint8_t {
+  kSmallWrite,
   kWrite,
   kRead,
   kNewStream,      ///< output of a stream whose client may not be reading
@@ -92,10 +100,11 @@ struct Shortage {
   std::uint64_t bytes = 0;
   std::uint64_t wanted = 0;  ///< what the client that needs the memory would hold with it
   bool is_urgent = false;    ///< clients that are still reading cannot be waited for
+  Duration waited{0};
 };
 
 /// Returns the indexes of the backlogs to drop: those of the largest holders among the clients that
-/// have stalled, or among all clients if the shortage is urgent.
+/// have stalled, and, if the shortage is urgent, among those that hold more than is wanted.
 std::vector<std::size_t> choose_backlogs(std::span<const Backlog> backlogs,
                                          const Shortage& shortage);
 
