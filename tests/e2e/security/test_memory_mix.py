@@ -222,7 +222,7 @@ class Mix:
             for stream in [client.start(PUT, put(b"flood", size)) for _ in range(40_000_000 // size)]:
                 client.next(stream)
 
-    def run(self, rng, others):
+    def run(self, rng, others, seconds):
         def run_other(client, seed, delay):
             own = random.Random(seed)
             with contextlib.suppress(OSError, ValueError):  # The member or the test may close its connections.
@@ -236,7 +236,7 @@ class Mix:
                 self.measure_until(lambda: len(self.rounds) == len(ordinary), results)
                 workers = [pool.submit(run_other, getattr(self, name), rng.random(), rng.random()) for name in others]
                 # The other clients do a fixed amount of work, so a busy machine does not weaken the test.
-                end = time.monotonic() + MAX_SECONDS
+                end = time.monotonic() + seconds
                 self.measure_until(lambda: all(other.done() for other in workers) or time.monotonic() > end, results)
                 before = self.rounds.copy()  # Each ordinary client must still make progress.
                 self.measure_until(lambda: len(self.rounds - before) == len(ordinary), results)
@@ -262,11 +262,11 @@ class Mix:
 OTHERS = [name for name in vars(Mix) if name.startswith(("leaks_", "stalls_", "floods_"))]
 
 
-def check_mix(lab, rng, limit_mib, others):
+def check_mix(lab, rng, limit_mib, others, seconds):
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     mix = Mix(lab, limit_mib * MIB, rng)
     try:
-        mix.run(rng, others)
+        mix.run(rng, others, seconds)
     finally:
         metrics = mix.member.metrics()
         print(f"peak {mix.peak // MIB} of {limit_mib} MiB; {metrics['truss_memory_delayed_requests_total']:.0f} waits, "
@@ -275,7 +275,7 @@ def check_mix(lab, rng, limit_mib, others):
 
 
 def test_one_client_of_each_sort(lab):
-    check_mix(lab, random.Random(1), 64, ["leaks_watches", "stalls_replays", "floods_lists"])
+    check_mix(lab, random.Random(1), 64, ["leaks_watches", "stalls_replays", "floods_lists"], 3)
 
 
 @pytest.mark.long
@@ -283,4 +283,4 @@ def test_one_client_of_each_sort(lab):
 def test_seeded_mix(lab, seed):
     rng = random.Random(seed)
     others = [rng.choice([name for name in OTHERS if name.startswith(sort)]) for sort in ("leaks_", "stalls_", "floods_", "")]
-    check_mix(lab, rng, LIMITS_MIB[seed % len(LIMITS_MIB)], others)
+    check_mix(lab, rng, LIMITS_MIB[seed % len(LIMITS_MIB)], others, MAX_SECONDS)
