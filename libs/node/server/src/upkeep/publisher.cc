@@ -52,7 +52,10 @@ std::optional<VersionForm> Publisher::choose_form() {
   if (alone && form == VersionForm::kInternal && !member_.status.is_leader) return std::nullopt;
   if (form) return form;
   // Without a leader, most servers are probably not running yet, so asking them is useless.
-  if (member_.status.leader == 0) return std::nullopt;
+  if (member_.status.leader == 0) {
+    asking_since_.reset();
+    return std::nullopt;
+  }
   const MonoTime now = member_.clock().now();
   if (!asking_since_) asking_since_ = now;
   PolledVersions versions;
