@@ -68,7 +68,7 @@ class Lab {
   }
 
   std::shared_ptr<Call> start(const std::string& at, std::int64_t lease, const char* path = kLock,
-                              bool require_leader = false) {
+                              bool require_leader = false, Duration settle = 50ms) {
     const auto call = calls_.emplace_back(std::make_shared<Call>());
     call->has_key = [this, at, lease] { return cluster[at].get(key_of(lease)).has_value(); };
     CallInfo info;
@@ -79,7 +79,7 @@ class Lab {
     request.set_name("n");
     request.set_lease(lease);
     if (call->handler != nullptr) call->handler->on_message(serialize(request));
-    run(50ms);
+    run(settle);
     return call;
   }
 
@@ -174,8 +174,9 @@ TEST_CASE("a call that is canceled without a quorum withdraws when the quorum re
 
 TEST_CASE("a key that is created after its call has timed out is withdrawn") {
   Lab lab;
+  REQUIRE(lab.start(lab.leader, 1)->succeeded());
   lab.lose_quorum();
-  const auto call = lab.start(lab.leader, 1);
+  const auto call = lab.start(lab.leader, 2);
   SUBCASE("while the client waits") {}
   SUBCASE("after the client has left") { call->cancel(); }
   const std::int64_t before = lab.cluster[lab.leader]->store().current_revision();
@@ -183,7 +184,49 @@ TEST_CASE("a key that is created after its call has timed out is withdrawn") {
   CHECK_FALSE(call->succeeded());
   lab.recover();
   CHECK(lab.cluster[lab.leader]->store().current_revision() == before + 2);
-  CHECK(lab.keys().empty());
+  CHECK(lab.keys() == Keys{"n/1"});
+}
+
+TEST_CASE("a late key is withdrawn even if many other calls have failed since") {
+  Lab lab;
+  REQUIRE(lab.start(lab.leader, 1)->succeeded());
+  lab.lose_quorum();
+  lab.start(lab.leader, 2);
+  lab.run(10s);
+  for (int i = 0; i < 9000; ++i) lab.start(lab.leader, 3, kLock, false, 0s);
+  lab.run(10s);
+  const std::int64_t before = lab.cluster[lab.leader]->store().current_revision();
+  lab.recover();
+  CHECK(lab.cluster[lab.leader]->store().current_revision() == before + 2);
+  CHECK(lab.keys() == Keys{"n/1"});
+}
+
+// etcd's members and client-side recipes hold the oldest key without writing it.
+TEST_CASE("a delayed withdrawal leaves an unmodified oldest key") {
+  Lab lab;
+  REQUIRE(lab.start(lab.leader, 1)->succeeded());
+  const auto cut = [&] { lab.cluster.wire.isolate(lab.cluster.url(lab.follower)); };
+  SUBCASE("if it is repeated") {
+    const auto call = lab.start(lab.follower, 2);
+    cut();
+    call->cancel();
+    lab.run(20s);
+  }
+  SUBCASE("if it waits for a leader") {
+    const auto call = lab.start(lab.follower, 2);
+    cut();
+    lab.run(5s);
+    call->cancel();
+  }
+  SUBCASE("if the member learns of the key after the call has failed") {
+    lab.cluster.wire.block(lab.cluster.url(lab.leader), lab.cluster.url(lab.follower));
+    lab.start(lab.follower, 2);
+    lab.run(20s);
+  }
+  lab.unlock(1);
+  REQUIRE(lab.keys() == Keys{"n/2"});
+  lab.recover();
+  CHECK(lab.keys() == Keys{"n/2"});
 }
 
 TEST_CASE("a call that has timed out leaves the key of its retry on another member") {
@@ -281,6 +324,54 @@ TEST_CASE("a stopping member withdraws its waiting calls before they return") {
   CHECK(lab.keys() == Keys{"n/1"});
 }
 
+TEST_CASE("a read that has to wait keeps the verified user of a withdrawal") {
+  SimApi api;
+  etcdpb::AuthUserAddRequest user;
+  user.set_name("root");
+  user.mutable_options()->set_no_password(true);
+  REQUIRE(api.call<etcdpb::AuthUserAddResponse>("/etcdserverpb.Auth/UserAdd", user));
+  etcdpb::AuthUserGrantRoleRequest grant;
+  grant.set_user("root");
+  grant.set_role("root");
+  REQUIRE(api.call<etcdpb::AuthUserGrantRoleResponse>("/etcdserverpb.Auth/UserGrantRole", grant));
+  REQUIRE(api.call<etcdpb::AuthEnableResponse>("/etcdserverpb.Auth/AuthEnable",
+                                               etcdpb::AuthEnableRequest()));
+  etcdpb::RangeRequest read;
+  read.set_key("n/1");
+  CallInfo info;
+  info.token = "expired.1";
+  CHECK_FALSE(api.call<etcdpb::RangeResponse>("/etcdserverpb.KV/Range", read, info));
+  info.verified_user = "root";
+  CHECK(api.call<etcdpb::RangeResponse>("/etcdserverpb.KV/Range", read, info));
+}
+
+TEST_CASE("a new member waits again for its peers' versions after the loss of the first leader") {
+  PeerCluster cluster(3, [](server::Config& config) { config.compat = server::CompatLevel::k36; });
+  bool is_elected = false;
+  cluster.wire.tap = [&](const raft::Message& message) { is_elected |= !message.entries.empty(); };
+  cluster.wire.query_delay = [&](const auto&, const auto&) {
+    return Duration(is_elected ? 9s : 0s);
+  };
+  REQUIRE(cluster.run_until([&] { return is_elected; }));
+  cluster.world.run_for(300ms);
+  cluster.wire.route = [](const auto&, const auto&, const auto&) {
+    return std::optional<Duration>();
+  };
+  cluster.world.run_for(30s);
+  bool has_legacy_form = false;
+  cluster.wire.tap = [&](const raft::Message& message) {
+    for (const raft::Entry& entry : message.entries) {
+      const ByteView data = entry.data.view();
+      has_legacy_form |= data.find("/attributes") != ByteView::npos;
+    }
+  };
+  cluster.wire.query_delay = [](const auto&, const auto&) { return Duration(100ms); };
+  cluster.wire.route = nullptr;
+  for (const char* name : {"a", "b", "c"}) CHECK(cluster[name].run_until_ready());
+  cluster.wire.tap = nullptr;
+  CHECK_FALSE(has_legacy_form);
+}
+
 /// Leases 1 and 2 have concurrent calls. Each of the others has a single call in a history.
 void run_history(std::uint64_t seed, int& grants, int& failures) {
   Lab lab(nullptr, seed);
@@ -315,13 +406,15 @@ void run_history(std::uint64_t seed, int& grants, int& failures) {
   CHECK(holders.size() <= 1);
   for (std::int64_t lease = 1; lease < next_single; ++lease) {
     const bool has_key = lab.cluster[lab.leader].get(Lab::key_of(lease)).has_value();
-    if (holders.contains(lease) || lease > 2) CHECK(has_key == holders.contains(lease));
+    if (holders.contains(lease)) CHECK(has_key);
+    // The key of a single failed call may stay only if it is the oldest.
+    if (has_key && lease > 2) CHECK(lab.start(lab.leader, lease)->succeeded());
   }
   grants += static_cast<int>(holders.size());
   failures += static_cast<int>(calls.size() - holders.size());
 }
 
-TEST_CASE("under partitions, a holder keeps its key and a failed call leaves none") {
+TEST_CASE("under partitions, a holder keeps its key and a failed call leaves none behind it") {
   int grants = 0;
   int failures = 0;
   for (std::uint64_t seed : test_support::rotated_seeds(test_support::usual_share(160))) {

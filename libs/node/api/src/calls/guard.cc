@@ -32,6 +32,7 @@ CallInfo known_caller(const Context& context, const RpcNeeds& needs, const CallI
   CallInfo out;
   out.token = info.token;
   out.common_name = info.common_name;
+  out.verified_user = info.verified_user;
   out.require_leader = info.require_leader;
   out.from_gateway = info.from_gateway;
   out.requester = info.requester;

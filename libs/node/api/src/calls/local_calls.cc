@@ -17,7 +17,9 @@ class LocalRecord final : public CallRecord {
     if (origin != nullptr && origin->needs_outcome()) caller_origin_ = origin;
   }
 
-  bool needs_outcome() const override { return caller_origin_ != nullptr; }
+  bool needs_outcome() const override {
+    return caller_origin_ != nullptr && caller_origin_->needs_outcome();
+  }
   void changed(server::Change change) override {
     if (caller_origin_ != nullptr) caller_origin_->changed(change);
     CallRecord::changed(std::move(change));

@@ -188,6 +188,7 @@ struct KvService::PendingRead {
         request_bytes(options.request_bytes) {
     who.token = info.token;
     who.common_name = info.common_name;
+    who.verified_user = info.verified_user;
     who.requester = info.requester;
     who.cost = info.cost;
   }

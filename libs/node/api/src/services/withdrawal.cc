@@ -21,10 +21,11 @@ class Withdrawal::Origin final : public server::RequestOrigin {
   explicit Origin(std::weak_ptr<Withdrawal> owner) : owner_(std::move(owner)) {}
 
   server::ClientNames client() const override { return {}; }
-  bool needs_outcome() const override { return true; }
-  /// The transaction's only write creates the key.
+  bool needs_outcome() const override { return !owner_.expired(); }
+  /// The transaction's only write creates the key. If the call has already failed, its client may
+  /// hold the key by now, so only the response counts as proof of creation.
   void changed(server::Change change) override {
-    post([revision = change.revision](Withdrawal& owner) { owner.queued(revision, true); });
+    post([revision = change.revision](Withdrawal& owner) { owner.queued(revision, false); });
   }
   void may_be_in_snapshot() override {
     post([](Withdrawal& owner) { owner.may_be_in_snapshot_ = true; });
@@ -84,10 +85,15 @@ bool Withdrawal::is_user_permitted() const {
 /// The caller's token may have expired, so the request names the user instead. If that user has
 /// lost the permission with which the key was queued, the member deletes the key as root, as it
 /// does with the keys of an expired lease.
+///
+/// etcd's members and client-side recipes take the oldest key without writing it. An attempt that
+/// is repeated or must wait for a leader could follow such a retry, so it spares the oldest key.
 void Withdrawal::attempt() {
+  const bool as_creator =
+      std::exchange(is_creator_, false) && context_.server.leader_id() != raft::kNoNode;
   calls_.info().verified_user = is_user_permitted() ? user_ : std::string(auth::kRoot);
   calls_.call<etcdserverpb::TxnResponse>(
-      "/etcdserverpb.KV/Txn", withdrawal(name_, key_, create_revision_, is_creator_),
+      "/etcdserverpb.KV/Txn", withdrawal(name_, key_, create_revision_, as_creator),
       [self = shared_from_this()](const Result<etcdserverpb::TxnResponse>& response) {
         if (self->attempted_) std::exchange(self->attempted_, nullptr)();
         const server::Config& config = self->context_.server.config();

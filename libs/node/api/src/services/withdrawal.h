@@ -11,7 +11,7 @@ namespace truss::api {
 /// retries until the cluster has applied the removal or the key's lease has ended.
 ///
 /// It only ever proposes withdrawal() of recipe_keys.h, and claims to be the key's creator only
-/// with proof. A late or repeated attempt therefore cannot delete a key that was granted.
+/// with proof and at once. A late or repeated attempt therefore never deletes the oldest key.
 ///
 /// Lives on: the watch executor.
 class Withdrawal final : public std::enable_shared_from_this<Withdrawal> {

@@ -1,6 +1,7 @@
 #include "requests/waiters.h"
 
 #include <algorithm>
+#include <iterator>
 
 #include "truss/server/errors.h"
 
@@ -55,7 +56,9 @@ void Waiters::remember_failed(Shard& s, std::uint64_t id,
                               std::shared_ptr<RequestOrigin> origin) const {
   if (origin == nullptr || (change_log() == nullptr && !origin->needs_outcome())) return;
   s.failed.emplace(id, std::move(origin));
-  if (s.failed.size() > kMaxFailedPerShard) s.failed.erase(s.failed.begin());
+  for (auto it = s.failed.begin(); it != s.failed.end() && s.failed.size() > kMaxFailedPerShard;) {
+    it = it->second->needs_outcome() ? std::next(it) : s.failed.erase(it);
+  }
 }
 
 void Waiters::set_change_log(std::shared_ptr<ChangeLog> log) {

@@ -20,7 +20,8 @@ namespace truss::server {
 /// answered, failed, expired or stopped. Callbacks never run under a lock.
 ///
 /// A request that has failed may still be applied. The origins of the latest such requests are
-/// therefore kept if there is a change log or they need the outcome. Thread: any.
+/// therefore kept if there is a change log. An origin is never dropped while it needs the outcome,
+/// so its owner must bound the number of such origins. Thread: any.
 class Waiters {
  public:
   using Callback = Server::ApplyCallback;
