@@ -23,6 +23,7 @@
 #include "truss/test_support/soak.h"
 #include "truss/waltool/key_history.h"
 #include "truss/waltool/repair.h"
+#include "truss/waltool/wal_tail.h"
 
 using namespace truss;
 
@@ -148,9 +149,11 @@ struct Site {
   }
   void write_db(const std::string& dir, const History& past, std::size_t applied,
                 bool served = false) {
-    const auto db = bolt::DB::open(disk, place(dir).db,
-                                   {.page_size = 1024, .no_sync = true, .no_grow_sync = true})
-                        .value();
+    const auto db =
+        bolt::DB::open(
+            disk, place(dir).db,
+            {.page_size = 1024, .no_sync = true, .no_grow_sync = true, .page_checksums = checksums})
+            .value();
     bolt::Tx tx = db->begin_write().value();
     REQUIRE(schema::create_buckets(tx));
     const auto put = [&](ByteView bucket, ByteView key, const std::string& value) {
@@ -192,6 +195,7 @@ struct Site {
   tool_test::SharedExport nfs{disk};
   SystemProcess process;
   std::string said;
+  bool checksums = false;  ///< whether databases look as if Truss had written them
 };
 
 /// One cluster, a fork of it, two restores of its backups, a restore of a restore, and an
@@ -287,6 +291,115 @@ TEST_CASE("repair: accepts the backups of its own history, and changes nothing f
     CHECK(site.type({"fsck", "/m"}) == 0);
   }
   CHECK((accepted > 10 && rejected > 10));
+}
+
+namespace {
+
+/// A follower at `/m`. It has committed and applied entry 9, and has further entries of term 1.
+struct StaleFollower : Site {
+  explicit StaleFollower(std::size_t last) {
+    SeededRandom random(1);
+    const History committed = History().went_on(random, 7);
+    past = committed.went_on(random, 11);
+    checksums = true;
+    log = write_log("/m", committed);
+    log->record_syncs();
+    write_db("/m", past, 9);
+    save({raft::Term(1), raft::kNoNode, raft::Index(9)}, last);
+  }
+  /// Writes the entries from 10 to `last` in the term of `state`.
+  void save(const raft::HardState& state, std::size_t last) const {
+    std::vector<raft::Entry> entries;
+    for (std::size_t i = 10; i <= last; ++i) entries.emplace_back(past.entry(i)).term = state.term;
+    log->save(state, entries);
+  }
+  waltool::Evidence evidence() { return waltool::gather(disk, place("/m")).value(); }
+  std::unique_ptr<File> segment() {
+    return disk.open(evidence().segments.back().path, {.write = true}).value();
+  }
+  void corrupt_applied_entry() {
+    const std::string bytes = read_file(disk, evidence().segments.back().path).value();
+    REQUIRE(segment()->pwrite("!", bytes.find(past.requests[4]) + past.requests[4].size() - 1));
+  }
+
+  History past;
+  std::unique_ptr<wal::Wal> log;
+};
+
+}  // namespace
+
+TEST_CASE("repair: the sync record does not commit entries that the lost end had replaced") {
+  for (const std::size_t last : {12U, 15U, 20U}) {
+    for (const std::uint64_t torn_bytes : {0U, 12U}) {
+      StaleFollower site(last);
+      const std::uint64_t end = site.evidence().segments.back().used_bytes;
+      const raft::HardState synced{raft::Term(2), raft::NodeId(2), raft::Index(15)};
+      site.save(synced, 15);
+      site.log->close();
+      REQUIRE(site.segment()->truncate(end + torn_bytes));
+      INFO("last ", last, ", torn bytes ", torn_bytes);
+      const waltool::Evidence evidence = site.evidence();
+      CHECK(evidence.state == synced);
+      CHECK(evidence.ends_before_sync);
+      CHECK(waltool::judge(evidence).lost ==
+            std::vector<wal::IndexRange>{{raft::Index(10), raft::Index(15)}});
+      CHECK(waltool::plan_tail(evidence).entries() == 0);
+      CHECK_MESSAGE(site.type({"repair", "/m"}, true) == 5, site.said);
+    }
+  }
+}
+
+TEST_CASE("repair: a leader's snapshot does not commit the entries that it contradicts") {
+  const raft::SnapshotMark mark{raft::Index(15), raft::Term(2)};
+  StaleFollower site(20);
+  const raft::ConfState conf =
+      waltool::save_snapshot(site.disk, site.names, Site::place("/m"), mark, site.past.membership())
+          .value();
+  bool committed = false;
+  SUBCASE("only the .snap file was saved") {}
+  SUBCASE("the WAL records the snapshot") { site.log->save_snapshot(mark, &conf); }
+  SUBCASE("the snapshot is committed, but its database is lost") {
+    site.log->save_snapshot(mark, &conf);
+    site.log->save({mark.term, raft::kNoNode, mark.index}, {});
+    committed = true;
+  }
+  site.log->close();
+  if (!committed) CHECK_MESSAGE(site.type({"fsck", "/m"}) == 0, site.said);
+  site.corrupt_applied_entry();
+  CHECK_MESSAGE(site.type({"repair", "/m"}, true) == (committed ? 5 : 0), site.said);
+  if (!committed) CHECK(site.evidence().state.commit == raft::Index(9));
+}
+
+TEST_CASE("repair: a backup without a term does not commit the entries of a follower") {
+  for (const std::size_t applied : {9U, 15U}) {
+    StaleFollower site(20);
+    site.log->close();
+    REQUIRE(site.disk.remove("/m/snap/db"));
+    REQUIRE(make_dirs(site.disk, "/b/snap"));
+    site.write_db("/b", site.past, applied);
+    const int code = site.type({"repair", "--backup", "/b/snap/db", "/m"}, true);
+    CHECK_MESSAGE(code == (applied == 9 ? 0 : 5), site.said);
+    CHECK(site.says("records no term") == (applied == 15));
+  }
+}
+
+TEST_CASE("tail: a finding about the database is reported, and the entries are still applied") {
+  StaleFollower site(20);
+  site.log->save({raft::Term(1), raft::kNoNode, raft::Index(20)}, {});
+  site.log->close();
+  const auto reports = [](const waltool::Evidence& evidence, const std::string& part) {
+    const waltool::TailPlan plan = waltool::plan_tail(evidence);
+    return plan.entries() == 11 && plan.problem.find(part) != std::string::npos;
+  };
+  waltool::Evidence evidence = site.evidence();
+  CHECK(waltool::plan_tail(evidence).problem.empty());
+  evidence.examination.doubt = waltool::Examination::Doubt::kNoCommonWrite;
+  CHECK(reports(evidence, "another history"));
+  using enum waltool::DatabaseCondition;
+  for (const auto condition : {kMissingRevisions, kWrongValues}) {
+    evidence.database = {condition, "revision 3"};
+    CHECK(reports(evidence, "revision 3"));
+  }
 }
 
 TEST_CASE("survey: reports no loss only if the members were restored from the same backup") {

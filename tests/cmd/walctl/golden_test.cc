@@ -208,10 +208,10 @@ TEST_CASE("commands: those that only look name the process that has the log, and
     CHECK(alone[i].err.empty());
     CHECK(now.err == "walctl: " + wal + ": in use, held by process " + std::to_string(::getpid()) +
                          " (tests-walctl)\n");
-    // The survey replaces its next command with a note, and fsck omits its forecast.
+    // The survey replaces its advice with a note, and fsck omits its forecast.
     const std::string forecast = all[i][0] == "fsck" ? "\nA Truss member starts (intact)\n" : "";
     CHECK(now.out.substr(0, now.out.find("a member is running")) + forecast ==
-          alone[i].out.substr(0, alone[i].out.find("next: walctl reset-members")));
+          alone[i].out.substr(0, alone[i].out.find("this is the only member")));
     CHECK(now.code == alone[i].code);
   }
 }

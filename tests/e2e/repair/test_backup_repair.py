@@ -75,6 +75,21 @@ def test_the_first_advice_keeps_every_write(lab, history, damage):
     assert (member.count(), member.hash_kv()) == (30, history.hash)
 
 
+def test_later_snap_files_do_not_make_etcd_purge_the_one_that_it_needs(lab):
+    member = lab.member(ETCD, *QUICK, "--snapshot-count=3")
+    put_keys(member, "key", 1, 5)
+    backup = lab.unique_path("backup", ".db")
+    snapctl("save", backup, "--endpoints", member.endpoint)
+    put_keys(member, "key", 6, 30)
+    member.stop()
+    data = DataDir(member.data)
+    data.db.unlink()
+    walctl("repair", "--backup", backup, data.path)
+    repaired = lab.member(ETCD, *QUICK, data=data.path)
+    assert repaired.count() == 30
+    assert repaired.restart().count() == 30
+
+
 def fingerprint(data):
     return run("find", data.path, "-printf", "%p %s %T@\n").out
 

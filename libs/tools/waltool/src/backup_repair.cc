@@ -4,11 +4,13 @@
 
 #include "backup_history.h"
 #include "number.h"
+#include "repair_plan.h"
 #include "truss/common/file_writes.h"
 #include "truss/common/forwarding_files.h"
 #include "truss/common/own_files.h"
 #include "truss/snap/image.h"
 #include "truss/tool/unfinished.h"
+#include "truss/waltool/known_members.h"
 #include "truss/waltool/member_start.h"
 #include "truss/waltool/repair.h"
 #include "truss/waltool/value_check.h"
@@ -81,10 +83,14 @@ std::string objection_to_backup(const Evidence& e, const Judgement& judgement, I
   if (e.examination.doubt != Examination::Doubt::kNone)
     return "it comes from another history, because it has none of the WAL's writes";
   // mismatches_of() compares only committed entries, and etcd 3.4 stores no term.
-  const auto* run = e.entries.find(applied);
-  if (applied > e.state.commit && e.db->membership.cluster_version >= "3.5" && run != nullptr &&
-      run->kind == EntryKind::kGood && run->term.value() != e.db->meta.term) {
-    return ends + ", which has another term in the WAL";
+  if (applied > e.state.commit) {
+    const bool has_term = e.db->membership.cluster_version >= "3.5";
+    if (has_term && contradicts_entry(e, {applied, raft::Term(e.db->meta.term)}))
+      return ends + ", which has another term in the WAL";
+    if (!has_term && !is_sole_voter(known_members(e))) {
+      return ends + " and records no term, but the WAL is committed only up to entry " +
+             number(e.state.commit) + ", so a leader may have replaced its later entries";
+    }
   }
   if (judgement.repair.kind == RepairKind::kRefused)
     return "the directory would still be " + verdict_name(judgement.verdict) + ": " +

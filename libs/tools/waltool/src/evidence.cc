@@ -25,6 +25,36 @@ bool is_copy_of_only_member(FileSystem& fs, const DataDir& dir, const Evidence& 
          recovery::may_be_copy_of_only_member(e, *e.db, e.identity->node_id);
 }
 
+/// Whether the last intact entry was written after the sync record, by a program that has truncated
+/// the WAL and continued it. Otherwise a longer WAL holds entries that a leader has replaced.
+bool continues_after(const wal::SyncRecord& record, const EntryRuns& entries) {
+  raft::SnapshotMark last;
+  for (const auto& run : entries.runs())
+    if (run.kind == EntryKind::kGood) last = {run.range.last, run.term};
+  const raft::SnapshotMark synced = record.log.last();
+  return wal::is_behind(synced, last) &&
+         (last.term == synced.term || last.term == record.state.term);
+}
+
+/// Drops the entries that the lost end of the WAL may have replaced: those after the WAL's own
+/// commit index and after the last entry whose term the sync record confirms.
+void drop_replaced_entries(const wal::SyncRecord& record, Evidence& e) {
+  std::optional<raft::Index> first;
+  for (const auto& [range, term, kind] : e.entries.runs()) {
+    if (kind != EntryKind::kGood || range.last <= e.state.commit) continue;
+    for (raft::Index at = std::max(range.first, e.state.commit + 1); at <= range.last; ++at) {
+      if (record.log.term_at(at) == term) {
+        first.reset();
+      } else if (!first) {
+        first = at;
+      }
+    }
+  }
+  if (!first) return;
+  e.entries.put(*first, raft::Term(), EntryKind::kMissing);
+  std::erase_if(e.conf_changes, [&](const ConfChangeAt& at) { return at.index >= *first; });
+}
+
 /// Adds what the sync record proves: the state and the entries that were on disk.
 void add_sync_record(FileSystem& fs, const DataDir& dir, bool is_stale, Evidence& e) {
   const wal::SyncRecord& record = *e.synced;
@@ -37,7 +67,9 @@ void add_sync_record(FileSystem& fs, const DataDir& dir, bool is_stale, Evidence
     e.ends_before_sync = end < record.end && e.faults.empty();
     return;
   }
-  if (end < record.end && e.entries.last() <= record.log.last_index) {
+  const bool continued = continues_after(record, e.entries);
+  if (end < record.end && (!continued || e.entries.last() <= record.log.last_index)) {
+    if (!continued) drop_replaced_entries(record, e);
     const std::size_t segment = e.segments.size() - 1;
     const bool has_fault =
         !e.faults.empty() && e.faults.back().segment == segment && !e.faults.back().resumed;

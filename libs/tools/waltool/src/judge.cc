@@ -153,9 +153,11 @@ class Judge {
 
   void find_committed() {
     prove(e_.state.commit, "hard state");
-    for (const SnapshotMark& mark : e_.marks) prove(mark.index, "snapshot record");
+    for (const SnapshotMark& mark : e_.marks)
+      if (!contradicts_entry(e_, mark)) prove(mark.index, "snapshot record");
     for (const SnapFacts& snap : e_.snaps)
-      if (objection_to(snap).empty()) prove(snap.mark.index, ".snap");
+      if (objection_to(snap).empty() && !contradicts_entry(e_, snap.mark))
+        prove(snap.mark.index, ".snap");
     if (e_.db) prove(Index(e_.db->meta.consistent_index), "db");
   }
 
@@ -220,7 +222,11 @@ class Judge {
           "the cluster was restored from a snapshot, and the keys of that snapshot were stored "
           "only in the database");
     }
-    for (const IndexRange& range : e_.entries.not_good({low + 1, out_.needed}, brought))
+    // The entries before a leader's snapshot cannot take the place of its database.
+    EntryRuns entries = e_.entries;
+    if (e_.has_snap_dir)
+      entries.doubt({from_.applied + 1, overruling_mark(e_, out_.committed).index});
+    for (const IndexRange& range : entries.not_good({low + 1, out_.needed}, brought))
       split(range, members_known);
   }
 
@@ -342,8 +348,12 @@ class Judge {
       out_.why.push_back("cannot repair: a new WAL would have to start after entry " +
                          number(from_.applied) + ", but the term of that entry is unknown");
     if (plan.kind != RepairKind::kRebuild) return;
-    for (const SnapFacts& snap : e_.snaps)
-      if (!objection_to(snap).empty()) plan.aside.push_back(snap.name);
+    // The new WAL records only its base. etcd keeps the newest `.snap` files, so later ones could
+    // make it purge the only file that it can start from.
+    for (const SnapFacts& snap : e_.snaps) {
+      if (!objection_to(snap).empty() || snap.mark.index > plan.base.index)
+        plan.aside.push_back(snap.name);
+    }
     if (e_.has_db() && !from_.has_state) plan.aside.emplace_back("db");
   }
 

@@ -36,10 +36,13 @@ recovery::WalRepair::Remains remains_of(const Evidence& e, const StartingPoint& 
     out.snapshot.metadata.term = from.snap->mark.term;
     log.snapshots.push_back(from.snap->mark);  // The new WAL records the snapshot in any case.
   }
+  // A snapshot from the leader has replaced the entries before it, and older terms after it.
+  const SnapshotMark overruling = overruling_mark(e, found.committed);
+  replaced = std::max(replaced, overruling.index);
   for (const auto& [range, term, kind] : e.entries.runs()) {
     if (kind != EntryKind::kGood) continue;
     log.state = wal::merge_states(log.state, {term, raft::kNoNode, Index()});
-    if (range.last <= replaced) continue;
+    if (range.last <= replaced || term < overruling.term) continue;
     const Index first = std::max(range.first, replaced + 1);
     // Entries after `needed` were never acknowledged, so their loss is no obstacle.
     if (first <= found.needed) log.last = {std::min(range.last, found.needed), term};
@@ -73,6 +76,23 @@ RepairPlan plan_rebuild(const Evidence& e, const StartingPoint& from, const Judg
 
 }  // namespace
 
+bool contradicts_entry(const Evidence& e, SnapshotMark mark) {
+  const auto* run = e.entries.find(mark.index);
+  return run != nullptr && run->kind == EntryKind::kGood && run->term != mark.term;
+}
+
+SnapshotMark overruling_mark(const Evidence& e, Index committed) {
+  SnapshotMark out;
+  for (const SnapshotMark& mark : e.marks) {
+    if (mark.index > out.index && mark.index <= committed && contradicts_entry(e, mark)) out = mark;
+  }
+  return out;
+}
+
+bool is_sole_voter(const KnownMembers& known) {
+  return known.has_list && !known.removed && !known.self.is_learner && known.other_voters() == 0;
+}
+
 bool can_trim(const Evidence& e) {
   return e.faults.size() == 1 && !e.ends_before_sync && !e.faults.front().resumed &&
          e.faults.front().segment + 1 == e.segments.size();
@@ -95,11 +115,11 @@ StartingPoint::StartingPoint(const Evidence& e) : has_state(e.db && !e.db_lost()
 
 std::optional<raft::Term> term_of_applied(const Evidence& e, const StartingPoint& from) {
   const Index index = from.applied;
+  for (const SnapshotMark& mark : e.marks)
+    if (mark.index == index) return mark.term;
   const auto* run = e.entries.find(index);
   if (run && (run->kind == EntryKind::kGood || run->kind == EntryKind::kUnverified))
     return run->term;
-  for (const SnapshotMark& mark : e.marks)
-    if (mark.index == index) return mark.term;
   if (e.db && e.db->meta.term != 0) return raft::Term(e.db->meta.term);
   // Terms never decrease, so an entry between two entries of one term has that term too.
   const EntryRuns::Run* before = nullptr;

@@ -1,6 +1,7 @@
 #pragma once
 
 #include "truss/waltool/judge.h"
+#include "truss/waltool/known_members.h"
 
 /// Plans walctl's own repairs, for judge(). These functions do no I/O.
 namespace truss::waltool {
@@ -26,5 +27,15 @@ bool can_trim(const Evidence& e);
 /// Plans the repair of the WAL if `found` has no lost entries. The plan is kRefused if a new WAL is
 /// needed, but recovery::WalRepair cannot plan one that has every committed or synced entry.
 RepairPlan plan_repair(const Evidence& e, const StartingPoint& from, const Judgement& found);
+
+/// Whether no other member can have replaced an entry of this one.
+bool is_sole_voter(const KnownMembers& known);
+
+/// Whether the WAL has an intact entry of another term at the snapshot's index. The snapshot then
+/// came from a leader, and says nothing about the entries of this WAL.
+bool contradicts_entry(const Evidence& e, raft::SnapshotMark mark);
+
+/// Returns the last snapshot record up to `committed` that contradicts an entry, or index 0.
+raft::SnapshotMark overruling_mark(const Evidence& e, raft::Index committed);
 
 }  // namespace truss::waltool

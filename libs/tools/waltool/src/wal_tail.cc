@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "number.h"
+#include "repair_plan.h"
 #include "truss/apply/offline_apply.h"
 #include "truss/cluster/member_json.h"
 #include "truss/snap/snap_file.h"
@@ -63,8 +64,7 @@ bool is_only_voter(const Evidence& e, Index commit) {
     if (at.index <= founded || (at.index <= commit && !is_rejected_addition(in_effect, at)))
       in_effect.conf_changes.push_back(at);
   }
-  const KnownMembers known = known_members(in_effect);
-  return known.has_list && !known.removed && !known.self.is_learner && known.other_voters() == 0;
+  return is_sole_voter(known_members(in_effect));
 }
 
 /// Returns why no entry may be applied to the database, or an empty string.
@@ -96,6 +96,15 @@ std::string loss_after(const Evidence& e, Index intact) {
   return std::ranges::any_of(e.faults, destroys) ? "the WAL has a torn or corrupt record" : "";
 }
 
+/// Returns what examine_db() has found against the database, or an empty string. Such a finding
+/// does not prevent the replay, which a restart would perform too.
+std::string database_problem(const Evidence& e) {
+  if (e.db_lost()) return "the database is corrupt: " + e.database.error;
+  if (e.examination.doubt == Examination::Doubt::kNoCommonWrite)
+    return "the database has none of the WAL's writes, so it may come from another history";
+  return {};
+}
+
 }  // namespace
 
 TailPlan plan_tail(const Evidence& evidence) {
@@ -106,7 +115,9 @@ TailPlan plan_tail(const Evidence& evidence) {
   const Index commit = std::max(applied, proven_commit(evidence, intact));
   plan.last = commit == intact || is_only_voter(evidence, commit) ? intact : commit;
   plan.undecided = intact.value() - plan.last.value();
-  plan.problem = loss_after(evidence, intact);
+  plan.problem = database_problem(evidence);
+  if (const std::string loss = loss_after(evidence, intact); !loss.empty())
+    plan.problem += (plan.problem.empty() ? "" : "; ") + loss;
   return plan;
 }
 
@@ -119,6 +130,7 @@ Result<WalTail> read_tail(FileSystem& fs, const std::string& path) {
   if (start.received_db) {
     tail.dir.db = join_path(tail.dir.snap, snap::snap_db_file_name(start.snapshot.index));
     TRUSS_ASSIGN(e.db, read_db(fs, tail.dir.db));
+    e.database = {DatabaseCondition::kReadable};
     // etcd 3.4 does not store the index of an entry that changes no key.
     std::uint64_t& index = e.db->meta.consistent_index;
     index = std::max(index, start.snapshot.index.value());
