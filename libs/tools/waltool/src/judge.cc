@@ -351,8 +351,8 @@ class Judge {
     // The new WAL records only its base. etcd keeps the newest `.snap` files, so later ones could
     // make it purge the only file that it can start from.
     for (const SnapFacts& snap : e_.snaps) {
-      if (!objection_to(snap).empty() || snap.mark.index > plan.base.index)
-        plan.aside.push_back(snap.name);
+      const bool displaces_base = plan.base.index > Index(0) && snap.mark.index > plan.base.index;
+      if (displaces_base || !objection_to(snap).empty()) plan.aside.push_back(snap.name);
     }
     if (e_.has_db() && !from_.has_state) plan.aside.emplace_back("db");
   }
