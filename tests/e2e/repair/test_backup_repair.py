@@ -128,14 +128,13 @@ def test_a_truncated_hash_is_no_excuse(lab, history):
     assert "truncated" in walctl("repair", "--backup", lab.write("short.db", history.backup.read_bytes()[:-10]), data.path, code=4).err
 
 
-def test_the_snapshot_that_the_cluster_was_restored_from_works_after_another_restore(lab, history):
+def test_a_freshly_restored_database_is_rejected_because_nothing_ties_it_to_the_wal(lab, history):
     data, again = history.copy(), lab.unique_path("again")
     data.db.write_bytes(b"")
-    assert "repeat that restore" in walctl("repair", "--backup", history.seed, data.path, code=5).err
     snapctl("restore", history.seed, *(str(flag).replace(str(history.member.data), str(again)) for flag in history.member.identity_flags))
-    walctl("repair", "--backup", DataDir(again).db, data.path)
-    member = lab.member(history.kind, *QUICK, data=data.path)
-    assert (member.count(), member.hash_kv()) == (30, history.hash)
+    before = fingerprint(data)
+    assert "freshly restored" in walctl("repair", "--backup", DataDir(again).db, data.path, code=5).err
+    assert fingerprint(data) == before
 
 
 FORKS = {

@@ -64,11 +64,7 @@ bool shares_a_member(const Evidence& e) {
 std::string objection_to_backup(const Evidence& e, const Judgement& judgement, Index oldest) {
   const Index applied(e.db->meta.consistent_index);
   const std::string ends = "it ends at entry " + number(applied);
-  if (!shares_a_member(e)) {
-    return "it comes from another cluster, because it lists other members (if this cluster was "
-           "restored from it, repeat that restore into a new directory, and pass the file "
-           "member/snap/db of that directory)";
-  }
+  if (!shares_a_member(e)) return "it comes from another cluster, because it lists other members";
   if (applied > e.entries.last()) {
     return ends + ", but the WAL ends at entry " + number(e.entries.last()) +
            ", so it is newer than the WAL or comes from another history";
