@@ -60,15 +60,16 @@ std::string synopsis(const Located& located) {
 
 namespace {
 
+constexpr std::size_t kHelpColumns = 80;
+
 /// `text` broken at blanks so that its lines, which begin at column `indent`, fit a terminal.
 std::string wrapped(const std::string& text, std::size_t indent) {
-  constexpr std::size_t kColumns = 80;
   std::string out;
   std::size_t column = indent;
   for (std::size_t at = 0; at < text.size();) {
     const std::size_t end = std::min(text.find(' ', at), text.size());
     const bool first = column == indent;
-    if (!first && column + 1 + end - at > kColumns) {
+    if (!first && column + 1 + end - at > kHelpColumns) {
       out += "\n" + std::string(indent, ' ');
       column = indent;
     } else if (!first) {
@@ -121,11 +122,44 @@ std::string first_screen_text(const Located& located) {
          " COMMAND --help. All commands: " + located.words() + " --help-all\n";
 }
 
+/// Returns the last blank outside quotes up to `limit`, preferably one before an option, or 0.
+std::size_t command_break(const std::string& command, std::size_t limit) {
+  std::size_t any = 0;
+  std::size_t before_option = 0;
+  char quote = 0;
+  for (std::size_t at = 0; at <= limit && at + 1 < command.size(); ++at) {
+    const char c = command[at];
+    if (quote != 0) {
+      if (c == quote) quote = 0;
+    } else if (c == '\'' || c == '"') {
+      quote = c;
+    } else if (c == ' ') {
+      any = at;
+      if (command[at + 1] == '-') before_option = at;
+    }
+  }
+  return before_option > 0 ? before_option : any;
+}
+
+/// Indents a shell command, and continues it with backslashes, so that it can still be pasted.
+std::string continued_command(std::string command) {
+  std::string out;
+  std::string indent = "    ";
+  while (indent.size() + command.size() > kHelpColumns) {
+    const std::size_t at = command_break(command, kHelpColumns - indent.size() - 2);
+    if (at == 0) break;
+    out += indent + command.substr(0, at) + " \\\n";
+    command.erase(0, at + 1);
+    indent = "      ";
+  }
+  return out + indent + command + "\n";
+}
+
 void append_help_examples(std::string& out, const Command& command) {
   if (command.examples().empty()) return;
   out += "\nEXAMPLES\n";
   for (const Example& example : command.examples())
-    out += "  " + example.what + "\n    " + example.command + "\n";
+    out += "  " + wrapped(example.what, 2) + "\n" + continued_command(example.command);
 }
 
 }  // namespace
@@ -135,8 +169,8 @@ std::string help_text(const Command& command, const std::string& path,
   const Located located{&command, path};
   if (detail == HelpDetail::kUsual && !command.first_screen().empty())
     return first_screen_text(located);
-  std::string out =
-      located.words() + ": " + command.summary() + "\n\nUSAGE\n  " + synopsis(located) + "\n";
+  std::string out = wrapped(located.words() + ": " + command.summary(), 0) + "\n\nUSAGE\n  " +
+                    synopsis(located) + "\n";
   for (const std::string& paragraph : command.paragraphs())
     out += "\n" + wrapped(paragraph, 0) + "\n";
   if (!command.positionals().empty()) out += "\nARGUMENTS\n";

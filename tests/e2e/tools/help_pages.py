@@ -29,7 +29,8 @@ def accepts(tool, *words):
 
 
 def examples():
-    return sorted({line for page in pages().values() for line in re.findall(r"^    (.*)", section(page, "EXAMPLES"), re.MULTILINE)})
+    joined = [re.sub(r"\\\n +", "", section(page, "EXAMPLES")) for page in pages().values()]
+    return sorted({line for text in joined for line in re.findall(r"^    (.*)", text, re.MULTILINE)})
 
 
 def options(page):

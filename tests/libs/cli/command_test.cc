@@ -132,8 +132,11 @@ TEST_CASE("command: help keeps to the width of a terminal") {
   std::string text = "words";
   for (int i = 0; i < 60; ++i) text += " and words";
   bool many = false;
-  Command command("sample", "show it");
-  command.describe(text).flag("--many", text, &many);
+  Command command("sample", text);
+  command.describe(text).flag("--many", text, &many).example(text, text);
+  const std::string start = "sample " + std::string(60, 'x');
+  command.example("Quoted:", start + " --at 'a -b c d e f'");
+  CHECK(help_text(command).ends_with(start + " \\\n      --at 'a -b c d e f'\n"));
   std::istringstream lines(help_text(command));
   int full = 0;
   for (std::string line; std::getline(lines, line);) {
