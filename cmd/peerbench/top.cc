@@ -35,14 +35,6 @@ TopView view_of(const Session& session, tool::Console& console, TopSource& sourc
   return view;
 }
 
-/// Shortens both tables until the prefixes fit on the screen too.
-std::string fit_to_screen(const top::Report& report, TopView view, std::size_t height) {
-  for (;; --view.rows) {
-    std::string text = render_top(report, view);
-    if (view.rows <= 1 || peertool::line_count(text) < height) return text;
-  }
-}
-
 /// Shows one report, or the reason why there is none.
 void show(const Session& session, tool::Console& console, TopSource& source,
           const Result<top::Report>& report) {

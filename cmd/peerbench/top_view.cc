@@ -31,6 +31,11 @@ std::string render_rows(TextRows rows, std::size_t numeric_columns, tool::Format
   return table.render(format);
 }
 
+std::size_t characters_in(const std::string& text) {
+  return static_cast<std::size_t>(std::ranges::count_if(
+      text, [](char c) { return (static_cast<unsigned char>(c) & 0xC0) != 0x80; }));
+}
+
 /// Drops the columns with the titles `expendable`, in that order, until the last column fits or has
 /// `least` characters. Returns the width that is left for the last column.
 std::size_t drop_columns(TextRows& rows, std::initializer_list<std::string_view> expendable,
@@ -38,7 +43,7 @@ std::size_t drop_columns(TextRows& rows, std::initializer_list<std::string_view>
   if (view.columns == 0) return std::string::npos;
   const auto width = [&](std::size_t column) {
     std::size_t most = 0;
-    for (const auto& row : rows) most = std::max(most, row[column].size());
+    for (const auto& row : rows) most = std::max(most, characters_in(row[column]));
     return most;
   };
   const auto space = [&] {
@@ -82,23 +87,42 @@ std::string quorum_problem(const top::Report& report) {
          "Start or reconnect the others. If they are lost, see `walctl --help`.\n";
 }
 
-std::string members_table(const top::Report& report, bool has_quorum, const TopView& view) {
+std::string member_name(const top::Member& member, const TopView& view) {
   const std::size_t name_bytes = view.columns > 0 && view.columns < 120 ? 22 : 40;
+  return member.name.empty() ? member.id : top::shortened(member.name, name_bytes);
+}
+
+std::string member_state(const top::MemberStatus& status, bool has_quorum) {
+  return has_quorum || status.state != "serving" ? top::state_text(status) : "no leader";
+}
+
+/// A state that is too long for its column follows the table, so that it displaces no figures.
+std::string members_table(const top::Report& report, bool has_quorum, const TopView& view) {
   TextRows rows = {{"Member", "Role", "Software", "Database", "Lag", "Requests", "p99", "State"}};
   for (const top::Member& m : report.members) {
     const top::MemberStatus& s = m.status;
-    rows.push_back({m.name.empty() ? m.id : top::shortened(m.name, name_bytes), m.role,
-                    s.software.empty() ? "-" : top::software_text(s),
+    rows.push_back({member_name(m, view), m.role, s.software.empty() ? "-" : top::software_text(s),
                     s.database_bytes ? binary_size_text(*s.database_bytes) : "-",
                     m.lag ? top::count_text(*m.lag) : "-",
                     s.requests_per_second ? top::rate_text(*s.requests_per_second) : "-",
                     s.p99_seconds.value_or(0) > 0 ? seconds_text(*s.p99_seconds) : "-",
-                    (has_quorum || s.state != "serving" ? top::state_text(s) : "no leader") +
-                        (s.faults.empty() ? "" : ": " + s.faults) +
-                        (s.requests_per_second ? "" : " (its clients are not counted)")});
+                    s.down ? "down" : member_state(s, has_quorum)});
   }
-  drop_columns(rows, {"Software", "Database", "Requests", "Lag", "p99"}, 30, view);
-  return render_rows(std::move(rows), 0, view.format);
+  const std::size_t space =
+      drop_columns(rows, {"Software", "Database", "Requests", "Lag", "p99"}, 30, view);
+  std::string long_states;
+  for (std::size_t i = 0; i < report.members.size(); ++i) {
+    const top::MemberStatus& s = report.members[i].status;
+    const std::string state = member_state(s, has_quorum) +
+                              (s.faults.empty() ? "" : ": " + s.faults) +
+                              (s.requests_per_second ? "" : " (its clients are not counted)");
+    if (state.size() <= space) {
+      rows[i + 1].back() = state;
+    } else {
+      long_states += peertool::wrapped(rows[i + 1].front() + ": " + state, 2, view.columns);
+    }
+  }
+  return render_rows(std::move(rows), 0, view.format) + long_states;
 }
 
 std::string entry_text(const top::Client& client) { return top::client_text(client.identity); }
@@ -180,8 +204,27 @@ std::string render_top(const top::Report& report, const TopView& view) {
            top::count_text(window.total.failed) + " failed, " +
            binary_size_text(window.total.bytes_in) + " in, " +
            binary_size_text(window.total.bytes_out) + " out");
-  return out + usage_table("Client", window.clients, window.total, view) +
-         usage_table("Prefix", window.prefixes, window.total, view);
+  if (view.usage_tables > 0) out += usage_table("Client", window.clients, window.total, view);
+  if (view.usage_tables > 1) out += usage_table("Prefix", window.prefixes, window.total, view);
+  return out;
+}
+
+std::string fit_to_screen(const top::Report& report, TopView view, std::size_t height) {
+  for (bool compact = false;;) {
+    std::string text = render_top(report, view);
+    for (std::size_t at = 0; compact && (at = text.find("\n\n", at)) != std::string::npos;)
+      text.erase(at, 1);
+    if (peertool::line_count(text) < height || view.usage_tables == 0) return text;
+    if (view.rows > 1) {
+      --view.rows;
+    } else if (!compact) {
+      compact = true;
+    } else if (view.format == tool::Format::kTable) {
+      view.format = tool::Format::kText;
+    } else {
+      --view.usage_tables;
+    }
+  }
 }
 
 std::string repaint(const std::string& text, std::size_t height) {

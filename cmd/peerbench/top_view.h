@@ -15,6 +15,7 @@ struct TopView {
   std::size_t rows = 10;                ///< the most noisy clients, clients and prefixes shown
   std::vector<std::string> warnings{};  ///< lines of endpoint_warning()
   std::size_t columns = 0;              ///< the terminal's width, or 0 for no limit
+  int usage_tables = 2;                 ///< 1 leaves out the prefixes, and 0 also the clients
 };
 
 /// What the member at an endpoint says about itself. The IDs are hexadecimal.
@@ -32,6 +33,10 @@ std::string endpoint_warning(const top::Report& report, const std::string& addre
 /// Renders a parsed report, whose strings are safe on a terminal. The JSON format is one line with
 /// the complete report.
 std::string render_top(const top::Report& report, const TopView& view);
+
+/// Renders a report in fewer than `height` lines if possible. It gives up rows of clients and
+/// prefixes first, then blank lines, then boxes, and finally whole tables.
+std::string fit_to_screen(const top::Report& report, TopView view, std::size_t height);
 
 /// Returns the output that replaces the screen's content with the first `height` - 1 lines of
 /// `text`. The terminal truncates lines that are too long.

@@ -2,6 +2,7 @@
 
 #include "top_view.h"
 #include "truss/common/join.h"
+#include "truss/peertool/screen.h"
 
 TEST_CASE("top shows the noisy client, every member, and only the columns that have figures") {
   namespace top = truss::top;
@@ -50,6 +51,32 @@ TEST_CASE("top drops columns and shortens names to fit a narrow terminal") {
   for (const char* part :
        {"control-plane-3  leader", "p99", "serving", "user kube-apiserver", "/registry/pods/"})
     CHECK(text.find(part) != std::string::npos);
+}
+
+TEST_CASE("top keeps its figures and whole tables on the screen while members are down") {
+  namespace top = truss::top;
+  using truss::tool::Format;
+  const top::Usage usage{.requests = 1200, .load = 9};
+  const std::string name = "ip-10-0-141-201.eu-central-1.compute.internal";
+  top::Report report{.cluster = "cdf818194e3a8c32", .reported_by = name};
+  const top::MemberStatus up{"truss", "0.8.0", "3.6.18", "serving", "", 2048, 2000, 0.01};
+  const top::Member down{"2", name, "unknown", {}, {.down = top::Outage{60, false}}};
+  report.members = {{"1", name, "follower", {}, up}, down, down};
+  report.load.last_minute = {60, usage, std::vector(9, top::Client{{.user = "a"}, usage}),
+                             std::vector(9, top::Prefix{"/pods/", usage})};
+  for (const Format format : {Format::kText, Format::kTable}) {
+    for (std::size_t height = 18; height < 36; ++height) {
+      const std::string text =
+          truss::peerbench::fit_to_screen(report, {.format = format, .columns = 80}, height);
+      CAPTURE(text);
+      const auto has = [&](const char* part) { return text.find(part) != std::string::npos; };
+      CHECK(truss::peertool::line_count(text) < height);
+      CHECK(has("down at least since"));
+      CHECK(has("Prefix") == has("/pods/"));
+      if (height >= 24) CHECK((has("user a") && has("/pods/")));
+      if (format == Format::kText) CHECK((has("2.0 KiB") && has("2,000 /s")));
+    }
+  }
 }
 
 TEST_CASE("a repainted screen never scrolls, and line wrapping is on again afterwards") {

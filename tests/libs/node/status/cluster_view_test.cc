@@ -44,6 +44,15 @@ TEST_CASE_FIXTURE(ThreeMembers, "the lag is unknown without a leader or without 
   CHECK_FALSE(now.members[0].lag.has_value());
 }
 
+TEST_CASE_FIXTURE(ThreeMembers, "the role of an unreachable voter is unknown") {
+  now.members[1].connected = now.members[2].connected = false;
+  CHECK(report_of(now).members[0].role == "follower");
+  CHECK(report_of(now).members[1].role == "unknown");
+  CHECK(report_of(now).members[2].role == "unknown");
+  now.members[2].learner = true;
+  CHECK(report_of(now).members[2].role == "learner");
+}
+
 TEST_CASE_FIXTURE(ThreeMembers, "a restarted member learns from a peer when a third one failed") {
   now.members[2].connected = false;
   own.peers = {{.id = "3", .down = truss::top::Outage{500, false}}};

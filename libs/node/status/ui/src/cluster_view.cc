@@ -103,6 +103,13 @@ void add_member(const top::MemberReport& own, const PeerReports& peers, Member& 
   if (member.leader && member.connected) member.lag = member.lag.value_or(0);
 }
 
+/// The membership says who is a learner. An unreachable voter may be stopped, or lead a partition.
+const char* role_name(const Member& member) {
+  if (member.learner) return "learner";
+  if (!member.connected) return "unknown";
+  return member.leader ? "leader" : "follower";
+}
+
 }  // namespace
 
 top::Load load_of(const api::UsageReport& usage) {
@@ -141,8 +148,7 @@ top::Report report_of(const Overview& now) {
                   .load = now.load,
                   .events = now.events};
   for (const Member& m : now.members) {
-    const char* const role = m.leader ? "leader" : m.learner ? "learner" : "follower";
-    out.members.push_back({m.id, m.name, role, m.lag, m.status});
+    out.members.push_back({m.id, m.name, role_name(m), m.lag, m.status});
   }
   return out;
 }

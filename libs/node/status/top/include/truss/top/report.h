@@ -183,7 +183,7 @@ struct Noisy {
 struct Member {
   std::string id{};
   std::string name{};
-  std::string role{};                  ///< `leader`, `follower` or `learner`
+  std::string role{};                  ///< `leader`, `follower`, `learner` or `unknown`
   std::optional<std::uint64_t> lag{};  ///< in raft entries
   MemberStatus status{};
 };
