@@ -102,7 +102,8 @@ void add_load(tool::Command& command, Session& session) {
       &session.channels.warm_up);
   add_duration(
       command, "--saturation",
-      "how long to run each kind of peer connection at full load to find its maximum throughput",
+      "how long to run each kind of peer connection at full load to find its maximum throughput; "
+      "peerbench measures for at least 200ms",
       &session.channels.saturation);
   command.parsed(
       "--append-bytes", "BYTES", "size, in bytes, of each Raft log entry that peerbench sends",

@@ -78,7 +78,11 @@ int finish(const Session& session, tool::Console& console, Result<peertool::Repo
     const Duration last = report->kind == "mix" ? session.mix.duration : session.channels.duration;
     report->next = tool::command_line(tool::typed_with({"--duration", duration_text(3 * last)}));
   }
-  if (!interrupted) peertool::note_lost_messages(*report);
+  if (interrupted) {
+    peertool::note_interruption(*report);
+  } else {
+    peertool::note_lost_messages(*report);
+  }
   console.out << peertool::render(*report, session.output.format());
   if (!session.plot.empty() && !session.measure_limits) {
     if (const auto saved = save(session.plot, peertool::svg(*report)); !saved)

@@ -112,6 +112,10 @@ void draw_curve(const Chart& chart, std::size_t index, double top, Svg& svg) {
   if (marked) {
     for (const ChartPoint& pixel : pixels) svg.circle(pixel, 2 + kLineWidths.at(index), color);
   }
+  for (const ChartPoint& point : curve.starred) {
+    const ChartPoint pixel = pixel_of(chart, top, point);
+    svg.text(pixel.x + 7, pixel.y - 2, "*", "start", Svg::Style::kBold);
+  }
   if (curve.name.empty()) return;
   const double legend_x = kLeft + (index % 2 == 0 ? 0 : (kRight - kLeft) / 2);
   const double legend_y = top + (index < 2 ? 36 : 53);

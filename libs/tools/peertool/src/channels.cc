@@ -135,7 +135,11 @@ class Measurement {
         {.per_second = out.asked_per_second, .warm_up = warm_up, .duration = duration},
         [payload = out.payload_bytes](std::uint64_t) { return payload; }};
     measure::OpenLoopResult result = std::move(drive_open(rig_, {stream}, tick).front());
-    if (result.answered == 0 && !stopped_) {
+    if (result.started == 0 && !stopped_) {
+      report_.notes.push_back("the " + out.channel +
+                              " latency is unknown, because no message was due during the "
+                              "measurement; raise --rate or --duration");
+    } else if (result.answered == 0 && !stopped_) {
       return fail(Code::kUnavailable, rig_.subject() + ": no response on the " + out.channel +
                                           " channel (" + std::to_string(result.started) + " sent)");
     }
@@ -157,7 +161,7 @@ class Measurement {
 
   Result<> snapshots() {
     ChannelReport out = start(Channel::kSnapshot, 0);
-    out.message_bytes = options_.snapshot_bytes;
+    out.message_bytes = out.payload_bytes = options_.snapshot_bytes;
     const TransferResult result = drive_snapshots(rig_, options_.snapshot_bytes, options_.snapshots,
                                                   [this](double done) { return progress(done); });
     if (result.took.empty() && !stopped_) {
@@ -170,7 +174,9 @@ class Measurement {
       const double took = std::chrono::duration<double>(result.took[i]).count();
       each[i].add(result.took[i]);
       seconds += took;
-      quickest = std::min(quickest, took);
+      if (took >= quickest) continue;
+      quickest = took;
+      set_rate_interval(rig_.clock(), result.from[i], took, out);
     }
     out.sent = result.took.size() + result.failed;
     out.answered = result.took.size();
@@ -185,6 +191,7 @@ class Measurement {
     report_.series.push_back(series(
         "snapshot transfer", "from the start of the transfer to the receiver's HTTP 204 response",
         each, nullptr));
+    out.latency = report_.series.back().latency;
     report_.channels.push_back(std::move(out));
     return {};
   }

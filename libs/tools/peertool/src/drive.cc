@@ -162,6 +162,7 @@ TransferResult drive_snapshots(Rig& rig, std::uint64_t bytes, std::size_t count,
     if (!wait_ticking(rig, future, std::chrono::hours(1), tell)) break;
     if (future.get()) {
       out.took.push_back(rig.clock().now() - start);
+      out.from.push_back(start);
     } else {
       ++out.failed;
     }

@@ -63,6 +63,7 @@ void set_open_loop(Rig& rig, Channel channel, const measure::OpenLoopResult& res
 
 struct TransferResult {
   std::vector<Duration> took;  ///< of each, from the call to the answer
+  std::vector<MonoTime> from;  ///< the start of each transfer in `took`
   std::uint64_t failed = 0;
 };
 /// `count` snapshots one after the other.

@@ -1,5 +1,6 @@
 // Chooses the charts of a report.
 #include <algorithm>
+#include <array>
 #include <cmath>
 #include <map>
 
@@ -15,6 +16,23 @@ using measure::ChartAxis;
 using measure::ChartCurve;
 using measure::ChartPoint;
 using measure::logarithmic_axis;
+
+/// A channel has the same color in every chart, and no other curve has that color.
+struct ChannelColor {
+  const char* channel;
+  const char* color;
+};
+constexpr ChannelColor kChannelColors[] = {
+    {"message", "#2ca02c"}, {"msgapp", "#1f77b4"}, {"pipeline", "#d62728"}};
+constexpr std::array<const char*, measure::kMaxChartCurves> kOtherColors = {"#9467bd", "#ff7f0e",
+                                                                            "#17becf", "#7f7f7f"};
+
+const char* color_of(const Series& series, std::size_t position) {
+  for (const ChannelColor& each : kChannelColors) {
+    if (series.name.ends_with(std::string(each.channel) + " latency")) return each.color;
+  }
+  return kOtherColors.at(position);
+}
 
 std::string time_label(double ns) {
   if (ns < 1e3) return text("%.4g ns", ns);
@@ -55,9 +73,9 @@ Chart latency_chart(const std::vector<const Series*>& group) {
                            1.02 * static_cast<double>(all.greatest()), time_label);
   double most = 10;
   for (std::size_t i = 0; i < group.size(); ++i) {
-    for (const ChartPoint& point :
-         out.curves.emplace_back(outline_of(group[i]->name, samples[i], out.x)).points)
-      most = std::max(most, point.y);
+    ChartCurve& curve = out.curves.emplace_back(outline_of(group[i]->name, samples[i], out.x));
+    curve.color = color_of(*group[i], i);
+    for (const ChartPoint& point : curve.points) most = std::max(most, point.y);
   }
   out.y = logarithmic_axis("samples", 1, most);
   out.y.low = 0.5;  // A single sample must remain visible.
@@ -98,19 +116,24 @@ void add_size_chart(const std::vector<ChannelReport>& rows, const std::string& d
   Chart chart{.title = figure.title + (direction.empty() ? "" : ", " + direction)};
   std::map<std::uint64_t, std::string> sizes;
   std::vector<double> values;
-  for (const std::string channel : {"message", "msgapp", "pipeline"}) {
-    ChartCurve curve{channel == "pipeline" ? channel : channel + " stream"};
+  for (const ChannelColor& each : kChannelColors) {
+    const std::string channel = each.channel;
+    ChartCurve curve{.name = channel == "pipeline" ? channel : channel + " stream",
+                     .color = each.color};
     for (const ChannelReport& row : rows) {
       if (row.direction != direction || row.channel != channel || !(figure.of(row) > 0)) continue;
       const std::uint64_t bytes =
           row.payload_bytes > 0 ? row.payload_bytes : std::max<std::uint64_t>(row.message_bytes, 1);
       sizes[bytes] = binary_size_text(bytes);
       curve.points.push_back({static_cast<double>(bytes), values.emplace_back(figure.of(row))});
+      if (row.may_be_burst) curve.starred.push_back(curve.points.back());
     }
     std::ranges::sort(curve.points, {}, &ChartPoint::x);
     if (!curve.points.empty()) chart.curves.push_back(std::move(curve));
   }
   if (values.empty()) return;
+  if (std::ranges::any_of(chart.curves, [](const ChartCurve& c) { return !c.starred.empty(); }))
+    chart.title += " (* may be a burst)";
   chart.x = {"message size", static_cast<double>(sizes.begin()->first) / 1.5,
              static_cast<double>(sizes.rbegin()->first) * 1.5};
   for (const auto& [bytes, label] : sizes)

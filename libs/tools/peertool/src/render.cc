@@ -246,7 +246,8 @@ std::string render(const Report& report, tool::Format format) {
   std::string out;
   for (const std::string& problem : report.problems)
     out += wrapped("problem: " + visible_text(problem));
-  out += conclusions_of(report);
+  // The heartbeat's conclusions include its measurements.
+  if (!report.interrupted || report.kind == "heartbeat") out += conclusions_of(report);
   out += (out.empty() ? "" : "\n") + results_of(report, format) +
          (format == tool::Format::kTable ? details_of(report) : footer_of(report));
   return report.next.empty() ? out : out + "next: " + report.next + "\n";

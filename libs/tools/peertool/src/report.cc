@@ -59,11 +59,16 @@ void serialize(Archive& archive, ChannelReport& c) {
           cereal::make_nvp("queue_wait", c.queue_wait),
           cereal::make_nvp("head_of_line", c.head_of_line),
           cereal::make_nvp("generator_lag", c.generator_lag));
-  added_fields(archive, cereal::make_nvp("payload_bytes", c.payload_bytes),
-               cereal::make_nvp("latency", c.latency),
-               cereal::make_nvp("rate_from_unix_us", c.rate_from_unix_us),
-               cereal::make_nvp("rate_seconds", c.rate_seconds));
-  if (Archive::is_saving::value && c.direction.empty()) return;
+  added_fields(archive, cereal::make_nvp("payload_bytes", c.payload_bytes));
+  // Unknown values are left out, unless an earlier release always wrote them.
+  constexpr bool kLoading = !Archive::is_saving::value;
+  if (kLoading || c.latency.count > 0 || !c.direction.empty())
+    added_fields(archive, cereal::make_nvp("latency", c.latency));
+  if (kLoading || c.rate_seconds > 0) {
+    added_fields(archive, cereal::make_nvp("rate_from_unix_us", c.rate_from_unix_us),
+                 cereal::make_nvp("rate_seconds", c.rate_seconds));
+  }
+  if (!kLoading && c.direction.empty()) return;
   std::string limit = c.limit.name();
   added_fields(archive, cereal::make_nvp("direction", c.direction),
                cereal::make_nvp("packets", c.packets),
@@ -252,6 +257,15 @@ void note_lost_messages(Report& report) {
   for (const ChannelReport& row : report.channels) note(row_name(row), row);
   for (const ChannelReport& row : report.sizes)
     note(row.channel + " " + binary_size_text(row.payload_bytes), row);
+}
+
+void note_interruption(Report& report) {
+  report.interrupted = true;
+  report.problems.insert(report.problems.begin(), "the run was interrupted before it finished");
+  HeartbeatReport& heartbeat = report.heartbeat;
+  if (heartbeat.verdict == HeartbeatVerdict::kAtRisk) return;
+  heartbeat.verdict = HeartbeatVerdict::kUnknown;
+  heartbeat.explanation = "the run ended early";
 }
 
 Report new_report(std::string kind, std::string subject, Clock& clock) {

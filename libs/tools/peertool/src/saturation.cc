@@ -80,7 +80,7 @@ class AdaptiveWindow : public std::enable_shared_from_this<AdaptiveWindow> {
   void count(MonoTime at) {
     if (counted_++ == 0) counted_from_ = at;
     const Duration length = at - counted_from_;
-    if (length <= plan_.duration || counted_ <= 2 * kMinWindow) return;
+    if (length <= std::max(plan_.duration, kMinSaturation) || counted_ <= 2 * kMinWindow) return;
     const double per_second = static_cast<double>(counted_ - 1) / in_seconds(length);
     sending_ = ++intervals_ < kMaxSaturationIntervals && plan_.measure_again &&
                plan_.measure_again(per_second);

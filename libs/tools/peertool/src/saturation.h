@@ -14,12 +14,14 @@ inline constexpr std::size_t kRaftWindowBytes = 32U << 20;
 /// A load ends if nothing arrives for this long.
 inline constexpr Duration kStallLimit = std::chrono::seconds(25);
 inline constexpr int kMaxSaturationIntervals = 4;
+/// Messages arrive in batches, so a shorter interval would measure one batch or one pause.
+inline constexpr Duration kMinSaturation = std::chrono::milliseconds(200);
 
 struct SaturationPlan {
   Channel channel = Channel::kMessage;
   std::size_t payload_bytes = 0;
   Duration warm_up{};
-  Duration duration{};  ///< the shortest interval that is measured
+  Duration duration{};  ///< the shortest interval that is measured, if above kMinSaturation
   /// Receives an interval's messages per second. If it returns true, another interval follows
   /// without a pause, up to kMaxSaturationIntervals in all. May be null. Thread: the rig's.
   std::function<bool(double)> measure_again{};

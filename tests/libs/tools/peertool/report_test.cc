@@ -131,3 +131,13 @@ TEST_CASE("report: a column that only repeats the maximum is left out") {
   report.series[0].latency.count = 10'000;
   CHECK(render(report, tool::Format::kText).find("p99.99") != std::string::npos);
 }
+
+TEST_CASE("report: JSON leaves out a row's unknown latency and interval") {
+  Report report{.channels = {{.channel = "message"}}};
+  for (const char* key : {"\"latency\"", "rate_seconds", "rate_from_unix_us"})
+    CHECK(to_json(report).find(key) == std::string::npos);
+  report.channels[0].rate_seconds = 2;
+  CHECK(from_json(to_json(report), "r.json").value().channels[0].rate_seconds == 2);
+  report.channels[0].direction = "inbound";
+  CHECK(to_json(report).find("\"latency\"") != std::string::npos);
+}

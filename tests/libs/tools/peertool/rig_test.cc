@@ -60,6 +60,7 @@ TEST_CASE("the stream and the pipeline are compared at every size") {
     CHECK(row.message_bytes > row.payload_bytes);
     CHECK(row.most_mb_per_second > 0);
     CHECK(row.latency.count > 0);
+    CHECK(row.rate_seconds >= 0.2);
     CHECK(row.lost() == 0);
   }
   CHECK(report.sizes[2].asked_per_second == report.sizes[3].asked_per_second);
@@ -68,6 +69,24 @@ TEST_CASE("the stream and the pipeline are compared at every size") {
     CHECK(wait.payload_bytes == 1U << 16);
     CHECK(std::min(wait.alone.count, wait.behind.count) >= 5);
   }
+}
+
+TEST_CASE("a latency is unknown if the rate is too low for any message to be due") {
+  ThreadRuntime runtime;
+  const auto rig = make_self_rig(runtime, {}).value();
+  const ChannelsOptions options{.per_second = 4,
+                                .warm_up = 2ms,
+                                .duration = 20ms,
+                                .saturation = {},
+                                .snapshot_bytes = 1000,
+                                .snapshots = 1};
+  const auto report = measure_channels(*rig, options, {});
+  REQUIRE(report.has_value());
+  CHECK(report->channels[2].latency.count == 0);
+  CHECK(report->notes.back().starts_with("the pipeline latency is unknown"));
+  const ChannelReport& snapshot = report->channels[3];
+  CHECK(snapshot.latency.count == 1);
+  CHECK(snapshot.rate_seconds * snapshot.most_messages_per_second == doctest::Approx(1));
 }
 
 TEST_CASE("a suspicious rate is measured again, but not forever") {

@@ -101,6 +101,18 @@ TEST_CASE("screen: channels begins with its conclusion, and charts both channels
     CHECK(picture.find(label) != std::string::npos);
 }
 
+TEST_CASE("screen: an interrupted run says so, and shows its rows without a conclusion") {
+  Report report = local_report();
+  report.heartbeat.verdict = HeartbeatVerdict::kUnaffected;
+  note_interruption(report);
+  const std::string text = render(report, tool::Format::kText);
+  CHECK(text.starts_with("problem: the run was interrupted"));
+  CHECK(text.find("times as many") == std::string::npos);
+  CHECK(text.find("max msgs/s") != std::string::npos);
+  CHECK(from_json(to_json(report), "r.json").value().problems.size() == 1);
+  CHECK(report.heartbeat.verdict == HeartbeatVerdict::kUnknown);
+}
+
 TEST_CASE("screen: link marks possible bursts and calculations") {
   const std::string text = render(link_report(1ms), tool::Format::kText);
   check_fits_screen(text);

@@ -57,9 +57,10 @@ ChartAxis logarithmic_axis(std::string title, double low, double high,
 ChartAxis linear_axis(std::string title, const std::vector<double>& values);
 
 struct ChartCurve {
-  std::string name{};                ///< shown in the legend, unless it is empty
-  std::vector<ChartPoint> points{};  ///< a value below an axis is drawn on that axis
-  std::string color{};               ///< empty selects a color by the curve's position
+  std::string name{};                 ///< shown in the legend, unless it is empty
+  std::vector<ChartPoint> points{};   ///< a value below an axis is drawn on that axis
+  std::string color{};                ///< empty selects a color by the curve's position
+  std::vector<ChartPoint> starred{};  ///< the points that get a `*`
 };
 
 enum class CurveStyle : unsigned char { kMarkedLine, kLine, kArea };

@@ -210,6 +210,7 @@ struct Report {
   /// The msgapp stream and the pipeline at each payload size. Only the local benchmark has these.
   std::vector<ChannelReport> sizes{};
   std::vector<HeartbeatWait> heartbeat_waits{};
+  bool interrupted = false;  ///< JSON has only the entry in `problems`
 
   bool is_remote() const { return !link.directions.empty(); }
   /// Returns the name of the measurement for headings.
@@ -218,6 +219,8 @@ struct Report {
 
 /// Adds a problem for each channel that lost messages.
 void note_lost_messages(Report& report);
+/// Marks the report as incomplete, and withdraws a verdict that the rest of the run could change.
+void note_interruption(Report& report);
 
 /// With kind, machine and date filled in.
 Report new_report(std::string kind, std::string subject, Clock& clock);
