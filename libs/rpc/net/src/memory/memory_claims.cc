@@ -156,9 +156,9 @@ void MemoryAccount::serve_soon() {
 }
 
 /// Orders the waiters by the magnitude of what their connections would hold, and then by arrival.
-/// Connections that have stalled before come last. Nothing tells a new stream that reads from one
-/// that will stall, so the newest and the oldest of them take turns. A crowd of stalled streams
-/// then delays neither a later nor an earlier one long.
+/// Connections that have stalled before come last. Nothing tells a client that reads from one that
+/// will stall, so every other turn begins with the newest streams. A crowd of stalled clients then
+/// delays neither a later nor an earlier stream for long.
 std::vector<MemoryAccount::Waiters::iterator> MemoryAccount::waiters_in_turn() {
   absl::flat_hash_map<std::size_t, std::uint64_t> held = granted_by_connection_;
   std::vector<std::pair<std::tuple<bool, int, bool, std::ptrdiff_t>, Waiters::iterator>> ranked;
@@ -167,8 +167,9 @@ std::vector<MemoryAccount::Waiters::iterator> MemoryAccount::waiters_in_turn() {
     const auto magnitude = static_cast<int>(std::bit_width(held[claim.connection] += claim.bytes));
     const bool is_new = claim.purpose == Purpose::kNewStream;
     const std::ptrdiff_t place = std::ssize(ranked);
+    const bool goes_first = newest_first_ && claim.purpose >= Purpose::kNewStream;
     ranked.push_back(
-        {{waiter->has_stalled, magnitude, is_new, is_new && newest_first_ ? -place : place},
+        {{waiter->has_stalled, goes_first ? 0 : magnitude, is_new, goes_first ? -place : place},
          waiter});
   }
   std::ranges::sort(ranked, [](const auto& a, const auto& b) { return a.first < b.first; });
