@@ -84,6 +84,10 @@ class Machine:
             compare(block(name), output, lines)
         return output
 
+    def follow_on_terminal(self, name):
+        """Runs a block whose documented output is that of a terminal with 80 columns."""
+        compare(block(name), self.shell(f"NO_COLOR=1 script -qec {shlex.quote('stty cols 80; ' + block(name).text)} /dev/null"), None)
+
     def repeat(self, name, until=lambda output: True):
         """Runs a block until it succeeds, for the steps at which the manual says to wait or to repeat."""
         attempts = []

@@ -27,7 +27,8 @@ class TestRecovery(Scenario):
 
     def test_walctl_remember(self):
         self.lose_the_quorum()
-        self.m1.follow("recovery-survey", "snapctl-cut")
+        self.m1.follow_on_terminal("recovery-survey")
+        self.m1.follow("snapctl-cut")
         assert "alice" in self.m1.shell("snapctl extract cut.db")
         for machine in self.others:
             self.m1.send(machine, "survivor.tar.gz")
