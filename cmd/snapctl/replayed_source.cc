@@ -52,7 +52,8 @@ Result<> ReplayedSource::try_replay() {
                 "another directory");
   }
   if (!tail) return Unexpected(tail.error());
-  if (tail->dir.db != own.path()) database_ = tail->dir.db;
+  // A member that holds lost writes may keep a database from the leader that it has not accepted.
+  if (tail->dir.db != own.path() || exists(fs, tail->dir.lost_commit())) database_ = tail->dir.db;
   if (tail->plan.entries() > 0) {
     TRUSS_ASSIGN(snaptool::DbFile base, snaptool::DbFile::open(fs, tail->dir.db));
     Bar bar(session_, console_, "replaying the WAL");

@@ -63,6 +63,8 @@ class TestLostCommit(Scenario):
 
     def test_no_start_and_no_repair_changes_the_files(self):
         shutil.copytree(self.holder.data, self.lab.dir / "saved")
+        # The leader's database may or may not have arrived before the holder stopped.
+        snapctl("save", self.lab.dir / "saved/member/snap/000000000000ffff.snap.db", "--endpoints", self.majority[0].endpoint)
         overwrite(self.holder.wal_files[0], 600, b"corrupt")
         before = contents(self.holder)
         for flags in [], ["--rejoin"]:
@@ -76,6 +78,10 @@ class TestLostCommit(Scenario):
         self.holder.wipe()
         self.holder.launch("--rejoin").wait_for_log("is a voting member again")
         wait_for(lambda: [member.metrics()[METRIC] for member in self.majority] == [0, 0], "the end of the report")
+
+    def test_a_cut_of_the_saved_directory_has_the_lost_writes(self):
+        snapctl("cut", self.lab.dir / "saved", self.lab.dir / "saved.db")
+        assert "lost19" in snapctl("get", self.lab.dir / "saved.db", "lost19").out
 
     def test_reset_members_chooses_the_saved_directory(self):
         chosen = self.lab.member(TRUSS, name="chosen", data=self.lab.dir / "saved", start=False)

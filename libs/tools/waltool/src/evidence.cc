@@ -161,6 +161,12 @@ Result<Evidence> with_log(FileSystem& fs, const DataDir& dir,
                  recovery::summarize_wal(fs, dir.wal, *order, {.progress = progress}, false));
   }
   if (out.synced) add_sync_record(fs, dir, record_is_stale, out);
+  // A member that holds lost writes has not accepted the leader's database, which lacks them.
+  if (!dir.member.empty() && exists(fs, dir.lost_commit())) {
+    std::erase_if(out.received_dbs, [&](raft::Index received) {
+      return std::ranges::count(out.marks, received, &raft::SnapshotMark::index) == 0;
+    });
+  }
   for (const SegmentFacts& segment : out.segments) {
     const auto other = segment.has_head ? std::nullopt : tool::other_file(fs, segment.path);
     if (other && other->packing == tool::OtherFile::Packing::kCompressed)
