@@ -29,7 +29,7 @@ python3 "$(dirname "$0")/check_manual.py" "$prefix/share/doc/truss" || fail "the
 source "$prefix/share/bash-completion/completions/member"
 COMP_WORDS=(member --) COMP_CWORD=1 COMPREPLY=()
 _member
-diff <("$prefix/bin/member" --help | grep -oE '^  --[a-z0-9-]+' | tr -d ' ' | sort) \
+diff <("$prefix/bin/member" --help | grep -oE '^  --[a-z0-9-]+' | tr -d ' ' | sort -u) \
   <(printf '%s\n' "${COMPREPLY[@]}" | grep -vx -- --help | sort) || fail "bash completes other flags"
 COMP_WORDS=(member --compat "") COMP_CWORD=2 COMPREPLY=()
 _member

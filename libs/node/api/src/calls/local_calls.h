@@ -26,7 +26,7 @@ class LocalCalls {
   template <class Response, class Request, class Then>
   void call(std::string_view path, const Request& request, Then then) const {
     call_exact<Response>(path, request, [then = std::move(then)](Result<Response> answer) mutable {
-      if (!answer) answer.error() = for_client(std::move(answer).error());
+      if (!answer) answer.error() = for_client(std::move(answer.error()));
       then(std::move(answer));
     });
   }
