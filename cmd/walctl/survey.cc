@@ -176,10 +176,6 @@ waltool::Advice advice_for(const Session& session, const std::vector<SurveyedClu
   // The only member of a cluster needs no new cluster, but it may need a repair.
   const bool needs_check =
       first.unusable || (first.verdict != waltool::Verdict::kClean && first.members.size() <= 1);
-  if (!needs_check && first.members.size() == 1) {
-    return {.notes = {"this is the only member of its cluster, so it needs no recovery from "
-                      "quorum loss"}};
-  }
   return session.advise(
       first.dir, needs_check ? waltool::Finding::kUnjudged : waltool::Finding::kBestSurvivor);
 }

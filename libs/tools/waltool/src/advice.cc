@@ -99,6 +99,11 @@ class Adviser {
       case Finding::kSalvaged:
         return after_salvage();
       case Finding::kBestSurvivor:
+        if (s_.members.is_single_member()) {
+          note("this is the only member of its cluster, so it needs no recovery from quorum loss");
+          return {};
+        }
+        return new_cluster(reset_members());
       case Finding::kDiscarded:
         return new_cluster(reset_members());
     }
