@@ -80,3 +80,56 @@ class TestRecovery(Scenario):
         self.m1.follow("force-remove")
         self.m1.shell("! grep -E 'FORCE|BUMP|COMPACTED' /etc/truss/member.conf")
         assert self.m1.value("/app/owner") == "alice"
+
+
+class TestSeparateWal(Scenario):
+    """Follows the steps for --wal-dir in snapshots.md, membership.md and disaster-recovery.md."""
+
+    SETTING = "echo ETCD_WAL_DIR=/var/lib/wal/member >>/etc/truss/member.conf"
+
+    def prepare(self):
+        self.m1, *self.others = self.members = machines(self.lab, 1, 2, 3)
+        for machine in self.members:
+            machine.follow("settings")
+            machine.shell(f"mkdir /var/lib/wal; {self.SETTING}")
+        on_each(self.members, "cluster-restart")
+        await_health(self.m1)
+
+    def expect_everywhere(self, owner):
+        await_health(self.m1)
+        assert [machine.value("/app/owner") for machine in self.members] == [owner] * 3
+        for machine in self.members:
+            machine.shell("ls /var/lib/wal/member/*.wal; [ ! -e /var/lib/truss/default/member/wal ]")
+
+    def test_restore(self):
+        self.m1.shell("etcdctl put /app/owner alice")
+        self.m1.follow("save")
+        self.m1.shell("etcdctl put /app/owner mallory")
+        for machine in self.others:
+            self.m1.send(machine, "backup.db")
+        on_each(self.members, "restore-stop")
+        on_each(self.members, "restore", "restore-start")
+        self.expect_everywhere("alice")
+
+    def test_replace_a_member(self):
+        self.others[1].follow("replace-stop")
+        self.m1.repeat("replace-remove")
+        self.m1.repeat("replace-add")
+        self.others[1].follow("replace-start")
+        self.m1.repeat("replace-promote")
+        self.expect_everywhere("alice")
+
+    def test_recover_from_quorum_loss(self):
+        self.m1.shell("etcdctl put /app/owner bob; kill -9 $(systemctl show truss-member)")
+        for machine in self.others:
+            machine.shell("systemctl stop truss-member; rm -r /var/lib/truss/default; sed -i /^ETCD_WAL_DIR=/d /etc/truss/member.conf")
+        self.m1.follow("recovery-wal", "recovery-copy")
+        for machine in self.others:
+            self.m1.send(machine, "survivor.tar.gz")
+            machine.follow("recovery-unpack")
+        on_each(self.members, "remember", "recovery-start")
+        await_health(self.m1)
+        for machine in self.members:
+            machine.shell("systemctl stop truss-member; mv -T --backup=numbered /var/lib/truss/default/member/wal /var/lib/wal/member\n"
+                          f"{self.SETTING}; systemctl start truss-member")
+        self.expect_everywhere("bob")
