@@ -1,4 +1,5 @@
 """The sections that run one member without TLS: saturation, ranges, million and large-objects."""
+import itertools
 import json
 import os
 import time
@@ -12,6 +13,7 @@ from .servers import LARGE_QUOTA, Lab, Program
 
 OPERATIONS = {"put": "put", "get": "get-lin", "watch": "watch"}  # The values are the names that truss_bench uses.
 CLIENTS = 64
+RENEWAL_SECONDS = 10  # A Kubernetes node renews its Lease at this interval.
 # The sort order 1 is ascending. The sort targets are 0 for the key, 2 for the create revision, and 3 for the mod revision.
 RANGES = {
     "Count only": {"count_only": True},
@@ -63,13 +65,15 @@ def ranges(programs: dict[str, Program], rounds: int, seconds: float, keys: int)
 
 
 def million(programs: dict[str, Program], rounds: int, seconds: float, nodes: int, rate: int) -> Iterator[Run]:
+    """Measures the rate at which that many nodes really renew their Leases, and then `rate`."""
     options = {"truss": "--member", "before": "--before", "etcd": "--etcd"}
-    command = [SOURCE / "tests/bench/million/run", "--no-build", f"--nodes={nodes}", f"--rate={rate}", f"--seconds={seconds}",
+    command = [SOURCE / "tests/bench/million/run", "--no-build", f"--nodes={nodes}", f"--seconds={seconds}",
                *(f"{options[server]}={program.path}" for server, program in programs.items())]
-    for _ in range(rounds):
-        for result in map(json.loads, machine.run(*command).splitlines()):
+    rates = dict.fromkeys([max(1, nodes // RENEWAL_SECONDS), rate])
+    for _, offered in itertools.product(range(rounds), rates):
+        for result in map(json.loads, machine.run(*command, f"--rate={offered}").splitlines()):
             load = result["with_churn"]
-            yield {"case": "million", "server": result["store"], "failed": load["failed"] + result["lost"] + result["gaps"],
+            yield {"case": f"{offered:,}/s", "server": result["store"], "failed": load["failed"] + result["lost"] + result["gaps"],
                    "cpu_us": load["member_us"][0], "nodes_per_core": result["nodes_per_core"], "fill_seconds": result["fill"]["seconds"],
                    **{name: load[name] for name in ("per_second", "p50_ms", "p99_ms", "anonymous_mb")}}
 

@@ -11,6 +11,7 @@ from harness import SOURCE
 from . import chart
 from .noisy import BASIC_SETUP, SETUPS
 from .production import LOADS, OVERLOADED_MS
+from .restart import AFTER_LOAD
 from .results import Results
 from .scenarios import SCENARIOS
 
@@ -43,18 +44,32 @@ INCIDENTS = {"failed": "failures", "elections": "elections", "unfinished_runs": 
 SERVERS = {"truss": "Truss", "etcd": "etcd"}
 # Counts of rare events, percentages and the duration of a measurement have no meaningful ratio.
 WITHOUT_RATIO = {*INCIDENTS, "slow_wal_syncs", "throughput_change_percent", "compacting_seconds"}
+WORSE = " **worse**"
 LARGEST_RATIO = 1000
+# The operator's page shows these scenarios, and any other in which Truss is worse than etcd.
+MAIN_SCENARIOS = {"steady-80ms", "bulk-small-disk", "leader-leases-80ms", "far-client", "narrow-link", "stalls-2s", "large-writes"}
 P999_SAMPLES = 1000  # With fewer requests, the p99.9 latency is merely the maximum.
-# The rows of the README's table: the title, the section, the case, the figure and its unit.
-SUMMARY = [("Write latency, p99", "production", "medium", "write_p99_ms", "ms"),
-           ("Read latency, p99", "production", "medium", "read_p99_ms", "ms"),
-           ("CPU time of the cluster", "production", "medium", "cpu_ms_per_s", "ms/s"),
-           ("Anonymous memory of the cluster", "production", "medium", "anonymous_mb", "MB"),
-           ("Write latency, p99, while a follower's disk stalls for 2 s in every 10 s", "environments", "stalls-2s", "all_members_p99_ms", "ms"),
-           ("Failover after the leader crashes", "failover", "kill -9", "gap_seconds", "s"),
-           ("Failover after the leader stops responding", "failover", "SIGSTOP", "gap_seconds", "s"),
-           ("Restart after a crash, with {gigabytes:g} GB of 15 KB values", "restart", "Objects, kill -9, evicted", "seconds", "s"),
-           ("Restart after a crash, with {keys:,} small keys", "restart", "Small keys, kill -9, evicted", "seconds", "s")]
+# The README's rows by section: the title, the case, the figure and its unit. A title can name settings, and the offered {writes} per second.
+SUMMARY = {
+    "production": [("Write latency, p99, at {writes} writes/s", "small", "write_p99_ms", " ms"),
+                   ("Write latency, p99, at {writes} writes/s", "medium", "write_p99_ms", " ms"),
+                   ("Read latency, p99, at {writes} writes/s", "medium", "read_p99_ms", " ms"),
+                   ("CPU time at {writes} writes/s", "medium", "cpu_ms_per_s", " ms/s"),
+                   ("Anonymous memory at {writes} writes/s", "medium", "anonymous_mb", " MB"),
+                   ("WAL syncs at {writes} writes/s", "large", "wal_syncs_per_s", "/s")],
+    "environments": [("Write latency, p99, while a follower's disk stalls for 2 s in every 10 s", "stalls-2s", "all_members_p99_ms", " ms"),
+                     ("Lease renewal, p50, with round trips of 80 ms between members", "leader-leases-80ms", "single_renewal_p50_ms", " ms")],
+    "failover": [("Failover after the leader crashes", "kill -9", "gap_seconds", " s"),
+                 ("Failover after the leader stops responding", "SIGSTOP", "gap_seconds", " s")],
+    "restart": [("Restart after loading {keys:,} small keys", f"Small keys, {AFTER_LOAD}", "seconds", " s"),
+                ("Restart after loading {gigabytes:g} GB of 15 KB values", f"Objects, {AFTER_LOAD}", "seconds", " s"),
+                ("A later restart of that member, after 1,000 writes", "Objects, kill -9, evicted", "seconds", " s")]}
+SUMMARY_SETUPS = {
+    "production": "Three members with mutual TLS serve writes of 1 KB for {seconds:g} s, and as many reads (half as many at the highest rate). "
+                  "CPU time, memory and syncs are their totals.",
+    "environments": "Three members without TLS use RAM disks, with simulated stalls and distances. Do not compare these latencies with those of A.",
+    "failover": "Three members run without TLS. The figure is the longest gap between acknowledged writes.",
+    "restart": "One member is killed, and starts with an empty page cache and no initial corruption check."}
 
 
 def number(value: float | None) -> str:
@@ -89,6 +104,11 @@ def releases(results: Results) -> str:
     return " and ".join(COMMIT.sub("", results.versions[server]) for server in servers_of(results))
 
 
+def caveats(results: Results) -> list[str]:
+    """Returns the sentences that say how the saved runs differ from the documented method."""
+    return ["Truss was not the release tarball's build."] * (not results.archive) + [results.note] * bool(results.note)
+
+
 def provenance(section: str, results: Results) -> str:
     """Returns the paragraph that says how a section was measured."""
     if not results.runs:
@@ -96,8 +116,7 @@ def provenance(section: str, results: Results) -> str:
     options = "".join(f" --{name.replace('_', '-')} {option_value(value)}" for name, value in results.settings.items()
                       if name not in ("noises", "scenarios"))
     lines = [f"Measured with `tests/bench/report {section}{options}`, on {releases(results)}."]
-    if not results.archive:
-        lines.append("Truss was not the release tarball's build.")
+    lines += caveats(results)
     if any("version" in run for run in results.runs):
         lines.append("Some cases used an earlier commit.")
     for server in servers_of(results):
@@ -134,10 +153,14 @@ def load_text(results: Results, case: str) -> str:
 
 
 def production_ratios(results: Results) -> str:
-    titles = ["Load", *PRODUCTION_RATIOS.values(), "CPU floor"]
-    return table(titles, ([f"{case} ({load_text(results, case)})", *(ratio(load_ratio(results, case, figure)) for figure in PRODUCTION_RATIOS),
-                           ratio(results.ratio(case, "cpu_ms_per_s", "floor"))]
-                          for case in results.cases if not is_overloaded(results, case, "etcd")))
+    return table(["Load", *PRODUCTION_RATIOS.values()],
+                 ([f"{case} ({load_text(results, case)})", *(ratio(load_ratio(results, case, figure)) for figure in PRODUCTION_RATIOS)]
+                  for case in results.cases if not is_overloaded(results, case, "etcd")))
+
+
+def production_floor(results: Results) -> str:
+    floors = {case: results.ratio(case, "cpu_ms_per_s", "floor") for case in results.cases if not is_overloaded(results, case, "etcd")}
+    return table(["Load", "CPU floor"], ([case, ratio(value)] for case, value in floors.items() if value))
 
 
 def production_values(results: Results) -> str:
@@ -153,13 +176,13 @@ def slow_sync_ratios(results: Results) -> str:
                  ([case, *(ratio(meaningful_ratio(results, case, figure)) for figure in PRODUCTION_RATIOS)] for case in results.cases))
 
 
-def comparison(results: Results, figures: dict[str, str]) -> str:
+def comparison(results: Results, figures: dict[str, str], name_cases: bool = False) -> str:
     """Returns a table with one row for each case and figure, and with columns for the servers and for Truss's ratios to them."""
     servers = servers_of(results)
 
     def row(case: str, figure: str) -> list[str]:
         ratios = (meaningful_ratio(results, case, figure, server) for server in servers[1:])
-        return [f"{case}: {figures[figure]}" if len(results.cases) > 1 else figures[figure],
+        return [f"{case}: {figures[figure]}" if name_cases else figures[figure],
                 *(number(results.median(case, server, figure)) for server in servers), *map(ratio, ratios)]
     titles = ["Measurement", *(SERVERS[server] for server in servers), *(f"Truss ÷ {SERVERS[server]}" for server in servers[1:])]
     return table(titles, (row(case, figure) for case in results.cases for figure in figures)) if results.runs else ""
@@ -185,15 +208,16 @@ def resource_peaks(results: Results) -> str:
     return table(["Quarter", *ENDURANCE.values()], rows) if rows else ""
 
 
-def noisy_clients(results: Results) -> str:
+def noisy_clients(results: Results, setups: dict[str, str]) -> str:
+    """`setups` maps the title of each of Truss's columns to its setup."""
     def cell(case: str, server: str, setup: str) -> str:
         run = next((run for run in results.runs if (run["case"], run["server"], run["setup"]) == (case, server, setup)), None)
         if run is None:
             return "–"
         rate = f" ({number(run['noisy_per_s'])}/s)" if run["noisy_per_s"] else ""
         return number(run["p99_ms"]) + rate + (", new leader" if run["leader_changes"] else "")
-    return table(["Noisy client", *SETUPS, "etcd"],
-                 ([case, *(cell(case, "truss", setup) for setup in SETUPS), cell(case, "etcd", BASIC_SETUP)] for case in results.cases))
+    return table(["Noisy client", *setups, "etcd"],
+                 ([case, *(cell(case, "truss", setup) for setup in setups.values()), cell(case, "etcd", BASIC_SETUP)] for case in results.cases))
 
 
 def is_worse(figure: str, truss: list[float], etcd: list[float]) -> bool:
@@ -222,22 +246,28 @@ def scenario_rows(results: Results, case: str) -> Iterator[list[str]]:
     for figure, title in (titles | INCIDENTS).items():
         truss, etcd = (results.values(case, server, figure) for server in SERVERS)
         if figure not in INCIDENTS or any(truss + etcd):
-            mark = " **worse**" * is_worse(figure, truss, etcd)
+            mark = WORSE * is_worse(figure, truss, etcd)
             yield [label, title, spread(truss), spread(etcd), ratio(meaningful_ratio(results, case, figure)) + mark]
             label = ""
 
 
-def environments_table(results: Results) -> str:
-    rows = [row for case in SCENARIOS for row in scenario_rows(results, case)]
+def environments_table(results: Results, cases: Iterable[str] = SCENARIOS) -> str:
+    rows = [row for case in cases for row in scenario_rows(results, case)]
     return table(["Scenario", "Figure", *SERVERS.values(), "Truss ÷ etcd"], rows) if rows else ""
 
 
-def environments_page(results: Results) -> str:
-    scenarios = ([name + " *" * scenario.alone, scenario.description] for name, scenario in SCENARIOS.items()
-                 if not scenario.extra or name in results.cases)
+def split_scenarios(results: Results) -> tuple[list[str], list[str]]:
+    """Returns the scenarios of the operator's page, and the others."""
+    names = [name for name, scenario in SCENARIOS.items() if not scenario.extra or name in results.cases]
+    main = [name for name in names if name in MAIN_SCENARIOS or any(row[-1].endswith(WORSE) for row in scenario_rows(results, name))]
+    return main, [name for name in names if name not in main]
+
+
+def scenario_blocks(results: Results, cases: list[str]) -> dict[str, str]:
+    scenarios = ([name + " *" * SCENARIOS[name].alone, SCENARIOS[name].description] for name in cases)
     machine = f"\nMachine: {results.machine.partition(', data on')[0]}." * bool(results.runs)
-    return fill_template("environments.md", {"scenarios": table(["Scenario", "Description"], scenarios), "results": environments_table(results),
-                                             "source": provenance("environments", results) + machine})
+    return {"scenarios": table(["Scenario", "Description"], scenarios), "results": environments_table(results, cases),
+            "source": provenance("environments", results) + machine}
 
 
 def fill_template(name: str, blocks: dict[str, str]) -> str:
@@ -250,29 +280,39 @@ def overloads(results: Results) -> str:
                    for case in results.cases for server in ("truss", "etcd") if is_overloaded(results, case, server))
 
 
-def summary(found: dict[str, Results]) -> str:
-    """Returns the README's table, and the sentences that say how it was measured. It omits the rows that were not measured."""
-    rows, used = [], {}
-    for title, section, case, figure, unit in SUMMARY:
-        results = found[section]
+def summary_rows(section: str, results: Results, setup: str) -> Iterator[list[str]]:
+    """Omits the rows that were not measured."""
+    for title, case, figure, unit in SUMMARY[section]:
         values = [results.median(case, server, figure) for server in SERVERS]
         if None not in values:
-            rows.append([title.format_map(results.settings), *(f"{number(value)} {unit}" for value in values), str(results.settings["rounds"])])
-            used[section] = f"{releases(results)}, on {results.machine.partition(', data on')[0]}"
-    setups = {setup: ", ".join(name for name in used if used[name] == setup) for setup in used.values()}
-    # The first setup is that of the first row. The others are named by their sections.
-    lines = [f"The {names} rows were measured with {setup}." if index else f"Measured with {setup}."
-             for index, (setup, names) in enumerate(setups.items())]
-    writes, reads, size = load_text(found["production"], "medium").split(", ")
-    seconds = found["production"].settings["seconds"]
-    lines.append(f"In the first four rows, three members with mutual TLS serve {writes} and {reads} for {seconds:g} s. Each key holds {size}.")
-    return "\n\n".join(["", table(["Median", *SERVERS.values(), "Rounds"], rows), "\n".join(lines), ""])
+            yield [title.format(writes=number(results.median(case, "truss", "offered_writes")), **results.settings),
+                   *(number(value) + unit for value in values), setup, str(len(results.values(case, "truss", figure)))]
 
 
-def chart_ratio(production: Results, disk: Results, case: str, figure: str) -> float | None:
-    if figure not in DISK:
-        return load_ratio(production, case, figure)
-    return load_ratio(disk, case, figure) if load_text(disk, case) == load_text(production, case) else None
+def summary(found: dict[str, Results]) -> str:
+    """Returns the README's table and its setups. A setup names its releases and its machine if they differ from the first one's."""
+    def origin(results: Results) -> str:
+        return f"Measured with {releases(results)}, on {results.machine.partition(', data on')[0]}."
+    rows, setups, first = [], [], origin(found["production"])
+    for letter, section in zip(string.ascii_uppercase, SUMMARY, strict=False):
+        results = found[section]
+        if measured := list(summary_rows(section, results, letter)):
+            rows += measured
+            sentences = [SUMMARY_SETUPS[section].format_map(results.settings), *caveats(results), *[origin(results)] * (origin(results) != first)]
+            setups.append(f"- **{letter}:** {' '.join(sentences)}")
+    shared = f"{first} **All members and the load generator share those cores.**"
+    return "\n\n".join(["", table(["Median", *SERVERS.values(), "Setup", "Rounds"], rows), shared, "\n".join(setups), ""])
+
+
+def chart_cell(production: Results, disk: Results, case: str, figure: str) -> chart.Cell:
+    results = disk if figure in DISK else production
+    values = [results.median(case, server, figure) for server in SERVERS]
+    if None in values:
+        return chart.Cell(None, "not measured")
+    if (value := load_ratio(results, case, figure)) is None:
+        return chart.Cell(None, f"Truss {number(values[0])}/s, etcd {number(values[1])}/s")
+    load = load_text(results, case)
+    return chart.Cell(value, "" if load == load_text(production, case) else f"at {load.partition(', ')[0]}")
 
 
 def generate() -> dict[Path, str]:
@@ -282,10 +322,14 @@ def generate() -> dict[Path, str]:
                           "idle", "endurance", "failover")}
     production, disk = found["production"], found["disk"]
     blocks = {"production": f"{production_ratios(production)}\n\n{overloads(production).strip()}".rstrip(),
-              "production_values": production_values(production),
-              "slow_sync": slow_sync_ratios(found["slow-sync"]), "saturation": comparison(found["saturation"], SATURATION),
-              "million": comparison(found["million"], MILLION), "large_objects": comparison(found["large-objects"], LARGE_OBJECTS),
-              "ranges": range_costs(found["ranges"]), "noisy": noisy_clients(found["noisy"]), "failover": failover_gaps(found["failover"]),
+              "production_values": production_values(production), "production_floor": production_floor(production),
+              "slow_sync": slow_sync_ratios(found["slow-sync"]),
+              "saturation": comparison(found["saturation"], SATURATION, name_cases=True),
+              "million": comparison(found["million"], MILLION, name_cases=True),
+              "large_objects": comparison(found["large-objects"], LARGE_OBJECTS),
+              "ranges": range_costs(found["ranges"]), "failover": failover_gaps(found["failover"]),
+              "noisy": noisy_clients(found["noisy"], {setup: setup for setup in SETUPS}),
+              "noisy_summary": noisy_clients(found["noisy"], {"Truss": BASIC_SETUP}),
               "disk": side_by_side(disk, DISK, lambda case: f"{case} ({load_text(disk, case).partition(', ')[0]})"),
               "restart": side_by_side(found["restart"], RESTART), "stalls": comparison(found["stalls"], STALLS),
               "idle": comparison(found["idle"], IDLE), "endurance": resource_peaks(found["endurance"]), "machines": machines(found)}
@@ -293,13 +337,16 @@ def generate() -> dict[Path, str]:
         prefix = name.replace("-", "_")
         blocks[f"{prefix}_source"] = provenance(name, results)
         blocks |= {f"{prefix}_{option}": number(value) for option, value in results.settings.items() if not isinstance(value, list)}
-    rows = [chart.Row(case, load_text(production, case), [chart_ratio(production, disk, case, figure) for figure in chart.PANELS])
+    rows = [chart.Row(case, load_text(production, case), [chart_cell(production, disk, case, figure) for figure in chart.PANELS])
             for case in production.cases if not is_overloaded(production, case, "etcd")]
     readme, environments = (SOURCE / "README.md").read_text(), Results.load("environments")
+    main, further = split_scenarios(environments)
+    blocks |= {f"further_{name}": text for name, text in scenario_blocks(environments, further).items()}
     figures = summary(found | {"environments": environments})
     return {SOURCE / "docs/reference/performance.md": fill_template("template.md", blocks),
-            SOURCE / "docs/reference/environments.md": environments_page(environments),
-            SOURCE / "docs/comparison.svg": chart.draw(production.versions["etcd"], rows),
+            SOURCE / "docs/internals/benchmarks.md": fill_template("benchmarks.md", blocks),
+            SOURCE / "docs/reference/environments.md": fill_template("environments.md", scenario_blocks(environments, main)),
+            SOURCE / "docs/comparison.svg": chart.draw(COMMIT.sub("", production.versions["truss"]), production.versions["etcd"], rows),
             SOURCE / "README.md": README_FIGURES.sub(lambda match: match[1] + figures + match[2], readme)}
 
 

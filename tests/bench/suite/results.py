@@ -21,6 +21,7 @@ class Results:
     settings: dict[str, Any]
     runs: list[Run]
     archive: bool = True  # Whether Truss was the `member` of the release archive.
+    note: str = ""  # How the method of these runs differs from the current one. The pages print it.
 
     @classmethod
     def load(cls, section: str) -> "Results":

@@ -1,8 +1,11 @@
 """Checks how tests/bench/report merges and judges results. The figures here are made up."""
+import json
+
 import pytest
 
-from bench.suite import page
+from bench.suite import chart, machine, one_member, page, restart
 from bench.suite.results import Results
+from bench.suite.servers import Program
 
 
 def results(case, figure, truss, etcd, version="Truss 1", jobs=1):
@@ -44,13 +47,40 @@ def test_the_highest_percentile_needs_a_thousand_writes(writes, expected):
     assert page.load_ratio(found, "small", "write_p999_ms") == expected
 
 
-def test_the_readme_table_follows_the_results_and_names_each_measured_release():
+def test_the_readme_table_follows_the_results_and_names_each_setup():
     found = {"production": results("medium", "cpu_ms_per_s", [1, 2, 9], [4, 5, 6]), "environments": Results("", "", 0, {}, {}, []),
-             "restart": results("Small keys, kill -9, evicted", "seconds", [1], [2], version="Truss 2"),
+             "restart": results(f"Small keys, {restart.AFTER_LOAD}", "seconds", [1], [2], version="Truss 2"),
              "failover": results("SIGSTOP", "gap_seconds", [1.1, 1.2, 1.9], [1, 1.5, 2])}
-    found["failover"].settings = {"rounds": 3}
-    found["production"].settings, found["restart"].settings = {"rounds": 3, "seconds": 10}, {"rounds": 1, "keys": 1000}
+    found["production"].settings, found["restart"].settings = {"seconds": 10}, {"rounds": 3, "keys": 1000}
+    found["restart"].note, found["failover"].archive = "Another method.", False
     text = page.summary(found)
-    assert "| 2 ms/s | 5 ms/s | 3 |" in text and "1,000 small keys | 1 s | 2 s | 1 |" in text and "latency" not in text
-    assert "stops responding | 1.2 s | 1.5 s | 3 |" in text and "leader crashes" not in text
-    assert "Measured with Truss 1 and etcd 3" in text and "The restart rows were measured with Truss 2 and etcd 3" in text
+    assert "| 2 ms/s | 5 ms/s | A | 3 |" in text and "1,000 small keys | 1 s | 2 s | D | 1 |" in text and "latency" not in text
+    assert "stops responding | 1.2 s | 1.5 s | C | 3 |" in text and "leader crashes" not in text
+    setups = {line[4]: line for line in text.splitlines() if line.startswith("- **")}
+    assert list(setups) == ["A", "C", "D"] and "Measured with Truss 1 and etcd 3" in text
+    assert "not the release tarball" in setups["C"] and "Another method. Measured with Truss 2 and etcd 3" in setups["D"]
+
+
+def test_the_chart_explains_missing_ratios_and_other_rates():
+    production, disk = results("idle", "wal_syncs_per_s", [0], [0]), results("large", "device_kb_per_s", [1], [2])
+    disk.runs[0]["offered_writes"] = 500
+    assert page.chart_cell(production, disk, "idle", "wal_syncs_per_s") == chart.Cell(None, "Truss 0/s, etcd 0/s")
+    assert page.chart_cell(production, disk, "idle", "device_kb_per_s") == chart.Cell(None, "not measured")
+    assert page.chart_cell(production, disk, "large", "device_kb_per_s") == chart.Cell(0.5, "at 500 writes/s")
+
+
+@pytest.mark.parametrize(("truss", "on_main_page"), [(1, False), (3, True)])
+def test_the_operators_page_shows_every_scenario_in_which_truss_is_worse(truss, on_main_page):
+    main, further = page.split_scenarios(results("join", "join_seconds", [truss], [2]))
+    assert ("join" in main, "join" in further) == (on_main_page, not on_main_page)
+
+
+@pytest.mark.parametrize(("rate", "expected"), [(20_000, {"10,000/s": 10_000, "20,000/s": 20_000}), (10_000, {"10,000/s": 10_000})])
+def test_nodes_are_also_measured_at_their_real_rate(monkeypatch, rate, expected):
+    def run(*command):
+        offered, = [int(word.partition("=")[2]) for word in map(str, command) if word.startswith("--rate=")]
+        load = {"per_second": offered, "failed": 0, "member_us": [1], "p50_ms": 1, "p99_ms": 1, "anonymous_mb": 1}
+        return json.dumps({"store": "truss", "with_churn": load, "lost": 0, "gaps": 0, "nodes_per_core": 1, "fill": {"seconds": 1}})
+    monkeypatch.setattr(machine, "run", run)
+    runs = one_member.million({"truss": Program("truss")}, rounds=1, seconds=1, nodes=100_000, rate=rate)
+    assert [(run["case"], run["per_second"]) for run in runs] == list(expected.items())

@@ -14,7 +14,8 @@ from harness.programs import SOURCE, etcd_program
 COMMAND = re.compile(r"^ *(member|walctl|snapctl|boltctl|peerbench|etcdctl|apt|systemctl|cmake|curl|export|podman|\./scripts/\S*|tests/\S*) ",
                      re.MULTILINE)
 # The links of a template are relative to the page that is generated from it.
-PUBLISHED_IN = {template: SOURCE / "docs/reference" for template in SOURCE.glob("tests/bench/suite/*.md")}
+PUBLISHED_IN = {SOURCE / "tests/bench/suite" / template: SOURCE / "docs" / directory
+                for template, directory in {"template.md": "reference", "environments.md": "reference", "benchmarks.md": "internals"}.items()}
 
 
 def files(top, *suffixes):
