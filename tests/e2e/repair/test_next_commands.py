@@ -122,7 +122,7 @@ def test_peerbench_names_the_next_measurement(lab):
 
 def test_the_manuals_table_of_questions_gives_answers(lab):
     """The table uses the placeholders DIR, OTHER-DIR, BACKUP, KEY and ENDPOINT. Exit codes 0 and 1 both mean that a command answered."""
-    rows = re.findall(r"^\| ([^|`][^|]*) \| `([^|]+)` \|$", (SOURCE / "docs/guides/repair.md").read_text(), re.MULTILINE)
+    rows = re.findall(r"^\| ([^|`][^|]*) \| `([^|]+)` \|$", (SOURCE / "docs/internals/tool-details.md").read_text(), re.MULTILINE)
     assert len(rows) >= 8
     member, other = cluster = lab.cluster(ETCD, ETCD, flags=["--election-timeout=1000"], start=False)
     member.data, other.data = lab.dir / "DIR", lab.dir / "OTHER-DIR"

@@ -14,20 +14,30 @@ from harness.faults import overwrite
 
 EXIT_CODES = (SOURCE / "docs/reference/exit-codes.md").read_text()
 CONVENTIONS = (SOURCE / "docs/reference/tool-conventions.md").read_text()
+# Command lines for each exit code, which the fixture `shell` runs.
+EXAMPLES = {
+    0: ["snapctl verify good", "snapctl verify running", "boltctl check running", "walctl history good absent", "walctl log good --prefix absent",
+        "boltctl dump good key --prefix absent", "boltctl scan good --prefix absent", "walctl info bad", "walctl survey bad", "boltctl info bad"],
+    1: ["walctl verify bad", "walctl dump bad", "boltctl check bad", "boltctl salvage bad --dry-run", "boltctl get good key 999",
+        "snapctl verify bad", "snapctl get good --only absent", "snapctl history good --only absent", "snapctl diff good good --rev-a 2"],
+    2: ["walctl fsck", "peerbench mix --duration soon", "snapctl get good --rev 999", "boltctl page good 99999"],
+    3: ["walctl fsck absent", "boltctl keys good absent", "snapctl verify absent", "peerbench compare absent absent", "boltctl dump good >/dev/full",
+        "snapctl save new.db --endpoints $DOWN", "snapctl get $DOWN", "snapctl history $DOWN", "peerbench top --endpoints $DOWN"],
+    4: ["snapctl cut bad new.db", "snapctl get bad", "snapctl status bad", "boltctl compact bad --to new.db", "boltctl info notes.txt",
+        "peerbench compare notes.txt notes.txt"],
+    5: ["boltctl compact good", "boltctl compact running --in-place", "snapctl status running", "snapctl restore good --data-dir bad",
+        "walctl repair bad", "peerbench channels --target $DOWN", "peerbench link $DOWN"],
+    130: ["timeout --preserve-status -s INT 1 walctl log -f good"]}
 
 
 def quoted(text):
     return re.findall(r"`([^`]+)`", text)
 
 
-def documented_examples():
-    table = EXIT_CODES.partition("## walctl, snapctl")[2].partition("###")[0]
-    return [(line, int(code)) for code, cell in re.findall(r"^\| (\d+) \|.*\|(.*)\|$", table, re.MULTILINE) for line in quoted(cell)]
-
-
 @pytest.fixture(scope="module")
 def shell(module_lab):
-    """Runs a command line among the files that exit-codes.md describes."""
+    """Runs a command line. `good` is a data directory, `bad` is a copy with a corrupt database page and a corrupt WAL record, and `running`
+    belongs to a running member. $DOWN is an unreachable endpoint."""
     root = module_lab.dir
     member = module_lab.member(TRUSS, *QUICK, data=root / "good")
     for number in range(20):
@@ -43,9 +53,14 @@ def shell(module_lab):
     return lambda line, code=0: run("bash", "-c", line, cwd=root, env=env, code=code)
 
 
-@pytest.mark.parametrize(("line", "code"), documented_examples())
+@pytest.mark.parametrize(("line", "code"), [(line, code) for code, lines in EXAMPLES.items() for line in lines])
 def test_exit_code(shell, line, code):
     shell(line, code)
+
+
+def test_every_documented_exit_code_has_examples():
+    table = EXIT_CODES.partition("## walctl, snapctl")[2].partition("###")[0]
+    assert [int(code) for code in re.findall(r"^\| (\d+) \|", table, re.MULTILINE)] == list(EXAMPLES)
 
 
 def test_every_exit_code_in_the_help_is_documented():
