@@ -9,6 +9,7 @@ truss_library(server
     src/start/initial_check.cc
     src/start/joining.cc
     src/serve/downgrade_requests.cc
+    src/serve/etcd_member_poll.cc
     src/serve/lease_requests.cc
     src/serve/maintenance_requests.cc
     src/serve/member_requests.cc
@@ -71,6 +72,7 @@ truss_library(server
     src/members/this_member.cc
     src/members/version_form.cc
     src/members/version_poll.cc
+    src/requests/shared_keys.cc
     src/requests/waiters.cc
     src/admission/admission_queue.cc
     src/admission/write_admission.cc

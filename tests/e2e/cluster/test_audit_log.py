@@ -17,6 +17,7 @@ from e2e.security import http2, protobuf
 from harness import TRUSS, GatewayError, Transient, b64, run, wait_for
 from harness.certificates import ClientTls
 from harness.faults import SmallDisk
+from harness.transcripts import Call
 
 DROPPED = "truss_audit_log_dropped_lines_total"
 
@@ -309,6 +310,24 @@ def test_a_hung_output_blocks_neither_requests_nor_the_shutdown(lab):
     member, _ = audited(lab, "writes", directory=directory)
     wait_for(lambda: write_long_lines(member, 12) and member.metrics()[DROPPED] > 0, "dropped lines")
     assert member.stop() == -15
+
+
+def test_a_withdrawal_after_a_lost_permission_names_the_caller(lab):
+    member, directory = audited(lab, "writes")
+    member.call("auth/user/add", name="alice", password="secret")
+    member.call("auth/user/grant", user="alice", role="root")
+    member.call("lease/grant", ID=1, TTL=600)
+    member.put("lock/holder")
+    member.enable_auth()
+    token = member.call("auth/authenticate", name="alice", password="secret")["token"]
+    call = Call(member, "/v3/lock/lock", {"name": b"lock", "lease": 1}, {"Authorization": token})
+    wait_for(lambda: member.get("lock/1") is not None, "the waiter's key")
+    member.call("auth/user/revoke", name="alice", role="root")
+    call.connection.close()
+    wait_for(lambda: member.get("lock/1") is None, "the withdrawal")
+    member.stop()
+    assert [line["user"] for line in lines(directory) if line.get("via") == "Lock" and "revision" in line] == ["alice", "alice"]
+    assert b"withdrawn by the member for user alice" in member.wal_files[0].read_bytes()
 
 
 def test_a_file_that_cannot_be_opened_stops_the_start(lab):

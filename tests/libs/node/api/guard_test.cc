@@ -295,3 +295,41 @@ TEST_CASE("guard: a waiter that loses its token or permission withdraws instead 
   CHECK(waiter->finished == Error{Code::kUnknown, expected});
   CHECK(next->take<v3lockpb::LockResponse>());
 }
+
+TEST_CASE("guard: after a lost permission, a withdrawal undoes only the call's own write") {
+  Secured member;
+  etcdpb::LeaseGrantRequest grant;
+  grant.set_id(1);
+  grant.set_ttl(10'000);
+  REQUIRE(member.api.call<etcdpb::LeaseGrantResponse>("/etcdserverpb.Lease/LeaseGrant", grant,
+                                                      member.root));
+  const auto put_as_root = [&member](const std::string& key) {
+    etcdpb::PutRequest request;
+    request.set_key(key);
+    request.set_lease(1);
+    REQUIRE(member.api.call<etcdpb::PutResponse>("/etcdserverpb.KV/Put", request, member.root));
+  };
+  bool is_created_by_root = false;
+  bool is_written_by_root = false;
+  SUBCASE("the key is the call's own") {}
+  SUBCASE("another user has created the key") { is_created_by_root = true; }
+  SUBCASE("another user has written the key") { is_written_by_root = true; }
+  put_as_root("c/holder");
+  if (is_created_by_root) put_as_root("c/1");
+  v3lockpb::LockRequest request;
+  request.set_name("c");
+  request.set_lease(1);
+  const auto call =
+      member.api.open("/v3lockpb.Lock/Lock", std::make_shared<FakePort>(), member.alice);
+  call->on_message(serialize(request));
+  member.api.settle();
+  REQUIRE(member.get("c/1", member.root).value().count() == 1);
+  if (is_written_by_root) put_as_root("c/1");
+  etcdpb::AuthUserDeleteRequest removal;
+  removal.set_name("alice");
+  member.must<etcdpb::AuthUserDeleteResponse>("UserDelete", removal);
+  call->on_done({Code::kCanceled, ""});
+  member.api.settle();
+  const bool stays = is_created_by_root || is_written_by_root;
+  CHECK(member.get("c/1", member.root).value().count() == (stays ? 1 : 0));
+}

@@ -4,6 +4,7 @@
 
 #include "api_fixture.h"
 #include "peer_cluster.h"
+#include "services/recipe_keys.h"
 #include "truss/proto/election.pb.h"
 #include "truss/server/errors.h"
 #include "truss/test_support/soak.h"
@@ -94,6 +95,16 @@ class Lab {
     request.set_key(key_of(lease));
     write(server::Op::kDeleteRange, request);
   }
+  /// Queues or finds the key as etcd's members and client-side recipes do, which never rewrite it.
+  void join_as_etcd(std::int64_t lease) {
+    etcdpb::TxnRequest txn;
+    *txn.add_compare() = created_at(key_of(lease), 0);
+    *txn.add_success() = put(key_of(lease), "", lease);
+    *txn.add_failure() = get(key_of(lease));
+    write(server::Op::kTxn, txn);
+  }
+  /// Makes the third member respond to its peers' extension requests as etcd does.
+  void mix_with_etcd() { cluster.wire.fake(cluster.url(names[2]), {}); }
   Keys keys() {
     Keys found;
     for (std::int64_t lease = 1; lease <= kLeases; ++lease) {
@@ -174,9 +185,8 @@ TEST_CASE("a call that is canceled without a quorum withdraws when the quorum re
 
 TEST_CASE("a key that is created after its call has timed out is withdrawn") {
   Lab lab;
-  REQUIRE(lab.start(lab.leader, 1)->succeeded());
   lab.lose_quorum();
-  const auto call = lab.start(lab.leader, 2);
+  const auto call = lab.start(lab.leader, 1);
   SUBCASE("while the client waits") {}
   SUBCASE("after the client has left") { call->cancel(); }
   const std::int64_t before = lab.cluster[lab.leader]->store().current_revision();
@@ -184,7 +194,22 @@ TEST_CASE("a key that is created after its call has timed out is withdrawn") {
   CHECK_FALSE(call->succeeded());
   lab.recover();
   CHECK(lab.cluster[lab.leader]->store().current_revision() == before + 2);
-  CHECK(lab.keys() == Keys{"n/1"});
+  CHECK(lab.keys().empty());
+}
+
+TEST_CASE("a key is withdrawn if its transaction commits long after reads have succeeded") {
+  Lab lab;
+  const std::int64_t before = lab.cluster[lab.leader]->store().current_revision();
+  lab.cluster.wire.route = [](const auto&, const auto&, const raft::Message& message) {
+    return message.entries.empty() ? std::optional<Duration>(1ms) : std::nullopt;
+  };
+  const auto call = lab.start(lab.leader, 1);
+  lab.run(40s);
+  CHECK((call->status && !call->succeeded()));
+  lab.cluster.wire.route = nullptr;
+  lab.recover();
+  CHECK(lab.cluster[lab.leader]->store().current_revision() == before + 2);
+  CHECK(lab.keys().empty());
 }
 
 TEST_CASE("a late key is withdrawn even if many other calls have failed since") {
@@ -201,32 +226,117 @@ TEST_CASE("a late key is withdrawn even if many other calls have failed since") 
   CHECK(lab.keys() == Keys{"n/1"});
 }
 
-// etcd's members and client-side recipes hold the oldest key without writing it.
-TEST_CASE("a delayed withdrawal leaves an unmodified oldest key") {
-  Lab lab;
+enum class Delay : std::uint8_t { kRepeated, kLeaderless, kTimedOut };
+constexpr std::array kDelays{Delay::kRepeated, Delay::kLeaderless, Delay::kTimedOut};
+
+/// Makes a call with lease 2 fail on the follower, which cannot withdraw until lab.recover().
+/// Meanwhile, the key becomes the oldest.
+void strand_key(Lab& lab, Delay delay, Duration outage = 20s) {
   REQUIRE(lab.start(lab.leader, 1)->succeeded());
-  const auto cut = [&] { lab.cluster.wire.isolate(lab.cluster.url(lab.follower)); };
-  SUBCASE("if it is repeated") {
-    const auto call = lab.start(lab.follower, 2);
-    cut();
-    call->cancel();
-    lab.run(20s);
-  }
-  SUBCASE("if it waits for a leader") {
-    const auto call = lab.start(lab.follower, 2);
-    cut();
-    lab.run(5s);
-    call->cancel();
-  }
-  SUBCASE("if the member learns of the key after the call has failed") {
-    lab.cluster.wire.block(lab.cluster.url(lab.leader), lab.cluster.url(lab.follower));
-    lab.start(lab.follower, 2);
-    lab.run(20s);
-  }
+  const std::string follower = lab.cluster.url(lab.follower);
+  if (delay == Delay::kTimedOut) lab.cluster.wire.block(lab.cluster.url(lab.leader), follower);
+  const auto call = lab.start(lab.follower, 2);
+  if (delay != Delay::kTimedOut) lab.cluster.wire.isolate(follower);
+  if (delay == Delay::kLeaderless) lab.run(5s);
+  call->cancel();
+  lab.run(outage);
   lab.unlock(1);
   REQUIRE(lab.keys() == Keys{"n/2"});
+}
+
+TEST_CASE("a delayed withdrawal deletes the oldest key only if no other call can hold it") {
+  for (const Delay delay : kDelays) {
+    for (const std::string_view other : {"none", "down", "etcd member", "recipe", "Truss"}) {
+      CAPTURE(delay);
+      CAPTURE(other);
+      Lab lab;
+      strand_key(lab, delay);
+      if (other == "etcd member") lab.mix_with_etcd();
+      if (other == "recipe") lab.join_as_etcd(2);
+      if (other == "Truss") REQUIRE(lab.start(lab.leader, 2)->succeeded());
+      if (other == "down") {
+        lab.cluster.wire.connects = [url = lab.cluster.url(lab.names[2])](
+                                        const auto&, const auto& to, bool) { return to != url; };
+      }
+      const auto next = lab.start(lab.leader, 3);
+      lab.recover();
+      const bool is_free = other == "none" || other == "down";
+      CHECK(next->succeeded() == is_free);
+      CHECK(lab.keys() == (is_free ? Keys{"n/3"} : Keys{"n/2", "n/3"}));
+    }
+  }
+}
+
+TEST_CASE("beside etcd, a withdrawal deletes the oldest key for as long as etcd's would") {
+  for (const bool is_joined : {false, true}) {
+    Lab lab;
+    lab.mix_with_etcd();
+    strand_key(lab, Delay::kLeaderless, 0s);
+    if (is_joined) lab.join_as_etcd(2);
+    lab.recover();
+    CHECK(lab.keys() == (is_joined ? Keys{"n/2"} : Keys{}));
+  }
+}
+
+// etcd's Campaign does not check its key after the wait, so it would succeed without one.
+TEST_CASE("a withdrawal leaves a key with which a call of etcd waits") {
+  Lab lab;
+  REQUIRE(lab.start(lab.leader, 1)->succeeded());
+  const auto call = lab.start(lab.follower, 2);
+  lab.join_as_etcd(2);
+  call->cancel();
   lab.recover();
+  CHECK(lab.keys() == Keys{"n/1", "n/2"});
+}
+
+TEST_CASE("a late withdrawal leaves the oldest key if a snapshot may hide its holder") {
+  Lab lab([](server::Config& config) {
+    config.snapshot_count = 10;
+    config.snapshot_catchup_entries = 2;
+  });
+  strand_key(lab, Delay::kRepeated);
+  lab.join_as_etcd(2);
+  for (int i = 0; i < 50; ++i) REQUIRE(lab.cluster[lab.leader].put("k", "v"));
+  lab.recover();
+  REQUIRE(lab.cluster[lab.follower].logger().contains("applied snapshot"));
   CHECK(lab.keys() == Keys{"n/2"});
+}
+
+TEST_CASE("either of two calls with one lease outlasts the cancellation of the other") {
+  for (const char* path : {kLock, kCampaign}) {
+    for (const bool same_member : {true, false}) {
+      for (const std::size_t canceled : {0U, 1U}) {
+        CAPTURE(same_member);
+        CAPTURE(canceled);
+        Lab lab;
+        REQUIRE(lab.start(lab.leader, 1, path)->succeeded());
+        const std::array calls{lab.start(lab.leader, 2, path),
+                               lab.start(same_member ? lab.leader : lab.follower, 2, path)};
+        const auto later = lab.start(lab.leader, 3, path);
+        calls[canceled]->cancel();
+        lab.run(1s);
+        lab.unlock(1);
+        // Only on one member does the remaining call keep its place.
+        CHECK(later->succeeded() == !same_member);
+        if (!same_member) lab.unlock(3);
+        CHECK(calls[1 - canceled]->succeeded());
+      }
+    }
+  }
+}
+
+TEST_CASE("the last of a member's calls with one lease withdraws their key as its creator") {
+  Lab lab;
+  REQUIRE(lab.start(lab.leader, 1)->succeeded());
+  const auto creator = lab.start(lab.follower, 2);
+  const auto heir = lab.start(lab.follower, 2);
+  lab.cluster.wire.isolate(lab.cluster.url(lab.follower));
+  creator->cancel();
+  heir->cancel();
+  lab.unlock(1);
+  lab.run(20s);
+  lab.recover();
+  CHECK(lab.keys().empty());
 }
 
 TEST_CASE("a call that has timed out leaves the key of its retry on another member") {
@@ -406,15 +516,13 @@ void run_history(std::uint64_t seed, int& grants, int& failures) {
   CHECK(holders.size() <= 1);
   for (std::int64_t lease = 1; lease < next_single; ++lease) {
     const bool has_key = lab.cluster[lab.leader].get(Lab::key_of(lease)).has_value();
-    if (holders.contains(lease)) CHECK(has_key);
-    // The key of a single failed call may stay only if it is the oldest.
-    if (has_key && lease > 2) CHECK(lab.start(lab.leader, lease)->succeeded());
+    if (holders.contains(lease) || lease > 2) CHECK(has_key == holders.contains(lease));
   }
   grants += static_cast<int>(holders.size());
   failures += static_cast<int>(calls.size() - holders.size());
 }
 
-TEST_CASE("under partitions, a holder keeps its key and a failed call leaves none behind it") {
+TEST_CASE("under partitions, a holder keeps its key and a failed call leaves none") {
   int grants = 0;
   int failures = 0;
   for (std::uint64_t seed : test_support::rotated_seeds(test_support::usual_share(160))) {

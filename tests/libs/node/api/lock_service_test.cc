@@ -191,6 +191,8 @@ TEST_CASE("a candidate that leaves is withdrawn, and one that campaigns again up
   Waiter<CampaignResponse> same(api, kCampaign, campaign("three", lease));
   CHECK(keys(api).size() == 2);
   candidate.leave();
+  CHECK(keys(api).size() == 2);
+  same.leave();
   CHECK(keys(api).size() == 1);
   const auto nobody = api.call<ResignResponse>("/v3electionpb.Election/Resign", ResignRequest());
   REQUIRE(!nobody);

@@ -43,7 +43,7 @@ CallInfo known_caller(const Context& context, const RpcNeeds& needs, const CallI
   const Result<> status =
       by ? permit(context, need_of(context, needs), *by) : Result<>(Unexpected(by.error()));
   if (by) out.by = *std::move(by);
-  if (out.cost != nullptr) out.cost->user = out.by.user;
+  if (out.cost != nullptr) out.cost->user = info.recorded_user.value_or(out.by.user);
   if (info.requester.client != 0) charge_to_client(context, out);
   if (status) return out;
   const bool is_plain = needs.plain_until_36 && context.level() < server::CompatLevel::k36;

@@ -53,6 +53,8 @@ struct CallInfo {
   std::optional<std::string> common_name = std::nullopt;
   /// The user for whom the member itself makes this call. It replaces the token and the name above.
   std::optional<std::string> verified_user = std::nullopt;
+  /// If set, the logs and the usage report name this user instead of the one whose rights apply.
+  std::optional<std::string> recorded_user = std::nullopt;
   auth::AuthInfo by = {};  ///< who it is, as far as that is known
   /// Why he may not; code kOk: he may. Only methods with RpcNeeds::service_tells see others.
   Error refusal = {Code::kOk, ""};

@@ -22,6 +22,14 @@ pb::RangeRequest one_key(const std::string& name, pb::RangeRequest::SortOrder or
   return request;
 }
 
+pb::Compare last_written_at(const std::string& key, std::int64_t revision) {
+  pb::Compare compare;
+  compare.set_target(pb::Compare::MOD);
+  compare.set_key(key);
+  compare.set_mod_revision(revision);
+  return compare;
+}
+
 }  // namespace
 
 std::string session_key(const std::string& name, std::int64_t lease) {
@@ -45,6 +53,12 @@ pb::Compare created_at(const std::string& key, std::int64_t revision) {
   compare.set_target(pb::Compare::CREATE);
   compare.set_key(key);
   compare.set_create_revision(revision);
+  return compare;
+}
+
+pb::Compare absent(const std::string& key) {
+  pb::Compare compare = created_at(key, 1);
+  compare.set_result(pb::Compare::LESS);
   return compare;
 }
 
@@ -95,13 +109,20 @@ pb::TxnRequest withdrawal(const std::string& name, const std::string& key, std::
   if (!creator) return if_present;
 
   pb::TxnRequest if_unmodified;
-  pb::Compare& unmodified = *if_unmodified.add_compare();
-  unmodified.set_target(pb::Compare::MOD);
-  unmodified.set_key(key);
-  unmodified.set_mod_revision(revision);
+  *if_unmodified.add_compare() = last_written_at(key, revision);
   *if_unmodified.add_success() = remove(key);
   *if_unmodified.add_failure()->mutable_request_txn() = std::move(if_present);
   return if_unmodified;
+}
+
+pb::TxnRequest on_behalf_of(const std::string& user, const std::string& key, std::int64_t revision,
+                            pb::TxnRequest withdrawal) {
+  pb::TxnRequest txn;
+  *txn.add_compare() = last_written_at(key, revision);
+  *txn.add_success()->mutable_request_txn() = std::move(withdrawal);
+  // etcd's log entries have no field for a comment, so a read without effect carries it.
+  *txn.add_failure() = get("withdrawn by the member for user " + user);
+  return txn;
 }
 
 }  // namespace truss::api

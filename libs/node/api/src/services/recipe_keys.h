@@ -19,6 +19,9 @@ etcdserverpb::RangeRequest key_before(const std::string& name, std::int64_t revi
 /// Returns a comparison that holds if `key` was created at `revision`. Revision 0 means that the
 /// key does not exist.
 etcdserverpb::Compare created_at(const std::string& key, std::int64_t revision);
+/// Returns a comparison that holds if `key` does not exist. Its form tells the other members that
+/// the call runs on a Truss member; see server::KeySharing.
+etcdserverpb::Compare absent(const std::string& key);
 etcdserverpb::RequestOp get(const std::string& key);
 etcdserverpb::RequestOp put(const std::string& key, const std::string& value, std::int64_t lease);
 etcdserverpb::RequestOp remove(const std::string& key);
@@ -29,5 +32,9 @@ etcdserverpb::RequestOp rewrite(const std::string& key);
 /// caller is its `creator` and it has not been written since.
 etcdserverpb::TxnRequest withdrawal(const std::string& name, const std::string& key,
                                     std::int64_t revision, bool creator);
+/// Returns a transaction that runs `withdrawal` only if `key` has not been written since `user`
+/// created it at `revision`. The member proposes it with its own rights, so it names that user.
+etcdserverpb::TxnRequest on_behalf_of(const std::string& user, const std::string& key,
+                                      std::int64_t revision, etcdserverpb::TxnRequest withdrawal);
 
 }  // namespace truss::api

@@ -6,7 +6,7 @@
 // 3. While older keys exist, wait_in_line() finds the preceding one and watch() awaits its
 //    deletion.
 // 4. first() runs when the key is the oldest, and answer() sends the response.
-// If the call fails or its client leaves, end() hands the key to a Withdrawal.
+// If the call fails or its client leaves, end() hands the key to another call or to a Withdrawal.
 
 #include "services/waiting_call.h"
 
@@ -76,7 +76,7 @@ void WaitingCall::put_key(std::int64_t lease) {
   place_.lease = lease;
   place_.key = session_key(place_.name, lease);
   pb::TxnRequest txn;
-  *txn.add_compare() = created_at(place_.key, 0);
+  *txn.add_compare() = absent(place_.key);
   *txn.add_success() = put(place_.key, value_.value_or(""), lease);
   *txn.add_success()->mutable_request_range() = oldest_key(place_.name);
   *txn.add_failure() = get(place_.key);
@@ -85,6 +85,7 @@ void WaitingCall::put_key(std::int64_t lease) {
   LocalCalls calls = calls_;
   calls.info().requester.origin = withdrawal_->origin();
   queuing_ = true;
+  waited_ = false;
   calls.call_exact<pb::TxnResponse>(
       "/etcdserverpb.KV/Txn", txn, [self = shared_from_this()](Result<pb::TxnResponse> response) {
         self->queuing_ = false;
@@ -101,8 +102,9 @@ void WaitingCall::queued(const pb::TxnResponse& response) {
   modified_ = !created_ && found->version() > 1;
   withdrawal_->queued(place_.create_revision, created_);
   if (over_) return withdraw();
-  if (created_) value_.reset();  // the key has it now
-  if (value_ && found->value() != *value_) {
+  waited_ = true;
+  all_.set_key(id_, place_.create_revision);
+  if (!created_ && value_ && found->value() != *value_) {
     modified_ = true;
     // A repeated put could be applied after a later Proclaim.
     return if_queued(put(place_.key, *value_, place_.lease), Retry::kNo,
@@ -139,11 +141,13 @@ void WaitingCall::if_queued(pb::RequestOp op, Retry retry, OnTxn then) {
       });
 }
 
-/// A key that another call created may have been withdrawn by that call, typically an earlier
-/// attempt of the same client. This call then starts again, as if it had arrived only now.
+/// A key that is shared may have been withdrawn by the other call, typically another attempt of the
+/// same client. This call then starts again, as if it had arrived only now.
 void WaitingCall::lost_key() {
+  const bool may_be_shared = !created_ || withdrawal_->may_be_shared();
   withdrawal_.reset();
-  created_ ? refuse({Code::kUnknown, lost_message_}) : put_key(place_.lease);
+  all_.set_key(id_, 0);
+  may_be_shared ? put_key(place_.lease) : refuse({Code::kUnknown, lost_message_});
 }
 
 void WaitingCall::wait_in_line() {
@@ -226,14 +230,30 @@ void WaitingCall::refuse(Error error) {
 
 void WaitingCall::end() {
   over_ = true;
+  all_.set_key(id_, 0);
   if (watch_ != nullptr) watch_->stop();
   if (!queuing_) withdraw();
 }
 
+/// If another call of the same user waits with the key on this member, the key keeps its place.
+/// That call also inherits the creator's right to withdraw the key when it is the oldest.
+bool WaitingCall::leave_key_to_other_call() {
+  const auto heir = all_.find(withdrawal_->create_revision(), [this](const WaitingCall& other) {
+    return other.withdrawal_->user() == withdrawal_->user();
+  });
+  if (heir != nullptr && withdrawal_->is_creator()) {
+    heir->withdrawal_ = withdrawal_;
+    heir->created_ = true;
+  }
+  return heir != nullptr;
+}
+
 void WaitingCall::withdraw() {
+  if (withdrawal_ != nullptr && leave_key_to_other_call()) withdrawal_.reset();
   const auto remove = [&all = all_, id = id_] { all.remove(id); };
   if (const auto withdrawal = std::exchange(withdrawal_, nullptr)) {
-    return withdrawal->start([self = shared_from_this()] { self->send_error(); }, remove);
+    return withdrawal->start(
+        waited_, [self = shared_from_this()] { self->send_error(); }, remove);
   }
   send_error();
   remove();

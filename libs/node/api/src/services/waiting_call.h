@@ -84,6 +84,7 @@ class WaitingCall : public net::StreamHandler, public std::enable_shared_from_th
   void answer(const etcdserverpb::ResponseHeader& header);
   void refuse(Error error);
   void end();
+  bool leave_key_to_other_call();
   void withdraw();
   void send_error();
 
@@ -101,7 +102,8 @@ class WaitingCall : public net::StreamHandler, public std::enable_shared_from_th
   std::shared_ptr<Withdrawal> withdrawal_;  ///< null unless the call may have a key
   std::optional<Error> error_;              ///< not yet sent, because the withdrawal comes first
   bool queuing_ = false;                    ///< the transaction of put_key() is in flight
-  bool created_ = false;                    ///< this call created the key
+  bool waited_ = false;    ///< that transaction has succeeded before the call ended
+  bool created_ = false;   ///< this call created the key, or has taken it over
   bool modified_ = false;  ///< the key is known to have been written after its creation
   bool begun_ = false;     ///< the request has arrived
   bool over_ = false;      ///< the call has succeeded or failed, or the client has left

@@ -1,8 +1,11 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
+#include <set>
+#include <utility>
 
 #include "services/granted_keys.h"
 #include "truss/common/executor.h"
@@ -20,13 +23,25 @@ class WaitingCalls {
   /// Returns the ID for remove(), or 0 after close().
   std::uint64_t add(std::weak_ptr<WaitingCall> call);
   void remove(std::uint64_t id);
+  /// Records the create revision of the key with which the call waits, or 0 if it does not wait.
+  void set_key(std::uint64_t id, std::int64_t create_revision);
+  /// Returns a call that waits with that key and is `suitable`. Returns null if there is none, and
+  /// after close().
+  std::shared_ptr<WaitingCall> find(std::int64_t create_revision,
+                                    const std::function<bool(const WaitingCall&)>& suitable) const;
   /// Ends all calls. `idle` may be null, and runs when no call is left.
   void close(Task idle);
 
   GrantedKeys& granted() { return granted_; }
 
  private:
-  std::map<std::uint64_t, std::weak_ptr<WaitingCall>> calls_;
+  struct Entry {
+    std::weak_ptr<WaitingCall> call;
+    std::int64_t create_revision = 0;
+  };
+
+  std::map<std::uint64_t, Entry> calls_;
+  std::set<std::pair<std::int64_t, std::uint64_t>> by_key_;  ///< create revisions and IDs
   GrantedKeys granted_;
   Task idle_;
   std::uint64_t last_id_ = 0;

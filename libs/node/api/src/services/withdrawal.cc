@@ -1,5 +1,14 @@
+// If the call was waiting and the member has a leader, the first attempt() runs immediately. Any
+// other attempt has these steps, and starts again if one of them fails:
+// 1. prepare() waits for a quorum.
+// 2. poll_members() finds out whether a member runs etcd, if the withdrawal is late.
+// 3. catch_up() applies everything that the leader has logged.
+// 4. attempt() decides what may be deleted, and proposes the transaction.
+// If the transaction that queues the key has timed out, await_outcome() comes before all of that.
+
 #include "services/withdrawal.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "calls/permit.h"
@@ -14,6 +23,15 @@ constexpr std::size_t kWithdrawalBytes = 2U << 10;
 
 }  // namespace
 
+WithdrawalScope withdrawal_scope(const WithdrawalFacts& facts) {
+  using enum WithdrawalScope;
+  if (facts.joined_by_other) return kNothing;
+  if (!facts.is_late) return facts.is_creator ? kEvenIfOldest : kUnlessOldest;
+  const bool knows_all_calls = facts.is_creator && !facts.has_gap;
+  if (facts.has_etcd_member) return knows_all_calls ? kUnlessOldest : kNothing;
+  return knows_all_calls ? kEvenIfOldest : kUnlessOldest;
+}
+
 /// Receives the outcome of the transaction that queues the key. The server may keep an origin
 /// indefinitely, so it does not own the Withdrawal.
 class Withdrawal::Origin final : public server::RequestOrigin {
@@ -22,10 +40,9 @@ class Withdrawal::Origin final : public server::RequestOrigin {
 
   server::ClientNames client() const override { return {}; }
   bool needs_outcome() const override { return !owner_.expired(); }
-  /// The transaction's only write creates the key. If the call has already failed, its client may
-  /// hold the key by now, so only the response counts as proof of creation.
+  /// The transaction's only write creates the key.
   void changed(server::Change change) override {
-    post([revision = change.revision](Withdrawal& owner) { owner.queued(revision, false); });
+    post([revision = change.revision](Withdrawal& owner) { owner.queued(revision, true); });
   }
   void may_be_in_snapshot() override {
     post([](Withdrawal& owner) { owner.may_be_in_snapshot_ = true; });
@@ -48,6 +65,7 @@ Withdrawal::Withdrawal(const Context& context, LocalCalls calls, std::string nam
       name_(std::move(name)),
       key_(std::move(key)),
       lease_(lease),
+      sharing_(context.server.kv().observe_sharing(key_)),
       user_(user_of(context, calls_.info())) {
   calls_.info().requester = {};  // The requests must take effect even if the client has left.
 }
@@ -59,19 +77,31 @@ std::shared_ptr<server::RequestOrigin> Withdrawal::origin() {
 void Withdrawal::queued(std::int64_t create_revision, bool is_creator) {
   // This member may have applied the caller's login only in the meantime.
   if (user_.empty()) user_ = user_of(context_, calls_.info());
-  create_revision_ = create_revision;
+  const bool is_news = std::exchange(create_revision_, create_revision) == 0;
   is_creator_ = is_creator;
   in_doubt_ = false;
-  if (started_) attempt();
+  if (started_ && is_news && reserve_memory()) prepare();
 }
 
-void Withdrawal::start(Task attempted, Task finished) {
+bool Withdrawal::may_be_shared() const {
+  return std::max({sharing_->joined_by_truss.load(), sharing_->joined_by_other.load(),
+                   sharing_->unobserved.load()}) >= create_revision_;
+}
+
+/// An etcd member tries to withdraw for one request timeout, and only if its call was waiting.
+void Withdrawal::start(bool was_waiting, Task attempted, Task finished) {
   started_ = true;
   attempted_ = std::move(attempted);
   finished_ = std::move(finished);
-  if (create_revision_ != 0) return attempt();
-  finish();
-  if (in_doubt_ && reserve_memory()) await_outcome();
+  late_from_ = context_.clock.now();
+  if (create_revision_ == 0) {
+    finish();
+    if (in_doubt_ && reserve_memory()) await_outcome();
+    return;
+  }
+  if (was_waiting) late_from_ += context_.server.config().request_timeout();
+  if (was_waiting && context_.server.leader_id() != raft::kNoNode) return attempt();
+  reserve_memory() ? prepare() : finish();
 }
 
 bool Withdrawal::is_user_permitted() const {
@@ -83,44 +113,77 @@ bool Withdrawal::is_user_permitted() const {
 }
 
 /// The caller's token may have expired, so the request names the user instead. If that user has
-/// lost the permission with which the key was queued, the member deletes the key as root, as it
-/// does with the keys of an expired lease.
-///
-/// etcd's members and client-side recipes take the oldest key without writing it. An attempt that
-/// is repeated or must wait for a leader could follow such a retry, so it spares the oldest key.
+/// lost the permission, the member uses its own rights, as it does for an expired lease, but only
+/// to undo the call's own write.
 void Withdrawal::attempt() {
-  const bool as_creator =
-      std::exchange(is_creator_, false) && context_.server.leader_id() != raft::kNoNode;
-  calls_.info().verified_user = is_user_permitted() ? user_ : std::string(auth::kRoot);
-  calls_.call<etcdserverpb::TxnResponse>(
-      "/etcdserverpb.KV/Txn", withdrawal(name_, key_, create_revision_, as_creator),
+  if (is_late() && !has_etcd_member_.has_value()) return prepare();
+  const WithdrawalScope scope =
+      withdrawal_scope({.is_creator = is_creator_,
+                        .joined_by_other = sharing_->joined_by_other >= create_revision_,
+                        .has_gap = sharing_->unobserved >= create_revision_,
+                        .is_late = has_etcd_member_.has_value(),
+                        .has_etcd_member = has_etcd_member_.value_or(false)});
+  const bool is_permitted = is_user_permitted();
+  if (scope == WithdrawalScope::kNothing || (!is_permitted && !is_creator_)) return finish();
+  etcdserverpb::TxnRequest txn =
+      withdrawal(name_, key_, create_revision_, scope == WithdrawalScope::kEvenIfOldest);
+  if (!is_permitted) txn = on_behalf_of(user_, key_, create_revision_, std::move(txn));
+  LocalCalls calls = calls_;
+  calls.info().verified_user = is_permitted ? user_ : std::string(auth::kRoot);
+  calls.info().recorded_user = user_;
+  // The decision becomes outdated if the proposal has to wait for another leader.
+  calls.info().requester.deadline =
+      context_.clock.now() + context_.server.config().election_timeout;
+  calls.call<etcdserverpb::TxnResponse>(
+      "/etcdserverpb.KV/Txn", txn,
       [self = shared_from_this()](const Result<etcdserverpb::TxnResponse>& response) {
-        if (self->attempted_) std::exchange(self->attempted_, nullptr)();
-        const server::Config& config = self->context_.server.config();
-        const bool is_gone =
-            response || self->context_.server.lessor().key_count(lease::LeaseId{self->lease_}) == 0;
-        if (is_gone || !self->reserve_memory()) return self->finish();
-        self->run_after(config.election_timeout, &Withdrawal::attempt);
+        response ? self->finish() : self->retry();
       });
 }
 
+void Withdrawal::retry() {
+  if (attempted_) std::exchange(attempted_, nullptr)();
+  if (!reserve_memory()) return finish();
+  run_after(context_.server.config().election_timeout, &Withdrawal::prepare);
+}
+
+void Withdrawal::prepare() {
+  if (context_.server.lessor().key_count(lease::LeaseId{lease_}) == 0) return finish();
+  poll_since_.reset();
+  has_etcd_member_.reset();
+  after_read(&Withdrawal::poll_members, &Withdrawal::prepare);
+}
+
+void Withdrawal::poll_members() {
+  if (!is_late()) return catch_up();
+  if (!poll_since_) poll_since_ = context_.clock.now();
+  has_etcd_member_ = context_.server.cluster().has_etcd_member(*poll_since_);
+  if (has_etcd_member_.has_value()) return catch_up();
+  run_after(context_.server.config().heartbeat_interval, &Withdrawal::poll_members);
+}
+
+void Withdrawal::catch_up() { after_commit(&Withdrawal::attempt, &Withdrawal::prepare); }
+
 /// Keeps this object alive for Origin while the transaction may still be applied. Members hold a
-/// proposal for a request timeout at most, so the wait ends after two linearizable reads that are
-/// that far apart.
+/// proposal for a request timeout at most. Once a quorum has existed for that long, the transaction
+/// precedes any new entry in the log, or is lost.
 void Withdrawal::await_outcome() {
+  if (in_doubt_) after_read(&Withdrawal::outlast_proposal, &Withdrawal::await_outcome);
+}
+
+void Withdrawal::outlast_proposal() {
   if (!in_doubt_) return;
-  auto proceed = [self = shared_from_this()](bool has_quorum) {
-    const server::Config& config = self->context_.server.config();
-    if (!self->in_doubt_) return;
-    if (!has_quorum) return self->run_after(config.election_timeout, &Withdrawal::await_outcome);
-    if (self->may_be_in_snapshot_) return self->find_key();
-    if (--self->quorum_checks_left_ == 0) return;
-    self->run_after(config.request_timeout(), &Withdrawal::await_outcome);
-  };
-  context_.server.kv().linearizable_read_notify(
-      [&watches = context_.watches, proceed = std::move(proceed)](const Result<>& read) {
-        watches.post([proceed, has_quorum = read.has_value()] { proceed(has_quorum); });
-      });
+  if (may_be_in_snapshot_) return find_key();
+  context_.watches.post_at(context_.clock.now() + context_.server.config().request_timeout(),
+                           [self = shared_from_this()] {
+                             if (!self->in_doubt_) return;
+                             self->after_commit(&Withdrawal::conclude_doubt,
+                                                &Withdrawal::await_outcome);
+                           });
+}
+
+void Withdrawal::conclude_doubt() {
+  if (in_doubt_ && may_be_in_snapshot_) find_key();
 }
 
 /// A snapshot does not show which call has created the key, so this call cannot claim it. Nothing
@@ -145,11 +208,34 @@ void Withdrawal::find_key() {
       });
 }
 
+void Withdrawal::after_read(Step then, Step on_error) {
+  context_.server.kv().linearizable_read_notify(
+      [self = shared_from_this(), then, on_error](const Result<>& read) {
+        self->continue_with(read.has_value(), then, on_error);
+      });
+}
+
+/// Unlike a read, an entry also waits for the entries that the leader has not committed yet. A
+/// request for the list of alarms is an entry that changes nothing and needs no permission.
+void Withdrawal::after_commit(Step then, Step on_error) {
+  context_.server.kv().propose(
+      server::Op::kAlarm, {},
+      [self = shared_from_this(), then, on_error](const Result<server::ApplyResponse>& applied) {
+        self->continue_with(applied.has_value(), then, on_error);
+      });
+}
+
+/// Thread: any.
+void Withdrawal::continue_with(bool succeeded, Step then, Step on_error) {
+  if (!succeeded) return run_after(context_.server.config().election_timeout, on_error);
+  context_.watches.post([self = shared_from_this(), then] { (self.get()->*then)(); });
+}
+
 /// Returns false if the client has too many waiting requests and withdrawals.
 bool Withdrawal::reserve_memory() {
   const CallInfo& info = calls_.info();
   if (share_ == nullptr) {
-    share_ = context_.waiting_requests.take(client_key(info), kWithdrawalBytes + 2 * key_.size());
+    share_ = context_.waiting_requests.take(client_key(info), kWithdrawalBytes + 3 * key_.size());
   }
   if (share_ != nullptr) return true;
   if (const auto suppressed = context_.observed.abandoned_key_lines.admit(context_.clock.now())) {

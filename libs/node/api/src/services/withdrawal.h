@@ -1,17 +1,30 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "calls/local_calls.h"
 
 namespace truss::api {
 
+/// What a withdrawal knows about the other calls that may use its key.
+struct WithdrawalFacts {
+  bool is_creator = false;       ///< the failed call has created the key
+  bool joined_by_other = false;  ///< see server::KeySharing
+  bool has_gap = false;          ///< a snapshot may hide that such a call has joined
+  bool is_late = false;          ///< an etcd member would have given up by now
+  bool has_etcd_member = false;  ///< known only if the withdrawal is late
+};
+enum class WithdrawalScope : std::uint8_t { kNothing, kUnlessOldest, kEvenIfOldest };
+/// Decides when the key may be deleted. The library's README gives the reasons.
+WithdrawalScope withdrawal_scope(const WithdrawalFacts& facts);
+
 /// Removes the key of a failed Lock or Campaign call from its queue. It outlives the call, and
 /// retries until the cluster has applied the removal or the key's lease has ended.
 ///
-/// It only ever proposes withdrawal() of recipe_keys.h, and claims to be the key's creator only
-/// with proof and at once. A late or repeated attempt therefore never deletes the oldest key.
+/// It deletes only through withdrawal() of recipe_keys.h. An attempt that is repeated or delayed
+/// first applies all that the cluster has logged, to learn whether another call has joined the key.
 ///
 /// Lives on: the watch executor.
 class Withdrawal final : public std::enable_shared_from_this<Withdrawal> {
@@ -28,18 +41,36 @@ class Withdrawal final : public std::enable_shared_from_this<Withdrawal> {
   /// Records that the transaction has failed, but may still be applied.
   void timed_out() { in_doubt_ = true; }
 
+  /// Returns 0 until the call is known to have a key.
+  std::int64_t create_revision() const { return create_revision_; }
+  bool is_creator() const { return is_creator_; }
+  const std::string& user() const { return user_; }
+  /// Whether another call has used the key, or may have done so unobserved.
+  bool may_be_shared() const;
+
   /// Starts to remove the key. `attempted` runs after the first attempt, and `finished` after the
   /// last one. If the call is not known to have a key, both run inside this function.
-  void start(Task attempted, Task finished);
+  /// `was_waiting` says that the call had received its key before it failed.
+  void start(bool was_waiting, Task attempted, Task finished);
 
  private:
   class Origin;
   using Step = void (Withdrawal::*)();
 
   bool is_user_permitted() const;
+  bool is_late() const { return context_.clock.now() >= late_from_; }
   void attempt();
+  void retry();
+  void prepare();
+  void poll_members();
+  void catch_up();
   void await_outcome();
+  void outlast_proposal();
+  void conclude_doubt();
   void find_key();
+  void after_read(Step then, Step on_error);
+  void after_commit(Step then, Step on_error);
+  void continue_with(bool succeeded, Step then, Step on_error);
   bool reserve_memory();
   void run_after(Duration pause, Step step);
   void finish();
@@ -49,12 +80,15 @@ class Withdrawal final : public std::enable_shared_from_this<Withdrawal> {
   const std::string name_;
   const std::string key_;
   const std::int64_t lease_;
+  const std::shared_ptr<const server::KeySharing> sharing_;
   std::string user_;          ///< the caller, as verified when the key was queued
-  ClientQuota::Share share_;  ///< of Context::waiting_requests, once the first attempt has failed
+  ClientQuota::Share share_;  ///< of Context::waiting_requests, once the withdrawal has to wait
   Task attempted_;
   Task finished_;
-  std::int64_t create_revision_ = 0;  ///< 0 until the call is known to have a key
-  int quorum_checks_left_ = 2;        ///< see await_outcome()
+  std::int64_t create_revision_ = 0;
+  MonoTime late_from_;
+  std::optional<MonoTime> poll_since_;   ///< when this attempt found a quorum
+  std::optional<bool> has_etcd_member_;  ///< the result of this attempt's poll
   bool is_creator_ = false;
   bool in_doubt_ = false;
   bool may_be_in_snapshot_ = false;

@@ -64,6 +64,13 @@ std::uint64_t snapshot_count(const ThisMember& member) {
   return member.level >= CompatLevel::k36 ? 10'000 : 100'000;
 }
 
+/// A transaction that exceeds this member's quota is applied, although its result is an error.
+bool comparison_may_have_failed(const Applier::Answer& answer) {
+  if (!answer) return answer.error() == errors::no_space();
+  const auto* result = std::get_if<mvcc::TxnResult>(&answer->result);
+  return result != nullptr && !result->succeeded;
+}
+
 }  // namespace
 
 ApplyLoop::ApplyLoop(Dependencies dependencies)
@@ -347,6 +354,10 @@ bool ApplyLoop::apply_to_data(const LogRequest& request) {
                               "; see docs/guides/repair.md");
   }
   if (!succeeded && answer.error() == errors::no_space()) p_.listener.out_of_space();
+  if (const auto* txn = std::get_if<mvcc::TxnRequest>(&request.op);
+      txn != nullptr && comparison_may_have_failed(answer)) {
+    p_.waiters.shared_keys().comparison_failed(*txn, p_.store.current_revision());
+  }
   Waiters::Applied waiter = p_.waiters.take_applied(request.id);
   origin_ = std::move(waiter.origin);
   if (origin_ != nullptr) origin_->applied_in(member_.clock().now() - start);

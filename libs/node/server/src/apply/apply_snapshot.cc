@@ -127,6 +127,7 @@ void ApplyLoop::begin_install(raft::Snapshot snapshot) {
 void ApplyLoop::report_skipped_revisions(std::int64_t first) {
   ChangeLog* const log = p_.waiters.change_log();
   const std::int64_t last = p_.store.current_revision();
+  p_.waiters.shared_keys().skipped_to(last);  // Joining a key creates no revision.
   if (first > last) return;
   if (log != nullptr && p_.waiters.has_undecided()) log->missed(first, last);
   for (const auto& origin : p_.waiters.undecided_origins()) origin->may_be_in_snapshot();

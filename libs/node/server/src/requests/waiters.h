@@ -11,6 +11,7 @@
 #include <mutex>
 #include <vector>
 
+#include "requests/shared_keys.h"
 #include "truss/common/clock.h"
 #include "truss/server/server.h"
 
@@ -63,6 +64,8 @@ class Waiters {
   /// Returns the known origins of those requests.
   std::vector<std::shared_ptr<RequestOrigin>> undecided_origins() const;
 
+  SharedKeys& shared_keys() { return shared_keys_; }
+
  private:
   struct Waiter {
     MonoTime since;
@@ -89,6 +92,7 @@ class Waiters {
   const Shard& shard(std::uint64_t id) const { return shards_[id % kShards]; }
 
   std::array<Shard, kShards> shards_;
+  SharedKeys shared_keys_;
   std::shared_ptr<ChangeLog> change_log_owner_;
   std::atomic<ChangeLog*> change_log_{nullptr};
 };

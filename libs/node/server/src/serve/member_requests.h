@@ -5,6 +5,7 @@
 
 #include "members/newcomer_check.h"
 #include "members/reconfiguration.h"
+#include "serve/etcd_member_poll.h"
 #include "serve/proposer.h"
 #include "truss/common/log_rate_limit.h"
 
@@ -30,6 +31,9 @@ class MemberRequests final : public Cluster {
               const Requester& requester = {}) override;
   void promote(raft::NodeId id, ApplyCallback done, const Requester& requester = {}) override;
   void move_leader(raft::NodeId target, DoneCallback done) override;
+  std::optional<bool> has_etcd_member(MonoTime since) override {
+    return etcd_poll_.result_since(since);
+  }
 
  private:
   Reconfiguration reconfiguration() const;
@@ -42,6 +46,7 @@ class MemberRequests final : public Cluster {
   const Dependencies p_;
   ThisMember& member_;
   NewcomerCheck newcomers_{member_};
+  EtcdMemberPoll etcd_poll_{member_};
   LogRateLimit promotion_lines_;
 };
 

@@ -61,6 +61,9 @@ class Proposer final : public Kv {
   void submit(std::uint64_t id, SharedBytes data, ApplyCallback&& done, bool limited = true,
               const Requester& requester = {});
   void linearizable_read_notify(DoneCallback done) override;
+  std::shared_ptr<const KeySharing> observe_sharing(const std::string& key) override {
+    return p_.waiters.shared_keys().observe(key);
+  }
   AdmissionStats write_admission_stats() const override { return admission_.stats(); }
   void set_change_log(std::shared_ptr<ChangeLog> log) override {
     p_.waiters.set_change_log(std::move(log));

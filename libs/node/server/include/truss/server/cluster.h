@@ -3,9 +3,11 @@
 #include <absl/functional/any_invocable.h>
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
+#include "truss/common/clock.h"
 #include "truss/server/callbacks.h"
 #include "truss/server/vocabulary.h"
 
@@ -30,6 +32,9 @@ class Cluster {
   /// 404, member_not_learner and learner_not_ready to 412, and any other error to 500.
   virtual void promote(raft::NodeId id, ApplyCallback done, const Requester& requester = {}) = 0;
   virtual void move_leader(raft::NodeId target, DoneCallback done) = 0;
+  /// Returns whether a member has responded as etcd does, in a poll that began at `since` or later.
+  /// If no such poll has ended, it starts one. While the result is nullopt, the caller asks again.
+  virtual std::optional<bool> has_etcd_member(MonoTime since) = 0;
 };
 
 /// The cluster downgrade API. Thread: any.

@@ -5,6 +5,7 @@
 #include "truss/common/bytes.h"
 #include "truss/server/admission_queue.h"
 #include "truss/server/callbacks.h"
+#include "truss/server/key_sharing.h"
 
 namespace truss::server {
 
@@ -34,6 +35,11 @@ class Kv {
   /// share one round.
   /// Errors: timeout, stopped.
   virtual void linearizable_read_notify(DoneCallback done) = 0;
+
+  /// Returns a record of the calls that join `key` from now on. It is updated while it is in use.
+  virtual std::shared_ptr<const KeySharing> observe_sharing(const std::string& /*key*/) {
+    return std::make_shared<KeySharing>();
+  }
 
   virtual AdmissionStats write_admission_stats() const { return {}; }
 
