@@ -1,9 +1,11 @@
-// This file checks that the server's lock service excludes other clients for as long as the holder's key exists,
+// This file checks that the server's Lock and Campaign calls exclude other clients for as long as the holder's key exists,
 // and that a failed call never removes the key of a holder.
 
 package main
 
 import (
+	"context"
+	"fmt"
 	"math/rand/v2"
 	"time"
 
@@ -84,14 +86,28 @@ func lockWithOneLease(m *member) {
 	}
 }
 
-// acquireLock returns the key that exists while the lock is held.
-// LockRequest and LockResponse are defined in etcd's large server module, so this uses two messages with the same encoding.
+// acquireLock calls Lock or Campaign, which use the same keys, and returns the key that exists while the lock is held.
+// Their messages are defined in etcd's large server module, so this uses two messages with a compatible encoding.
 func acquireLock(m *member, name string, lease int64, timeout time.Duration) ([]byte, error) {
 	request, response := &mvccpb.KeyValue{Key: []byte(name), CreateRevision: lease}, &pb.PutRequest{}
-	call := ctx
+	call, method := ctx, "/v3lockpb.Lock/Lock"
 	if oneIn(2) {
 		call = metadata.AppendToOutgoingContext(call, "hasleader", "true")
 	}
-	err := m.Invoke(call, "/v3lockpb.Lock/Lock", request, response, within(timeout))
-	return response.Value, err
+	if oneIn(2) {
+		method = "/v3electionpb.Election/Campaign"
+	}
+	if oneIn(2) { // The member then sees a cancellation instead of a deadline.
+		var cancel context.CancelFunc
+		call, cancel = context.WithCancel(call)
+		defer cancel()
+		defer time.AfterFunc(timeout, cancel).Stop()
+		timeout += time.Minute
+	}
+	if err := m.Invoke(call, method, request, response, within(timeout)); err != nil {
+		return nil, err
+	}
+	return []byte(queueKey(name, lease)), nil
 }
+
+func queueKey(name string, lease int64) string { return fmt.Sprintf("%s/%x", name, lease) }

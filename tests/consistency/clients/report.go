@@ -19,6 +19,7 @@ const (
 	setElements        = "acknowledged elements of the set"
 	lockedUpdates      = "updates under the lock"
 	sharedLocks        = "locks taken by several calls with one lease"
+	abandonedQueues    = "queues that failed calls have left without a key"
 	leaseRenewals      = "lease renewals"
 	endedLeases        = "leases that were watched until their end"
 	watchEvents        = "watch events"
@@ -30,7 +31,7 @@ var (
 	problems    = map[string]int{}
 	counters    = map[string]int{
 		listOperations: 0, registerOperations: 0, setElements: 0, lockedUpdates: 0, sharedLocks: 0,
-		leaseRenewals: 0, endedLeases: 0, watchEvents: 0,
+		abandonedQueues: 0, leaseRenewals: 0, endedLeases: 0, watchEvents: 0,
 	}
 )
 
