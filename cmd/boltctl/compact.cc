@@ -68,7 +68,7 @@ Error with_advice_for_full_volume(Session& session, const CompactWanted& wanted,
     error.message +=
         ". A Truss member can also start on a full volume, and `etcdctl defrag` then shrinks its "
         "database without a copy";
-  error.message += tool::next_line({"df", "-h", parent_path(target)});
+  tool::add_suggestion(error, tool::suggest({"df", "-h", parent_path(target)}));
   return error;
 }
 
@@ -107,8 +107,8 @@ Result<int> run_compact(Session& session, const CompactWanted& wanted, tool::Con
     if (!meta_page_warning.empty() && wanted.out.in_place && wanted.out.discard) {
       return fail(Code::kFailedPrecondition,
                   "bolt " + path + ": " + meta_page_warning +
-                      "; rerun without --discard-original to keep the original file" +
-                      tool::next_line({"boltctl", "compact", wanted.file, "--in-place"}));
+                      "; rerun without --discard-original to keep the original file",
+                  tool::suggest({"boltctl", "compact", wanted.file, "--in-place"}));
     }
     CompactOptions options = wanted.options(session);
     tool::Progress progress(console, session.clock, !session.output.no_progress, "compacting",

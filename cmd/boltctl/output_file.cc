@@ -37,17 +37,18 @@ bool is_same(const Session& session, const std::string& a, const std::string& b)
 Result<std::string> result_name(Session& session, const std::string& source,
                                 const OutputFile& out) {
   if (out.in_place == !out.to.empty()) {
-    return fail(Code::kFailedPrecondition,
-                "specify exactly one destination: --in-place to replace " + source +
-                    ", or --to FILE" + tool::retry_with({"--in-place"}));
+    return fail(
+        Code::kFailedPrecondition,
+        "specify exactly one destination: --in-place to replace " + source + ", or --to FILE",
+        tool::retry_with({"--in-place"}));
   }
   if (out.in_place) {
     if (!out.discard && exists(session.files, source + kOriginal)) {
       return fail(Code::kFailedPrecondition,
                   source + kOriginal +
                       " already exists, and --in-place would keep the old file under that name: "
-                      "move the existing file elsewhere, or use --discard-original" +
-                      tool::retry_with({"--discard-original"}));
+                      "move the existing file elsewhere, or use --discard-original",
+                  tool::retry_with({"--discard-original"}));
     }
     return source;
   }
@@ -56,21 +57,20 @@ Result<std::string> result_name(Session& session, const std::string& source,
                 "--to needs a file name, because the result is not written sequentially");
   const auto existing = session.files.stat(out.to);
   if (existing && existing->directory) {
-    return fail(Code::kFailedPrecondition,
-                out.to + " is a directory: --to needs a file name" +
-                    tool::next_line(tool::typed_with({"--to", join_path(out.to, "new.db")})));
+    return fail(Code::kFailedPrecondition, out.to + " is a directory: --to needs a file name",
+                tool::suggest(tool::typed_with({"--to", join_path(out.to, "new.db")})));
   }
   if (existing && is_same(session, source, out.to)) {
     return fail(Code::kFailedPrecondition,
                 out.to +
                     " is the input file: choose another name, or use --in-place, which keeps a "
-                    "copy of the original" +
-                    tool::next_line(tool::typed_with({"--to", out.to + ".new"})));
+                    "copy of the original",
+                tool::suggest(tool::typed_with({"--to", out.to + ".new"})));
   }
   TRUSS_TRY(waltool::check_output_path(session.files, out.to, {source}, ".boltctl-tmp"));
   if (existing && !out.force) {
-    return fail(Code::kFailedPrecondition, out.to + " already exists: use --force to overwrite it" +
-                                               tool::retry_with({"--force"}));
+    return fail(Code::kFailedPrecondition, out.to + " already exists: use --force to overwrite it",
+                tool::retry_with({"--force"}));
   }
   return out.to;
 }
@@ -86,8 +86,8 @@ Result<std::unique_ptr<File>> lock_source(Session& session, tool::Console& conso
   if (to_replace) {
     return fail(Code::kUnavailable,
                 "bolt " + path + ": in use" + holder +
-                    ": stop that process first, or write to another file with --to FILE" +
-                    tool::next_line_to_stop(path));
+                    ": stop that process first, or write to another file with --to FILE",
+                tool::suggest_stop(path));
   }
   console.err << "boltctl: " << path << ": the file is being written" << holder << "\n";
   return file;

@@ -60,8 +60,8 @@ int run_plot(Session& session, const PlotWanted& wanted, tool::Console& console)
   if (!wanted.to.empty() && !wanted.force && exists(session.files, wanted.to)) {
     return failed(
         session, console,
-        {Code::kFailedPrecondition, wanted.to + " already exists: use --force to overwrite it" +
-                                        tool::retry_with({"--force"})},
+        {Code::kFailedPrecondition, wanted.to + " already exists: use --force to overwrite it", 0,
+         tool::retry_with({"--force"})},
         wanted.file);
   }
   if (wanted.follow > 0) {

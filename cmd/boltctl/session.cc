@@ -40,11 +40,10 @@ int failed(Session& session, tool::Console& console, Error error, const std::str
            const std::string& wal_dir, waltool::Finding if_corrupt) {
   if (wal_dir.empty())  // Otherwise the file is a member's database, whatever it contains.
     error = tool::with_file_kind(session.files, db_path(session.files, path), std::move(error));
-  const std::string next = tool::next_after(error);
-  error.message = schema::with_revisions(tool::message_of(error)) + tool::suggest(next);
-  if (tool::exit_code_of(error) == tool::kCorruptInput && next.empty())
-    error.message +=
-        waltool::advise(waltool::situation_of(session.files, {path, wal_dir}, if_corrupt)).text();
+  error.message = schema::with_revisions(error.message);
+  if (tool::exit_code_of(error) == tool::kCorruptInput && tool::next_after(error).empty())
+    waltool::advise(waltool::situation_of(session.files, {path, wal_dir}, if_corrupt))
+        .add_to(error);
   return tool::report_error(console, "boltctl", error);
 }
 
@@ -54,8 +53,8 @@ Error moved_on(const std::string& path) {
           "bolt " + path + ": the file changed during every attempt to read it" +
               tool::held_by(path) +
               "; no result was produced. Work on a copy, or on a backup made by the program that "
-              "writes it" +
-              tool::next_line(tool::copy_in_use_command(path))};
+              "writes it",
+          0, tool::suggest(tool::copy_in_use_command(path))};
 }
 
 std::string doubt_about_state(const Image& image) {

@@ -115,8 +115,8 @@ Result<std::string> top_of(Session& session, const Image& image, TopWanted wante
   if (!is_db_of_etcd(image)) {
     if (!wanted.by.empty() && wanted.by != "prefix" && wanted.by != "bucket")
       return fail(Code::kInvalidArgument,
-                  image.path() + " is not an etcd database, so it has no revisions to group by" +
-                      tool::retry_with({"--by", "bucket"}));
+                  image.path() + " is not an etcd database, so it has no revisions to group by",
+                  tool::retry_with({"--by", "bucket"}));
     wanted.by = "bucket";
   }
   const bool revisions = wanted.by != "bucket";

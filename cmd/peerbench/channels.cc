@@ -75,9 +75,10 @@ int run_channels(Session& session, tool::Console& console) {
     auto report =
         peertool::measure_target(session.environment.runtime, session.target, monitor.tick());
     if (!report && report.error().code == Code::kUnavailable)
-      report.error().message +=
-          tool::next_line(tool::with_typed({"peerbench", "doctor", "--peers", session.target.url},
-                                           "--cacert,--cert,--key,--insecure-skip-tls-verify"));
+      tool::add_suggestion(
+          report.error(),
+          tool::suggest(tool::with_typed({"peerbench", "doctor", "--peers", session.target.url},
+                                         "--cacert,--cert,--key,--insecure-skip-tls-verify")));
     return finish(session, console, std::move(report), monitor.interrupted());
   }
   use_local_defaults(session);

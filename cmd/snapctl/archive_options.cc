@@ -57,8 +57,8 @@ Result<archive::Archive> ArchiveOptions::open(const Session& session, const std:
     return fail(Code::kInvalidArgument,
                 address +
                     " is a file, but this command needs a backup archive, which is a "
-                    "directory or an S3 bucket; `snapctl verify` checks a snapshot" +
-                    tool::next_line({"snapctl", "verify", address}));
+                    "directory or an S3 bucket; `snapctl verify` checks a snapshot",
+                tool::suggest({"snapctl", "verify", address}));
   // Prints each warning once. It needs a lock, because download threads call it too.
   const auto warn = [&console, mutex = std::make_shared<std::mutex>(),
                      printed = std::make_shared<std::set<std::string>>()](const std::string& what) {

@@ -95,7 +95,7 @@ std::string verdict_json(const Result<archive::DrillResult>& drilled) {
   return json_line([&](tool::JsonWriter& json) {
     json.field("passed", drilled.has_value());
     if (!drilled) {
-      json.field("error", drilled.error().message);
+      json.field("error", drilled.error().message + tool::next_line(drilled.error().suggestion));
       return;
     }
     json.field("timeline", drilled->moment.timeline)
@@ -111,9 +111,7 @@ std::string verdict_text(const Result<archive::DrillResult>& drilled) {
   if (!drilled)
     return "FAILED: " +
            tool::program_names().in_message(visible_text(tool::message_of(drilled.error()))) +
-           tool::suggest(tool::has_suggestion(drilled.error()) ? tool::next_after(drilled.error())
-                                                               : "") +
-           "\n";
+           tool::next_line(drilled.error().suggestion) + "\n";
   std::array<char, 32> took{};
   std::snprintf(took.data(), took.size(), "%.1f s", seconds_of(drilled->restore_time));
   return "passed: revision " + std::to_string(drilled->moment.revision) + " of " +

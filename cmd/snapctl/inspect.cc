@@ -148,10 +148,10 @@ int status(Session& session, const InspectArguments& args, tool::Console& consol
     return report(console, about_file(session.files, got.error(), db_of(session, args.file)));
   if (!got->has_key_bucket) {
     const std::string db = db_of(session, args.file);
-    const std::string problem = db + ": not an etcd database: it has no bucket named \"key\"" +
-                                tool::next_line({"boltctl", "buckets", db});
-    return report(console,
-                  about_file(session.files, fail(Code::kFailedPrecondition, problem).value(), db));
+    const Error problem{Code::kFailedPrecondition,
+                        db + ": not an etcd database: it has no bucket named \"key\"", 0,
+                        tool::suggest({"boltctl", "buckets", db})};
+    return report(console, about_file(session.files, problem, db));
   }
   if (!got->hashed)
     tool::warn_of_ignored(
@@ -328,8 +328,8 @@ int verify(Session& session, const InspectArguments& args, tool::Console& consol
       bar.sink());
   if (!found && found.error().code == Code::kUnavailable) {
     found.error().message += tool::held_by(db_of(session, args.file)) +
-                             "; `boltctl check` checks a running member's database in place" +
-                             tool::next_line({"boltctl", "check", args.file});
+                             "; `boltctl check` checks a running member's database in place";
+    tool::add_suggestion(found.error(), tool::suggest({"boltctl", "check", args.file}));
     return report(console, found.error());
   }
   if (!found)

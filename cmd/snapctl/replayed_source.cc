@@ -109,7 +109,8 @@ void ReplayedSource::warn() const {
                << " of unknown fate, from index " << first
                << " on, which may be acknowledged writes: only other members know whether they "
                   "were committed; `walctl reset-members` would keep them"
-               << tool::next_line({"walctl", "dump", name_, "--from-index", first}) << "\n";
+               << "\nnext: " << tool::command_line({"walctl", "dump", name_, "--from-index", first})
+               << "\n";
 }
 
 void ReplayedSource::add_to(tool::Record& record) const {

@@ -61,9 +61,9 @@ void warn_about_member(const snaptool::Restored& made, tool::Console& console) {
   if (made.owner_not_kept.empty()) return;
   const std::string& dir = made.plan.data_dir;
   console.err << "snapctl: the restored files belong to you, not to the owner of the directory: "
-              << made.owner_not_kept
-              << tool::next_line({"sudo", "chown", "-R", "--reference", dir,
-                                  datadir::DataDir::at(dir).member, made.plan.wal_dir})
+              << made.owner_not_kept << "\nnext: "
+              << tool::command_line({"sudo", "chown", "-R", "--reference", dir,
+                                     datadir::DataDir::at(dir).member, made.plan.wal_dir})
               << "\n";
 }
 
@@ -170,7 +170,7 @@ int restore_archive(Session& session, const RestoreArguments& args, tool::Consol
   if (!point) return report(console, point.error());
   auto made = run_archive_restore(session, args, *point, console);
   if (!made && made.error().code == Code::kCorruption)
-    made.error().message += tool::next_line({"snapctl", "verify", args.options.snapshot});
+    tool::add_suggestion(made.error(), tool::suggest({"snapctl", "verify", args.options.snapshot}));
   if (!made) return report(console, made.error());
   const archive::RestoredState& moment = made->moment;
   for (const snaptool::Restored& member : made->members) {

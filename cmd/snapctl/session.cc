@@ -15,12 +15,13 @@ namespace truss::snapctl {
 
 Error about_file(FileSystem& files, Error error, const std::string& path) {
   const bool in_use = error.code == Code::kUnavailable && !path.empty();
-  if (in_use) error.message += tool::held_by(path);
-  const bool told = tool::has_suggestion(error);
+  if (in_use) {
+    error.message += tool::held_by(path);
+    tool::add_suggestion(error, tool::suggest(tool::copy_in_use_command(path)));
+  }
   const bool damaged = tool::exit_code_of(error) == tool::kCorruptInput && !path.empty();
-  if (in_use && !told) error.message += tool::next_line(tool::copy_in_use_command(path));
   if (damaged && tool::next_after(error).empty())
-    error.message += waltool::advice_for_corrupt_file(files, path).text();
+    waltool::advice_for_corrupt_file(files, path).add_to(error);
   return error;
 }
 

@@ -119,9 +119,8 @@ Result<snaptool::DbFile> open_source(Session& session, const ArchiveOptions& pla
   Error error = about_file(session.files, file.error(),
                            snaptool::db_path_of(session.files, source.name).value_or(source.name));
   if (error.code == Code::kUnavailable && !source.files_only)
-    error.message.insert(
-        tool::message_of(error).size(),
-        "; pass the member's endpoint (HOST:PORT) in place of the path, or read a copy");
+    error.message +=
+        "; pass the member's endpoint (HOST:PORT) in place of the path, or read a copy";
   return Unexpected(error);
 }
 

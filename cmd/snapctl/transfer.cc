@@ -122,12 +122,13 @@ int cut(Session& session, const TransferArguments& args, tool::Console& console)
   if (!made) {
     Error error = made.error();
     const std::string db = snaptool::db_path_of(session.files, args.source).value_or(args.source);
-    if (error.code == Code::kUnavailable && !args.in_use)
+    if (error.code == Code::kUnavailable && !args.in_use) {
       error.message +=
           tool::held_by(db) +
           ": use `snapctl save` to back up a running member, or pass --in-use to copy the "
-          "file between two commits" +
-          tool::next_line(tool::typed_with({"--in-use"}));
+          "file between two commits";
+      tool::add_suggestion(error, tool::suggest(tool::typed_with({"--in-use"})));
+    }
     return report(console,
                   about_file(session.files, error, error.code == Code::kUnavailable ? "" : db));
   }

@@ -179,15 +179,17 @@ Result<> SelectedKeys::check_not_terminating(const snaptool::KeyReader& reader,
   TRUSS_ASSIGN(const bool terminating,
                snaptool::is_terminating(snaptool::key_reader(to_.reader()), reader, state));
   if (!terminating) return {};
-  std::string message = tool::printable(state.key) +
-                        " is still terminating, and Kubernetes would delete the restored objects "
-                        "again; run this command when the namespace is gone";
-  if (history_ == &to_)
-    message +=
-        ". A compaction may discard the history by then, so save a snapshot now, for --from" +
-        tool::next_line(tool::with_connection(
-            {"snapctl", "save", "terminating.db", "--endpoints", to_.endpoint.address}));
-  return fail(Code::kFailedPrecondition, message);
+  const std::string message =
+      tool::printable(state.key) +
+      " is still terminating, and Kubernetes would delete the restored objects "
+      "again; run this command when the namespace is gone";
+  if (history_ != &to_) return fail(Code::kFailedPrecondition, message);
+  return fail(
+      Code::kFailedPrecondition,
+      message +
+          ". A compaction may discard the history by then, so save a snapshot now, for --from",
+      tool::suggest(tool::with_connection(
+          {"snapctl", "save", "terminating.db", "--endpoints", to_.endpoint.address})));
 }
 
 Result<> SelectedKeys::add_namespace(const std::string& name) {

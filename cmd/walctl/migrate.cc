@@ -38,8 +38,8 @@ Result<> check_start(const waltool::Evidence& evidence, const waltool::Migration
   if (judgement.verdict != waltool::Verdict::kClean && !only_torn)
     return fail(Code::kFailedPrecondition, prefix + "it needs a repair");
   if (plan.obstacle.empty()) return {};
-  return fail(Code::kFailedPrecondition,
-              prefix + plan.obstacle + tool::next_line({"walctl", "migrate", "--help"}));
+  return fail(Code::kFailedPrecondition, prefix + plan.obstacle,
+              tool::suggest({"walctl", "migrate", "--help"}));
 }
 
 Result<int> migrate(Session& session, const MigrateOptions& options, tool::Console& console) {

@@ -146,8 +146,9 @@ Result<int> remember(Session& session, const RememberOptions& options, tool::Con
       if (advice.next.empty())
         advice = session.advise(options.dir, waltool::Finding::kBestSurvivor);
     }
-    return fail(Code::kInvalidArgument,
-                "either --initial-cluster or --undo is required" + advice.text());
+    Error error{Code::kInvalidArgument, "either --initial-cluster or --undo is required"};
+    advice.add_to(error);
+    return Unexpected(std::move(error));
   }
   TRUSS_TRY(cluster::check_revision_bump(options.bump_revision, options.mark_compacted));
   TRUSS_ASSIGN(const auto where, session.locate(options.dir));

@@ -48,7 +48,7 @@ int Session::run(tool::Console& console, const std::function<Result<int>()>& bod
   // Suggest `walctl fsck`, which is the advice for kUnjudged, unless the error has its own advice.
   // `asked` is the directory that the user named, as recorded by locate().
   if (refused && suggest == SuggestFsck::kYes && !asked.empty() && tool::next_after(error).empty())
-    error.message += advise(asked, waltool::Finding::kUnjudged).text();
+    advise(asked, waltool::Finding::kUnjudged).add_to(error);
   return tool::report_error(console, "walctl", error);
 }
 
@@ -120,7 +120,8 @@ bool Session::report_lock_holder(const datadir::DataDir& where, tool::Console& c
 Error Session::with_holder(Error error, const datadir::DataDir& where) {
   if (error.code != Code::kUnavailable) return error;
   const std::string locked = locked_file_of(files, where.wal);
-  error.message += tool::held_by(locked) + tool::next_line_to_stop(locked);
+  error.message += tool::held_by(locked);
+  tool::add_suggestion(error, tool::suggest_stop(locked));
   return error;
 }
 

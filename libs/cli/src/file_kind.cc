@@ -216,8 +216,10 @@ std::optional<OtherFile> other_file(FileSystem& fs, const std::string& path) {
 
 Error with_file_kind(FileSystem& fs, const std::string& path, Error error) {
   if (exit_code_of(error) != kCorruptInput) return error;
-  if (const auto other = other_file(fs, path))
-    error.message = path + ": " + other->what + suggest(other->next);
+  if (const auto other = other_file(fs, path)) {
+    error.message = path + ": " + other->what;
+    error.suggestion = Suggestion(other->next);
+  }
   return error;
 }
 

@@ -20,8 +20,8 @@ Result<std::string> db_of(FileSystem& fs, const std::string& path) {
   if (!found.db.empty()) return found.db;
   TRUSS_TRY(check_access(fs, path));
   if (!found.wal.empty() || !found.snap.empty())
-    return fail(Code::kNotFound,
-                path + ": the member's database is missing" + next_line({"walctl", "fsck", path}));
+    return fail(Code::kNotFound, path + ": the member's database is missing",
+                suggest({"walctl", "fsck", path}));
   return fail(Code::kNotFound, path +
                                    ": not a data directory: it contains neither "
                                    "member/snap/db nor snap/db");

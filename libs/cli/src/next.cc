@@ -6,9 +6,7 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <deque>
 #include <fstream>
-#include <mutex>
 #include <optional>
 
 #include "truss/common/file_system.h"
@@ -20,13 +18,10 @@
 #include "truss/tool/program_names.h"
 #include "typed.h"
 
-// A suggestion travels inside an error's message, as a line that starts with `next: `. This file
-// quotes commands for the shell, records which such lines are genuine, and derives new commands
-// from the command line that the user typed (see typed.h).
+// Quotes commands for the shell, and derives new commands from the command line that the user typed
+// (see typed.h).
 namespace truss::tool {
 namespace {
-
-constexpr std::string_view kNext = "\nnext: ";
 
 /// Appends a typed argument without its password, because suggestions end up in logs and tickets.
 /// The suggested command then prompts for the password.
@@ -34,39 +29,6 @@ void append_without_password(std::vector<std::string>& out, const TypedPart& par
   if (part.option == "--password") return;
   out.insert(out.end(), part.words.begin(), part.words.end());
   if (part.option == "--user") out.back().resize(std::min(out.back().find(':'), out.back().size()));
-}
-
-/// The suggestions that this process has made. Error has no field for a suggestion, so the message
-/// holds a copy. This list distinguishes such a copy from text that only looks like one.
-class Suggestions {
- public:
-  void add(const std::string& line) {
-    const std::lock_guard lock(mutex_);
-    std::erase(lines_, line);
-    if (lines_.size() == kMaxLines) lines_.pop_front();
-    lines_.push_back(line);
-  }
-
-  /// Returns the first suggestion in `message`, with its prefix, as a view of `message`.
-  std::string_view find_in(std::string_view message) {
-    const std::lock_guard lock(mutex_);
-    for (std::size_t at = message.find(kNext); at != std::string::npos;
-         at = message.find(kNext, at + 1)) {
-      const std::string_view line = message.substr(at, message.find('\n', at + 1) - at);
-      if (std::ranges::find(lines_, line) != lines_.end()) return line;
-    }
-    return {};
-  }
-
- private:
-  static constexpr std::size_t kMaxLines = 256;
-  std::mutex mutex_;
-  std::deque<std::string> lines_;
-};
-
-Suggestions& suggestions() {
-  static Suggestions made;
-  return made;
 }
 
 /// Returns the documented name of the option that `word` spells, or an empty string.
@@ -125,25 +87,19 @@ std::string command_line(const std::vector<std::string>& words) {
   return out;
 }
 
-std::string suggest(const std::string& command) {
-  if (command.empty()) return {};
-  std::string line = std::string(kNext) + command;
-  suggestions().add(line);
-  return line;
+Suggestion suggest(const std::vector<std::string>& words) {
+  return Suggestion(command_line(words));
 }
 
-std::string next_line(const std::vector<std::string>& words) {
-  return suggest(command_line(words));
+void add_suggestion(Error& error, Suggestion suggestion) {
+  if (error.suggestion.empty()) error.suggestion = std::move(suggestion);
 }
 
-bool has_suggestion(const Error& error) { return !suggestions().find_in(error.message).empty(); }
-
-std::string message_of(const Error& error) {
-  std::string out = error.message;
-  for (std::string_view line; !(line = suggestions().find_in(out)).empty();)
-    out.erase(static_cast<std::size_t>(line.data() - out.data()), line.size());
-  return program_names().in_message(out);
+std::string next_line(const Suggestion& suggestion) {
+  return suggestion.empty() ? "" : "\nnext: " + suggestion.command();
 }
+
+std::string message_of(const Error& error) { return program_names().in_message(error.message); }
 
 /// Returns the typed command line with `more` added before any `--`, replacing options of that
 /// name.
@@ -162,10 +118,10 @@ std::vector<std::string> typed_with(const std::vector<std::string>& more) {
   return out;
 }
 
-std::string retry_with(const std::vector<std::string>& more) {
+Suggestion retry_with(const std::vector<std::string>& more) {
   if (more.empty() || option_spelled(more.front()).empty()) return {};
   const bool tried = std::ranges::count(typed().parts, more, &TypedPart::words) > 0;
-  return tried ? "" : next_line(typed_with(more));
+  return tried ? Suggestion() : suggest(typed_with(more));
 }
 
 std::vector<std::string> with_typed(std::vector<std::string> words, const std::string& names) {
@@ -182,20 +138,19 @@ std::vector<std::string> with_connection(std::vector<std::string> words) {
 }
 
 std::string next_after(const Error& error) {
-  const std::string_view carried = suggestions().find_in(error.message);
-  if (!carried.empty()) return std::string(carried.substr(kNext.size()));
+  if (!error.suggestion.empty()) return error.suggestion.command();
   if (error.sys_errno != EACCES || ::geteuid() == 0 || typed().parts.empty()) return {};
   std::vector<std::string> words = typed_with({});
   words.front() = program_names().under_sudo().command(words.front());
   return sudo_command() + " " + command_line(words);
 }
 
-std::string next_line_to_stop(const std::string& path) {
+Suggestion suggest_stop(const std::string& path) {
   const std::vector<LockHolder> holders = lock_holders(path);
   if (holders.empty() || holders.front().pid == 0) return {};
   const std::string pid = std::to_string(holders.front().pid);
   const std::string service = service_of(pid);
-  return service.empty() ? next_line({"kill", pid}) : next_line({"systemctl", "stop", service});
+  return service.empty() ? suggest({"kill", pid}) : suggest({"systemctl", "stop", service});
 }
 
 std::string next_or_help(const Error& error) {

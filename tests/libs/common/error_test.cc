@@ -39,6 +39,30 @@ TEST_CASE("fail puts context before the message and keeps the rest") {
   CHECK(outer.error() == Error{Code::kNotFound, "db /x: no page 7", ENOENT});
 }
 
+TEST_CASE("a suggestion is copied, compared and passed on with its error") {
+  static_assert(sizeof(Suggestion) == sizeof(void*));
+  const Result<> inner = fail(Code::kUnavailable, "in use", Suggestion("kill 1"));
+  Error copy;
+  copy = inner.error();
+  CHECK(copy == inner.error());
+  CHECK(copy != Error{Code::kUnavailable, "in use"});
+  CHECK(fail("db", copy).value() ==
+        Error{Code::kUnavailable, "db: in use", 0, Suggestion("kill 1")});
+  CHECK(Suggestion("").empty());
+}
+
+TEST_CASE("an error is an aggregate that binds to three names") {
+  static_assert(std::is_aggregate_v<Error> && std::is_nothrow_move_constructible_v<Error>);
+  Error error{.code = Code::kNotFound, .message = "x", .sys_errno = ENOENT};
+  auto& [code, message, number] = error;
+  message += "y";
+  const auto [copied_code, copied_message, copied_number] = error;
+  const Error rebuilt{copied_code, copied_message, copied_number};
+  const Error expected{code, "xy", number};
+  CHECK(rebuilt == expected);
+  CHECK(fail(Code::kNotFound, "x", {}).value() == Error{Code::kNotFound, "x"});
+}
+
 TEST_CASE("fail_errno names subject, text and number and picks the code") {
   const Result<> absent = fail_errno("open /x", ENOENT);
   CHECK(absent.error().code == Code::kNotFound);

@@ -49,8 +49,8 @@ class Receiver final : public net::HttpResponseHandler {
   void on_end(Result<> how) override {
     finish(how ? fail(Code::kUnavailable,
                       "the comparison run failed: the connection shared by heartbeats and "
-                      "snapshots closed early; use --no-contrast to skip this run" +
-                          tool::retry_with({"--no-contrast"}))
+                      "snapshots closed early; use --no-contrast to skip this run",
+                      tool::retry_with({"--no-contrast"}))
                : std::move(how));
   }
 
@@ -190,8 +190,8 @@ Result<GapMeter> measure_shared_connection(Runtime& runtime, std::uint64_t snaps
   if (receiver->gaps().count() == 0)
     return fail(Code::kUnavailable,
                 "the comparison run failed: no heartbeat arrived on the connection shared by "
-                "heartbeats and snapshots; use --no-contrast to skip this run" +
-                    tool::retry_with({"--no-contrast"}));
+                "heartbeats and snapshots; use --no-contrast to skip this run",
+                tool::retry_with({"--no-contrast"}));
   return receiver->gaps();
 }
 

@@ -130,8 +130,8 @@ Result<Cut> cut(FileSystem& fs, const CutOptions& options, const Progress& progr
   }
   return fail(Code::kUnavailable,
               options.source + ": the database changed during each of " + std::to_string(kTries) +
-                  " attempts to copy it; use `snapctl save` to back up a running member" +
-                  tool::next_line({"snapctl", "save", "--help"}));
+                  " attempts to copy it; use `snapctl save` to back up a running member",
+              tool::suggest({"snapctl", "save", "--help"}));
 }
 
 }  // namespace truss::snaptool

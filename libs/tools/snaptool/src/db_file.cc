@@ -109,8 +109,8 @@ Result<> check_trailer(FileSystem& fs, const std::string& path, bool required,
       Code::kCorruption,
       path +
           ": cannot verify the snapshot because it has no SHA-256 trailer: it is either truncated "
-          "or a plain database file; for a plain database file, pass --skip-hash-check" +
-          tool::retry_with({"--skip-hash-check"}));
+          "or a plain database file; for a plain database file, pass --skip-hash-check",
+      tool::retry_with({"--skip-hash-check"}));
 }
 
 Result<> check_size_and_trailer(FileSystem& fs, DbFile& file, const Progress& progress) {

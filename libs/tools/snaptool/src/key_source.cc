@@ -243,8 +243,8 @@ Result<bolt::Bucket> key_bucket(DbFile& file) {
   TRUSS_ASSIGN(auto bucket, file.tx().bucket(schema::bucket_name(schema::BucketId::kKey)));
   if (bucket) return std::move(*bucket);
   return fail(Code::kFailedPrecondition,
-              file.path() + ": not an etcd database: it has no bucket named \"key\"" +
-                  tool::next_line({"boltctl", "buckets", file.path()}));
+              file.path() + ": not an etcd database: it has no bucket named \"key\"",
+              tool::suggest({"boltctl", "buckets", file.path()}));
 }
 
 Result<std::unique_ptr<KeySource>> file_keys(DbFile& file, KeySet keys, std::int64_t revision,

@@ -101,8 +101,8 @@ Result<> check_is_etcd(bolt::Tx& tx, const std::string& path) {
   TRUSS_ASSIGN(const auto keys, tx.bucket(bucket_name(BucketId::kKey)));
   if (keys) return {};
   return fail(Code::kFailedPrecondition,
-              path + ": not an etcd database: it has no bucket named \"key\"" +
-                  tool::next_line({"boltctl", "buckets", path}));
+              path + ": not an etcd database: it has no bucket named \"key\"",
+              tool::suggest({"boltctl", "buckets", path}));
 }
 
 }  // namespace

@@ -78,8 +78,8 @@ Result<std::string> check_advertised(const RestoreOptions& options,
 Unexpected unknown_name(const RestoreOptions& options) {
   return fail(Code::kInvalidArgument,
               "couldn't find local name " + truss::quoted(options.name) + " in --initial-cluster " +
-                  options.initial_cluster + "; choose a member with --name, or use --all-members" +
-                  (tool::was_given("--name") ? "" : tool::retry_with({"--all-members"})));
+                  options.initial_cluster + "; choose a member with --name, or use --all-members",
+              tool::was_given("--name") ? Suggestion() : tool::retry_with({"--all-members"}));
 }
 
 /// Returns the path of `inner` relative to `outer`, or an empty string if it is not inside.
@@ -110,8 +110,8 @@ Result<> check_vacant(FileSystem& fs, const std::string& flag, const std::string
   }
   return fail(Code::kAlreadyExists,
               flag + " " + path +
-                  " exists and is not empty: choose another directory, or move this one away" +
-                  tool::next_line(tool::typed_with({flag, tool::beside(path, ".new")})));
+                  " exists and is not empty: choose another directory, or move this one away",
+              tool::suggest(tool::typed_with({flag, tool::beside(path, ".new")})));
 }
 
 std::string without_trailing_slash(std::string path) {

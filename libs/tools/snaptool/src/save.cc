@@ -119,8 +119,8 @@ class SnapshotRelay {
   static Error explain(Error error) {
     error.message +=
         "; erasing the snapshot's free pages needs a temporary copy, so choose another --scratch "
-        "directory, or pass --keep-free-pages to keep their deleted data" +
-        tool::retry_with({"--keep-free-pages"});
+        "directory, or pass --keep-free-pages to keep their deleted data";
+    tool::add_suggestion(error, tool::retry_with({"--keep-free-pages"}));
     return error;
   }
 

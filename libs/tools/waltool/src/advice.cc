@@ -396,10 +396,15 @@ class Adviser {
 
 }  // namespace
 
+void Advice::add_to(Error& error) const {
+  for (const std::string& line : notes) error.message += "\n" + visible_text(line);
+  tool::add_suggestion(error, Suggestion(next));
+}
+
 std::string Advice::text() const {
-  std::string out;
-  for (const std::string& line : notes) out += "\n" + visible_text(line);
-  return out + tool::suggest(next);
+  Error advised;
+  add_to(advised);
+  return advised.message + tool::next_line(advised.suggestion);
 }
 
 Advice advise(const Situation& situation) { return Adviser(situation).run(); }

@@ -24,9 +24,9 @@ Result<> refuse_folders(FileSystem& fs, const DataDir& dir) {
     const auto info = fs.stat(path);
     if (info && info->directory)
       return fail(Code::kFailedPrecondition,
-                  path + ": expected a file but found a directory: move the directory away" +
-                      tool::suggest(tool::command_line({"mv", path, path + ".broken"}) +
-                                    (again.empty() ? "" : " && " + again)));
+                  path + ": expected a file but found a directory: move the directory away",
+                  Suggestion(tool::command_line({"mv", path, path + ".broken"}) +
+                             (again.empty() ? "" : " && " + again)));
   }
   return {};
 }
@@ -78,25 +78,26 @@ Result<DataDir> locate(FileSystem& fs, const std::string& dir, const std::string
   const bool is_part = there->directory || dir == out.db;
   if (const auto other = is_part ? std::nullopt : tool::other_file(fs, dir))
     return fail(Code::kNotFound,
-                dir + ": expected a data directory or WAL directory, but this file " + other->what +
-                    tool::suggest(other->next));
+                dir + ": expected a data directory or WAL directory, but this file " + other->what,
+                Suggestion(other->next));
   if (!is_part)
     return fail(Code::kNotFound,
-                dir + ": expected a data directory or WAL directory, but this is a file" +
-                    tool::next_line({"snapctl", "verify", dir}));
+                dir + ": expected a data directory or WAL directory, but this is a file",
+                tool::suggest({"snapctl", "verify", dir}));
   std::string what = dir + ": no write-ahead log found in this directory, in member/wal or in wal";
   if (!wal_dir.empty())
     what =
         wal_dir + ": no write-ahead log found in this directory; check that its volume is mounted";
   const std::string inner = DataDir::at(dir).member;
   if (wal::has_wal(fs, DataDir::at(inner).wal))
-    return fail(Code::kNotFound, what + "; the data directory is one level deeper, at " + inner +
-                                     tool::next_line({"walctl", "fsck", inner}));
+    return fail(Code::kNotFound, what + "; the data directory is one level deeper, at " + inner,
+                tool::suggest({"walctl", "fsck", inner}));
+  Error error{Code::kNotFound, std::move(what)};
   if (!out.snap.empty()) {
-    if (wal_dir.empty()) what += "; if the WAL is in another directory, pass --wal-dir";
-    what += advise(situation_of(fs, {dir, wal_dir}, Finding::kMissingWal)).text();
+    if (wal_dir.empty()) error.message += "; if the WAL is in another directory, pass --wal-dir";
+    advise(situation_of(fs, {dir, wal_dir}, Finding::kMissingWal)).add_to(error);
   }
-  return fail(Code::kNotFound, std::move(what));
+  return Unexpected(std::move(error));
 }
 
 }  // namespace truss::waltool

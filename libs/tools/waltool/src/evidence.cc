@@ -236,8 +236,8 @@ Result<Evidence> gather(FileSystem& fs, const DataDir& dir,
   }
   return fail(
       Code::kUnavailable,
-      dir.wal + ": the WAL changed during every attempt to read it: try again, or stop the member" +
-          tool::next_line(tool::typed_with({})));
+      dir.wal + ": the WAL changed during every attempt to read it: try again, or stop the member",
+      tool::suggest(tool::typed_with({})));
 }
 
 }  // namespace truss::waltool

@@ -99,15 +99,15 @@ Result<Migration> plan_migration(FileSystem& fs, const DataDir& dir, const Evide
                 evidence.db_lost()
                     ? "cannot read the database: " + evidence.database.error
                     : "the data directory has no database yet: start the member once with the "
-                      "release that wrote the WAL" +
-                          tool::next_line({"walctl", "info", dir.wal}));
+                      "release that wrote the WAL",
+                evidence.db_lost() ? Suggestion() : tool::suggest({"walctl", "info", dir.wal}));
   Migration out{.to_minor = to_minor};
   TRUSS_ASSIGN(out.from_minor, stored_minor(*evidence.db));
   if (out.from_minor < kFirstStored - 1 && to_minor >= kFirstStored) {
     return fail(Code::kFailedPrecondition,
                 "the database is still in the etcd 3.4 format: run the member with etcd 3.5 once "
-                "before you migrate it" +
-                    tool::next_line(tool::typed_with({"--target-version", "3.5"})));
+                "before you migrate it",
+                tool::suggest(tool::typed_with({"--target-version", "3.5"})));
   }
   out.obstacle = obstacle_to(to_minor, evidence);
   if (out.obstacle.empty() && to_minor < kFirstStored) {

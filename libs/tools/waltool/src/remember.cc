@@ -95,8 +95,8 @@ Result<> put_members(bolt::DB& db, const DbMembers& members) {
   return tx.commit();
 }
 
-std::string another_token() {
-  return tool::next_line(tool::typed_with({"--initial-cluster-token", "again"}));
+Suggestion another_token() {
+  return tool::suggest(tool::typed_with({"--initial-cluster-token", "again"}));
 }
 
 /// The ids of which the new members must not be: those here, and those that were removed.
@@ -105,7 +105,8 @@ Result<> check_new(const wal::Identity& was, const NewCluster& cluster,
   if (was.cluster_id == cluster.id)
     return fail(Code::kInvalidArgument,
                 "the new cluster would get the same ID as the current one (" + hex_id(cluster.id) +
-                    "); choose a different --initial-cluster-token" + another_token());
+                    "); choose a different --initial-cluster-token",
+                another_token());
   for (const cluster::Member& member : cluster.members) {
     const auto same = [&](const auto& m) { return m.id == member.id; };
     if (std::ranges::any_of(old.members, same) ||
@@ -113,8 +114,8 @@ Result<> check_new(const wal::Identity& was, const NewCluster& cluster,
       return fail(Code::kInvalidArgument,
                   "member ID " + hex_id(member.id.value()) +
                       " would be given to a new member, but the old cluster already used that ID; "
-                      "choose a different --initial-cluster-token" +
-                      another_token());
+                      "choose a different --initial-cluster-token",
+                  another_token());
   }
   return {};
 }
@@ -287,8 +288,8 @@ Result<> check_no_pending_undo(FileSystem& fs, const DataDir& dir) {
       Code::kAlreadyExists,
       path +
           " was left by an earlier `walctl reset-members`: undo that run with --undo, or move "
-          "the file away" +
-          tool::next_line(undo_command(dir)));
+          "the file away",
+      tool::suggest(undo_command(dir)));
 }
 
 /// The `.snap` files as before.

@@ -51,18 +51,17 @@ Result<raft::Index> replay_to_revision(FileSystem& fs, const DataDir& dir, const
   return fail(Code::kNotFound, "the replay does not create the revision");
 }
 
-std::string next_from_index(const DataDir& dir, raft::Index index) {
-  return tool::next_line({"walctl", "log", "--from-index", std::to_string(index.value()), dir.wal});
+Suggestion next_from_index(const DataDir& dir, raft::Index index) {
+  return tool::suggest({"walctl", "log", "--from-index", std::to_string(index.value()), dir.wal});
 }
 
 Result<raft::Index> match_revision(const DataDir& dir, const history::History& past,
                                    std::int64_t revision) {
   if (revision > past.revision) {
-    return fail(
-        Code::kOutOfRange,
-        fmt::format("revision {} is newer than the database's latest revision, {}{}", revision,
-                    past.revision,
-                    past.newer.empty() ? "" : next_from_index(dir, past.newer.front().index)));
+    return fail(Code::kOutOfRange,
+                fmt::format("revision {} is newer than the database's latest revision, {}",
+                            revision, past.revision),
+                past.newer.empty() ? Suggestion() : next_from_index(dir, past.newer.front().index));
   }
   const history::Matching matching(past);
   const history::Origin origin = matching.origin_of(std::max<std::int64_t>(revision, 1));
@@ -82,11 +81,11 @@ Result<raft::Index> match_revision(const DataDir& dir, const history::History& p
   return fail(
       Code::kFailedPrecondition,
       fmt::format("revision {} {}, so walctl cannot determine which of the entries {} to {} "
-                  "created it{}: use --from-index{}",
+                  "created it{}: use --from-index",
                   revision, revision <= past.floor ? "is compacted" : "matches no single entry",
                   index_at(origin.first).value(), index_at(origin.last).value(),
-                  origin.first < 0 ? ", if any" : "",
-                  next_from_index(dir, index_at(origin.first))));
+                  origin.first < 0 ? ", if any" : ""),
+      next_from_index(dir, index_at(origin.first)));
 }
 
 }  // namespace

@@ -24,8 +24,8 @@ struct OtherFile {
 /// if it is a corrupt bolt file (at least one page is a bolt page, with a supported page size).
 std::optional<OtherFile> other_file(FileSystem& fs, const std::string& path);
 
-/// If `error` reports corruption and other_file() identifies the file, replaces the message with
-/// that description and keeps the error code. Otherwise returns `error` unchanged.
+/// If `error` reports corruption and other_file() identifies the file, replaces the message and the
+/// suggestion, and keeps the error code. Otherwise returns `error` unchanged.
 Error with_file_kind(FileSystem& fs, const std::string& path, Error error);
 
 }  // namespace truss::tool

@@ -12,24 +12,24 @@ namespace truss::tool {
 /// several words is the program, which is named as program_names.h describes.
 std::string command_line(const std::vector<std::string>& words);
 
-/// Returns a suggestion to append to an error's message, such as `\nnext: walctl repair DIR`, or an
-/// empty string if `words` is empty. Only this function and suggest() attach a suggestion to an
-/// error: the same letters in a file name or in a server's response remain text. *Thread:* any.
-std::string next_line(const std::vector<std::string>& words);
-/// Like next_line(), for a command that is already quoted for the shell.
-std::string suggest(const std::string& command);
+/// Returns command_line(words) as the suggestion of an error, which is empty if `words` is empty.
+/// Only Error::suggestion becomes a `next:` line: the same letters in a message remain text.
+Suggestion suggest(const std::vector<std::string>& words);
+/// Gives `error` the suggestion, unless it has one. The code nearest to a failure knows it best.
+void add_suggestion(Error& error, Suggestion suggestion);
+/// Returns a line break and the `next:` line, for output. Returns an empty string if `suggestion`
+/// is empty.
+std::string next_line(const Suggestion& suggestion);
 
-/// Returns whether `error` carries a suggestion.
-bool has_suggestion(const Error& error);
-/// Returns the message of `error` without its suggestion.
+/// Returns the message of `error`, with the programs named as program_names.h describes.
 std::string message_of(const Error& error);
 
 /// Returns the command line that the user typed, without passwords and with `more` added. An option
 /// in `more` replaces the typed occurrences of that option. The result is empty outside run_tool().
 std::vector<std::string> typed_with(const std::vector<std::string>& more);
-/// Returns next_line(typed_with(more)). Returns an empty string if the running command does not
-/// accept the option that `more` starts with, or if the user has typed `more` already.
-std::string retry_with(const std::vector<std::string>& more);
+/// Returns suggest(typed_with(more)). The result is empty if the running command does not accept
+/// the option that `more` starts with, or if the user has typed `more` already.
+Suggestion retry_with(const std::vector<std::string>& more);
 
 /// Returns `words` followed by those of the options `names` (such as `--cert,--key`) that the user
 /// typed, without passwords.
@@ -42,7 +42,7 @@ std::vector<std::string> with_connection(std::vector<std::string> words);
 std::string next_after(const Error& error);
 /// Returns a suggestion that stops the process that has locked `path`. Use it only in commands that
 /// modify the file: a read never justifies stopping a member.
-std::string next_line_to_stop(const std::string& path);
+Suggestion suggest_stop(const std::string& path);
 
 /// Returns next_after(error). If that is empty and the error is a rejected operation or corrupt
 /// input, returns the command line that prints the current command's help.

@@ -1,9 +1,12 @@
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <tl/expected.hpp>
+#include <tuple>
 #include <utility>
 
 namespace truss {
@@ -31,14 +34,60 @@ enum class Code : int {
   kCorruption = 100,
 };
 
+/// A shell command that a tool suggests after an error. Few errors have one, so it takes the space
+/// of one pointer, and allocates nothing if it is empty.
+class Suggestion {
+ public:
+  Suggestion() = default;
+  /// `command` must already be quoted for the shell.
+  explicit Suggestion(std::string_view command) : command_(allocate(command)) {}
+  Suggestion(const Suggestion& other)
+      : command_(other.empty() ? nullptr : allocate(*other.command_)) {}
+  Suggestion(Suggestion&&) noexcept = default;
+  Suggestion& operator=(const Suggestion& other) { return *this = Suggestion(other); }
+  Suggestion& operator=(Suggestion&&) noexcept = default;
+  ~Suggestion() = default;
+
+  bool empty() const { return command_ == nullptr; }
+  std::string command() const { return empty() ? std::string() : *command_; }
+
+  friend bool operator==(const Suggestion& a, const Suggestion& b) {
+    return a.command() == b.command();
+  }
+
+ private:
+  // These two functions are not inlined, because every Result would contain their code.
+  [[gnu::cold, gnu::noinline]] static const std::string* allocate(std::string_view command) {
+    return command.empty() ? nullptr : new std::string(command);
+  }
+  struct Delete {
+    [[gnu::cold, gnu::noinline]] void operator()(const std::string* command) const {
+      delete command;
+    }
+  };
+
+  std::unique_ptr<const std::string, Delete> command_;
+};
+
 /// An operating error as a value. `message` names subject, place and numbers, in one line:
 /// `wal 0…2-…15.wal: crc mismatch at offset 4096 (want 1a2b, got 3c4d)`.
 struct [[nodiscard]] Error {
   Code code = Code::kUnknown;
   std::string message;
-  int sys_errno = 0;  ///< errno of the failed system call, 0 if none
+  int sys_errno = 0;        ///< errno of the failed system call, 0 if none
+  Suggestion suggestion{};  ///< set only by the command-line tools
 
   friend bool operator==(const Error&, const Error&) = default;
+
+  /// A structured binding has three names: `auto [code, message, sys_errno] = error;`
+  template <std::size_t I>
+  auto& get() {
+    return std::get<I>(std::tie(code, message, sys_errno));
+  }
+  template <std::size_t I>
+  const auto& get() const {
+    return std::get<I>(std::tie(code, message, sys_errno));
+  }
 };
 
 /// A value or an Error. No exception crosses a library border.
@@ -50,6 +99,12 @@ using Unexpected = tl::unexpected<Error>;
 /// Builds the failing side of any Result: `return fail(Code::kNotFound, "no such bucket: x");`
 [[nodiscard, gnu::cold]] inline Unexpected fail(Code code, std::string message, int sys_errno = 0) {
   return Unexpected(Error{code, std::move(message), sys_errno});
+}
+
+/// Builds the failing side of a Result, with a command that the user can run next.
+[[nodiscard, gnu::cold]] inline Unexpected fail(Code code, std::string message,
+                                                Suggestion suggestion) {
+  return Unexpected(Error{code, std::move(message), 0, std::move(suggestion)});
 }
 
 /// Passes an Error on, with `context: ` put before its message.
@@ -65,6 +120,12 @@ using Unexpected = tl::unexpected<Error>;
 std::string_view code_name(Code code);
 
 }  // namespace truss
+
+template <>
+struct std::tuple_size<truss::Error> : std::integral_constant<std::size_t, 3> {};
+template <std::size_t I>
+struct std::tuple_element<I, truss::Error>
+    : std::tuple_element<I, std::tuple<truss::Code, std::string, int>> {};
 
 #define TRUSS_CONCAT_INNER(a, b) a##b
 #define TRUSS_CONCAT(a, b) TRUSS_CONCAT_INNER(a, b)

@@ -35,8 +35,8 @@ class ScopedLine {
 };
 
 Unexpected link_failure(const Rig& rig, const std::string& what) {
-  return fail(Code::kUnavailable,
-              rig.subject() + ": " + what + tool::next_line({"tracepath", host_of(rig.subject())}));
+  return fail(Code::kUnavailable, rig.subject() + ": " + what,
+              tool::suggest({"tracepath", host_of(rig.subject())}));
 }
 
 }  // namespace

@@ -87,10 +87,11 @@ Result<std::string> RemoteTarget::greet() {
   const auto response = getter.fetch(getter.call(options_.url + control::kHelloPath));
   if (!response && clock().now() - start >= control::kConnectLimit &&
       handshake_stalls(runtime_, options_.url, options_.tls, kHandshakeTimeout)) {
-    return fail(Code::kUnavailable, subject() +
-                                        ": the link drops large packets: the port responds to "
-                                        "small ones, but the TLS handshake stalls; check the MTU" +
-                                        tool::next_line({"tracepath", host_of(options_.url)}));
+    return fail(Code::kUnavailable,
+                subject() +
+                    ": the link drops large packets: the port responds to "
+                    "small ones, but the TLS handshake stalls; check the MTU",
+                tool::suggest({"tracepath", host_of(options_.url)}));
   }
   if (!response) {
     return fail(Code::kUnavailable,
@@ -101,12 +102,11 @@ Result<std::string> RemoteTarget::greet() {
     std::string host = response->body.substr(control::kGreeting.size());
     if (is_single_address(host)) return host;
   }
-  return fail(
-      Code::kFailedPrecondition,
-      options_.url +
-          " is not a compatible `peerbench serve`, so no load was sent; start the listener "
-          "on a free port of that host, or test a member with `peerbench doctor`" +
-          tool::next_line(with_tls_flags({"peerbench", "doctor", "--peers", options_.url})));
+  return fail(Code::kFailedPrecondition,
+              options_.url +
+                  " is not a compatible `peerbench serve`, so no load was sent; start the listener "
+                  "on a free port of that host, or test a member with `peerbench doctor`",
+              tool::suggest(with_tls_flags({"peerbench", "doctor", "--peers", options_.url})));
 }
 
 Result<> RemoteTarget::listen() {
@@ -191,17 +191,19 @@ std::string RemoteTarget::call_back_problem() const {
 Result<> RemoteTarget::status() {
   if (!go_on_()) return fail(Code::kCanceled, "interrupted");
   if (!on_rig(*this, [this] { return control_->ended(); })) return {};
-  const std::string again = tool::next_line(tool::typed_with({}));
+  const Suggestion again = tool::suggest(tool::typed_with({}));
   return on_rig(*this, [&]() -> Result<> {
     if (control_->is_busy()) {
-      return fail(Code::kUnavailable, subject() + " is busy with a measurement from " +
-                                          truss::quoted(control_->other_client()) +
-                                          "; try again when that has ended" + again);
+      return fail(Code::kUnavailable,
+                  subject() + " is busy with a measurement from " +
+                      truss::quoted(control_->other_client()) + "; try again when that has ended",
+                  again);
     }
     return fail(Code::kUnavailable,
                 subject() + ": lost the listener, which " +
                     (control_->timed_out() ? "was silent for 20 s" : "closed the connection") +
-                    "; check the link and `peerbench serve`, and measure again" + again);
+                    "; check the link and `peerbench serve`, and measure again",
+                again);
   });
 }
 

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "truss/common/error.h"
 #include "truss/waltool/known_members.h"
 
 /// What `walctl`, `boltctl` and `snapctl` advise for damaged data. situation.h collects the input.
@@ -69,7 +70,9 @@ struct Situation {
 };
 
 struct Advice {
-  /// Returns the notes and the `next:` line, each after a line break, to append to a message.
+  /// Appends the notes to the message of `error`, and suggests `next` unless it has a suggestion.
+  void add_to(Error& error) const;
+  /// Returns the notes and the `next:` line, each after a line break, for output.
   std::string text() const;
   /// Returns the same lines as text(), but with a line break after each line instead of before it.
   std::string lines() const { return (text() + "\n").substr(1); }
