@@ -52,8 +52,8 @@ Result<> ReplayedSource::try_replay() {
                 "another directory");
   }
   if (!tail) return Unexpected(tail.error());
-  // A member that holds lost writes may keep a database from the leader that it has not accepted.
-  if (tail->dir.db != own.path() || exists(fs, tail->dir.lost_commit())) database_ = tail->dir.db;
+  database_ = tail->dir.db;
+  is_leaders_database_ = database_ != own.path();
   if (tail->plan.entries() > 0) {
     TRUSS_ASSIGN(snaptool::DbFile base, snaptool::DbFile::open(fs, tail->dir.db));
     Bar bar(session_, console_, "replaying the WAL");
@@ -91,7 +91,16 @@ bool ReplayedSource::release_space(const Error& error) {
 }
 
 FileSystem& ReplayedSource::files() const { return copy_ ? *copy_ : session_.files; }
-const std::string& ReplayedSource::path() const { return copy_ ? copy_->path() : database_; }
+
+const std::string& ReplayedSource::path() const {
+  if (copy_) return copy_->path();
+  return is_leaders_database_ ? database_ : name_;
+}
+
+const std::string& ReplayedSource::path_to_cut() const {
+  if (newer_received_) return name_;
+  return copy_ ? copy_->path() : database_;
+}
 
 void ReplayedSource::warn() const {
   const std::string start = "snapctl: warning: " + visible_text(name_) + ": ";

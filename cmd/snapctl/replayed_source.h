@@ -31,8 +31,9 @@ class ReplayedSource {
   FileSystem& files() const;
   /// Returns what to read from files().
   const std::string& path() const;
-  /// Whether the directory has a database from the leader that is newer than path().
-  bool lacks_received_database() const { return newer_received_; }
+  /// Like path(), but returns the directory only if the replay has not settled which database is
+  /// the newest. snaptool::cut() then asks the user to choose, if there are two.
+  const std::string& path_to_cut() const;
 
   /// Warns about every reason why path() may lack acknowledged writes, and sets Session::damage.
   void warn() const;
@@ -46,7 +47,8 @@ class ReplayedSource {
   tool::Console& console_;
   const std::string name_;
   bool is_directory_ = false;
-  std::string database_;  ///< the name, or a database from the leader that replaces the member's
+  std::string database_;  ///< the database that a restart would use; the name without a replay
+  bool is_leaders_database_ = false;
   std::unique_ptr<snaptool::ScratchDatabase> copy_;
   std::optional<waltool::TailPlan> plan_;  ///< set if the plan has been carried out
   bool newer_received_ = false;

@@ -102,12 +102,10 @@ Result<snaptool::Cut> run_cut(Session& session, const TransferArguments& args,
   }
   const auto attempt = [&] {
     Bar bar(session, console, "copying");
-    // Given the directory, snaptool::cut() asks the user to choose between the two databases.
-    const std::string& from = source.lacks_received_database() ? args.source : source.path();
-    return snaptool::cut(
-        source.files(),
-        {from, args.path, args.in_use, args.to_stdout() ? stdout_sink(console) : nullptr},
-        bar.sink());
+    return snaptool::cut(source.files(),
+                         {source.path_to_cut(), args.path, args.in_use,
+                          args.to_stdout() ? stdout_sink(console) : nullptr},
+                         bar.sink());
   };
   auto made = attempt();
   if (!made && source.release_space(made.error())) made = attempt();

@@ -2,7 +2,6 @@
 #include <ostream>
 
 #include "session.h"
-#include "truss/recovery/lost_commit.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/json_writer.h"
 #include "truss/tool/next.h"
@@ -60,15 +59,6 @@ Result<std::vector<std::string>> recover(Session& session, const std::string& di
   return steps;
 }
 
-/// The marker is checked directly, because a directory that was moved aside gets no forecast.
-Result<> check_no_lost_commit(Session& session, const std::string& dir) {
-  const datadir::DataDir own = datadir::find(session.files, dir);
-  const auto proof =
-      own.member.empty() ? std::nullopt : recovery::load_lost_commit(session.files, own);
-  if (!proof) return {};
-  return fail(Code::kFailedPrecondition, recovery::lost_commit_advice(*proof, own));
-}
-
 Result<std::vector<std::string>> carry_out(Session& session, const std::string& dir,
                                            tool::Console& console,
                                            const waltool::Evidence& evidence,
@@ -116,7 +106,8 @@ Result<int> repair_from_backup(Session& session, const RepairOptions& options,
 }
 
 Result<int> repair(Session& session, const RepairOptions& options, tool::Console& console) {
-  TRUSS_TRY(check_no_lost_commit(session, options.dir));
+  TRUSS_TRY(
+      waltool::check_no_lost_commit(session.files, datadir::find(session.files, options.dir)));
   if (!options.backup.empty()) return repair_from_backup(session, options, console);
   TRUSS_ASSIGN(const auto where, session.locate(options.dir));
   TRUSS_ASSIGN(const auto evidence, session.forecast(options.dir, console));

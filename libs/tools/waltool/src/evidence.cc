@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "truss/recovery/inspection.h"
+#include "truss/recovery/lost_commit.h"
 #include "truss/snap/snap_file.h"
 #include "truss/tool/next.h"
 #include "truss/wal/copy.h"
@@ -162,7 +163,7 @@ Result<Evidence> with_log(FileSystem& fs, const DataDir& dir,
   }
   if (out.synced) add_sync_record(fs, dir, record_is_stale, out);
   // A member that holds lost writes has not accepted the leader's database, which lacks them.
-  if (!dir.member.empty() && exists(fs, dir.lost_commit())) {
+  if (!check_no_lost_commit(fs, dir)) {
     std::erase_if(out.received_dbs, [&](raft::Index received) {
       return std::ranges::count(out.marks, received, &raft::SnapshotMark::index) == 0;
     });
@@ -209,6 +210,12 @@ std::uint64_t Evidence::bytes() const {
   std::uint64_t sum = 0;
   for (const SegmentFacts& segment : segments) sum += segment.file_bytes;
   return sum;
+}
+
+Result<> check_no_lost_commit(FileSystem& fs, const DataDir& dir) {
+  const auto proof = dir.member.empty() ? std::nullopt : recovery::load_lost_commit(fs, dir);
+  if (!proof) return {};
+  return fail(Code::kFailedPrecondition, recovery::lost_commit_advice(*proof, dir));
 }
 
 Result<Evidence> gather_without_wal(FileSystem& fs, const DataDir& dir) {

@@ -92,6 +92,12 @@ struct Evidence : recovery::StoredFiles {
 Result<Evidence> gather(FileSystem& fs, const DataDir& dir,
                         const std::function<void(std::uint64_t)>& progress = {});
 
+/// Fails with kFailedPrecondition if `dir` has the marker `member/lost-commit`, and so may be the
+/// only copy of writes that the cluster has lost. No repair may change such a directory, and
+/// gather() ignores any database from the leader that its WAL does not record. Unlike the forecast
+/// of a start, this check also works for a directory that was moved aside.
+Result<> check_no_lost_commit(FileSystem& fs, const DataDir& dir);
+
 /// Reads only the database and the `.snap` files. judge() cannot use the result. *Errors:* I/O.
 Result<Evidence> gather_without_wal(FileSystem& fs, const DataDir& dir);
 
