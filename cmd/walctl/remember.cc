@@ -139,15 +139,9 @@ Result<int> undo(Session& session, const RememberOptions& options, tool::Console
 Result<int> remember(Session& session, const RememberOptions& options, tool::Console& console) {
   if (!options.undo.empty()) return undo(session, options, console);
   if (options.members.empty()) {
-    waltool::Advice advice;
-    if (session.locate(options.dir)) {
-      // A single member gets the complete command, which the advice after a survey leaves out.
-      advice = session.advise(options.dir, waltool::Finding::kDiscarded);
-      if (advice.next.empty())
-        advice = session.advise(options.dir, waltool::Finding::kBestSurvivor);
-    }
     Error error{Code::kInvalidArgument, "either --initial-cluster or --undo is required"};
-    advice.add_to(error);
+    if (session.locate(options.dir))
+      session.advise(options.dir, waltool::Finding::kResetRequested).add_to(error);
     return Unexpected(std::move(error));
   }
   TRUSS_TRY(cluster::check_revision_bump(options.bump_revision, options.mark_compacted));

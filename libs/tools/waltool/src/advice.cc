@@ -105,6 +105,7 @@ class Adviser {
         }
         return new_cluster(reset_members());
       case Finding::kDiscarded:
+      case Finding::kResetRequested:
         return new_cluster(reset_members());
     }
     return {};
@@ -298,7 +299,9 @@ class Adviser {
   /// command becomes a note. All such commands pass through this function.
   std::string new_cluster(const std::string& command) {
     if (s_.members.is_single_member()) return command;
-    if (s_.finding != Finding::kBestSurvivor) warn_of_peers();
+    // With these findings, the operator is already recovering from the loss of the quorum.
+    if (s_.finding != Finding::kBestSurvivor && s_.finding != Finding::kResetRequested)
+      warn_of_peers();
     note(last_resort(command));
     return {};
   }

@@ -63,6 +63,19 @@ TEST_CASE("advice: no situation splits a cluster, renames a member, or ends with
   }
 }
 
+TEST_CASE(
+    "advice: reset-members suggests its flags to a single member, and notes them for others") {
+  Situation s{.finding = Finding::kResetRequested, .dir = "/d"};
+  s.members.self = numbered(1);
+  s.members.has_list = true;
+  CHECK(advise(s).next.starts_with("walctl reset-members --initial-cluster m1=https://m1:1 /d"));
+  s.members.peers.push_back(numbered(2));
+  const Advice advice = advise(s);
+  CHECK(advice.next.empty());
+  REQUIRE(advice.notes.size() == 1);
+  CHECK(has(advice.notes.front(), "`walctl reset-members "));
+}
+
 TEST_CASE("known members: each source alone reveals a peer that an unreadable entry has added") {
   Evidence e;
   e.identity = {NodeId(1), 9};

@@ -28,8 +28,9 @@ enum class Finding : std::uint8_t {
   kCorruptPipe,      ///< like kCorruptFile, but the input is a pipe and cannot be read again
   kUnsalvageable,
   kSalvaged,
-  kDiscarded,     ///< `walctl repair --discard-lost` has run
-  kBestSurvivor,  ///< the member has the most data among those that were compared
+  kDiscarded,       ///< `walctl repair --discard-lost` has run
+  kResetRequested,  ///< `walctl reset-members` was run without a list of members
+  kBestSurvivor,    ///< the member has the most data among those that were compared
 };
 
 /// The input of advise(). It includes the paths for the suggested commands.
