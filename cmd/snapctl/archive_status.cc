@@ -1,8 +1,8 @@
 // The commands `status` and `verify` for a backup archive. Both print a table of spans and a list
-// of problems. A span is a base backup (a full copy of the database) and the segments of changes
-// that follow it without a gap, so every revision in it can be restored. A timeline is an unbroken
-// run of revisions. `status` uses the catalog, which is built from the objects' headers (Head);
-// `verify` also checks their contents.
+// of problems. A span is a base backup and the segments of changes that follow it without a gap, so
+// every revision in it can be restored. A timeline is an unbroken run of revisions. `status` uses
+// the catalog, which is built from the objects' headers (Head); `verify` also checks their
+// contents.
 #include <algorithm>
 #include <ostream>
 
@@ -25,12 +25,13 @@ tool::Table span_table(const archive::Catalog& catalog) {
                      {"BASES", "bases"},
                      {"FIRST BASE TAKEN BECAUSE", "reason"}});
   for (const archive::Span& span : catalog.longest_spans()) {
-    // Each base starts a span, so the spans that share this end give the number of bases.
+    // Each base backup starts a span, so the spans that share this end give the number of base
+    // backups.
     const auto inside = [&](const archive::Span& other) { return other.end.id == span.end.id; };
-    table.add({span.base.id.timeline, archive::time_text(span.base.time),
-               archive::time_text(span.end.time), span.base.revision, span.end.revision,
+    table.add({span.base_backup.id.timeline, archive::time_text(span.base_backup.time),
+               archive::time_text(span.end.time), span.base_backup.revision, span.end.revision,
                std::int64_t{std::count_if(catalog.spans.begin(), catalog.spans.end(), inside)},
-               tool::printable(span.base.reason)});
+               tool::printable(span.base_backup.reason)});
   }
   return table;
 }
@@ -61,7 +62,7 @@ std::vector<std::string> problems_of(const archive::Catalog& catalog,
   for (const archive::Problem& one : problem) lines.push_back(one.what);
   if (std::string alert = catalog.alert(); !alert.empty()) lines.push_back(std::move(alert));
   const archive::Timeline& newest = catalog.timelines.back();
-  if (newest.bases.empty())
+  if (newest.base_backups.empty())
     lines.push_back(archive::timeline_directory(newest.number) +
                     " has no base backup yet; check the log of `snapctl archive`");
   return lines;
@@ -101,7 +102,7 @@ int archive_status(const Session& session, const std::string& address, Duration 
   std::vector<archive::Problem> found = catalog.problems;
   const std::size_t cold = std::erase_if(found, [&](const archive::Problem& problem) {
     return problem.in_cold_storage() && !catalog.spans.empty() &&
-           problem.id < catalog.spans.back().base.id;
+           problem.id < catalog.spans.back().base_backup.id;
   });
   std::vector<std::string> problems = problems_of(catalog, found);
   // A store that cannot be read is an I/O error, not a finding about the archive.

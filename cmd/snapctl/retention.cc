@@ -1,6 +1,6 @@
-// The commands `prune` and `base-backup`, which let an operator manage an archive's contents.
-// An archive consists of bases (full copies of the database) and segments (the changes that follow
-// them). Each has a header (Head), in which a segment records the archiver's retention settings.
+// The commands `prune` and `base-backup`, which let an operator manage an archive's contents. An
+// archive consists of base backups and segments (the changes that follow them). Each has a header
+// (Head), in which a segment records the archiver's retention settings.
 #include <algorithm>
 #include <ostream>
 
@@ -57,28 +57,28 @@ Result<tool::Record> run_prune(const Session& session, const RetentionArguments&
                 : archive::PrunePlan{};
   if (!args.dry_run) TRUSS_TRY(archive::prune(*opened.store, plan, [] { return false; }));
   tool::Record record;
-  record.add("expired bases", "bases", std::uint64_t{plan.bases.size()})
+  record.add("expired bases", "bases", std::uint64_t{plan.base_backups.size()})
       .add("expired segments", "segments", std::uint64_t{plan.segments.size()})
       .add("deleted", "deleted", !args.dry_run);
   if (retention) add_retention(record, *retention);
   if (opened.catalog.spans.empty()) return record;
-  const archive::Head oldest = plan.oldest_kept.value_or(opened.catalog.spans.front().base);
+  const archive::Head oldest = plan.oldest_kept.value_or(opened.catalog.spans.front().base_backup);
   record.add("oldest readable base", "oldestBase", oldest.id.name())
       .add("restorable from", "firstTime", archive::time_text(oldest.time))
       .add("restorable from revision", "firstRevision", oldest.revision);
   return record;
 }
 
-Result<tool::Record> run_base(const Session& session, const RetentionArguments& args,
-                              tool::Console& console) {
+Result<tool::Record> run_base_backup(const Session& session, const RetentionArguments& args,
+                                     tool::Console& console) {
   TRUSS_ASSIGN(const archive::Archive opened,
                ArchiveOptions().open(session, args.address, console));
-  TRUSS_ASSIGN(const archive::Head base,
-               archive::request_base(opened.host, *opened.store, args.timeout));
+  TRUSS_ASSIGN(const archive::Head base_backup,
+               archive::request_base_backup(opened.host, *opened.store, args.timeout));
   tool::Record record;
-  record.add("base", "base", base.id.name())
-      .add("revision", "revision", base.revision)
-      .add("time", "time", archive::time_text(base.time));
+  record.add("base", "base", base_backup.id.name())
+      .add("revision", "revision", base_backup.revision)
+      .add("time", "time", archive::time_text(base_backup.time));
   return record;
 }
 
@@ -119,18 +119,20 @@ Holder add_retention_commands(tool::Command& root, Session& session) {
       .run([&session, args](tool::Console& c) {
         return print_record(session, run_prune(session, *args, c), c);
       });
-  tool::Command& base =
+  tool::Command& base_backup =
       root.command("base-backup", "make the running archiver take a base backup now").alias("base");
-  base.describe(
+  base_backup
+      .describe(
           "Stores a request in the archive, and waits until the archiver has stored a new base "
           "backup (a full copy of the database). The command needs write access to the archive, "
           "but no encryption key and no access to the cluster.")
       .argument("ARCHIVE", kArchiveHelp, &args->address, tool::Hint::kFolder);
-  add_period(base, "--timeout", "how long to wait for the new base backup before failing",
+  add_period(base_backup, "--timeout", "how long to wait for the new base backup before failing",
              &args->timeout, "1h");
-  base.example("Take a base backup before an upgrade:", "snapctl base-backup /mnt/backup/etcd")
+  base_backup
+      .example("Take a base backup before an upgrade:", "snapctl base-backup /mnt/backup/etcd")
       .run([&session, args](tool::Console& c) {
-        return print_record(session, run_base(session, *args, c), c);
+        return print_record(session, run_base_backup(session, *args, c), c);
       });
   return args;
 }

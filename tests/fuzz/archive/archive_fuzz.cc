@@ -1,6 +1,6 @@
 // Uses the input as an object, a head, a fingerprint, a watch response, an S3 response, a time, an
-// AWS profile, and the records of a base and of a segment with correct digests. A restore must
-// either fail or produce a structurally valid database.
+// AWS profile, and the records of a base backup and of a segment with correct digests. A restore
+// must either fail or produce a structurally valid database.
 #include "format/fingerprint.h"
 #include "format/object.h"
 #include "format/records.h"
@@ -25,7 +25,7 @@ std::string object_with(ObjectKind kind, ByteView records) {
   return bytes + encoder.end();
 }
 
-void restore_from(ByteView base, ByteView segment) {
+void restore_from(ByteView base_backup, ByteView segment) {
   testing::SimFileSystem disk;
   SystemClock clock;
   Archive from{{disk, clock, {}, {}, "/"},
@@ -33,7 +33,8 @@ void restore_from(ByteView base, ByteView segment) {
                {},
                {},
                [](const std::string&) {}};
-  TRUSS_CHECK(put_object(*from.store, ObjectId{1, 1, ObjectKind::kBase}.name(), base).has_value());
+  TRUSS_CHECK(put_object(*from.store, ObjectId{1, 1, ObjectKind::kBaseBackup}.name(), base_backup)
+                  .has_value());
   TRUSS_CHECK(put_object(*from.store, ObjectId{1, 1}.name(), segment).has_value());
   from.catalog = read_catalog(*from.store).value_or(Catalog());
   (void)locate(*from.store, from.catalog, {Time(std::chrono::seconds(1))});
@@ -71,8 +72,8 @@ void fuzz(ByteView input) {
   if (const auto marker = decode_restore_marker(input))
     TRUSS_CHECK(decode_restore_marker(encode_restore_marker(*marker)).has_value());
   (void)revision_digest(input, Detail::kShape);
-  const BaseTimes times = decode_base_times(input);
-  TRUSS_CHECK(decode_base_times(encode_base_times(times)).size() == times.size());
+  const BaseBackupTimes times = decode_base_backup_times(input);
+  TRUSS_CHECK(decode_base_backup_times(encode_base_backup_times(times)).size() == times.size());
   if (const auto head = decode_head(input)) {
     TRUSS_CHECK(encode_head(decode_head(encode_head(*head)).value()) == encode_head(*head));
   }
@@ -83,9 +84,10 @@ void fuzz(ByteView input) {
     TRUSS_CHECK(change.revision == due++ && !change.records.empty());
   std::string empty_db;
   for (const ByteView name : {"key", "lease", "meta"}) add_record(empty_db, Tag::kBucket, name);
-  restore_from(object_with(ObjectKind::kBase, empty_db), input);
-  restore_from(object_with(ObjectKind::kBase, empty_db), object_with(ObjectKind::kSegment, input));
-  restore_from(object_with(ObjectKind::kBase, input), object_with(ObjectKind::kSegment, ""));
+  restore_from(object_with(ObjectKind::kBaseBackup, empty_db), input);
+  restore_from(object_with(ObjectKind::kBaseBackup, empty_db),
+               object_with(ObjectKind::kSegment, input));
+  restore_from(object_with(ObjectKind::kBaseBackup, input), object_with(ObjectKind::kSegment, ""));
 }
 
 }  // namespace

@@ -38,7 +38,7 @@ TEST_CASE("every revision and every second of a random history can be restored")
     }
     states.emplace_back();
     for (const auto& pair : model) states.back() += pair.first + "=" + pair.second + " ";
-    if (i % 20 == 7) small.take_base();
+    if (i % 20 == 7) small.take_base_backup();
     if (i % 5 == 4) small.close_segment();
   }
   for (std::size_t at = 1; at < states.size(); ++at) {
@@ -60,7 +60,7 @@ TEST_CASE("a base with several batches of blocks restores to a tree of three lev
     const std::string value = std::string(12000, 'v') + std::to_string(i);
     small.put(std::to_string(i), value);
     expected += std::to_string(i) + "=" + value + " ";
-    if (i == 1800) small.take_base();
+    if (i == 1800) small.take_base_backup();
     if (i % 500 == 499) small.close_segment();
   }
   CHECK((small.keys_at() == expected));
@@ -70,7 +70,8 @@ TEST_CASE(
     "a truncation or a flipped bit anywhere in an object fails the restore and names the object") {
   SmallArchive small(key_pair_of(std::string(kKeyBytes, 'k')));
   three_segments(small);
-  for (const ObjectId& id : {ObjectId{1, 1, ObjectKind::kBase}, ObjectId{1, 2}, ObjectId{1, 3}}) {
+  for (const ObjectId& id :
+       {ObjectId{1, 1, ObjectKind::kBaseBackup}, ObjectId{1, 2}, ObjectId{1, 3}}) {
     const std::string intact = test_support::contents(small.path(id));
     std::vector<std::string> variants = {intact + "x"};
     for (std::size_t at = 0; at < intact.size(); ++at) {
@@ -111,20 +112,20 @@ TEST_CASE("a segment that is missing, misplaced or of another writer is named") 
 TEST_CASE("a corrupt base is skipped with a warning, and pruning keeps the base before it") {
   SmallArchive small;
   three_segments(small);
-  small.take_base();
+  small.take_base_backup();
   three_segments(small);
-  const std::string base = small.path({1, 4, ObjectKind::kBase});
-  overwrite(base, test_support::contents(base) + "x");
-  CHECK(fails(small.prune_before(1000), Code::kCorruption, base));
+  const std::string base_backup = small.path({1, 4, ObjectKind::kBaseBackup});
+  overwrite(base_backup, test_support::contents(base_backup) + "x");
+  CHECK(fails(small.prune_before(1000), Code::kCorruption, base_backup));
   CHECK(small.keys_at() == "a=3 ");
-  CHECK(has(small.warnings, base));
+  CHECK(has(small.warnings, base_backup));
 }
 
 TEST_CASE("pruning keeps all from the horizon on, also when it is stopped halfway") {
   SmallArchive small;
   for (int i = 0; i < 2; ++i) {
     three_segments(small);
-    small.take_base();  // at seconds 40 and 70
+    small.take_base_backup();  // at seconds 40 and 70
   }
   three_segments(small);
   CHECK(small.prune_before(39) == 0U);
@@ -144,7 +145,7 @@ TEST_CASE("a time between two timelines is an error") {
   three_segments(small);
   CHECK(small.keys_at() == "a=3 ");
   CHECK(has(small.warnings, "timeline-000002 has no base"));
-  small.take_base();
+  small.take_base_backup();
   small.close_segment();
   CHECK(fails(small.keys_at({second(50)}), Code::kOutOfRange,
               "the nearest earlier restorable state is revision 4"));

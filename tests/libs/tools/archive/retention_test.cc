@@ -12,48 +12,49 @@ namespace {
 
 enum class Readability : std::uint8_t { kReadable, kCold, kDenied };
 
-/// Base i is taken at second 10 (i + 1), and has two segments. The archive ends 5 seconds after its
-/// last base. Bases from `split` on belong to a second timeline.
+/// Base backup i is taken at second 10 (i + 1), and has two segments. The archive ends 5 seconds
+/// after its last base backup. Base backups from `split` on belong to a second timeline.
 struct RetentionCase {
-  std::vector<Readability> bases;
+  std::vector<Readability> base_backups;
   int split = 0;
   bool unconfirmed = false;
-  bool dated = true;  ///< Each base records the times of the earlier ones.
+  bool dated = true;  ///< Each base backup records the times of the earlier ones.
 
-  int size() const { return static_cast<int>(bases.size()); }
-  Readability state(int i) const { return bases[static_cast<std::size_t>(i)]; }
+  int size() const { return static_cast<int>(base_backups.size()); }
+  Readability state(int i) const { return base_backups[static_cast<std::size_t>(i)]; }
   int age(int i) const { return 10 * (size() - 1 - i) + 5; }
   ObjectId id(int i) const {
     const bool second = split > 0 && i >= split;
     return {second ? 2U : 1U, static_cast<std::uint64_t>(2 * (second ? i - split : i) + 2),
-            ObjectKind::kBase};
+            ObjectKind::kBaseBackup};
   }
 
   Catalog catalog() const {
     Catalog out;
-    BaseTimes times;
+    BaseBackupTimes times;
     for (int i = 0; i < size(); ++i) {
-      const ObjectId base = id(i), last = id(i < split ? split - 1 : size() - 1);
+      const ObjectId base_backup = id(i), last = id(i < split ? split - 1 : size() - 1);
       if (i == 0 || i == split)
-        out.timelines.push_back({.number = base.timeline, .segments = {{2, last.number + 1}}});
-      out.timelines.back().bases.push_back(base.number);
+        out.timelines.push_back(
+            {.number = base_backup.timeline, .segments = {{2, last.number + 1}}});
+      out.timelines.back().base_backups.push_back(base_backup.number);
       const Time time = second(10 * (i + 1));
-      const Head head{.id = base,
+      const Head head{.id = base_backup,
                       .time = time,
                       .steady_time = time,
                       .epoch = 1,
-                      .earlier_bases = dated ? encode_base_times(times) : ""};
-      out.last_segment = Head{.id = {base.timeline, last.number + 1},
+                      .earlier_base_backups = dated ? encode_base_backup_times(times) : ""};
+      out.last_segment = Head{.id = {base_backup.timeline, last.number + 1},
                               .steady_time = second(10 * size() + 5),
                               .unconfirmed = unconfirmed};
       if (state(i) == Readability::kReadable) {
         out.spans.push_back({head, *out.last_segment});
       } else {
         out.problems.push_back(
-            {base, "",
+            {base_backup, "",
              state(i) == Readability::kCold ? Code::kUnavailable : Code::kPermissionDenied});
       }
-      times.push_back({base, time, time});
+      times.push_back({base_backup, time, time});
     }
     return out;
   }
@@ -66,10 +67,12 @@ struct RetentionCase {
 /// Returns the first rule that the plan breaks, or "".
 std::string broken_rule(const RetentionCase& given, int keep, std::uint64_t keep_bases) {
   const PrunePlan plan = given.plan(keep, keep_bases);
-  const auto deleted = [&](int i) { return std::ranges::count(plan.bases, given.id(i)) > 0; };
+  const auto deleted = [&](int i) {
+    return std::ranges::count(plan.base_backups, given.id(i)) > 0;
+  };
   RetentionCase readable = given;
-  std::ranges::fill(readable.bases, Readability::kReadable);
-  if (!std::ranges::includes(readable.plan(keep, keep_bases).bases, plan.bases))
+  std::ranges::fill(readable.base_backups, Readability::kReadable);
+  if (!std::ranges::includes(readable.plan(keep, keep_bases).base_backups, plan.base_backups))
     return "a base expires because some base is unreadable";
   std::uint64_t usable = 0, usable_left = 0;
   for (int i = 0; i < given.size(); ++i) {
@@ -85,14 +88,16 @@ std::string broken_rule(const RetentionCase& given, int keep, std::uint64_t keep
       return "a base that stays loses a segment";
   }
   if (usable_left < std::min(usable, keep_bases)) return "too few usable bases are left";
-  if (!plan.bases.empty() && std::ranges::count(plan.bases, plan.oldest_kept.value().id) > 0)
+  if (!plan.base_backups.empty() &&
+      std::ranges::count(plan.base_backups, plan.oldest_kept.value().id) > 0)
     return "no readable base is left";
-  // With a readable last base, only a hold or the minimum number keeps a base much longer.
-  if (!given.dated || given.bases.back() != Readability::kReadable) return "";
+  // With a readable last base backup, only a hold or the minimum number keeps a base backup much
+  // longer.
+  if (!given.dated || given.base_backups.back() != Readability::kReadable) return "";
   for (int i = 0; i + 2 < given.size(); ++i) {
     if (deleted(i) || (given.unconfirmed && i < given.split) || given.age(i + 2) < 2 * keep)
       continue;
-    const auto later = std::count_if(given.bases.begin() + i + 2, given.bases.end(),
+    const auto later = std::count_if(given.base_backups.begin() + i + 2, given.base_backups.end(),
                                      [](Readability one) { return one != Readability::kDenied; });
     if (std::cmp_less(later, keep_bases)) continue;
     return "a base stays although it has expired twice over";
@@ -101,12 +106,12 @@ std::string broken_rule(const RetentionCase& given, int keep, std::uint64_t keep
 }
 
 TEST_CASE("retention is safe and makes progress for every combination of unreadable bases") {
-  constexpr int kBases = 5, kCombinations = 3 * 3 * 3 * 3 * 3;
+  constexpr int kBaseBackups = 5, kCombinations = 3 * 3 * 3 * 3 * 3;
   for (int combination = 0; combination < kCombinations; ++combination) {
     RetentionCase given;
-    for (int i = 0, rest = combination; i < kBases; ++i, rest /= 3)
-      given.bases.push_back(static_cast<Readability>(rest % 3));
-    for (int variant = 0; variant < 4 * kBases; ++variant) {
+    for (int i = 0, rest = combination; i < kBaseBackups; ++i, rest /= 3)
+      given.base_backups.push_back(static_cast<Readability>(rest % 3));
+    for (int variant = 0; variant < 4 * kBaseBackups; ++variant) {
       given.split = variant / 4;
       given.unconfirmed = given.split > 0 && variant % 2 == 1;
       given.dated = variant % 4 < 2;
@@ -122,35 +127,36 @@ TEST_CASE("retention is safe and makes progress for every combination of unreada
 
 TEST_CASE("bases in cold storage expire on time, or late if no later base has dated them") {
   RetentionCase given{std::vector(6, Readability::kCold)};
-  given.bases.back() = Readability::kReadable;
-  CHECK(given.plan(20, 2).bases.size() == 3);
+  given.base_backups.back() = Readability::kReadable;
+  CHECK(given.plan(20, 2).base_backups.size() == 3);
   given.dated = false;
-  CHECK(given.plan(20, 2).bases.empty());
-  CHECK(given.plan(5, 2).bases.size() == 4);
+  CHECK(given.plan(20, 2).base_backups.empty());
+  CHECK(given.plan(5, 2).base_backups.size() == 4);
 }
 
 TEST_CASE("the last usable base stands in for an unreadable one") {
   using enum Readability;
   const RetentionCase given{{kReadable, kReadable, kDenied, kReadable}};
-  CHECK(given.plan(6, 1).bases == std::vector{given.id(0)});
+  CHECK(given.plan(6, 1).base_backups == std::vector{given.id(0)});
 }
 
 TEST_CASE("every last backup is held while the newest timeline's segments are unreadable") {
   const RetentionCase given{std::vector(4, Readability::kReadable), 2};
   Catalog catalog = given.catalog();
-  CHECK(catalog.held_bases().empty());
+  CHECK(catalog.held_base_backups().empty());
   catalog.last_segment = catalog.spans.front().end;
-  CHECK(catalog.held_bases() == std::vector{given.id(1)});
+  CHECK(catalog.held_base_backups() == std::vector{given.id(1)});
 }
 
 TEST_CASE("the recorded times of bases stay few and evenly spread") {
   constexpr int kKeep = 1000;
-  BaseTimes times;
+  BaseBackupTimes times;
   for (int now = 1; now <= 3 * kKeep; ++now) {
-    times.push_back({{1, static_cast<std::uint64_t>(now), ObjectKind::kBase}, {}, second(now)});
-    thin_base_times(times, second(now - kKeep));
+    times.push_back(
+        {{1, static_cast<std::uint64_t>(now), ObjectKind::kBaseBackup}, {}, second(now)});
+    thin_base_backup_times(times, second(now - kKeep));
   }
-  CHECK(decode_base_times(encode_base_times(times)).size() == kMaxBaseTimes);
+  CHECK(decode_base_backup_times(encode_base_backup_times(times)).size() == kMaxBaseBackupTimes);
   CHECK(times.front().steady_time <= second(2 * kKeep));
   for (std::size_t i = 1; i < times.size(); ++i)
     CHECK(times[i].steady_time - times[i - 1].steady_time <= std::chrono::seconds(kKeep / 30));
@@ -174,7 +180,7 @@ TEST_CASE("pruning leaves foreign files and links alone") {
   for (int i = 0; i < 4; ++i) small.close_segment();
   small.begin_timeline();
   small.put("a", "1");
-  small.take_base();
+  small.take_base_backup();
   small.close_segment();
   const fs::path top = small.store->address(), old = top / "timeline-000001";
   const fs::path moved = small.directory / "other disk";
@@ -214,12 +220,13 @@ TEST_CASE("a base leaves out the changes after its revision") {
   small.put("a", "1");
   small.close_segment();
   Head head = small.writer.head();
-  head.id.kind = ObjectKind::kBase;
+  head.id.kind = ObjectKind::kBaseBackup;
   small.put("a", "2");
   small.put("b", "1");
   small.close_segment();
-  REQUIRE(store_base(*small.store, *small.database(), head, small.key, [] { return false; }));
-  REQUIRE(small.store->remove(ObjectId{1, 1, ObjectKind::kBase}.name()));
+  REQUIRE(
+      store_base_backup(*small.store, *small.database(), head, small.key, [] { return false; }));
+  REQUIRE(small.store->remove(ObjectId{1, 1, ObjectKind::kBaseBackup}.name()));
   CHECK(small.keys_at({.revision = 2}) == "a=1 ");
   CHECK(small.keys_at() == "a=2 b=1 ");
 }

@@ -24,7 +24,7 @@ SmallArchive::SmallArchive(Key encrypt_to)
       store(directory_store(files, directory / "archive")),
       writer(key, {.revision = 1}, "") {
   begin_timeline();
-  take_base();
+  take_base_backup();
 }
 
 void SmallArchive::begin_timeline() {
@@ -97,15 +97,15 @@ Result<std::uint64_t> SmallArchive::prune_before(int horizon, std::uint64_t keep
   return prune(*store, plan_prune(read_catalog(*store).value(), options), stop);
 }
 
-void SmallArchive::take_base() {
+void SmallArchive::take_base_backup() {
   const auto db = database();
   Head head = writer.head();
-  head.id.kind = ObjectKind::kBase;
+  head.id.kind = ObjectKind::kBaseBackup;
   head.time = wall_time(head.revision);
   head.steady_time = time_of(head.revision);
   head.fingerprint =
       encode_fingerprint(fingerprint_of(*db, head.revision, detail_of(head)).value());
-  REQUIRE(store_base(*store, *db, head, key, [] { return false; }));
+  REQUIRE(store_base_backup(*store, *db, head, key, [] { return false; }));
 }
 
 Archive SmallArchive::open() {

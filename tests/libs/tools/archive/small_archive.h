@@ -35,9 +35,10 @@ class SmallArchive {
   void put(const std::string& name, const std::string& value, std::int64_t lease = 0);
   void remove(const std::string& name);
   void close_segment();
-  /// Stores the current state as a base. The open segment becomes the base's first segment.
-  void take_base();
-  /// Begins the next timeline, without a base.
+  /// Stores the current state as a base backup. The open segment becomes the base backup's first
+  /// segment.
+  void take_base_backup();
+  /// Begins the next timeline, without a base backup.
   void begin_timeline();
   /// Moves the archiver's wall clock, which begins a new epoch with the open segment.
   void jump_clock(int seconds);

@@ -26,7 +26,7 @@ TEST_CASE("a clock that is ahead for a moment does not freeze later times") {
   put_after_jump(small, 0, {"2", "3"});
   for (const char* value : {"4", "6"}) {
     put_after_jump(small, kMonth, {value});
-    small.take_base();
+    small.take_base_backup();
     put_after_jump(small, -kMonth, {"after"});
   }
   CHECK(small.keys_at({second(31)}) == "a=3 ");
@@ -56,7 +56,7 @@ TEST_CASE("a time at which the clock was behind does not select a later state") 
   small.writer.head().clock_step_ms = -1000LL * kMonth;
   small.put("a", "3");
   small.close_segment();
-  small.take_base();
+  small.take_base_backup();
   put_after_jump(small, 0, {"4"});
   put_after_jump(small, kMonth, {"5"});
   REQUIRE(small.prune_before(100000));  // Only the wrong times remain before the gap.
@@ -67,15 +67,15 @@ TEST_CASE("a clock that is ahead expires nothing") {
   SmallArchive small;
   for (const int jump : {0, kMonth, 0}) {
     put_after_jump(small, jump, {"x", "y"});
-    small.take_base();
+    small.take_base_backup();
   }
   put_after_jump(small, 0, {"z"});
   PruneOptions options{{std::chrono::hours(1), 1}, second(2 * kMonth)};
   CHECK_FALSE(plan_prune(small.open().catalog, options).oldest_kept);
   options.trust_clock = true;
-  CHECK(plan_prune(small.open().catalog, options).bases.size() == 3);
+  CHECK(plan_prune(small.open().catalog, options).base_backups.size() == 3);
   options.retention.keep_bases = 3;
-  CHECK(plan_prune(small.open().catalog, options).bases.size() == 1);
+  CHECK(plan_prune(small.open().catalog, options).base_backups.size() == 1);
 }
 
 TEST_CASE("an end in the future does not satisfy a maximum age") {
@@ -122,7 +122,7 @@ TEST_CASE("the monitor reports a stall within a minute, whatever the wall clock 
   monitor.set_writer(true);
   monitor.on_segment({}, clock.now());
   CHECK(has(monitor.health_problem(), "no base"));
-  monitor.on_base(seconds(0));
+  monitor.on_base_backup(seconds(0));
   clock.elapsed += seconds(20);
   CHECK(monitor.health_problem().empty());
   clock.elapsed += seconds(20);

@@ -86,7 +86,7 @@ TEST_CASE("a cluster is recognized by its history, not by its ID") {
     for (SmallArchive* each : {&small, &cluster}) each->put("shared", "1");
     small.put("name", "production");
     small.close_segment();
-    small.take_base();
+    small.take_base_backup();
     for (int i = 0; i < 40; ++i) small.put("counter", std::to_string(i));
     small.close_segment();
     const Catalog catalog = small.open().catalog;
@@ -130,7 +130,8 @@ TEST_CASE("a cluster that cannot be compared with the archive is rejected") {
   other.put("z", "1");
   Catalog catalog = small.open().catalog;
   Head& end = *catalog.last_segment;
-  end.fingerprint = catalog.spans.back().base.fingerprint = "";  // As release 0.3 wrote them.
+  end.fingerprint = catalog.spans.back().base_backup.fingerprint =
+      "";  // As release 0.3 wrote them.
   CHECK(
       has(check_lineage(catalog, end, {*other.database(), end.cluster_id, 9}).value(), "none of"));
   CHECK(check_lineage(catalog, end, {*small.database(), end.cluster_id, 9}) == "");
@@ -213,7 +214,7 @@ TEST_CASE("withdrawn revisions cannot be restored, and the backup before them is
   small.put("a", "1");
   small.put("a", "2");
   small.close_segment();
-  small.take_base();
+  small.take_base_backup();
   small.put("a", "3");
   small.close_segment();
   REQUIRE(TestWriter(small, "first").appender.withdraw(2));
@@ -225,7 +226,7 @@ TEST_CASE("withdrawn revisions cannot be restored, and the backup before them is
   const Head end = small.writer.last();
   small.begin_timeline();
   succeed(small.writer.head(), end, false);
-  small.take_base();
+  small.take_base_backup();
   small.close_segment();
   REQUIRE(small.prune_before(1000));
   CHECK(small.keys_at({.revision = 2}) == "a=1 ");
@@ -239,7 +240,7 @@ TEST_CASE("the bases of a crash loop do not use up the minimum number of bases")
     small.put("a", std::to_string(i));
     small.close_segment();
     small.writer.head().surplus = i >= 2;
-    small.take_base();
+    small.take_base_backup();
   }
   small.close_segment();
   CHECK(small.prune_before(1000, 2).value() == 2);
@@ -258,7 +259,7 @@ TEST_CASE("an automatic timeline keeps the earlier history recognizable and rest
   SUBCASE("requested") { automatic = false; }
   for (const char* value : {"3", "4"}) {
     small.put("a", value);
-    small.take_base();
+    small.take_base_backup();
     small.close_segment();
   }
   snapshot.put("b", "after the restore");
@@ -294,7 +295,7 @@ TEST_CASE("a lost segment calls for a new base") {
   CHECK(why_not_restorable(small.open().catalog, {1, 3}).empty());
   REQUIRE(small.store->remove(ObjectId{1, 2}.name()));
   CHECK(has(why_not_restorable(small.open().catalog, {1, 3}), "0000000002.seg"));
-  small.take_base();
+  small.take_base_backup();
   small.close_segment();
   CHECK(why_not_restorable(small.open().catalog, {1, 4}).empty());
 }
@@ -312,7 +313,7 @@ TEST_CASE("a drill fails while the newest timeline has no base") {
 TEST_CASE("a drill fails if the only base is lost") {
   SmallArchive small;
   small.close_segment();
-  REQUIRE(small.store->remove(small.open().catalog.spans.at(0).base.id.name()));
+  REQUIRE(small.store->remove(small.open().catalog.spans.at(0).base_backup.id.name()));
   SystemProcess process;
   testing::MemoryLogger log;
   CHECK(fails(drill(small.open(), process, log, "/bin/false"), Code::kDataLoss, "has no base"));
@@ -323,12 +324,12 @@ TEST_CASE("the heads of an encrypted archive do not depend on keys or values") {
     SmallArchive small(test_key());
     small.put(name, value);
     small.close_segment();
-    small.take_base();
+    small.take_base_backup();
     small.remove(name);
     small.close_segment();
     const Span span = small.open().catalog.spans.back();
     std::string bytes;
-    for (Head head : {span.base, span.end}) {
+    for (Head head : {span.base_backup, span.end}) {
       head.timeline_uid = head.sealed_key = head.previous = "";  // These are random.
       bytes += encode_head(head);
     }
@@ -374,7 +375,7 @@ TEST_CASE("a restore counts the keys, and warns if only an earlier state has any
   small.put("a", "1");
   small.put("b", "1");
   small.close_segment();
-  small.take_base();
+  small.take_base_backup();
   small.put("a", "2");
   small.remove("a");
   small.remove("b");

@@ -44,9 +44,9 @@ struct DigestWindow {
   void add(std::int64_t revision, ByteView digest, std::size_t capacity);
 };
 
-/// A small sample of a history. A base (full backup) samples its database. A segment (file of later
+/// A small sample of a history. A base backup samples its database. A segment (file of later
 /// changes) samples the first changes of its timeline (gapless history), which identify a cluster
-/// that was empty when its base was taken.
+/// that was empty when its base backup was taken.
 struct Fingerprint {
   DigestWindow oldest_keys{};  ///< key_digest(), by creation revision.
   DigestWindow oldest_puts{};  ///< put_digest(), by revision.

@@ -65,15 +65,15 @@ constexpr auto kHeadLayout = [](auto& head, auto& visit) {
   visit(38, head.surplus);
   visit(39, head.keep_ms);
   visit(40, head.keep_bases);
-  visit(41, head.earlier_bases);
+  visit(41, head.earlier_base_backups);
   visit(42, head.adjoins);
 };
 
-constexpr auto kBaseTimeLayout = [](auto& base, auto& field) {
-  field.required(1, base.id.timeline);
-  field.required(2, base.id.number);
-  field.required(3, base.time);
-  field.required(4, base.steady_time);
+constexpr auto kBaseBackupTimeLayout = [](auto& base_backup, auto& field) {
+  field.required(1, base_backup.id.timeline);
+  field.required(2, base_backup.id.number);
+  field.required(3, base_backup.time);
+  field.required(4, base_backup.steady_time);
 };
 
 constexpr std::int64_t kMaxMs = std::int64_t{1} << 43;  // The year 2248, which fits in nanoseconds.
@@ -89,7 +89,8 @@ bool is_plausible(const Head& head) {
   return head.revision_before >= 0 && head.revision_before <= head.revision &&
          head.revision <= kMaxRevision && is_valid_time(head.time) &&
          is_valid_time(head.steady_time) && is_valid_time(head.epoch_start) &&
-         head.epoch <= head.id.number + (head.id.kind == ObjectKind::kBase ? UINT32_MAX : 0) &&
+         head.epoch <=
+             head.id.number + (head.id.kind == ObjectKind::kBaseBackup ? UINT32_MAX : 0) &&
          head.clock_step_ms >= -kMaxMs && head.clock_step_ms <= kMaxMs &&
          head.witnesses.size() % kShortDigestBytes == 0 &&
          head.shapes.size() % kShortDigestBytes == 0;
@@ -103,7 +104,7 @@ std::string timeline_directory(std::uint64_t timeline) {
 
 std::string ObjectId::name() const {
   return timeline_directory(timeline) + "/" + padded(number, 10) +
-         (kind == ObjectKind::kBase ? ".base" : ".seg");
+         (kind == ObjectKind::kBaseBackup ? ".base" : ".seg");
 }
 
 std::optional<std::uint64_t> parse_timeline_directory(const std::string& name) {
@@ -115,7 +116,7 @@ std::optional<std::uint64_t> parse_timeline_directory(const std::string& name) {
 
 std::optional<ObjectId> parse_object_name(std::uint64_t timeline, const std::string& name) {
   const ObjectId id{timeline, leading_number(name),
-                    name.ends_with(".base") ? ObjectKind::kBase : ObjectKind::kSegment};
+                    name.ends_with(".base") ? ObjectKind::kBaseBackup : ObjectKind::kSegment};
   if (id.number == 0 || id.name() != timeline_directory(timeline) + "/" + name) return std::nullopt;
   return id;
 }
@@ -128,20 +129,21 @@ std::string withdrawal_text(const Head& end) {
 
 std::string encode_head(const Head& head) { return encode_proto(head, kHeadLayout); }
 
-std::string encode_base_times(const BaseTimes& times) {
-  return encode_proto(times, [](auto& list, auto& field) { field(1, list, kBaseTimeLayout); });
+std::string encode_base_backup_times(const BaseBackupTimes& times) {
+  return encode_proto(times,
+                      [](auto& list, auto& field) { field(1, list, kBaseBackupTimeLayout); });
 }
 
-BaseTimes decode_base_times(ByteView bytes) {
+BaseBackupTimes decode_base_backup_times(ByteView bytes) {
   // These defaults make an entry that lacks a time invalid.
-  const BaseTime undated{{.kind = ObjectKind::kBase}, Time::max(), Time::max()};
+  const BaseBackupTime undated{{.kind = ObjectKind::kBaseBackup}, Time::max(), Time::max()};
   const auto entries = decode_proto<std::vector<ByteView>>(bytes, kSingleField);
-  BaseTimes times;
+  BaseBackupTimes times;
   for (const ByteView entry : entries.value_or(std::vector<ByteView>())) {
-    if (times.size() == kMaxBaseTimes) break;
-    const auto base = decode_proto(entry, kBaseTimeLayout, undated);
-    if (base && is_valid_time(base->time) && is_valid_time(base->steady_time))
-      times.push_back(*base);
+    if (times.size() == kMaxBaseBackupTimes) break;
+    const auto base_backup = decode_proto(entry, kBaseBackupTimeLayout, undated);
+    if (base_backup && is_valid_time(base_backup->time) && is_valid_time(base_backup->steady_time))
+      times.push_back(*base_backup);
   }
   return times;
 }

@@ -12,7 +12,7 @@ namespace truss::archive {
 /// The types of records. A block is a protobuf message, and each of its fields is one record.
 /// Format: these numbers are stored, so their meaning must never change.
 enum class Tag : std::uint32_t {
-  // In segments, which hold the changes after a full backup.
+  // In segments, which hold the changes after a base backup.
   kTime = 1,       ///< Number: when the following records were seen, in ms since 1970.
   kRevision = 2,   ///< Number, always 0: the next revision begins.
   kPut = 3,        ///< An mvccpb.KeyValue without mod_revision.
@@ -26,7 +26,7 @@ enum class Tag : std::uint32_t {
   kUnobserved = 10,
   kWitnesses = 14,  ///< Content digests of the last revisions, at the end of an encrypted segment.
   kOverlap = 15,    ///< The same digests, as the cluster reported them when a new writer resumed.
-  // In bases, which are full backups.
+  // In base backups.
   kBucket = 11,  ///< The name of the bucket that begins.
   kKey = 12,     ///< The key of the kValue record that follows in the same block.
   kValue = 13,

@@ -8,10 +8,10 @@
 #include "truss/common/field_reader.h"
 #include "truss/tool/json_writer.h"
 
-// A timeline is a gapless history of bases (full backups) and numbered segments (later changes). A
-// base has the number of the segment to read after it. read_catalog() lists each timeline and
-// reports missing segments. It reads the headers (heads) of each base and of the last segment that
-// the base leads to, which form a Span.
+// A timeline is a gapless history of base backups and numbered segments (later changes). A base
+// backup has the number of the segment to read after it. read_catalog() lists each timeline and
+// reports missing segments. It reads the headers (heads) of each base backup and of the last
+// segment that the base backup leads to, which form a Span.
 //
 // The rest of this file answers queries, such as which backups are "held": retention keeps the last
 // backup of a timeline until an operator confirms the timeline that automatically succeeded it.
@@ -37,11 +37,11 @@ void add_name(Timeline& timeline, const std::string& name) {
   const bool request = remove_suffix(stem, kRequestSuffix);
   const bool extra = unfinished || request;
   const auto id = parse_object_name(timeline.number, stem);
-  if (!id || (request && id->kind != ObjectKind::kBase)) return;
+  if (!id || (request && id->kind != ObjectKind::kBaseBackup)) return;
   if (extra) {
     timeline.extras.push_back({*id, timeline_directory(timeline.number) + "/" + name});
-  } else if (id->kind == ObjectKind::kBase) {
-    timeline.bases.push_back(id->number);
+  } else if (id->kind == ObjectKind::kBaseBackup) {
+    timeline.base_backups.push_back(id->number);
   } else if (!timeline.segments.empty() && timeline.segments.back().last + 1 == id->number) {
     ++timeline.segments.back().last;
   } else {
@@ -51,9 +51,10 @@ void add_name(Timeline& timeline, const std::string& name) {
 
 /// Some servers, such as S3's directory buckets, do not list in order.
 void sort_names(Timeline& timeline) {
-  std::ranges::sort(timeline.bases);
-  timeline.bases.erase(std::unique(timeline.bases.begin(), timeline.bases.end()),
-                       timeline.bases.end());
+  std::ranges::sort(timeline.base_backups);
+  timeline.base_backups.erase(
+      std::unique(timeline.base_backups.begin(), timeline.base_backups.end()),
+      timeline.base_backups.end());
   std::ranges::sort(timeline.segments, {}, &Timeline::Run::first);
   std::vector<Timeline::Run> merged;
   for (const Timeline::Run& run : timeline.segments) {
@@ -97,21 +98,23 @@ class CatalogReader {
       TRUSS_ASSIGN(timeline, list(number));
     }
     find_gaps(timeline);
-    for (const std::uint64_t base : timeline.bases) TRUSS_TRY(read_span(timeline, base));
+    for (const std::uint64_t base_backup : timeline.base_backups)
+      TRUSS_TRY(read_span(timeline, base_backup));
     catalog_.timelines.push_back(std::move(timeline));
     return {};
   }
 
-  /// Segments before the first base are ignored, because pruning may have removed some of them.
+  /// Segments before the first base backup are ignored, because pruning may have removed some of
+  /// them.
   void find_gaps(const Timeline& timeline) {
-    if (timeline.bases.empty()) return;
-    std::uint64_t next = timeline.bases.front();
+    if (timeline.base_backups.empty()) return;
+    std::uint64_t next = timeline.base_backups.front();
     for (const Timeline::Run& run : timeline.segments) {
       if (run.first > next) add_missing({timeline.number, next}, run.first - next);
       next = std::max(next, run.last + 1);
     }
-    if (next <= timeline.bases.back())
-      add_missing({timeline.number, next}, timeline.bases.back() - next + 1);
+    if (next <= timeline.base_backups.back())
+      add_missing({timeline.number, next}, timeline.base_backups.back() - next + 1);
   }
   void add_missing(const ObjectId& first, std::uint64_t count) {
     const std::string more =
@@ -121,16 +124,18 @@ class CatalogReader {
   }
 
   Result<> read_span(const Timeline& timeline, std::uint64_t number) {
-    TRUSS_ASSIGN(const auto base, readable_head({timeline.number, number, ObjectKind::kBase}));
-    if (!base) return {};
+    TRUSS_ASSIGN(const auto base_backup,
+                 readable_head({timeline.number, number, ObjectKind::kBaseBackup}));
+    if (!base_backup) return {};
     std::optional<Head> end;
     for (const Timeline::Run& run : timeline.segments) {
       if (run.first > number || number > run.last) continue;
       TRUSS_ASSIGN(end, last_head(timeline.number, {number, run.last}));
     }
-    Span span{*base, end && end->revision >= base->revision ? *end : *base};
+    Span span{*base_backup, end && end->revision >= base_backup->revision ? *end : *base_backup};
     // Wall times are comparable only within an epoch, a period without a clock jump.
-    if (span.end.epoch == base->epoch) span.end.time = std::max(span.end.time, base->time);
+    if (span.end.epoch == base_backup->epoch)
+      span.end.time = std::max(span.end.time, base_backup->time);
     catalog_.spans.push_back(std::move(span));
     return {};
   }
@@ -209,22 +214,28 @@ bool has_known_end(const Catalog& catalog, const Span& span) {
   });
 }
 
-/// Adds to `held` the last base of the timelines up to `timeline`. That base may be unreadable, or
-/// may not lead to the last revision that was not withdrawn. In that case, this function also adds
-/// the base before it, and the newest readable base that does lead there.
+/// Adds to `held` the last base backup of the timelines up to `timeline`. That base backup may be
+/// unreadable, or may not lead to the last revision that was not withdrawn. In that case, this
+/// function also adds the base backup before it, and the newest readable base backup that does lead
+/// there.
 void hold_last_backup(const Catalog& catalog, std::uint64_t timeline, std::vector<ObjectId>& held) {
-  std::vector<ObjectId> bases = catalog.bases();
-  std::erase_if(bases, [&](const ObjectId& id) { return id.timeline > timeline; });
-  for (auto base = bases.rbegin(); base != bases.rend(); ++base) {
-    const bool is_last = base == bases.rbegin();
-    const bool is_spare = base - bases.rbegin() == 1 && base->timeline == bases.back().timeline;
-    const Span* span = catalog.span_of(*base);
-    if (span || is_last || is_spare) held.push_back(*base);
+  std::vector<ObjectId> base_backups = catalog.base_backups();
+  std::erase_if(base_backups, [&](const ObjectId& id) { return id.timeline > timeline; });
+  for (auto base_backup = base_backups.rbegin(); base_backup != base_backups.rend();
+       ++base_backup) {
+    const bool is_last = base_backup == base_backups.rbegin();
+    const bool is_spare = base_backup - base_backups.rbegin() == 1 &&
+                          base_backup->timeline == base_backups.back().timeline;
+    const Span* span = catalog.span_of(*base_backup);
+    if (span || is_last || is_spare) held.push_back(*base_backup);
     if (!span) continue;
     const Head& end = span->end;
-    const bool withdrawn = end.withdrawn_after != 0 && span->base.revision > end.withdrawn_after;
+    const bool withdrawn =
+        end.withdrawn_after != 0 && span->base_backup.revision > end.withdrawn_after;
     const bool in_doubt = withdrawn || (is_last && !has_known_end(catalog, *span));
-    if (!in_doubt || base + 1 == bases.rend() || base[1].timeline != base->timeline) return;
+    if (!in_doubt || base_backup + 1 == base_backups.rend() ||
+        base_backup[1].timeline != base_backup->timeline)
+      return;
   }
 }
 
@@ -238,36 +249,38 @@ std::vector<Span> Catalog::longest_spans() const {
   return out;
 }
 
-std::vector<ObjectId> Catalog::bases() const {
+std::vector<ObjectId> Catalog::base_backups() const {
   std::vector<ObjectId> out;
   for (const Timeline& timeline : timelines) {
-    for (const std::uint64_t number : timeline.bases)
-      out.push_back({timeline.number, number, ObjectKind::kBase});
+    for (const std::uint64_t number : timeline.base_backups)
+      out.push_back({timeline.number, number, ObjectKind::kBaseBackup});
   }
   return out;
 }
 
-const Span* Catalog::span_of(const ObjectId& base) const {
-  const auto found =
-      std::ranges::lower_bound(spans, base, {}, [](const Span& span) { return span.base.id; });
-  return found != spans.end() && found->base.id == base ? &*found : nullptr;
+const Span* Catalog::span_of(const ObjectId& base_backup) const {
+  const auto found = std::ranges::lower_bound(spans, base_backup, {},
+                                              [](const Span& span) { return span.base_backup.id; });
+  return found != spans.end() && found->base_backup.id == base_backup ? &*found : nullptr;
 }
 
-BaseTimes Catalog::base_times() const {
-  std::map<ObjectId, BaseTime> known;
+BaseBackupTimes Catalog::base_backup_times() const {
+  std::map<ObjectId, BaseBackupTime> known;
   for (const Span& span : spans) {
-    const Head& base = span.base;
-    known.emplace(base.id, BaseTime{base.id, base.time, base.steady_time});
-    for (const BaseTime& earlier : decode_base_times(base.earlier_bases)) {
-      if (earlier.id < base.id) known.emplace(earlier.id, earlier);
+    const Head& base_backup = span.base_backup;
+    known.emplace(base_backup.id,
+                  BaseBackupTime{base_backup.id, base_backup.time, base_backup.steady_time});
+    for (const BaseBackupTime& earlier :
+         decode_base_backup_times(base_backup.earlier_base_backups)) {
+      if (earlier.id < base_backup.id) known.emplace(earlier.id, earlier);
     }
   }
-  BaseTimes out;
+  BaseBackupTimes out;
   for (const auto& entry : known) out.push_back(entry.second);
   return out;
 }
 
-std::vector<ObjectId> Catalog::held_bases() const {
+std::vector<ObjectId> Catalog::held_base_backups() const {
   std::vector<ObjectId> held;
   for (const std::uint64_t timeline : held_timelines(*this))
     hold_last_backup(*this, timeline, held);

@@ -120,12 +120,12 @@ Result<DrillResult> drill(const Archive& archive, Process& process, Logger& log,
   TRUSS_ASSIGN(const Location location, locate(*archive.store, archive.catalog, {}));
   const Span& span = location.spans.front();
   for (const Problem& problem : archive.catalog.problems) {
-    if (problem.id > span.base.id) return fail(problem.code, problem.what);
+    if (problem.id > span.base_backup.id) return fail(problem.code, problem.what);
   }
   if (const std::string alert = archive.catalog.alert(); !alert.empty())
     return fail(Code::kDataLoss, alert);
   if (const std::uint64_t newest = archive.catalog.timelines.back().number;
-      newest != span.base.id.timeline)
+      newest != span.base_backup.id.timeline)
     return fail(
         Code::kDataLoss,
         timeline_directory(newest) +
@@ -143,7 +143,7 @@ Result<DrillResult> drill(const Archive& archive, Process& process, Logger& log,
       return fail(
           Code::kDataLoss,
           "cannot verify the restored data: no HashKV value has been recorded since base backup " +
-              span.base.id.name() + "; check the log of `snapctl archive`");
+              span.base_backup.id.name() + "; check the log of `snapctl archive`");
     hash = *plan.hash;
     ScratchMember member(archive.host, process, log);
     TRUSS_TRY(member.restore(plan, revision_beyond(archive.catalog), progress));

@@ -10,7 +10,7 @@
 namespace truss::archive {
 namespace {
 
-class HistoryFilter final : public BaseVisitor, public SegmentVisitor {
+class HistoryFilter final : public BaseBackupVisitor, public SegmentVisitor {
  public:
   HistoryFilter(const HistoryOptions& options, std::uint64_t timeline, const KeyChangeSink& sink)
       : options_(options), timeline_(timeline), sink_(sink) {}
@@ -40,15 +40,15 @@ class HistoryFilter final : public BaseVisitor, public SegmentVisitor {
   bool in_keys_ = true;
 };
 
-/// Returns each gapless part of the archive, as a base (full backup) and the segments of changes
-/// after it. A part begins at its first base, or at the last base before `since`.
+/// Returns each gapless part of the archive, as a base backup and the segments of changes after it.
+/// A part begins at its first base backup, or at the last base backup before `since`.
 std::vector<Span> spans_to_read(const Catalog& catalog, const HistoryOptions& options) {
   std::vector<Span> out;
   for (const Span& span : catalog.spans) {
-    if (options.timeline != 0 && span.base.id.timeline != options.timeline) continue;
-    // After a clock jump, a base can carry an earlier time than the changes before it.
-    const bool ordered = out.empty() || out.back().base.time <= span.base.time;
-    if (options.since && span.base.time < *options.since && ordered) out.clear();
+    if (options.timeline != 0 && span.base_backup.id.timeline != options.timeline) continue;
+    // After a clock jump, a base backup can carry an earlier time than the changes before it.
+    const bool ordered = out.empty() || out.back().base_backup.time <= span.base_backup.time;
+    if (options.since && span.base_backup.time < *options.since && ordered) out.clear();
     if (out.empty() || out.back().end.id != span.end.id) out.push_back(span);
   }
   return out;
@@ -65,10 +65,10 @@ Result<> history(const Archive& archive, const HistoryOptions& options, const Ke
   for (const Problem& problem : archive.catalog.problems) archive.warn(problem.what);
   for (const Head& end : archive.catalog.withdrawals()) archive.warn(withdrawal_text(end));
   for (const Span& span : spans_to_read(archive.catalog, options)) {
-    HistoryFilter filter(options, span.base.id.timeline, sink);
-    // A base after `since` may hold changes that were made during a gap.
-    if (!options.since || span.base.time >= *options.since)
-      TRUSS_TRY(read_base(*archive.store, archive.keys, span.base.id, filter));
+    HistoryFilter filter(options, span.base_backup.id.timeline, sink);
+    // A base backup after `since` may hold changes that were made during a gap.
+    if (!options.since || span.base_backup.time >= *options.since)
+      TRUSS_TRY(read_base_backup(*archive.store, archive.keys, span.base_backup.id, filter));
     SegmentCache segments(archive.host, *archive.store, span, SegmentCache::Reading::kOnce);
     TRUSS_TRY(replay(segments, archive.keys, span, {}, filter));
   }

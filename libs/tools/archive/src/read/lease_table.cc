@@ -5,8 +5,8 @@
 #include <algorithm>
 
 // A restore first notes the lease records of the archived changes, and then adds the leases of the
-// older full backup (the base). `listed` says whether a lease existed according to the newest
-// record about it. `relisted_` says that a complete listing has superseded the base's leases.
+// older base backup. `listed` says whether a lease existed according to the newest record about it.
+// `relisted_` says that a complete listing has superseded the base backup's leases.
 namespace truss::archive {
 
 void LeaseTable::note(const schema::LeaseRecord& lease) {
@@ -20,7 +20,7 @@ void LeaseTable::note_none() {
   for (auto& entry : leases_) entry.second.listed = false;
 }
 
-void LeaseTable::add_from_base(const schema::LeaseRecord& lease) {
+void LeaseTable::add_from_base_backup(const schema::LeaseRecord& lease) {
   Lease& known = leases_[lease.id];
   if (!known.listed.has_value()) known.listed = !relisted_;
   if (known.ttl == 0) known.ttl = lease.ttl;

@@ -28,8 +28,8 @@ class LeaseTable {
   void note_gone(std::int64_t id) { leases_[id].listed = false; }
   void note_none();
   void note_named(std::int64_t id) { leases_.try_emplace(id); }
-  // The second pass calls these for the full backup's leases and for each record that it writes.
-  void add_from_base(const schema::LeaseRecord& lease);
+  // The second pass calls these for the base backup's leases and for each record that it writes.
+  void add_from_base_backup(const schema::LeaseRecord& lease);
   void track(const Event& event);
 
   struct Bucket {
@@ -46,7 +46,7 @@ class LeaseTable {
   };
   absl::flat_hash_map<std::int64_t, Lease> leases_;
   absl::flat_hash_map<std::string, std::int64_t> lease_of_key_;
-  bool relisted_ = false;  ///< A complete listing has replaced the leases of the base.
+  bool relisted_ = false;  ///< A complete listing has replaced the leases of the base backup.
 };
 
 }  // namespace truss::archive

@@ -4,10 +4,10 @@
 #include "read/problems.h"
 #include "truss/archive/catalog.h"
 
-// Finds the spans that lead to a past state. A span is a base (full backup) and the segments of
-// changes that follow it. It belongs to a timeline, which is one history of the cluster. An epoch
-// is the segments that one process wrote while its wall clock did not jump. It is identified by its
-// first segment's number, or by 0 in files of release 0.3. All lists of spans are newest first.
+// Finds the spans that lead to a past state. A span is a base backup and the segments of changes
+// that follow it. It belongs to a timeline, which is one history of the cluster. An epoch is the
+// segments that one process wrote while its wall clock did not jump. It is identified by its first
+// segment's number, or by 0 in files of release 0.3. All lists of spans are newest first.
 namespace truss::archive {
 namespace {
 
@@ -31,16 +31,17 @@ std::string state_text(const Head& head) {
 Unexpected not_held(const Catalog& catalog, const std::vector<Span>& spans, const Point& point) {
   const auto before = std::find_if(spans.begin(), spans.end(),
                                    [&](const Span& span) { return is_before(span.end, point); });
-  const auto after = std::find_if(spans.rbegin(), spans.rend(),
-                                  [&](const Span& span) { return is_after(span.base, point); });
+  const auto after = std::find_if(spans.rbegin(), spans.rend(), [&](const Span& span) {
+    return is_after(span.base_backup, point);
+  });
   std::string text = "the archive does not hold " + point_text(point);
   if (before != spans.end())
     text += "; the nearest earlier restorable state is " + state_text(before->end);
   if (after != spans.rend())
-    text += "; the nearest later restorable state is " + state_text(after->base);
+    text += "; the nearest later restorable state is " + state_text(after->base_backup);
   for (const Problem& problem : catalog.problems) {
     const bool between = (before == spans.end() || problem.id > before->end.id) &&
-                         (after == spans.rend() || problem.id < after->base.id);
+                         (after == spans.rend() || problem.id < after->base_backup.id);
     if (between) return fail(problem.code, problem.what + "; " + text);
   }
   return fail(Code::kOutOfRange, text);
@@ -80,18 +81,18 @@ Result<Location> locate_revision(const Catalog& catalog, const std::vector<Span>
                                  const Point& point) {
   std::vector<Span> holding = spans;
   std::erase_if(holding, [&](const Span& span) {
-    return is_after(span.base, point) || is_before(span.end, point);
+    return is_after(span.base_backup, point) || is_before(span.end, point);
   });
   if (holding.empty()) return not_held(catalog, spans, point);
   Location found;
   // Two timelines may hold the revision only if the newer one `adjoins` the older one there, which
   // means that it begins with the older one's last revision. `older[-1]` is its first span.
-  while (holding.front().base.id.timeline != holding.back().base.id.timeline) {
-    const std::uint64_t newest = holding.front().base.id.timeline;
-    const auto in_newest = [&](const Span& span) { return span.base.id.timeline == newest; };
+  while (holding.front().base_backup.id.timeline != holding.back().base_backup.id.timeline) {
+    const std::uint64_t newest = holding.front().base_backup.id.timeline;
+    const auto in_newest = [&](const Span& span) { return span.base_backup.id.timeline == newest; };
     const auto older = std::ranges::find_if_not(holding, in_newest);
-    if (!older[-1].base.adjoins || older[-1].base.revision != point.revision)
-      return in_two_timelines(holding.back().base, holding.front().base, point);
+    if (!older[-1].base_backup.adjoins || older[-1].base_backup.revision != point.revision)
+      return in_two_timelines(holding.back().base_backup, holding.front().base_backup, point);
     holding.erase(holding.begin(), older);
     found.warnings = {"timeline " + std::to_string(newest) + " begins with " + point_text(point) +
                       " too; using the earliest timeline that holds that revision"};
@@ -121,11 +122,11 @@ class TimeLocator {
 
   Result<Location> run() {
     for (const Span& span : catalog_.longest_spans()) {
-      if (!in_timeline(span.base.id, point_)) continue;
+      if (!in_timeline(span.base_backup.id, point_)) continue;
       // A gap also ends where a timeline begins with the last revision before the gap.
-      if (span.base.adjoins && preceding_ && !preceding_->resumed && span.base.time > time_ &&
-          preceding_->last.revision == span.base.revision)
-        preceding_->resumed = span.base.time;
+      if (span.base_backup.adjoins && preceding_ && !preceding_->resumed &&
+          span.base_backup.time > time_ && preceding_->last.revision == span.base_backup.revision)
+        preceding_->resumed = span.base_backup.time;
       TRUSS_TRY(visit_epochs(span));
     }
     if (holding_.size() > 1) return ambiguous();
@@ -155,9 +156,10 @@ class TimeLocator {
   Result<> visit_epochs(const Span& span) {
     std::optional<Time> resumed;
     for (Head last = span.end;;) {
-      const bool oldest = last.epoch <= std::max(span.base.epoch, span.base.id.number);
-      const bool has_base = last.epoch == 0 || last.epoch == span.base.epoch;
-      const Time start = has_base ? span.base.time : last.epoch_start;
+      const bool oldest =
+          last.epoch <= std::max(span.base_backup.epoch, span.base_backup.id.number);
+      const bool has_base_backup = last.epoch == 0 || last.epoch == span.base_backup.epoch;
+      const Time start = has_base_backup ? span.base_backup.time : last.epoch_start;
       if (start != Time()) visit({start, last, span.end.id, resumed});
       if (start > time_) resumed = start;
       if (oldest) return {};
@@ -168,7 +170,8 @@ class TimeLocator {
         return {};
       }
       last = *std::move(previous);
-      if (last.epoch == span.base.epoch) last.time = std::max(last.time, span.base.time);
+      if (last.epoch == span.base_backup.epoch)
+        last.time = std::max(last.time, span.base_backup.time);
     }
   }
 
@@ -198,11 +201,12 @@ class TimeLocator {
   Result<Location> select(const Epoch& epoch, std::vector<std::string> warnings) const {
     Location found{{}, std::move(warnings)};
     for (const Span& span : spans_) {
-      const Head& base = span.base;
-      const bool same_clock = epoch.last.epoch == 0 || base.epoch == epoch.last.epoch;
-      const bool earlier = same_clock ? base.time <= time_ : base.epoch < epoch.last.epoch;
-      if (span.end.id == epoch.span_end && base.id <= epoch.last.id && earlier)
-        found.spans.push_back({base, epoch.last});
+      const Head& base_backup = span.base_backup;
+      const bool same_clock = epoch.last.epoch == 0 || base_backup.epoch == epoch.last.epoch;
+      const bool earlier =
+          same_clock ? base_backup.time <= time_ : base_backup.epoch < epoch.last.epoch;
+      if (span.end.id == epoch.span_end && base_backup.id <= epoch.last.id && earlier)
+        found.spans.push_back({base_backup, epoch.last});
     }
     if (found.spans.empty()) return not_held(catalog_, spans_, point_);
     const Time::duration step(epoch.last.clock_step_ms);
@@ -231,7 +235,7 @@ class TimeLocator {
 
 Result<Location> locate(Store& store, const Catalog& catalog, const Point& point) {
   std::vector<Span> spans(catalog.spans.rbegin(), catalog.spans.rend());
-  std::erase_if(spans, [&](const Span& span) { return !in_timeline(span.base.id, point); });
+  std::erase_if(spans, [&](const Span& span) { return !in_timeline(span.base_backup.id, point); });
   if (spans.empty() && !catalog.problems.empty())
     return fail(catalog.problems.front().code, catalog.problems.front().what);
   if (spans.empty()) {

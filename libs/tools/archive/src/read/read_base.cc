@@ -21,7 +21,7 @@ struct BlockBatch {
   }
 };
 
-Result<> show_pairs(ByteView block, BaseVisitor& visitor) {
+Result<> show_pairs(ByteView block, BaseBackupVisitor& visitor) {
   FieldReader in(block);
   for (ByteView key; in.next();) {
     const auto tag = static_cast<Tag>(in.field());
@@ -35,8 +35,9 @@ Result<> show_pairs(ByteView block, BaseVisitor& visitor) {
 
 }  // namespace
 
-/// Passes a full backup to `visitor` in batches, while another thread reads the next batch.
-Result<> read_base(Store& store, const Keys& keys, const ObjectId& id, BaseVisitor& visitor) {
+/// Passes a base backup to `visitor` in batches, while another thread reads the next batch.
+Result<> read_base_backup(Store& store, const Keys& keys, const ObjectId& id,
+                          BaseBackupVisitor& visitor) {
   TRUSS_ASSIGN(ObjectReader reader, ObjectReader::open(store, id));
   BlockBatch present, next;
   Result<> filled = next.fill(reader, keys);

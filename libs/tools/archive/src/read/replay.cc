@@ -5,9 +5,9 @@
 namespace truss::archive {
 namespace {
 
-/// Reads the segments (files of changes) that follow a base (full backup), up to `point`, which is
-/// a time, a revision or the end. Times are comparable only within an epoch, the segments that one
-/// process wrote without a clock jump. A head's `epoch` is the number of the first such segment.
+/// Reads the segments (files of changes) that follow a base backup, up to `point`, which is a time,
+/// a revision or the end. Times are comparable only within an epoch, the segments that one process
+/// wrote without a clock jump. A head's `epoch` is the number of the first such segment.
 class Replay {
  public:
   Replay(Store& store, const Keys& keys, const Span& span, const Point& point,
@@ -17,11 +17,11 @@ class Replay {
         span_(span),
         point_(point),
         visitor_(visitor),
-        before_(span.base),
-        reached_{span.base.revision, span.base.time} {}
+        before_(span.base_backup),
+        reached_{span.base_backup.revision, span.base_backup.time} {}
 
   Result<Replayed> run() {
-    for (ObjectId id{span_.base.id.timeline, span_.base.id.number};
+    for (ObjectId id{span_.base_backup.id.timeline, span_.base_backup.id.number};
          id <= span_.end.id && !is_done(); ++id.number) {
       const std::int64_t intact = reached_.revision;
       auto read = read_segment(id);
@@ -130,14 +130,14 @@ class Replay {
     event_.revision = {event_.revision.main + 1, 0};
     witnesses_.clear();
     passed_ = point_.revision > 0 && event_.revision.main > point_.revision;
-    if (!passed_ && event_.revision.main > span_.base.revision)
+    if (!passed_ && event_.revision.main > span_.base_backup.revision)
       reached_ = {event_.revision.main, event_.seen};
   }
 
   Result<> read_event(bool deleted, ByteView bytes) {
     if (event_.revision.main == before_.revision_before)
       return fail(Code::kCorruption, "the file contains a change without a revision number");
-    if (event_.revision.main <= span_.base.revision) return {};
+    if (event_.revision.main <= span_.base_backup.revision) return {};
     event_.deleted = deleted;
     event_.kv = {.key = bytes};
     if (!deleted) {
@@ -170,10 +170,11 @@ Result<> check_link(const Head& before, ByteView digest_before, const ObjectRead
   const Head& head = reader.head();
   if (head.timeline_uid != before.timeline_uid)
     return reader.corrupt("the file belongs to a different archive than " + before.id.name());
-  if (head.id.kind == ObjectKind::kBase) return {};
-  // A segment must leave no gap after a base, and must link to the segment directly before it.
+  if (head.id.kind == ObjectKind::kBaseBackup) return {};
+  // A segment must leave no gap after a base backup, and must link to the segment directly before
+  // it.
   const bool follows =
-      before.id.kind == ObjectKind::kBase
+      before.id.kind == ObjectKind::kBaseBackup
           ? head.revision_before <= before.revision
           : head.id.number != before.id.number + 1 ||
                 (head.previous == digest_before && head.revision_before == before.revision);

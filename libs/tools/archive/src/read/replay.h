@@ -7,7 +7,7 @@
 #include "truss/archive/catalog.h"
 #include "truss/schema/revision.h"
 
-// Reads bases (full backups) and segments (files of later changes). A Span is a base and its
+// Reads base backups and segments (files of later changes). A Span is a base backup and its
 // segments. An epoch is a series of segments during which the wall clock did not jump.
 namespace truss::archive {
 
@@ -23,7 +23,7 @@ struct Event {
 class SegmentVisitor {
  public:
   virtual ~SegmentVisitor() = default;
-  /// Receives each event above the base's revision.
+  /// Receives each event above the base backup's revision.
   virtual Result<> on_event(const Event& event) = 0;
   /// Receives each record about leases, members and hashes, and each record of an unknown type.
   virtual Result<> on_note(Tag /*tag*/, FieldReader& /*record*/) { return {}; }
@@ -33,7 +33,8 @@ class SegmentVisitor {
 /// The state at which a replay stopped.
 struct Replayed {
   std::int64_t revision = 0;
-  Time seen{};  ///< When the archiver saw the revision. For the base's revision, the base's time.
+  Time seen{};  ///< When the archiver saw the revision. For the base backup's revision, the base
+                ///< backup's time.
   /// Why the cluster may have had a later state at the requested time.
   std::string time_warning{};
 };
@@ -44,17 +45,18 @@ struct Replayed {
 Result<Replayed> replay(Store& store, const Keys& keys, const Span& span, const Point& point,
                         SegmentVisitor& visitor);
 
-/// Receives the pairs of a base in the order of a bolt file. The views are valid only during a
-/// call.
-class BaseVisitor {
+/// Receives the pairs of a base backup in the order of a bolt file. The views are valid only during
+/// a call.
+class BaseBackupVisitor {
  public:
-  virtual ~BaseVisitor() = default;
+  virtual ~BaseBackupVisitor() = default;
   virtual Result<> on_bucket(ByteView name) = 0;
   virtual Result<> on_pair(ByteView key, ByteView value) = 0;
 };
-/// Passes a base to `visitor` while another thread reads ahead.
+/// Passes a base backup to `visitor` while another thread reads ahead.
 /// *Errors:* those of ObjectReader and of `visitor`.
-Result<> read_base(Store& store, const Keys& keys, const ObjectId& id, BaseVisitor& visitor);
+Result<> read_base_backup(Store& store, const Keys& keys, const ObjectId& id,
+                          BaseBackupVisitor& visitor);
 
 /// Decodes a pair of the bucket `key`. *Errors:* kCorruption.
 Result<Event> event_of_pair(ByteView key, ByteView value);

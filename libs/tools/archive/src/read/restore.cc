@@ -5,7 +5,7 @@
 #include "read/restore_plan.h"
 #include "truss/tool/unfinished.h"
 
-// A restore combines a base (full backup) with segments (files of later changes) in two passes.
+// A restore combines a base backup with segments (files of later changes) in two passes.
 // with_restore_plan() reads the segments and builds a RestorePlan, whose `moment` is the selected
 // state. write_db() then writes the database, around which snaptool::restore() creates each
 // member's data directory.
@@ -15,9 +15,9 @@ namespace {
 /// Adds the state's identity to the cluster token, from which the member and cluster IDs derive.
 snaptool::RestoreOptions tied_to_state(snaptool::RestoreOptions member, const RestorePlan& plan,
                                        const DbShape& shape) {
-  const Head& base = plan.span.base;
+  const Head& base_backup = plan.span.base_backup;
   member.initial_cluster_token +=
-      "/" + to_hex(base.timeline_uid) + "/" + std::to_string(base.id.number) + "/" +
+      "/" + to_hex(base_backup.timeline_uid) + "/" + std::to_string(base_backup.id.number) + "/" +
       std::to_string(plan.moment.revision) + "/" + std::to_string(plan.lease_notes) + "/" +
       std::to_string(shape.compact_at);
   member.bump_revision = 0;  // write_db() has already bumped the revision.

@@ -8,30 +8,31 @@
 namespace truss::archive {
 namespace {
 
-/// The first pass of a restore. It reads the segments (files of changes) after a base (full
-/// backup), and notes each key's last change, the leases, the members and the last usable HashKV.
+/// The first pass of a restore. It reads the segments (files of changes) after a base backup, and
+/// notes each key's last change, the leases, the members and the last usable HashKV.
 class PlanBuilder final : public SegmentVisitor {
  public:
   PlanBuilder(RestorePlan& plan, std::int64_t compact_at) : plan_(plan), compact_at_(compact_at) {}
 
   Result<> run(const Point& point) {
-    const Head& base = plan_.span.base;
+    const Head& base_backup = plan_.span.base_backup;
     TRUSS_ASSIGN(const Replayed reached,
                  replay(plan_.segments, plan_.archive.keys, plan_.span, point, *this));
-    plan_.moment = {base.id.timeline, reached.revision, reached.seen, members_};
+    plan_.moment = {base_backup.id.timeline, reached.revision, reached.seen, members_};
     for (const ClusterHash& hash : hashes_) {
-      const bool in_reach = base.revision <= hash.revision && hash.revision <= reached.revision;
-      if (in_reach && hash.compact_revision >= base.compact_revision) plan_.hash = hash;
+      const bool in_reach =
+          base_backup.revision <= hash.revision && hash.revision <= reached.revision;
+      if (in_reach && hash.compact_revision >= base_backup.compact_revision) plan_.hash = hash;
     }
     if (!reached.time_warning.empty()) plan_.archive.warn(reached.time_warning);
     if (access_changed_)
-      plan_.archive.warn("users or roles changed after the base backup of " + time_text(base.time) +
-                         "; those changes are not restored");
+      plan_.archive.warn("users or roles changed after the base backup of " +
+                         time_text(base_backup.time) + "; those changes are not restored");
     return {};
   }
 
   void on_segment(const Head& head) override {
-    access_changed_ = head.access != plan_.span.base.access;
+    access_changed_ = head.access != plan_.span.base_backup.access;
   }
 
   Result<> on_event(const Event& event) override {
@@ -71,9 +72,10 @@ class PlanBuilder final : public SegmentVisitor {
 /// successor of the archived one.
 void warn_of_unconfirmed(const Archive& archive, std::uint64_t timeline) {
   std::map<std::uint64_t, const Span*> held;
-  for (const ObjectId& base : archive.catalog.held_bases()) {
-    const Span* span = archive.catalog.span_of(base);
-    if (base.timeline < timeline && !held[base.timeline]) held[base.timeline] = span;
+  for (const ObjectId& base_backup : archive.catalog.held_base_backups()) {
+    const Span* span = archive.catalog.span_of(base_backup);
+    if (base_backup.timeline < timeline && !held[base_backup.timeline])
+      held[base_backup.timeline] = span;
   }
   for (const auto& [number, span] : held) {
     archive.warn("this state is from timeline " + std::to_string(timeline) +
@@ -86,11 +88,11 @@ void warn_of_unconfirmed(const Archive& archive, std::uint64_t timeline) {
   }
 }
 
-/// Fails if the archiver withdrew the selected revision because it may mix two histories. A base is
-/// a copy of one database, so it stays valid even if its revision was withdrawn.
+/// Fails if the archiver withdrew the selected revision because it may mix two histories. A base
+/// backup is a copy of one database, so it stays valid even if its revision was withdrawn.
 Result<> check_not_withdrawn(const RestorePlan& plan) {
   for (const Head& end : plan.archive.catalog.withdrawals()) {
-    const std::int64_t last_valid = std::max(end.withdrawn_after, plan.span.base.revision);
+    const std::int64_t last_valid = std::max(end.withdrawn_after, plan.span.base_backup.revision);
     if (end.id.timeline != plan.moment.timeline || plan.moment.revision <= last_valid) continue;
     return fail(Code::kDataLoss, withdrawal_text(end) +
                                      "; the nearest earlier restorable state is revision " +
@@ -109,7 +111,7 @@ void warn_of_catalog(const Archive& archive, const Location& location, const Poi
   }
   if (point.timeline != 0) return;
   for (const Head& end : archive.catalog.withdrawals()) archive.warn(withdrawal_text(end));
-  warn_of_unconfirmed(archive, location.spans.front().base.id.timeline);
+  warn_of_unconfirmed(archive, location.spans.front().base_backup.id.timeline);
   if (point.time || point.revision != 0) return;
   if (const std::string alert = archive.catalog.alert(); !alert.empty()) archive.warn(alert);
   const Head& end = location.spans.front().end;
@@ -141,8 +143,8 @@ Result<> with_restore_plan(const Archive& archive, const Point& point, std::int6
   warn_of_catalog(archive, location, point);
   const std::vector<Span>& spans = location.spans;
   for (auto span = spans.begin();;) {
-    // An older base helps only if the corruption is in the base, because it needs the same
-    // segments.
+    // An older base backup helps only if the corruption is in the base backup, because it needs the
+    // same segments.
     bool segments_intact = false;
     auto used = with_restore_plan(archive, *span, point, compact_at, [&](RestorePlan& plan) {
       segments_intact = true;

@@ -8,8 +8,8 @@
 
 namespace truss::archive {
 
-/// A restore combines a base (full backup) with the segments of later changes. The first pass over
-/// the segments builds this plan, so that the second pass can write the database sequentially.
+/// A restore combines a base backup with the segments of later changes. The first pass over the
+/// segments builds this plan, so that the second pass can write the database sequentially.
 struct RestorePlan {
   const Archive& archive;
   const Span& span;
@@ -28,11 +28,12 @@ struct RestorePlan {
 /// A value for `compact_at` that drops all history.
 inline constexpr std::int64_t kCompactAll = INT64_MAX;
 
-/// Calls `use` with the plan for `point`. If the base turns out to be corrupt, calls `use` again
-/// with the previous base. \param compact_at  history up to this revision is not needed
+/// Calls `use` with the plan for `point`. If the base backup turns out to be corrupt, calls `use`
+/// again with the previous base backup. \param compact_at  history up to this revision is not
+/// needed
 Result<> with_restore_plan(const Archive& archive, const Point& point, std::int64_t compact_at,
                            const std::function<Result<>(RestorePlan&)>& use);
-/// Calls `use` with the plan that reaches `point` from the base of `span`.
+/// Calls `use` with the plan that reaches `point` from the base backup of `span`.
 Result<> with_restore_plan(const Archive& archive, const Span& span, const Point& point,
                            std::int64_t compact_at,
                            const std::function<Result<>(RestorePlan&)>& use);
@@ -53,7 +54,7 @@ struct DbShape {
 /// file's content is on disk, but its directory entry is not.
 Result<> write_db(RestorePlan& plan, const DbShape& shape, const std::string& path,
                   const snaptool::Progress& progress);
-/// Reads the base and sets the plan's key count, without writing a database.
+/// Reads the base backup and sets the plan's key count, without writing a database.
 Result<> count_keys(RestorePlan& plan);
 
 /// Returns the revision at which a restored cluster continues by default: a multiple of one billion

@@ -7,7 +7,7 @@
 
 namespace truss::archive {
 
-/// Speeds up reading the segments (files of changes) after one full backup from a remote store. It
+/// Speeds up reading the segments (files of changes) after one base backup from a remote store. It
 /// downloads several in parallel, and keeps them in a scratch file so that each is downloaded once.
 /// `host` and `store` are borrowed. *Thread:* one.
 class SegmentCache final : public Store {

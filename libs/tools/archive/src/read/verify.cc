@@ -21,8 +21,8 @@ class Verifier {
       for (std::uint64_t n = run.first; n <= run.last; ++n)
         TRUSS_TRY(check(ObjectId{timeline.number, n}));
     }
-    for (const std::uint64_t n : timeline.bases)
-      TRUSS_TRY(check(ObjectId{timeline.number, n, ObjectKind::kBase}));
+    for (const std::uint64_t n : timeline.base_backups)
+      TRUSS_TRY(check(ObjectId{timeline.number, n, ObjectKind::kBaseBackup}));
     return {};
   }
 

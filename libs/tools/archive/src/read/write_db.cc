@@ -8,8 +8,8 @@
 #include "truss/cluster/member_json.h"
 #include "truss/schema/buckets.h"
 
-// Merges a base (full backup) and its segments (later changes) into a bolt file. DbWriter copies
-// the base's buckets in order. At the end of the bucket `key`, it appends the revisions from the
+// Merges a base backup and its segments (later changes) into a bolt file. DbWriter copies the base
+// backup's buckets in order. At the end of the bucket `key`, it appends the revisions from the
 // segments. The buckets `lease` and `meta` sort after `key`, so they can be adjusted to those
 // revisions. `plan.moment` is the state being restored, and a drill is a test restore.
 namespace truss::archive {
@@ -20,8 +20,8 @@ using schema::BucketId;
 constexpr std::int64_t kDrillTtlSeconds = 86400;
 constexpr std::uint64_t kWriteBackBytes = 8 << 20;
 
-/// Counts the live keys of a base. It stores a 64-bit hash of each key, not the key.
-class KeyCounter final : public BaseVisitor {
+/// Counts the live keys of a base backup. It stores a 64-bit hash of each key, not the key.
+class KeyCounter final : public BaseBackupVisitor {
  public:
   Result<> on_bucket(ByteView name) override {
     in_keys_ = name == schema::bucket_name(BucketId::kKey);
@@ -65,10 +65,12 @@ class KeyCounter final : public BaseVisitor {
 };
 
 /// Checks that each change follows from the key's previous one. Segments from a different history
-/// or key space than the base break this chain.
+/// or key space than the base backup break this chain.
 class VersionChecker {
  public:
-  void add_from_base(const Event& event) { keys_[map_key(event.kv.key)] = state_after(event); }
+  void add_from_base_backup(const Event& event) {
+    keys_[map_key(event.kv.key)] = state_after(event);
+  }
   Result<> check(const Event& event) {
     KeyState& known = keys_[map_key(event.kv.key)];
     const KeyState before = std::exchange(known, state_after(event));
@@ -97,7 +99,7 @@ class VersionChecker {
 
 /// The bucket `key` is streamed. The other buckets are small, so each is collected, edited and
 /// then written.
-class DbWriter final : public BaseVisitor, public SegmentVisitor {
+class DbWriter final : public BaseBackupVisitor, public SegmentVisitor {
  public:
   DbWriter(RestorePlan& plan, const DbShape& shape, File& file, const std::string& path,
            const snaptool::Progress& progress)
@@ -110,12 +112,13 @@ class DbWriter final : public BaseVisitor, public SegmentVisitor {
         builder_(file, path, {.fill = 1.0, .store_freelist = true, .copy = true}) {}
 
   Result<> write() {
-    TRUSS_TRY(read_base(*plan_.archive.store, plan_.archive.keys, plan_.span.base.id, *this));
+    TRUSS_TRY(read_base_backup(*plan_.archive.store, plan_.archive.keys, plan_.span.base_backup.id,
+                               *this));
     TRUSS_TRY(end_bucket());
     if (essential_buckets_ != 3)
       return fail(
           Code::kCorruption,
-          plan_.span.base.id.name() +
+          plan_.span.base_backup.id.name() +
               " is not a complete etcd database: the bucket `key`, `lease` or `meta` is missing");
     TRUSS_TRY(builder_.finish());
     keys_.finish(plan_);
@@ -138,7 +141,7 @@ class DbWriter final : public BaseVisitor, public SegmentVisitor {
     TRUSS_TRY(advance(event));
     keys_.add(event);
     if (shape_.for_drill && plan_.last_change.contains(map_key(event.kv.key)))
-      versions_.add_from_base(event);
+      versions_.add_from_base_backup(event);
     return keep(event) ? builder_.put(key, value) : Result<>();
   }
 
@@ -173,7 +176,7 @@ class DbWriter final : public BaseVisitor, public SegmentVisitor {
     read_bytes_ += event.kv.key.size() + event.kv.value.size();
     if (read_bytes_ < next_report_) return {};
     next_report_ = read_bytes_ + kWriteBackBytes;
-    if (progress_) progress_(read_bytes_, plan_.span.base.db_bytes + plan_.changed_bytes);
+    if (progress_) progress_(read_bytes_, plan_.span.base_backup.db_bytes + plan_.changed_bytes);
     return file_.begin_write_back(0, builder_.bytes_written());
   }
 
@@ -184,7 +187,7 @@ class DbWriter final : public BaseVisitor, public SegmentVisitor {
     if (in(BucketId::kKey)) TRUSS_TRY(append_revisions());
     if (in(BucketId::kLease)) TRUSS_TRY(settle_leases());
     if (in(BucketId::kMembers) && plan_.moment.members.empty()) name_members();
-    if (in(BucketId::kMeta) && shape_.compact_at > plan_.span.base.compact_revision) {
+    if (in(BucketId::kMeta) && shape_.compact_at > plan_.span.base_backup.compact_revision) {
       pairs_[std::string(schema::kScheduledCompactKey)] =
           schema::RevisionKey({shape_.compact_at, 0}).view();
     }
@@ -220,7 +223,7 @@ class DbWriter final : public BaseVisitor, public SegmentVisitor {
   Result<> settle_leases() {
     for (const auto& pair : pairs_) {
       TRUSS_ASSIGN(const schema::LeaseRecord lease, schema::decode_lease(pair.second));
-      leases_.add_from_base(lease);
+      leases_.add_from_base_backup(lease);
     }
     LeaseTable::Bucket settled = leases_.bucket(shape_.for_drill ? kDrillTtlSeconds : 0);
     pairs_ = std::move(settled.pairs);
@@ -242,7 +245,8 @@ class DbWriter final : public BaseVisitor, public SegmentVisitor {
   bolt::Builder builder_;
   std::string bucket_;
   std::map<std::string, std::string> pairs_;
-  int essential_buckets_ = 0;  ///< How many of `key`, `lease` and `meta` the base has had so far.
+  int essential_buckets_ =
+      0;  ///< How many of `key`, `lease` and `meta` the base backup has had so far.
   std::string buffer_;
   std::uint64_t read_bytes_ = 0;
   std::uint64_t next_report_ = 0;
@@ -252,7 +256,8 @@ class DbWriter final : public BaseVisitor, public SegmentVisitor {
 
 Result<> count_keys(RestorePlan& plan) {
   KeyCounter keys;
-  TRUSS_TRY(read_base(*plan.archive.store, plan.archive.keys, plan.span.base.id, keys));
+  TRUSS_TRY(
+      read_base_backup(*plan.archive.store, plan.archive.keys, plan.span.base_backup.id, keys));
   keys.finish(plan);
   return {};
 }

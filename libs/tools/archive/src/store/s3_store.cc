@@ -106,7 +106,7 @@ class S3Store final : public Store {
     if (conditions_ == Conditions::kRejected) return bucket_->send(call);
     auto response = bucket_->send(conditional(call));
     // A server can honor conditions on PUT and still reject them on a multipart upload, which is
-    // then sent without one. Only full backups are that large, and keeping out a second archiver
+    // then sent without one. Only base backups are that large, and keeping out a second archiver
     // does not depend on them.
     const bool required = conditions_ == Conditions::kHonored && call.request.method == "PUT";
     if (response || required || !may_reject_condition(response.error())) return response;

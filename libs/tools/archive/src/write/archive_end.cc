@@ -6,7 +6,7 @@
 
 // The archive's end is its last readable segment (file of changes), which becomes the appender's
 // tip. A "defect" is a property of the archive, such as a corrupt segment or a changed key, that
-// forces a new timeline, which is a new history with its own base (full backup).
+// forces a new timeline, which is a new history with its own base backup.
 namespace truss::archive {
 
 Result<> ArchiveEnd::read() {
@@ -14,7 +14,7 @@ Result<> ArchiveEnd::read() {
   TRUSS_ASSIGN(catalog, context_.read_catalog());
   // A directory that holds only unfinished files is left from a timeline that never began.
   while (!catalog.timelines.empty() && catalog.timelines.back().segments.empty() &&
-         catalog.timelines.back().bases.empty())
+         catalog.timelines.back().base_backups.empty())
     catalog.timelines.pop_back();
   for (const Problem& problem : catalog.problems) {
     if (!problem.in_cold_storage()) context_.warn(problem.what);
@@ -27,7 +27,7 @@ Result<> ArchiveEnd::read() {
     defect = "the destination was emptied: " + before->head.id.name() + " is missing";
   TRUSS_TRY(check_encryption(last                    ? *last
                              : catalog.spans.empty() ? Head{}
-                                                     : catalog.spans.back().base));
+                                                     : catalog.spans.back().base_backup));
   if (catalog.timelines.empty()) return {};
   TRUSS_TRY(find_defect());
   if (!last) return {};
@@ -58,9 +58,10 @@ Result<> ArchiveEnd::find_defect() {
   if (last && last->key_id != context_.options.key.id()) defect = "the encryption key has changed";
   if (last && last->writer_state == WriterState::kClosed)
     defect = "the previous timeline was closed";
-  // An adjoining timeline begins at the previous one's last revision. A base that is taken later
-  // would leave its first revisions unrestorable.
-  if (last && last->adjoins && timeline.bases.empty()) defect = "the previous timeline had no base";
+  // An adjoining timeline begins at the previous one's last revision. A base backup that is taken
+  // later would leave its first revisions unrestorable.
+  if (last && last->adjoins && timeline.base_backups.empty())
+    defect = "the previous timeline had no base";
   if (timeline.segments.empty()) defect = timeline_directory(timeline.number) + " has no segment";
   const ObjectId end{timeline.number,
                      timeline.segments.empty() ? 0 : timeline.segments.back().last};

@@ -12,10 +12,10 @@
 #include "write/schedule.h"
 #include "write/succession.h"
 
-// The archiver's main loop. A timeline is a gapless history of bases (full backups) and segments
-// (later changes). The archive's end, or tip, is its last segment. The "writer" is the one archiver
-// that stores segments. Each round finds the end, chooses an endpoint, and then does one of four
-// things: continue the timeline, begin a new one, stand by, or reject the cluster.
+// The archiver's main loop. A timeline is a gapless history of base backups and segments (later
+// changes). The archive's end, or tip, is its last segment. The "writer" is the one archiver that
+// stores segments. Each round finds the end, chooses an endpoint, and then does one of four things:
+// continue the timeline, begin a new one, stand by, or reject the cluster.
 //
 // A connection has a `stream` if its cluster continues the end. Otherwise `obstacle` says why not,
 // and the connection has `diverged` if its cluster contradicts the end.
@@ -239,10 +239,11 @@ class Archiver {
       return stand_by(connection);
     if (!connection.stream) return begin_timeline(connection);
     if (!appender_.is_writer()) {
-      const bool has_base =
+      const bool has_base_backup =
           !end_.catalog.spans.empty() && end_.catalog.spans.back().end.id == tip->head.id;
-      state_.bases.reset(has_base ? std::optional(end_.catalog.spans.back().base) : std::nullopt,
-                         end_.catalog.base_times());
+      state_.base_backups.reset(
+          has_base_backup ? std::optional(end_.catalog.spans.back().base_backup) : std::nullopt,
+          end_.catalog.base_backup_times());
     }
     // A hash soon after each reconnect lets a drill check the revisions on both sides of it.
     state_.next_hash = std::min(state_.next_hash, context_.now() + 2 * options_.every);
@@ -251,7 +252,7 @@ class Archiver {
   }
 
   Result<> stand_by(Connection& connection) {
-    state_.bases.reset(std::nullopt, {});
+    state_.base_backups.reset(std::nullopt, {});
     connection.stream.reset();
     if (connection.diverged) {
       TRUSS_ASSIGN(const auto snapshot, SnapshotDownload::run(context_, *connection.source));
@@ -269,7 +270,7 @@ class Archiver {
   }
 
   /// Downloads a snapshot, checks that the cluster belongs to this archive, closes the old
-  /// timeline, and follows the cluster with that snapshot as the first base.
+  /// timeline, and follows the cluster with that snapshot as the first base backup.
   Result<> begin_timeline(Connection& connection) {
     Source& source = *connection.source;
     const MonoTime asked = context_.now();
@@ -278,12 +279,12 @@ class Archiver {
     TRUSS_TRY(snapshot->check_key_space(source));
     TRUSS_TRY(succession_.admit(connection, *snapshot));
     TRUSS_TRY(source.check_serves_polls());
-    const bool surplus = succession_.base_is_surplus();
+    const bool surplus = succession_.base_backup_is_surplus();
     TRUSS_ASSIGN(const bool snapshot_usable, succession_.open_stream(connection, *snapshot));
     TRUSS_TRY(succession_.close_timeline(connection.obstacle));
     committed_ = true;
     end_.defect.clear();
-    state_.bases.reset(std::nullopt, end_.catalog.base_times());
+    state_.base_backups.reset(std::nullopt, end_.catalog.base_backup_times());
     context_.monitor.count(&Monitor::Counters::timelines);
     Follower follower(context_, state_, source, *connection.stream);
     if (snapshot_usable) {

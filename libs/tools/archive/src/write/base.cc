@@ -10,10 +10,10 @@
 namespace truss::archive {
 namespace {
 
-/// Encodes a database as a base (full backup), without the revisions after the header's revision.
-class BaseWriter {
+/// Encodes a database as a base backup, without the revisions after the header's revision.
+class BaseBackupWriter {
  public:
-  BaseWriter(Upload& upload, bolt::Tx& tx, const std::function<bool()>& stop)
+  BaseBackupWriter(Upload& upload, bolt::Tx& tx, const std::function<bool()>& stop)
       : upload_(upload), tx_(tx), stop_(stop), limit_(tx) {}
 
   Result<std::uint64_t> write(const Head& head, const Key& key) {
@@ -81,13 +81,13 @@ class BaseWriter {
 
 }  // namespace
 
-Result<std::uint64_t> store_base(Store& store, bolt::DB& db, const Head& head, const Key& key,
-                                 const std::function<bool()>& stop,
-                                 const std::function<Result<>()>& before_commit) {
+Result<std::uint64_t> store_base_backup(Store& store, bolt::DB& db, const Head& head,
+                                        const Key& key, const std::function<bool()>& stop,
+                                        const std::function<Result<>()>& before_commit) {
   TRUSS_ASSIGN(bolt::Tx tx, db.begin_read());
   TRUSS_ASSIGN(const auto upload, store.create(head.id.name()));
   upload->expect_size(tx.size_bytes());
-  TRUSS_ASSIGN(const std::uint64_t size, BaseWriter(*upload, tx, stop).write(head, key));
+  TRUSS_ASSIGN(const std::uint64_t size, BaseBackupWriter(*upload, tx, stop).write(head, key));
   if (before_commit) TRUSS_TRY(before_commit());
   TRUSS_TRY(upload->commit());
   return size;

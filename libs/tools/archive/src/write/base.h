@@ -7,13 +7,13 @@
 
 namespace truss::archive {
 
-/// Stores the pairs of `db` as a base, except the changes after `head.revision`.
-/// Returns: the base's size in bytes.
+/// Stores the pairs of `db` as a base backup, except the changes after `head.revision`.
+/// Returns: the base backup's size in bytes.
 /// \param before_commit  called last; an error from it discards the upload
 /// *Errors:* kCorruption if `db` is corrupt; kCanceled once `stop` returns true; the store's
 /// errors.
-Result<std::uint64_t> store_base(Store& store, bolt::DB& db, const Head& head, const Key& key,
-                                 const std::function<bool()>& stop,
-                                 const std::function<Result<>()>& before_commit = {});
+Result<std::uint64_t> store_base_backup(Store& store, bolt::DB& db, const Head& head,
+                                        const Key& key, const std::function<bool()>& stop,
+                                        const std::function<Result<>()>& before_commit = {});
 
 }  // namespace truss::archive

@@ -2,7 +2,7 @@
 
 #include "write/schedule.h"
 
-// A base (full backup) goes through these states:
+// A base backup goes through these states:
 // 1. `download_` is set while the snapshot is being downloaded.
 // 2. `snapshot_` holds the complete snapshot, and a hash of the cluster is requested.
 // 3. When the stored segments (files of changes) have reached the revisions of both, on_stored()
@@ -22,26 +22,28 @@ constexpr int kLongestRestPeriods = 12;
 
 }  // namespace
 
-void BaseFetch::use_snapshot(std::unique_ptr<Snapshot> snapshot, std::string reason, bool surplus) {
+void BaseBackupFetch::use_snapshot(std::unique_ptr<Snapshot> snapshot, std::string reason,
+                                   bool surplus) {
   prepare_head(writer_.head(), writer_.head().id.number, std::move(reason));
   head_.surplus = surplus;
   head_.adjoins = writer_.head().adjoins;
   accept(std::move(snapshot));
 }
 
-void BaseFetch::on_stored() {
+void BaseBackupFetch::on_stored() {
   if (download_ || hash_call_ || (audit_ && !snapshot_)) return;
   const Head& end = writer_.last();
   if (snapshot_) {
-    // A base may omit its snapshot's newest revisions, but has the snapshot's time. The segments
-    // must therefore reach the snapshot's revision.
+    // A base backup may omit its snapshot's newest revisions, but has the snapshot's time. The
+    // segments must therefore reach the snapshot's revision.
     if (end.id.number >= head_.id.number &&
         end.revision >= std::max(snapshot_->revision(), hashed_revision_))
-      state_.bases.upload(std::move(snapshot_), head_, end);
-  } else if (std::string reason = state_.bases.reason_for_base(end); !reason.empty()) {
+      state_.base_backups.upload(std::move(snapshot_), head_, end);
+  } else if (std::string reason = state_.base_backups.reason_for_base_backup(end);
+             !reason.empty()) {
     prepare_head(end, end.id.number + 1, std::move(reason));
     auto download = SnapshotDownload::begin(context_, source_);
-    if (!download) return state_.bases.failed(download.error());
+    if (!download) return state_.base_backups.failed(download.error());
     download_ = *std::move(download);
   } else if (context_.now() >= state_.next_hash) {
     request_hash(true);
@@ -51,24 +53,24 @@ void BaseFetch::on_stored() {
   }
 }
 
-void BaseFetch::on_probed() {
-  state_.bases.check_if_due(writer_.last().id);
+void BaseBackupFetch::on_probed() {
+  state_.base_backups.check_if_due(writer_.last().id);
   if (download_ || snapshot_ || hash_call_ || audit_ || context_.now() < next_renewal_) return;
   if (anchor_is_stale()) request_hash(false);
 }
 
-void BaseFetch::before_stop(Duration timeout) {
+void BaseBackupFetch::before_stop(Duration timeout) {
   if (!anchor_is_stale()) return;
   request_hash(false);
   hash_call_->wait(timeout);
   (void)take_hash();  // Without a new hash, the next archiver begins a new timeline.
 }
 
-/// Processes responses. Returns true if a base or a hash now waits for the next segment.
-Result<bool> BaseFetch::step() {
+/// Processes responses. Returns true if a base backup or a hash now waits for the next segment.
+Result<bool> BaseBackupFetch::step() {
   if (const auto continued = download_ ? continue_download() : Result<>(); !continued) {
     download_.reset();
-    state_.bases.failed(continued.error());
+    state_.base_backups.failed(continued.error());
     // Reconnecting moves on to the next endpoint, and verifies the history again.
     const bool has_alternative = context_.options.from.address.find(',') != std::string::npos;
     if (has_alternative || continued.error().code == Code::kInvalidArgument)
@@ -92,9 +94,9 @@ Result<bool> BaseFetch::step() {
   return received || snapshot_ != nullptr;
 }
 
-void BaseFetch::prepare_head(const Head& end, std::uint64_t number, std::string reason) {
+void BaseBackupFetch::prepare_head(const Head& end, std::uint64_t number, std::string reason) {
   context_.log("taking a base backup: " + reason);
-  head_ = {.id = {end.id.timeline, number, ObjectKind::kBase},
+  head_ = {.id = {end.id.timeline, number, ObjectKind::kBaseBackup},
            .timeline_uid = end.timeline_uid,
            .cluster_id = end.cluster_id,
            .revision = end.revision,
@@ -103,7 +105,7 @@ void BaseFetch::prepare_head(const Head& end, std::uint64_t number, std::string 
            .reason = std::move(reason)};
 }
 
-Result<> BaseFetch::continue_download() {
+Result<> BaseBackupFetch::continue_download() {
   TRUSS_ASSIGN(auto snapshot, download_->step());
   if (!snapshot) return {};
   download_.reset();
@@ -117,7 +119,7 @@ Result<> BaseFetch::continue_download() {
   return {};
 }
 
-void BaseFetch::accept(std::unique_ptr<Snapshot> snapshot) {
+void BaseBackupFetch::accept(std::unique_ptr<Snapshot> snapshot) {
   snapshot_ = std::move(snapshot);
   snapshot_->describe(head_);
   head_.time = state_.clock.at(snapshot_->taken);
@@ -128,7 +130,7 @@ void BaseFetch::accept(std::unique_ptr<Snapshot> snapshot) {
 
 /// Whether the anchor needs renewal. Its hash can be compared only until the next compaction, and a
 /// long chain of revisions is slow to check.
-bool BaseFetch::anchor_is_stale() {
+bool BaseBackupFetch::anchor_is_stale() {
   const std::optional<StateCheckpoint>& anchor = writer_.anchor();
   const std::int64_t revision = writer_.head().revision;
   // A new hash replaces the anchor only when a stored segment has reached its revision.
@@ -139,7 +141,7 @@ bool BaseFetch::anchor_is_stale() {
          !source_.has(std::max<std::int64_t>(compacted, 1)).value_or(true);
 }
 
-void BaseFetch::begin_audit() {
+void BaseBackupFetch::begin_audit() {
   if (!writer_.anchor()) return;
   auto proof =
       Proof::begin(context_.host.clock, source_, *writer_.anchor(), writer_.head().revision);
@@ -148,7 +150,7 @@ void BaseFetch::begin_audit() {
 
 /// An audit that cannot be completed changes nothing, because a restore normally shows as a broken
 /// connection anyway. A refuted anchor invalidates (withdraws) the revisions after it.
-Result<> BaseFetch::continue_audit() {
+Result<> BaseBackupFetch::continue_audit() {
   const auto complete = audit_->step();
   if (complete && !*complete) return {};
   const auto audit = std::move(audit_);
@@ -157,7 +159,7 @@ Result<> BaseFetch::continue_audit() {
   return Unexpected(complete.error());
 }
 
-void BaseFetch::request_hash(bool with_audit) {
+void BaseBackupFetch::request_hash(bool with_audit) {
   // The first hash of a connection needs no audit, because the connection has just begun with a
   // proof.
   audit_wanted_ = (++hashes_ > 1 && with_audit) || unobserved_;
@@ -169,7 +171,7 @@ void BaseFetch::request_hash(bool with_audit) {
   hash_requested_ = context_.now();
 }
 
-Result<bool> BaseFetch::take_hash() {
+Result<bool> BaseBackupFetch::take_hash() {
   TRUSS_ASSIGN(const auto message, hash_call_->take());
   if (!message && context_.now() < hash_requested_ + kHashTimeout) return false;
   if (!message)

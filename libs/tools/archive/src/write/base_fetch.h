@@ -15,12 +15,12 @@ struct ArchiverState {
   explicit ArchiverState(Context& context)
       : pruner(context),
         appender(context, pruner),
-        bases(context, pruner),
+        base_backups(context, pruner),
         clock(context.host.clock) {}
 
   Pruner pruner;
   Appender appender;
-  BaseUploader bases;
+  BaseBackupUploader base_backups;
   EpochClock clock;
   MonoTime next_hash;
   MonoTime next_audit;
@@ -28,25 +28,26 @@ struct ArchiverState {
   std::string access;         ///< A digest of the users and roles that were seen last.
 };
 
-/// Fetches snapshots, which become bases (full backups), and hashes from the member, in small steps
-/// between revisions.
+/// Fetches snapshots, which become base backups, and hashes from the member, in small steps between
+/// revisions.
 ///
-/// Invariant: a base is uploaded only after stored segments (files of changes) have reached its
-/// revision and their continuity has been checked. So a base is always a state of the archived
-/// history.
+/// Invariant: a base backup is uploaded only after stored segments (files of changes) have reached
+/// its revision and their continuity has been checked. So a base backup is always a state of the
+/// archived history.
 ///
 /// The *anchor* is the last HashKV value plus a digest of the later revisions. When a new hash
 /// replaces it, an *audit* checks that the cluster still reproduces the old anchor. This detects a
 /// restore that a proxy has hidden. All arguments are borrowed. *Thread:* the archiver's.
-class BaseFetch {
+class BaseBackupFetch {
  public:
-  BaseFetch(Context& context, ArchiverState& state, Source& source, const Feed& feed,
-            SegmentWriter& writer)
+  BaseBackupFetch(Context& context, ArchiverState& state, Source& source, const Feed& feed,
+                  SegmentWriter& writer)
       : context_(context), state_(state), source_(source), feed_(feed), writer_(writer) {}
 
-  /// Uses a snapshot that was already downloaded as the first base of a new timeline.
+  /// Uses a snapshot that was already downloaded as the first base backup of a new timeline.
   void use_snapshot(std::unique_ptr<Snapshot> snapshot, std::string reason, bool surplus);
-  /// Call this when the writer has nothing left to store. Uploads a base or requests what is due.
+  /// Call this when the writer has nothing left to store. Uploads a base backup or requests what is
+  /// due.
   void on_stored();
   /// Call this about once a second. Renews the anchor if a compaction has made it useless, and
   /// looks for lost objects when that is due.
@@ -55,9 +56,9 @@ class BaseFetch {
   void before_stop(Duration timeout);
   /// Asks for an early audit, because the archiver did not observe the cluster for a while.
   void on_unobserved() { unobserved_ = true; }
-  /// Processes responses. Returns: true if a base or a hash now waits for the next segment.
-  /// *Errors:* those that show that this endpoint cannot provide bases; kDataLoss if an audit
-  /// has failed, after the revisions in doubt have been withdrawn.
+  /// Processes responses. Returns: true if a base backup or a hash now waits for the next segment.
+  /// *Errors:* those that show that this endpoint cannot provide base backups; kDataLoss if an
+  /// audit has failed, after the revisions in doubt have been withdrawn.
   Result<bool> step();
   /// Returns the download in progress, or null.
   SnapshotDownload* download() { return download_.get(); }

@@ -4,21 +4,23 @@
 #include "write/base.h"
 #include "write/lineage.h"
 
-// A base is a full backup, and the segments after it hold the later changes. `thread_` runs either
-// an upload or a check for lost objects. While `busy_` is set, that thread owns the base's state.
+// `thread_` runs either an upload or a check for lost objects. While `busy_` is set, that thread
+// owns the base backup's state.
 namespace truss::archive {
 namespace {
 
 /// The stored objects are checked after this many --every periods, or after kLongestUnchecked.
 constexpr int kPeriodsPerPresenceCheck = 24;
 constexpr Duration kLongestUnchecked = std::chrono::seconds(30);
-/// Only every third call of reason_for_base() reads the store to look for an operator's request.
+/// Only every third call of reason_for_base_backup() reads the store to look for an operator's
+/// request.
 constexpr std::uint64_t kTicksPerRequestCheck = 3;
 constexpr Duration kLongestBackoff = std::chrono::minutes(10);
 
-/// Beyond this many bytes of changes, a new base saves enough restore time to justify its space.
-std::uint64_t max_changed_bytes(const Head& base) {
-  return std::max<std::uint64_t>(8 * base.db_bytes, 1 << 30);
+/// Beyond this many bytes of changes, a new base backup saves enough restore time to justify its
+/// space.
+std::uint64_t max_changed_bytes(const Head& base_backup) {
+  return std::max<std::uint64_t>(8 * base_backup.db_bytes, 1 << 30);
 }
 
 }  // namespace
@@ -30,13 +32,13 @@ std::string why_not_restorable(const Catalog& catalog, const ObjectId& end) {
   return catalog.problems.empty() ? "no base leads to " + end.name() : catalog.problems.back().what;
 }
 
-void BaseUploader::cancel() {
+void BaseBackupUploader::cancel() {
   canceled_ = true;
   thread_.join();
   canceled_ = false;
 }
 
-void BaseUploader::reset(std::optional<Head> newest, BaseTimes earlier) {
+void BaseBackupUploader::reset(std::optional<Head> newest, BaseBackupTimes earlier) {
   cancel();
   earlier_ = std::move(earlier);
   missing_reason_ = "the timeline had no base";
@@ -45,16 +47,16 @@ void BaseUploader::reset(std::optional<Head> newest, BaseTimes earlier) {
   set_newest(std::move(newest));
 }
 
-void BaseUploader::set_newest(std::optional<Head> base) {
-  newest_ = std::move(base);
+void BaseBackupUploader::set_newest(std::optional<Head> base_backup) {
+  newest_ = std::move(base_backup);
   constexpr Time::duration kLongestAge = std::chrono::hours(24 * 3650);
-  context_.monitor.on_base(
+  context_.monitor.on_base_backup(
       newest_ ? std::optional<Duration>(std::clamp(context_.steady_now() - newest_->steady_time,
                                                    Time::duration(0), kLongestAge))
               : std::nullopt);
 }
 
-std::string BaseUploader::reason_for_base(const Head& end) {
+std::string BaseBackupUploader::reason_for_base_backup(const Head& end) {
   if (busy_ || context_.now() < not_before_) return "";
   if (!newest_) return missing_reason_;
   if (newest_->access != end.access) return "users or roles changed";
@@ -70,7 +72,7 @@ std::string BaseUploader::reason_for_base(const Head& end) {
   return "";
 }
 
-void BaseUploader::check_if_due(const ObjectId& end) {
+void BaseBackupUploader::check_if_due(const ObjectId& end) {
   if (busy_ || !newest_ || context_.now() < next_check_) return;
   thread_.join();
   busy_ = true;
@@ -90,52 +92,53 @@ void BaseUploader::check_if_due(const ObjectId& end) {
   });
 }
 
-/// A lifecycle rule or an operator may have deleted an object, or moved the base to cold storage.
-/// Returns: why the newest base no longer leads to `end`, or "" if it does.
-Result<std::string> BaseUploader::find_loss(const ObjectId& end) const {
-  const ObjectId& base = newest_->id;
-  if (const auto head = read_head(context_.store, base); !head) {
+/// A lifecycle rule or an operator may have deleted an object, or moved the base backup to cold
+/// storage.
+/// Returns: why the newest base backup no longer leads to `end`, or "" if it does.
+Result<std::string> BaseBackupUploader::find_loss(const ObjectId& end) const {
+  const ObjectId& base_backup = newest_->id;
+  if (const auto head = read_head(context_.store, base_backup); !head) {
     const Code code = head.error().code;
     if (code == Code::kCorruption || code == Code::kUnavailable || head.error().sys_errno == EIO)
       return head.error().message;
     return Unexpected(head.error());
   }
   std::uint64_t present = 0;
-  TRUSS_TRY(context_.store.list_after(timeline_directory(base.timeline), base.name(),
-                                      [&](const std::string& name) {
-                                        const auto id = parse_object_name(base.timeline, name);
-                                        if (id && id->kind == ObjectKind::kSegment &&
-                                            id->number >= base.number && id->number <= end.number)
-                                          ++present;
-                                      }));
-  if (base.number + present == end.number + 1) return "";
+  TRUSS_TRY(context_.store.list_after(
+      timeline_directory(base_backup.timeline), base_backup.name(), [&](const std::string& name) {
+        const auto id = parse_object_name(base_backup.timeline, name);
+        if (id && id->kind == ObjectKind::kSegment && id->number >= base_backup.number &&
+            id->number <= end.number)
+          ++present;
+      }));
+  if (base_backup.number + present == end.number + 1) return "";
   TRUSS_ASSIGN(const Catalog catalog, context_.read_catalog());
   return why_not_restorable(catalog, end);
 }
 
-bool BaseUploader::is_requested() const {
+bool BaseBackupUploader::is_requested() const {
   return context_.store.read(newest_->id.name() + std::string(kRequestSuffix), 0, 1).has_value();
 }
 
-void BaseUploader::failed(const Error& error) {
+void BaseBackupUploader::failed(const Error& error) {
   backoff_ = std::min(std::max(2 * backoff_, context_.options.every), kLongestBackoff);
   not_before_ = context_.now() + backoff_;
   context_.warn("failed to take a base backup: " + error.message + "; retrying");
 }
 
-void BaseUploader::upload(std::unique_ptr<Snapshot> snapshot, Head head, const Head& end) {
+void BaseBackupUploader::upload(std::unique_ptr<Snapshot> snapshot, Head head, const Head& end) {
   thread_.join();
   const Duration keep = archiver_retention(context_.options.retention, end).keep;
-  thin_base_times(earlier_, head.steady_time - std::chrono::ceil<Time::duration>(keep));
-  head.earlier_bases = encode_base_times(earlier_);
+  thin_base_backup_times(earlier_, head.steady_time - std::chrono::ceil<Time::duration>(keep));
+  head.earlier_base_backups = encode_base_backup_times(earlier_);
   snapshot_ = std::move(snapshot);
   busy_ = true;
-  thread_ = Thread("base", [this, base = std::move(head)]() mutable {
-    const auto stored = store_with_retries(base);
+  thread_ = Thread("base", [this, base_backup = std::move(head)]() mutable {
+    const auto stored = store_with_retries(base_backup);
     snapshot_.reset();
     if (stored) {
       backoff_ = {};
-      pruner_.run(base);
+      pruner_.run(base_backup);
     } else if (!canceled()) {
       failed(stored.error());
     }
@@ -143,24 +146,26 @@ void BaseUploader::upload(std::unique_ptr<Snapshot> snapshot, Head head, const H
   });
 }
 
-/// Fails if the destination was replaced during the upload, so that the base is not stored there.
-Result<> BaseUploader::check_timeline_present(const Head& base) const {
-  TRUSS_ASSIGN(const Head first, read_head(context_.store, {base.id.timeline, base.id.number}));
-  if (first.timeline_uid == base.timeline_uid) return {};
+/// Fails if the destination was replaced during the upload, so that the base backup is not stored
+/// there.
+Result<> BaseBackupUploader::check_timeline_present(const Head& base_backup) const {
+  TRUSS_ASSIGN(const Head first,
+               read_head(context_.store, {base_backup.id.timeline, base_backup.id.number}));
+  if (first.timeline_uid == base_backup.timeline_uid) return {};
   return fail(
       Code::kCorruption,
       context_.store.address() +
           " now holds a different archive: its files were replaced while snapctl was running");
 }
 
-Result<> BaseUploader::store_with_retries(Head& head) {
+Result<> BaseBackupUploader::store_with_retries(Head& head) {
   const ArchiverOptions& options = context_.options;
   head.key_id = options.key.id();
   TRUSS_ASSIGN(const Fingerprint fingerprint,
                fingerprint_of(snapshot_->db(), head.revision, detail_of(head)));
   head.fingerprint = encode_fingerprint(fingerprint);
   for (Duration pause = options.every;; pause = std::min(2 * pause, kLongestBackoff)) {
-    const auto size = store_base(
+    const auto size = store_base_backup(
         context_.store, snapshot_->db(), head, options.key, [&] { return canceled(); },
         [&] { return check_timeline_present(head); });
     // An earlier attempt may have succeeded although its response was lost.
@@ -172,7 +177,7 @@ Result<> BaseUploader::store_with_retries(Head& head) {
       if (!stored && stored.error().code == Code::kCorruption) return Unexpected(stored.error());
       set_newest(head);
       earlier_.push_back({head.id, head.time, head.steady_time});
-      context_.monitor.count(&Monitor::Counters::bases);
+      context_.monitor.count(&Monitor::Counters::base_backups);
       context_.log("stored " + head.id.name() + " at revision " + std::to_string(head.revision) +
                    (size ? ", " + binary_size_text(*size) : ""));
       return {};

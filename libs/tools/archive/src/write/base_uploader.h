@@ -11,25 +11,26 @@
 
 namespace truss::archive {
 
-/// Returns why no base and segments lead to the stored segment `end`, or "" if some do.
+/// Returns why no base backup and segments lead to the stored segment `end`, or "" if some do.
 std::string why_not_restorable(const Catalog& catalog, const ObjectId& end);
 
-/// Decides when a base (full backup) is due, and uploads it on its own thread so that segments
-/// (files of changes) do not wait. Prunes the archive after each base. *Thread:* the archiver's.
-class BaseUploader {
+/// Decides when a base backup is due, and uploads it on its own thread so that segments (files of
+/// changes) do not wait. Prunes the archive after each base backup. *Thread:* the archiver's.
+class BaseBackupUploader {
  public:
-  BaseUploader(Context& context, Pruner& pruner) : context_(context), pruner_(pruner) {}
-  ~BaseUploader() { cancel(); }
+  BaseBackupUploader(Context& context, Pruner& pruner) : context_(context), pruner_(pruner) {}
+  ~BaseBackupUploader() { cancel(); }
 
-  /// Cancels any upload, and sets the base that leads to the archive's end, if there is one.
-  /// \param earlier  the times of the archive's bases, which each new base passes on
-  void reset(std::optional<Head> newest, BaseTimes earlier);
-  /// Returns why a base should be taken after the segment `end`, or "" if none is due.
-  std::string reason_for_base(const Head& end);
-  /// Checks in the background, at most 30 seconds after the last check, that the newest base and
-  /// the segments up to the stored segment `end` still exist. If not, a base becomes due.
+  /// Cancels any upload, and sets the base backup that leads to the archive's end, if there is one.
+  /// \param earlier  the times of the archive's base backups, which each new base backup passes on
+  void reset(std::optional<Head> newest, BaseBackupTimes earlier);
+  /// Returns why a base backup should be taken after the segment `end`, or "" if none is due.
+  std::string reason_for_base_backup(const Head& end);
+  /// Checks in the background, at most 30 seconds after the last check, that the newest base backup
+  /// and the segments up to the stored segment `end` still exist. If not, a base backup becomes
+  /// due.
   void check_if_due(const ObjectId& end);
-  /// Starts the upload of a base. \param end  the last stored segment
+  /// Starts the upload of a base backup. \param end  the last stored segment
   void upload(std::unique_ptr<Snapshot> snapshot, Head head, const Head& end);
   /// Reports a failed attempt. Each failure doubles the delay, because snapshots load the cluster.
   void failed(const Error& error);
@@ -38,10 +39,10 @@ class BaseUploader {
   void cancel();
   bool canceled() const { return canceled_ || context_.options.stop(); }
   Result<> store_with_retries(Head& head);
-  Result<> check_timeline_present(const Head& base) const;
+  Result<> check_timeline_present(const Head& base_backup) const;
   Result<std::string> find_loss(const ObjectId& end) const;
   bool is_requested() const;
-  void set_newest(std::optional<Head> base);
+  void set_newest(std::optional<Head> base_backup);
 
   Context& context_;
   Pruner& pruner_;
@@ -52,7 +53,7 @@ class BaseUploader {
   std::unique_ptr<Snapshot> snapshot_;
   std::string missing_reason_;
   std::optional<Head> newest_;
-  BaseTimes earlier_;
+  BaseBackupTimes earlier_;
   Duration backoff_{};
   MonoTime not_before_;
   MonoTime next_check_;

@@ -25,9 +25,9 @@ class Follower {
  public:
   Follower(Context& context, ArchiverState& state, Source& source, Stream& stream);
 
-  /// Prepares a new timeline whose first base (full backup) is `snapshot`.
+  /// Prepares a new timeline whose first base backup is `snapshot`.
   /// \param complete  the snapshot has every write that was acknowledged before this time
-  /// \param surplus  the base does not count for --keep-bases
+  /// \param surplus  the base backup does not count for --keep-bases
   Result<> begin_with(std::unique_ptr<Snapshot> snapshot, MonoTime complete, std::string reason,
                       bool surplus);
   /// Runs until the archiver is stopped or an error occurs. Stores the received revisions before it
@@ -68,7 +68,7 @@ class Follower {
   SegmentWriter& writer_;
   const Duration probe_interval_;
   LeaseFollower leases_;
-  BaseFetch fetch_;
+  BaseBackupFetch fetch_;
   std::deque<Barrier> barriers_;  ///< The barriers that the watch has not reached yet.
   /// `asked` of the last barrier that the watch has reached.
   std::optional<MonoTime> complete_at_;

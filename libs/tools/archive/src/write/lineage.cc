@@ -8,9 +8,9 @@
 #include "truss/common/message.h"
 #include "write/snapshot.h"
 
-// Decides whether a cluster (the candidate) may begin a new timeline, which is a gapless history
-// of bases (full backups) and later changes. `end` is the header of a timeline's last file. Each
-// header has a fingerprint: digests of the oldest keys and of the oldest and newest puts.
+// Decides whether a cluster (the candidate) may begin a new timeline, which is a gapless history of
+// base backups and later changes. `end` is the header of a timeline's last file. Each header has a
+// fingerprint: digests of the oldest keys and of the oldest and newest puts.
 //
 // An "ancestor" is the last timeline, or a timeline from which it descends. check_lineage() first
 // rejects a probable copy of a cluster that is still running. It then accepts a candidate if:
@@ -20,7 +20,7 @@
 namespace truss::archive {
 namespace {
 
-constexpr std::size_t kBaseSamples = 32;
+constexpr std::size_t kBaseBackupSamples = 32;
 
 /// If the archived cluster ran on for longer than this after a restore, the restored one is a copy.
 constexpr auto kLongestOverlap = std::chrono::hours(1);
@@ -54,10 +54,10 @@ struct Comparison {
   }
 };
 
-/// The comparisons with one timeline: with its bases, oldest first, and then with its end.
+/// The comparisons with one timeline: with its base backups, oldest first, and then with its end.
 struct Ancestor {
   const Head* end;
-  const Head* base = nullptr;  ///< The newest one.
+  const Head* base_backup = nullptr;  ///< The newest one.
   std::vector<Comparison> comparisons{};
   std::size_t witnesses = 0;  ///< The number of the candidate's puts for which is_witness() holds.
 
@@ -80,12 +80,13 @@ std::vector<Ancestor> ancestors_of(const Catalog& catalog, const Head& end) {
   const std::uint64_t first = end.first_timeline != 0 ? end.first_timeline : end.id.timeline;
   std::vector<Ancestor> out;
   for (const Span& span : catalog.spans) {
-    if (span.base.id.timeline < first || span.base.id.timeline > end.id.timeline) continue;
-    if (out.empty() || out.back().end->timeline_uid != span.base.timeline_uid)
+    if (span.base_backup.id.timeline < first || span.base_backup.id.timeline > end.id.timeline)
+      continue;
+    if (out.empty() || out.back().end->timeline_uid != span.base_backup.timeline_uid)
       out.push_back({&span.end});
     out.back().end = &span.end;
-    out.back().base = &span.base;
-    out.back().compare_with(span.base);
+    out.back().base_backup = &span.base_backup;
+    out.back().compare_with(span.base_backup);
   }
   if (out.empty() || out.back().end->timeline_uid != end.timeline_uid) out.push_back({&end});
   out.back().end = &end;
@@ -128,8 +129,9 @@ bool is_successor(const Head& end, const RestoreMarker& marker, const Candidate&
 
 /// Returns whether a timeline's cluster and the candidate come from different restores.
 bool differs_in_origin(const Ancestor& ancestor, const Candidate& candidate) {
-  if (candidate.at_known_endpoints || !ancestor.base || ancestor.base->epoch == 0) return false;
-  return ancestor.base->origin != (candidate.marker ? candidate.marker->timeline_uid : "");
+  if (candidate.at_known_endpoints || !ancestor.base_backup || ancestor.base_backup->epoch == 0)
+    return false;
+  return ancestor.base_backup->origin != (candidate.marker ? candidate.marker->timeline_uid : "");
 }
 
 /// Returns whether the candidate contains a state of the timeline. A shared beginning is not
@@ -140,7 +142,7 @@ bool contains_state_of(const Ancestor& ancestor, const Candidate& candidate) {
   return std::ranges::any_of(ancestor.comparisons, [&](const Comparison& comparison) {
     const Head& head = *comparison.head;
     if (comparison.contradicted || detail_of(head) == Detail::kShape) return false;
-    if (head.id.kind == ObjectKind::kBase)
+    if (head.id.kind == ObjectKind::kBaseBackup)
       return comparison.matches > 0 && candidate.revision >= head.revision;
     return comparison.matches + ancestor.witnesses > 0 &&
            !ancestor.comparisons.front().contradicted;
@@ -171,20 +173,20 @@ Result<Fingerprint> fingerprint_of(bolt::DB& db, std::int64_t revision, Detail d
   std::deque<std::int64_t> newest;
   TRUSS_TRY(for_each_put(db, [&](const schema::KeyValueView& kv) {
     if (kv.mod_revision > revision) return;
-    if (out.oldest_puts.size() < kBaseSamples || kv.mod_revision == out.oldest_puts.to)
-      out.oldest_puts.add(kv.mod_revision, put_digest(kv, detail), kBaseSamples);
-    if (keys.size() <= kBaseSamples || kv.create_revision < keys.rbegin()->first) {
+    if (out.oldest_puts.size() < kBaseBackupSamples || kv.mod_revision == out.oldest_puts.to)
+      out.oldest_puts.add(kv.mod_revision, put_digest(kv, detail), kBaseBackupSamples);
+    if (keys.size() <= kBaseBackupSamples || kv.create_revision < keys.rbegin()->first) {
       keys.emplace(kv.create_revision, key_digest(kv, detail));
-      if (keys.size() > kBaseSamples + 1) keys.erase(std::prev(keys.end()));
+      if (keys.size() > kBaseBackupSamples + 1) keys.erase(std::prev(keys.end()));
     }
     newest.push_back(kv.mod_revision);
-    if (newest.size() <= kBaseSamples) return;
+    if (newest.size() <= kBaseBackupSamples) return;
     out.newest_puts.from = newest.front() + 1;
     newest.pop_front();
   }));
-  for (const Sample& key : keys) out.oldest_keys.add(key.first, key.second, kBaseSamples);
-  if (keys.size() < kBaseSamples) out.oldest_keys.to = revision;
-  if (out.oldest_puts.size() < kBaseSamples) out.oldest_puts.to = revision;
+  for (const Sample& key : keys) out.oldest_keys.add(key.first, key.second, kBaseBackupSamples);
+  if (keys.size() < kBaseBackupSamples) out.oldest_keys.to = revision;
+  if (out.oldest_puts.size() < kBaseBackupSamples) out.oldest_puts.to = revision;
   TRUSS_TRY(for_each_put(
       db,
       [&](const schema::KeyValueView& kv) {

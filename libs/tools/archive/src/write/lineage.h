@@ -9,7 +9,7 @@
 
 namespace truss::archive {
 
-/// Samples a database up to `revision`, for the head of its base. *Errors:* kCorruption.
+/// Samples a database up to `revision`, for the head of its base backup. *Errors:* kCorruption.
 Result<Fingerprint> fingerprint_of(bolt::DB& db, std::int64_t revision, Detail detail);
 
 /// A cluster that cannot continue the archive's last timeline (history), and would begin a new one.

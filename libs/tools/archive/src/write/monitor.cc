@@ -27,9 +27,9 @@ void Monitor::on_segment(const Head& head, std::optional<MonoTime> complete_at) 
   if (head.alert.empty() && complete_at) complete_at_ = complete_at;
 }
 
-void Monitor::on_base(std::optional<Duration> age) {
+void Monitor::on_base_backup(std::optional<Duration> age) {
   const std::lock_guard lock(mutex_);
-  base_at_ = age ? std::optional(clock_.now() - *age) : std::nullopt;
+  base_backup_at_ = age ? std::optional(clock_.now() - *age) : std::nullopt;
 }
 
 void Monitor::on_activity() {
@@ -62,9 +62,9 @@ std::string Monitor::health_problem_locked() const {
   if (now - *complete_at_ > stall_limit())
     return "the archive's last update is " + age_of(now - *complete_at_) + " old";
   if (!writer_) return "";
-  if (!base_at_) return "the current timeline has no base backup yet";
-  if (now - *base_at_ > 2 * base_every_ + std::chrono::minutes(1))
-    return "the newest base backup is " + age_of(now - *base_at_) + " old";
+  if (!base_backup_at_) return "the current timeline has no base backup yet";
+  if (now - *base_backup_at_ > 2 * base_every_ + std::chrono::minutes(1))
+    return "the newest base backup is " + age_of(now - *base_backup_at_) + " old";
   return "";
 }
 
@@ -96,13 +96,14 @@ std::string Monitor::metrics_text() const {
       in_seconds(now - complete_at_.value_or(started_)));
   add("revision", "The last revision in the archive.", end_.revision);
   add("timeline", "The number of the archive's current timeline.", end_.id.timeline);
-  if (writer_ && base_at_)
-    add("base_age_seconds", "The age of the newest base backup.", in_seconds(now - *base_at_));
+  if (writer_ && base_backup_at_)
+    add("base_age_seconds", "The age of the newest base backup.",
+        in_seconds(now - *base_backup_at_));
   add("store_unfenced",
       "1 if the store ignores conditional writes, so that only one archiver may run.",
       end_.unfenced ? 1 : 0);
   add("segments_total", "Segments that this archiver has stored.", counters_.segments);
-  add("bases_total", "Base backups that this archiver has stored.", counters_.bases);
+  add("bases_total", "Base backups that this archiver has stored.", counters_.base_backups);
   add("pruned_objects_total", "Expired objects that this archiver has deleted.",
       counters_.pruned_objects);
   add("timelines_total", "Timelines that this archiver has begun.", counters_.timelines);

@@ -5,9 +5,9 @@
 
 #include "format/object.h"
 
-// plan_prune() estimates the age of each base (full backup) and finds the oldest base that must
-// stay. All bases and segments (files of changes) before it expire, except the "held" ones: the
-// last backup of a timeline (history) whose automatic successor is unconfirmed. prune() deletes
+// plan_prune() estimates the age of each base backup and finds the oldest base backup that must
+// stay. All base backups and segments (files of changes) before it expire, except the "held" ones:
+// the last backup of a timeline (history) whose automatic successor is unconfirmed. prune() deletes
 // them. Ages use steady time, the archive's own clock, which ignores jumps of the wall clock.
 namespace truss::archive {
 namespace {
@@ -15,69 +15,73 @@ namespace {
 /// prune() checks after this many deletions that the destination has not been replaced.
 constexpr std::uint64_t kDeletionsPerCheck = 256;
 
-/// What retention knows about one listed base.
-struct BaseInfo {
+/// What retention knows about one listed base backup.
+struct BaseBackupInfo {
   ObjectId id;
   bool usable = false;  ///< A restore can use it, if necessary after a retrieval from cold storage.
   bool counts = false;  ///< It counts toward Retention::keep_bases.
   Time::duration age{};  ///< A lower bound.
 };
 
-/// Returns the facts of all listed bases, oldest first. An unreadable base is dated by the first
-/// known time at or after it.
-std::vector<BaseInfo> facts_of_bases(const Catalog& catalog, const PruneOptions& options) {
+/// Returns the facts of all listed base backups, oldest first. An unreadable base backup is dated
+/// by the first known time at or after it.
+std::vector<BaseBackupInfo> facts_of_base_backups(const Catalog& catalog,
+                                                  const PruneOptions& options) {
   const Time steady_now =
       options.steady_now.value_or(catalog.last_segment ? catalog.last_segment->steady_time
                                                        : catalog.spans.back().end.steady_time);
-  const BaseTimes times = catalog.base_times();
+  const BaseBackupTimes times = catalog.base_backup_times();
   std::set<ObjectId> cold;
   for (const Problem& problem : catalog.problems) {
     if (problem.in_cold_storage()) cold.insert(problem.id);
   }
-  std::vector<BaseInfo> all;
-  for (const ObjectId& id : catalog.bases()) {
+  std::vector<BaseBackupInfo> all;
+  for (const ObjectId& id : catalog.base_backups()) {
     const Span* span = catalog.span_of(id);
-    BaseInfo& base = all.emplace_back(BaseInfo{id, span || cold.contains(id)});
-    // A surplus base was taken early because a timeline began, so it does not count. An unreadable
-    // base is assumed to be surplus if it is its timeline's first.
-    base.counts = base.usable && (span ? !span->base.surplus : id.number > 1);
-    const auto taken = std::ranges::lower_bound(times, id, {}, &BaseTime::id);
+    BaseBackupInfo& base_backup = all.emplace_back(BaseBackupInfo{id, span || cold.contains(id)});
+    // A surplus base backup was taken early because a timeline began, so it does not count. An
+    // unreadable base backup is assumed to be surplus if it is its timeline's first.
+    base_backup.counts = base_backup.usable && (span ? !span->base_backup.surplus : id.number > 1);
+    const auto taken = std::ranges::lower_bound(times, id, {}, &BaseBackupTime::id);
     if (taken == times.end()) continue;
     const auto by_wall = options.now - taken->time;
-    base.age = options.trust_clock ? by_wall : steady_now - taken->steady_time;
-    // The steady time of a base from release 0.3 is its wall time, so both clocks must agree on it.
-    if (span && span->base.epoch == 0) base.age = std::min(base.age, by_wall);
+    base_backup.age = options.trust_clock ? by_wall : steady_now - taken->steady_time;
+    // The steady time of a base backup from release 0.3 is its wall time, so both clocks must agree
+    // on it.
+    if (span && span->base_backup.epoch == 0) base_backup.age = std::min(base_backup.age, by_wall);
   }
   return all;
 }
 
-/// Returns the index of the oldest base that stays. That is the base that was the newest one when
-/// the retention period began, or an older one if the minimum number of bases requires it. That
-/// base stays even if its timeline had already ended, because it was the latest backup at that
-/// time.
-std::optional<std::size_t> oldest_needed(const std::vector<BaseInfo>& bases,
+/// Returns the index of the oldest base backup that stays. That is the base backup that was the
+/// newest one when the retention period began, or an older one if the minimum number of base
+/// backups requires it. That base backup stays even if its timeline had already ended, because it
+/// was the latest backup at that time.
+std::optional<std::size_t> oldest_needed(const std::vector<BaseBackupInfo>& base_backups,
                                          const Retention& retention) {
   const auto keep = std::chrono::ceil<Time::duration>(retention.keep);
   const std::uint64_t minimum = std::max<std::uint64_t>(retention.keep_bases, 1);
-  auto remaining = static_cast<std::uint64_t>(std::ranges::count_if(bases, &BaseInfo::counts));
+  auto remaining =
+      static_cast<std::uint64_t>(std::ranges::count_if(base_backups, &BaseBackupInfo::counts));
   std::optional<std::size_t> oldest, oldest_usable;
-  for (std::size_t i = 0; i < bases.size() && remaining >= minimum && bases[i].age >= keep; ++i) {
+  for (std::size_t i = 0;
+       i < base_backups.size() && remaining >= minimum && base_backups[i].age >= keep; ++i) {
     oldest = i;
-    if (bases[i].usable) oldest_usable = i;
-    if (bases[i].counts) --remaining;
+    if (base_backups[i].usable) oldest_usable = i;
+    if (base_backups[i].counts) --remaining;
   }
   if (!oldest_usable || oldest_usable == oldest) return oldest;
-  // The oldest needed base is unreadable and may be lost, so the last usable base stays instead.
-  // This exception ends after a second retention period, because a failure of all old bases must
-  // not stop retention.
+  // The oldest needed base backup is unreadable and may be lost, so the last usable base backup
+  // stays instead. This exception ends after a second retention period, because a failure of all
+  // old base backups must not stop retention.
   const std::size_t next = *oldest_usable + 1;
-  return next == oldest || bases[next].age < 2 * keep ? oldest_usable : oldest;
+  return next == oldest || base_backups[next].age < 2 * keep ? oldest_usable : oldest;
 }
 
 /// Fails if the destination no longer holds the archive that the plan was made for.
-Result<> check_still_present(Store& store, const Head& base) {
-  TRUSS_ASSIGN(const Head found, read_head(store, base.id));
-  if (found.timeline_uid == base.timeline_uid) return {};
+Result<> check_still_present(Store& store, const Head& base_backup) {
+  TRUSS_ASSIGN(const Head found, read_head(store, base_backup.id));
+  if (found.timeline_uid == base_backup.timeline_uid) return {};
   return fail(
       Code::kCorruption,
       store.address() +
@@ -109,15 +113,15 @@ std::string retention_text(const Retention& retention) {
          " --keep-bases " + std::to_string(retention.keep_bases);
 }
 
-/// Reduces the list of earlier bases' times that a new base records. Bases up to `horizon` have
-/// expired.
-void thin_base_times(BaseTimes& times, Time horizon) {
-  // The newest expired entry shows that all bases before it have expired too.
-  const auto live =
-      std::ranges::find_if(times, [&](const BaseTime& base) { return base.steady_time > horizon; });
+/// Reduces the list of earlier base backups' times that a new base backup records. Base backups up
+/// to `horizon` have expired.
+void thin_base_backup_times(BaseBackupTimes& times, Time horizon) {
+  // The newest expired entry shows that all base backups before it have expired too.
+  const auto live = std::ranges::find_if(
+      times, [&](const BaseBackupTime& base_backup) { return base_backup.steady_time > horizon; });
   if (live != times.begin()) times.erase(times.begin(), live - 1);
   // Repeatedly drop the entry whose neighbors are closest in time.
-  while (times.size() > kMaxBaseTimes) {
+  while (times.size() > kMaxBaseBackupTimes) {
     const auto gap_without = [](auto entry) {
       return entry[1].steady_time - entry[-1].steady_time;
     };
@@ -132,20 +136,21 @@ void thin_base_times(BaseTimes& times, Time horizon) {
 PrunePlan plan_prune(const Catalog& catalog, const PruneOptions& options) {
   PrunePlan plan;
   if (catalog.spans.empty()) return plan;
-  const std::vector<BaseInfo> bases = facts_of_bases(catalog, options);
-  const auto needed = oldest_needed(bases, options.retention);
-  // The newest readable base always stays, because no later base can be dated or verified.
+  const std::vector<BaseBackupInfo> base_backups = facts_of_base_backups(catalog, options);
+  const auto needed = oldest_needed(base_backups, options.retention);
+  // The newest readable base backup always stays, because no later base backup can be dated or
+  // verified.
   const ObjectId kept =
-      needed ? std::min(bases[*needed].id, catalog.spans.back().base.id) : ObjectId{};
-  const std::vector<ObjectId> held = catalog.held_bases();
+      needed ? std::min(base_backups[*needed].id, catalog.spans.back().base_backup.id) : ObjectId{};
+  const std::vector<ObjectId> held = catalog.held_base_backups();
   for (const Timeline& timeline : catalog.timelines) {
     ObjectId limit = kept;
-    for (const ObjectId& base : held) {
-      if (base.timeline == timeline.number) limit = std::min(limit, base);
+    for (const ObjectId& base_backup : held) {
+      if (base_backup.timeline == timeline.number) limit = std::min(limit, base_backup);
     }
-    for (const std::uint64_t number : timeline.bases) {
-      if (const ObjectId id{timeline.number, number, ObjectKind::kBase}; id < limit)
-        plan.bases.push_back(id);
+    for (const std::uint64_t number : timeline.base_backups) {
+      if (const ObjectId id{timeline.number, number, ObjectKind::kBaseBackup}; id < limit)
+        plan.base_backups.push_back(id);
     }
     for (const Timeline::Run& run : timeline.segments) {
       for (ObjectId id{timeline.number, run.first}; id.number <= run.last && id < limit;
@@ -153,13 +158,13 @@ PrunePlan plan_prune(const Catalog& catalog, const PruneOptions& options) {
         plan.segments.push_back(id);
     }
     for (const Timeline::Extra& extra : timeline.extras) {
-      if (extra.id < catalog.spans.back().base.id) plan.extras.push_back(extra.name);
+      if (extra.id < catalog.spans.back().base_backup.id) plan.extras.push_back(extra.name);
     }
   }
-  if (plan.bases.empty() && plan.segments.empty()) return plan;
+  if (plan.base_backups.empty() && plan.segments.empty()) return plan;
   plan.oldest_kept = std::ranges::find_if(catalog.spans, [&](const Span& span) {
-                       return span.base.id >= kept;
-                     })->base;
+                       return span.base_backup.id >= kept;
+                     })->base_backup;
   return plan;
 }
 
@@ -169,7 +174,7 @@ Result<std::uint64_t> prune(Store& store, const PrunePlan& plan,
   if (!plan.oldest_kept) return 0;
   TRUSS_TRY(check_object(store, plan.oldest_kept->id));
   std::uint64_t removed = 0;
-  for (const auto* ids : {&plan.bases, &plan.segments}) {
+  for (const auto* ids : {&plan.base_backups, &plan.segments}) {
     for (const ObjectId& id : *ids) {
       if (stop()) return removed;
       if (removed % kDeletionsPerCheck == 0)
@@ -181,18 +186,18 @@ Result<std::uint64_t> prune(Store& store, const PrunePlan& plan,
   return removed;
 }
 
-Result<Head> request_base(const Host& host, Store& store, Duration timeout) {
+Result<Head> request_base_backup(const Host& host, Store& store, Duration timeout) {
   const MonoTime deadline = host.clock.now() + timeout;
   TRUSS_ASSIGN(Catalog catalog, read_catalog(store));
   if (!catalog.last_segment) return fail(Code::kNotFound, store.address() + " holds no archive");
-  // A base with a lower number may have been started before this call.
+  // A base backup with a lower number may have been started before this call.
   const ObjectId first_new{catalog.last_segment->id.timeline, catalog.last_segment->id.number + 2,
-                           ObjectKind::kBase};
+                           ObjectKind::kBaseBackup};
   std::string requested;
   for (Duration pause = std::chrono::milliseconds(100);;
        pause = std::min<Duration>(pause * 3 / 2, std::chrono::seconds(10))) {
     if (!catalog.spans.empty()) {
-      const Head& newest = catalog.spans.back().base;
+      const Head& newest = catalog.spans.back().base_backup;
       if (newest.id >= first_new) return newest;
       const std::string name = newest.id.name() + std::string(kRequestSuffix);
       if (std::exchange(requested, name) != name)

@@ -102,7 +102,7 @@ Result<> Snapshot::finish() {
 }
 
 void Snapshot::describe(Head& head) const {
-  head.revision = base_revision();
+  head.revision = base_backup_revision();
   head.compact_revision = compact_revision_;
   head.db_bytes = size_;
   head.origin = marker_ ? marker_->timeline_uid : "";

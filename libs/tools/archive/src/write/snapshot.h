@@ -24,11 +24,11 @@ class Snapshot {
   bolt::DB& db() { return *db_; }
   std::int64_t revision() const { return revision_; }
   const std::optional<RestoreMarker>& marker() const { return marker_; }
-  /// Makes the base (the archived copy) end at an earlier revision, which must not be compacted.
+  /// Makes the base backup end at an earlier revision, which must not be compacted.
   void rewind(std::int64_t revision) { rewound_to_ = revision; }
-  /// Returns the revision of the base that is made from this snapshot.
-  std::int64_t base_revision() const { return rewound_to_.value_or(revision_); }
-  /// Sets the fields of a base's head that describe the database.
+  /// Returns the revision of the base backup that is made from this snapshot.
+  std::int64_t base_backup_revision() const { return rewound_to_.value_or(revision_); }
+  /// Sets the fields of a base backup's head that describe the database.
   void describe(Head& head) const;
   /// Checks that `source` serves the snapshot's keys. A proxy with --namespace does not: it filters
   /// and renames keys, but passes snapshots through. Returns: false if no key could be compared.

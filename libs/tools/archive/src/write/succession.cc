@@ -6,10 +6,10 @@
 #include "format/crypto.h"
 #include "write/lineage.h"
 
-// Starts a new timeline, which is a gapless series of archived revisions with its own base backups
-// (full copies of the database). admit() checks that the cluster belongs to the archive,
-// open_stream() opens the watch, and close_timeline() ends the old timeline. The "tip" is the last
-// stored segment, and a Head is a segment's header. A "span" is a restorable range of revisions.
+// Starts a new timeline, which is a gapless series of archived revisions with its own base backups.
+// admit() checks that the cluster belongs to the archive, open_stream() opens the watch, and
+// close_timeline() ends the old timeline. The "tip" is the last stored segment, and a Head is a
+// segment's header. A "span" is a restorable range of revisions.
 namespace truss::archive {
 
 Unexpected Succession::not_this_cluster(const Connection& connection,
@@ -66,7 +66,7 @@ Result<bool> Succession::open_stream(Connection& connection, Snapshot& snapshot)
   TRUSS_ASSIGN(const bool retained, source.has(snapshot.revision()));
   const bool usable = retained && snapshot.revision() >= connection.position.revision;
   TRUSS_ASSIGN(const bool rewound, usable ? rewind(connection, snapshot) : Result<bool>(false));
-  std::int64_t start = usable ? snapshot.base_revision() : now.revision;
+  std::int64_t start = usable ? snapshot.base_backup_revision() : now.revision;
   // Starting one revision earlier provides a witness before the next change arrives. A witness is
   // the digest of a recent revision, by which a later archiver recognizes the cluster.
   TRUSS_ASSIGN(const bool with_witness, start > 1 ? source.has(start - 1) : Result<bool>(false));
@@ -102,12 +102,14 @@ Result<> Succession::close_timeline(const std::string& reason) {
   return appender_.append_marker(last + 1, WriterState::kClosed, "");
 }
 
-/// A surplus base does not count toward --keep-bases. Only one base per --base-every counts.
-bool Succession::base_is_surplus() const {
+/// A surplus base backup does not count toward --keep-bases. Only one base backup per --base-every
+/// counts.
+bool Succession::base_backup_is_surplus() const {
   if (context_.options.new_timeline == end_.next_timeline()) return false;
   const auto period = std::chrono::ceil<Time::duration>(context_.options.base_every);
   return std::ranges::any_of(end_.catalog.spans, [&](const Span& span) {
-    return !span.base.surplus && context_.steady_now() - span.base.steady_time < period;
+    return !span.base_backup.surplus &&
+           context_.steady_now() - span.base_backup.steady_time < period;
   });
 }
 

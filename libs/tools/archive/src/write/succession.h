@@ -12,8 +12,8 @@ namespace truss::archive {
 inline constexpr int kOtherClusterErrno = EXDEV;
 
 /// Starts a new timeline after the archive's last one. A timeline is a gapless series of archived
-/// revisions, and a "base" is a full copy of the database within it. Call admit(), open_stream()
-/// and close_timeline() in this order. All arguments are borrowed. *Thread:* the archiver's.
+/// revisions. Call admit(), open_stream() and close_timeline() in this order. All arguments are
+/// borrowed. *Thread:* the archiver's.
 class Succession {
  public:
   Succession(Context& context, ArchiveEnd& end, Appender& appender)
@@ -24,15 +24,16 @@ class Succession {
   /// Returns the error for a cluster that needs --new-timeline.
   Unexpected not_this_cluster(const Connection& connection, const std::string& reason) const;
   /// Opens the watch of a new timeline. Returns: whether the watch continues `snapshot`. It cannot
-  /// if the cluster was compacted during the download, and a later snapshot then becomes the base.
-  /// Rewinds `snapshot` to the last restorable revision if the cluster still has that revision.
+  /// if the cluster was compacted during the download, and a later snapshot then becomes the base
+  /// backup. Rewinds `snapshot` to the last restorable revision if the cluster still has that
+  /// revision.
   Result<bool> open_stream(Connection& connection, Snapshot& snapshot);
   /// Stores a closing segment as the last timeline's next segment, so no archiver can continue it.
   Result<> close_timeline(const std::string& reason);
-  /// Returns whether the new timeline's first base is exempt from --keep-bases. Only one base per
-  /// --base-every counts, so repeated restarts neither use up that limit nor stop retention. Call
-  /// it after admit().
-  bool base_is_surplus() const;
+  /// Returns whether the new timeline's first base backup is exempt from --keep-bases. Only one
+  /// base backup per --base-every counts, so repeated restarts neither use up that limit nor stop
+  /// retention. Call it after admit().
+  bool base_backup_is_surplus() const;
 
   bool at_known_endpoints = false;  ///< See Candidate::at_known_endpoints.
   bool seen_empty = false;  ///< An endpoint has been empty since the cluster was last followed.

@@ -12,8 +12,8 @@
 
 namespace truss::archive {
 
-/// An archive holds full backups (bases) and files of later changes (segments). They form
-/// timelines, each of which is a history without a missing revision.
+/// An archive holds base backups and files of later changes (segments). They form timelines, each
+/// of which is a history without a missing revision.
 struct ArchiverOptions {
   snaptool::Endpoint from;
   Key key;
@@ -40,7 +40,8 @@ struct ArchiverOptions {
 /// *Errors:* at startup, errors that retrying cannot fix, such as a rejected login, a missing
 /// bucket or a read-only directory; kFailedPrecondition if the archive belongs to another cluster,
 /// or is encrypted and `key` is empty. Later errors are logged and retried. At the stop, the error
-/// that prevented storing the last segment. *Thread:* the caller's, plus one that uploads bases.
+/// that prevented storing the last segment. *Thread:* the caller's, plus one that uploads base
+/// backups.
 Result<> run_archiver(const Host& host, Store& store, const ArchiverOptions& options,
                       Monitor& monitor);
 

@@ -12,7 +12,7 @@
 #include "truss/archive/store.h"
 
 // An archive has one directory per timeline, which is a history without a missing revision. Its
-// objects are bases (full backups) and segments (later changes). A Head is an object's header.
+// objects are base backups and segments (later changes). A Head is an object's header.
 namespace truss::archive {
 
 /// Returns true for an S3 address, even a mistyped one, and for a directory that holds a timeline.
@@ -22,10 +22,12 @@ bool names_archive(FileSystem& fs, const std::string& address);
 Result<std::unique_ptr<Store>> open_store(const Host& host, const std::string& address,
                                           RetryPolicy retries = {});
 
-/// A base and the segments that follow it without a gap. Every revision in it can be restored.
+/// A base backup and the segments that follow it without a gap. Every revision in it can be
+/// restored.
 struct Span {
-  Head base;
-  Head end;  ///< The last segment, or the base if no segment reaches the base's revision.
+  Head base_backup;
+  Head end;  ///< The last segment, or the base backup if no segment reaches the base backup's
+             ///< revision.
 };
 
 /// The listing of one timeline's directory.
@@ -35,13 +37,13 @@ struct Timeline {
     std::uint64_t first = 0;
     std::uint64_t last = 0;
   };
-  /// A file that no restore reads: an unfinished object or a request for a base.
+  /// A file that no restore reads: an unfinished object or a request for a base backup.
   struct Extra {
     ObjectId id;
     std::string name;  ///< The full name in the store.
   };
   std::uint64_t number = 0;
-  std::vector<std::uint64_t> bases{};
+  std::vector<std::uint64_t> base_backups{};
   std::vector<Run> segments{};
   std::vector<Extra> extras{};
 };
@@ -64,21 +66,24 @@ struct Catalog {
 
   /// Returns the spans that are not part of a longer span.
   std::vector<Span> longest_spans() const;
-  /// Returns the ID of every listed base, readable or not.
-  std::vector<ObjectId> bases() const;
-  /// Returns the span that begins with `base`, or null if that base's head cannot be read.
-  const Span* span_of(const ObjectId& base) const;
-  /// Returns the known times of bases: those in their own heads, and those that later bases record.
-  BaseTimes base_times() const;
-  /// Returns the bases that retention must keep: the last backup of each timeline whose automatic
-  /// successor no operator has confirmed. Whatever cannot be read is assumed to be needed.
-  std::vector<ObjectId> held_bases() const;
+  /// Returns the ID of every listed base backup, readable or not.
+  std::vector<ObjectId> base_backups() const;
+  /// Returns the span that begins with `base_backup`, or null if that base backup's head cannot be
+  /// read.
+  const Span* span_of(const ObjectId& base_backup) const;
+  /// Returns the known times of base backups: those in their own heads, and those that later base
+  /// backups record.
+  BaseBackupTimes base_backup_times() const;
+  /// Returns the base backups that retention must keep: the last backup of each timeline whose
+  /// automatic successor no operator has confirmed. Whatever cannot be read is assumed to be
+  /// needed.
+  std::vector<ObjectId> held_base_backups() const;
   /// Returns the last segment of each timeline that has withdrawn (declared invalid) revisions.
   std::vector<Head> withdrawals() const;
   /// Returns a line that says why the archiver cannot continue the archive, or "" if it can.
   std::string alert() const;
 };
-/// Lists the store and reads the heads of the bases and of the last segments. An object that
+/// Lists the store and reads the heads of the base backups and of the last segments. An object that
 /// cannot be read becomes a Problem, so it blocks only the restores that need it.
 /// *Errors:* those of a store that cannot be listed or reached; kFailedPrecondition for a newer
 /// format; kCanceled once the optional `stop` returns true.
@@ -92,8 +97,8 @@ struct Point {
 };
 
 struct Location {
-  /// The spans that hold the point, newest base first. All belong to one timeline. For a time,
-  /// each span ends with the epoch (a period without a clock jump) that the time refers to.
+  /// The spans that hold the point, newest base backup first. All belong to one timeline. For a
+  /// time, each span ends with the epoch (a period without a clock jump) that the time refers to.
   std::vector<Span> spans;
   std::vector<std::string> warnings{};  ///< Reasons why the state may not be the one at that time.
 };

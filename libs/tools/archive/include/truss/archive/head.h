@@ -12,14 +12,15 @@
 namespace truss::archive {
 
 enum class ObjectKind : std::uint8_t {
-  kBase = 1,     ///< A base backup: a full copy of the database.
-  kSegment = 2,  ///< The revisions of a few seconds.
+  kBaseBackup = 1,  ///< A base backup: a full copy of the database.
+  kSegment = 2,     ///< The revisions of a few seconds.
 };
 
 /// Identifies an object in an archive. A timeline is a series of segments with no missing revision.
 struct ObjectId {
   std::uint64_t timeline = 0;  ///< Starts at 1.
-  std::uint64_t number = 0;    ///< Starts at 1. A base has the number of the segment to read next.
+  std::uint64_t number =
+      0;  ///< Starts at 1. A base backup has the number of the segment to read next.
   ObjectKind kind = ObjectKind::kSegment;
 
   /// Returns the name in the store, such as `timeline-000001/0000000042.seg`.
@@ -31,7 +32,8 @@ struct ObjectId {
 std::string timeline_directory(std::uint64_t timeline);
 /// The inverse of timeline_directory(). Returns nullopt for any other name.
 std::optional<std::uint64_t> parse_timeline_directory(const std::string& name);
-/// Parses a name inside a timeline's directory. Returns nullopt if it names no base or segment.
+/// Parses a name inside a timeline's directory. Returns nullopt if it names no base backup or
+/// segment.
 std::optional<ObjectId> parse_object_name(std::uint64_t timeline, const std::string& name);
 
 /// What the writer of a segment intends to do next. The values are stored.
@@ -49,8 +51,8 @@ struct Head {
   std::string timeline_uid{};  ///< Random. Distinguishes timelines that have the same number.
   std::uint64_t cluster_id = 0;
   std::int64_t revision = 0;  ///< The last revision in the object.
-  /// A base contains nothing newer than this time. For a segment, every write that was acknowledged
-  /// before this time is in the segment or in an earlier one.
+  /// A base backup contains nothing newer than this time. For a segment, every write that was
+  /// acknowledged before this time is in the segment or in an earlier one.
   Time time{};
   std::string key_id{};      ///< Empty if the object is not encrypted.
   std::string sealed_key{};  ///< The key of the object's blocks, encrypted to the public key.
@@ -65,8 +67,8 @@ struct Head {
   std::uint64_t epoch = 0;
   std::string fingerprint{};  ///< An encoded Fingerprint, which identifies the cluster's history.
   /// No revision is lost between the previous timeline and this one: it begins at that timeline's
-  /// last restorable revision, and the cluster still had the last archived revisions. A base has
-  /// this flag only if it is its timeline's first one.
+  /// last restorable revision, and the cluster still had the last archived revisions. A base backup
+  /// has this flag only if it is its timeline's first one.
   bool adjoins = false;
 
   // Segments only.
@@ -98,29 +100,32 @@ struct Head {
   std::uint64_t keep_ms = 0;     ///< The writer's --keep, or 0 if a release before 0.5 wrote this.
   std::uint64_t keep_bases = 0;  ///< The writer's --keep-bases.
 
-  // Bases only.
+  // Base backups only.
   std::int64_t compact_revision = 0;  ///< 0 if the cluster has never been compacted.
   std::uint64_t db_bytes = 0;         ///< The size of the member's database file.
-  std::string reason{};               ///< Why the base was taken.
+  std::string reason{};               ///< Why the base backup was taken.
   std::string origin{};  ///< The timeline UID in the database's RestoreMarker, if it has one.
-  /// The base was taken early because a timeline began, so it does not count for --keep-bases.
+  /// The base backup was taken early because a timeline began, so it does not count for
+  /// --keep-bases.
   bool surplus = false;
-  std::string earlier_bases{};  ///< Encoded BaseTimes, which date the bases that become unreadable.
+  std::string earlier_base_backups{};  ///< Encoded BaseBackupTimes, which date the base backups
+                                       ///< that become unreadable.
 };
 
-/// When a base was taken. Every base with a lower ID was taken earlier.
-struct BaseTime {
+/// When a base backup was taken. Every base backup with a lower ID was taken earlier.
+struct BaseBackupTime {
   ObjectId id;
   Time time;
   Time steady_time;
 };
-using BaseTimes = std::vector<BaseTime>;
-/// The number of entries in Head::earlier_bases is limited, so that one small read fetches a head.
-inline constexpr std::size_t kMaxBaseTimes = 96;
+using BaseBackupTimes = std::vector<BaseBackupTime>;
+/// The number of entries in Head::earlier_base_backups is limited, so that one small read fetches a
+/// head.
+inline constexpr std::size_t kMaxBaseBackupTimes = 96;
 
-std::string encode_base_times(const BaseTimes& times);
-/// Skips invalid entries, which can only make a base expire later.
-BaseTimes decode_base_times(ByteView bytes);
+std::string encode_base_backup_times(const BaseBackupTimes& times);
+/// Skips invalid entries, which can only make a base backup expire later.
+BaseBackupTimes decode_base_backup_times(ByteView bytes);
 
 /// Returns a line that says which revisions the segment `end` withdraws.
 std::string withdrawal_text(const Head& end);

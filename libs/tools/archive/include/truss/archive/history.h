@@ -12,7 +12,8 @@ namespace truss::archive {
 struct KeyChange {
   std::uint64_t timeline = 0;  ///< 0 if the change comes from a database file.
   std::int64_t revision = 0;
-  std::optional<Time> seen{};  ///< nullopt for a change from a base or file, which stores no times.
+  std::optional<Time>
+      seen{};  ///< nullopt for a change from a base backup or file, which stores no times.
   bool deleted = false;
   schema::KeyValueView kv{};
 };
@@ -25,7 +26,7 @@ struct HistoryOptions {
 };
 
 /// Passes the changes of a key range to `sink`, oldest first. For each gapless part of the archive,
-/// these are the records in its first base (full backup), and then every later change.
+/// these are the records in its first base backup, and then every later change.
 /// *Errors:* kCorruption; kFailedPrecondition if the private key is missing; those of `sink`.
 Result<> history(const Archive& archive, const HistoryOptions& options, const KeyChangeSink& sink);
 /// Passes the changes that a database has kept since its last compaction to `sink`, oldest first.

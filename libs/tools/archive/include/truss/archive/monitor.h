@@ -15,7 +15,7 @@ class Monitor {
  public:
   struct Counters {
     std::uint64_t segments = 0;
-    std::uint64_t bases = 0;
+    std::uint64_t base_backups = 0;
     std::uint64_t pruned_objects = 0;
     std::uint64_t timelines = 0;
     std::uint64_t destination_changes = 0;
@@ -29,8 +29,8 @@ class Monitor {
   /// Records the archive's last segment (file of changes), which any archiver may have stored.
   /// \param complete_at  when the segment last covered the cluster; nullopt if that is unknown
   void on_segment(const Head& head, std::optional<MonoTime> complete_at);
-  /// Records the age of the newest base (full backup); nullopt if the current history has none.
-  void on_base(std::optional<Duration> age);
+  /// Records the age of the newest base backup; nullopt if the current history has none.
+  void on_base_backup(std::optional<Duration> age);
   /// Records that the archiver's thread is running, whether it is working, waiting or retrying.
   void on_activity();
   void on_warning(const std::string& message);
@@ -58,7 +58,7 @@ class Monitor {
   Counters counters_;
   MonoTime active_at_;
   std::optional<MonoTime> complete_at_;
-  std::optional<MonoTime> base_at_;
+  std::optional<MonoTime> base_backup_at_;
   Head end_;
   bool writer_ = false;
   std::string last_warning_;

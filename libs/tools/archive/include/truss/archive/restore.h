@@ -10,8 +10,8 @@
 #include "truss/archive/keys.h"
 #include "truss/snaptool/restore.h"
 
-// A restore starts from a base (a full backup) and applies segments (files of later changes). Both
-// belong to a timeline, which is one history of the cluster without a missing revision.
+// A restore starts from a base backup and applies segments (files of later changes). Both belong to
+// a timeline, which is one history of the cluster without a missing revision.
 namespace truss::archive {
 
 /// An archive that is open for reading. The catalog shows it as it was when it was listed.
@@ -20,7 +20,8 @@ struct Archive {
   std::unique_ptr<Store> store;
   Catalog catalog;
   Keys keys;
-  /// Receives problems that do not stop the operation, such as a corrupt base that was skipped.
+  /// Receives problems that do not stop the operation, such as a corrupt base backup that was
+  /// skipped.
   std::function<void(const std::string&)> warn;
 };
 
@@ -41,7 +42,7 @@ struct RestoreOptions {
   /// If true, the cluster continues at the archived revision and keeps its history. Otherwise it
   /// starts without history, `bump_revision` higher, or by default at least a billion higher.
   bool keep_revisions = false;
-  bool dry_run = false;  ///< Read the base and the segments, but create nothing.
+  bool dry_run = false;  ///< Read the base backup and the segments, but create nothing.
 };
 
 struct Restored {

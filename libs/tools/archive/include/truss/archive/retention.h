@@ -6,14 +6,13 @@
 
 #include "truss/archive/catalog.h"
 
-// An archive consists of bases (full backups) and segments (files of later changes). Ages are
-// measured in "steady time", the archive's own clock, which a jump of the wall clock does not
-// affect.
+// An archive consists of base backups and segments (files of later changes). Ages are measured in
+// "steady time", the archive's own clock, which a jump of the wall clock does not affect.
 namespace truss::archive {
 
 struct Retention {
   Duration keep = std::chrono::hours(7 * 24);  ///< Every point in this period stays restorable.
-  std::uint64_t keep_bases = 2;                ///< This many bases stay, whatever their age.
+  std::uint64_t keep_bases = 2;                ///< This many base backups stay, whatever their age.
 };
 
 /// The retention flags of a command. An omitted flag must never shorten the archive's retention.
@@ -47,32 +46,34 @@ struct PruneOptions {
 
 /// The objects that have expired.
 struct PrunePlan {
-  /// The oldest readable base that stays, apart from those that Catalog::held_bases() exempts from
-  /// expiry; nullopt if nothing has expired.
+  /// The oldest readable base backup that stays, apart from those that Catalog::held_base_backups()
+  /// exempts from expiry; nullopt if nothing has expired.
   std::optional<Head> oldest_kept;
-  std::vector<ObjectId> bases;
+  std::vector<ObjectId> base_backups;
   std::vector<ObjectId> segments;
-  std::vector<std::string> extras;  ///< Unfinished files, and old requests for a base.
+  std::vector<std::string> extras;  ///< Unfinished files, and old requests for a base backup.
 };
-/// Decides what has expired, without accessing the store. A base that cannot be read expires no
-/// earlier than a readable one would, and delays the expiry of others only for a bounded time.
+/// Decides what has expired, without accessing the store. A base backup that cannot be read expires
+/// no earlier than a readable one would, and delays the expiry of others only for a bounded time.
 PrunePlan plan_prune(const Catalog& catalog, const PruneOptions& options);
 
-/// Reduces `times` to the at most kMaxBaseTimes entries that a new base records. A base without an
-/// entry is dated by the next entry, so it expires late rather than early.
+/// Reduces `times` to the at most kMaxBaseBackupTimes entries that a new base backup records. A
+/// base backup without an entry is dated by the next entry, so it expires late rather than early.
 /// \param horizon  the steady time at which the retention period begins
-void thin_base_times(BaseTimes& times, Time horizon);
+void thin_base_backup_times(BaseBackupTimes& times, Time horizon);
 
-/// Verifies PrunePlan::oldest_kept, and then deletes the plan's objects. Bases go first, so an
-/// interruption never leaves a base without its segments. Returns early when `stop` returns true.
-/// Returns: the number of deleted bases and segments.
-/// *Errors:* kCorruption if the base that stays is corrupt or has been replaced; the store's
+/// Verifies PrunePlan::oldest_kept, and then deletes the plan's objects. Base backups go first, so
+/// an interruption never leaves a base backup without its segments. Returns early when `stop`
+/// returns true.
+/// Returns: the number of deleted base backups and segments.
+/// *Errors:* kCorruption if the base backup that stays is corrupt or has been replaced; the store's
 /// errors.
 Result<std::uint64_t> prune(Store& store, const PrunePlan& plan, const std::function<bool()>& stop);
 
-/// Asks the archiver that writes to `store` for a new base, and waits until the base is stored.
+/// Asks the archiver that writes to `store` for a new base backup, and waits until the base backup
+/// is stored.
 /// *Errors:* kNotFound if the archive is empty; kDeadlineExceeded after `timeout`; the store's
 /// errors.
-Result<Head> request_base(const Host& host, Store& store, Duration timeout);
+Result<Head> request_base_backup(const Host& host, Store& store, Duration timeout);
 
 }  // namespace truss::archive

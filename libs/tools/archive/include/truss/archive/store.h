@@ -63,7 +63,7 @@ class Store {
 /// The suffix of a file that is still being written.
 inline constexpr ByteView kUnfinishedSuffix = ".part";
 
-/// An object named after the newest full backup, with this suffix, asks the archiver for another.
+/// An object named after the newest base backup, with this suffix, asks the archiver for another.
 inline constexpr ByteView kRequestSuffix = ".request";
 
 /// Returns the store in a directory, which is created with the first object. `fs` is borrowed.
