@@ -12,7 +12,7 @@ truss_library(archive
     src/read/history.cc
     src/read/lease_table.cc
     src/read/locate.cc
-    src/read/read_base.cc
+    src/read/read_base_backup.cc
     src/read/replay.cc
     src/read/restore.cc
     src/read/restore_plan.cc
@@ -37,9 +37,9 @@ truss_library(archive
     src/write/appender.cc
     src/write/archive_end.cc
     src/write/archiver.cc
-    src/write/base.cc
-    src/write/base_fetch.cc
-    src/write/base_uploader.cc
+    src/write/base_backup.cc
+    src/write/base_backup_fetch.cc
+    src/write/base_backup_uploader.cc
     src/write/change_decoder.cc
     src/write/connection.cc
     src/write/continuity.cc

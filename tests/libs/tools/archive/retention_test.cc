@@ -5,7 +5,7 @@
 
 #include "small_archive.h"
 #include "truss/test_support/contents.h"
-#include "write/base.h"
+#include "write/base_backup.h"
 
 namespace truss::archive_test {
 namespace {

@@ -9,7 +9,7 @@
 #include "truss/schema/buckets.h"
 #include "truss/schema/revision.h"
 #include "truss/snaptool/key_source.h"
-#include "write/base.h"
+#include "write/base_backup.h"
 #include "write/lineage.h"
 
 namespace truss::archive_test {

@@ -5,7 +5,7 @@
 #include "truss/archive/drill.h"
 #include "truss/common/testing/memory_logger.h"
 #include "write/appender.h"
-#include "write/base_uploader.h"
+#include "write/base_backup_uploader.h"
 #include "write/lineage.h"
 
 namespace truss::archive_test {

@@ -4,7 +4,7 @@
 #include <optional>
 #include <string>
 
-#include "write/base_fetch.h"
+#include "write/base_backup_fetch.h"
 #include "write/continuity.h"
 #include "write/lease_follower.h"
 

@@ -1,4 +1,4 @@
-#include "write/base.h"
+#include "write/base_backup.h"
 
 #include <algorithm>
 

@@ -1,7 +1,7 @@
-#include "write/base_uploader.h"
+#include "write/base_backup_uploader.h"
 
 #include "truss/common/log_text.h"
-#include "write/base.h"
+#include "write/base_backup.h"
 #include "write/lineage.h"
 
 // `thread_` runs either an upload or a check for lost objects. While `busy_` is set, that thread

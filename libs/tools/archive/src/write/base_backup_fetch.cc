@@ -1,4 +1,4 @@
-#include "write/base_fetch.h"
+#include "write/base_backup_fetch.h"
 
 #include "write/schedule.h"
 

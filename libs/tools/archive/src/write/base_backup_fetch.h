@@ -3,7 +3,7 @@
 #include <memory>
 #include <optional>
 
-#include "write/base_uploader.h"
+#include "write/base_backup_uploader.h"
 #include "write/epoch_clock.h"
 #include "write/proof.h"
 #include "write/segment_writer.h"
