@@ -25,7 +25,7 @@ struct TestWriter {
     appender.reset(ResumePoint{end, check_object(*small.store, end.id).value()});
   }
   Result<> append(WriterState state = WriterState::kActive) {
-    return appender.append_marker(appender.tip()->head.id.number + 1, state, "");
+    return appender.append_marker(appender.last_segment()->head.id.number + 1, state, "");
   }
 
   FakeClock clock;
@@ -273,20 +273,20 @@ TEST_CASE("an automatic timeline keeps the earlier history recognizable and rest
   CHECK((small.keys_at({.timeline = 1}) == "a=1 ") == automatic);
 }
 
-TEST_CASE("an anchor covers every revision since its hash, and stays out of encrypted heads") {
-  const auto anchor_for = [](const Key& key, const std::string& value) {
+TEST_CASE("a state checkpoint covers every revision since its hash, and is in no encrypted head") {
+  const auto checkpoint_for = [](const Key& key, const std::string& value) {
     SmallArchive small(key);
     small.writer.expect_hash();
     small.put("flag", value);
     small.writer.note_hash({1, 0, 7});
     for (int i = 0; i < 30; ++i) small.put("heartbeat", "alive");
     small.close_segment();
-    return small.writer.last().anchor;
+    return small.writer.last().state_checkpoint;
   };
-  CHECK(decode_anchor(anchor_for({}, "on")).value().hash.hash == 7);
-  CHECK(anchor_for({}, "on") == anchor_for({}, "on"));
-  CHECK(anchor_for({}, "on") != anchor_for({}, "no"));
-  CHECK(anchor_for(test_key(), "on").empty());
+  CHECK(decode_state_checkpoint(checkpoint_for({}, "on")).value().hash.hash == 7);
+  CHECK(checkpoint_for({}, "on") == checkpoint_for({}, "on"));
+  CHECK(checkpoint_for({}, "on") != checkpoint_for({}, "no"));
+  CHECK(checkpoint_for(test_key(), "on").empty());
 }
 
 TEST_CASE("a lost segment calls for a new base") {
@@ -346,7 +346,7 @@ TEST_CASE("a reader detects a join that an archiver with only the public key cou
   bool same = false;
   SUBCASE("same history") { same = true; }
   SUBCASE("other history") {}
-  small.writer.note(Tag::kOverlap, ByteView((same ? small : other).writer.witnesses()));
+  small.writer.note(Tag::kOverlap, ByteView((same ? small : other).writer.revision_digests()));
   small.put("b", "1");
   small.close_segment();
   CHECK(small.keys_at({.revision = 2}) == "a=1 ");

@@ -38,7 +38,7 @@ constexpr auto kHeadLayout = [](auto& head, auto& visit) {
   visit(11, head.changed_bytes);
   visit(12, head.revision_before);
   visit(13, head.previous);
-  visit(14, head.witnesses);
+  visit(14, head.revision_digests);
   visit(15, head.raft_term);
   visit(16, head.raft_index);
   visit(17, head.compact_revision);
@@ -57,7 +57,7 @@ constexpr auto kHeadLayout = [](auto& head, auto& visit) {
   visit(30, head.fingerprint);
   visit(31, head.origin);
   visit(32, head.site);
-  visit(33, head.anchor);
+  visit(33, head.state_checkpoint);
   visit(34, head.first_timeline);
   visit(35, head.unconfirmed);
   visit(36, head.held);
@@ -83,7 +83,7 @@ bool is_valid_time(Time time) {
 }
 
 /// Checks the ranges of a decoded header. `epoch` is the number of a segment, which for a segment
-/// cannot be later than its own. `witnesses` and `shapes` are concatenated digests.
+/// cannot be later than its own. `revision_digests` and `shapes` are concatenated digests.
 bool is_plausible(const Head& head) {
   constexpr std::int64_t kMaxRevision = INT64_MAX / 4 * 3;  // A restore must be able to add to it.
   return head.revision_before >= 0 && head.revision_before <= head.revision &&
@@ -92,7 +92,7 @@ bool is_plausible(const Head& head) {
          head.epoch <=
              head.id.number + (head.id.kind == ObjectKind::kBaseBackup ? UINT32_MAX : 0) &&
          head.clock_step_ms >= -kMaxMs && head.clock_step_ms <= kMaxMs &&
-         head.witnesses.size() % kShortDigestBytes == 0 &&
+         head.revision_digests.size() % kShortDigestBytes == 0 &&
          head.shapes.size() % kShortDigestBytes == 0;
 }
 

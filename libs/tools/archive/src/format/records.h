@@ -24,8 +24,9 @@ enum class Tag : std::uint32_t {
   kHash = 9,       ///< A ClusterHash.
   /// Number: the next revision may have been written at any time since this time, in ms since 1970.
   kUnobserved = 10,
-  kWitnesses = 14,  ///< Content digests of the last revisions, at the end of an encrypted segment.
-  kOverlap = 15,    ///< The same digests, as the cluster reported them when a new writer resumed.
+  kRevisionDigests =
+      14,         ///< Content digests of the last revisions, at the end of an encrypted segment.
+  kOverlap = 15,  ///< The same digests, as the cluster reported them when a new writer resumed.
   // In base backups.
   kBucket = 11,  ///< The name of the bucket that begins.
   kKey = 12,     ///< The key of the kValue record that follows in the same block.

@@ -65,10 +65,11 @@ class Replay {
 
   /// In an encrypted archive, a new writer can compare only the sizes and counters of the last
   /// archived revisions with the cluster. It stores the cluster's content digests as kOverlap, so
-  /// that this reader can compare them with the previous writer's, which are in kWitnesses.
+  /// that this reader can compare them with the previous writer's, which are in kRevisionDigests.
   Result<> check_overlap(ByteView overlap) const {
-    const std::size_t size = std::min(overlap.size(), witnesses_.size());
-    if (overlap.ends_with(ByteView(witnesses_).substr(witnesses_.size() - size))) return {};
+    const std::size_t size = std::min(overlap.size(), revision_digests_.size());
+    if (overlap.ends_with(ByteView(revision_digests_).substr(revision_digests_.size() - size)))
+      return {};
     return fail(Code::kCorruption,
                 "the file comes from a cluster with a different history than the earlier files");
   }
@@ -110,8 +111,8 @@ class Replay {
       case Tag::kUnobserved:
         unobserved_since_ = Time(Time::duration(in.int64()));
         return {};
-      case Tag::kWitnesses:
-        witnesses_ = in.bytes();
+      case Tag::kRevisionDigests:
+        revision_digests_ = in.bytes();
         return {};
       case Tag::kOverlap:
         return check_overlap(in.bytes());
@@ -128,7 +129,7 @@ class Replay {
 
   void begin_revision() {
     event_.revision = {event_.revision.main + 1, 0};
-    witnesses_.clear();
+    revision_digests_.clear();
     passed_ = point_.revision > 0 && event_.revision.main > point_.revision;
     if (!passed_ && event_.revision.main > span_.base_backup.revision)
       reached_ = {event_.revision.main, event_.seen};
@@ -160,8 +161,9 @@ class Replay {
   Event event_;
   Replayed reached_;
   std::optional<Time> unobserved_since_;
-  std::string witnesses_;  ///< The last kWitnesses record, unless a revision has followed it.
-  bool passed_ = false;    ///< The replay has reached a record that is later than the point.
+  std::string
+      revision_digests_;  ///< The last kRevisionDigests record, unless a revision has followed it.
+  bool passed_ = false;   ///< The replay has reached a record that is later than the point.
 };
 
 }  // namespace

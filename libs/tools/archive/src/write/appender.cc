@@ -3,9 +3,9 @@
 #include "format/object.h"
 #include "write/schedule.h"
 
-// Stores segments (files of changes) under consecutive numbers. `tip_` is the last segment, and the
-// writer is the archiver that stored it. Creating a name is exclusive, so kAlreadyExists means that
-// this archiver has lost the archive. A store without exclusive creation is "unfenced".
+// Stores segments (files of changes) under consecutive numbers. The writer is the archiver that
+// stored it. Creating a name is exclusive, so kAlreadyExists means that this archiver has lost the
+// archive. A store without exclusive creation is "unfenced".
 namespace truss::archive {
 namespace {
 
@@ -24,8 +24,8 @@ std::string unfenced_warning(const Store& store) {
          "archive";
 }
 
-void Appender::reset(std::optional<ResumePoint> tip) {
-  tip_ = std::move(tip);
+void Appender::reset(std::optional<ResumePoint> last_segment) {
+  last_segment_ = std::move(last_segment);
   set_writer(false);
 }
 
@@ -39,7 +39,7 @@ Result<> Appender::append(ResumePoint next, ByteView bytes, const std::function<
   const MonoTime start = context_.now();
   for (bool retried = false;; retried = true) {
     const auto stored =
-        check_tip().and_then([&] { return put_object(context_.store, name, bytes); });
+        check_last_segment().and_then([&] { return put_object(context_.store, name, bytes); });
     if (stored && retried) context_.log("writes to the archive are succeeding again");
     if (stored) break;
     const Error& error = stored.error();
@@ -55,10 +55,10 @@ Result<> Appender::append(ResumePoint next, ByteView bytes, const std::function<
     if (error.code == Code::kUnavailable &&
         context_.now() - start > silence_timeout(context_.options.every))
       (void)context_.store.remove(name + std::string(kUnfinishedSuffix));
-    if (retried && tip_) pruner_.after_failed_write(tip_->head, error);
+    if (retried && last_segment_) pruner_.after_failed_write(last_segment_->head, error);
     context_.pause_before_retry();
   }
-  tip_ = std::move(next);
+  last_segment_ = std::move(next);
   has_stored_ = true;
   set_writer(true);
   context_.monitor.count(&Monitor::Counters::segments);
@@ -71,49 +71,52 @@ Result<> Appender::append(ResumePoint next, ByteView bytes, const std::function<
 /// Appends a marker, which is a segment without records that only updates the header.
 Result<> Appender::append_marker(std::uint64_t number, WriterState state,
                                  const std::string& alert) {
-  Head head = tip_->head;
+  Head head = last_segment_->head;
   head.id.number = number;
   head.revision_before = head.revision;
-  head.previous = tip_->digest;
+  head.previous = last_segment_->digest;
   head.writer = context_.options.name;
   head.interval_ms =
       static_cast<std::uint64_t>(context_.options.every / std::chrono::milliseconds(1));
   head.writer_state = state;
   head.alert = alert;
   ObjectEncoder
-      encoder;  // The marker has no blocks, so it needs no key and keeps the tip's key ID.
+      encoder;  // The marker has no blocks, so it needs no key and keeps the last segment's key ID.
   TRUSS_ASSIGN(std::string bytes, encoder.begin(head, {}));
   bytes += encoder.end();
-  return append({head, encoder.digest(), tip_->witnesses, tip_->anchor}, bytes);
+  return append(
+      {head, encoder.digest(), last_segment_->revision_digests, last_segment_->state_checkpoint},
+      bytes);
 }
 
 /// Records that the revisions after `revision` must not be restored.
 Result<> Appender::withdraw(std::int64_t revision) {
-  tip_->head.withdrawn_after = revision;
-  const std::string reason = withdrawal_text(tip_->head);
+  last_segment_->head.withdrawn_after = revision;
+  const std::string reason = withdrawal_text(last_segment_->head);
   context_.warn(reason);
-  TRUSS_TRY(append_marker(tip_->head.id.number + 1, WriterState::kReleased, reason));
-  context_.monitor.on_segment(tip_->head, std::nullopt);
+  TRUSS_TRY(append_marker(last_segment_->head.id.number + 1, WriterState::kReleased, reason));
+  context_.monitor.on_segment(last_segment_->head, std::nullopt);
   return {};
 }
 
 Result<> Appender::confirm_writer() {
   if (!is_writer_) return {};
-  const auto unchanged = check_tip();
+  const auto unchanged = check_last_segment();
   if (!unchanged && unchanged.error().code != Code::kAlreadyExists) return unchanged;
-  const auto next =
-      context_.store.read(ObjectId{tip_->head.id.timeline, tip_->head.id.number + 1}.name(), 0, 1);
+  const auto next = context_.store.read(
+      ObjectId{last_segment_->head.id.timeline, last_segment_->head.id.number + 1}.name(), 0, 1);
   if (!next && next.error().code != Code::kNotFound) return Unexpected(next.error());
   set_writer(unchanged && !next);
   return {};
 }
 
-Result<> Appender::check_tip() {
-  if (!tip_ || tip_->digest.empty()) return {};
-  const auto found = read_head(context_.store, tip_->head.id);
-  if (found && same_segment(*found, tip_->head)) return {};
+Result<> Appender::check_last_segment() {
+  if (!last_segment_ || last_segment_->digest.empty()) return {};
+  const auto found = read_head(context_.store, last_segment_->head.id);
+  if (found && same_segment(*found, last_segment_->head)) return {};
   if (!found && found.error().code != Code::kCorruption) return Unexpected(found.error());
-  const std::string what = found ? tip_->head.id.name() + " was replaced" : found.error().message;
+  const std::string what =
+      found ? last_segment_->head.id.name() + " was replaced" : found.error().message;
   context_.monitor.count(&Monitor::Counters::destination_changes);
   context_.warn("the destination has changed unexpectedly (" + what +
                 "); check that the right volume or bucket is in place");

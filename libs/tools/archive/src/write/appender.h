@@ -13,12 +13,12 @@ struct ResumePoint {
   Head head;
   std::string digest;  ///< The segment's last digest. Empty if the segment could not be read.
   /// The content digests of the last revisions. Only the process that wrote the segment has them.
-  std::string witnesses{};
+  std::string revision_digests{};
   /// A hash of the cluster's state. In an encrypted archive, only the segment's writer has it.
-  std::optional<StateCheckpoint> anchor{};
+  std::optional<StateCheckpoint> state_checkpoint{};
 };
 
-/// Stores segments, and thereby keeps out other writers (fencing). The "tip" is the last segment.
+/// Stores segments, and thereby keeps out other writers (fencing).
 ///
 /// Invariant: segment N + 1 is created only if it does not exist and segment N is the one that it
 /// continues. A new timeline begins only after a closing segment has taken the old timeline's next
@@ -29,9 +29,9 @@ class Appender {
   Appender(Context& context, Pruner& pruner) : context_(context), pruner_(pruner) {}
 
   /// Sets the archive's end as it was read from the store; nullopt if the archive is empty.
-  void reset(std::optional<ResumePoint> tip);
-  const std::optional<ResumePoint>& tip() const { return tip_; }
-  /// Returns whether this archiver stored tip(), and has not lost the archive since.
+  void reset(std::optional<ResumePoint> last_segment);
+  const std::optional<ResumePoint>& last_segment() const { return last_segment_; }
+  /// Returns whether this archiver stored last_segment(), and has not lost the archive since.
   bool is_writer() const { return is_writer_; }
   /// Returns whether this process has ever stored a segment, which shows that its settings work.
   bool has_stored() const { return has_stored_; }
@@ -44,22 +44,23 @@ class Appender {
   /// After any error, is_writer() is false.
   Result<> append(ResumePoint next, ByteView bytes, const std::function<void()>& on_retry = {});
   /// Appends a marker, which is a segment without records that only updates the head.
-  /// \param number  the segment's number in tip()'s timeline
+  /// \param number  the segment's number in last_segment()'s timeline
   Result<> append_marker(std::uint64_t number, WriterState state, const std::string& alert);
-  /// Records that the revisions after `revision` in tip()'s timeline must not be restored.
+  /// Records that the revisions after `revision` in last_segment()'s timeline must not be restored.
   Result<> withdraw(std::int64_t revision);
-  /// Gives up the writer role if the archive no longer ends with tip(). *Errors:* the store's.
+  /// Gives up the writer role if the archive no longer ends with last_segment(). *Errors:* the
+  /// store's.
   Result<> confirm_writer();
 
  private:
-  /// Fails with kAlreadyExists if the store no longer holds the tip.
-  Result<> check_tip();
+  /// Fails with kAlreadyExists if the store no longer holds the last segment.
+  Result<> check_last_segment();
   Result<> test_store(const std::string& name, ByteView bytes);
   void set_writer(bool writer);
 
   Context& context_;
   Pruner& pruner_;
-  std::optional<ResumePoint> tip_;
+  std::optional<ResumePoint> last_segment_;
   bool is_writer_ = false;
   bool has_stored_ = false;
   bool tested_ = false;

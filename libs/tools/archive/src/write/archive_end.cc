@@ -4,13 +4,13 @@
 
 #include "format/object.h"
 
-// The archive's end is its last readable segment (file of changes), which becomes the appender's
-// tip. A "defect" is a property of the archive, such as a corrupt segment or a changed key, that
-// forces a new timeline, which is a new history with its own base backup.
+// The archive's end is its last readable segment (file of changes), after which the appender
+// continues. A "defect" is a property of the archive, such as a corrupt segment or a changed key,
+// that forces a new timeline, which is a new history with its own base backup.
 namespace truss::archive {
 
 Result<> ArchiveEnd::read() {
-  const std::optional<ResumePoint> before = appender_.tip();
+  const std::optional<ResumePoint> before = appender_.last_segment();
   TRUSS_ASSIGN(catalog, context_.read_catalog());
   // A directory that holds only unfinished files is left from a timeline that never began.
   while (!catalog.timelines.empty() && catalog.timelines.back().segments.empty() &&
@@ -34,11 +34,12 @@ Result<> ArchiveEnd::read() {
   const auto digest = check_object(context_.store, last->id);
   if (!digest && digest.error().code != Code::kCorruption) return Unexpected(digest.error());
   if (!digest) defect = digest.error().message;
-  // The digests by which the cluster is recognized (witnesses and anchor) stay valid in memory if
-  // the last segment has not changed.
+  // The digests by which the cluster is recognized stay valid in memory if the last segment has not
+  // changed.
   const bool same = before && digest && before->digest == *digest;
-  appender_.reset(ResumePoint{*last, digest.value_or(""), same ? before->witnesses : "",
-                              same ? before->anchor : decode_anchor(last->anchor)});
+  appender_.reset(ResumePoint{
+      *last, digest.value_or(""), same ? before->revision_digests : "",
+      same ? before->state_checkpoint : decode_state_checkpoint(last->state_checkpoint)});
   return {};
 }
 
@@ -76,11 +77,13 @@ Result<> ArchiveEnd::find_defect() {
 
 std::uint64_t ArchiveEnd::next_timeline() const {
   const std::uint64_t listed = catalog.timelines.empty() ? 0 : catalog.timelines.back().number;
-  return std::max(listed, appender_.tip() ? appender_.tip()->head.id.timeline : 0) + 1;
+  return std::max(listed,
+                  appender_.last_segment() ? appender_.last_segment()->head.id.timeline : 0) +
+         1;
 }
 
 std::string ArchiveEnd::timeline_uid() const {
-  return appender_.tip() ? appender_.tip()->head.timeline_uid : "";
+  return appender_.last_segment() ? appender_.last_segment()->head.timeline_uid : "";
 }
 
 }  // namespace truss::archive

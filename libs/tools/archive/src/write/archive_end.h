@@ -14,7 +14,8 @@ class ArchiveEnd {
   ArchiveEnd(Context& context, Appender& appender, Standby& standby)
       : context_(context), appender_(appender), standby_(standby) {}
 
-  /// Reads the archive, and sets `catalog`, `defect` and the last segment in Appender::tip().
+  /// Reads the archive, and sets `catalog`, `defect` and the last segment in
+  /// Appender::last_segment().
   /// *Errors:* the store's; kFailedPrecondition if the archive is encrypted and there is no key.
   Result<> read();
   std::uint64_t next_timeline() const;

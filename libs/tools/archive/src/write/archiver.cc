@@ -13,8 +13,8 @@
 #include "write/succession.h"
 
 // The archiver's main loop. A timeline is a gapless history of base backups and segments (later
-// changes). The archive's end, or tip, is its last segment. The "writer" is the one archiver that
-// stores segments. Each round finds the end, chooses an endpoint, and then does one of four things:
+// changes). The archive's end is its last segment. The "writer" is the one archiver that stores
+// segments. Each round finds the end, chooses an endpoint, and then does one of four things:
 // continue the timeline, begin a new one, stand by, or reject the cluster.
 //
 // A connection has a `stream` if its cluster continues the end. Otherwise `obstacle` says why not,
@@ -110,7 +110,8 @@ class Archiver {
       context_.pause_before_retry();
     }
     if (appender_.is_writer())
-      context_.log("stopped at revision " + std::to_string(appender_.tip()->head.revision));
+      context_.log("stopped at revision " +
+                   std::to_string(appender_.last_segment()->head.revision));
     return {};
   }
 
@@ -202,14 +203,15 @@ class Archiver {
 
   /// Records in the archive that it no longer follows the cluster, for status, restore and drill.
   Result<> raise_alert(const std::string& reason) {
-    if (!appender_.is_writer() || !end_.defect.empty() || !appender_.tip()->head.alert.empty() ||
-        appender_.tip()->head.writer_state == WriterState::kClosed)
+    if (!appender_.is_writer() || !end_.defect.empty() ||
+        !appender_.last_segment()->head.alert.empty() ||
+        appender_.last_segment()->head.writer_state == WriterState::kClosed)
       return {};
     context_.warn(reason);
     // The marker releases the archive, in case another archiver can still reach the right cluster.
-    TRUSS_TRY(appender_.append_marker(appender_.tip()->head.id.number + 1, WriterState::kReleased,
-                                      reason));
-    context_.monitor.on_segment(appender_.tip()->head, std::nullopt);
+    TRUSS_TRY(appender_.append_marker(appender_.last_segment()->head.id.number + 1,
+                                      WriterState::kReleased, reason));
+    context_.monitor.on_segment(appender_.last_segment()->head, std::nullopt);
     return {};
   }
 
@@ -234,13 +236,13 @@ class Archiver {
 
   /// Stands by if another archiver writes. Otherwise continues the timeline, or begins a new one.
   Result<> take_role(Connection& connection) {
-    const std::optional<ResumePoint>& tip = appender_.tip();
-    if (tip && !appender_.is_writer() && !standby_.is_vacant(tip->head))
+    const std::optional<ResumePoint>& last_segment = appender_.last_segment();
+    if (last_segment && !appender_.is_writer() && !standby_.is_vacant(last_segment->head))
       return stand_by(connection);
     if (!connection.stream) return begin_timeline(connection);
     if (!appender_.is_writer()) {
       const bool has_base_backup =
-          !end_.catalog.spans.empty() && end_.catalog.spans.back().end.id == tip->head.id;
+          !end_.catalog.spans.empty() && end_.catalog.spans.back().end.id == last_segment->head.id;
       state_.base_backups.reset(
           has_base_backup ? std::optional(end_.catalog.spans.back().base_backup) : std::nullopt,
           end_.catalog.base_backup_times());
@@ -260,8 +262,8 @@ class Archiver {
       TRUSS_TRY(succession_.admit(connection, *snapshot));
     }
     started_ |= !connection.diverged;
-    TRUSS_ASSIGN(const auto outcome,
-                 standby_.wait(appender_.tip()->head, *connection.source, connection.diverged));
+    TRUSS_ASSIGN(const auto outcome, standby_.wait(appender_.last_segment()->head,
+                                                   *connection.source, connection.diverged));
     if (outcome == Standby::Outcome::kReread) return {};
     outlived_ = true;
     return succession_.not_this_cluster(
@@ -290,7 +292,8 @@ class Archiver {
     if (snapshot_usable) {
       auto begun = follower.begin_with(std::move(snapshot), asked, connection.obstacle, surplus);
       if (!begun) {
-        appender_.reset(appender_.tip());  // The tip is closed, so the archive is read again.
+        appender_.reset(
+            appender_.last_segment());  // The last segment is closed, so the archive is read again.
         return begun;
       }
     }
@@ -305,13 +308,14 @@ class Archiver {
                  join_path(context_.store.address(), timeline_directory(head.id.timeline)));
     succession_.seen_empty = false;
     auto ended = follower.run();
-    const std::optional<ResumePoint>& tip = appender_.tip();
-    const bool in_timeline = tip && tip->head.timeline_uid == head.timeline_uid;
+    const std::optional<ResumePoint>& last_segment = appender_.last_segment();
+    const bool in_timeline = last_segment && last_segment->head.timeline_uid == head.timeline_uid;
     lost_segment_ = !appender_.is_writer();
     succession_.at_known_endpoints |= in_timeline;
-    if (in_timeline && tip->head.alert.empty()) unusable_.erase(connection.address);
+    if (in_timeline && last_segment->head.alert.empty()) unusable_.erase(connection.address);
     if (!in_timeline)
-      appender_.reset(tip);  // The new timeline has no segment, so the archive is read again.
+      appender_.reset(
+          last_segment);  // The new timeline has no segment, so the archive is read again.
     if (!ended) connector_.record_break(ended.error());
     return ended;
   }

@@ -8,15 +8,15 @@
 // 3. When the stored segments (files of changes) have reached the revisions of both, on_stored()
 //    passes the snapshot to the uploader.
 //
-// The "anchor" is the last HashKV value plus a running digest (chain) of the later revisions. It is
-// renewed periodically, and when it is stale. `hash_call_` is set until the new hash arrives. An
-// "audit" (`audit_`) then checks that the cluster still reproduces the old anchor. `unobserved_`
-// asks for an early audit, after a period in which the archiver did not observe the cluster.
+// The StateCheckpoint is renewed periodically, and when it is stale. `hash_call_` is set until the
+// new hash arrives. An "audit" (`audit_`) then checks that the cluster still reproduces the old
+// state checkpoint. `unobserved_` asks for an early audit, after a period in which the archiver did
+// not observe the cluster.
 namespace truss::archive {
 namespace {
 
-/// An anchor is not renewed until this multiple of the last hash's duration has passed. That pause
-/// is limited to kLongestRestPeriods times --every.
+/// A state checkpoint is not renewed until this multiple of the last hash's duration has passed.
+/// That pause is limited to kLongestRestPeriods times --every.
 constexpr int kRestPerHash = 10;
 constexpr int kLongestRestPeriods = 12;
 
@@ -56,11 +56,11 @@ void BaseBackupFetch::on_stored() {
 void BaseBackupFetch::on_probed() {
   state_.base_backups.check_if_due(writer_.last().id);
   if (download_ || snapshot_ || hash_call_ || audit_ || context_.now() < next_renewal_) return;
-  if (anchor_is_stale()) request_hash(false);
+  if (state_checkpoint_is_stale()) request_hash(false);
 }
 
 void BaseBackupFetch::before_stop(Duration timeout) {
-  if (!anchor_is_stale()) return;
+  if (!state_checkpoint_is_stale()) return;
   request_hash(false);
   hash_call_->wait(timeout);
   (void)take_hash();  // Without a new hash, the next archiver begins a new timeline.
@@ -128,34 +128,35 @@ void BaseBackupFetch::accept(std::unique_ptr<Snapshot> snapshot) {
   request_hash(true);
 }
 
-/// Whether the anchor needs renewal. Its hash can be compared only until the next compaction, and a
-/// long chain of revisions is slow to check.
-bool BaseBackupFetch::anchor_is_stale() {
-  const std::optional<StateCheckpoint>& anchor = writer_.anchor();
+/// Whether the state checkpoint needs renewal. Its hash can be compared only until the next
+/// compaction, and a long chain of revisions is slow to check.
+bool BaseBackupFetch::state_checkpoint_is_stale() {
+  const std::optional<StateCheckpoint>& state_checkpoint = writer_.state_checkpoint();
   const std::int64_t revision = writer_.head().revision;
-  // A new hash replaces the anchor only when a stored segment has reached its revision.
-  if (!anchor || writer_.last().revision < hashed_revision_) return false;
-  const std::int64_t compacted = anchor->hash.compact_revision;
-  return revision - anchor->after > kMaxAnchorRevisions / 2 || anchor->after < compacted ||
-         (anchor->after == compacted && revision > compacted) ||
+  // A new hash replaces the state checkpoint only when a stored segment has reached its revision.
+  if (!state_checkpoint || writer_.last().revision < hashed_revision_) return false;
+  const std::int64_t compacted = state_checkpoint->hash.compact_revision;
+  return revision - state_checkpoint->after > kMaxChainedRevisions / 2 ||
+         state_checkpoint->after < compacted ||
+         (state_checkpoint->after == compacted && revision > compacted) ||
          !source_.has(std::max<std::int64_t>(compacted, 1)).value_or(true);
 }
 
 void BaseBackupFetch::begin_audit() {
-  if (!writer_.anchor()) return;
-  auto proof =
-      Proof::begin(context_.host.clock, source_, *writer_.anchor(), writer_.head().revision);
+  if (!writer_.state_checkpoint()) return;
+  auto proof = Proof::begin(context_.host.clock, source_, *writer_.state_checkpoint(),
+                            writer_.head().revision);
   if (proof) audit_ = *std::move(proof);
 }
 
 /// An audit that cannot be completed changes nothing, because a restore normally shows as a broken
-/// connection anyway. A refuted anchor invalidates (withdraws) the revisions after it.
+/// connection anyway. A refuted state checkpoint invalidates (withdraws) the revisions after it.
 Result<> BaseBackupFetch::continue_audit() {
   const auto complete = audit_->step();
   if (complete && !*complete) return {};
   const auto audit = std::move(audit_);
   if (!audit->refuted()) return {};
-  TRUSS_TRY(state_.appender.withdraw(audit->anchor().after));
+  TRUSS_TRY(state_.appender.withdraw(audit->state_checkpoint().after));
   return Unexpected(complete.error());
 }
 

@@ -35,9 +35,9 @@ struct ArchiverState {
 /// its revision and their continuity has been checked. So a base backup is always a state of the
 /// archived history.
 ///
-/// The *anchor* is the last HashKV value plus a digest of the later revisions. When a new hash
-/// replaces it, an *audit* checks that the cluster still reproduces the old anchor. This detects a
-/// restore that a proxy has hidden. All arguments are borrowed. *Thread:* the archiver's.
+/// When a new hash replaces the StateCheckpoint, an *audit* checks that the cluster still
+/// reproduces the old state checkpoint. This detects a restore that a proxy has hidden. All
+/// arguments are borrowed. *Thread:* the archiver's.
 class BaseBackupFetch {
  public:
   BaseBackupFetch(Context& context, ArchiverState& state, Source& source, const Feed& feed,
@@ -49,10 +49,10 @@ class BaseBackupFetch {
   /// Call this when the writer has nothing left to store. Uploads a base backup or requests what is
   /// due.
   void on_stored();
-  /// Call this about once a second. Renews the anchor if a compaction has made it useless, and
-  /// looks for lost objects when that is due.
+  /// Call this about once a second. Renews the state checkpoint if a compaction has made it
+  /// useless, and looks for lost objects when that is due.
   void on_probed();
-  /// Renews a useless anchor, so that the next archiver can continue the timeline.
+  /// Renews a useless state checkpoint, so that the next archiver can continue the timeline.
   void before_stop(Duration timeout);
   /// Asks for an early audit, because the archiver did not observe the cluster for a while.
   void on_unobserved() { unobserved_ = true; }
@@ -69,7 +69,7 @@ class BaseBackupFetch {
   void prepare_head(const Head& end, std::uint64_t number, std::string reason);
   Result<> continue_download();
   void accept(std::unique_ptr<Snapshot> snapshot);
-  bool anchor_is_stale();
+  bool state_checkpoint_is_stale();
   void request_hash(bool with_audit);
   void begin_audit();
   Result<> continue_audit();

@@ -6,11 +6,10 @@
 #include "write/schedule.h"
 
 // connect() reads the cluster's position, and resume() tries to continue the archive's last segment
-// (file of changes), which is called the tip:
-// 1. The cluster must not be behind the tip.
-// 2. Feed::resume() fetches the last revisions again and compares them with their archived digests
-//    (witnesses).
-// 3. A Proof compares the cluster's whole state with the archived hash (the anchor).
+// (file of changes):
+// 1. The cluster must not be behind the last segment.
+// 2. Feed::resume() fetches the last revisions again and compares them with their archived digests.
+// 3. A Proof compares the cluster's whole state with the archived StateCheckpoint.
 //
 // kDataLoss means that the histories differ, and kOutOfRange that they cannot be compared. Neither
 // is an error of connect(), which returns a Connection with an `obstacle` instead of a `stream`. A
@@ -29,7 +28,7 @@ Result<Connection> Connector::connect(const std::string& address) {
   if (!position) return fail(address, position.error());
   out.position = *position;
   out.obstacle = end_.defect.empty() ? "the archive was empty" : end_.defect;
-  if (!appender_.tip()) return out;
+  if (!appender_.last_segment()) return out;
   const auto resumed = resume(out);
   if (resumed && end_.defect.empty()) return out;
   out.stream.reset();
@@ -43,54 +42,58 @@ Result<Connection> Connector::connect(const std::string& address) {
 }
 
 Result<> Connector::resume(Connection& connection) {
-  const ResumePoint& tip = *appender_.tip();
-  TRUSS_TRY(check_not_behind(tip.head, connection.position));
-  if (tip.head.withdrawn_after != 0) return fail(Code::kDataLoss, withdrawal_text(tip.head));
+  const ResumePoint& last_segment = *appender_.last_segment();
+  TRUSS_TRY(check_not_behind(last_segment.head, connection.position));
+  if (last_segment.head.withdrawn_after != 0)
+    return fail(Code::kDataLoss, withdrawal_text(last_segment.head));
   if (repeated_break_) return Unexpected(*std::exchange(repeated_break_, std::nullopt));
-  auto stream =
-      std::make_unique<Stream>(Stream{SegmentWriter(context_.options.key, tip.head, tip.digest)});
-  auto feed = Feed::resume(context_.host.clock, *connection.source, tip, context_.options.key,
-                           [&](const Change& change) {
-                             stream->writer.add_witness(change.records);
+  auto stream = std::make_unique<Stream>(
+      Stream{SegmentWriter(context_.options.key, last_segment.head, last_segment.digest)});
+  auto feed = Feed::resume(context_.host.clock, *connection.source, last_segment,
+                           context_.options.key, [&](const Change& change) {
+                             stream->writer.add_revision_digest(change.records);
                              stream->continuity.add(change);
                              stream->key_space_checked = true;
                            });
   // The proof makes the member read its whole database, so a standby waits until it takes over.
   const bool proves =
-      end_.defect.empty() && (appender_.is_writer() || standby_.is_vacant(tip.head));
+      end_.defect.empty() && (appender_.is_writer() || standby_.is_vacant(last_segment.head));
   if (feed) {
     stream->feed = *std::move(feed);
-    if (!tip.head.key_id.empty())
-      stream->writer.note(Tag::kOverlap, ByteView(stream->writer.witnesses()));
+    if (!last_segment.head.key_id.empty())
+      stream->writer.note(Tag::kOverlap, ByteView(stream->writer.revision_digests()));
     connection.reproduces_end = true;
     if (proves) TRUSS_TRY(prove(connection, *stream));
   } else {
     // An idle cluster may be compacted at the last archived revision. No revision can then be
     // fetched again, but a hash of that revision covers the whole state.
-    if (!proves || feed.error().code != Code::kOutOfRange || !tip.anchor ||
-        tip.anchor->hash.compact_revision != tip.head.revision)
+    if (!proves || feed.error().code != Code::kOutOfRange || !last_segment.state_checkpoint ||
+        last_segment.state_checkpoint->hash.compact_revision != last_segment.head.revision)
       return Unexpected(feed.error());
     const auto proven = prove(connection, *stream);
     if (!proven)
       return Unexpected(proven.error().code == Code::kOutOfRange ? feed.error() : proven.error());
-    stream->writer.keep_witnesses(tip.head.key_id.empty() ? tip.head.witnesses : tip.witnesses);
+    stream->writer.keep_revision_digests(last_segment.head.key_id.empty()
+                                             ? last_segment.head.revision_digests
+                                             : last_segment.revision_digests);
   }
   connection.stream = std::move(stream);
   return {};
 }
 
 Result<> Connector::prove(Connection& connection, Stream& stream) {
-  const ResumePoint& tip = *appender_.tip();
+  const ResumePoint& last_segment = *appender_.last_segment();
   FailedProof& failed = failed_proofs_[connection.address];
   if (failed.timeline_uid == end_.timeline_uid() && context_.now() < failed.until)
     return Unexpected(failed.error);
   stream.feed.reset();
-  auto feed = Proof::run(context_, *connection.source, tip);
+  auto feed = Proof::run(context_, *connection.source, last_segment);
   if (!feed && feed.error().code == Code::kDataLoss)
     failed = {end_.timeline_uid(), feed.error(),
               context_.now() + silence_timeout(context_.options.every)};
   TRUSS_ASSIGN(stream.feed, std::move(feed));
-  if (tip.anchor) stream.writer.set_anchor(*tip.anchor);
+  if (last_segment.state_checkpoint)
+    stream.writer.set_state_checkpoint(*last_segment.state_checkpoint);
   return {};
 }
 

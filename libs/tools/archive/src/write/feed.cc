@@ -4,9 +4,9 @@
 
 #include "format/crypto.h"
 
-// A "witness" is a short digest of one of the last archived revisions. resume() starts the watch at
-// the oldest witness that the cluster has not compacted, and compares each delivered revision with
-// its witness. The same watch then continues with the new revisions.
+// resume() starts the watch at the oldest revision that has a digest and that the cluster has not
+// compacted, and compares each delivered revision with its digest. The same watch then continues
+// with the new revisions.
 //
 // The sentinel is a separate call that stays open and ends whenever the member restarts. Responses
 // that arrive after its end may come from a restored cluster, so they are rejected.
@@ -16,16 +16,16 @@ namespace {
 constexpr auto kShortWait = std::chrono::milliseconds(5);
 constexpr auto kLongestSilence = std::chrono::minutes(1);
 
-std::int64_t witness_count(ByteView witnesses) {
-  return static_cast<std::int64_t>(witnesses.size() / kShortDigestBytes);
+std::int64_t digest_count(ByteView revision_digests) {
+  return static_cast<std::int64_t>(revision_digests.size() / kShortDigestBytes);
 }
 
-/// Returns the witnesses whose revisions the cluster has not compacted. The last n witnesses belong
-/// to the revisions (end.revision - n, end.revision], so end.revision - n must be readable.
-Result<ByteView> usable_witnesses(Source& source, const Head& end, ByteView all) {
+/// Returns the digests whose revisions the cluster has not compacted. The last n digests belong to
+/// the revisions (end.revision - n, end.revision], so end.revision - n must be readable.
+Result<ByteView> usable_digests(Source& source, const Head& end, ByteView all) {
   for (ByteView left = all; !left.empty(); left.remove_prefix(kShortDigestBytes)) {
-    if (witness_count(left) >= end.revision) continue;
-    TRUSS_ASSIGN(const bool retained, source.has(end.revision - witness_count(left)));
+    if (digest_count(left) >= end.revision) continue;
+    TRUSS_ASSIGN(const bool retained, source.has(end.revision - digest_count(left)));
     if (retained) return left;
   }
   if (end.revision == 1) return ByteView();  // All histories begin with the same empty state.
@@ -58,29 +58,30 @@ Result<std::unique_ptr<Feed>> Feed::begin(const Clock& clock, Source& source,
 }
 
 Result<std::unique_ptr<Feed>> Feed::resume(const Clock& clock, Source& source,
-                                           const ResumePoint& tip, const Key& key,
+                                           const ResumePoint& last_segment, const Key& key,
                                            const OverlapSink& sink) {
-  const Head& end = tip.head;
-  // `end` is the header of the last archived file. The strongest witnesses are used:
-  // 1. `tip.witnesses`: content digests, in memory if this process wrote the file.
-  // 2. `end.witnesses`: content digests, which an encrypted archive omits from its headers.
+  const Head& end = last_segment.head;
+  // `end` is the header of the last archived file. The strongest digests are used:
+  // 1. `last_segment.revision_digests`: content digests, in memory if this process wrote the file.
+  // 2. `end.revision_digests`: content digests, which an encrypted archive omits from its headers.
   // 3. `end.shapes`: digests of only the sizes and counters of the changes.
-  const bool in_memory = !tip.witnesses.empty(), shapes = !in_memory && end.witnesses.empty();
+  const bool in_memory = !last_segment.revision_digests.empty(),
+             shapes = !in_memory && end.revision_digests.empty();
   // Release 0.3 salted the content digests of an encrypted archive with the public key.
   const bool salted = !in_memory && !shapes && !end.key_id.empty();
   if (salted && end.key_id != key.id())
     return fail(Code::kOutOfRange, "the encryption key has changed");
-  TRUSS_ASSIGN(ByteView witnesses, usable_witnesses(source, end,
-                                                    in_memory ? tip.witnesses
-                                                    : shapes  ? end.shapes
-                                                              : end.witnesses));
-  TRUSS_ASSIGN(auto feed, begin(clock, source, end.revision + 1 - witness_count(witnesses)));
-  for (; !witnesses.empty(); witnesses.remove_prefix(kShortDigestBytes)) {
+  TRUSS_ASSIGN(ByteView revision_digests, usable_digests(source, end,
+                                                         in_memory ? last_segment.revision_digests
+                                                         : shapes  ? end.shapes
+                                                                   : end.revision_digests));
+  TRUSS_ASSIGN(auto feed, begin(clock, source, end.revision + 1 - digest_count(revision_digests)));
+  for (; !revision_digests.empty(); revision_digests.remove_prefix(kShortDigestBytes)) {
     TRUSS_ASSIGN(const Change change, feed->await_next());
     const std::string digest =
         salted ? short_digest(key, change.records)
                : revision_digest(change.records, shapes ? Detail::kShape : Detail::kContent);
-    if (!witnesses.starts_with(digest)) return differs_at(change.revision);
+    if (!revision_digests.starts_with(digest)) return differs_at(change.revision);
     sink(change);
   }
   return feed;

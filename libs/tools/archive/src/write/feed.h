@@ -20,10 +20,10 @@ class Feed {
   /// Receives each archived revision that resume() has fetched again and found unchanged.
   using OverlapSink = std::function<void(const Change&)>;
 
-  /// Checks that the cluster has the last revisions of `tip`, the archive's last file, and watches
-  /// from there. They can be equal by chance, so the caller also compares the whole state (Proof).
+  /// Checks that the cluster has the last revisions of `last_segment`, and watches from there. They
+  /// can be equal by chance, so the caller also compares the whole state (Proof).
   static Result<std::unique_ptr<Feed>> resume(const Clock& clock, Source& source,
-                                              const ResumePoint& tip, const Key& key,
+                                              const ResumePoint& last_segment, const Key& key,
                                               const OverlapSink& sink);
   /// Watches from `first_revision`.
   static Result<std::unique_ptr<Feed>> begin(const Clock& clock, Source& source,

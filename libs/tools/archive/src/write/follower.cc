@@ -63,7 +63,8 @@ Follower::Follower(Context& context, ArchiverState& state, Source& source, Strea
 }
 
 void Follower::update_retention() {
-  const Head before = state_.appender.tip() ? state_.appender.tip()->head : Head{};
+  const Head before =
+      state_.appender.last_segment() ? state_.appender.last_segment()->head : Head{};
   const Retention retention = archiver_retention(context_.options.retention, before);
   Head& head = writer_.head();
   record_retention(retention, head);
@@ -317,9 +318,9 @@ Result<> Follower::store_segment() {
   head.unfenced = state_.appender.unfenced();
   store_failed_ = true;
   TRUSS_ASSIGN(const std::string bytes, writer_.close());
-  TRUSS_TRY(state_.appender.append(
-      {writer_.last(), writer_.head().previous, writer_.witnesses(), writer_.anchor()}, bytes,
-      [&] { fetch_.cancel_download(); }));
+  TRUSS_TRY(state_.appender.append({writer_.last(), writer_.head().previous,
+                                    writer_.revision_digests(), writer_.state_checkpoint()},
+                                   bytes, [&] { fetch_.cancel_download(); }));
   store_failed_ = false;
   last_stored_ = context_.now();
   context_.monitor.on_segment(writer_.last(), complete_at_);

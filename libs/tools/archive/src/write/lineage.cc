@@ -59,7 +59,7 @@ struct Ancestor {
   const Head* end;
   const Head* base_backup = nullptr;  ///< The newest one.
   std::vector<Comparison> comparisons{};
-  std::size_t witnesses = 0;  ///< The number of the candidate's puts for which is_witness() holds.
+  std::size_t digest_matches = 0;  ///< How many of the candidate's puts match a revision digest.
 
   void compare_with(const Head& head) {
     if (head.fingerprint.empty()) return;
@@ -69,7 +69,8 @@ struct Ancestor {
   bool contradicted() const { return std::ranges::any_of(comparisons, &Comparison::contradicted); }
   /// \param by_name  a key with the same name and creation revision is enough
   bool shares_anything(bool by_name) const {
-    return witnesses > 0 || std::ranges::any_of(comparisons, [&](const Comparison& comparison) {
+    return digest_matches > 0 ||
+           std::ranges::any_of(comparisons, [&](const Comparison& comparison) {
              return comparison.matches > 0 || (by_name && comparison.shares_key);
            });
   }
@@ -96,14 +97,14 @@ std::vector<Ancestor> ancestors_of(const Catalog& catalog, const Head& end) {
 
 /// Returns whether the put `kv` is the only change of one of the last revisions, according to the
 /// content digests in `end`.
-bool is_witness(const Head& end, const Key& key, schema::KeyValueView kv) {
-  const auto count = static_cast<std::int64_t>(end.witnesses.size() / kShortDigestBytes);
+bool matches_revision_digest(const Head& end, const Key& key, schema::KeyValueView kv) {
+  const auto count = static_cast<std::int64_t>(end.revision_digests.size() / kShortDigestBytes);
   const std::int64_t index = kv.mod_revision - (end.revision - count) - 1;
   if (index < 0 || index >= count) return false;
   kv.mod_revision = 0;
   std::string records, buffer;
   add_record(records, Tag::kPut, canonical(kv, buffer));
-  return ByteView(end.witnesses)
+  return ByteView(end.revision_digests)
       .substr(static_cast<std::size_t>(index) * kShortDigestBytes)
       .starts_with(short_digest(end.key_id.empty() ? Key{} : key, records));
 }
@@ -138,13 +139,13 @@ bool differs_in_origin(const Ancestor& ancestor, const Candidate& candidate) {
 /// enough, because a rebuilt cluster repeats its first writes. Neither are equal sizes.
 bool contains_state_of(const Ancestor& ancestor, const Candidate& candidate) {
   // Release 0.3 stored no fingerprints.
-  if (ancestor.comparisons.empty()) return ancestor.witnesses > 0;
+  if (ancestor.comparisons.empty()) return ancestor.digest_matches > 0;
   return std::ranges::any_of(ancestor.comparisons, [&](const Comparison& comparison) {
     const Head& head = *comparison.head;
     if (comparison.contradicted || detail_of(head) == Detail::kShape) return false;
     if (head.id.kind == ObjectKind::kBaseBackup)
       return comparison.matches > 0 && candidate.revision >= head.revision;
-    return comparison.matches + ancestor.witnesses > 0 &&
+    return comparison.matches + ancestor.digest_matches > 0 &&
            !ancestor.comparisons.front().contradicted;
   });
 }
@@ -214,7 +215,7 @@ Result<std::string> check_lineage(const Catalog& catalog, const Head& end,
   TRUSS_TRY(for_each_put(candidate.db, [&](const schema::KeyValueView& kv) {
     for (Ancestor& ancestor : ancestors) {
       for (Comparison& comparison : ancestor.comparisons) comparison.add(kv);
-      if (is_witness(*ancestor.end, candidate.key, kv)) ++ancestor.witnesses;
+      if (matches_revision_digest(*ancestor.end, candidate.key, kv)) ++ancestor.digest_matches;
     }
   }));
   const Ancestor& last = ancestors.back();

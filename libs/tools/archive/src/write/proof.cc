@@ -4,11 +4,11 @@
 
 #include "write/schedule.h"
 
-// Proves that the cluster's state is the archived one. The archive's "anchor" (`archived_`) is a
-// HashKV value, and a chain: a running digest of the revisions from `after` + 1 to the archive's
-// last segment (the tip). First, read_chain() recomputes the chain from a watch. Then
-// request_hash() sets `hash_call_`, and compare_hash() checks its response. Revision 1 is the empty
-// store, which needs no proof.
+// Proves that the cluster's state is the archived one. The StateCheckpoint `archived_` has a HashKV
+// value, and a chain: a running digest of the revisions from `after` + 1 to the archive's last
+// segment. First, read_chain() recomputes the chain from a watch. Then request_hash() sets
+// `hash_call_`, and compare_hash() checks its response. Revision 1 is the empty store, which needs
+// no proof.
 namespace truss::archive {
 namespace {
 
@@ -24,7 +24,7 @@ Unexpected unproven(const std::string& reason) {
 
 Result<std::unique_ptr<Proof>> Proof::begin(const Clock& clock, Source& source,
                                             const StateCheckpoint& archived, std::int64_t end) {
-  if (end - archived.after > kMaxAnchorRevisions) return unproven("the last hash is too old");
+  if (end - archived.after > kMaxChainedRevisions) return unproven("the last hash is too old");
   TRUSS_ASSIGN(const bool retained, source.has(archived.after));
   if (!retained) return unproven(kCompactedSinceHash);
   std::unique_ptr<Proof> proof(new Proof(clock, source, archived, end));
@@ -32,14 +32,16 @@ Result<std::unique_ptr<Proof>> Proof::begin(const Clock& clock, Source& source,
   return proof;
 }
 
-Result<std::unique_ptr<Feed>> Proof::run(Context& context, Source& source, const ResumePoint& tip) {
-  if (tip.head.revision == 1) return Feed::begin(context.host.clock, source, 2);
-  if (!tip.anchor) {
-    return unproven(tip.head.key_id.empty()
+Result<std::unique_ptr<Feed>> Proof::run(Context& context, Source& source,
+                                         const ResumePoint& last_segment) {
+  if (last_segment.head.revision == 1) return Feed::begin(context.host.clock, source, 2);
+  if (!last_segment.state_checkpoint) {
+    return unproven(last_segment.head.key_id.empty()
                         ? "the archive's end has no hash"
                         : "the hashes in an encrypted archive need the private key");
   }
-  TRUSS_ASSIGN(const auto proof, begin(context.host.clock, source, *tip.anchor, tip.head.revision));
+  TRUSS_ASSIGN(const auto proof, begin(context.host.clock, source, *last_segment.state_checkpoint,
+                                       last_segment.head.revision));
   while (!context.options.stop()) {
     TRUSS_ASSIGN(const bool complete, proof->step());
     if (complete) return std::move(proof->feed_);

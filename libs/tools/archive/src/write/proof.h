@@ -6,27 +6,27 @@
 
 namespace truss::archive {
 
-/// Proves that the cluster's whole state at a revision is the archived one. The archive keeps an
-/// *anchor*: a HashKV value, and a running digest (the chain) of all revisions since that hash. A
-/// proof fetches those revisions again to recompute the chain. It then makes the member repeat the
-/// HashKV, which reads the whole database. `clock` and `source` are borrowed.
+/// Proves that the cluster's whole state at a revision is the archived one. The archive keeps a
+/// StateCheckpoint: a HashKV value, and a running digest (the chain) of all revisions since that
+/// hash. A proof fetches those revisions again to recompute the chain. It then makes the member
+/// repeat the HashKV, which reads the whole database. `clock` and `source` are borrowed.
 /// *Errors:* kDataLoss if the histories differ; kOutOfRange if they cannot be compared, usually
 /// because of a compaction; the member's errors. *Thread:* one.
 class Proof {
  public:
-  /// \param archived  the anchor, whose chain ends with the revision `end`
+  /// \param archived  the state checkpoint, whose chain ends with the revision `end`
   static Result<std::unique_ptr<Proof>> begin(const Clock& clock, Source& source,
                                               const StateCheckpoint& archived, std::int64_t end);
-  /// Proves that the cluster continues `tip`, the archive's last file. Returns: a watch after it.
+  /// Proves that the cluster continues `last_segment`. Returns: a watch after it.
   /// *Errors:* also kCanceled at a stop.
   static Result<std::unique_ptr<Feed>> run(Context& context, Source& source,
-                                           const ResumePoint& tip);
+                                           const ResumePoint& last_segment);
 
   /// Processes the responses that have arrived. Returns: whether the proof is complete.
   Result<bool> step();
-  /// Returns whether step() has failed because the cluster contradicts the anchor.
+  /// Returns whether step() has failed because the cluster contradicts the state checkpoint.
   bool refuted() const { return refuted_; }
-  const StateCheckpoint& anchor() const { return archived_; }
+  const StateCheckpoint& state_checkpoint() const { return archived_; }
 
  private:
   Proof(const Clock& clock, Source& source, StateCheckpoint archived, std::int64_t end)

@@ -7,18 +7,20 @@
 
 // Builds segments, the archive's files of changes. Each also carries three kinds of evidence by
 // which a later archiver recognizes the cluster:
-// - Witnesses are digests of the last revisions. Shapes cover only their sizes and counters.
-// - The anchor is a HashKV value and a running digest of the revisions since then.
+// - The revision digests cover the contents of the last revisions. Shapes cover only their sizes
+//   and counters.
+// - The state checkpoint is a HashKV value and a running digest of the revisions since then.
 // - The fingerprint samples the first keys and puts of the timeline (the archived history).
 namespace truss::archive {
 namespace {
 
-constexpr std::size_t kWitnesses = 16;
+constexpr std::size_t kMaxRevisionDigests = 16;
 constexpr std::size_t kSegmentSamples = 8;
 constexpr std::size_t kFullSegmentBytes = 2 << 20;
 
 void push_digest(std::string& digests, const std::string& digest) {
-  if (digests.size() >= kWitnesses * kShortDigestBytes) digests.erase(0, kShortDigestBytes);
+  if (digests.size() >= kMaxRevisionDigests * kShortDigestBytes)
+    digests.erase(0, kShortDigestBytes);
   digests += digest;
 }
 
@@ -44,8 +46,8 @@ void SegmentWriter::open_next(std::string digest) {
   block_bytes_ = 0;
 }
 
-void SegmentWriter::add_witness(ByteView records) {
-  push_digest(witnesses_, revision_digest(records, Detail::kContent));
+void SegmentWriter::add_revision_digest(ByteView records) {
+  push_digest(revision_digests_, revision_digest(records, Detail::kContent));
   if (!head_.key_id.empty()) push_digest(shapes_, revision_digest(records, Detail::kShape));
 }
 
@@ -73,17 +75,18 @@ Result<> SegmentWriter::add(const Change& change, Time seen) {
   records_ += change.records;
   head_.revision = change.revision;
   head_.changed_bytes += change.records.size();
-  add_witness(change.records);
-  const ByteView digest = ByteView(witnesses_).substr(witnesses_.size() - kShortDigestBytes);
-  if (anchor_) anchor_->extend(digest);
-  if (next_anchor_) next_anchor_->extend(digest);
+  add_revision_digest(change.records);
+  const ByteView digest =
+      ByteView(revision_digests_).substr(revision_digests_.size() - kShortDigestBytes);
+  if (state_checkpoint_) state_checkpoint_->extend(digest);
+  if (next_state_checkpoint_) next_state_checkpoint_->extend(digest);
   sample(change);
   return records_.size() >= kBlockBytes ? close_block() : Result<>();
 }
 
 void SegmentWriter::note_hash(const ClusterHash& hash) {
   note(Tag::kHash, encode_cluster_hash(hash));
-  if (next_anchor_) next_anchor_->hash = hash;
+  if (next_state_checkpoint_) next_state_checkpoint_->hash = hash;
 }
 
 void SegmentWriter::stamp(Time time) {
@@ -104,14 +107,17 @@ Result<std::string> SegmentWriter::close() {
   // A head is never encrypted, so an encrypted archive keeps content digests only in its blocks.
   const bool encrypted = !head_.key_id.empty();
   if (encrypted && head_.revision > head_.revision_before)
-    note(Tag::kWitnesses, ByteView(witnesses_));
-  head_.witnesses = encrypted ? "" : witnesses_;
+    note(Tag::kRevisionDigests, ByteView(revision_digests_));
+  head_.revision_digests = encrypted ? "" : revision_digests_;
   head_.shapes = shapes_;
-  // The next anchor takes effect once its hash has arrived and this segment includes its revision.
-  if (next_anchor_ && next_anchor_->after <= next_anchor_->hash.revision &&
-      next_anchor_->hash.revision <= head_.revision)
-    anchor_ = std::exchange(next_anchor_, std::nullopt);
-  head_.anchor = encrypted || !anchor_ ? "" : encode_anchor(*anchor_);
+  // The next state checkpoint takes effect once its hash has arrived and this segment includes its
+  // revision.
+  if (next_state_checkpoint_ &&
+      next_state_checkpoint_->after <= next_state_checkpoint_->hash.revision &&
+      next_state_checkpoint_->hash.revision <= head_.revision)
+    state_checkpoint_ = std::exchange(next_state_checkpoint_, std::nullopt);
+  head_.state_checkpoint =
+      encrypted || !state_checkpoint_ ? "" : encode_state_checkpoint(*state_checkpoint_);
   head_.fingerprint = encode_fingerprint(fingerprint_);
   if (!records_.empty()) TRUSS_TRY(close_block());
   ObjectEncoder encoder;

@@ -13,8 +13,8 @@ namespace truss::archive {
 
 /// Collects records and encodes them as consecutive segments, the files of a timeline (a gapless
 /// history). It also maintains the evidence by which a later archiver recognizes the cluster: the
-/// witnesses (digests of the last revisions), the anchor (a HashKV value and a digest of the later
-/// revisions) and the Fingerprint (a sample of the first changes). *Thread:* one.
+/// digests of the last revisions, the StateCheckpoint and the Fingerprint (a sample of the first
+/// changes). *Thread:* one.
 class SegmentWriter {
  public:
   /// Continues after the segment that has the head `last` and the final digest `digest`. For a new
@@ -26,24 +26,28 @@ class SegmentWriter {
   /// Returns the head of the open segment. The caller sets its times and the writer's fields.
   Head& head() { return head_; }
   /// Returns the content digests of the last revisions, oldest first.
-  const std::string& witnesses() const { return witnesses_; }
+  const std::string& revision_digests() const { return revision_digests_; }
 
-  /// Returns the anchor of the revisions added so far, if there is one.
-  const std::optional<StateCheckpoint>& anchor() const { return anchor_; }
-  /// Continues the anchor of the segment last().
-  void set_anchor(StateCheckpoint anchor) { anchor_ = std::move(anchor); }
-  /// Begins the next anchor. Call it before requesting the hash that note_hash() receives.
-  void expect_hash() { next_anchor_ = StateCheckpoint{.after = head_.revision}; }
-  /// Records a HashKV response. It becomes the anchor when a segment has reached its revision.
+  /// Returns the state checkpoint of the revisions added so far, if there is one.
+  const std::optional<StateCheckpoint>& state_checkpoint() const { return state_checkpoint_; }
+  /// Continues the state checkpoint of the segment last().
+  void set_state_checkpoint(StateCheckpoint state_checkpoint) {
+    state_checkpoint_ = std::move(state_checkpoint);
+  }
+  /// Begins the next state checkpoint. Call it before requesting the hash that note_hash()
+  /// receives.
+  void expect_hash() { next_state_checkpoint_ = StateCheckpoint{.after = head_.revision}; }
+  /// Records a HashKV response. It becomes the state checkpoint when a segment has reached its
+  /// revision.
   void note_hash(const ClusterHash& hash);
 
   /// Adds the next revision. *Errors:* those of compress_block().
   Result<> add(const Change& change, Time seen);
-  /// Records an already archived revision as a witness. Call it in order, before add().
-  void add_witness(ByteView records);
-  /// Takes over the witnesses of last(), instead of add_witness().
-  void keep_witnesses(std::string witnesses) {
-    witnesses_ = std::move(witnesses);
+  /// Records the digest of an already archived revision. Call it in order, before add().
+  void add_revision_digest(ByteView records);
+  /// Takes over the revision digests of last(), instead of add_revision_digest().
+  void keep_revision_digests(std::string revision_digests) {
+    revision_digests_ = std::move(revision_digests);
     shapes_ = last_.shapes;
   }
   /// Records that the following records were seen at `time`.
@@ -69,10 +73,10 @@ class SegmentWriter {
   Head last_;
   Head head_;
   Fingerprint fingerprint_;
-  std::string witnesses_;
+  std::string revision_digests_;
   std::string shapes_;
-  std::optional<StateCheckpoint> anchor_;
-  std::optional<StateCheckpoint> next_anchor_;
+  std::optional<StateCheckpoint> state_checkpoint_;
+  std::optional<StateCheckpoint> next_state_checkpoint_;
   Time stamped_;
   std::string records_;
   std::vector<std::string> blocks_;  ///< The open segment's compressed blocks.

@@ -2,15 +2,13 @@
 
 #include "format/crypto.h"
 
-// An "anchor" is a StateCheckpoint: a HashKV result of the cluster, and a running digest (`chain`)
-// of the archived revisions that follow the revision `after`.
 namespace truss::archive {
 namespace {
 
-constexpr auto kAnchorLayout = [](auto& anchor, auto& field) {
-  field(1, anchor.hash, kClusterHashLayout);
-  field(2, anchor.after);
-  field(3, anchor.chain);
+constexpr auto kStateCheckpointLayout = [](auto& state_checkpoint, auto& field) {
+  field(1, state_checkpoint.hash, kClusterHashLayout);
+  field(2, state_checkpoint.after);
+  field(3, state_checkpoint.chain);
 };
 
 }  // namespace
@@ -19,14 +17,16 @@ void StateCheckpoint::extend(ByteView digest) {
   chain = short_digest({}, chain + std::string(digest));
 }
 
-std::string encode_anchor(const StateCheckpoint& anchor) {
-  return encode_proto(anchor, kAnchorLayout);
+std::string encode_state_checkpoint(const StateCheckpoint& state_checkpoint) {
+  return encode_proto(state_checkpoint, kStateCheckpointLayout);
 }
 
-std::optional<StateCheckpoint> decode_anchor(ByteView bytes) {
-  auto anchor = decode_proto<StateCheckpoint>(bytes, kAnchorLayout);
-  if (anchor && (anchor->after < 1 || anchor->after > anchor->hash.revision)) return std::nullopt;
-  return anchor;
+std::optional<StateCheckpoint> decode_state_checkpoint(ByteView bytes) {
+  auto state_checkpoint = decode_proto<StateCheckpoint>(bytes, kStateCheckpointLayout);
+  if (state_checkpoint &&
+      (state_checkpoint->after < 1 || state_checkpoint->after > state_checkpoint->hash.revision))
+    return std::nullopt;
+  return state_checkpoint;
 }
 
 }  // namespace truss::archive

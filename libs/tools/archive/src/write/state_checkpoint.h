@@ -7,9 +7,8 @@
 
 namespace truss::archive {
 
-/// A description of a cluster's whole state at the end of a segment, which other files call the
-/// "anchor". The HashKV value covers the state up to its revision. The chain is a running digest of
-/// every archived revision since then.
+/// A description of a cluster's whole state at the end of a segment. The HashKV value covers the
+/// state up to its revision. The chain is a running digest of every archived revision since then.
 struct StateCheckpoint {
   ClusterHash hash{};
   std::int64_t after = 0;  ///< The chain begins after this revision, which is at most the hash's.
@@ -19,11 +18,11 @@ struct StateCheckpoint {
   void extend(ByteView digest);
 };
 
-/// A reconnect fetches at most this many revisions again to check an anchor.
-inline constexpr std::int64_t kMaxAnchorRevisions = 500'000;
+/// A reconnect fetches at most this many revisions again to check a state checkpoint.
+inline constexpr std::int64_t kMaxChainedRevisions = 500'000;
 
-std::string encode_anchor(const StateCheckpoint& anchor);
-/// Returns nullopt for bytes that are not an anchor.
-std::optional<StateCheckpoint> decode_anchor(ByteView bytes);
+std::string encode_state_checkpoint(const StateCheckpoint& state_checkpoint);
+/// Returns nullopt for bytes that are not a state checkpoint.
+std::optional<StateCheckpoint> decode_state_checkpoint(ByteView bytes);
 
 }  // namespace truss::archive

@@ -8,8 +8,8 @@
 
 // Starts a new timeline, which is a gapless series of archived revisions with its own base backups.
 // admit() checks that the cluster belongs to the archive, open_stream() opens the watch, and
-// close_timeline() ends the old timeline. The "tip" is the last stored segment, and a Head is a
-// segment's header. A "span" is a restorable range of revisions.
+// close_timeline() ends the old timeline. A Head is a segment's header. A "span" is a restorable
+// range of revisions.
 namespace truss::archive {
 
 Unexpected Succession::not_this_cluster(const Connection& connection,
@@ -30,13 +30,13 @@ Result<> Succession::admit(const Connection& connection, Snapshot& snapshot) {
   if (end_.catalog.timelines.empty() || context_.options.new_timeline == end_.next_timeline())
     return {};
   std::string reason = "no segment can be read, so the archived cluster is unknown";
-  if (appender_.tip()) {
+  if (appender_.last_segment()) {
     // A snapshot restore restarts the raft log, but keeps the revision. A log that is long enough
     // for all revisions therefore suggests that clients have refilled an empty cluster.
     const bool may_be_rebuilt =
         seen_empty && connection.diverged &&
         std::cmp_greater_equal(connection.position.committed_index, connection.position.revision);
-    TRUSS_ASSIGN(reason, check_lineage(end_.catalog, appender_.tip()->head,
+    TRUSS_ASSIGN(reason, check_lineage(end_.catalog, appender_.last_segment()->head,
                                        {snapshot.db(), connection.position.cluster_id,
                                         snapshot.revision(), snapshot.marker(), connection.diverged,
                                         at_known_endpoints, context_.options.key, context_.site(),
@@ -67,18 +67,18 @@ Result<bool> Succession::open_stream(Connection& connection, Snapshot& snapshot)
   const bool usable = retained && snapshot.revision() >= connection.position.revision;
   TRUSS_ASSIGN(const bool rewound, usable ? rewind(connection, snapshot) : Result<bool>(false));
   std::int64_t start = usable ? snapshot.base_backup_revision() : now.revision;
-  // Starting one revision earlier provides a witness before the next change arrives. A witness is
-  // the digest of a recent revision, by which a later archiver recognizes the cluster.
-  TRUSS_ASSIGN(const bool with_witness, start > 1 ? source.has(start - 1) : Result<bool>(false));
-  start -= with_witness ? 1 : 0;
+  // Starting one revision earlier provides a revision digest, by which a later archiver recognizes
+  // the cluster, before the next change arrives.
+  TRUSS_ASSIGN(const bool has_previous, start > 1 ? source.has(start - 1) : Result<bool>(false));
+  start -= has_previous ? 1 : 0;
   Head head{.id = {end_.next_timeline(), 0},
             .timeline_uid = random_bytes(8),
             .cluster_id = now.cluster_id,
             .revision = start,
             .fingerprint = encode_fingerprint({{.from = start + 1}, {.from = start + 1}}),
             .adjoins = rewound && connection.reproduces_end};
-  if (appender_.tip() && context_.options.new_timeline != head.id.timeline)
-    succeed(head, appender_.tip()->head, connection.reproduces_end);
+  if (appender_.last_segment() && context_.options.new_timeline != head.id.timeline)
+    succeed(head, appender_.last_segment()->head, connection.reproduces_end);
   connection.stream =
       std::make_unique<Stream>(Stream{SegmentWriter(context_.options.key, head, "")});
   TRUSS_ASSIGN(connection.stream->feed, Feed::begin(context_.host.clock, source, start + 1));
@@ -89,15 +89,15 @@ Result<bool> Succession::open_stream(Connection& connection, Snapshot& snapshot)
 }
 
 Result<> Succession::close_timeline(const std::string& reason) {
-  if (!appender_.tip()) return {};
-  const Head end = appender_.tip()->head;
+  if (!appender_.last_segment()) return {};
+  const Head end = appender_.last_segment()->head;
   context_.warn("timeline " + std::to_string(end.id.timeline) + " ends: " + reason);
   if (end.writer_state == WriterState::kClosed) return {};
   std::uint64_t last = end.id.number;
   for (const Timeline& timeline : end_.catalog.timelines) {
     if (timeline.number != end.id.timeline || appender_.is_writer()) continue;
-    last =
-        std::max(last, timeline.segments.back().last);  // Unreadable segments may follow the tip.
+    last = std::max(
+        last, timeline.segments.back().last);  // Unreadable segments may follow the last segment.
   }
   return appender_.append_marker(last + 1, WriterState::kClosed, "");
 }

@@ -74,8 +74,9 @@ struct Head {
   // Segments only.
   std::int64_t revision_before = 0;  ///< The segment holds (revision_before, revision].
   std::string previous{};            ///< The final checksum of the previous segment.
-  std::string witnesses{};  ///< Without encryption: digests of the last revisions, oldest first.
-  std::string shapes{};     ///< With encryption: digests of those revisions' sizes and counters.
+  std::string
+      revision_digests{};  ///< Without encryption: digests of the last revisions, oldest first.
+  std::string shapes{};    ///< With encryption: digests of those revisions' sizes and counters.
   std::uint64_t raft_term = 0;
   std::uint64_t raft_index = 0;
   /// The time from which the epoch covers the cluster. Zero until the writer has caught up.
@@ -88,7 +89,7 @@ struct Head {
   bool unfenced = false;  ///< The writer found that the store ignores conditional writes.
   std::string alert{};    ///< Why the writer cannot continue. Empty in normal operation.
   /// Without encryption: a HashKV value and a digest of the later revisions (a StateCheckpoint).
-  std::string anchor{};
+  std::string state_checkpoint{};
   /// The timeline from which this one descends through automatically begun timelines, or 0 if none.
   std::uint64_t first_timeline = 0;
   /// The timeline began automatically, and no operator has confirmed it. Retention then keeps the
