@@ -55,11 +55,11 @@ Result<> ReplayedSource::try_replay() {
   database_ = tail->dir.db;
   is_leaders_database_ = database_ != own.path();
   if (tail->plan.entries() > 0) {
-    TRUSS_ASSIGN(snaptool::DbFile base, snaptool::DbFile::open(fs, tail->dir.db));
+    TRUSS_ASSIGN(snaptool::DbFile original, snaptool::DbFile::open(fs, tail->dir.db));
     Bar bar(session_, console_, "replaying the WAL");
     const auto make_copy = [&]() -> Result<> {
       TRUSS_ASSIGN(copy_, snaptool::ScratchDatabase::copy_of(
-                              fs, base, place_.host(session_).scratch_path(), bar.sink()));
+                              fs, original, place_.host(session_).scratch_path(), bar.sink()));
       return waltool::apply_tail(fs, *tail, *copy_, copy_->path());
     };
     Result<> made = make_copy();

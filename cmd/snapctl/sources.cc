@@ -90,13 +90,15 @@ Result<Member> connect_to_write(Session& session, const snaptool::KeySet& keys,
   TRUSS_ASSIGN(Member member, connect_to(session, chosen));
   // A linearizable read tests for a quorum. Unlike read_mode(), it waits for an election. If only a
   // serializable read succeeds, the member is reachable but cannot commit writes.
-  const auto probe = snaptool::current_header(member.reader(), keys);
-  if (probe) return member;
-  if (!snaptool::current_header({*member.client, true}, keys)) return Unexpected(probe.error());
+  const auto linearizable_read = snaptool::current_header(member.reader(), keys);
+  if (linearizable_read) return member;
+  if (!snaptool::current_header({*member.client, true}, keys))
+    return Unexpected(linearizable_read.error());
   return fail(Code::kDeadlineExceeded,
               member.endpoint.address +
                   " accepts no writes, because it is a learner or has no quorum (" +
-                  probe.error().message + "); give --endpoints a voter of a cluster with a quorum");
+                  linearizable_read.error().message +
+                  "); give --endpoints a voter of a cluster with a quorum");
 }
 
 Result<snaptool::DbFile> download_database(Session& session, const ArchiveOptions& place,

@@ -168,7 +168,8 @@ class KeysBeforeDeletion final : public KeySource {
     while (run_ || unread_ != deletions_.keys.end()) {
       if (!run_) TRUSS_TRY(open_run());
       TRUSS_ASSIGN(const auto kv, run_->next());
-      if (kv && deletions_.keys.contains(std::string(kv->key))) return before_mark(*kv);
+      if (kv && deletions_.keys.contains(std::string(kv->key)))
+        return before_deletion_timestamp(*kv);
       if (!kv) run_.reset();
     }
     return std::nullopt;
@@ -176,14 +177,15 @@ class KeysBeforeDeletion final : public KeySource {
   std::int64_t revision() const override { return deletions_.revision; }
 
  private:
-  static bool is_marked(ByteView value) {
+  static bool has_deletion_timestamp(ByteView value) {
     const auto metadata = display::object_metadata(value);
     return metadata && metadata->marked;
   }
 
-  /// Returns the last version of a Kubernetes object without a deletionTimestamp (the "mark").
-  Result<std::optional<schema::KeyValueView>> before_mark(schema::KeyValueView kv) {
-    while (kv.version > 1 && kv.mod_revision > deletions_.compacted && is_marked(kv.value)) {
+  /// Returns the last version of a Kubernetes object without a deletionTimestamp.
+  Result<std::optional<schema::KeyValueView>> before_deletion_timestamp(schema::KeyValueView kv) {
+    while (kv.version > 1 && kv.mod_revision > deletions_.compacted &&
+           has_deletion_timestamp(kv.value)) {
       TRUSS_ASSIGN(auto earlier,
                    member_.client.range(kv.key, {}, 0, kv.mod_revision - 1, member_.serializable));
       if (earlier.kvs.empty()) break;

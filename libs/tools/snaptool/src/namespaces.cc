@@ -9,11 +9,11 @@
 #include "truss/snaptool/deletions.h"
 
 // Finds the state of a Kubernetes namespace before its deletion. Kubernetes first sets a
-// deletionTimestamp (the "mark"), then deletes the contents, and removes the namespace's key last.
-// add() builds a Candidate for each key that may be the namespace, with one Life for each time that
-// it was created. choose() selects the only plausible candidate, and end_of() finds the revision at
-// which its deletion started. An object is not `readable` if it is encrypted. Its mark is then
-// inferred from the deletion of the namespace's ServiceAccount `default`.
+// deletionTimestamp, then deletes the contents, and removes the namespace's key last. add() builds
+// a Candidate for each key that may be the namespace, with one Life for each time that it was
+// created. choose() selects the only plausible candidate, and end_of() finds the revision at which
+// its deletion started. An object is not `readable` if it is encrypted. Its deletionTimestamp is
+// then inferred from the deletion of the namespace's ServiceAccount `default`.
 namespace truss::snaptool {
 namespace {
 
@@ -104,16 +104,16 @@ void NamespaceSearch::add_own(const schema::KeyValueView& kv, bool deleted,
   std::vector<Life>& lives = candidate.lives;
   if (deleted && lives.back().removed == 0) lives.back().removed = kv.mod_revision;
   if (!is_namespace) return;
-  // A new life starts after a removal, with another create revision, or if the mark has
-  // disappeared.
+  // A new life starts after a removal, with another create revision, or if the deletionTimestamp
+  // has disappeared.
   if (lives.empty() || lives.back().removed != 0 || lives.back().created != kv.create_revision ||
-      (lives.back().marked != 0 && !metadata->marked))
+      (lives.back().terminating_since != 0 && !metadata->marked))
     push_bounded(lives, {.created = kv.create_revision});
   Life& life = lives.back();
-  if (life.marked != 0) return;
+  if (life.terminating_since != 0) return;
   life.timeline = timeline;
   life.readable = metadata->readable;
-  if (metadata->marked) life.marked = kv.mod_revision;
+  if (metadata->marked) life.terminating_since = kv.mod_revision;
   push_bounded(life.puts, kv.mod_revision);
 }
 
@@ -133,9 +133,10 @@ void NamespaceSearch::add_other_deletion(const schema::KeyValueView& kv) {
 }
 
 std::int64_t NamespaceSearch::Candidate::end_of(const Life& life) const {
-  if (life.readable) return life.marked != 0 ? life.marked : life.removed;
+  if (life.readable) return life.terminating_since != 0 ? life.terminating_since : life.removed;
   // The namespace controller deletes all objects once before it writes the namespace's status. The
-  // mark is therefore the last write before the deletion of an object that every namespace has.
+  // deletionTimestamp is therefore the last write before the deletion of an object that every
+  // namespace has.
   const auto later = std::ranges::lower_bound(life.puts, account_deleted);
   if (later == life.puts.begin() || life.removed < account_deleted) return 0;
   return *std::prev(later);
@@ -150,7 +151,9 @@ Result<std::string> NamespaceSearch::choose(bool only_deleted) const {
     const std::string outer =
         std::string(without_last_segment(root_of(key))) + "/namespaces/" + name_;
     if (!candidate.lives.back().readable && outer != key && candidates_.contains(outer)) continue;
-    const auto ended = [](const Life& life) { return life.marked != 0 || life.removed != 0; };
+    const auto ended = [](const Life& life) {
+      return life.terminating_since != 0 || life.removed != 0;
+    };
     if (!only_deleted || std::ranges::any_of(candidate.lives, ended)) keys.push_back(key);
   }
   if (keys.size() == 1) return keys.front();
@@ -174,8 +177,9 @@ Result<NamespaceState> NamespaceSearch::state_before_deletion(const std::string&
   const Candidate& candidate = candidates_.at(key);
   std::vector<const Life*> ended;
   for (const Life& life : candidate.lives) {
-    // A namespace that was restored with its mark never had an intact state.
-    if ((life.marked != 0 || life.removed != 0) && life.marked != life.created)
+    // A namespace that was restored with its deletionTimestamp never had an intact state.
+    if ((life.terminating_since != 0 || life.removed != 0) &&
+        life.terminating_since != life.created)
       ended.push_back(&life);
   }
   if (ended.empty())
@@ -211,7 +215,7 @@ Result<NamespaceState> NamespaceSearch::last_intact() const {
   TRUSS_ASSIGN(const std::string chosen, choose(false));
   const Candidate& candidate = candidates_.at(chosen);
   const Life& last = candidate.lives.back();
-  if (last.marked != 0 || last.removed != 0) return state_before_deletion(chosen);
+  if (last.terminating_since != 0 || last.removed != 0) return state_before_deletion(chosen);
   NamespaceState out{chosen};
   if (const auto earlier = state_before_deletion(chosen))
     out.notes.push_back(

@@ -106,10 +106,10 @@ Result<LoggedChanges> read_changes(FileSystem& fs, const DataDir& dir, bolt::Tx&
   });
   if (!read) return LoggedChanges{after, after};
   TRUSS_ASSIGN(const bool refuses, may_reject_puts(tx));
-  // A change is not `sure` to have created a revision if an alarm or auth may have rejected it.
+  // A change need not have created a revision if an alarm or auth may have rejected it.
   for (LoggedChange& change : out.changes) {
     if (!refuses && change.index > last_rules) break;
-    change.sure = false;
+    change.must_create_revision = false;
     change.guard.reset();
   }
   return out;

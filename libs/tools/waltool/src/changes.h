@@ -44,7 +44,8 @@ struct LoggedChange {
   raft::Index index;
   history::Request request{};
   std::optional<Guard> guard{};
-  bool sure = false;       ///< the entry creates a revision, unless an alarm or auth rejects it
+  bool must_create_revision =
+      false;               ///< the entry creates a revision, unless an alarm or auth rejects it
   bool discarded = false;  ///< the entry is no longer in the WAL, so it may have written anything
 
   bool may_have_made(const StoredWrite& write) const;
@@ -59,8 +60,8 @@ struct LoggedChanges {
 };
 
 /// Reads the available entries in (after, through], beginning at the segment that holds entry
-/// `start`. A change is not marked `sure` if `tx` or a later entry shows that an alarm or
-/// authentication may have rejected it.
+/// `start`. A change is not marked `must_create_revision` if `tx` or a later entry shows that an
+/// alarm or authentication may have rejected it.
 /// *Errors:* kCorruption if the database is corrupt. A corrupt WAL yields no changes, not an error.
 Result<LoggedChanges> read_changes(FileSystem& fs, const DataDir& dir, bolt::Tx& tx,
                                    raft::Index start, raft::Index after, raft::Index through);

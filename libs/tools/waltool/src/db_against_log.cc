@@ -16,8 +16,7 @@
 // 1. newest_writes() reads the first record of each recent revision.
 // 2. Alignment matches those records with the changes that the entries request.
 // 3. If the entries may all have failed, contradicting_guard() checks whether that is plausible.
-// A change is `sure` if it must have created a revision, and its "guard" is the mod revision that
-// it requires. A result is `unproved` if the WAL has changes but the database shows none of them.
+// The guard of a change is the mod revision that it requires.
 namespace truss::waltool {
 namespace {
 
@@ -63,7 +62,7 @@ struct Alignment {
       next.clear();
       for (const std::size_t n : made) {
         // The change may have created no revision, which leaves the count unchanged.
-        const bool idle = !change->sure || (any_end && n == 0);
+        const bool idle = !change->must_create_revision || (any_end && n == 0);
         if (idle && (next.empty() || next.back() != n)) next.push_back(n);
         if (n < count && change->may_have_made(db.writes[n])) next.push_back(n + 1);
       }
@@ -118,20 +117,21 @@ struct LogComparison {
   const raft::Index applied;
 
   Result<DbComparison> run() const {
-    // Entries up to `floor` were replaced by a leader's snapshot, and may never have been
+    // Entries up to `superseded` were replaced by a leader's snapshot, and may never have been
     // committed. founded_through() is the last bootstrap entry of a restored cluster, and otherwise
     // 0.
-    const raft::Index floor = superseded_through(evidence);
+    const raft::Index superseded = superseded_through(evidence);
     if (applied <= founded_through(evidence)) return as_restored();
-    if (applied <= floor) return DbComparison();
+    if (applied <= superseded) return DbComparison();
     const raft::Index near(applied.value() - std::min(applied.value(), kCompared));
     TRUSS_ASSIGN(LoggedChanges log,
-                 read_changes(fs, dir, tx, applied, std::max(floor, near), applied));
+                 read_changes(fs, dir, tx, applied, std::max(superseded, near), applied));
     if (log.through != applied) return DbComparison();  // a corrupt WAL is reported separately
     // If the recent entries explain no revision, and the WAL has older entries, read all of them.
-    const bool more = log.after > floor && log.after >= evidence.entries.first();
+    const bool more = log.after > superseded && log.after >= evidence.entries.first();
     if (more && !db.writes.empty() && Alignment(log.changes, db, false).most() == 0) {
-      TRUSS_ASSIGN(LoggedChanges all, read_changes(fs, dir, tx, raft::Index(1), floor, applied));
+      TRUSS_ASSIGN(LoggedChanges all,
+                   read_changes(fs, dir, tx, raft::Index(1), superseded, applied));
       if (all.through == applied) log = std::move(all);
     }
     return check_changes(log);
@@ -157,14 +157,14 @@ struct LogComparison {
           "the database is freshly restored but already contains the writes of the entries after " +
           number(applied) + ", so the member would apply them a second time"};
     if (later.changes.empty() || has_served())
-      return DbComparison{.unproved = !later.changes.empty()};
+      return DbComparison{.no_common_write = !later.changes.empty()};
     return DbComparison{
         .mismatch =
             "the database is freshly restored but the WAL already has writes. The member would "
             "apply "
             "those writes to the wrong data, unless it wrote them itself during its first start on "
             "this database",
-        .unproved = true};
+        .no_common_write = true};
   }
 
   /// Returns false if the cluster started empty but has revisions that its entries cannot explain.
@@ -194,7 +194,7 @@ struct LogComparison {
           "been combined with an old WAL"};
     if (found.most() > 0 || db.writes.empty()) return DbComparison();
     TRUSS_ASSIGN(const LoggedChange* contradiction, contradicting_guard(keys, log.changes));
-    if (contradiction == nullptr) return DbComparison{.unproved = !log.changes.empty()};
+    if (contradiction == nullptr) return DbComparison{.no_common_write = !log.changes.empty()};
     return DbComparison{"no WAL entry created the database's " + revision + ", and entry " +
                         number(contradiction->index) +
                         " was applied to data that differs from the data in this database"};

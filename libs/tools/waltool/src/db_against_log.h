@@ -10,8 +10,8 @@ namespace truss::waltool {
 /// The result of comparing a database with its WAL. See Examination.
 struct DbComparison {
   std::string mismatch{};
-  bool unproved = false;
-  std::string missing{};  ///< describes revisions that the database should have, but lacks
+  bool no_common_write = false;  ///< the WAL has changes, but the database shows none of them
+  std::string missing{};         ///< describes revisions that the database should have, but lacks
 };
 
 /// Compares the database's newest revisions with the last entries that it has applied. Normally

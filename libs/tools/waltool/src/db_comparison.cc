@@ -80,8 +80,8 @@ Result<bool> entries_bridge(FileSystem& fs, const ComparedDb& behind, ComparedDb
                                             behind.applied, ahead.applied));
   if (log.after != behind.applied || log.through != ahead.applied)
     return true;  // The WAL lacks some of the entries, so it cannot show a difference.
-  // Each change creates at most one revision, and each `sure` change creates exactly one.
-  if (more < std::ranges::count_if(log.changes, &LoggedChange::sure) ||
+  // Each change creates at most one revision, and exactly one if it has `must_create_revision`.
+  if (more < std::ranges::count_if(log.changes, &LoggedChange::must_create_revision) ||
       more > std::ssize(log.changes))
     return false;
   TRUSS_ASSIGN(const auto first, first_write_of(*ahead.keys, behind.revision + 1));

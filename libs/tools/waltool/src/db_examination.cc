@@ -143,7 +143,7 @@ Result<> examine_newest(FileSystem& files, const DataDir& dir, Evidence& evidenc
     }
     if (fit) {
       evidence.examination.mismatch = fit->mismatch;
-      if (fit->unproved) evidence.examination.doubt = Examination::Doubt::kNoCommonWrite;
+      if (fit->no_common_write) evidence.examination.doubt = Examination::Doubt::kNoCommonWrite;
       if (!fit->missing.empty())
         evidence.database = {DatabaseCondition::kMissingRevisions, fit->missing};
     } else {

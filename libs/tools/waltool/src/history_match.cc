@@ -8,9 +8,9 @@
 #include "truss/schema/membership.h"
 
 // Each `*_mismatch` function below compares one file with the WAL. It returns the reason why they
-// cannot belong together, or an empty string if it finds no contradiction. A "mark" is the index
-// and term of a snapshot. founded_through() is the last bootstrap entry of a restored cluster.
-// superseded_through() is the last snapshot from a leader, which replaced the entries before it.
+// cannot belong together, or an empty string if it finds no contradiction. founded_through() is the
+// last bootstrap entry of a restored cluster. superseded_through() is the last snapshot from a
+// leader, which replaced the entries before it.
 namespace truss::waltool {
 namespace {
 
@@ -38,8 +38,8 @@ bool db_knows_any(const schema::Summary& db, const IdSet& ids) {
 
 /// Returns the term of the committed entry at `index`, if the WAL proves it.
 std::optional<raft::Term> committed_term(const Evidence& e, raft::Index index) {
-  for (const raft::SnapshotMark& mark : e.marks)
-    if (mark.index == index && index > raft::Index(0)) return mark.term;
+  for (const raft::SnapshotMark& snapshot : e.marks)
+    if (snapshot.index == index && index > raft::Index(0)) return snapshot.term;
   const auto* run = e.entries.find(index);
   const bool sure = run && run->kind == EntryKind::kGood && index <= e.state.commit &&
                     index > superseded_through(e);
@@ -112,9 +112,9 @@ std::string db_members_mismatch(const Evidence& e) {
 
 raft::Index superseded_through(const Evidence& evidence) {
   raft::Index out{};
-  for (const raft::SnapshotMark& mark : evidence.marks) {
-    const auto* run = evidence.entries.find(mark.index);
-    if (!run || run->term != mark.term) out = std::max(out, mark.index);
+  for (const raft::SnapshotMark& snapshot : evidence.marks) {
+    const auto* run = evidence.entries.find(snapshot.index);
+    if (!run || run->term != snapshot.term) out = std::max(out, snapshot.index);
   }
   return out;
 }

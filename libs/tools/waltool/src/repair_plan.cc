@@ -9,8 +9,8 @@
 // 1. kAdopt: the database is missing, but a database received from the leader can replace it.
 // 2. kTrim: the only fault is at the end of the last segment, which is cut off.
 // 3. kRebuild: a new WAL replaces the old one. The member's WalRepair chooses its contents.
-// A "mark" is a snapshot's index and term. A `.snap` file is `bare` if it has no v2 data. A fault
-// is `resumed` if intact records follow it. The sync record says how far the WAL was synced.
+// A `.snap` file is `bare` if it has no v2 data. A fault is `resumed` if intact records follow it.
+// The sync record says how far the WAL was synced.
 namespace truss::waltool {
 namespace {
 
@@ -76,15 +76,16 @@ RepairPlan plan_rebuild(const Evidence& e, const StartingPoint& from, const Judg
 
 }  // namespace
 
-bool contradicts_entry(const Evidence& e, SnapshotMark mark) {
-  const auto* run = e.entries.find(mark.index);
-  return run != nullptr && run->kind == EntryKind::kGood && run->term != mark.term;
+bool contradicts_entry(const Evidence& e, SnapshotMark snapshot) {
+  const auto* run = e.entries.find(snapshot.index);
+  return run != nullptr && run->kind == EntryKind::kGood && run->term != snapshot.term;
 }
 
 SnapshotMark overruling_mark(const Evidence& e, Index committed) {
   SnapshotMark out;
-  for (const SnapshotMark& mark : e.marks) {
-    if (mark.index > out.index && mark.index <= committed && contradicts_entry(e, mark)) out = mark;
+  for (const SnapshotMark& snapshot : e.marks) {
+    if (snapshot.index > out.index && snapshot.index <= committed && contradicts_entry(e, snapshot))
+      out = snapshot;
   }
   return out;
 }
@@ -106,17 +107,17 @@ StartingPoint::StartingPoint(const Evidence& e) : has_state(e.db && !e.db_lost()
     return s.readable && !s.bare && s.mark.index <= applied;
   });
   if (file != e.snaps.end()) snapshot_index = file->mark.index;
-  for (const SnapshotMark& mark : e.marks) {
-    if (bootstrap == Bootstrap::kRecords && mark.index <= applied)
-      snapshot_index = std::max(snapshot_index, mark.index);
+  for (const SnapshotMark& snapshot : e.marks) {
+    if (bootstrap == Bootstrap::kRecords && snapshot.index <= applied)
+      snapshot_index = std::max(snapshot_index, snapshot.index);
   }
   if (file != e.snaps.end() && file->mark.index == snapshot_index) snap = &*file;
 }
 
 std::optional<raft::Term> term_of_applied(const Evidence& e, const StartingPoint& from) {
   const Index index = from.applied;
-  for (const SnapshotMark& mark : e.marks)
-    if (mark.index == index) return mark.term;
+  for (const SnapshotMark& snapshot : e.marks)
+    if (snapshot.index == index) return snapshot.term;
   const auto* run = e.entries.find(index);
   if (run && (run->kind == EntryKind::kGood || run->kind == EntryKind::kUnverified))
     return run->term;

@@ -33,7 +33,7 @@ bool is_sole_voter(const KnownMembers& known);
 
 /// Whether the WAL has an intact entry of another term at the snapshot's index. The snapshot then
 /// came from a leader, and says nothing about the entries of this WAL.
-bool contradicts_entry(const Evidence& e, raft::SnapshotMark mark);
+bool contradicts_entry(const Evidence& e, raft::SnapshotMark snapshot);
 
 /// Returns the last snapshot record up to `committed` that contradicts an entry, or index 0.
 raft::SnapshotMark overruling_mark(const Evidence& e, raft::Index committed);

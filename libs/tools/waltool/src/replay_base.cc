@@ -11,7 +11,7 @@
 #include "truss/schema/records.h"
 #include "truss/waltool/operation.h"
 
-// Chooses the "base", after which WAL entries are replayed into a salvaged database. The WAL has no
+// Chooses the entry after which WAL entries are replayed into a salvaged database. The WAL has no
 // revision numbers, so a put that appears in both files "links" an entry to its revision. A "run"
 // is a sequence of consecutive readable entries. In a link, the index 0 means an ambiguous put.
 namespace truss::waltool {
@@ -132,7 +132,7 @@ Result<DbScan> scan_db(FileSystem& fs, const std::string& path, const WalRun& lo
   return out;
 }
 
-std::optional<RevisionLink> choose_base(const WalRun& log, const DbScan& db) {
+std::optional<RevisionLink> choose_replay_start(const WalRun& log, const DbScan& db) {
   // In order of preference: the end of a complete database, an empty database, or the newest link
   // before the gap that is neither compacted nor older than the run.
   if (!db.first_missing && db.consistent_index > 0)
@@ -145,7 +145,7 @@ std::optional<RevisionLink> choose_base(const WalRun& log, const DbScan& db) {
   return std::nullopt;
 }
 
-std::string why_no_base(const WalRun& log, const DbScan& db) {
+std::string why_no_replay_start(const WalRun& log, const DbScan& db) {
   const std::string gap = "revision " + std::to_string(db.first_missing.value_or(db.newest + 1));
   if (db.first_missing && *db.first_missing <= db.compacted)
     return gap + " is missing and predates the last compaction";
@@ -158,14 +158,15 @@ Index last_applied(const DbScan& db) {
   return std::max(Index(db.consistent_index), verified ? db.links.front().index : Index(0));
 }
 
-/// Whether a replay after `base` makes the original permission decisions. That holds if
-/// authentication was never used, or if the stored users are trusted and unchanged since `base`.
-bool knows_permissions(const WalRun& log, const DbScan& db, const RevisionLink& base,
+/// Whether a replay after `replay_start` makes the original permission decisions. That holds if
+/// authentication was never used, or if the stored users are trusted and unchanged since
+/// `replay_start`.
+bool knows_permissions(const WalRun& log, const DbScan& db, const RevisionLink& replay_start,
                        bool trusts_users) {
   const Index applied(db.consistent_index);
-  const auto change = std::ranges::upper_bound(log.auth_changes, base.index);
+  const auto change = std::ranges::upper_bound(log.auth_changes, replay_start.index);
   if (!db.auth && !log.auth_used) return applied > Index(0) || log.auth_changes.empty();
-  return trusts_users && applied > Index(0) && base.index <= applied &&
+  return trusts_users && applied > Index(0) && replay_start.index <= applied &&
          (change == log.auth_changes.end() || *change > applied) && log.last >= applied;
 }
 

@@ -64,19 +64,20 @@ Result<DbScan> scan_db(FileSystem& fs, const std::string& path, const WalRun& lo
                        const SalvageLosses& losses);
 
 /// Chooses where replay starts: the database is complete up to and including the returned link.
-std::optional<RevisionLink> choose_base(const WalRun& log, const DbScan& db);
+std::optional<RevisionLink> choose_replay_start(const WalRun& log, const DbScan& db);
 
-/// Explains why choose_base() has found no base.
-std::string why_no_base(const WalRun& log, const DbScan& db);
+/// Explains why choose_replay_start() has returned nullopt.
+std::string why_no_replay_start(const WalRun& log, const DbScan& db);
 
 /// Returns the last entry that the database has applied, or the maximum if it has lost its index.
 /// The consistent index can come from an outdated page. If a replay will verify the records, the
 /// newest linked entry is therefore used when it is later.
 raft::Index last_applied(const DbScan& db);
 
-/// Whether the users and roles in the database permit and reject the requests after `base` as the
-/// original ones did. `trusts_users` means that their buckets are intact and belong to this WAL.
-bool knows_permissions(const WalRun& log, const DbScan& db, const RevisionLink& base,
+/// Whether the users and roles in the database permit and reject the requests after `replay_start`
+/// as the original ones did. `trusts_users` means that their buckets are intact and belong to this
+/// WAL.
+bool knows_permissions(const WalRun& log, const DbScan& db, const RevisionLink& replay_start,
                        bool trusts_users);
 
 }  // namespace truss::waltool

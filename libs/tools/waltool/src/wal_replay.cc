@@ -20,11 +20,11 @@
 #include "truss/waltool/repair.h"
 
 // Restores the missing records of a salvaged database by applying WAL entries to it. A "run" is a
-// sequence of consecutive readable entries. A "base" is an entry, with its revision, up to which
-// the database is complete (see replay_base.h). replay_runs() has these steps:
+// sequence of consecutive readable entries. replay_runs() has these steps:
 // 1. fill_compacted() and fill_gaps() take missing records from the earlier runs.
 // 2. If the last run holds the whole history, rebuild() replays it on an empty database.
-// 3. Otherwise, replay_last_run() rolls the database back to a base and replays from there.
+// 3. Otherwise, replay_last_run() rolls the database back to the result of choose_replay_start(),
+//    and replays from there.
 // 4. If that fails, apply_newer() still applies the entries that the database has not applied.
 namespace truss::waltool {
 namespace {
@@ -33,21 +33,22 @@ using raft::Index;
 using schema::bucket_name;
 using schema::BucketId;
 
-/// Removes all revisions after `base` from the database and resets its consistent index.
-Result<> roll_back(FileSystem& fs, const std::string& path, const RevisionLink& base) {
+/// Removes all revisions after `replay_start` from the database and resets its consistent index.
+Result<> roll_back(FileSystem& fs, const std::string& path, const RevisionLink& replay_start) {
   TRUSS_ASSIGN(const auto db, bolt::DB::open(fs, path, {.low_memory = true}));
   TRUSS_ASSIGN(bolt::Tx tx, db->begin_write());
   TRUSS_TRY(schema::create_buckets(tx));
   std::vector<std::string> later;
-  TRUSS_TRY(each_record(tx, base.revision + 1, [&](const auto&, const bolt::KeyValue& pair) {
-    later.emplace_back(pair.key);
-    return Result<>();
-  }));
+  TRUSS_TRY(
+      each_record(tx, replay_start.revision + 1, [&](const auto&, const bolt::KeyValue& pair) {
+        later.emplace_back(pair.key);
+        return Result<>();
+      }));
   TRUSS_ASSIGN(auto keys, tx.bucket(bucket_name(BucketId::kKey)));
   for (const std::string& key : later) TRUSS_TRY(keys->remove(key));
   TRUSS_ASSIGN(auto meta, tx.bucket(bucket_name(BucketId::kMeta)));
-  TRUSS_TRY(meta->put(schema::kConsistentIndexKey, schema::encode_u64(base.index.value())));
-  if (base.index == Index(0)) {
+  TRUSS_TRY(meta->put(schema::kConsistentIndexKey, schema::encode_u64(replay_start.index.value())));
+  if (replay_start.index == Index(0)) {
     TRUSS_TRY(meta->remove(schema::kScheduledCompactKey));
     TRUSS_TRY(meta->remove(schema::kFinishedCompactKey));
   }
@@ -107,14 +108,14 @@ Result<std::optional<std::int64_t>> first_difference(FileSystem& fs, const std::
   return out;
 }
 
-/// Returns the leases that the entries after `base` use or revoke, and that must have existed at
-/// `base`. The database may have lost them, or have applied their revocation. After the entry
-/// `until`, a lease that the database lacks does not exist.
-Result<std::vector<std::int64_t>> leases_at(FileSystem& fs, const DataDir& dir, Index base,
+/// Returns the leases that the entries after `replay_start` use or revoke, and that must have
+/// existed at `replay_start`. The database may have lost them, or have applied their revocation.
+/// After the entry `until`, a lease that the database lacks does not exist.
+Result<std::vector<std::int64_t>> leases_at(FileSystem& fs, const DataDir& dir, Index replay_start,
                                             Index until, bool lacks_leases) {
   std::vector<std::int64_t> existing;
-  if (base == Index(0) || until <= base) return existing;
-  std::set<std::int64_t> decided;  // absent at `base`, or already in `existing`
+  if (replay_start == Index(0) || until <= replay_start) return existing;
+  std::set<std::int64_t> decided;  // absent at `replay_start`, or already in `existing`
   const auto need = [&](std::int64_t id) {
     if (decided.insert(id).second) existing.push_back(id);
   };
@@ -123,7 +124,7 @@ Result<std::vector<std::int64_t>> leases_at(FileSystem& fs, const DataDir& dir, 
     const LoggedRequest request = decode_request(entry.data);
     const auto* grant = std::get_if<apply::LeaseGrantRequest>(&request);
     const auto* revoke = std::get_if<apply::LeaseRevokeRequest>(&request);
-    if (entry.index <= base) {
+    if (entry.index <= replay_start) {
       if (grant) decided.erase(grant->id);
       if (revoke) decided.insert(revoke->id);
     } else {
@@ -146,21 +147,21 @@ Result<> apply_to(FileSystem& fs, const std::string& db, const apply::EntrySourc
   return apply::apply_offline({runtime, fs, process, logger, db}, entries, rollback);
 }
 
-/// Applies the entries of `log` after `base` to the rolled-back database `db`. `applied` is its
-/// former consistent index, or 0 if that is lost. `lacks_leases` means that lease records may be
-/// lost.
+/// Applies the entries of `log` after `replay_start` to the rolled-back database `db`. `applied` is
+/// its former consistent index, or 0 if that is lost. `lacks_leases` means that lease records may
+/// be lost.
 Result<> apply_log(FileSystem& fs, const DataDir& dir, const std::string& db, const WalRun& log,
-                   const RevisionLink& base, Index applied, bool lacks_leases) {
-  // A base other than `applied` is the start of the log or a put that took effect, so no alarm was
+                   const RevisionLink& replay_start, Index applied, bool lacks_leases) {
+  // A start other than `applied` is the start of the log or a put that took effect, so no alarm was
   // active at that point.
   apply::Rollback rollback{.from = applied == Index(0) ? log.last : applied,
-                           .clears_alarms = applied == Index(0) || base.index != applied};
+                           .clears_alarms = applied == Index(0) || replay_start.index != applied};
   const Index until = lacks_leases ? log.last : std::min(log.last, applied);
-  TRUSS_ASSIGN(rollback.leases, leases_at(fs, dir, base.index, until, lacks_leases));
+  TRUSS_ASSIGN(rollback.leases, leases_at(fs, dir, replay_start.index, until, lacks_leases));
   const auto entries = [&](const apply::EntryVisit& visit) -> Result<> {
     Result<> status;
     TRUSS_TRY(each_entry(fs, dir, [&](const LogEntry& entry) {
-      if (entry.index > base.index && entry.index >= log.first)
+      if (entry.index > replay_start.index && entry.index >= log.first)
         status = visit({entry.term, entry.index, entry.type, SharedBytes::copy(entry.data)});
       return status.has_value() && entry.index < log.last;
     }));
@@ -281,16 +282,16 @@ class WalReplayer {
   /// run reproduces proves that its entries took effect.
   Result<> fill_gaps(WalRun log) {
     TRUSS_ASSIGN(const DbScan found, scan_db(fs_, db_, log, losses_));
-    const auto base = choose_base(log, found);
-    if (!base || !knows_permissions(log, found, *base, !losses_.beyond_keys) ||
+    const auto replay_start = choose_replay_start(log, found);
+    if (!replay_start || !knows_permissions(log, found, *replay_start, !losses_.beyond_keys) ||
         found.links.empty() || !found.first_missing)
       return {};
     const RevisionLink end = found.links.front();
     if (end.revision <= *found.first_missing) return {};
     log.last = end.index;
-    TRUSS_ASSIGN(const auto difference, replay_into_copy(log, found, *base));
+    TRUSS_ASSIGN(const auto difference, replay_into_copy(log, found, *replay_start));
     if (difference && *difference <= end.revision) return {};
-    const std::int64_t first = std::max(base->revision, found.compacted) + 1;
+    const std::int64_t first = std::max(replay_start->revision, found.compacted) + 1;
     TRUSS_TRY(take_records(first, end.revision));
     mark_complete({first, end.revision});
     return {};
@@ -299,29 +300,29 @@ class WalReplayer {
   /// Replaces everything from the oldest gap up to the entry `limit`, if the last run reaches back
   /// that far.
   Result<Refill> replay_last_run(WalRun log, const DbScan& found, Index limit, bool foreign) {
-    const auto base = choose_base(log, found);
-    if (!base) return Refill{.why_not = why_no_base(log, found)};
-    if (base->index >= log.last) return Refill();
-    if (base->index + 1 < log.first) {
+    const auto replay_start = choose_replay_start(log, found);
+    if (!replay_start) return Refill{.why_not = why_no_replay_start(log, found)};
+    if (replay_start->index >= log.last) return Refill();
+    if (replay_start->index + 1 < log.first) {
       return Refill{.why_not = "the WAL lacks entry " + number(log.first - 1) +
-                               ", and the database ends at entry " + number(base->index)};
+                               ", and the database ends at entry " + number(replay_start->index)};
     }
     log.last = std::min(log.last, limit);
-    if (base->index >= log.last) return Refill();
-    if (!knows_permissions(log, found, *base, !losses_.beyond_keys && !foreign)) {
+    if (replay_start->index >= log.last) return Refill();
+    if (!knows_permissions(log, found, *replay_start, !losses_.beyond_keys && !foreign)) {
       return Refill{.why_not =
                         "authentication is in use, and boltctl cannot determine which of the "
                         "older requests in the WAL were permitted"};
     }
-    TRUSS_ASSIGN(const auto difference, replay_into_copy(log, found, *base));
+    TRUSS_ASSIGN(const auto difference, replay_into_copy(log, found, *replay_start));
     if (difference) {
       return Refill{.why_not = "replaying the WAL does not reproduce the database's revision " +
                                std::to_string(*difference)};
     }
     TRUSS_TRY(fs_.rename(copy_, db_));
     // Without a gap, the replay has only added entries, and a lost end of the history stays lost.
-    if (found.first_missing) mark_complete({base->revision + 1, INT64_MAX});
-    return Refill{base->index + 1, log.last};
+    if (found.first_missing) mark_complete({replay_start->revision + 1, INT64_MAX});
+    return Refill{replay_start->index + 1, log.last};
   }
 
   /// Applies the entries that follow the database, as a member would, and leaves any gaps open.
@@ -355,12 +356,12 @@ class WalReplayer {
 
   /// Returns the first revision of the database that the replay has not reproduced.
   Result<std::optional<std::int64_t>> replay_into_copy(const WalRun& log, const DbScan& found,
-                                                       const RevisionLink& base) {
+                                                       const RevisionLink& replay_start) {
     TRUSS_TRY(copy_and_sync(fs_, db_, copy_));
-    TRUSS_TRY(roll_back(fs_, copy_, base));
-    TRUSS_TRY(
-        apply_log(fs_, dir_, copy_, log, base, Index(found.consistent_index), losses_.beyond_keys));
-    return first_difference(fs_, db_, copy_, base.revision);
+    TRUSS_TRY(roll_back(fs_, copy_, replay_start));
+    TRUSS_TRY(apply_log(fs_, dir_, copy_, log, replay_start, Index(found.consistent_index),
+                        losses_.beyond_keys));
+    return first_difference(fs_, db_, copy_, replay_start.revision);
   }
 
   /// Adds the records of the revisions `first` to `last` that only the copy has.

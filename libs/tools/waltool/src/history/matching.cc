@@ -4,8 +4,8 @@
 
 // Finds the WAL request that created each database revision. A "position" is an index into
 // History::requests, and an Origin holds the `first` and `last` position that can have created one
-// revision. A record is "foreign" if no put in the WAL has its key and value, so it is either
-// corrupt or older than the WAL. The constructor works in four steps:
+// revision. A record whose key and value no put in the WAL has is either corrupt or older than the
+// WAL. The constructor works in four steps:
 // 1. It counts the puts of each key and value.
 // 2. match_backward() finds the latest possible request for each revision.
 // 3. find_logged_from() finds the oldest revision that certainly comes from the requests.
@@ -38,23 +38,23 @@ Matching::Matching(const History& past) : past_(past) {
   }
   match_backward();
   find_logged_from();
-  // A foreign record that may predate the WAL can have matched a failed write by chance. Drop the
-  // newest such match and all older ones.
+  // A record that is absent from the WAL, and may predate it, can have matched a failed write by
+  // chance. Drop the newest such match and all older ones.
   const auto older = std::find_if(origins_.rbegin(), origins_.rend(), [&](const Origin& origin) {
-    return origin.revision < logged_from_ && has_foreign(origin);
+    return origin.revision < logged_from_ && has_record_absent_from_wal(origin);
   });
   origins_.erase(origins_.begin(), older.base());
   match_forward();
 }
 
-bool Matching::is_foreign(const Record& record) const {
+bool Matching::is_absent_from_wal(const Record& record) const {
   return !record.tombstone && !puts_.contains({record.key, record.digest}) &&
          !may_keep_value(record.key);
 }
 
-bool Matching::has_foreign(const Origin& origin) const {
+bool Matching::has_record_absent_from_wal(const Origin& origin) const {
   return std::ranges::any_of(origin.records,
-                             [&](const Record& record) { return is_foreign(record); });
+                             [&](const Record& record) { return is_absent_from_wal(record); });
 }
 
 /// Whether `step` can have written `record`.
@@ -70,7 +70,7 @@ bool Matching::creates(const Step& step, const Record& record) const {
   if (step.kind != Step::Kind::kPut || step.key != record.key) return false;
   if (!step.keeps_lease && step.number != record.lease) return false;
   if (step.keeps_value) return !exact || (previous() && previous()->digest == record.digest);
-  return step.digest == record.digest || is_foreign(record);
+  return step.digest == record.digest || is_absent_from_wal(record);
 }
 
 /// Whether the branch `success` explains every record of the revision, agrees with the request's
@@ -127,7 +127,7 @@ void Matching::find_logged_from() {
   if (past_.complete || origins_.empty()) return;
   int matches = 0;
   for (const Origin& origin : origins_) {
-    if (has_foreign(origin) || !is_rarely_repeated(at(origin.last)) ||
+    if (has_record_absent_from_wal(origin) || !is_rarely_repeated(at(origin.last)) ||
         ++matches < kConvincingMatches)
       continue;
     logged_from_ = origin.revision;

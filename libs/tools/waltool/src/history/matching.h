@@ -50,8 +50,8 @@ class Matching {
     return past_.requests[static_cast<std::size_t>(position)];
   }
   /// Whether no put in the WAL can have written the record's value to its key.
-  bool is_foreign(const Record& record) const;
-  bool has_foreign(const Origin& origin) const;
+  bool is_absent_from_wal(const Record& record) const;
+  bool has_record_absent_from_wal(const Origin& origin) const;
   bool creates(const Step& step, const Record& record) const;
   bool fits(std::ptrdiff_t position, const Origin& origin) const;
   void match_backward();

@@ -11,7 +11,7 @@
 ///
 /// Kubernetes first marks a namespace with a deletionTimestamp, then deletes its contents over many
 /// revisions, and removes the namespace's own key last. The state to restore is the one just before
-/// the mark.
+/// the deletionTimestamp.
 namespace truss::snaptool {
 
 struct NamespaceState {
@@ -36,7 +36,8 @@ class NamespaceSearch {
   void add(const schema::KeyValueView& kv, bool deleted, std::uint64_t timeline = 0);
 
   /// Selects the state before the latest deletion. *Errors:* kNotFound if there is none;
-  /// kInvalidArgument if the name is ambiguous; kFailedPrecondition if encryption hides the mark.
+  /// kInvalidArgument if the name is ambiguous; kFailedPrecondition if encryption hides the
+  /// deletionTimestamp.
   Result<NamespaceState> before_deletion() const;
   /// Selects the newest state if the namespace is intact in it, and otherwise before_deletion().
   Result<NamespaceState> last_intact() const;
@@ -48,7 +49,7 @@ class NamespaceSearch {
   /// means that the event has not been seen.
   struct Life {
     std::int64_t created = 0;
-    std::int64_t marked = 0;
+    std::int64_t terminating_since = 0;
     std::int64_t removed = 0;
     std::uint64_t timeline = 0;
     bool readable = false;             ///< false if the object is encrypted
