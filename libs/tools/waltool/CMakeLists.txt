@@ -30,7 +30,7 @@ truss_library(waltool
     src/undo_file.cc
     src/newer_entries.cc
     src/output_path.cc
-    src/replay_base.cc
+    src/replay_start.cc
     src/wal_replay.cc
     src/wal_tail.cc
     src/write_totals.cc

@@ -4,7 +4,7 @@
 
 #include "history/matching.h"
 #include "number.h"
-#include "replay_base.h"
+#include "replay_start.h"
 #include "truss/schema/key_value.h"
 #include "truss/waltool/history_match.h"
 #include "truss/waltool/value_check.h"

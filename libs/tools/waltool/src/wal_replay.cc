@@ -6,7 +6,7 @@
 #include <set>
 
 #include "number.h"
-#include "replay_base.h"
+#include "replay_start.h"
 #include "request.h"
 #include "truss/apply/offline_apply.h"
 #include "truss/common/file_writes.h"

@@ -2,7 +2,7 @@
 #include <set>
 
 #include "history/history.h"
-#include "replay_base.h"
+#include "replay_start.h"
 #include "truss/apply/log_request.h"
 #include "truss/raft/codec.h"
 #include "truss/schema/key_value.h"

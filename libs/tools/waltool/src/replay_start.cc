@@ -1,4 +1,4 @@
-#include "replay_base.h"
+#include "replay_start.h"
 
 #include <algorithm>
 
