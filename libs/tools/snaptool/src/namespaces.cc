@@ -135,8 +135,8 @@ void NamespaceSearch::add_other_deletion(const schema::KeyValueView& kv) {
 std::int64_t NamespaceSearch::Candidate::end_of(const Life& life) const {
   if (life.readable) return life.terminating_since != 0 ? life.terminating_since : life.removed;
   // The namespace controller deletes all objects once before it writes the namespace's status. The
-  // deletionTimestamp is therefore the last write before the deletion of an object that every
-  // namespace has.
+  // deletionTimestamp therefore comes from the last write before the deletion of an object that
+  // every namespace has.
   const auto later = std::ranges::lower_bound(life.puts, account_deleted);
   if (later == life.puts.begin() || life.removed < account_deleted) return 0;
   return *std::prev(later);

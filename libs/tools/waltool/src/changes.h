@@ -44,8 +44,7 @@ struct LoggedChange {
   raft::Index index;
   history::Request request{};
   std::optional<Guard> guard{};
-  bool must_create_revision =
-      false;               ///< the entry creates a revision, unless an alarm or auth rejects it
+  bool must_create_revision = false;  ///< unless an alarm or auth rejects the entry
   bool discarded = false;  ///< the entry is no longer in the WAL, so it may have written anything
 
   bool may_have_made(const StoredWrite& write) const;

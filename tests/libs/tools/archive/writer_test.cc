@@ -130,8 +130,8 @@ TEST_CASE("a cluster that cannot be compared with the archive is rejected") {
   other.put("z", "1");
   Catalog catalog = small.open().catalog;
   Head& end = *catalog.last_segment;
-  end.fingerprint = catalog.spans.back().base_backup.fingerprint =
-      "";  // As release 0.3 wrote them.
+  // As release 0.3 wrote them.
+  end.fingerprint = catalog.spans.back().base_backup.fingerprint = "";
   CHECK(
       has(check_lineage(catalog, end, {*other.database(), end.cluster_id, 9}).value(), "none of"));
   CHECK(check_lineage(catalog, end, {*small.database(), end.cluster_id, 9}) == "");

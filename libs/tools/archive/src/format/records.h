@@ -24,8 +24,7 @@ enum class Tag : std::uint32_t {
   kHash = 9,       ///< A ClusterHash.
   /// Number: the next revision may have been written at any time since this time, in ms since 1970.
   kUnobserved = 10,
-  kRevisionDigests =
-      14,         ///< Content digests of the last revisions, at the end of an encrypted segment.
+  kRevisionDigests = 14,  ///< Of the last revisions, at the end of an encrypted segment.
   kOverlap = 15,  ///< The same digests, as the cluster reported them when a new writer resumed.
   // In base backups.
   kBucket = 11,  ///< The name of the bucket that begins.

@@ -245,8 +245,7 @@ class DbWriter final : public BaseBackupVisitor, public SegmentVisitor {
   bolt::Builder builder_;
   std::string bucket_;
   std::map<std::string, std::string> pairs_;
-  int essential_buckets_ =
-      0;  ///< How many of `key`, `lease` and `meta` the base backup has had so far.
+  int essential_buckets_ = 0;  ///< How many of `key`, `lease` and `meta` have been read so far.
   std::string buffer_;
   std::uint64_t read_bytes_ = 0;
   std::uint64_t next_report_ = 0;

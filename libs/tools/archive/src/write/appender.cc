@@ -80,8 +80,8 @@ Result<> Appender::append_marker(std::uint64_t number, WriterState state,
       static_cast<std::uint64_t>(context_.options.every / std::chrono::milliseconds(1));
   head.writer_state = state;
   head.alert = alert;
-  ObjectEncoder
-      encoder;  // The marker has no blocks, so it needs no key and keeps the last segment's key ID.
+  // The marker has no blocks, so it needs no key and keeps the last segment's key ID.
+  ObjectEncoder encoder;
   TRUSS_ASSIGN(std::string bytes, encoder.begin(head, {}));
   bytes += encoder.end();
   return append(

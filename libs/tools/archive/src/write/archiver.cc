@@ -292,8 +292,8 @@ class Archiver {
     if (snapshot_usable) {
       auto begun = follower.begin_with(std::move(snapshot), asked, connection.obstacle, surplus);
       if (!begun) {
-        appender_.reset(
-            appender_.last_segment());  // The last segment is closed, so the archive is read again.
+        // The last segment is closed, so the archive is read again.
+        appender_.reset(appender_.last_segment());
         return begun;
       }
     }
@@ -313,9 +313,8 @@ class Archiver {
     lost_segment_ = !appender_.is_writer();
     succession_.at_known_endpoints |= in_timeline;
     if (in_timeline && last_segment->head.alert.empty()) unusable_.erase(connection.address);
-    if (!in_timeline)
-      appender_.reset(
-          last_segment);  // The new timeline has no segment, so the archive is read again.
+    // If the new timeline has no segment, the archive is read again.
+    if (!in_timeline) appender_.reset(last_segment);
     if (!ended) connector_.record_break(ended.error());
     return ended;
   }

@@ -96,8 +96,7 @@ Result<> Succession::close_timeline(const std::string& reason) {
   std::uint64_t last = end.id.number;
   for (const Timeline& timeline : end_.catalog.timelines) {
     if (timeline.number != end.id.timeline || appender_.is_writer()) continue;
-    last = std::max(
-        last, timeline.segments.back().last);  // Unreadable segments may follow the last segment.
+    last = std::max(last, timeline.segments.back().last);  // Later segments may be unreadable.
   }
   return appender_.append_marker(last + 1, WriterState::kClosed, "");
 }

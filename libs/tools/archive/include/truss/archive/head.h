@@ -19,8 +19,8 @@ enum class ObjectKind : std::uint8_t {
 /// Identifies an object in an archive. A timeline is a series of segments with no missing revision.
 struct ObjectId {
   std::uint64_t timeline = 0;  ///< Starts at 1.
-  std::uint64_t number =
-      0;  ///< Starts at 1. A base backup has the number of the segment to read next.
+  /// Starts at 1. A base backup has the number of the segment to read next.
+  std::uint64_t number = 0;
   ObjectKind kind = ObjectKind::kSegment;
 
   /// Returns the name in the store, such as `timeline-000001/0000000042.seg`.
