@@ -127,7 +127,7 @@ BUGS = [
     Bug("proxy-future-watch-stops-progress", PROXY + "shared_watches.cc",
         ": source->next > update.revision;", ": !BUG && source->next > update.revision;", test=PROXY_MODEL),
     Bug("proxy-progress-moves-watch-back", PROXY + "shared_watches.cc",
-        "revision < watcher->floor", "(!BUG && revision < watcher->floor)", test=PROXY_MODEL),
+        "revision < watcher->min_progress_revision", "(!BUG && revision < watcher->min_progress_revision)", test=PROXY_MODEL),
     Bug("proxy-watch-resumes-before-progress", PROXY + "shared_watches.cc",
         "if (watcher.confirmed > 0)", "if (!BUG && watcher.confirmed > 0)", test=PROXY_MODEL),
     Bug("proxy-reorders-watch-requests", PROXY + "watch_proxy.cc", "!creating_ &&", "(BUG || !creating_) &&", test=PROXY_MODEL),

@@ -113,7 +113,7 @@ class KeepAlives::UpstreamStream final
   // Removes this stream from its owner, and fails all waiting renewals.
   void end(const Error& status) {
     const auto self = shared_from_this();
-    if (!closed_) owner_.lines_.erase(key_);
+    if (!closed_) owner_.upstream_streams_.erase(key_);
     const Error why =
         status.code == Code::kOk ? Error{Code::kUnavailable, "transport is closing"} : status;
     for (Renewal& renewal : std::exchange(waiting_, {})) renewal.done(Unexpected(why));
@@ -130,7 +130,7 @@ class KeepAlives::UpstreamStream final
 };
 
 /// One client's LeaseKeepAlive call. All of its renewals use the same UpstreamStream, which
-/// `number_` selects from the shared ones in `lines_`, so the responses arrive in order.
+/// `number_` selects from the shared ones in `upstream_streams_`, so the responses arrive in order.
 class KeepAlives::Client final : public net::StreamHandler,
                                  public std::enable_shared_from_this<KeepAlives::Client> {
  public:
@@ -205,7 +205,7 @@ std::shared_ptr<net::StreamHandler> KeepAlives::serve(const net::CallContext& ca
 void KeepAlives::renew(std::int64_t lease, const net::Metadata& metadata, Upstream::Done done,
                        std::uint64_t client) {
   const StreamKey key{metadata, client % kStreamsPerUser};
-  auto& upstream_stream = lines_[key];
+  auto& upstream_stream = upstream_streams_[key];
   if (upstream_stream == nullptr) upstream_stream = std::make_shared<UpstreamStream>(*this, key);
   // Hold a reference, because renew() may end the stream and remove it from the map.
   const std::shared_ptr<UpstreamStream> kept = upstream_stream;
@@ -216,10 +216,10 @@ void KeepAlives::leave(const net::Metadata& metadata) {
   if (--clients_[metadata] > 0) return;
   clients_.erase(metadata);
   for (std::uint64_t i = 0; i < kStreamsPerUser; ++i) {
-    const auto found = lines_.find({metadata, i});
-    if (found == lines_.end()) continue;
+    const auto found = upstream_streams_.find({metadata, i});
+    if (found == upstream_streams_.end()) continue;
     const std::shared_ptr<UpstreamStream> upstream_stream = std::move(found->second);
-    lines_.erase(found);
+    upstream_streams_.erase(found);
     upstream_stream->close();
   }
 }

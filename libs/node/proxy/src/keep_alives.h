@@ -38,7 +38,7 @@ class KeepAlives {
   void leave(const net::Metadata& metadata);
 
   Upstream& upstream_;
-  std::map<StreamKey, std::shared_ptr<UpstreamStream>> lines_;
+  std::map<StreamKey, std::shared_ptr<UpstreamStream>> upstream_streams_;
   std::map<net::Metadata, std::size_t> clients_;
   std::uint64_t served_ = 0;  ///< the number of client streams so far; it numbers them
 };

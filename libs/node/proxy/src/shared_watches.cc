@@ -1,16 +1,15 @@
-// Terms: a "watcher" is a client's watch, a "source" (Broadcast) is a watch in the cluster that
-// feeds one or more watchers, and a "line" (UpstreamWatchStream) is a stream that carries sources.
-// There is one line for each set of credentials.
-// `next` is the first revision that a watcher or source has not received; 0 means "from now on". A
-// watcher's `floor` is the highest revision that it has requested or received, below which it gets
-// no progress notification. It is `acknowledged` once it has received its `created` response.
-// The life of a source:
-// 1. begin() requests it on a line, and created() or refused() handles the member's response.
+// Terms: a "watcher" is a client's watch, and a "source" (Broadcast) is a watch in the cluster that
+// feeds one or more watchers. One UpstreamWatchStream carries the sources of each set of
+// credentials. `next` is the first revision that a watcher or source has not received; 0 means
+// "from now on". A watcher is `acknowledged` once it has received its `created` response. The life
+// of a source:
+// 1. begin() requests it on an upstream stream, and created() or refused() handles the member's
+//    response.
 // 2. on_update() passes its events to the watchers. It becomes "live" when it has caught up.
 // 3. merge() moves its watchers to an older, live source with equal terms, if there is one.
 // 4. It closes when it has no watchers left, or when the member cancels it (canceled()).
-// If a line fails, broken() calls resume() after a backoff, which replaces each source with a new
-// one.
+// If an upstream stream fails, broken() calls resume() after a backoff, which replaces each source
+// with a new one.
 
 #include "shared_watches.h"
 
@@ -104,19 +103,20 @@ SharedWatches::Source SharedWatches::begin(const WatchTerms& terms, std::int64_t
   auto source = std::make_shared<Broadcast>();
   source->terms = terms;
   source->next = start;
-  source->line = line_for(metadata);
-  source->line->create(source);
+  source->upstream_stream = upstream_stream_for(metadata);
+  source->upstream_stream->create(source);
   sources_[terms].push_back(source);
   return source;
 }
 
-std::shared_ptr<UpstreamWatchStream> SharedWatches::line_for(const net::Metadata& metadata) {
-  auto& line = lines_[metadata];
-  if (line == nullptr) {
-    line = std::make_shared<UpstreamWatchStream>(*this, metadata);
-    thread_.post([line] { line->open(); });
+std::shared_ptr<UpstreamWatchStream> SharedWatches::upstream_stream_for(
+    const net::Metadata& metadata) {
+  auto& upstream_stream = upstream_streams_[metadata];
+  if (upstream_stream == nullptr) {
+    upstream_stream = std::make_shared<UpstreamWatchStream>(*this, metadata);
+    thread_.post([upstream_stream] { upstream_stream->open(); });
   }
-  return line;
+  return upstream_stream;
 }
 
 void SharedWatches::remove(const std::shared_ptr<Watcher>& watcher) {
@@ -130,7 +130,7 @@ void SharedWatches::remove(const std::shared_ptr<Watcher>& watcher) {
 /// Forgets the source, and cancels its watch in the cluster.
 void SharedWatches::close(const Source& source) {
   forget(source);
-  if (source->line != nullptr) source->line->cancel(source);
+  if (source->upstream_stream != nullptr) source->upstream_stream->cancel(source);
 }
 
 /// Detaches the watchers of the source and removes it from `sources_`, without notifying the
@@ -154,8 +154,8 @@ void SharedWatches::created(const Source& source, const WatchUpdate& update) {
   const bool historical = needed != 0 && needed <= update.revision;
   const bool misplaced = source->next == 0 ? historical : source->next > update.revision;
   if (misplaced) {
-    return hand_over(source,
-                     begin(source->terms, historical ? needed : 0, source->line->metadata()));
+    return hand_over(
+        source, begin(source->terms, historical ? needed : 0, source->upstream_stream->metadata()));
   }
   source->behind_until = update.revision;
   source->live = source->next == 0;
@@ -164,7 +164,7 @@ void SharedWatches::created(const Source& source, const WatchUpdate& update) {
   for (const auto& [order, watcher] : watchers) {
     watcher->refusals_ = 0;
     if (std::exchange(watcher->acknowledged, true)) continue;
-    watcher->floor = watcher->next == 0 ? update.revision : watcher->next;
+    watcher->min_progress_revision = watcher->next == 0 ? update.revision : watcher->next;
     if (watcher->next == 0) watcher->next = source->next;
     watcher->deliver(update);
   }
@@ -218,10 +218,11 @@ void SharedWatches::on_part(const Source& source, const WatchUpdate& update) {
 /// Passes on the part of `update` that is new to the watcher, and pauses a watcher that is full.
 void SharedWatches::deliver(const std::shared_ptr<Watcher>& watcher, const WatchUpdate& update) {
   const std::int64_t known = update.has_events() ? update.last : update.revision;
-  const bool is_new =
-      update.has_events() ? known >= watcher->next : watcher->progress && known >= watcher->floor;
+  const bool is_new = update.has_events()
+                          ? known >= watcher->next
+                          : watcher->progress && known >= watcher->min_progress_revision;
   if (!is_new) return;
-  watcher->floor = std::max(watcher->floor, known);
+  watcher->min_progress_revision = std::max(watcher->min_progress_revision, known);
   bool has_capacity = true;
   if (update.has_events() && update.first < watcher->next) {
     WatchUpdate later = update;
@@ -271,13 +272,15 @@ void SharedWatches::canceled(const Source& source, const WatchUpdate& update) {
 void SharedWatches::stop() {
   stopped_ = true;
   while (!sources_.empty()) forget(Source(sources_.begin()->second.front()));
-  for (const auto& [metadata, line] : std::exchange(lines_, {})) line->close();
+  for (const auto& [metadata, upstream_stream] : std::exchange(upstream_streams_, {}))
+    upstream_stream->close();
 }
 
-void SharedWatches::broken(const std::shared_ptr<UpstreamWatchStream>& line,
+void SharedWatches::broken(const std::shared_ptr<UpstreamWatchStream>& upstream_stream,
                            const std::vector<Source>& sources, const Error& why) {
-  if (const auto it = lines_.find(line->metadata()); it != lines_.end() && it->second == line) {
-    lines_.erase(it);
+  if (const auto it = upstream_streams_.find(upstream_stream->metadata());
+      it != upstream_streams_.end() && it->second == upstream_stream) {
+    upstream_streams_.erase(it);
   }
   if (stopped_) return;
   for (const Source& source : sources) {
@@ -318,7 +321,7 @@ void SharedWatches::give_up(const Source& source, const Error& why) {
   forget(source);
   for (const auto& [order, watcher] : watchers) {
     if (watcher->over_) continue;
-    if (watcher->metadata() == source->line->metadata()) {
+    if (watcher->metadata() == source->upstream_stream->metadata()) {
       watcher->lost(why);
     } else {
       add(watcher);
@@ -339,14 +342,15 @@ bool SharedWatches::steady(const Watcher& watcher, std::uint64_t since) {
   return watcher.source_ != nullptr && watcher.source_->open && watcher.attached_ <= since;
 }
 
-/// Asks each line of `watchers` for a progress notification, and passes on the one with the lowest
-/// revision. Reports nothing if a watcher changes its source meanwhile or is beyond that revision.
+/// Asks each upstream stream of `watchers` for a progress notification, and passes on the one with
+/// the lowest revision. Reports nothing if a watcher changes its source meanwhile or is beyond that
+/// revision.
 void SharedWatches::ask_progress(std::vector<std::shared_ptr<Watcher>> watchers,
                                  Progress progress) {
-  std::set<std::shared_ptr<UpstreamWatchStream>> lines;
+  std::set<std::shared_ptr<UpstreamWatchStream>> upstream_streams;
   for (const auto& watcher : watchers) {
     if (!steady(*watcher, moment_)) return;
-    lines.insert(watcher->source_->line);
+    upstream_streams.insert(watcher->source_->upstream_stream);
   }
   struct Gathered {
     std::vector<std::shared_ptr<Watcher>> watchers;
@@ -355,15 +359,15 @@ void SharedWatches::ask_progress(std::vector<std::shared_ptr<Watcher>> watchers,
     SharedBytes least;  ///< the response with the lowest revision so far
   };
   const auto gathered = std::make_shared<Gathered>(
-      Gathered{std::move(watchers), std::move(progress), lines.size(), SharedBytes()});
-  for (const auto& line : lines) {
-    line->ask_progress([gathered, asked = moment_](const SharedBytes& answer) {
+      Gathered{std::move(watchers), std::move(progress), upstream_streams.size(), SharedBytes()});
+  for (const auto& upstream_stream : upstream_streams) {
+    upstream_stream->ask_progress([gathered, asked = moment_](const SharedBytes& answer) {
       SharedBytes& least = gathered->least;
       if (least.empty() || revision_of(answer.view()) < revision_of(least.view())) least = answer;
       if (--gathered->missing > 0) return;
       const std::int64_t revision = revision_of(least.view());
       for (const auto& watcher : gathered->watchers) {
-        if (!steady(*watcher, asked) || revision < watcher->floor) return;
+        if (!steady(*watcher, asked) || revision < watcher->min_progress_revision) return;
       }
       gathered->progress(least);
     });

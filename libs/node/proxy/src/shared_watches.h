@@ -36,7 +36,7 @@ class Watcher {
   std::int64_t next = 0;
   /// The highest revision that the watcher has requested or received. A progress notification with
   /// a lower one would move the client's position back.
-  std::int64_t floor = 0;
+  std::int64_t min_progress_revision = 0;
   /// The revision of the last progress notification that the client received for its whole stream.
   /// It applies only when the watch resumes, because etcd 3.4 sends it ahead of pending events.
   std::int64_t confirmed = 0;
@@ -94,7 +94,7 @@ class SharedWatches {
 
   Source find_joinable(const WatchTerms& terms, std::int64_t next, const Source& before) const;
   Source begin(const WatchTerms& terms, std::int64_t start, const net::Metadata& metadata);
-  std::shared_ptr<UpstreamWatchStream> line_for(const net::Metadata& metadata);
+  std::shared_ptr<UpstreamWatchStream> upstream_stream_for(const net::Metadata& metadata);
 
   // Events from an upstream stream.
   void created(const Source& source, const WatchUpdate& update);
@@ -102,8 +102,8 @@ class SharedWatches {
   void on_update(const Source& source, const WatchUpdate& update);
   void on_part(const Source& source, const WatchUpdate& update);
   void canceled(const Source& source, const WatchUpdate& update);
-  void broken(const std::shared_ptr<UpstreamWatchStream>& line, const std::vector<Source>& sources,
-              const Error& why);
+  void broken(const std::shared_ptr<UpstreamWatchStream>& upstream_stream,
+              const std::vector<Source>& sources, const Error& why);
 
   void attach(const std::shared_ptr<Watcher>& watcher, const Source& source);
   void deliver(const std::shared_ptr<Watcher>& watcher, const WatchUpdate& update);
@@ -123,7 +123,7 @@ class SharedWatches {
   const std::shared_ptr<mvcc::BurstBudget> backlog_budget_ =
       std::make_shared<mvcc::BurstBudget>([] { return WatchBacklog::kBudgetBytes; });
   std::map<WatchTerms, std::vector<Source>> sources_;
-  std::map<net::Metadata, std::shared_ptr<UpstreamWatchStream>> lines_;
+  std::map<net::Metadata, std::shared_ptr<UpstreamWatchStream>> upstream_streams_;
   std::uint64_t shared_events_ = 0;
   std::uint64_t moment_ = 0;  ///< advances whenever a watcher is attached to an upstream watch
   Duration pause_{0};         ///< backoff before resuming the watches of a failed stream

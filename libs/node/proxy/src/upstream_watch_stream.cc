@@ -138,7 +138,7 @@ void UpstreamWatchStream::acknowledged(const WatchUpdate& update) {
 void UpstreamWatchStream::close_if_idle() {
   if (closing_ || !created_.empty() || !sources_.empty()) return;
   close();
-  shared_watches_.lines_.erase(metadata_);
+  shared_watches_.upstream_streams_.erase(metadata_);
 }
 
 void UpstreamWatchStream::close() {

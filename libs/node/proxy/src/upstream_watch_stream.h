@@ -15,7 +15,7 @@ struct Broadcast {
   /// The first revision whose events have not arrived. Until the watch is open, 0 means "from now
   /// on".
   std::int64_t next = 0;
-  std::shared_ptr<UpstreamWatchStream> line;
+  std::shared_ptr<UpstreamWatchStream> upstream_stream;
   std::int64_t id = 0;  ///< watch ID on the stream, valid once open
   bool open = false;    ///< the member has confirmed the watch
   /// The cluster's revision when the watch was created. Earlier events are historical.

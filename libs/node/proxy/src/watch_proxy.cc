@@ -255,7 +255,7 @@ void ClientStream::ask_progress() {
 void ClientStream::report_progress(std::uint64_t requests, const SharedBytes& answer) {
   if (over_ || progress_responses_ >= requests) return;
   for (const auto& [id, watch] : watches_)
-    watch->floor = watch->confirmed = revision_of(answer.view());
+    watch->min_progress_revision = watch->confirmed = revision_of(answer.view());
   header_ = header_of(answer.view());
   for (; progress_responses_ < requests; ++progress_responses_) send({answer});
 }

@@ -9,10 +9,10 @@
 /// The queues and timers of the event loop. It has three queues: tasks, commands (which request
 /// handlers send to connections), and the handlers of completed Asio operations. At most one
 /// thread, the runner, works on them at a time. That is either the loop's own thread, whose
-/// iterations are called turns (io_turns.cc), or another thread in an inline run.
-/// post() wakes the loop's thread. dispatch() and push() save that wake-up if the loop is idle: the
-/// calling thread's InlineScope later calls run_inline(). `threads_` is null if that is disabled.
-/// The "alarm" is the one Asio timer that serves all of `timers_`.
+/// iterations are called turns (io_turns.cc), or another thread in an inline run. post() wakes the
+/// loop's thread. dispatch() and push() save that wake-up if the loop is idle: the calling thread's
+/// InlineScope later calls run_inline(). `threads_` is null if that is disabled. One Asio timer
+/// serves all of `timers_`.
 namespace truss::net {
 
 namespace {
@@ -109,16 +109,16 @@ TimerId IoThread::Impl::post_at(MonoTime when, Task task) {
   const std::uint64_t id = ++last_timer_;
   timers_.emplace(std::pair(when, id), std::move(task));
   timer_times_.emplace(id, when);
-  set_alarm(now);
+  arm_wakeup_timer(now);
   return TimerId{id};
 }
 
-/// Ensures that the alarm comes no later than the first timer.
-void IoThread::Impl::set_alarm(MonoTime now) {
-  if (timers_.empty() || timers_.begin()->first.first >= alarm_at_) return;
-  alarm_at_ = timers_.begin()->first.first;
-  alarm_.expires_after(std::max(alarm_at_, now) - now);
-  alarm_.async_wait([this](std::error_code canceled) {
+/// Ensures that `wakeup_timer_` expires no later than the first timer.
+void IoThread::Impl::arm_wakeup_timer(MonoTime now) {
+  if (timers_.empty() || timers_.begin()->first.first >= wakeup_at_) return;
+  wakeup_at_ = timers_.begin()->first.first;
+  wakeup_timer_.expires_after(std::max(wakeup_at_, now) - now);
+  wakeup_timer_.async_wait([this](std::error_code canceled) {
     if (!canceled) run_timers();
   });
 }
@@ -168,8 +168,8 @@ void IoThread::Impl::run_timers() {
       timer_times_.erase(timers_.begin()->first.second);
       timers_.erase(timers_.begin());
     }
-    alarm_at_ = MonoTime::max();
-    set_alarm(now);
+    wakeup_at_ = MonoTime::max();
+    arm_wakeup_timer(now);
   }
   for (Task& task : due) std::move(task)();
 }

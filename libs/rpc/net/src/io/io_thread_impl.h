@@ -127,7 +127,7 @@ class IoThread::Impl final : public Mailbox,
   void announce_dispatch(Lock lock);
   void wake_thread(Lock lock);
   void release(Lock lock);
-  void set_alarm(MonoTime now);
+  void arm_wakeup_timer(MonoTime now);
 
   void add_handler(Task handler);
   bool run_queued();
@@ -170,8 +170,8 @@ class IoThread::Impl final : public Mailbox,
   absl::btree_map<std::pair<MonoTime, std::uint64_t>, Task> timers_;
   absl::flat_hash_map<std::uint64_t, MonoTime> timer_times_;
   std::uint64_t last_timer_ = 0;
-  LoopTimer alarm_{executor()};  ///< expires no later than the first of `timers_`
-  MonoTime alarm_at_ = MonoTime::max();
+  LoopTimer wakeup_timer_{executor()};  ///< expires no later than the first of `timers_`
+  MonoTime wakeup_at_ = MonoTime::max();
   LoadMeter load_;
   bool woken_ = false;      ///< a wake-up of the loop's thread is pending
   bool last_turn_ = false;  ///< the loop is stopping, and no further turn starts
