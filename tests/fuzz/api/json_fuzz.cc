@@ -4,6 +4,7 @@
 #include "codec/proto_bytes.h"
 #include "codec/wire_scan.h"
 #include "gateway/json_message.h"
+#include "gateway/json_pieces.h"
 #include "truss/common/check.h"
 #include "truss/proto/rpc.pb.h"
 
@@ -27,8 +28,8 @@ void check(const JsonValue& value, JsonDialect dialect) {
   const std::string bytes = message.SerializeAsString();
   const auto canonical = schema_of(Message::descriptor()).scan(bytes);
   TRUSS_CHECK(!canonical || *canonical);
-  std::string text;
-  append_json(text, message, dialect);
+  const std::string text =
+      to_json(*Message::descriptor(), SharedBytes::copy(bytes), dialect).value();
   const JsonStep step = read_json(text, true);
   TRUSS_CHECK(step.state == JsonStep::State::kValue && step.consumed == text.size());
   Message again;

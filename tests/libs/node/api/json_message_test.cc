@@ -2,6 +2,8 @@
 
 #include <doctest/doctest.h>
 
+#include "codec/proto_bytes.h"
+#include "gateway/json_pieces.h"
 #include "random_message.h"
 #include "truss/proto/rpc.pb.h"
 
@@ -12,9 +14,7 @@ namespace etcdpb = etcdserverpb;
 namespace {
 
 std::string json_of(const google::protobuf::Message& m, JsonDialect dialect = JsonDialect::kV1) {
-  std::string out;
-  append_json(out, m, dialect);
-  return out;
+  return to_json(*m.GetDescriptor(), serialize(m), dialect).value();
 }
 
 template <class Message>

@@ -19,6 +19,7 @@
 #include "gateway/gateway_socket.h"
 #include "gateway/gateway_stream.h"
 #include "gateway/gateway_timeout.h"
+#include "gateway/json_pieces.h"
 #include "gateway/large_response.h"
 #include "truss/api/http_text.h"
 
@@ -321,7 +322,7 @@ void Gateway::respond(const Method& method, net::HttpReply reply,
   }
   auto send = [&method, reply, level = context_.level(), message = *answer,
                fields = std::move(headers)]() mutable {
-    auto json = response_json(method, message.view(), dialect_of(level));
+    auto json = to_json(*method.response, message, dialect_of(level));
     if (!json) return reply_error(reply, json.error(), level, true);
     reply.send(200, std::move(fields), *std::move(json));
   };

@@ -3,6 +3,7 @@
 #include "calls/api_errors.h"
 #include "codec/proto_bytes.h"
 #include "gateway/gateway.h"
+#include "gateway/json_pieces.h"
 #include "truss/common/json_writer.h"
 #include "truss/net/http_text.h"
 
@@ -71,16 +72,6 @@ Result<SharedBytes> encode_request(const Method& method, const JsonValue& value,
   return serialize(*message);
 }
 
-Result<std::string> response_json(const Method& method, ByteView encoded, JsonDialect dialect) {
-  const auto message = new_message(*method.response);
-  if (!parse_into(*message, encoded)) {
-    return fail(Code::kInternal, "response of " + method.path() + " does not parse");
-  }
-  std::string out;
-  append_json(out, *message, dialect);
-  return out;
-}
-
 void JsonLines::begin(const Error& status) {
   if (begun_.exchange(true)) return;
   net::Metadata headers = {{"Content-Type", "application/json"}};
@@ -92,7 +83,7 @@ void JsonLines::begin(const Error& status) {
 }
 
 std::size_t JsonLines::send(SharedBytes message) {
-  auto json = response_json(method_, message.view(), dialect_of(level_));
+  auto json = to_json(*method_.response, std::move(message), dialect_of(level_));
   if (!json) {
     finish(std::move(json).error());
     return 0;

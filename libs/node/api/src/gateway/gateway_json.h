@@ -26,8 +26,6 @@ void reply_error(net::HttpReply& reply, const Error& error, server::CompatLevel 
 /// Converts a JSON value to an encoded request. Errors: kInvalidArgument with Go's message.
 Result<SharedBytes> encode_request(const Method& method, const JsonValue& value,
                                    JsonDialect dialect);
-/// The JSON form of an encoded response. Errors: kInternal if it doesn't parse.
-Result<std::string> response_json(const Method& method, ByteView encoded, JsonDialect dialect);
 
 /// The destination of a stream's JSON lines. Thread: any; calls from one thread keep their order.
 class LineSink {

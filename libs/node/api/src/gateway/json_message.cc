@@ -10,7 +10,6 @@
 #include <vector>
 
 #include "truss/common/base64.h"
-#include "truss/common/json_writer.h"
 
 namespace truss::api {
 namespace {
@@ -21,85 +20,6 @@ using google::protobuf::FieldDescriptor;
 using google::protobuf::Message;
 using google::protobuf::Reflection;
 using Kind = JsonValue::Kind;
-
-// ---- out ----
-
-class Printer {
- public:
-  Printer(std::string& out, JsonDialect dialect)
-      : json_(out, dialect == JsonDialect::kV1 ? JsonStyle::kGo : JsonStyle::kProtobuf) {}
-
-  JsonWriter& message(const Message& m) {
-    const Descriptor& type = *m.GetDescriptor();
-    const Reflection& r = *m.GetReflection();
-    json_.begin_object();
-    for (int i = 0; i < type.field_count(); ++i) {
-      const FieldDescriptor& f = *type.field(i);
-      if (f.is_repeated() ? r.FieldSize(m, &f) == 0 : !r.HasField(m, &f)) continue;
-      json_.key(f.name());
-      f.is_repeated() ? list(m, r, f) : single(m, r, f);
-    }
-    return json_.end_object();
-  }
-
- private:
-  JsonWriter& list(const Message& m, const Reflection& r, const FieldDescriptor& f) {
-    json_.begin_array();
-    for (int i = 0; i < r.FieldSize(m, &f); ++i) element(m, r, f, i);
-    return json_.end_array();
-  }
-
-  JsonWriter& text(const FieldDescriptor& f, const std::string& value) {
-    if (f.type() != FieldDescriptor::TYPE_BYTES) return json_.value(value);
-    return json_.raw('"' + base64_encode(value) + '"');
-  }
-  JsonWriter& enumerator(const FieldDescriptor& f, int number) {
-    const EnumValueDescriptor* value = f.enum_type()->FindValueByNumber(number);
-    return value ? json_.value(value->name()) : json_.value(number);
-  }
-
-  JsonWriter& single(const Message& m, const Reflection& r, const FieldDescriptor& f) {
-    std::string scratch;
-    switch (f.cpp_type()) {
-      case FieldDescriptor::CPPTYPE_MESSAGE:
-        return message(r.GetMessage(m, &f));
-      case FieldDescriptor::CPPTYPE_STRING:
-        return text(f, r.GetStringReference(m, &f, &scratch));
-      case FieldDescriptor::CPPTYPE_INT64:
-        return json_.value(std::to_string(r.GetInt64(m, &f)));
-      case FieldDescriptor::CPPTYPE_UINT64:
-        return json_.value(std::to_string(r.GetUInt64(m, &f)));
-      case FieldDescriptor::CPPTYPE_UINT32:
-        return json_.value(r.GetUInt32(m, &f));
-      case FieldDescriptor::CPPTYPE_INT32:
-        return json_.value(r.GetInt32(m, &f));
-      case FieldDescriptor::CPPTYPE_BOOL:
-        return json_.value(r.GetBool(m, &f));
-      case FieldDescriptor::CPPTYPE_ENUM:
-        return enumerator(f, r.GetEnumValue(m, &f));
-      default:
-        return json_.null();  // no floating point in this API
-    }
-  }
-
-  JsonWriter& element(const Message& m, const Reflection& r, const FieldDescriptor& f, int i) {
-    std::string scratch;
-    switch (f.cpp_type()) {
-      case FieldDescriptor::CPPTYPE_MESSAGE:
-        return message(r.GetRepeatedMessage(m, &f, i));
-      case FieldDescriptor::CPPTYPE_STRING:
-        return text(f, r.GetRepeatedStringReference(m, &f, i, &scratch));
-      case FieldDescriptor::CPPTYPE_ENUM:
-        return enumerator(f, r.GetRepeatedEnumValue(m, &f, i));
-      default:
-        return json_.null();  // no other repeated scalars in this API
-    }
-  }
-
-  JsonWriter json_;
-};
-
-// ---- in ----
 
 Unexpected invalid(std::string message) { return fail(Code::kInvalidArgument, std::move(message)); }
 
@@ -393,10 +313,6 @@ class Filler {
 };
 
 }  // namespace
-
-void append_json(std::string& out, const Message& message, JsonDialect dialect) {
-  Printer(out, dialect).message(message);
-}
 
 Result<> from_json(const JsonValue& value, Message& message, JsonDialect dialect) {
   return Filler(dialect, value.raw).message(value, message);

@@ -9,19 +9,21 @@
 
 namespace google::protobuf {
 class Descriptor;
-class FieldDescriptor;
 }  // namespace google::protobuf
 
 namespace truss::api {
 
 /// Converts an encoded message to JSON piece by piece, so that a large response is never held as
-/// objects or as text. Together, the pieces equal the output of append_json().
+/// objects or as text. The JSON has no spaces, and lists the fields by their proto names in
+/// declaration order. It omits zero values, and has 64-bit integers as strings, bytes as base64,
+/// and enum values by name, or by number if they are unknown.
+///
+/// The fields may be encoded in any order. Unlike a protobuf parser, this class merges nothing, so
+/// a message field that is not repeated may occur only once, and a oneof may have only one member.
 /// Thread: one at a time.
 class JsonPieces {
  public:
-  /// Nested messages of up to `whole_bytes` are converted in one step.
-  JsonPieces(const google::protobuf::Descriptor& type, SharedBytes encoded, JsonDialect dialect,
-             std::size_t whole_bytes = 64 << 10);
+  JsonPieces(const google::protobuf::Descriptor& type, SharedBytes encoded, JsonDialect dialect);
 
   bool done() const { return open_.empty(); }
   /// Returns the next piece, which has at least `bytes` unless it is the last.
@@ -39,16 +41,18 @@ class JsonPieces {
     bool has_field = false;    ///< any field has been written
   };
 
-  Result<> step(std::string& out);
-  Result<> append_scalars(OpenMessage& message, std::string& out) const;
-  Result<> append_nested(const google::protobuf::FieldDescriptor& field, ByteView encoded,
-                         std::string& out);
+  bool step(std::string& out);
+  bool append_value(PbReader value, std::string& out);
+  void begin_value(std::string& out);
 
   const SharedBytes encoded_;
   const JsonDialect dialect_;
-  const std::size_t whole_bytes_;
   std::vector<OpenMessage> open_;  ///< a stack; the innermost message is last
   bool begun_ = false;
 };
+
+/// Returns all pieces of JsonPieces as one text. Errors: kInternal if the message does not parse.
+Result<std::string> to_json(const google::protobuf::Descriptor& type, SharedBytes encoded,
+                            JsonDialect dialect);
 
 }  // namespace truss::api
