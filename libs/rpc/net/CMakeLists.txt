@@ -1,7 +1,6 @@
 truss_library(net
   SOURCES
     src/io/asio_impl.cc
-    src/io/block_pool.cc
     src/io/socket.cc
     src/grpc/call_state.cc
     src/tls/certificate.cc

@@ -2,7 +2,6 @@
 set(packages absl::btree absl::flat_hash_map absl::flat_hash_set absl::inlined_vector)
 truss_test(net
   SOURCES
-    block_pool_test.cc
     chain_check_test.cc
     drain_test.cc
     grpc_frame_test.cc

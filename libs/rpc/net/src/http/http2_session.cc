@@ -10,7 +10,6 @@
 
 #include "http/header_rules.h"
 #include "http/long_headers.h"
-#include "io/block_pool.h"
 #include "truss/common/check.h"
 
 /// This function is null before nghttp2 1.67.
@@ -108,7 +107,6 @@ struct Http2Session::Native final : LongHeaders::Sink {
     return taken >= 0;
   }
 
-  BlockPool memory;
   nghttp2_session* session = nullptr;
   std::optional<LongHeaders> long_headers;  ///< servers only
   int error = 0;                            ///< of feed()
@@ -397,9 +395,8 @@ Http2Session::Http2Session(const Http2Options& options, Http2Handler& handler)
   } else {
     nghttp2_option_set_max_send_header_block_length(native_options, max_block_bytes);
   }
-  nghttp2_mem memory = native_->memory.interface();
-  const auto make = options.server ? nghttp2_session_server_new3 : nghttp2_session_client_new3;
-  const int made = make(&native_->session, callbacks, this, native_options, &memory);
+  const auto make = options.server ? nghttp2_session_server_new2 : nghttp2_session_client_new2;
+  const int made = make(&native_->session, callbacks, this, native_options);
   nghttp2_option_del(native_options);
   nghttp2_session_callbacks_del(callbacks);
   TRUSS_CHECK(made == 0, "failed to create an nghttp2 session");
