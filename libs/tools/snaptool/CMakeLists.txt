@@ -27,4 +27,4 @@ truss_library(snaptool
     src/object_plan.cc
     src/namespaces.cc
   PUBLIC common raft cluster bolt schema snap client tool
-  PRIVATE wal proto display recovery absl::strings absl::btree absl::flat_hash_map absl::flat_hash_set)
+  PRIVATE wal mvcc proto display recovery absl::strings absl::btree absl::flat_hash_map absl::flat_hash_set)

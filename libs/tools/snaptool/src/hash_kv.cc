@@ -2,7 +2,7 @@
 
 #include <absl/container/flat_hash_map.h>
 
-#include "truss/common/crc32c.h"
+#include "truss/mvcc/keys_hash.h"
 #include "truss/schema/fingerprint.h"
 #include "truss/snaptool/records.h"
 #include "truss/snaptool/status.h"
@@ -70,18 +70,17 @@ Result<HashKv> hash_kv(bolt::Tx& tx, std::int64_t revision) {
                     " < " + std::to_string(revisions.compact));
   }
   TRUSS_ASSIGN(const KeepSet keep, KeepSet::read(tx, out.compact_revision, out.hash_revision));
-  out.hash = crc32c("key");
+  mvcc::KeysHash hash(out.compact_revision);
+  if (!keep.empty()) hash.note_live();
   const auto feed = [&](const Record& r) -> Result<bool> {
     if (r.revision.main > out.hash_revision) return false;
-    if (r.tombstone && r.revision.main == out.compact_revision) return true;
-    if (r.revision.main <= out.compact_revision && !keep.empty()) {
-      TRUSS_ASSIGN(const bool kept, keep.contains(r));
-      if (!kept) return true;
-    }
-    out.hash = crc32c(r.value, crc32c(r.key, out.hash));
+    TRUSS_ASSIGN(const bool live,
+                 r.revision.main <= out.compact_revision ? keep.contains(r) : false);
+    hash.add({r.revision, r.tombstone}, {.pair = {r.key, r.value}}, live);
     return true;
   };
   TRUSS_TRY(for_each_record(tx, {}, feed));
+  out.hash = hash.value();
   return out;
 }
 
