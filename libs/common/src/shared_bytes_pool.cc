@@ -1,11 +1,8 @@
 #include <sys/mman.h>
 
-#include <mutex>
 #include <new>
-#include <vector>
 
 #include "truss/common/bytes.h"
-#include "truss/common/executor.h"
 #include "truss/common/large_pages.h"
 
 namespace truss {
@@ -49,72 +46,12 @@ void SharedBytes::leave(Run* run, std::size_t blocks) {
   ::munmap(run, bytes);
 }
 
-/// Keeps a few touched runs of the last size ready. What is still ordered when it ends is not made.
-class SharedBytesPool::Store : public std::enable_shared_from_this<Store> {
- public:
-  static constexpr int kRuns = 4;
-
-  explicit Store(Executor& helper) : helper_(helper) {}
-  Store(const Store&) = delete;
-  Store& operator=(const Store&) = delete;
-  ~Store() {
-    for (void* run : runs_) ::munmap(run, kLastRunBytes);
-  }
-
-  void order() {
-    helper_.post([store = weak_from_this()] {
-      if (const auto still = store.lock()) still->add(touched_run());
-    });
-  }
-  /// And orders another in its place. Null if none is ready.
-  void* take() {
-    void* run = pop();
-    if (run != nullptr) order();
-    return run;
-  }
-
- private:
-  static void* touched_run() {
-    constexpr std::size_t kPageBytes = 4096;
-    char* run = static_cast<char*>(map_run(kLastRunBytes));
-    for (std::size_t at = 0; at < kLastRunBytes; at += kPageBytes) {
-      *static_cast<volatile char*>(run + at) = 0;
-    }
-    return run;
-  }
-  void add(void* run) {
-    const std::lock_guard lock(mutex_);
-    runs_.push_back(run);
-  }
-  void* pop() {
-    const std::lock_guard lock(mutex_);
-    if (runs_.empty()) return nullptr;
-    void* run = runs_.back();
-    runs_.pop_back();
-    return run;
-  }
-
-  Executor& helper_;
-  std::mutex mutex_;  // guards the runs
-  std::vector<void*> runs_;
-};
-
 SharedBytesPool::SharedBytesPool(Executor* helper) : helper_(helper) {}
 SharedBytesPool::~SharedBytesPool() { end_run(); }
 
-void* SharedBytesPool::new_run() {
-  constexpr int kWorthHelp = 8;
-  if (run_bytes_ == kLastRunBytes && helper_ != nullptr && ++long_runs_ == kWorthHelp) {
-    store_ = std::make_shared<Store>(*helper_);
-    for (int i = 0; i < Store::kRuns; ++i) store_->order();
-  }
-  void* run = store_ != nullptr ? store_->take() : nullptr;
-  return run != nullptr ? run : map_run(run_bytes_);
-}
-
 void SharedBytesPool::begin_run() {
   end_run();
-  run_ = new (new_run()) SharedBytes::Run(run_bytes_);
+  run_ = new (map_run(run_bytes_)) SharedBytes::Run(run_bytes_);
   used_ = sizeof(SharedBytes::Run);
   made_ = 0;
   if (run_bytes_ < kLastRunBytes) run_bytes_ *= 2;

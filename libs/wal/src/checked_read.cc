@@ -74,7 +74,7 @@ Result<ReadResult> read_checked(FileSystem& fs, const std::string& dir,
                                 const std::optional<SyncRecord>& synced, const ReadLimits& limits,
                                 TornTail torn_tail) {
   LogReader reader(sources(segments), limits);
-  Replay replay(from, limits.helper);
+  Replay replay(from);
   const Result<> read = replay_all(reader, replay);
   if (!read && !is_torn(read.error())) return Unexpected(read.error());
   ReadResult log = replay.finish(reader);

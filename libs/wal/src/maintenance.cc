@@ -79,20 +79,20 @@ Result<std::vector<SnapshotRecord>> valid_snapshots(FileSystem& fs, const std::s
 }
 
 Result<WholeLog> read_whole_log(FileSystem& fs, const std::string& dir, raft::SnapshotMark from,
-                                Executor* helper) {
+                                Executor* /*helper*/) {
   TRUSS_ASSIGN(const auto names, list_segments(fs, dir));
   TRUSS_ASSIGN(const auto held, open_segments(fs, dir, names, Access::kRead));
   const auto needed = select_segments(dir, names, from.index);
   const auto first = needed ? std::optional(names.size() - needed->size()) : std::nullopt;
   LogReader reader(sources(held));
-  return read_to_end(reader, first, *held.back().file, from, helper);
+  return read_to_end(reader, first, *held.back().file, from);
 }
 
 Result<WholeLog> read_to_end(LogReader& reader, std::optional<std::size_t> first, File& tail,
-                             raft::SnapshotMark from, Executor* helper) {
+                             raft::SnapshotMark from) {
   constexpr std::uint64_t kMaxRecordOverhead = 64;
   SnapshotScan scan;
-  Replay replay(from, helper);
+  Replay replay(from);
   bool usual = first.has_value();
   const Result<> read = scan.add_all(reader, [&](const Record& record) {
     if (!usual || reader.place().segment < first) return;

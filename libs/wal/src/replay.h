@@ -11,9 +11,7 @@ namespace truss::wal {
 /// Folds the records of a log, from a snapshot mark on, into its contents.
 class Replay {
  public:
-  /// \param helper  see ReadLimits
-  explicit Replay(raft::SnapshotMark from, Executor* helper = nullptr)
-      : from_(from), last_index_(from.index), payloads_(helper) {}
+  explicit Replay(raft::SnapshotMark from) : from_(from), last_index_(from.index) {}
 
   /// Adds the record that `reader` has just returned.
   /// *Errors:* kCorruption: unknown type, malformed payload, conflicting metadata, a gap between
@@ -55,6 +53,6 @@ Result<> replay_all(LogReader& reader, Replay& replay);
 /// Implements read_whole_log() for the remaining records of `reader`, whose last segment is `tail`.
 /// The replay begins with the reader's segment number `first`. Without one, there are no contents.
 Result<WholeLog> read_to_end(LogReader& reader, std::optional<std::size_t> first, File& tail,
-                             raft::SnapshotMark from, Executor* helper);
+                             raft::SnapshotMark from);
 
 }  // namespace truss::wal

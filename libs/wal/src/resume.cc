@@ -96,14 +96,14 @@ std::optional<ResumePoint> read_resume_point(FileSystem& fs, const std::string& 
 
 Result<WholeLog> read_log_after(FileSystem& fs, const std::string& dir, const ResumePoint& point,
                                 raft::SnapshotMark from, std::uint64_t min_skipped_bytes,
-                                Executor* helper) {
+                                Executor* /*helper*/) {
   if (point.last_index >= from.index) return cannot_resume();
   TRUSS_ASSIGN(const auto names, segments_from(fs, dir, point, min_skipped_bytes));
   TRUSS_ASSIGN(const auto held, open_segments(fs, dir, names, Access::kRead));
   TRUSS_ASSIGN(const std::string metadata, metadata_of(held.front()));
   LogReader reader(sources(held));
   reader.start_at(point.offset, point.crc);
-  TRUSS_ASSIGN(WholeLog log, read_to_end(reader, 0, *held.back().file, from, helper));
+  TRUSS_ASSIGN(WholeLog log, read_to_end(reader, 0, *held.back().file, from));
   if (!log.contents || std::ranges::count(log.snapshots, from, &SnapshotRecord::mark) == 0) {
     return cannot_resume();
   }
