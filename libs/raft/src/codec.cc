@@ -1,8 +1,6 @@
 #include "truss/raft/codec.h"
 
-#include <optional>
-
-#include "truss/common/coding.h"
+#include "truss/common/message.h"
 #include "truss/common/plain_fields.h"
 
 namespace truss::raft {
@@ -19,14 +17,6 @@ Unexpected unknown(const char* what, std::uint64_t value) {
               std::string("raft ") + what + ": unknown type " + std::to_string(value));
 }
 
-/// A message field: tag, length, then what `write(std::string&)` appends.
-template <class T>
-void put_message(std::uint32_t field, const T& value, std::string& out) {
-  std::string nested;
-  encode(value, nested);
-  PbWriter(out).put_bytes(field, nested);
-}
-
 /// Field 7 of a message. Entries are most of what is sent: their bytes are copied once.
 void put_entry(const Entry& entry, std::string& out) {
   char head[1 + 10];
@@ -36,14 +26,14 @@ void put_entry(const Entry& entry, std::string& out) {
 }
 
 /// One repeated uint64 field as it came: a single value, or packed values.
-bool read_ids(PbReader& in, std::vector<NodeId>& ids) {
-  if (in.type() == WireType::kVarint) return ids.emplace_back(in.varint()), true;
+void read_ids(std::vector<NodeId>& ids, FieldReader& in) {
+  if (in.type() == WireType::kVarint) return void(ids.emplace_back(in.uint64()));
   const ByteView packed = in.bytes();
   std::uint64_t value = 0;
   int shift = 0;
   for (const char c : packed) {
     const auto byte = static_cast<std::uint8_t>(c);
-    if (shift > 63 || (shift == 63 && byte > 1)) return false;
+    if (shift > 63 || (shift == 63 && byte > 1)) return in.mark_bad();
     value |= static_cast<std::uint64_t>(byte & 0x7f) << shift;
     shift += 7;
     if (byte < 0x80) {
@@ -52,207 +42,113 @@ bool read_ids(PbReader& in, std::vector<NodeId>& ids) {
       shift = 0;
     }
   }
-  return shift == 0;
+  if (shift != 0) in.mark_bad();
 }
 
-/// An enum value if `raw` is one of [0, last].
+constexpr auto kHardStateLayout = [](auto& state, auto& field) {
+  field.required(1, state.term);
+  field.required(2, state.vote);
+  field.required(3, state.commit);
+};
+constexpr auto kConfStateLayout = [](auto& state, auto& field) {
+  field.custom(1, state.voters, read_ids);
+  field.custom(2, state.learners, read_ids);
+  field.custom(3, state.voters_outgoing, read_ids);
+  field.custom(4, state.learners_next, read_ids);
+  field.required(5, state.auto_leave);
+};
+constexpr auto kMetadataLayout = [](auto& metadata, auto& field) {
+  field.required(1, metadata.conf_state, kConfStateLayout);
+  field.required(2, metadata.index);
+  field.required(3, metadata.term);
+};
+constexpr auto kSnapshotLayout = [](auto& snapshot, auto& field) {
+  field(1, snapshot.data);
+  field.required(2, snapshot.metadata, kMetadataLayout);
+};
+
+template <class T, class Layout>
+Result<T> decode_with(const Layout& layout, ByteView bytes, const char* what) {
+  auto value = decode_proto<T>(bytes, layout, {}, Numbers::kVarintOrFixed);
+  if (!value) return malformed(what);
+  return *std::move(value);
+}
+
+/// Reads an enum whose values are 0 to `last`.
 template <class Enum>
-std::optional<Enum> known(std::uint64_t raw, Enum last) {
-  if (raw > static_cast<std::uint64_t>(last)) return std::nullopt;
-  return static_cast<Enum>(raw);
-}
-
-// merge() adds one encoded message to a value: a sub-message that comes twice is
-// merged, which is what etcd's decoders do.
-
-bool merge(ConfState& state, ByteView bytes) {
-  PbReader in(bytes);
-  bool ok = true;
-  while (ok && in.next()) {
-    switch (in.field()) {
-      case 1:
-        ok = read_ids(in, state.voters);
-        break;
-      case 2:
-        ok = read_ids(in, state.learners);
-        break;
-      case 3:
-        ok = read_ids(in, state.voters_outgoing);
-        break;
-      case 4:
-        ok = read_ids(in, state.learners_next);
-        break;
-      case 5:
-        state.auto_leave = in.varint() != 0;
-        break;
-      default:
-        break;
-    }
-  }
-  return ok && in.ok();
-}
-
-bool merge(SnapshotMetadata& metadata, ByteView bytes) {
-  PbReader in(bytes);
-  bool ok = true;
-  while (ok && in.next()) {
-    switch (in.field()) {
-      case 1:
-        ok = merge(metadata.conf_state, in.bytes());
-        break;
-      case 2:
-        metadata.index = Index(in.varint());
-        break;
-      case 3:
-        metadata.term = Term(in.varint());
-        break;
-      default:
-        break;
-    }
-  }
-  return ok && in.ok();
-}
-
-bool merge(Snapshot& snapshot, ByteView bytes) {
-  PbReader in(bytes);
-  bool ok = true;
-  while (ok && in.next()) {
-    switch (in.field()) {
-      case 1:
-        snapshot.data = SharedBytes::copy(in.bytes());
-        break;
-      case 2:
-        ok = merge(snapshot.metadata, in.bytes());
-        break;
-      default:
-        break;
-    }
-  }
-  return ok && in.ok();
+Result<> read_enum(FieldReader& in, Enum& value, Enum last, const char* what) {
+  const std::uint64_t raw = in.uint64();
+  if (raw > static_cast<std::uint64_t>(last)) return unknown(what, raw);
+  value = static_cast<Enum>(raw);
+  return {};
 }
 
 /// Fields in any order, any number of times.
 Result<Entry> merge_entry_head(ByteView bytes, ByteView& payload) {
   Entry entry;
   payload = {};
-  PbReader in(bytes);
+  FieldReader in(bytes, Numbers::kVarintOrFixed);
   while (in.next()) {
-    switch (in.field()) {
-      case 1: {
-        const std::uint64_t raw = in.varint();
-        const auto type = known(raw, EntryType::kConfChangeV2);
-        if (!type) return unknown("entry", raw);
-        entry.type = *type;
-        break;
-      }
-      case 2:
-        entry.term = Term(in.varint());
-        break;
-      case 3:
-        entry.index = Index(in.varint());
-        break;
-      case 4:
-        payload = in.bytes();
-        break;
-      default:
-        break;
-    }
+    FieldDecoder field(in);
+    if (field.is(1)) TRUSS_TRY(read_enum(in, entry.type, EntryType::kConfChangeV2, "entry"));
+    field(2, entry.term);
+    field(3, entry.index);
+    field(4, payload);
   }
   if (!in.ok()) return malformed("entry");
   return entry;
 }
 
+Result<> read_change_type(FieldReader& in, ConfChangeType& type) {
+  return read_enum(in, type, ConfChangeType::kAddLearnerNode, "conf change");
+}
+
 /// Decodes one `changes` element of a ConfChangeV2.
 Result<ConfChangeSingle> decode_conf_change_single(ByteView bytes) {
   ConfChangeSingle change;
-  PbReader in(bytes);
+  FieldReader in(bytes, Numbers::kVarintOrFixed);
   while (in.next()) {
-    if (in.field() == 1) {
-      const std::uint64_t raw = in.varint();
-      const auto type = known(raw, ConfChangeType::kAddLearnerNode);
-      if (!type) return unknown("conf change", raw);
-      change.type = *type;
-    } else if (in.field() == 2) {
-      change.node_id = NodeId(in.varint());
-    }
+    FieldDecoder field(in);
+    if (field.is(1)) TRUSS_TRY(read_change_type(in, change.type));
+    field(2, change.node_id);
   }
   if (!in.ok()) return malformed("conf change");
   return change;
 }
 
-Result<Message> decode_message_at(ByteView bytes, int depth);
-
-/// The fields of a message that are more than one number. False if the field is another one.
-Result<bool> read_message_part(PbReader& in, Message& m, int depth) {
-  switch (in.field()) {
-    case 7: {
-      TRUSS_ASSIGN(Entry entry, decode_entry(in.bytes()));
-      m.entries.push_back(std::move(entry));
-      return true;
-    }
-    case 9:
-      if (!merge(m.snapshot, in.bytes())) return malformed("message snapshot");
-      return true;
-    case 12:
-      m.context = SharedBytes::copy(in.bytes());
-      return true;
-    case 14: {
-      if (depth >= kMaxResponseDepth) return malformed("message responses");
-      TRUSS_ASSIGN(Message response, decode_message_at(in.bytes(), depth + 1));
-      m.responses.push_back(std::move(response));
-      return true;
-    }
-    default:
-      return false;
-  }
-}
-
-Result<> read_message_number(PbReader& in, Message& m) {
-  switch (in.field()) {
-    case 1: {
-      const std::uint64_t raw = in.varint();
-      m.type = known(raw, MessageType::kForgetLeader).value_or(MessageType::kUnknown);
-      break;
-    }
-    case 2:
-      m.to = NodeId(in.varint());
-      break;
-    case 3:
-      m.from = NodeId(in.varint());
-      break;
-    case 4:
-      m.term = Term(in.varint());
-      break;
-    case 5:
-      m.log_term = Term(in.varint());
-      break;
-    case 6:
-      m.index = Index(in.varint());
-      break;
-    case 8:
-      m.commit = Index(in.varint());
-      break;
-    case 10:
-      m.reject = in.varint() != 0;
-      break;
-    case 11:
-      m.reject_hint = Index(in.varint());
-      break;
-    case 13:
-      m.vote = NodeId(in.varint());
-      break;
-    default:
-      break;
-  }
-  return {};
+MessageType message_type_of(std::uint64_t raw) {
+  const bool known = raw <= static_cast<std::uint64_t>(MessageType::kForgetLeader);
+  return known ? static_cast<MessageType>(raw) : MessageType::kUnknown;
 }
 
 Result<Message> decode_message_at(ByteView bytes, int depth) {
   Message m;
-  PbReader in(bytes);
+  FieldReader in(bytes, Numbers::kVarintOrFixed);
   while (in.next()) {
-    TRUSS_ASSIGN(const bool taken, read_message_part(in, m, depth));
-    if (!taken) TRUSS_TRY(read_message_number(in, m));
+    FieldDecoder field(in);
+    if (field.is(1)) m.type = message_type_of(in.uint64());
+    field(2, m.to);
+    field(3, m.from);
+    field(4, m.term);
+    field(5, m.log_term);
+    field(6, m.index);
+    field(8, m.commit);
+    field(10, m.reject);
+    field(11, m.reject_hint);
+    field(12, m.context);
+    field(13, m.vote);
+    if (field.is(7)) {
+      TRUSS_ASSIGN(Entry entry, decode_entry(in.bytes()));
+      m.entries.push_back(std::move(entry));
+    } else if (field.is(9)) {
+      FieldReader status(ByteView{}, Numbers::kVarintOrFixed);
+      merge_proto(m.snapshot, kSnapshotLayout, in.bytes(), status);
+      if (!status.ok()) return malformed("message snapshot");
+    } else if (field.is(14)) {
+      if (depth >= kMaxResponseDepth) return malformed("message responses");
+      TRUSS_ASSIGN(Message response, decode_message_at(in.bytes(), depth + 1));
+      m.responses.push_back(std::move(response));
+    }
   }
   if (!in.ok()) return malformed("message");
   m.has_snapshot = m.snapshot != Snapshot{};
@@ -288,31 +184,19 @@ void encode(const Entry& entry, std::string& out) {
 }
 
 void encode(const HardState& state, std::string& out) {
-  PbWriter w(out);
-  w.put_varint(1, state.term.value());
-  w.put_varint(2, state.vote.value());
-  w.put_varint(3, state.commit.value());
+  append_proto(state, kHardStateLayout, out);
 }
 
 void encode(const ConfState& state, std::string& out) {
-  PbWriter w(out);
-  for (const NodeId id : state.voters) w.put_varint(1, id.value());
-  for (const NodeId id : state.learners) w.put_varint(2, id.value());
-  for (const NodeId id : state.voters_outgoing) w.put_varint(3, id.value());
-  for (const NodeId id : state.learners_next) w.put_varint(4, id.value());
-  w.put_varint(5, state.auto_leave ? 1 : 0);
+  append_proto(state, kConfStateLayout, out);
 }
 
 void encode(const SnapshotMetadata& metadata, std::string& out) {
-  put_message(1, metadata.conf_state, out);
-  PbWriter w(out);
-  w.put_varint(2, metadata.index.value());
-  w.put_varint(3, metadata.term.value());
+  append_proto(metadata, kMetadataLayout, out);
 }
 
 void encode(const Snapshot& snapshot, std::string& out) {
-  PbWriter(out).field_bytes(1, snapshot.data.view());
-  put_message(2, snapshot.metadata, out);
+  append_proto(snapshot, kSnapshotLayout, out);
 }
 
 void encode(const ConfChange& change, std::string& out) {
@@ -332,7 +216,7 @@ void encode(const ConfChangeSingle& change, std::string& out) {
 void encode(const ConfChangeV2& change, std::string& out) {
   PbWriter w(out);
   w.put_varint(1, static_cast<std::uint64_t>(change.transition));
-  for (const ConfChangeSingle& single : change.changes) put_message(2, single, out);
+  for (const ConfChangeSingle& single : change.changes) w.put_bytes(2, encoded(single));
   w.field_bytes(3, change.context.view());
 }
 
@@ -346,7 +230,7 @@ void encode(const Message& m, MessageForm form, std::string& out) {
   w.put_varint(6, m.index.value());
   for (const Entry& entry : m.entries) put_entry(entry, out);
   w.put_varint(8, m.commit.value());
-  if (form == MessageForm::k34 || m.has_snapshot) put_message(9, m.snapshot, out);
+  if (form == MessageForm::k34 || m.has_snapshot) w.put_bytes(9, encoded(m.snapshot));
   w.put_varint(10, m.reject ? 1 : 0);
   w.put_varint(11, m.reject_hint.value());
   w.field_bytes(12, m.context.view());
@@ -376,76 +260,37 @@ Result<Entry> decode_entry_head(ByteView bytes, ByteView& payload) {
   plain.varint(2, term);
   plain.varint(3, index);
   plain.bytes(4, payload);
-  if (plain.whole() && known(type, EntryType::kConfChangeV2)) {
+  if (plain.whole() && type <= static_cast<std::uint64_t>(EntryType::kConfChangeV2)) {
     return Entry{Term(term), Index(index), static_cast<EntryType>(type), {}};
   }
   return merge_entry_head(bytes, payload);
 }
 
 Result<HardState> decode_hard_state(ByteView bytes) {
-  HardState state;
-  PbReader in(bytes);
-  while (in.next()) {
-    switch (in.field()) {
-      case 1:
-        state.term = Term(in.varint());
-        break;
-      case 2:
-        state.vote = NodeId(in.varint());
-        break;
-      case 3:
-        state.commit = Index(in.varint());
-        break;
-      default:
-        break;
-    }
-  }
-  if (!in.ok()) return malformed("hard state");
-  return state;
+  return decode_with<HardState>(kHardStateLayout, bytes, "hard state");
 }
 
 Result<ConfState> decode_conf_state(ByteView bytes) {
-  ConfState state;
-  if (!merge(state, bytes)) return malformed("conf state");
-  return state;
+  return decode_with<ConfState>(kConfStateLayout, bytes, "conf state");
 }
 
 Result<SnapshotMetadata> decode_snapshot_metadata(ByteView bytes) {
-  SnapshotMetadata metadata;
-  if (!merge(metadata, bytes)) return malformed("snapshot metadata");
-  return metadata;
+  return decode_with<SnapshotMetadata>(kMetadataLayout, bytes, "snapshot metadata");
 }
 
 Result<Snapshot> decode_snapshot(ByteView bytes) {
-  Snapshot snapshot;
-  if (!merge(snapshot, bytes)) return malformed("snapshot");
-  return snapshot;
+  return decode_with<Snapshot>(kSnapshotLayout, bytes, "snapshot");
 }
 
 Result<ConfChange> decode_conf_change(ByteView bytes) {
   ConfChange change;
-  PbReader in(bytes);
+  FieldReader in(bytes, Numbers::kVarintOrFixed);
   while (in.next()) {
-    switch (in.field()) {
-      case 1:
-        change.id = in.varint();
-        break;
-      case 2: {
-        const std::uint64_t raw = in.varint();
-        const auto type = known(raw, ConfChangeType::kAddLearnerNode);
-        if (!type) return unknown("conf change", raw);
-        change.type = *type;
-        break;
-      }
-      case 3:
-        change.node_id = NodeId(in.varint());
-        break;
-      case 4:
-        change.context = SharedBytes::copy(in.bytes());
-        break;
-      default:
-        break;
-    }
+    FieldDecoder field(in);
+    field(1, change.id);
+    if (field.is(2)) TRUSS_TRY(read_change_type(in, change.type));
+    field(3, change.node_id);
+    field(4, change.context);
   }
   if (!in.ok()) return malformed("conf change");
   return change;
@@ -453,27 +298,17 @@ Result<ConfChange> decode_conf_change(ByteView bytes) {
 
 Result<ConfChangeV2> decode_conf_change_v2(ByteView bytes) {
   ConfChangeV2 change;
-  PbReader in(bytes);
+  FieldReader in(bytes, Numbers::kVarintOrFixed);
   while (in.next()) {
-    switch (in.field()) {
-      case 1: {
-        const std::uint64_t raw = in.varint();
-        const auto transition = known(raw, ConfChangeTransition::kJointExplicit);
-        if (!transition) return unknown("conf change transition", raw);
-        change.transition = *transition;
-        break;
-      }
-      case 2: {
-        TRUSS_ASSIGN(const ConfChangeSingle single, decode_conf_change_single(in.bytes()));
-        change.changes.push_back(single);
-        break;
-      }
-      case 3:
-        change.context = SharedBytes::copy(in.bytes());
-        break;
-      default:
-        break;
+    FieldDecoder field(in);
+    if (field.is(1)) {
+      TRUSS_TRY(read_enum(in, change.transition, ConfChangeTransition::kJointExplicit,
+                          "conf change transition"));
+    } else if (field.is(2)) {
+      TRUSS_ASSIGN(const ConfChangeSingle single, decode_conf_change_single(in.bytes()));
+      change.changes.push_back(single);
     }
+    field(3, change.context);
   }
   if (!in.ok()) return malformed("conf change v2");
   return change;

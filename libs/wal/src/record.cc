@@ -1,7 +1,7 @@
 #include "truss/wal/record.h"
 
 #include "plain_record.h"
-#include "truss/common/coding.h"
+#include "truss/common/message.h"
 #include "truss/raft/codec.h"
 
 namespace truss::wal {
@@ -9,6 +9,16 @@ namespace {
 
 constexpr std::uint64_t kRecordBytesMask = 0x00ff'ffff'ffff'ffff;
 constexpr std::uint64_t kHasPadding = std::uint64_t{1} << 63;
+
+constexpr auto kRecordLayout = [](auto& record, auto& field) {
+  field(1, record.type);
+  field(2, record.crc);
+  field(3, record.data);
+};
+constexpr auto kIdentityLayout = [](auto& identity, auto& field) {
+  field.required(1, identity.node_id);
+  field.required(2, identity.cluster_id);
+};
 
 }  // namespace
 
@@ -41,43 +51,19 @@ std::uint64_t frame_length_field(std::uint64_t record_bytes) {
 Result<Record> decode_record(ByteView bytes) {
   Record record;
   if (read_plain_record(bytes, record)) return record;
-  PbReader in(bytes);
-  while (in.next()) {
-    switch (in.field()) {
-      case 1:
-        record.type = static_cast<RecordType>(in.varint());
-        break;
-      case 2:
-        record.crc = static_cast<std::uint32_t>(in.varint());
-        break;
-      case 3:
-        record.data = in.bytes();
-        break;
-      default:
-        break;
-    }
-  }
-  if (!in.ok()) return fail(Code::kCorruption, "malformed record");
-  return record;
+  if (auto other = decode_proto<Record>(bytes, kRecordLayout, {}, Numbers::kVarintOrFixed))
+    return *other;
+  return fail(Code::kCorruption, "malformed record");
 }
 
 std::string encode_identity(const Identity& identity) {
-  std::string out;
-  PbWriter w(out);
-  w.put_varint(1, identity.node_id.value());
-  w.put_varint(2, identity.cluster_id);
-  return out;
+  return encode_proto(identity, kIdentityLayout);
 }
 
 Result<Identity> decode_identity(ByteView bytes) {
-  Identity identity;
-  PbReader in(bytes);
-  while (in.next()) {
-    if (in.field() == 1) identity.node_id = raft::NodeId(in.varint());
-    if (in.field() == 2) identity.cluster_id = in.varint();
-  }
-  if (!in.ok()) return fail(Code::kCorruption, "wal metadata: malformed protobuf");
-  return identity;
+  if (auto identity = decode_proto<Identity>(bytes, kIdentityLayout, {}, Numbers::kVarintOrFixed))
+    return *identity;
+  return fail(Code::kCorruption, "wal metadata: malformed protobuf");
 }
 
 std::string encode_snapshot_record(const SnapshotRecord& record) {

@@ -10,6 +10,7 @@ truss_test(common
     log_outputs_test.cc
     log_test.cc
     memory_meter_test.cc
+    message_test.cc
     pem_test.cc
     resource_limits_test.cc
     text_test.cc

@@ -2,65 +2,36 @@
 
 #include <utility>
 
+#include "truss/common/message.h"
+
 namespace truss::auth {
 namespace {
 
-/// Merges the current field of `in` into the request. This overload handles requests without
-/// fields.
-template <class T>
-void take(T& /*request*/, FieldReader& /*in*/) {}
-
-void take(AuthenticateRequest& out, FieldReader& in) {
-  if (in.field() == 1) out.name = in.bytes();
-  if (in.field() == 2) (void)in.bytes();  // the password field, which no etcd release sets
-  if (in.field() == 3) out.simple_token = in.bytes();
-}
-
-void take(UserAddRequest& out, FieldReader& in) {
-  if (in.field() == 1) out.name = in.bytes();
-  if (in.field() == 2) out.password = in.bytes();
-  if (in.field() == 4) out.hashed_password = in.bytes();
-  if (in.field() != 3) return;
-  FieldReader options(in.bytes(), in);
-  while (options.next()) {
-    if (options.field() == 1) out.no_password = options.flag();
+/// Lists the fields of each type of request. It serves only for decoding.
+constexpr auto kAuthRequestLayout = []<class T>(T& request, FieldDecoder& field) {
+  if constexpr (requires { request.name; }) field(1, request.name);
+  if constexpr (requires { request.password; }) field(2, request.password);
+  if constexpr (requires { request.user; }) {
+    field(1, request.user);
+    field(2, request.role);
+  } else if constexpr (std::is_same_v<T, AuthenticateRequest>) {
+    ByteView password;  // no etcd release sets this field
+    field(2, password);
+    field(3, request.simple_token);
+  } else if constexpr (std::is_same_v<T, UserAddRequest>) {
+    field(3, request.no_password, kSingleField);
+    field(4, request.hashed_password);
+  } else if constexpr (std::is_same_v<T, UserChangePasswordRequest>) {
+    field(3, request.hashed_password);
+  } else if constexpr (std::is_same_v<T, RoleGrantPermissionRequest>) {
+    field(1, request.role);
+    field(2, request.permission, schema::kPermissionLayout);
+  } else if constexpr (std::is_same_v<T, RoleRevokePermissionRequest>) {
+    field(1, request.role);
+    field(2, request.key);
+    field(3, request.range_end);
   }
-}
-
-void take(UserChangePasswordRequest& out, FieldReader& in) {
-  if (in.field() == 1) out.name = in.bytes();
-  if (in.field() == 2) out.password = in.bytes();
-  if (in.field() == 3) out.hashed_password = in.bytes();
-}
-
-template <class T>
-requires requires(T& t) {
-  t.user;
-  t.role;
-}
-void take(T& out, FieldReader& in) {
-  if (in.field() == 1) out.user = in.bytes();
-  if (in.field() == 2) out.role = in.bytes();
-}
-
-template <class T>
-requires requires(T& t) { t.name; }
-void take(T& out, FieldReader& in) {
-  if (in.field() == 1) out.name = in.bytes();
-}
-
-void take(RoleGrantPermissionRequest& out, FieldReader& in) {
-  if (in.field() == 1) out.role = in.bytes();
-  if (in.field() != 2) return;
-  if (!out.permission) out.permission.emplace();
-  schema::read(*out.permission, in.bytes(), in);
-}
-
-void take(RoleRevokePermissionRequest& out, FieldReader& in) {
-  if (in.field() == 1) out.role = in.bytes();
-  if (in.field() == 2) out.key = in.bytes();
-  if (in.field() == 3) out.range_end = in.bytes();
-}
+};
 
 /// Returns an empty request of the alternative whose kField is `field`.
 template <std::size_t... kIndex>
@@ -86,12 +57,7 @@ std::optional<Request> request_of(std::uint32_t field) {
 }
 
 void read(Request& out, ByteView bytes, FieldReader& outer) {
-  FieldReader in(bytes, outer);
-  std::visit(
-      [&](auto& request) {
-        while (in.next()) take(request, in);
-      },
-      out);
+  std::visit([&](auto& request) { merge_proto(request, kAuthRequestLayout, bytes, outer); }, out);
 }
 
 std::uint32_t field_of(const Request& request) {

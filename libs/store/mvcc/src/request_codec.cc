@@ -1,7 +1,38 @@
 #include "truss/mvcc/request_codec.h"
 
+#include "truss/common/message.h"
+
 namespace truss::mvcc {
 namespace {
+
+constexpr auto kRangeLayout = [](auto& range, auto& field) {
+  field(1, range.key);
+  field(2, range.range_end);
+  field(3, range.limit);
+  field(4, range.revision);
+  field(5, range.sort_order);
+  field(6, range.sort_target);
+  field(7, range.serializable);
+  field(8, range.keys_only);
+  field(9, range.count_only);
+  field(10, range.min_mod_revision);
+  field(11, range.max_mod_revision);
+  field(12, range.min_create_revision);
+  field(13, range.max_create_revision);
+};
+constexpr auto kPutLayout = [](auto& put, auto& field) {
+  field(1, put.key);
+  field(2, put.value);
+  field(3, put.lease);
+  field(4, put.prev_kv);
+  field(5, put.ignore_value);
+  field(6, put.ignore_lease);
+};
+constexpr auto kDeleteRangeLayout = [](auto& deletion, auto& field) {
+  field(1, deletion.key);
+  field(2, deletion.range_end);
+  field(3, deletion.prev_kv);
+};
 
 /// Field number of the union member that belongs to a compare target; 0 for unknown targets.
 std::uint32_t union_field_of(CompareTarget target) {
@@ -26,33 +57,17 @@ void read(Compare& out, ByteView bytes, FieldReader& outer) {
   std::int64_t number = 0;
   ByteView value;
   while (in.next()) {
-    switch (in.field()) {
-      case 1:
-        out.result = CompareResult{in.int32()};
-        break;
-      case 2:
-        out.target = CompareTarget{in.int32()};
-        break;
-      case 3:
-        out.key = in.bytes();
-        break;
-      case 4:
-      case 5:
-      case 6:
-      case 8:
-        number = in.int64();
-        union_field = in.field();
-        break;
-      case 7:
-        value = in.bytes();
-        union_field = 7;
-        break;
-      case 64:
-        out.range_end = in.bytes();
-        break;
-      default:
-        break;
-    }
+    FieldDecoder field(in);
+    field(1, out.result);
+    field(2, out.target);
+    field(3, out.key);
+    field(4, number);
+    field(5, number);
+    field(6, number);
+    field(7, value);
+    field(8, number);
+    field(64, out.range_end);
+    if (in.field() >= 4 && in.field() <= 8) union_field = in.field();
   }
   if (union_field != union_field_of(out.target)) return;
   if (union_field == 7) {
@@ -71,139 +86,33 @@ void read_member(RequestOp& out, FieldReader& in) {
 void read(RequestOp& out, ByteView bytes, FieldReader& outer) {
   FieldReader in(bytes, outer);
   while (in.next()) {
-    switch (in.field()) {
-      case 1:
-        read_member<RangeRequest>(out, in);
-        break;
-      case 2:
-        read_member<PutRequest>(out, in);
-        break;
-      case 3:
-        read_member<DeleteRangeRequest>(out, in);
-        break;
-      case 4:
-        read_member<TxnRequest>(out, in);
-        break;
-      default:
-        break;
-    }
+    if (in.field() == 1) read_member<RangeRequest>(out, in);
+    if (in.field() == 2) read_member<PutRequest>(out, in);
+    if (in.field() == 3) read_member<DeleteRangeRequest>(out, in);
+    if (in.field() == 4) read_member<TxnRequest>(out, in);
   }
 }
 
 }  // namespace
 
 void read(RangeRequest& out, ByteView bytes, FieldReader& outer) {
-  FieldReader in(bytes, outer);
-  while (in.next()) {
-    switch (in.field()) {
-      case 1:
-        out.key = in.bytes();
-        break;
-      case 2:
-        out.range_end = in.bytes();
-        break;
-      case 3:
-        out.limit = in.int64();
-        break;
-      case 4:
-        out.revision = in.int64();
-        break;
-      case 5:
-        out.sort_order = SortOrder{in.int32()};
-        break;
-      case 6:
-        out.sort_target = SortTarget{in.int32()};
-        break;
-      case 7:
-        out.serializable = in.flag();
-        break;
-      case 8:
-        out.keys_only = in.flag();
-        break;
-      case 9:
-        out.count_only = in.flag();
-        break;
-      case 10:
-        out.min_mod_revision = in.int64();
-        break;
-      case 11:
-        out.max_mod_revision = in.int64();
-        break;
-      case 12:
-        out.min_create_revision = in.int64();
-        break;
-      case 13:
-        out.max_create_revision = in.int64();
-        break;
-      default:
-        break;
-    }
-  }
+  merge_proto(out, kRangeLayout, bytes, outer);
 }
 
 void read(PutRequest& out, ByteView bytes, FieldReader& outer) {
-  FieldReader in(bytes, outer);
-  while (in.next()) {
-    switch (in.field()) {
-      case 1:
-        out.key = in.bytes();
-        break;
-      case 2:
-        out.value = in.bytes();
-        break;
-      case 3:
-        out.lease = LeaseId{in.int64()};
-        break;
-      case 4:
-        out.prev_kv = in.flag();
-        break;
-      case 5:
-        out.ignore_value = in.flag();
-        break;
-      case 6:
-        out.ignore_lease = in.flag();
-        break;
-      default:
-        break;
-    }
-  }
+  merge_proto(out, kPutLayout, bytes, outer);
 }
 
 void read(DeleteRangeRequest& out, ByteView bytes, FieldReader& outer) {
-  FieldReader in(bytes, outer);
-  while (in.next()) {
-    switch (in.field()) {
-      case 1:
-        out.key = in.bytes();
-        break;
-      case 2:
-        out.range_end = in.bytes();
-        break;
-      case 3:
-        out.prev_kv = in.flag();
-        break;
-      default:
-        break;
-    }
-  }
+  merge_proto(out, kDeleteRangeLayout, bytes, outer);
 }
 
 void read(TxnRequest& out, ByteView bytes, FieldReader& outer) {
   FieldReader in(bytes, outer);
   while (in.next()) {
-    switch (in.field()) {
-      case 1:
-        read(out.compare.emplace_back(), in.bytes(), in);
-        break;
-      case 2:
-        read(out.success.emplace_back(), in.bytes(), in);
-        break;
-      case 3:
-        read(out.failure.emplace_back(), in.bytes(), in);
-        break;
-      default:
-        break;
-    }
+    if (in.field() == 1) read(out.compare.emplace_back(), in.bytes(), in);
+    if (in.field() == 2) read(out.success.emplace_back(), in.bytes(), in);
+    if (in.field() == 3) read(out.failure.emplace_back(), in.bytes(), in);
   }
 }
 

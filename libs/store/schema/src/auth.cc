@@ -11,11 +11,6 @@ constexpr auto kUserLayout = [](auto& user, auto& field) {
   field(3, user.roles);
   field(4, user.no_password, kSingleField);
 };
-constexpr auto kPermissionLayout = [](auto& permission, auto& field) {
-  field(1, permission.type);
-  field(2, permission.key);
-  field(3, permission.range_end);
-};
 constexpr auto kRoleLayout = [](auto& role, auto& field) {
   field(1, role.name);
   field(2, role.permissions, kPermissionLayout);
@@ -33,10 +28,6 @@ std::string encode_auth_user(const AuthUser& user) { return encode_proto(user, k
 Result<AuthUser> decode_auth_user(ByteView bytes) {
   if (auto user = decode_proto<AuthUser>(bytes, kUserLayout)) return *std::move(user);
   return malformed_auth_record("user");
-}
-
-void read(Permission& permission, ByteView bytes, FieldReader& outer) {
-  merge_proto(permission, kPermissionLayout, bytes, outer);
 }
 
 std::string encode_auth_role(const AuthRole& role) { return encode_proto(role, kRoleLayout); }

@@ -2,7 +2,8 @@
 
 #include <cstring>
 
-#include "truss/common/coding.h"
+#include "truss/common/message.h"
+#include "truss/common/plain_fields.h"
 
 namespace truss::schema {
 namespace {
@@ -27,51 +28,22 @@ char* write_number_field(char* out, int field, std::int64_t v) {
   return write_varint(out, static_cast<std::uint64_t>(v));
 }
 
-/// Reads the canonical form, in which every etcd writes records: without a call per field.
-class CanonicalReader {
- public:
-  explicit CanonicalReader(ByteView in) : p_(in.data()), end_(in.data() + in.size()) {}
-  /// False if it isn't that form, sound or not.
-  bool read(KeyValueView& kv) {
-    return bytes(1, kv.key) && number(2, kv.create_revision) && number(3, kv.mod_revision) &&
-           number(4, kv.version) && bytes(5, kv.value) && number(6, kv.lease) && p_ == end_;
-  }
-
- private:
-  /// Each leaves alone what is absent.
-  bool bytes(int field, ByteView& out) {
-    if (!tag(field << 3 | 2)) return true;
-    std::uint64_t size = 0;
-    if (!varint(size) || size > static_cast<std::uint64_t>(end_ - p_)) return false;
-    out = ByteView(p_, size);
-    p_ += size;
-    return true;
-  }
-  bool number(int field, std::int64_t& out) {
-    if (!tag(field << 3)) return true;
-    std::uint64_t v = 0;
-    if (!varint(v)) return false;
-    out = static_cast<std::int64_t>(v);
-    return true;
-  }
-  bool tag(int wanted) {
-    if (p_ == end_ || *p_ != static_cast<char>(wanted)) return false;
-    ++p_;
-    return true;
-  }
-  /// Of at most nine bytes, which no number in use exceeds.
-  bool varint(std::uint64_t& out) {
-    for (unsigned shift = 0; shift < 63 && p_ != end_; shift += 7) {
-      const auto b = static_cast<unsigned char>(*p_++);
-      out |= std::uint64_t{b & 0x7fU} << shift;
-      if (b < 0x80) return true;
-    }
-    return false;
-  }
-
-  const char* p_;
-  const char* end_;
+constexpr auto kKeyValueLayout = [](auto& kv, auto& field) {
+  field(1, kv.key);
+  field(2, kv.create_revision);
+  field(3, kv.mod_revision);
+  field(4, kv.version);
+  field(5, kv.value);
+  field(6, kv.lease);
 };
+
+/// Decodes a record that is not in the canonical form, in which every etcd writes records.
+[[gnu::noinline]] Result<KeyValueView> decode_irregular_key_value(ByteView bytes) {
+  if (auto kv = decode_proto<KeyValueView>(bytes, kKeyValueLayout, {}, Numbers::kVarintOrFixed))
+    return *kv;
+  return fail(Code::kCorruption, "malformed KeyValue of " + std::to_string(bytes.size()) +
+                                     " bytes, starting " + to_hex(bytes.substr(0, 32)));
+}
 
 }  // namespace
 
@@ -96,37 +68,15 @@ SharedBytes encode_key_value(const KeyValueView& kv) {
 
 Result<KeyValueView> decode_key_value(ByteView bytes) {
   KeyValueView kv;
-  if (CanonicalReader(bytes).read(kv)) return kv;
-  kv = {};
-  PbReader in(bytes);
-  while (in.next()) {
-    switch (in.field()) {
-      case 1:
-        kv.key = in.bytes();
-        break;
-      case 2:
-        kv.create_revision = static_cast<std::int64_t>(in.varint());
-        break;
-      case 3:
-        kv.mod_revision = static_cast<std::int64_t>(in.varint());
-        break;
-      case 4:
-        kv.version = static_cast<std::int64_t>(in.varint());
-        break;
-      case 5:
-        kv.value = in.bytes();
-        break;
-      case 6:
-        kv.lease = static_cast<std::int64_t>(in.varint());
-        break;
-      default:
-        break;
-    }
-  }
-  if (!in.ok())
-    return fail(Code::kCorruption, "malformed KeyValue of " + std::to_string(bytes.size()) +
-                                       " bytes, starting " + to_hex(bytes.substr(0, 32)));
-  return kv;
+  PlainFields plain(bytes);
+  plain.bytes(1, kv.key);
+  plain.varint(2, kv.create_revision);
+  plain.varint(3, kv.mod_revision);
+  plain.varint(4, kv.version);
+  plain.bytes(5, kv.value);
+  plain.varint(6, kv.lease);
+  if (plain.whole()) return kv;
+  return decode_irregular_key_value(bytes);
 }
 
 }  // namespace truss::schema

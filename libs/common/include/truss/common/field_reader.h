@@ -6,6 +6,9 @@
 
 namespace truss {
 
+/// The wire types that a field holding a number may have.
+enum class Numbers : std::uint8_t { kVarint, kVarintOrFixed };
+
 /// A PbReader that insists on etcd's wire types and reports damage to the message around it.
 /// Nesting is bounded by kMaxDepth.
 class FieldReader {
@@ -14,10 +17,11 @@ class FieldReader {
   /// messages each, or as many as `--max-txn-ops` says.
   static constexpr int kMaxDepth = 1000;
 
-  explicit FieldReader(ByteView bytes) : in_(bytes) {}
+  explicit FieldReader(ByteView bytes, Numbers numbers = Numbers::kVarint)
+      : in_(bytes), numbers_(numbers) {}
   /// Reads a message nested in `outer`, which turns bad with it.
   FieldReader(ByteView bytes, FieldReader& outer)
-      : in_(bytes), outer_(&outer), depth_(outer.depth_ + 1) {
+      : in_(bytes), outer_(&outer), depth_(outer.depth_ + 1), numbers_(outer.numbers_) {
     too_deep_ = depth_ > kMaxDepth;
     if (too_deep_) in_.mark_bad();
   }
@@ -34,8 +38,9 @@ class FieldReader {
   /// It may be fine, but is nested deeper than can be told.
   bool too_deep() const { return too_deep_; }
   std::uint32_t field() const { return in_.field(); }
+  WireType type() const { return in_.type(); }
   std::uint64_t uint64() {
-    if (in_.type() != WireType::kVarint) in_.mark_bad();
+    if (in_.type() != WireType::kVarint && numbers_ == Numbers::kVarint) in_.mark_bad();
     return in_.ok() ? in_.varint() : 0;
   }
   std::int64_t int64() { return static_cast<std::int64_t>(uint64()); }
@@ -48,6 +53,7 @@ class FieldReader {
   PbReader in_;
   FieldReader* outer_ = nullptr;
   int depth_ = 0;
+  Numbers numbers_;
   bool too_deep_ = false;
 };
 

@@ -16,10 +16,13 @@
 ///     field(3, lease.owner, kOwnerLayout);          // a nested message
 ///     field(4, lease.grants, kGrantLayout, kLimit); // more than kLimit elements are malformed
 ///     field.required(5, lease.ttl);                 // written even if it is zero or empty
+///     field.custom(6, lease.peers, read_peers);     // read_peers(lease.peers, FieldReader&)
+///     decodes
 ///   };
 ///
 /// Zero numbers, empty strings and empty messages are not written, unless a std::optional or a
-/// std::vector holds them. Thread: any.
+/// std::vector holds them. A message that needs checks between its fields is decoded in a loop
+/// around FieldDecoder. Thread: any.
 namespace truss {
 
 /// The layout of a field that is not a message.
@@ -53,10 +56,17 @@ struct Encoder {
     put(number, value, layout, true);
   }
 
+  template <class T, class Read>
+  void custom(std::uint32_t number, const T& value, Read /*read*/) {
+    (*this)(number, value);
+  }
+
   template <class T, class Layout>
   void put(std::uint32_t number, const T& value, const Layout& layout, bool always) {
     if constexpr (!std::is_same_v<Layout, Scalar>) {
       put(number, encode_proto(value, layout), Scalar(), always);
+    } else if constexpr (std::is_same_v<T, SharedBytes>) {
+      put(number, value.view(), layout, always);
     } else if constexpr (std::is_convertible_v<const T&, ByteView>) {
       if (always || !value.empty()) out.put_bytes(number, value);
     } else if constexpr (requires { value.time_since_epoch(); }) {
@@ -71,67 +81,91 @@ struct Encoder {
   PbWriter out;
 };
 
-struct Decoder {
+}  // namespace message_detail
+
+/// Decodes the current field of a FieldReader. Each call names a field, like a line of a layout,
+/// and does nothing unless that field is the current one.
+class FieldDecoder {
+ public:
+  explicit FieldDecoder(FieldReader& in) : in_(in), number_(in.field()) {}
+
+  bool is(std::uint32_t number) const { return number == number_; }
+
   template <class T, class Layout = Scalar>
   void operator()(std::uint32_t number, T& value, const Layout& layout = {}) {
-    if (number == in.field()) take(value, layout);
+    if (is(number)) take(value, layout);
   }
   template <class T, class Layout = Scalar>
   void operator()(std::uint32_t number, std::optional<T>& value, const Layout& layout = {}) {
-    if (number != in.field()) return;
+    if (!is(number)) return;
     if (!value) value = T();
     take(*value, layout);
   }
   template <class T, class Layout = Scalar>
   void operator()(std::uint32_t number, std::vector<T>& values, const Layout& layout = {},
                   std::size_t limit = SIZE_MAX) {
-    if (number != in.field()) return;
+    if (!is(number)) return;
     if (values.size() < limit) return take(values.emplace_back(), layout);
-    in.mark_bad();
+    in_.mark_bad();
   }
   template <class T, class Layout = Scalar>
   void required(std::uint32_t number, T& value, const Layout& layout = {}) {
     (*this)(number, value, layout);
   }
+  template <class T, class Read>
+  void custom(std::uint32_t number, T& value, Read read) {
+    if (is(number)) read(value, in_);
+  }
 
+ private:
   template <class T, class Layout>
   void take(T& value, const Layout& layout) {
     if constexpr (!std::is_same_v<Layout, Scalar>) {
-      merge_proto(value, layout, in.bytes(), in);
+      merge_proto(value, layout, in_.bytes(), in_);
+    } else if constexpr (std::is_same_v<T, SharedBytes>) {
+      value = SharedBytes::copy(in_.bytes());
     } else if constexpr (std::is_convertible_v<const T&, ByteView>) {
-      value = in.bytes();
+      value = in_.bytes();
     } else if constexpr (requires { value.time_since_epoch(); }) {
-      value = T(typename T::duration(in.int64()));
+      value = T(typename T::duration(in_.int64()));
     } else {
-      value = static_cast<T>(in.uint64());
+      value = static_cast<T>(in_.uint64());
     }
   }
 
-  FieldReader& in;
+  FieldReader& in_;
+  const std::uint32_t number_;
 };
 
-}  // namespace message_detail
+/// Appends the encoding of `message` to `out`.
+template <class T, class Layout>
+void append_proto(const T& message, const Layout& layout, std::string& out) {
+  message_detail::Encoder encoder{PbWriter(out)};
+  layout(message, encoder);
+}
 
 template <class T, class Layout>
 std::string encode_proto(const T& message, const Layout& layout) {
   std::string bytes;
-  message_detail::Encoder encoder{PbWriter(bytes)};
-  layout(message, encoder);
+  append_proto(message, layout, bytes);
   return bytes;
 }
 
 template <class T, class Layout>
 void merge_proto(T& message, const Layout& layout, ByteView bytes, FieldReader& outer) {
   FieldReader in(bytes, outer);
-  message_detail::Decoder decoder{in};
-  while (in.next()) layout(message, decoder);
+  while (in.next()) {
+    FieldDecoder field(in);
+    layout(message, field);
+  }
 }
 
 /// Returns nullopt if `bytes` are malformed. Absent fields keep their values from `message`, and
 /// unknown fields are skipped.
 template <class T, class Layout>
-std::optional<T> decode_proto(ByteView bytes, const Layout& layout, T message = {}) {
-  FieldReader root(ByteView{});
+std::optional<T> decode_proto(ByteView bytes, const Layout& layout, T message = {},
+                              Numbers numbers = Numbers::kVarint) {
+  FieldReader root(ByteView{}, numbers);
   merge_proto(message, layout, bytes, root);
   if (!root.ok()) return std::nullopt;
   return message;

@@ -19,7 +19,8 @@ class PlainFields {
   explicit PlainFields(ByteView bytes) : at_(bytes.data()), end_(at_ + bytes.size()) {}
 
   /// Field `number` (1 to 15) if it is next; otherwise `value` stays.
-  void varint(unsigned number, std::uint64_t& value) {
+  template <class Number>
+  void varint(unsigned number, Number& value) {
     if (next(number << 3)) read(value);
   }
   void bytes(unsigned number, ByteView& value) {
@@ -41,13 +42,14 @@ class PlainFields {
     return true;
   }
   /// Nine bytes at most: what a tenth means is PbReader's to say.
-  void read(std::uint64_t& value) {
+  template <class Number>
+  void read(Number& value) {
     std::uint64_t out = 0;
     for (unsigned shift = 0; shift < 63 && at_ != end_; shift += 7) {
       const auto byte = static_cast<unsigned char>(*at_++);
       out |= std::uint64_t{byte & 0x7fU} << shift;
       if (byte < 0x80) {
-        value = out;
+        value = static_cast<Number>(out);
         return;
       }
     }

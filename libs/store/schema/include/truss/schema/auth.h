@@ -7,7 +7,6 @@
 
 #include "truss/common/bytes.h"
 #include "truss/common/error.h"
-#include "truss/common/field_reader.h"
 
 /// The records in the `authUsers` and `authRoles` buckets, which are keyed by name.
 namespace truss::schema {
@@ -39,9 +38,12 @@ struct Permission {
 
   friend bool operator==(const Permission&, const Permission&) = default;
 };
-/// Decodes the nested message `bytes`, and marks `outer` as failed if it is malformed.
-/// Format: authpb.Permission {1 permType, 2 key, 3 range_end}.
-void read(Permission& permission, ByteView bytes, FieldReader& outer);
+/// Format: authpb.Permission, as a layout for truss/common/message.h.
+inline constexpr auto kPermissionLayout = [](auto& permission, auto& field) {
+  field(1, permission.type);
+  field(2, permission.key);
+  field(3, permission.range_end);
+};
 
 struct AuthRole {
   std::string name{};
