@@ -33,4 +33,4 @@ truss_library(peer
     src/text.cc
     src/transport.cc
   PUBLIC common raft cluster snap net
-  PRIVATE json absl::flat_hash_map)
+  PRIVATE json absl::flat_hash_map absl::time)

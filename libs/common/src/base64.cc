@@ -1,6 +1,7 @@
 #include "truss/common/base64.h"
 
-#include <algorithm>
+#include <absl/strings/escaping.h>
+
 #include <array>
 #include <cstdint>
 
@@ -83,22 +84,12 @@ Result<std::string> decode(ByteView text, bool raw) {
 }  // namespace
 
 std::string base64_encode(ByteView bytes) {
-  std::string out = base64_encode_unpadded(bytes);
-  while (out.size() % 4 != 0) out += '=';
-  return out;
+  return absl::Base64Escape(absl::string_view(bytes.data(), bytes.size()));
 }
 
 std::string base64_encode_unpadded(ByteView bytes) {
-  std::string out;
-  out.reserve((bytes.size() + 2) / 3 * 4);
-  for (std::size_t i = 0; i < bytes.size(); i += 3) {
-    const std::size_t n = std::min<std::size_t>(3, bytes.size() - i);
-    std::uint32_t word = 0;
-    for (std::size_t k = 0; k < 3; ++k) {
-      word = word << 8 | (k < n ? static_cast<unsigned char>(bytes[i + k]) : 0u);
-    }
-    for (std::size_t k = 0; k <= n; ++k) out += kAlphabet[word >> (18 - 6 * k) & 63];
-  }
+  std::string out = base64_encode(bytes);
+  while (out.ends_with('=')) out.pop_back();
   return out;
 }
 

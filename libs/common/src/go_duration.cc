@@ -7,6 +7,8 @@
 #include <limits>
 #include <utility>
 
+// absl::ParseDuration cannot replace this parser. It overflows on long fractions that Go accepts,
+// such as 0.3333333333333333333h.
 namespace truss {
 namespace {
 

@@ -20,6 +20,7 @@ TEST_CASE("durations are parsed as in Go") {
                                                        {".5s", 500'000'000},
                                                        {"5.s", 5'000'000'000},
                                                        {"1.5ns1.5ns", 2},
+                                                       {"0.93650312760071320013m", 56'190'187'656},
                                                        {"9223372036854775807ns", INT64_MAX}};
   for (const auto& row : rows) {
     const auto& text = row.first;
