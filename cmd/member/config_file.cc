@@ -178,9 +178,7 @@ std::string number_text(std::string plain) {
 // A list as one comma-separated text, a scalar as it stands.
 std::string text_of(const YAML::Node& node) {
   if (node.IsScalar()) return node.Scalar();
-  std::string out;
-  for (const auto& item : node) out += (out.empty() ? "" : ",") + item.Scalar();
-  return out;
+  return join_words(node, ",", [](const auto& item) { return item.Scalar(); });
 }
 
 /// What `--flag` would be given for it.

@@ -9,7 +9,6 @@
 #include <array>
 #include <atomic>
 #include <cerrno>
-#include <charconv>
 #include <cstdint>
 #include <filesystem>
 #include <fstream>
@@ -20,6 +19,7 @@
 #include <vector>
 
 #include "truss/common/error.h"
+#include "truss/common/parse_number.h"
 
 /// Provided by jemalloc; null if jemalloc is not linked.
 extern "C" __attribute__((weak)) void malloc_stats_print(void (*write)(void*, const char*),
@@ -180,8 +180,7 @@ std::string names_of(std::string_view addresses) {
     addresses.remove_prefix(std::min(addresses.size(), one.size() + 1));
     const std::string text(one);
     if (one.starts_with("0x")) one.remove_prefix(2);
-    std::uintptr_t address = 0;
-    std::from_chars(one.data(), one.data() + one.size(), address, 16);
+    const auto address = leading_number<std::uintptr_t>(one, 16).value_or(0);
     Dl_info info{};
     const bool known = ::dladdr(reinterpret_cast<void*>(address), &info) != 0;
     if (known && info.dli_sname != nullptr) out += text + "\t" + info.dli_sname + "\n";
@@ -194,9 +193,7 @@ void send_text(net::HttpReply reply, int status, std::string text) {
 }
 
 int seconds_of(const net::HttpRequest& request) {
-  const std::string text = request.query_value("seconds");
-  int seconds = 30;
-  std::from_chars(text.data(), text.data() + text.size(), seconds);
+  const int seconds = leading_number<int>(request.query_value("seconds")).value_or(30);
   return std::clamp(seconds, 1, kLongestSeconds);
 }
 

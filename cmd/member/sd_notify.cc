@@ -3,7 +3,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <charconv>
 #include <cstdint>
 #include <cstdlib>
 #include <cstring>
@@ -11,6 +10,7 @@
 #include <string_view>
 
 #include "signals.h"
+#include "truss/common/parse_number.h"
 #include "truss/tool/systemd.h"
 
 namespace truss::member {
@@ -34,9 +34,7 @@ void notify(const char* state, Executor& loop, Clock& clock) {
 /// The variable as a number; 0 if it isn't one.
 std::int64_t number_of(const char* variable) {
   const char* text = std::getenv(variable);
-  std::int64_t value = 0;
-  if (text != nullptr) std::from_chars(text, text + std::strlen(text), value);
-  return value;
+  return text == nullptr ? 0 : leading_number<std::int64_t>(text).value_or(0);
 }
 
 }  // namespace

@@ -45,9 +45,7 @@ void settle_urls(Settings& settings, std::string_view name) {
   if (!normal) return;  // none, or `*`
   if (!settings.from_file)
     normal->erase(std::unique(normal->begin(), normal->end()), normal->end());
-  std::string text;
-  for (const std::string& url : *normal) text += (text.empty() ? "" : ",") + url;
-  settings.set(name, std::move(text));
+  settings.set(name, join_words(*normal, ","));
 }
 
 void settle_spelling(Settings& settings) {

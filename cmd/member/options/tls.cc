@@ -6,6 +6,7 @@
 
 #include "options/groups.h"
 #include "options/urls.h"
+#include "truss/common/join.h"
 #include "truss/common/url.h"
 
 namespace truss::member {
@@ -17,9 +18,7 @@ bool has_certificate(const net::TlsOptions& tls) {
 
 /// Formats strings as Go's %q formats a slice: `["a" "b"]`.
 std::string go_list(const std::vector<std::string>& all) {
-  std::string out;
-  for (const std::string& one : all) out += (out.empty() ? "" : " ") + truss::quoted(one);
-  return "[" + out + "]";
+  return "[" + join_words(all, " ", truss::quoted) + "]";
 }
 
 Result<net::TlsVersion> version_of(const std::string& text) {

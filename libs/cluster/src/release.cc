@@ -1,7 +1,8 @@
 #include "truss/cluster/release.h"
 
 #include <array>
-#include <charconv>
+
+#include "truss/common/parse_number.h"
 
 namespace truss::cluster {
 namespace {
@@ -14,14 +15,6 @@ constexpr std::array<Release, static_cast<std::size_t>(kNewestLevel) + 1> kRelea
     {{"3.4", "3.4.45"}, {"3.5", "3.5.37"}, {"3.6", "3.6.18"}, {"3.7", "3.7.5"}, {"3.8", "3.8.0"}}};
 
 const Release& release(CompatLevel level) { return kReleases.at(static_cast<std::size_t>(level)); }
-
-/// Takes a decimal number off the front of `text`; false if there is none.
-bool take_number(std::string_view& text, std::uint32_t& out) {
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), out);
-  if (error != std::errc()) return false;
-  text.remove_prefix(static_cast<std::size_t>(end - text.data()));
-  return true;
-}
 
 bool take_dot(std::string_view& text) {
   if (!text.starts_with('.')) return false;
@@ -48,9 +41,13 @@ std::string Version::text() const {
 
 std::optional<Version> parse_version(std::string_view text) {
   Version v;
-  const bool read = take_number(text, v.major) && take_dot(text) && take_number(text, v.minor) &&
-                    take_dot(text) && take_number(text, v.patch);
-  if (!read || (!text.empty() && text.front() != '-' && text.front() != '+')) return std::nullopt;
+  for (std::uint32_t* part : {&v.major, &v.minor, &v.patch}) {
+    if (part != &v.major && !take_dot(text)) return std::nullopt;
+    const auto number = take_number<std::uint32_t>(text);
+    if (!number) return std::nullopt;
+    *part = *number;
+  }
+  if (!text.empty() && text.front() != '-' && text.front() != '+') return std::nullopt;
   return v;
 }
 

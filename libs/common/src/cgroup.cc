@@ -3,10 +3,10 @@
 #include <absl/strings/str_split.h>
 
 #include <algorithm>
-#include <charconv>
 #include <string_view>
 
 #include "truss/common/bytes.h"
+#include "truss/common/parse_number.h"
 
 /// Finds the limits in three steps: /proc/self/cgroup names the process's cgroup,
 /// /proc/self/mountinfo says where its hierarchy is mounted, and the directories from that mount
@@ -32,23 +32,14 @@ bool lists_controller(std::string_view list, std::string_view controller) {
   return std::ranges::count(split_nonempty(list, ","), controller) > 0;
 }
 
-std::optional<std::uint64_t> parse_cgroup_number(std::string_view text) {
-  std::uint64_t value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
-  return value;
-}
-
 /// Decodes a path of `mountinfo`, in which a space is `\040`, and drops a trailing slash.
 std::string decode_mount_path(std::string_view text) {
   std::string path;
   while (!text.empty()) {
-    unsigned code = 0;
-    const bool escape =
-        text.size() >= 4 && text.front() == '\\' &&
-        std::from_chars(text.data() + 1, text.data() + 4, code, 8).ptr == text.data() + 4;
-    path += escape ? static_cast<char>(code) : text.front();
-    text.remove_prefix(escape ? 4 : 1);
+    const bool escape = text.size() >= 4 && text.front() == '\\';
+    const auto code = escape ? parse_number<unsigned>(text.substr(1, 3), 8) : std::nullopt;
+    path += code ? static_cast<char>(*code) : text.front();
+    text.remove_prefix(code ? 4 : 1);
   }
   if (path.ends_with('/')) path.pop_back();
   return path;
@@ -148,7 +139,7 @@ class CgroupReader {
 
   void take_bytes(const std::string& path, std::string_view text, ResourceLimit& limit) {
     if (text == "max" || text == "-1") return;
-    const auto bytes = parse_cgroup_number(text);
+    const auto bytes = parse_number<std::uint64_t>(text);
     if (!bytes) return record_malformed(path, text, "a number of bytes");
     if (*bytes < kUnlimitedCgroupBytes) limit.lower_to({*bytes, path});
   }
@@ -170,8 +161,9 @@ class CgroupReader {
   void take_quota(const std::string& path, std::string_view text) {
     const auto words = split_nonempty(text, " ");
     if (!words.empty() && (words[0] == "max" || words[0] == "-1")) return;
-    const std::uint64_t quota = words.size() == 2 ? parse_cgroup_number(words[0]).value_or(0) : 0;
-    const std::uint64_t period = quota != 0 ? parse_cgroup_number(words[1]).value_or(0) : 0;
+    const std::uint64_t quota =
+        words.size() == 2 ? parse_number<std::uint64_t>(words[0]).value_or(0) : 0;
+    const std::uint64_t period = quota != 0 ? parse_number<std::uint64_t>(words[1]).value_or(0) : 0;
     if (period == 0) return record_malformed(path, text, "a CPU quota and its period");
     limits_.cpus.lower_to({(quota - 1) / period + 1, path});
   }

@@ -4,18 +4,18 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <charconv>
 #include <cstdint>
+
+#include "truss/common/parse_number.h"
 
 namespace truss {
 namespace {
 
 /// Parses one line of /proc/self/maps: `START-END PERMISSIONS OFFSET DEVICE INODE PATH`.
 std::string_view path_if_mapped_at(std::string_view line, std::uintptr_t address) {
-  const char* last = line.data() + line.size();
-  std::uintptr_t start = 0, end = 0;
-  const char* dash = std::from_chars(line.data(), last, start, 16).ptr;
-  if (dash != last) std::from_chars(dash + 1, last, end, 16);
+  const auto start = take_number<std::uintptr_t>(line, 16).value_or(0);
+  if (line.empty()) return {};
+  const auto end = leading_number<std::uintptr_t>(line.substr(1), 16).value_or(0);
   if (address < start || address >= end) return {};
   return line.substr(std::min(line.find('/'), line.size()));
 }

@@ -4,13 +4,13 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <cstdlib>
 #include <fstream>
 #include <limits>
 #include <thread>
 
 #include "truss/common/bytes.h"
+#include "truss/common/parse_number.h"
 
 namespace truss {
 namespace {
@@ -49,9 +49,7 @@ std::string variable_or_empty(const char* name) {
 
 void apply_gomaxprocs(const std::string& text, ResourceLimits& limits) {
   if (text.empty()) return;
-  std::int32_t cpus = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), cpus);
-  if (error == std::errc() && end == text.data() + text.size() && cpus > 0) {
+  if (const auto cpus = parse_number<std::int32_t>(text).value_or(0); cpus > 0) {
     limits.cpus = {static_cast<std::uint64_t>(cpus), "GOMAXPROCS"};
     return;
   }
@@ -99,14 +97,12 @@ unsigned usable_cpus() {
 
 std::optional<std::int64_t> parse_go_memory_limit(std::string_view text) {
   if (text == "off") return kNoGoMemoryLimit;
-  std::int64_t count = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), count);
-  if (error != std::errc() || count < 0) return std::nullopt;
-  const std::string_view unit(end, text.data() + text.size());
-  if (unit.empty()) return count;
+  const auto count = take_number<std::int64_t>(text).value_or(-1);
+  if (count < 0) return std::nullopt;
+  if (text.empty()) return count;
   int shift = 0;
   for (const std::string_view name : {"B", "KiB", "MiB", "GiB", "TiB"}) {
-    if (unit == name && count <= kNoGoMemoryLimit >> shift) return count << shift;
+    if (text == name && count <= kNoGoMemoryLimit >> shift) return count << shift;
     shift += 10;
   }
   return std::nullopt;

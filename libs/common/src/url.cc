@@ -1,7 +1,8 @@
 #include "truss/common/url.h"
 
 #include <algorithm>
-#include <charconv>
+
+#include "truss/common/parse_number.h"
 
 namespace truss {
 
@@ -23,10 +24,7 @@ HostPort split_host_port(std::string_view address) {
 }
 
 std::optional<std::uint16_t> parse_port(std::string_view text) {
-  std::uint16_t port = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), port);
-  if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
-  return port;
+  return parse_number<std::uint16_t>(text);
 }
 
 bool UrlParts::is_host_and_port() const {

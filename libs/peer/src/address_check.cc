@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "truss/common/bytes.h"
+#include "truss/common/join.h"
 
 namespace truss::peer {
 namespace {
@@ -29,15 +30,6 @@ bool has(const std::vector<std::string>& all, const std::string& one) {
 /// Whether `name` matches `pattern`. `*.example` matches any name that ends in `.example`.
 bool name_matches(const std::string& pattern, const std::string& name) {
   return pattern.starts_with("*.") ? name.ends_with(pattern.substr(1)) : name == pattern;
-}
-
-std::string listed(const std::vector<std::string>& all, std::string_view separator,
-                   bool in_quotes) {
-  std::string out;
-  for (const std::string& one : all) {
-    out += std::string(out.empty() ? "" : separator) + (in_quotes ? truss::quoted(one) : one);
-  }
-  return out;
 }
 
 bool any_name_matches(const std::vector<std::string>& patterns,
@@ -73,8 +65,8 @@ void AddressCheck::check(const net::CertificateNames& names, const std::string& 
   if (names.hosts.empty() && names.addresses.empty()) return done({});
   if (has(names.addresses, address)) return done({});
   if (names.hosts.empty()) {
-    return done("x509: certificate is valid for " + listed(names.addresses, ", ", false) +
-                ", not " + address);
+    return done("x509: certificate is valid for " + join_words(names.addresses, ", ") + ", not " +
+                address);
   }
   const auto inquiry = std::make_shared<Inquiry>(Inquiry{names.hosts, address, std::move(done)});
   loop_->post([this, inquiry] { begin(inquiry); });
@@ -113,7 +105,7 @@ void AddressCheck::take(Inquiry& inquiry, net::LookupKind kind,
   const auto done = std::exchange(inquiry.done, nullptr);
   if (!fits) {
     return done("tls: " + truss::quoted(inquiry.address) + " does not match any of DNSNames [" +
-                listed(inquiry.hosts, " ", true) + "]");
+                join_words(inquiry.hosts, " ", truss::quoted) + "]");
   }
   if (good_until_.size() < kMaxCacheEntries) {
     good_until_[{inquiry.address, inquiry.hosts}] = clock_.now() + kCacheTtl;

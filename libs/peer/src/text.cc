@@ -2,10 +2,10 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 
 #include "truss/common/bytes.h"
 #include "truss/common/join.h"
+#include "truss/common/parse_number.h"
 #include "truss/common/spelling.h"
 #include "truss/common/url.h"
 
@@ -14,14 +14,6 @@ namespace {
 
 constexpr std::size_t kMaxPeerUrls = 64;
 constexpr std::size_t kMaxPeerUrlsBytes = 8u << 10;
-
-std::optional<std::uint64_t> parse_number(std::string_view text, int base) {
-  std::uint64_t value = 0;
-  const char* const end = text.data() + text.size();
-  const auto [at, error] = std::from_chars(text.data(), end, value, base);
-  if (text.empty() || error != std::errc{} || at != end) return std::nullopt;
-  return value;
-}
 
 bool is_peer_url(std::string_view text) {
   const UrlParts url = split_url(text);
@@ -35,7 +27,7 @@ bool is_peer_url(std::string_view text) {
 /// No leading zeros, as the semver parser wants it.
 std::optional<std::uint64_t> parse_part(std::string_view text) {
   if (text.size() > 1 && text.front() == '0') return std::nullopt;
-  return parse_number(text, 10);
+  return parse_number<std::uint64_t>(text);
 }
 
 bool is_suffix(std::string_view text) {
@@ -56,9 +48,13 @@ bool cut_suffix(std::string_view& text, char mark) {
 
 }  // namespace
 
-std::optional<std::uint64_t> parse_id(std::string_view hex) { return parse_number(hex, 16); }
+std::optional<std::uint64_t> parse_id(std::string_view hex) {
+  return parse_number<std::uint64_t>(hex, 16);
+}
 
-std::optional<std::uint64_t> parse_decimal(std::string_view text) { return parse_number(text, 10); }
+std::optional<std::uint64_t> parse_decimal(std::string_view text) {
+  return parse_number<std::uint64_t>(text);
+}
 
 Result<std::vector<std::string>> parse_peer_urls(std::string_view text) {
   if (text.size() > kMaxPeerUrlsBytes)

@@ -7,11 +7,14 @@ truss_test(common
     file_system_test.cc
     go_duration_test.cc
     go_sort_test.cc
+    join_test.cc
     log_outputs_test.cc
     log_test.cc
     memory_meter_test.cc
     message_test.cc
+    parse_number_test.cc
     pem_test.cc
+    prefix_end_test.cc
     resource_limits_test.cc
     text_test.cc
     url_test.cc

@@ -1,10 +1,11 @@
 #include "truss/discovery/register.h"
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
 #include "registry.h"
+#include "truss/common/join.h"
+#include "truss/common/parse_number.h"
 #include "v2_registry.h"
 #include "v3_registry.h"
 
@@ -67,8 +68,8 @@ class Registration {
                   "discovery: size key not found: set _config/size for this token to the number of "
                   "initial members (see docs/guides/discovery.md)");
     }
-    const auto end = std::from_chars(text->data(), text->data() + text->size(), size_);
-    if (end.ptr == text->data() + text->size() && size_ > 0) return {};
+    size_ = parse_number<std::size_t>(*text).value_or(0);
+    if (size_ > 0) return {};
     return fail(Code::kInvalidArgument,
                 "discovery: size key is bad: " + truss::quoted(*text) +
                     "; set _config/size for this token to a positive integer");
@@ -105,8 +106,7 @@ class Registration {
       if (!pause_(kPollInterval)) return stopped();
       TRUSS_ASSIGN(entries, read_members());
     }
-    std::string out;
-    for (const auto& entry : entries) out += (out.empty() ? "" : ",") + entry.urls;
+    std::string out = join_words(entries, ",", [](const auto& entry) { return entry.urls; });
     logger_.info("discovery joined cluster successfully", {{"cluster", std::string_view(out)}});
     return out;
   }

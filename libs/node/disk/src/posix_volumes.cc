@@ -12,12 +12,12 @@
 #include <array>
 #include <bit>
 #include <cerrno>
-#include <charconv>
 #include <cstdlib>
 #include <cstring>
 #include <utility>
 #include <vector>
 
+#include "truss/common/parse_number.h"
 #include "truss/common/zeros.h"
 #include "truss/disk/volumes.h"
 
@@ -127,9 +127,7 @@ std::size_t read_queue_limit(FileSystem& files, const std::string& path) {
   const auto file = files.open(path, {});
   std::array<char, 32> text{};
   const std::size_t length = file ? (*file)->pread(text, 0).value_or(0) : 0;
-  std::size_t value = 0;
-  std::from_chars(text.data(), text.data() + length, value);
-  return value;
+  return leading_number<std::size_t>({text.data(), length}).value_or(0);
 }
 
 }  // namespace

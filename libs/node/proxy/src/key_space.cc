@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "truss/common/prefix_end.h"
 #include "truss/proto/rpc.pb.h"
 
 namespace truss::proxy {
@@ -9,22 +10,11 @@ namespace {
 
 namespace pb = etcdserverpb;
 
-// As a range end, "\0" means all keys from the start of the range on.
-const std::string kToTheEnd(1, '\0');
-
-// Returns the first key after all keys that start with `prefix`.
-std::string end_of(std::string prefix) {
-  while (!prefix.empty() && prefix.back() == '\xff') prefix.pop_back();
-  if (prefix.empty()) return kToTheEnd;
-  prefix.back() = static_cast<char>(static_cast<unsigned char>(prefix.back()) + 1);
-  return prefix;
-}
-
 }  // namespace
 
 /// A KeySpace is the keys under `prefix`. enter() adds the prefix to the keys of a request, and
 /// leave() removes it from the keys of a response. whole() means that the prefix is empty.
-KeySpace::KeySpace(std::string prefix) : prefix_(std::move(prefix)), end_(end_of(prefix_)) {}
+KeySpace::KeySpace(std::string prefix) : prefix_(std::move(prefix)), end_(prefix_end(prefix_)) {}
 
 std::string KeySpace::inside(const std::string& key) const {
   return key.empty() ? key : prefix_ + key;
@@ -33,7 +23,7 @@ std::string KeySpace::inside(const std::string& key) const {
 void KeySpace::enter(std::string& key, std::string& range_end) const {
   if (whole() || key.empty()) return;
   key.insert(0, prefix_);
-  if (range_end == kToTheEnd) {
+  if (range_end == kOpenRangeEnd) {
     range_end = end_;
   } else if (!range_end.empty()) {
     range_end.insert(0, prefix_);

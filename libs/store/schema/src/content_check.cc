@@ -218,7 +218,7 @@ class ContentCheck {
     TRUSS_ASSIGN(const Meta meta, read_meta(tx_));
     const std::int64_t scheduled = meta.scheduled_compact.value_or(-1);
     const std::int64_t finished = meta.finished_compact.value_or(-1);
-    out_.compact_revision = std::max(scheduled, finished);
+    out_.compact_revision = meta.compacted().value_or(-1);
     if (finished <= scheduled) return {};
     report_({FaultKind::kContradiction, "meta",
              "the finished compaction, at revision " + std::to_string(finished) +

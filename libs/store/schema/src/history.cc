@@ -68,9 +68,7 @@ class HistoryCheck {
 
 Result<MissingHistory> missing_history(bolt::Tx& tx) {
   TRUSS_ASSIGN(const Meta meta, read_meta(tx));
-  const std::int64_t compacted =
-      std::max(meta.scheduled_compact.value_or(0), meta.finished_compact.value_or(0));
-  HistoryCheck check(compacted);
+  HistoryCheck check(meta.compacted().value_or(0));
   TRUSS_TRY(scan_bucket(tx, BucketId::kKey,
                         [&](ByteView key, ByteView value) { return check.add(key, value); }));
   return check.finish();
@@ -86,8 +84,7 @@ Result<> mark_missing_compacted(bolt::Tx& tx, const MissingHistory& missing) {
 
 Result<std::int64_t> current_revision(bolt::Tx& tx) {
   TRUSS_ASSIGN(const Meta meta, read_meta(tx));
-  const std::int64_t compacted = std::max(
-      {std::int64_t{1}, meta.scheduled_compact.value_or(0), meta.finished_compact.value_or(0)});
+  const std::int64_t compacted = std::max<std::int64_t>(1, meta.compacted().value_or(0));
   TRUSS_ASSIGN(const auto keys, tx.bucket(bucket_name(BucketId::kKey)));
   if (!keys) return compacted;
   TRUSS_ASSIGN(const auto last, keys->cursor().last());

@@ -1,11 +1,10 @@
 #include "truss/schema/membership.h"
 
-#include <charconv>
-
 #include "bucket_scan.h"
 #include "truss/cluster/member_json.h"
 #include "truss/common/format.h"
 #include "truss/common/json_writer.h"
+#include "truss/common/parse_number.h"
 #include "truss/common/text.h"
 #include "truss/json/json.h"
 #include "truss/schema/buckets.h"
@@ -15,12 +14,11 @@ namespace truss::schema {
 std::string member_key(std::uint64_t id) { return hex_text(id); }
 
 Result<std::uint64_t> parse_member_key(ByteView key) {
-  std::uint64_t id = 0;
-  const auto parsed = std::from_chars(key.data(), key.data() + key.size(), id, 16);
+  const auto id = parse_number<std::uint64_t>(key, 16);
   const bool lower = key.find_first_not_of("0123456789abcdef") == ByteView::npos;
-  if (!lower || parsed.ec != std::errc() || parsed.ptr != key.data() + key.size())
+  if (!lower || !id)
     return fail(Code::kCorruption, "malformed member id " + truss::quoted(key.substr(0, 40)));
-  return id;
+  return *id;
 }
 
 std::string encode_downgrade(const Downgrade& downgrade) {

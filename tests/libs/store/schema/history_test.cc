@@ -5,6 +5,7 @@
 #include "truss/bolt/bolt.h"
 #include "truss/schema/buckets.h"
 #include "truss/schema/key_value.h"
+#include "truss/schema/meta.h"
 #include "truss/schema/readable.h"
 #include "truss/schema/revision.h"
 #include "truss/test_support/temp_dir.h"
@@ -63,4 +64,15 @@ TEST_CASE("revision keys in a message are shown as revisions, and other keys are
   const std::string dead(RevisionKey({2620, 34}, true).view());
   CHECK(with_revisions(truss::quoted(dead)) == "2620_34t");
   CHECK(with_revisions("an open \"quote") == "an open \"quote");
+}
+
+TEST_CASE("the compaction revision includes a compaction that has not finished") {
+  Meta meta;
+  CHECK_FALSE(meta.compacted());
+  meta.scheduled_compact = 7;
+  CHECK(meta.compacted() == 7);
+  meta.finished_compact = 5;
+  CHECK(meta.compacted() == 7);
+  meta.scheduled_compact.reset();
+  CHECK(meta.compacted() == 5);
 }

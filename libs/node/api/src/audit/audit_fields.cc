@@ -8,6 +8,7 @@
 
 #include "codec/wire_peek.h"
 #include "truss/api/forwarded_for.h"
+#include "truss/common/prefix_end.h"
 
 namespace truss::api {
 namespace {
@@ -23,7 +24,7 @@ class UnlistedDeletions {
   void add(ByteView key, ByteView range_end) {
     first_ = std::min(first_.value_or(key), key);
     last_ = std::max({last_, key, range_end});
-    is_unbounded_ |= range_end == kNoEnd;
+    is_unbounded_ |= range_end == kOpenRangeEnd;
   }
 
   void write(AuditLine& line) const {
@@ -35,15 +36,10 @@ class UnlistedDeletions {
   }
 
  private:
-  static constexpr ByteView kNoEnd{"\0", 1};
-
   /// Returns a range end of bounded size that is above `last_`.
   std::string end() const {
-    std::string out(last_.substr(0, kMaxAuditedKeyBytes));
-    while (out.ends_with('\xff')) out.pop_back();
-    if (is_unbounded_ || out.empty()) return std::string(kNoEnd);
-    out.back() = static_cast<char>(out.back() + 1);
-    return out;
+    if (is_unbounded_) return std::string(kOpenRangeEnd);
+    return prefix_end(last_.substr(0, kMaxAuditedKeyBytes));
   }
 
   std::optional<ByteView> first_;

@@ -1,10 +1,9 @@
 #include "calls/permit.h"
 
-#include <charconv>
-
 #include "calls/rejection_log.h"
 #include "truss/auth/errors.h"
 #include "truss/auth/store.h"
+#include "truss/common/parse_number.h"
 
 namespace truss::api {
 namespace {
@@ -12,11 +11,7 @@ namespace {
 /// Returns the raft index at the end of a simple token, or 0 if the token has another format.
 std::uint64_t index_of(std::string_view token) {
   const std::size_t dot = token.find('.');
-  std::uint64_t index = 0;
-  if (dot == token.npos) return 0;
-  const char* end = token.data() + token.size();
-  const auto [stop, error] = std::from_chars(token.data() + dot + 1, end, index);
-  return error == std::errc() && stop == end ? index : 0;
+  return dot == token.npos ? 0 : parse_number<std::uint64_t>(token.substr(dot + 1)).value_or(0);
 }
 
 Result<auth::AuthInfo> look_up_caller(const Context& context, const CallInfo& info) {

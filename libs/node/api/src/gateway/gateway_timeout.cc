@@ -1,8 +1,9 @@
 #include "gateway/gateway_timeout.h"
 
-#include <charconv>
 #include <limits>
 #include <string>
+
+#include "truss/common/parse_number.h"
 
 namespace truss::api {
 namespace {
@@ -32,12 +33,11 @@ std::int64_t unit_of(char letter) {
 Result<Duration> gateway_timeout(std::string_view header) {
   if (header.empty()) return Duration::max();
   const std::int64_t unit = unit_of(header.back());
-  const std::string_view digits = header.substr(0, header.size() - 1);
-  std::int64_t count = 0;
-  const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), count);
-  if (unit == 0 || error != std::errc() || end != digits.data() + digits.size()) {
+  const auto parsed = parse_number<std::int64_t>(header.substr(0, header.size() - 1));
+  if (unit == 0 || !parsed) {
     return fail(Code::kInvalidArgument, "invalid grpc-timeout: " + std::string(header));
   }
+  const std::int64_t count = *parsed;
   // Zero, or a value that overflows, means no limit. A negative timeout has already expired.
   if (count == 0 || count > std::numeric_limits<std::int64_t>::max() / unit) return Duration::max();
   return std::chrono::nanoseconds(count < 0 ? -1 : count * unit);

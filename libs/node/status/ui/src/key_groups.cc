@@ -8,6 +8,8 @@
 #include <span>
 #include <string>
 
+#include "truss/common/prefix_end.h"
+
 namespace truss::ui {
 namespace {
 
@@ -16,21 +18,12 @@ constexpr std::size_t kShown = 8;         // groups in the result, including the
 constexpr std::int64_t kSampledKeys = 8;  // keys sampled to estimate a group's size
 constexpr int kMaxDepth = 6;
 constexpr double kNearlyAll = 0.9;  // the share of keys or bytes at which a group is split
-const std::string kToTheEnd(1, '\0');
 constexpr std::string_view kSeparators = "/:.";
-
-/// Returns the first key after all keys with `prefix`, or "\0" (no upper bound) if there is none.
-std::string end_of(std::string prefix) {
-  while (!prefix.empty() && prefix.back() == '\xFF') prefix.pop_back();
-  if (prefix.empty()) return kToTheEnd;
-  ++prefix.back();
-  return prefix;
-}
 
 Result<mvcc::RangeResult> range(mvcc::Store& store, const std::string& from, const std::string& end,
                                 std::int64_t limit, bool count_only, bool keys_only) {
   mvcc::RangeRequest request;
-  request.key = from.empty() ? ByteView(kToTheEnd) : ByteView(from);
+  request.key = from.empty() ? ByteView("\0", 1) : ByteView(from);
   request.range_end = end;
   request.limit = limit;
   request.count_only = count_only;
@@ -52,24 +45,25 @@ bool ends_with_separator(const KeyGroup& group) {
 
 std::vector<KeyGroup> groups_below(mvcc::Store& store, const std::string& parent) {
   std::vector<KeyGroup> out;
-  const std::string end = end_of(parent);
+  const std::string end = prefix_end(parent);
   std::string from = parent;
   while (out.size() < kMaxGroups) {
     const auto first = range(store, from, end, 1, false, true);
     if (!first || first->kvs.empty()) break;
     KeyGroup group{group_of(first->kvs.front()->key, parent.size())};
-    from = end_of(group.prefix);
+    from = prefix_end(group.prefix);
     const auto counted = range(store, group.prefix, from, 0, true, false);
     if (!counted) break;
     group.keys = static_cast<std::uint64_t>(counted->count);
     out.push_back(std::move(group));
-    if (from == kToTheEnd) break;
+    if (from == kOpenRangeEnd) break;
   }
   return out;
 }
 
 void estimate_size(mvcc::Store& store, KeyGroup& group) {
-  const auto some = range(store, group.prefix, end_of(group.prefix), kSampledKeys, false, false);
+  const auto some =
+      range(store, group.prefix, prefix_end(group.prefix), kSampledKeys, false, false);
   if (!some || some->kvs.empty()) return;
   std::uint64_t bytes = 0;
   for (const auto& kv : some->kvs) bytes += kv->key.size() + kv->value.size();

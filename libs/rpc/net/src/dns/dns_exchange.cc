@@ -6,9 +6,9 @@
 
 #include <array>
 #include <asio/posix/basic_stream_descriptor.hpp>
-#include <charconv>
 
 #include "dns/address_records.h"
+#include "truss/common/parse_number.h"
 
 /// One query to one name server. c-ares implements the protocol and owns the sockets. It reports
 /// through watch() which events it needs, await() has Asio wait for them and calls c-ares back, and
@@ -86,11 +86,9 @@ int parse_dns_records(RecordType type, const unsigned char* response, int size,
 
 /// A zone is the name or the index of a network interface.
 std::string interface_of_zone(const std::string& zone) {
-  unsigned index = 0;
-  const char* const end = zone.data() + zone.size();
+  const auto index = parse_number<unsigned>(zone);
   std::array<char, IF_NAMESIZE> name{};
-  const bool numeric = std::from_chars(zone.data(), end, index).ptr == end;
-  return numeric && ::if_indextoname(index, name.data()) != nullptr ? name.data() : zone;
+  return index && ::if_indextoname(*index, name.data()) != nullptr ? name.data() : zone;
 }
 
 /// c-ares does not understand the zone in `[fe80::1%eth0]:53`. It matters only for a link-local

@@ -4,9 +4,9 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <charconv>
 
 #include "truss/common/base64.h"
+#include "truss/common/parse_number.h"
 #include "truss/net/grpc_text.h"
 #include "truss/net/http_text.h"
 
@@ -14,12 +14,6 @@ namespace truss::net {
 namespace {
 
 ClientCall& client_call_of(Http2Stream& stream) { return static_cast<ClientCall&>(stream); }
-
-int number_of(std::string_view text, int otherwise) {
-  int value = otherwise;
-  const auto end = std::from_chars(text.data(), text.data() + text.size(), value);
-  return end.ptr == text.data() + text.size() ? value : otherwise;
-}
 
 /// gRPC's table for answers without grpc-status.
 Code code_of_http(int status) {
@@ -148,7 +142,7 @@ void GrpcClientSession::pause_receiving(ClientCall& call, bool paused) {
 Result<void> GrpcClientSession::receive(ByteView bytes) {
   note_alive();
   if (handshake_deadline_ && bytes.starts_with("HTTP/1.") && bytes.size() >= 12) {
-    http1_status_ = number_of(bytes.substr(9, 3), 0);
+    http1_status_ = parse_number<int>(bytes.substr(9, 3)).value_or(0);
     not_http2_ = true;
     return fail(Code::kUnavailable, "the server responded with HTTP/1");
   }
@@ -162,12 +156,12 @@ void GrpcClientSession::on_header(Http2Stream& stream, std::string_view name,
   ClientCall& call = client_call_of(stream);
   if (call.cancelled) return;
   if (name == "grpc-status") {
-    const int code = number_of(value, static_cast<int>(Code::kUnknown));
+    const int code = parse_number<int>(value).value_or(static_cast<int>(Code::kUnknown));
     call.status = Error{static_cast<Code>(code), {}};
   } else if (name == "grpc-message") {
     call.status_message = decode_grpc_message(value);
   } else if (name == ":status") {
-    call.http_status = number_of(value, 0);
+    call.http_status = parse_number<int>(value).value_or(0);
   } else if (name != "content-type") {
     call.trailers.emplace_back(name, value);
   } else if (std::string_view subtype; !parse_grpc_content_type(value, subtype)) {

@@ -1,12 +1,12 @@
 #include "http/message_parser.h"
 
 #include <boost/beast/http/basic_parser.hpp>
-#include <charconv>
 #include <limits>
 #include <optional>
 #include <utility>
 
 #include "truss/common/check.h"
+#include "truss/common/parse_number.h"
 #include "truss/common/spelling.h"
 
 namespace truss::net {
@@ -66,9 +66,7 @@ class BeastMessage final : public boost::beast::http::basic_parser<kIsRequest> {
   /// As in Go, a length is one number below 2^63, and a repeated field has the same text.
   bool take_length(std::string_view text) {
     if (length_text_.empty()) length_text_ = text;
-    std::int64_t length = 0;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), length);
-    return error == std::errc() && end == text.data() + text.size() && text == length_text_;
+    return parse_number<std::int64_t>(text) && text == length_text_;
   }
 
   void on_header_impl(ErrorCode&) {

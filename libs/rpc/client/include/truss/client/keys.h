@@ -4,6 +4,8 @@
 #include <string_view>
 #include <utility>
 
+#include "truss/common/prefix_end.h"
+
 namespace truss::client {
 
 /// Selects one key or a range of keys. A string converts to the selection of exactly that key.
@@ -21,11 +23,7 @@ struct Keys {
   }
 
   /// Selects the keys that start with `start`. An empty prefix selects all keys.
-  static Keys prefix(std::string_view start) {
-    std::string end(start.substr(0, start.find_last_not_of('\xff') + 1));
-    if (!end.empty()) ++end.back();
-    return range(start, end);
-  }
+  static Keys prefix(std::string_view start) { return range(start, prefix_end(start)); }
 
   /// The fields mean the same as in etcd's API and in Client::range().
   std::string key;

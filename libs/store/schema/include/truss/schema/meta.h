@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -24,6 +25,13 @@ struct Meta {
   std::optional<std::string> storage_version;  ///< "3.6.0"
   std::optional<std::int64_t> scheduled_compact;
   std::optional<std::int64_t> finished_compact;
+
+  /// Returns the revision below which a member that starts on this database rejects reads, or
+  /// nullopt if the database was never compacted. An unfinished compaction counts, because the
+  /// member resumes it.
+  std::optional<std::int64_t> compacted() const {
+    return std::max(scheduled_compact, finished_compact);
+  }
 };
 Result<Meta> read_meta(bolt::Tx& tx);
 
