@@ -14,7 +14,6 @@ truss_library(api
     src/calls/guard.cc
     src/services/health_service.cc
     src/endpoints/go_runtime_metrics.cc
-    src/endpoints/browser_rules.cc
     src/endpoints/http_endpoints.cc
     src/gateway/json_message.cc
     src/codec/json_scanner.cc
@@ -33,7 +32,6 @@ truss_library(api
     src/calls/permit.cc
     src/calls/rejection_log.cc
     src/endpoints/probes.cc
-    src/endpoints/serving_metrics.cc
     src/endpoints/truss_metrics.cc
     src/endpoints/process_metrics.cc
     src/endpoints/process_stats.cc

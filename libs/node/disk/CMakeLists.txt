@@ -5,5 +5,4 @@ truss_library(disk
     src/pinned_directories.cc
     src/posix_volumes.cc
     src/reserving_files.cc
-    src/small_file_reserve.cc
   PUBLIC common server)

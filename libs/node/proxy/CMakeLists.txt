@@ -2,14 +2,12 @@ truss_library(proxy
   SOURCES
     src/cluster_proxy.cc
     src/endpoint.cc
-    src/endpoint_sync.cc
     src/gateway.cc
     src/grpc_proxy.cc
     src/http_routes.cc
     src/keep_alives.cc
     src/key_space.cc
     src/kv_proxy.cc
-    src/leader_watch.cc
     src/leased_write.cc
     src/member_probes.cc
     src/forwarded_call.cc

@@ -59,7 +59,6 @@ truss_library(net
     src/http/url.cc
     src/http/websocket.cc
     src/http/message_parser.cc
-    src/dns/address_order.cc
     src/dns/address_records.cc
     src/dns/dns_exchange.cc
     src/dns/dns_question.cc

@@ -7,7 +7,6 @@ truss_library(auth
     src/key_ranges.cc
     src/make_tokens.cc
     src/password.cc
-    src/password_cache.cc
     src/password_workers.cc
     src/permission_tree.cc
     src/requests.cc

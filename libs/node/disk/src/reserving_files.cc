@@ -7,15 +7,29 @@
 #include "truss/disk/reserving_files.h"
 
 #include <algorithm>
+#include <atomic>
+#include <chrono>
+#include <cstdint>
+#include <future>
+#include <memory>
+#include <mutex>
 #include <optional>
+#include <string>
+#include <tuple>
 #include <utility>
+#include <vector>
 
-#include "background_allocator.h"
 #include "growth_reserve.h"
-#include "small_file_reserve.h"
+#include "truss/common/executor.h"
+#include "truss/disk/volumes.h"
+#include "truss/server/disk_reserve.h"
 
 namespace truss::disk {
 namespace {
+
+constexpr std::size_t kReserveFiles = 4;
+/// The reserve must not be the reason why the member runs out of inodes.
+constexpr std::uint64_t kInodesLeftFree = 8;
 
 /// Adds one to a counter for its lifetime.
 class ScopedCount {
@@ -30,6 +44,95 @@ class ScopedCount {
 };
 
 }  // namespace
+
+/// A few files without names, which hold blocks and inodes for a member's small files, such as
+/// `.snap` files and markers. No copy or snapshot shares these blocks, but they are lost when the
+/// process ends. Thread: any.
+class SmallFileReserve {
+ public:
+  explicit SmallFileReserve(Volumes& volumes) : volumes_(volumes) {}
+
+  /// Holds up to `bytes` on the volume of `dir`, but leaves `leave_free_bytes` free.
+  void hold(const std::string& dir, std::uint64_t bytes, std::uint64_t leave_free_bytes) {
+    const std::lock_guard lock(mutex_);
+    file_bytes_ = bytes / kReserveFiles;
+    if (bytes == 0) files_.clear();
+    count_missing();
+    while (missing_bytes_ > 0 && !unsupported_ && add(dir, file_bytes_, leave_free_bytes)) {
+      count_missing();
+    }
+  }
+
+  /// Frees one of the files. Returns false if there is none.
+  bool release() {
+    const std::lock_guard lock(mutex_);
+    if (files_.empty()) return false;
+    files_.pop_back();
+    count_missing();
+    return true;
+  }
+
+  /// How much less it holds than it was last asked to. Does not block.
+  std::uint64_t missing_bytes() const { return missing_bytes_; }
+
+ private:
+  void count_missing() { missing_bytes_ = (kReserveFiles - files_.size()) * file_bytes_; }
+
+  /// Adds one file of `bytes`. Returns false if space or inodes are short, or the allocation fails.
+  bool add(const std::string& dir, std::uint64_t bytes, std::uint64_t leave_free_bytes) {
+    const auto space = volumes_.space(dir);
+    if (!space || space->free_bytes < bytes + leave_free_bytes) return false;
+    if (space->free_inodes <= kInodesLeftFree) return false;
+    auto file = volumes_.create_unnamed(dir);
+    if (!file) return false;
+    const Result<> allocated = (*file)->allocate(0, bytes);
+    if (allocated) files_.push_back(*std::move(file));
+    unsupported_ = !allocated && allocated.error().code == Code::kUnimplemented;
+    return allocated.has_value();
+  }
+
+  Volumes& volumes_;
+  std::atomic<std::uint64_t> missing_bytes_{0};
+  std::mutex mutex_;  ///< guards the members below
+  std::vector<std::unique_ptr<FileBlocks>> files_;
+  std::uint64_t file_bytes_ = 0;
+  bool unsupported_ = false;
+};
+
+/// Runs the allocations for one disk reserve on a dedicated executor, one at a time, so that the
+/// space monitor continues while a call of fallocate hangs. Thread: any that may block.
+class BackgroundAllocator {
+ public:
+  explicit BackgroundAllocator(Runtime& runtime)
+      : executor_(runtime.make_executor("disk-reserve")) {}
+  ~BackgroundAllocator() { executor_->stop(); }
+  BackgroundAllocator(const BackgroundAllocator&) = delete;
+  BackgroundAllocator& operator=(const BackgroundAllocator&) = delete;
+
+  /// Runs `allocate`, and waits a short time for it. Does nothing if the previous allocation is
+  /// still running, or if the reserve `is_complete` and its target has not changed.
+  void run(const server::ReserveTarget& target, bool is_complete, Task allocate) {
+    const std::lock_guard lock(mutex_);
+    if (running_.valid() && running_.wait_for(Duration::zero()) != std::future_status::ready)
+      return;
+    const Target wanted{target.held_bytes, target.small_file_bytes, target.leave_free_bytes,
+                        target.defers_next_segment};
+    if (std::exchange(target_, wanted) == wanted && is_complete) return;
+    std::packaged_task<void()> task(std::move(allocate));
+    running_ = task.get_future();
+    executor_->post(std::move(task));
+    (void)running_.wait_for(kWait);
+  }
+
+ private:
+  using Target = std::tuple<std::uint64_t, std::uint64_t, std::uint64_t, bool>;
+  static constexpr Duration kWait = std::chrono::milliseconds(250);
+
+  const std::unique_ptr<Executor> executor_;
+  std::mutex mutex_;  ///< guards the members below
+  std::optional<Target> target_;
+  std::future<void> running_;
+};
 
 ReservingFiles::ReservingFiles(FileSystem& files, Volumes& volumes, std::function<void()> pause,
                                Runtime* runtime)

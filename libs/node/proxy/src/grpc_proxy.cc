@@ -1,17 +1,21 @@
 #include "truss/proxy/grpc_proxy.h"
 
 #include <future>
+#include <memory>
 #include <utility>
 
 #include "cluster_proxy.h"
-#include "endpoint_sync.h"
 #include "http_routes.h"
 #include "keep_alives.h"
 #include "kv_proxy.h"
-#include "leader_watch.h"
+#include "messages.h"
 #include "registry.h"
 #include "shared_watches.h"
 #include "truss/api/process_metrics.h"
+#include "truss/common/clock.h"
+#include "truss/net/io_thread.h"
+#include "truss/proto/rpc.pb.h"
+#include "truss/proxy/endpoint.h"
 #include "upstream.h"
 #include "watch_proxy.h"
 
@@ -19,6 +23,110 @@ namespace truss::proxy {
 namespace {
 
 constexpr Duration kDeregisterTimeout = std::chrono::seconds(1);
+
+/// Periodically fetches the members' client URLs and makes them the upstream endpoints.
+///
+/// Lives on: the proxy's thread.
+class EndpointSync {
+ public:
+  /// All references must outlive this object. An `interval` of zero disables syncing.
+  EndpointSync(Upstream& upstream, net::IoThread& thread, Clock& clock, Duration interval)
+      : upstream_(upstream), thread_(thread), clock_(clock), interval_(interval) {}
+
+  void start() { wait(); }
+  void stop() { alive_.reset(); }
+
+ private:
+  /// Schedules the next ask().
+  void wait() {
+    if (interval_ <= Duration::zero()) return;
+    thread_.post_at(clock_.now() + interval_, [this, alive = std::weak_ptr(alive_)] {
+      if (!alive.expired()) ask();
+    });
+  }
+
+  /// Fetches the member list. If that fails, the endpoints stay unchanged.
+  void ask() {
+    // The arguments are the path, the request, the metadata, the deadline and `repeatable`.
+    upstream_.call({"/etcdserverpb.Cluster/MemberList",
+                    SharedBytes(),
+                    {},
+                    clock_.now() + std::chrono::seconds(5),
+                    true},
+                   [this, alive = std::weak_ptr(alive_)](const Result<SharedBytes>& answer) {
+                     if (alive.expired()) return;
+                     etcdserverpb::MemberListResponse list;
+                     if (answer) parse(list, answer->view());
+                     std::vector<Endpoint> endpoints;
+                     for (const auto& member : list.members()) {
+                       if (member.islearner()) continue;
+                       for (const std::string& url : member.clienturls()) {
+                         endpoints.push_back(parse_endpoint(url, false));
+                       }
+                     }
+                     upstream_.set_endpoints(std::move(endpoints));
+                     wait();
+                   });
+  }
+
+  Upstream& upstream_;
+  net::IoThread& thread_;
+  Clock& clock_;
+  const Duration interval_;
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);
+};
+
+constexpr Duration kRestartDelay = std::chrono::seconds(1);
+/// Retry delay after the watch is rejected. With authentication enabled, a watch without a token is
+/// always rejected, but opening a stream periodically still detects a lost leader.
+constexpr Duration kAfterRejection = std::chrono::seconds(5);
+
+/// Detects that the upstream member has lost its leader. It watches an unused key on a stream that
+/// requires a leader, which the member then ends. A partitioned member still responds, but its
+/// watches receive no more events, so the proxy must move them to another member.
+///
+/// Lives on: the proxy's thread.
+class LeaderWatch {
+ public:
+  /// All references must outlive this object.
+  LeaderWatch(SharedWatches& shared_watches, net::IoThread& thread, Clock& clock)
+      : shared_watches_(shared_watches), thread_(thread), clock_(clock) {}
+
+  void start() { shared_watches_.add(std::make_shared<Watch>(*this)); }
+
+  void stop() { alive_.reset(); }
+
+ private:
+  class Watch final : public Watcher {
+   public:
+    explicit Watch(LeaderWatch& owner) : owner_(owner) {
+      terms.key = "__lostleader";  // the key that etcd's proxy uses
+      terms.needs_leader = true;
+    }
+    const net::Metadata& metadata() const override { return metadata_; }
+    bool deliver(const WatchUpdate& update) override {
+      if (update.canceled) owner_.restart_after(kAfterRejection);
+      return true;
+    }
+    /// Upstream has already seen the error and switches to another member.
+    void lost(const Error&) override { owner_.restart_after(kRestartDelay); }
+
+   private:
+    LeaderWatch& owner_;
+    const net::Metadata metadata_{{"hasleader", "true"}};
+  };
+
+  void restart_after(Duration pause) {
+    thread_.post_at(clock_.now() + pause, [this, alive = std::weak_ptr(alive_)] {
+      if (!alive.expired()) start();
+    });
+  }
+
+  SharedWatches& shared_watches_;
+  net::IoThread& thread_;
+  Clock& clock_;
+  std::shared_ptr<bool> alive_ = std::make_shared<bool>(true);  ///< lets timers detect a stop
+};
 
 }  // namespace
 

@@ -1,16 +1,23 @@
 #include "truss/auth/password_workers.h"
 
 #include <openssl/crypto.h>
+#include <openssl/evp.h>
+#include <openssl/hmac.h>
+#include <openssl/rand.h>
 
 #include <algorithm>
+#include <array>
 #include <mutex>
 #include <optional>
+#include <string>
+#include <string_view>
 #include <system_error>
 #include <utility>
 #include <vector>
 
-#include "password_cache.h"
 #include "text_map.h"
+#include "truss/common/check.h"
+#include "truss/common/clock.h"
 #include "truss/common/round_robin_queue.h"
 
 /// A request becomes a Job in one fair queue, from which each worker takes one job at a time. A job
@@ -38,6 +45,74 @@ std::string significant_part(const std::string& password) {
 int usable(int cost) {
   return cost < kMinBcryptCost || cost > kMaxBcryptCost ? kDefaultBcryptCost : cost;
 }
+
+constexpr std::size_t kMaxKept = 65536;
+
+/// The length prefix keeps different sequences of parts from giving the same text.
+void append_part(std::string& out, std::string_view part) {
+  out += std::to_string(part.size());
+  out += ':';
+  out += part;
+}
+
+/// Caches successful password checks for a short time, without storing the passwords.
+/// Thread: not thread-safe, unless stated otherwise.
+class PasswordCache {
+ public:
+  explicit PasswordCache(Duration remembered) : remembered_(remembered) {}
+  ~PasswordCache() { OPENSSL_cleanse(key_.data(), key_.size()); }
+
+  PasswordCache(const PasswordCache&) = delete;
+  PasswordCache& operator=(const PasswordCache&) = delete;
+
+  /// Returns the HMAC-SHA-256 of the arguments, under a key private to this object. Thread: any.
+  std::string mac(std::string_view user, std::string_view hash, std::string_view password) const {
+    // Generate the key on first use, because OpenSSL's random generator allocates 250 KiB and many
+    // clusters have no users.
+    std::call_once(key_made_, [this] {
+      TRUSS_CHECK(RAND_bytes(key_.data(), static_cast<int>(key_.size())) == 1);
+    });
+    std::string text;
+    text.reserve(user.size() + hash.size() + password.size() + 64);
+    append_part(text, user);
+    append_part(text, hash);
+    append_part(text, password);
+    std::string out(EVP_MAX_MD_SIZE, '\0');
+    unsigned size = 0;
+    HMAC(EVP_sha256(), key_.data(), static_cast<int>(key_.size()),
+         reinterpret_cast<const unsigned char*>(text.data()), text.size(),
+         reinterpret_cast<unsigned char*>(out.data()), &size);
+    OPENSSL_cleanse(text.data(), text.size());
+    out.resize(size);
+    return out;
+  }
+
+  void add(const std::string& mac, MonoTime now) {
+    if (until_.size() >= kMaxKept) {
+      std::erase_if(until_, [now](const auto& entry) { return entry.second < now; });
+    }
+    if (until_.size() < kMaxKept) until_[mac] = now + remembered_;
+  }
+
+  /// Whether `mac` is cached. A hit renews the entry. Otherwise, a busy machine on which hashing
+  /// all passwords takes longer than the cache lifetime would never catch up.
+  bool holds(const std::string& mac, MonoTime now) {
+    const auto it = until_.find(mac);
+    if (it == until_.end()) return false;
+    if (now < it->second) {
+      it->second = now + remembered_;
+      return true;
+    }
+    until_.erase(it);
+    return false;
+  }
+
+ private:
+  const Duration remembered_;
+  mutable std::once_flag key_made_;
+  mutable std::array<unsigned char, 32> key_{};
+  TextMap<MonoTime> until_;
+};
 
 }  // namespace
 

@@ -1,22 +1,30 @@
 // The plain HTTP routes (/health, /livez, /readyz, /metrics, /version, /debug/vars), and the
 // filters that run before any route: filter() on the client port, filter_metrics() on the metrics
 // port and filter_peers() on the peer port. A filter returns true if it has sent the response
-// itself. The filters mainly reject requests from web pages; see browser_rules.h.
+// itself. The filters mainly reject requests that a web page makes its visitor's browser send. Such
+// requests are recognized by their Origin header, or by a Host header with the page's own domain,
+// which an attacker has pointed at the member's address (DNS rebinding).
 
 #include "endpoints/http_endpoints.h"
 
+#include <arpa/inet.h>
+
 #include <algorithm>
+#include <string>
+#include <string_view>
+#include <vector>
 
 #include "admission/request_cost.h"
 #include "calls/drain_policy.h"
-#include "endpoints/browser_rules.h"
 #include "endpoints/probes.h"
 #include "endpoints/process_stats.h"
 #include "truss/api/http_text.h"
 #include "truss/common/json_writer.h"
 #include "truss/common/spelling.h"
+#include "truss/common/url.h"
 #include "truss/mvcc/store.h"
 #include "truss/net/gzip.h"
+#include "truss/net/http.h"
 #include "truss/net/http_text.h"
 
 namespace truss::api {
@@ -24,6 +32,38 @@ namespace {
 
 using server::AlarmType;
 using server::CompatLevel;
+
+/// Whether a --cors or --host-whitelist list contains `name` or allows everything.
+bool allows(const std::vector<std::string>& list, std::string_view name) {
+  return list.empty() || std::any_of(list.begin(), list.end(), [&](const auto& item) {
+           return item == "*" || equals_ignoring_case(item, name);
+         });
+}
+
+/// Returns the host part of `host`, `host:port`, `[address]:port` or a URL.
+std::string_view host_name(std::string_view authority) {
+  return split_host_port(split_url(authority).rest).host;
+}
+
+/// Whether `host` is an IP address or `localhost`, which DNS rebinding cannot affect.
+bool is_ip_or_localhost(std::string_view host) {
+  const std::string text(host);
+  in6_addr address{};
+  return text.empty() || text == "localhost" || inet_pton(AF_INET, text.c_str(), &address) == 1 ||
+         inet_pton(AF_INET6, text.c_str(), &address) == 1;
+}
+
+/// Whether the request comes from a web page whose origin is neither in `cors` nor the member's own
+/// address.
+bool has_foreign_origin(const net::HttpRequest& request, const std::vector<std::string>& cors) {
+  const std::string_view origin = request.header("origin");
+  if (origin.empty() || allows(cors, origin)) return false;
+  // Browsers omit the default port, but --cors requires a port.
+  if (allows(cors, std::string(origin) + (origin.starts_with("https:") ? ":443" : ":80")))
+    return false;
+  // WebSocket libraries send the server's own address as the origin.
+  return !equals_ignoring_case(split_url(origin).rest, request.header("host"));
+}
 
 std::string_view alarm_name(AlarmType type) {
   switch (type) {
