@@ -60,14 +60,6 @@ double Histogram::quantile(double share) const {
   return static_cast<double>(greatest_);
 }
 
-std::uint64_t Histogram::count_above(Duration bound) const {
-  const std::size_t first =
-      slot(static_cast<std::uint64_t>(std::max<std::int64_t>(bound.count(), 0))) + 1;
-  std::uint64_t out = 0;
-  for (std::size_t i = first; i < slots_.size(); ++i) out += slots_[i];
-  return out;
-}
-
 std::vector<Histogram::Bucket> Histogram::buckets() const {
   std::vector<Bucket> out;
   for (std::size_t i = 0; i < slots_.size(); ++i) {

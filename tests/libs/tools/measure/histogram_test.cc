@@ -6,6 +6,7 @@
 #include <cmath>
 
 #include "truss/common/random.h"
+#include "truss/test_support/count_above.h"
 
 using namespace truss;
 using namespace truss::measure;
@@ -61,7 +62,7 @@ TEST_CASE("merging is adding, and buckets carry a histogram over") {
 TEST_CASE("how many lie above a bound") {
   Histogram histogram;
   for (int i = 1; i <= 100; ++i) histogram.add(std::chrono::milliseconds(i));
-  CHECK(histogram.count_above(std::chrono::milliseconds(50)) >= 49);
-  CHECK(histogram.count_above(std::chrono::milliseconds(50)) <= 50);
-  CHECK(histogram.count_above(std::chrono::seconds(1)) == 0);
+  CHECK(test_support::count_above(histogram, std::chrono::milliseconds(50)) >= 49);
+  CHECK(test_support::count_above(histogram, std::chrono::milliseconds(50)) <= 50);
+  CHECK(test_support::count_above(histogram, std::chrono::seconds(1)) == 0);
 }

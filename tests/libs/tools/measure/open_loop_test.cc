@@ -6,6 +6,7 @@
 #include <memory>
 
 #include "truss/common/testing/sim_runtime.h"
+#include "truss/test_support/count_above.h"
 
 using namespace truss;
 using namespace truss::measure;
@@ -71,7 +72,7 @@ TEST_CASE("a freeze of 1 s in 60 s at 1000 a second delays about 1000 samples") 
   const OpenLoopResult& result = run.go();
   const Histogram latency = result.latency();
   CHECK(latency.count() == 60'000);
-  const std::uint64_t delayed = latency.count_above(2ms);
+  const std::uint64_t delayed = test_support::count_above(latency, 2ms);
   CHECK(delayed > 950);
   CHECK(delayed < 1200);
   CHECK(ms(latency.quantile(0.5)) < 0.2);
@@ -80,7 +81,7 @@ TEST_CASE("a freeze of 1 s in 60 s at 1000 a second delays about 1000 samples") 
   CHECK(ms(static_cast<double>(latency.greatest())) == doctest::Approx(1000).epsilon(0.01));
 
   // The naive figure of the same answers hides it.
-  CHECK(result.closed_loop.count_above(2ms) <= 5);  // the freeze, and its backlog
+  CHECK(test_support::count_above(result.closed_loop, 2ms) <= 5);  // the freeze, and its backlog
   CHECK(ms(result.closed_loop.quantile(0.999)) < 1);
 }
 

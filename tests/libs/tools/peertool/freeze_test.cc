@@ -6,6 +6,7 @@
 #include "delay_proxy.h"
 #include "drive.h"
 #include "truss/peertool/report.h"
+#include "truss/test_support/count_above.h"
 
 using namespace truss;
 using namespace truss::peertool;
@@ -34,13 +35,13 @@ TEST_CASE("a freeze of 1 s in a run of 60 s at 1000 a second, for real") {
   const measure::Histogram& naive = result.front().closed_loop;
   MESSAGE("open loop:\n", draw(latency, 40), "naive closed loop:\n", draw(naive, 40));
   CHECK(latency.count() == 60'000);
-  const std::uint64_t delayed = latency.count_above(20ms);
+  const std::uint64_t delayed = test_support::count_above(latency, 20ms);
   MESSAGE("later than 20 ms: ", delayed, ", p99 ", latency.quantile(0.99) / 1e6, " ms, p99.9 ",
           latency.quantile(0.999) / 1e6, " ms; naive: p99.9 ", naive.quantile(0.999) / 1e6, " ms");
   CHECK(delayed > 900);
   CHECK(delayed < 1200);
   CHECK(latency.quantile(0.99) / 1e6 > 350);
   CHECK(latency.quantile(0.999) / 1e6 > 850);
-  CHECK(naive.count_above(500ms) == 1);
+  CHECK(test_support::count_above(naive, 500ms) == 1);
   CHECK(naive.quantile(0.999) / 1e6 < 100);
 }

@@ -36,8 +36,6 @@ class Histogram {
   double mean() const;
   /// The value that `share` (0 to 1) of all are at or below, in nanoseconds; 0 when empty.
   double quantile(double share) const;
-  /// How many lie above `bound`, to the precision of a bucket.
-  std::uint64_t count_above(Duration bound) const;
 
   /// Those that hold something, ascending.
   std::vector<Bucket> buckets() const;
