@@ -1,11 +1,11 @@
 #include "durations.h"
 
-#include <charconv>
 #include <cstdlib>
 #include <sstream>
 
 #include "truss/common/byte_size.h"
 #include "truss/common/go_duration.h"
+#include "truss/common/parse_number.h"
 #include "truss/common/url.h"
 
 namespace truss::peerbench {
@@ -36,12 +36,8 @@ Result<double> parse_rate(const std::string& text) {
 }
 
 Result<std::uint64_t> parse_count(const std::string& text, Bounds bounds) {
-  std::uint64_t value = 0;
-  const char* const end = text.data() + text.size();
-  const auto [stop, error] = std::from_chars(text.data(), end, value);
-  if (error == std::errc() && stop == end && value >= bounds.least && value <= bounds.most) {
-    return value;
-  }
+  const auto value = parse_number<std::uint64_t>(text);
+  if (value && *value >= bounds.least && *value <= bounds.most) return *value;
   return fail(Code::kInvalidArgument, "invalid number \"" + text + "\" (expected an integer from " +
                                           std::to_string(bounds.least) + " to " +
                                           std::to_string(bounds.most) + ")");

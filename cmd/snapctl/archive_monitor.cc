@@ -3,8 +3,8 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <charconv>
 
+#include "truss/common/parse_number.h"
 #include "truss/net/server.h"
 #include "truss/tool/json_writer.h"
 #include "truss/tool/systemd.h"
@@ -39,9 +39,7 @@ bool send_to_systemd(const std::string& path, const std::string& message) {
 }
 
 std::int64_t number_or_zero(const std::string& text) {
-  std::int64_t number = 0;
-  std::from_chars(text.data(), text.data() + text.size(), number);
-  return number;
+  return leading_number<std::int64_t>(text).value_or(0);
 }
 
 }  // namespace

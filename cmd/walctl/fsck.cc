@@ -2,6 +2,7 @@
 #include <ostream>
 
 #include "session.h"
+#include "truss/common/join.h"
 #include "truss/tool/json_writer.h"
 #include "truss/tool/next.h"
 #include "truss/tool/report.h"
@@ -76,9 +77,7 @@ std::string range_text(const IndexRange& range) {
 }
 
 std::string ranges_text(const std::vector<IndexRange>& ranges) {
-  std::string out;
-  for (const IndexRange& range : ranges) out += (out.empty() ? "" : ", ") + range_text(range);
-  return out;
+  return join_words(ranges, ", ", [](const IndexRange& range) { return range_text(range); });
 }
 
 void write_range(tool::JsonWriter& json, const IndexRange& range) {

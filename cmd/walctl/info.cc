@@ -138,7 +138,7 @@ tool::Record database(const Evidence& e, Format format) {
   if (!e.db) return out.add("error", "error", e.database.error);
   out.add("consistent index", "consistentIndex", e.db->meta.consistent_index);
   out.add("revision", "revision", waltool::current_revision(*e.db));
-  out.add("compacted revision", "compactRevision", e.db->meta.finished_compact.value_or(0));
+  out.add("compacted revision", "compactRevision", e.db->meta.compacted().value_or(0));
   out.add("members", "members", std::uint64_t{e.db->membership.members.size()});
   out.add(
       "cluster version", "clusterVersion",

@@ -4,11 +4,12 @@
 #include <sys/sysmacros.h>
 
 #include <algorithm>
-#include <charconv>
 #include <cstdio>
 #include <filesystem>
 #include <fstream>
 #include <sstream>
+
+#include "truss/common/parse_number.h"
 
 namespace truss::tool {
 namespace {
@@ -48,10 +49,7 @@ std::string program_name(std::uint64_t pid) {
 }
 
 std::optional<std::uint64_t> parse_pid(const std::string& text) {
-  std::uint64_t pid = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), pid);
-  if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
-  return pid;
+  return truss::parse_number<std::uint64_t>(text);
 }
 
 void add(std::vector<LockHolder>& out, std::uint64_t pid, bool exclusive) {

@@ -3,13 +3,13 @@
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
-#include <charconv>
 #include <ostream>
 
 #include "help.h"
 #include "nearest.h"
 #include "truss/common/bytes.h"
 #include "truss/common/join.h"
+#include "truss/common/parse_number.h"
 #include "truss/common/visible_text.h"
 #include "truss/tool/command.h"
 #include "truss/tool/exit_code.h"
@@ -28,12 +28,10 @@ struct HelpWanted {
 
 template <class T>
 Result<> parse_number(const std::string& text, T& to) {
-  const char* const end = text.data() + text.size();
-  T value{};
-  const auto [stop, error] = std::from_chars(text.data(), end, value);
-  if (error != std::errc() || stop != end || text.empty())
+  const auto value = truss::parse_number<T>(text);
+  if (!value)
     return fail(Code::kInvalidArgument, "invalid or out-of-range number " + truss::quoted(text));
-  to = value;
+  to = *value;
   return {};
 }
 

@@ -134,6 +134,14 @@ TEST_CASE("a negative lease ID and a compaction at the last deletion are no faul
   CHECK(tools.run("snapctl verify /backup.db").code == 0);
 }
 
+TEST_CASE("info and verify both count a compaction that has not finished") {
+  Tools tools(changed_member([](bolt::Tx& tx) {
+    put(tx, "meta", "scheduledCompactRev", schema::RevisionKey({250, 0}).view());
+  }));
+  for (const char* line : {"snapctl verify /data -o json", "walctl info /data -o json"})
+    CHECK_MESSAGE(tools.run(line).says("\"compactRevision\":250"), line);
+}
+
 TEST_CASE("fsck and verify agree about a user that cannot be decoded") {
   Tools tools(changed_member([](bolt::Tx& tx) { put(tx, "authUsers", "root", "\x0a\x7f"); }));
   for (const char* line : {"snapctl verify /data", "walctl fsck /data"}) {

@@ -1,5 +1,6 @@
 #include "auth_records.h"
 
+#include "truss/common/prefix_end.h"
 #include "truss/schema/auth.h"
 
 namespace truss::bolttool {
@@ -36,18 +37,9 @@ std::string type_text(schema::PermissionType type) {
   return "type " + std::to_string(static_cast<std::int32_t>(type));
 }
 
-/// The range end that clients send for all keys that begin with `prefix`.
-std::string end_of_prefix(ByteView prefix) {
-  std::string end(prefix);
-  while (end.ends_with('\xff')) end.pop_back();
-  if (end.empty()) return std::string(1, '\0');
-  end.back() = static_cast<char>(end.back() + 1);
-  return end;
-}
-
 std::string range_text(const Permission& p) {
   if (p.range_end.empty()) return truss::quoted(p.key);
-  if (p.range_end == end_of_prefix(p.key)) return "prefix " + truss::quoted(p.key);
+  if (p.range_end == prefix_end(p.key)) return "prefix " + truss::quoted(p.key);
   if (p.range_end == ByteView("\0", 1)) return "from " + truss::quoted(p.key);
   return "[" + truss::quoted(p.key) + ", " + truss::quoted(p.range_end) + ")";
 }

@@ -7,6 +7,7 @@
 #include "auth_records.h"
 #include "truss/common/coding.h"
 #include "truss/common/format.h"
+#include "truss/common/parse_number.h"
 #include "truss/common/text.h"
 #include "truss/schema/buckets.h"
 #include "truss/schema/key_value.h"
@@ -166,19 +167,15 @@ Result<std::string> from_hex(const std::string& text) {
                   " is not valid with --hex-key: expected pairs of hexadecimal digits");
 }
 
-std::optional<std::string> parse_revision(const std::string& text) {
+std::optional<std::string> parse_revision(std::string_view text) {
   schema::Revision revision;
-  const char* end = text.data() + text.size();
-  auto [at, bad] = std::from_chars(text.data(), end, revision.main);
-  if (bad != std::errc{} || revision.main < 0) return std::nullopt;
-  if (at != end && *at == '_') {
-    const auto sub = std::from_chars(at + 1, end, revision.sub);
-    if (sub.ec != std::errc{} || revision.sub < 0) return std::nullopt;
-    at = sub.ptr;
+  revision.main = take_number<std::int64_t>(text).value_or(-1);
+  if (text.starts_with('_')) {
+    text.remove_prefix(1);
+    revision.sub = take_number<std::int64_t>(text).value_or(-1);
   }
-  const bool tombstone = at != end && *at == 't';
-  if (tombstone) ++at;
-  if (at != end) return std::nullopt;
+  const bool tombstone = text == "t";
+  if (revision.main < 0 || revision.sub < 0 || !(tombstone || text.empty())) return std::nullopt;
   return std::string(schema::RevisionKey(revision, tombstone).view());
 }
 
@@ -277,10 +274,8 @@ Result<std::string> parse_key(const std::vector<ByteView>& buckets, const std::s
     if (auto revision = parse_revision(text)) return *std::move(revision);
   }
   if (buckets.size() == 1 && buckets[0] == "lease") {
-    std::uint64_t id = 0;
-    const auto [at, bad] = std::from_chars(text.data(), text.data() + text.size(), id, 16);
-    if (bad == std::errc{} && at == text.data() + text.size()) {
-      return schema::lease_key(static_cast<std::int64_t>(id));
+    if (const auto id = parse_number<std::uint64_t>(text, 16)) {
+      return schema::lease_key(static_cast<std::int64_t>(*id));
     }
   }
   return unescape(text);

@@ -4,6 +4,7 @@
 
 #include "salvager.h"
 #include "truss/bolt/verify.h"
+#include "truss/common/join.h"
 #include "truss/tool/json_writer.h"
 
 namespace truss::bolttool {
@@ -43,9 +44,7 @@ void Salvager::note(std::uint64_t page, std::string what) {
   report_.notes.push_back({page, shown(), std::move(what)});
 }
 std::string Salvager::shown() const {
-  std::string out;
-  for (const ByteView name : names_) out += (out.empty() ? "" : "/") + tool::printable(name);
-  return out;
+  return join_words(names_, "/", [](ByteView name) { return tool::printable(name); });
 }
 
 Result<> Salvager::top_level() {

@@ -67,7 +67,7 @@ waltool::SalvageLosses losses_of(const SalvageReport& report, const schema::Meta
   for (const auto& [first, last] : report.lost_revisions) ranges.push_back({first, last});
   // After the last compaction, the records themselves show whether an orphan page was incomplete.
   for (const auto& [first, last] : report.orphan_revisions)
-    ranges.push_back({first, std::min(last, meta.scheduled_compact.value_or(0))});
+    ranges.push_back({first, std::min(last, meta.compacted().value_or(0))});
   return {
       .any = !report.whole(),
       .beyond_keys = report.notes_left_out > 0 || std::ranges::any_of(report.notes, is_beyond_keys),

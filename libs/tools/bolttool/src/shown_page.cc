@@ -1,9 +1,9 @@
 #include "truss/bolttool/shown_page.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include "truss/bolttool/etcd.h"
+#include "truss/common/parse_number.h"
 
 namespace truss::bolttool {
 
@@ -53,10 +53,7 @@ void write_element_value(tool::JsonWriter& json, const ShownPage& page, const Pa
 }
 
 Result<std::uint64_t> parse_count(const std::string& word, const char* what) {
-  std::uint64_t number = 0;
-  const char* const end = word.data() + word.size();
-  const auto [stop, bad] = std::from_chars(word.data(), end, number);
-  if (bad == std::errc{} && stop == end) return number;
+  if (const auto number = parse_number<std::uint64_t>(word)) return *number;
   return fail(Code::kInvalidArgument, std::string("invalid ") + what + " " + truss::quoted(word) +
                                           ": expected a non-negative integer");
 }

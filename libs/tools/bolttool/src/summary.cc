@@ -1,20 +1,12 @@
 #include "truss/bolttool/summary.h"
 
+#include "truss/common/join.h"
 #include "truss/schema/buckets.h"
 #include "truss/schema/history.h"
 #include "truss/schema/membership.h"
 #include "truss/schema/meta.h"
 
 namespace truss::bolttool {
-namespace {
-
-std::string joined(const std::vector<std::string>& words) {
-  std::string out;
-  for (const std::string& word : words) out += (out.empty() ? "" : ",") + word;
-  return out;
-}
-
-}  // namespace
 
 Result<std::optional<EtcdSummary>> read_summary(const Image& image) {
   bolt::Tx& tx = image.tx();
@@ -54,8 +46,8 @@ void add_summary(tool::Record& record, const EtcdSummary& s) {
              s.cluster_version.empty() ? "not stored" : s.cluster_version);
   if (!s.storage_version.empty())
     record.add("storage version", "storageVersion", s.storage_version);
-  record.add("members", "members", joined(s.members));
-  record.add("removed members", "removedMembers", joined(s.removed_members));
+  record.add("members", "members", join_words(s.members, ","));
+  record.add("removed members", "removedMembers", join_words(s.removed_members, ","));
 }
 
 }  // namespace truss::bolttool

@@ -3,6 +3,7 @@
 #include <span>
 
 #include "truss/bolttool/etcd.h"
+#include "truss/common/join.h"
 #include "truss/schema/revision.h"
 
 namespace truss::bolttool {
@@ -87,9 +88,7 @@ Result<std::optional<bolt::KeyValue>> resolve_pair(const Image& image, const bol
 }
 
 std::string shown_path(const std::vector<ByteView>& buckets) {
-  std::string out;
-  for (const ByteView name : buckets) out += (out.empty() ? "" : "/") + tool::printable(name);
-  return out;
+  return join_words(buckets, "/", [](ByteView name) { return tool::printable(name); });
 }
 
 }  // namespace truss::bolttool

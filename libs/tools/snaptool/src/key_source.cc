@@ -4,6 +4,7 @@
 
 #include "key_window.h"
 #include "revision_of.h"
+#include "truss/common/prefix_end.h"
 #include "truss/proto/rpc.pb.h"
 #include "truss/schema/buckets.h"
 #include "truss/snaptool/records.h"
@@ -217,10 +218,8 @@ bool KeySet::contains(ByteView key) const {
 }
 
 KeyRange prefix_range(const std::string& prefix) {
-  std::string end = prefix;
-  while (!end.empty() && end.back() == '\xff') end.pop_back();
-  if (!end.empty()) end.back() = static_cast<char>(end.back() + 1);
-  return {prefix, end};
+  const std::string end = prefix_end(prefix);
+  return {prefix, end == kOpenRangeEnd ? "" : end};
 }
 
 KeyRange single_key(const std::string& key) { return {key, key + '\0'}; }

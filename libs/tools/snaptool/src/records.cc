@@ -70,7 +70,7 @@ Result<Revisions> read_revisions(bolt::Tx& tx) {
     }
   }
   TRUSS_ASSIGN(const schema::Meta meta, schema::read_meta(tx));
-  out.compact = std::max(meta.finished_compact.value_or(-1), meta.scheduled_compact.value_or(-1));
+  out.compact = meta.compacted().value_or(-1);
   out.current = std::max({out.newest, out.compact, std::int64_t{1}});
   return out;
 }

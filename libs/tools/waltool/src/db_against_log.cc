@@ -34,8 +34,7 @@ struct NewestWrites {
 
 Result<NewestWrites> newest_writes(const bolt::Bucket& keys, const schema::Meta& meta) {
   NewestWrites out;
-  out.revision = std::max(
-      {out.revision, meta.scheduled_compact.value_or(0), meta.finished_compact.value_or(0)});
+  out.revision = std::max(out.revision, meta.compacted().value_or(0));
   TRUSS_ASSIGN(const auto last, keys.cursor().last());
   if (last) {
     TRUSS_ASSIGN(const StoredWrite newest, stored_write(*last));

@@ -31,7 +31,7 @@ struct ComparedDb {
     TRUSS_ASSIGN(keys, tx->bucket(schema::bucket_name(schema::BucketId::kKey)));
     TRUSS_ASSIGN(const schema::Meta meta, schema::read_meta(*tx));
     applied = raft::Index(meta.consistent_index);
-    compacted = std::max(meta.scheduled_compact.value_or(0), meta.finished_compact.value_or(0));
+    compacted = meta.compacted().value_or(0);
     revision = std::max(revision, compacted);
     if (!keys) return {};
     TRUSS_ASSIGN(const auto last, keys->cursor().last());

@@ -38,8 +38,7 @@ Result<schema::Summary> read_once(FileSystem& fs, const std::string& path, std::
 }  // namespace
 
 std::int64_t current_revision(const schema::Summary& db) {
-  return std::max<std::int64_t>({1, db.revision, db.meta.scheduled_compact.value_or(0),
-                                 db.meta.finished_compact.value_or(0)});
+  return std::max<std::int64_t>({1, db.revision, db.meta.compacted().value_or(0)});
 }
 
 bool is_fault_of_file(const Error& error) {

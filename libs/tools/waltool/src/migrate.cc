@@ -1,12 +1,12 @@
 #include "truss/waltool/migrate.h"
 
-#include <charconv>
 #include <utility>
 
 #include "number.h"
 #include "truss/bolt/bolt.h"
 #include "truss/cluster/release.h"
 #include "truss/common/json_writer.h"
+#include "truss/common/parse_number.h"
 #include "truss/schema/buckets.h"
 #include "truss/tool/next.h"
 #include "truss/waltool/entries.h"
@@ -23,13 +23,12 @@ constexpr unsigned kFirstStored = 6;
 Result<unsigned> stored_minor(const schema::Summary& db) {
   const std::string text = db.meta.storage_version.value_or("");  // 3.6.0
   if (text.empty()) return db.meta.term != 0 && db.meta.conf_state ? 5U : 4U;
-  unsigned minor = 0;
-  const auto [end, bad] = std::from_chars(text.data() + std::min<std::size_t>(2, text.size()),
-                                          text.data() + text.size(), minor);
-  if (!text.starts_with("3.") || bad != std::errc())
+  const auto minor =
+      text.starts_with("3.") ? leading_number<unsigned>(text.substr(2)) : std::nullopt;
+  if (!minor)
     return fail(Code::kCorruption,
                 "the database has an invalid storage version: " + truss::quoted(text));
-  return minor;
+  return *minor;
 }
 
 /// The first entry that only 3.6 and later know, behind the newest snapshot.

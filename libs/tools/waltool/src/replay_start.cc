@@ -96,7 +96,7 @@ Result<DbScan> scan_db(FileSystem& fs, const std::string& path, const WalRun& lo
   DbScan out;
   TRUSS_ASSIGN(const schema::Meta meta, schema::read_meta(tx));
   out.consistent_index = meta.consistent_index;
-  out.compacted = std::max(meta.scheduled_compact.value_or(0), meta.finished_compact.value_or(0));
+  out.compacted = meta.compacted().value_or(0);
   TRUSS_ASSIGN(out.auth, schema::read_auth_enabled(tx));
   TRUSS_ASSIGN(const schema::MissingHistory missing, schema::missing_history(tx));
   if (!missing.revisions.empty()) out.first_missing = missing.revisions.front().first;

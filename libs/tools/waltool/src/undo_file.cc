@@ -1,12 +1,12 @@
 #include "undo_file.h"
 
-#include <charconv>
 #include <cstdio>
 #include <map>
 
 #include "truss/common/base64.h"
 #include "truss/common/crc32c.h"
 #include "truss/common/format.h"
+#include "truss/common/parse_number.h"
 
 namespace truss::waltool {
 namespace {
@@ -32,11 +32,8 @@ class Words {
   }
   Result<std::uint64_t> number(int base) {
     const ByteView text = next();
-    std::uint64_t out = 0;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), out, base);
-    if (error != std::errc() || end != text.data() + text.size() || text.empty())
-      return damaged("invalid number " + truss::quoted(text.substr(0, 40)));
-    return out;
+    if (const auto out = parse_number<std::uint64_t>(text, base)) return *out;
+    return damaged("invalid number " + truss::quoted(text.substr(0, 40)));
   }
   Result<std::string> bytes() {
     const ByteView text = next();

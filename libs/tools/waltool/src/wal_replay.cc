@@ -97,7 +97,7 @@ Result<std::optional<std::int64_t>> first_difference(FileSystem& fs, const std::
   TRUSS_ASSIGN(bolt::Tx after, new_db->begin_read());
   TRUSS_ASSIGN(const schema::Meta meta, schema::read_meta(after));
   TRUSS_ASSIGN(const auto keys, after.bucket(bucket_name(BucketId::kKey)));
-  const std::int64_t from = std::max(revision, meta.scheduled_compact.value_or(0)) + 1;
+  const std::int64_t from = std::max(revision, meta.compacted().value_or(0)) + 1;
   std::optional<std::int64_t> out;
   TRUSS_TRY(each_record(before, from, [&](const auto& at, const bolt::KeyValue& pair) -> Result<> {
     if (out || corrupt.contains(at.revision.main)) return {};

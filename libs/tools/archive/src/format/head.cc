@@ -1,10 +1,10 @@
 #include "truss/archive/head.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include "format/crypto.h"
 #include "truss/common/message.h"
+#include "truss/common/parse_number.h"
 
 namespace truss::archive {
 namespace {
@@ -14,13 +14,6 @@ constexpr ByteView kTimelinePrefix = "timeline-";
 std::string padded(std::uint64_t number, std::size_t width) {
   const std::string digits = std::to_string(number);
   return std::string(width - std::min(width, digits.size()), '0') + digits;
-}
-
-/// Returns 0 if `text` does not begin with a number.
-std::uint64_t leading_number(ByteView text) {
-  std::uint32_t number = 0;
-  std::from_chars(text.data(), text.data() + text.size(), number);
-  return number;
 }
 
 /// Format: these field numbers are stored, so their meaning must never change.
@@ -109,13 +102,14 @@ std::string ObjectId::name() const {
 
 std::optional<std::uint64_t> parse_timeline_directory(const std::string& name) {
   if (!name.starts_with(kTimelinePrefix)) return std::nullopt;
-  const std::uint64_t timeline = leading_number(ByteView(name).substr(kTimelinePrefix.size()));
+  const std::uint64_t timeline =
+      leading_number<std::uint32_t>(ByteView(name).substr(kTimelinePrefix.size())).value_or(0);
   if (timeline == 0 || timeline_directory(timeline) != name) return std::nullopt;
   return timeline;
 }
 
 std::optional<ObjectId> parse_object_name(std::uint64_t timeline, const std::string& name) {
-  const ObjectId id{timeline, leading_number(name),
+  const ObjectId id{timeline, leading_number<std::uint32_t>(name).value_or(0),
                     name.ends_with(".base") ? ObjectKind::kBaseBackup : ObjectKind::kSegment};
   if (id.number == 0 || id.name() != timeline_directory(timeline) + "/" + name) return std::nullopt;
   return id;

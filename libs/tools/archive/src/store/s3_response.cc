@@ -4,9 +4,9 @@
 #include <absl/time/time.h>
 
 #include <algorithm>
-#include <charconv>
 #include <pugixml.hpp>
 
+#include "truss/common/parse_number.h"
 #include "truss/tool/json_writer.h"
 
 namespace truss::archive {
@@ -51,13 +51,11 @@ Code code_of_s3_error(const S3Error& error) {
 }
 
 /// Consumes `prefix` and the number after it.
-std::optional<std::uint64_t> take_number(ByteView& text, ByteView prefix) {
+std::optional<std::uint64_t> take_number_after(ByteView& text, ByteView prefix) {
   if (!text.starts_with(prefix)) return std::nullopt;
-  std::uint64_t number = 0;
-  const auto parsed =
-      std::from_chars(text.data() + prefix.size(), text.data() + text.size(), number);
-  if (parsed.ec != std::errc()) return std::nullopt;
-  text.remove_prefix(static_cast<std::size_t>(parsed.ptr - text.data()));
+  ByteView rest = text.substr(prefix.size());
+  const auto number = take_number<std::uint64_t>(rest);
+  if (number) text = rest;
   return number;
 }
 
@@ -125,8 +123,8 @@ Result<ObjectPart> range_in(HttpResponse response, ByteRange range) {
   bool valid = received > 0 || response.body_offset > 0;
   if (!content_range.empty()) {
     ByteView text = content_range;
-    const auto first = take_number(text, "bytes "), last = take_number(text, "-"),
-               total = take_number(text, "/");
+    const auto first = take_number_after(text, "bytes "), last = take_number_after(text, "-"),
+               total = take_number_after(text, "/");
     if (total && *total > 0 && range.offset >= *total) return ObjectPart{};
     valid = valid && first && last && *first <= range.offset && range.offset <= *last &&
             *last - *first + 1 == received;

@@ -8,6 +8,7 @@
 #include <string>
 #include <utility>
 
+#include "truss/common/join.h"
 #include "write/connection.h"
 #include "write/schedule.h"
 #include "write/succession.h"
@@ -169,9 +170,8 @@ class Archiver {
   Result<> fail_round(const std::vector<Error>& errors) {
     ++next_address_;
     fatal_ = std::ranges::all_of(errors, is_permanent);
-    Error all{errors.back().code, ""};
-    for (const Error& error : errors)
-      all.message += (all.message.empty() ? "" : "; ") + error.message;
+    const Error all{errors.back().code,
+                    join_words(errors, "; ", [](const Error& error) { return error.message; })};
     if (fatal_) TRUSS_TRY(raise_alert(all.message));
     return Unexpected(all);
   }

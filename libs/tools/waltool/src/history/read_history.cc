@@ -218,8 +218,7 @@ class HistoryReader {
 
   Result<> read_records(bolt::Tx& tx) {
     TRUSS_ASSIGN(const schema::Meta meta, schema::read_meta(tx));
-    past_.floor = std::max(
-        {past_.floor, meta.scheduled_compact.value_or(0), meta.finished_compact.value_or(0)});
+    past_.floor = std::max(past_.floor, meta.compacted().value_or(0));
     return each_record(tx, 0, [&](const auto& at, const bolt::KeyValue& pair) -> Result<> {
       const std::int64_t revision = at.revision.main;
       if (pair.value.empty() || revision > past_.revision) return {};
