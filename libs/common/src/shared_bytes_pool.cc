@@ -46,7 +46,7 @@ void SharedBytes::leave(Run* run, std::size_t blocks) {
   ::munmap(run, bytes);
 }
 
-SharedBytesPool::SharedBytesPool(Executor* helper) : helper_(helper) {}
+SharedBytesPool::SharedBytesPool(Executor* /*helper*/) {}
 SharedBytesPool::~SharedBytesPool() { end_run(); }
 
 void SharedBytesPool::begin_run() {

@@ -95,8 +95,7 @@ std::optional<ResumePoint> read_resume_point(FileSystem& fs, const std::string& 
 }
 
 Result<WholeLog> read_log_after(FileSystem& fs, const std::string& dir, const ResumePoint& point,
-                                raft::SnapshotMark from, std::uint64_t min_skipped_bytes,
-                                Executor* /*helper*/) {
+                                raft::SnapshotMark from, std::uint64_t min_skipped_bytes) {
   if (point.last_index >= from.index) return cannot_resume();
   TRUSS_ASSIGN(const auto names, segments_from(fs, dir, point, min_skipped_bytes));
   TRUSS_ASSIGN(const auto held, open_segments(fs, dir, names, Access::kRead));

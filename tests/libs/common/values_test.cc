@@ -117,10 +117,8 @@ TEST_CASE("entropy64 and the system clock give fresh values") {
 TEST_CASE("bytes of a pool are as others, whatever their size, and outlive it in any order") {
   SeededRandom random(5);
   std::vector<std::pair<SharedBytes, std::string>> made;
-  ThreadRuntime runtime;
-  const auto helper = runtime.make_executor("helper");
   {
-    SharedBytesPool pool(helper.get());
+    SharedBytesPool pool;
     for (int i = 0; i < 60'000; ++i) {
       const std::size_t size = i % 100 == 0 ? 100'000 : random.below(200);
       std::string bytes(size, static_cast<char>('a' + i % 26));

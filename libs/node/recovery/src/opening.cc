@@ -277,12 +277,10 @@ void forget_restored_versions(OpenPlan& plan) {
 Result<> examine_rest(const DataDir& dir, const Settings& config, FileSystem& files,
                       Executor& helper, OpenPlan& plan) {
   const raft::SnapshotMark likely = likely_snapshot(dir, files, plan.db);
-  Executor* const reader = config.processors > 1 ? &helper : nullptr;
-  TRUSS_ASSIGN(wal::WholeLog whole,
-               plan.wal_skipped_to
-                   ? wal::read_log_after(files, dir.wal, *plan.wal_skipped_to, likely,
-                                         config.wal_min_skipped_bytes, reader)
-                   : wal::read_whole_log(files, dir.wal, likely, reader));
+  TRUSS_ASSIGN(wal::WholeLog whole, plan.wal_skipped_to
+                                        ? wal::read_log_after(files, dir.wal, *plan.wal_skipped_to,
+                                                              likely, config.wal_min_skipped_bytes)
+                                        : wal::read_whole_log(files, dir.wal, likely, nullptr));
   TRUSS_TRY(choose_snapshot(dir, files, whole.snapshots, plan));
   TRUSS_TRY(check_rebuildable(dir, whole.snapshots, plan));
   TRUSS_TRY(check_reach(dir, files, plan));

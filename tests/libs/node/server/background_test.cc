@@ -102,9 +102,7 @@ TEST_CASE("a resume point that does not fit the WAL is rejected") {
   lab.write(45);
   const raft::SnapshotMark mark = wal::valid_snapshots(lab.disk, lab.kWal)->back().mark;
   wal::ResumePoint point = wal::read_resume_point(lab.disk, lab.kWal).value();
-  const auto read = [&] {
-    return wal::read_log_after(lab.disk, lab.kWal, point, mark, 0, nullptr);
-  };
+  const auto read = [&] { return wal::read_log_after(lab.disk, lab.kWal, point, mark, 0); };
   CHECK((read().value().contents->entries == wal::read_log(lab.disk, lab.kWal, mark)->entries));
   SUBCASE("another history") { ++point.crc; }
   SUBCASE("inside a record") { point.offset += 8; }

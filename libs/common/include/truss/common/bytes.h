@@ -83,9 +83,7 @@ class SharedBytesPool {
   static constexpr std::size_t kFirstRunBytes = 32 << 10;
   static constexpr std::size_t kLastRunBytes = 2 << 20;
 
-  /// \param helper  touches memory before it is needed, once much is made: most of the time goes
-  ///                into what the kernel does for a page touched first. Null: nobody does. Must
-  ///                outlive the pool
+  /// `helper` is ignored. It remains for programs that were written for earlier releases.
   explicit SharedBytesPool(Executor* helper = nullptr);
   SharedBytesPool(const SharedBytesPool&) = delete;
   SharedBytesPool& operator=(const SharedBytesPool&) = delete;
@@ -95,14 +93,9 @@ class SharedBytesPool {
   SharedBytes copy(ByteView bytes);
 
  private:
-  class Store;
   void begin_run();
   void end_run();
-  void* new_run();
 
-  Executor* const helper_;
-  std::shared_ptr<Store> store_;
-  int long_runs_ = 0;  ///< of the last size
   SharedBytes::Run* run_ = nullptr;
   std::size_t run_bytes_ = kFirstRunBytes;  ///< of the next one
   std::size_t used_ = 0;                    ///< of the present one

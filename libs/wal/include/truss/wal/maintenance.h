@@ -37,7 +37,7 @@ struct WholeLog {
   std::optional<ReadResult> contents;
 };
 
-/// Does the work of valid_snapshots() and read_log() in one pass. `helper` is as in ReadLimits.
+/// Does the work of valid_snapshots() and read_log() in one pass. `helper` is ignored.
 /// *Errors:* as valid_snapshots().
 [[nodiscard]] Result<WholeLog> read_whole_log(FileSystem& fs, const std::string& dir,
                                               raft::SnapshotMark from, Executor* helper);

@@ -17,8 +17,7 @@ std::optional<ResumePoint> read_resume_point(FileSystem& fs, const std::string& 
 /// *Errors:* any error means that the caller must read the whole WAL. That is so if anything is
 /// unusual, if `from` is not recorded after the point, or if the point skips too few bytes.
 Result<WholeLog> read_log_after(FileSystem& fs, const std::string& dir, const ResumePoint& point,
-                                raft::SnapshotMark from, std::uint64_t min_skipped_bytes,
-                                Executor* helper);
+                                raft::SnapshotMark from, std::uint64_t min_skipped_bytes);
 
 /// Verifies about `max_bytes` of the records between `next` and `end`, and advances `next`, which
 /// starts as a default value. Segments may be purged between the calls.
