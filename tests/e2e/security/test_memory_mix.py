@@ -22,7 +22,7 @@ from e2e.security.exposure import MIB, NOT_SANITIZED
 from e2e.security.http2 import DATA, END_HEADERS, END_STREAM, HEADERS, PUT, RANGE, WATCH, Http2, data, fields, frame, message
 from e2e.security.plain_http import head, offer
 from e2e.security.protobuf import number, parse, part
-from harness import TIMEOUT, TRUSS, b64
+from harness import TIMEOUT, TRUSS, b64, wait_for
 
 pytestmark = NOT_SANITIZED
 RANGE_STREAM = "/etcdserverpb.KV/RangeStream"
@@ -135,27 +135,27 @@ class Mix:
         stream, watches = client.start(WATCH, watch(prefix(b"proxy")), end=False), collections.deque()
         client.must(stream)
         for count in self.repeat(0.1):
-            for index in range(20 if count else 1000):
-                if count:
-                    client.send(data(stream, message(part(2, number(1, watches.popleft())))))
-                    client.must(stream)
-                client.send(data(stream, message(watch(part(1, b"service/%d/%d" % (count, index))))))
-                created = client.must(stream)
-                assert not created[4], created[6]
-                watches.append(created[2][0])
+            canceled = [part(2, number(1, watches.popleft())) for _ in range(20 if count else 0)]
+            created = [watch(part(1, b"service/%d/%d" % (count, index))) for index in range(20 if count else 1000)]
+            client.send(data(stream, b"".join(map(message, canceled + created))))
+            for response in [client.must(stream) for _ in canceled + created][len(canceled):]:
+                assert not response[4], response[6]
+                watches.append(response[2][0])
             written = client.must(client.start(PUT, put(b"proxy/key", rng.choice([10, 200_000]))))
             assert revisions(client.must(stream)) == parse(written[1][0])[3]
             self.rounds["proxy"] += 1
 
     def replayer(self, rng, client):
         for _ in self.repeat(0.5):
-            first = rng.randrange(HISTORY - 20, HISTORY)
-            stream, received = client.start(WATCH, watch(prefix(b"history"), first, rng.random() < 0.5), end=False), []
-            while received[-1:] != [HISTORY + 1]:
-                received += revisions(client.must(stream))
-            assert received == list(range(first, HISTORY + 2))
-            client.send(frame(http2.RST_STREAM, 0, stream, CANCEL))
+            self.replayer_round(client, rng.randrange(HISTORY - 20, HISTORY), rng.random() < 0.5)
             self.rounds["replayer"] += 1
+
+    def replayer_round(self, client, first, previous):
+        stream, received = client.start(WATCH, watch(prefix(b"history"), first, previous), end=False), []
+        while received[-1:] != [HISTORY + 1]:
+            received += revisions(client.must(stream))
+        assert received == list(range(first, HISTORY + 2))
+        client.send(frame(http2.RST_STREAM, 0, stream, CANCEL))
 
     def health_check(self, rng, client):
         for _ in self.repeat(0.3):
@@ -276,6 +276,36 @@ def check_mix(lab, rng, limit_mib, others, seconds):
 
 def test_one_client_of_each_sort(lab):
     check_mix(lab, random.Random(1), 64, ["leaks_watches", "stalls_replays", "floods_lists"], 3)
+
+
+def stall_replays(lab, limit_mib):
+    """Returns a Mix in which 115 clients replay from different revisions, and do not read."""
+    mix = Mix(lab, limit_mib * MIB, random.Random(1))
+    before = mix.member.memory("RssAnon")
+    for start in range(2, 117):
+        mix.stall("127.0.0.2", WATCH, watch(prefix(b"history"), start), 1 << 30)
+    return mix, before
+
+
+def test_stalled_replays_hold_little_without_a_limit(lab):
+    mix, before = stall_replays(lab, 0)
+    wait_for(lambda: all(len(link.recv(2000, socket.MSG_PEEK)) == 2000 for link in mix.sockets[1:]), "every replay to begin")
+    mix.replayer_round(mix.dial().widen_windows(), HISTORY - 40, False)
+    assert mix.member.memory("RssAnon") - before < 115 * MIB
+
+
+def test_stalled_replays_do_not_reorder_live_watches(lab):
+    mix, _ = stall_replays(lab, 64)
+    wait_for(lambda: mix.member.metrics()["truss_memory_delayed_requests_total"] > 0, "replays to wait for memory")
+    reader, writer = mix.dial().widen_windows(), mix.dial().widen_windows()
+    stream = reader.start(WATCH, watch(part(1, b"live/0")), end=False)
+    reader.send(data(stream, b"".join(message(watch(part(1, b"live/%d" % index))) for index in (1, 2, 3))))
+    for _ in range(4):
+        reader.must(stream)
+    for _ in range(10):
+        puts = [writer.start(PUT, put(b"live/%d" % (index % 4), 10 if index % 4 else 20_000)) for index in range(16)]
+        written = sorted(parse(writer.must(one)[1][0])[3] for one in puts)
+        assert [revisions(reader.must(stream)) for _ in puts] == written
 
 
 @pytest.mark.long

@@ -20,6 +20,11 @@ constexpr std::size_t kMaxBurstBytes = 1u << 30;
 constexpr std::size_t kMinNamedEventBytes = 1 << 10;
 /// A client is known to read once it has taken more than a usual flow-control window.
 constexpr std::uint64_t kReadingAfterBytes = 256 << 10;
+/// Once this many streams wait for their clients, a replay may be only kFirstReplayWindow ahead of
+/// a new client, and later a fraction of what the client has taken.
+constexpr std::ptrdiff_t kManyBacklogged = 4;
+constexpr std::uint64_t kFirstReplayWindow = 2 * kUnsentWhenShort;
+constexpr std::uint64_t kTakenPerReplayWindow = 4;
 constexpr std::size_t kMaxReplayGrantBytes = 2 << 20;
 
 /// Returns how many bytes of live events all streams together may queue beyond their own room.
@@ -94,7 +99,20 @@ std::size_t WatchMemory::replay_bytes() const {
   return std::min<std::size_t>(buffers_.account().limit() / 64, kMaxReplayGrantBytes);
 }
 
+std::size_t WatchMemory::replay_window() const {
+  if (*backlogged_ < kManyBacklogged) return SIZE_MAX;
+  const std::uint64_t window =
+      std::bit_floor(std::max(kFirstReplayWindow, taken_bytes_ / kTakenPerReplayWindow));
+  return window < mvcc::WatchQueue::kRoom ? window : SIZE_MAX;
+}
+
+void WatchMemory::on_live(std::size_t bytes) {
+  is_live_.store(true, std::memory_order_relaxed);
+  buffers_.account().note(bytes);
+}
+
 bool WatchMemory::may_replay(bool has_replayed) {
+  if (unsent_bytes_ >= replay_window()) return false;
   net::MemoryAccount& account = buffers_.account();
   account.note(0);
   if (!account.is_short()) return true;
@@ -134,7 +152,9 @@ void WatchMemory::on_encoded(std::size_t bytes) {
 
 void WatchMemory::update(std::uint64_t sent_bytes, std::size_t unsent_bytes, bool has_room) {
   has_room_ = has_room;
-  if (sent_bytes >= unsent_bytes + kReadingAfterBytes) is_reading_ = true;
+  unsent_bytes_.store(unsent_bytes, std::memory_order_relaxed);
+  if (sent_bytes > unsent_bytes + taken_bytes_)
+    taken_bytes_.store(sent_bytes - unsent_bytes, std::memory_order_relaxed);
   const bool is_backlogged = unsent_bytes >= kUnsentWhenShort;
   if (std::exchange(is_backlogged_, is_backlogged) != is_backlogged)
     *backlogged_ += is_backlogged ? 1 : -1;
@@ -153,9 +173,13 @@ void WatchMemory::end_grant() {
   state_ = State::kNone;
 }
 
+net::Purpose WatchMemory::purpose() const {
+  if (taken_bytes_ >= kReadingAfterBytes) return net::Purpose::kReadingStream;
+  return is_live_ ? net::Purpose::kLiveStream : net::Purpose::kNewStream;
+}
+
 bool WatchMemory::claim(std::size_t bytes) {
-  net::MemoryAccount::Claim wanted{
-      is_reading_ ? net::Purpose::kReadingStream : net::Purpose::kNewStream, bytes, connection_};
+  net::MemoryAccount::Claim wanted{purpose(), bytes, connection_};
   if (auto grant = buffers_.account().try_claim(wanted)) {
     grant_ = *std::move(grant);
     state_ = State::kGranted;

@@ -58,6 +58,10 @@ class WatchBuffers {
 /// its client has taken the previous response. A large encoding always needs a grant. A stream has
 /// one grant at a time, which passes through the values of State in order.
 ///
+/// Replays share their values, but a client that stalls holds its own encoding of them. While many
+/// streams are backlogged, history is therefore read ahead only in proportion to what the client
+/// has taken, with or without a limit.
+///
 /// Thread: any. The hub calls the functions of WatchPacer, and the stream's slices call the others.
 class WatchMemory final : public mvcc::WatchPacer {
  public:
@@ -90,14 +94,17 @@ class WatchMemory final : public mvcc::WatchPacer {
   /// Ends such a grant, unless events have been read with it.
   void end_unused_grant();
 
-  bool keeps_up() const override { return has_room_ && !buffers_.account().is_short(); }
+  bool keeps_up() const override { return has_room_; }
+  bool is_memory_short() const override { return buffers_.account().is_short(); }
+  std::size_t replay_window() const override;
   bool may_replay(bool has_replayed) override;
   void on_replayed(std::size_t bytes) override;
-  void on_live(std::size_t bytes) override { buffers_.account().note(bytes); }
+  void on_live(std::size_t bytes) override;
 
  private:
   enum class State : std::uint8_t { kNone, kWaiting, kGranted, kInUse, kSent };
 
+  net::Purpose purpose() const;
   // These functions require `mutex_`.
   bool claim(std::size_t bytes);
   void end_grant();
@@ -108,7 +115,9 @@ class WatchMemory final : public mvcc::WatchPacer {
   const std::weak_ptr<void> owner_;
   const Wake wake_;
   std::atomic<bool> has_room_{true};
-  std::atomic<bool> is_reading_{false};
+  std::atomic<bool> is_live_{false};  ///< a watch has caught up, and has had an event since
+  std::atomic<std::uint64_t> taken_bytes_{0};  ///< by the client
+  std::atomic<std::size_t> unsent_bytes_{0};
   bool is_backlogged_ = false;  ///< used only by slices
   std::mutex mutex_;            // guards changes of the rest
   std::atomic<State> state_{State::kNone};

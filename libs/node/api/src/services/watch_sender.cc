@@ -100,6 +100,7 @@ Result<bool> WatchSender::prepare(mvcc::WatchStream& watches) {
   }
   std::size_t max_bytes = from_gateway_ ? kMaxJsonEventBytes : mvcc::WatchQueue::kMaxResponseBytes;
   if (account.allowance() < mvcc::WatchQueue::kRoom) max_bytes = account.allowance();
+  max_bytes = std::min(max_bytes, memory_.replay_window());
   TRUSS_ASSIGN(rest_, watches.fill_and_split(*sending_, max_bytes));
   is_prepared_ = true;
   return true;

@@ -44,8 +44,9 @@ Priority priority_of(const MemoryUse& use, const MemoryDemand& demand) {
       use.is_critical(total))
     return Priority::kBulk;
   // Many clients that do not read must not fill the memory that is kept for writes.
-  const bool has_room =
-      demand.purpose <= Purpose::kWrite || use.light + demand.bytes <= use.limit / 16;
+  // Streams that have yet to show that they read get only half of it.
+  const std::uint64_t room = use.limit / (demand.purpose == Purpose::kLiveStream ? 32 : 16);
+  const bool has_room = demand.purpose <= Purpose::kWrite || use.light + demand.bytes <= room;
   return has_room ? Priority::kLight : Priority::kBulk;
 }
 
@@ -76,6 +77,11 @@ bool may_hold(const Holdings& h) {
   if (!h.on_largest_host) return h.client <= 4 * left;
   // The largest host stops earlier, except for its small holders.
   return h.client <= std::max(4 * minus_or_zero(left, room / 8), left / 16);
+}
+
+bool must_slow_down(const MemoryUse& use, std::uint64_t client, bool is_call) {
+  if (use.is_critical(use.used)) return client > use.hard_limit / (is_call ? 128 : 16);
+  return is_call && !use.fits(use.used) && client > use.hard_limit / 16;
 }
 
 std::vector<std::size_t> choose_backlogs(std::span<const Backlog> backlogs,

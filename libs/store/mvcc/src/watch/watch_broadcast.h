@@ -57,7 +57,8 @@ struct Watcher {
 };
 
 enum class WatchState : std::uint8_t {
-  // These three wait for a replay from history, each in its own queue (a "lane").
+  // These four wait for a replay from history, each in its own queue (a "lane").
+  kPostponed,  ///< it has kept up, but its stream had no memory for the events
   kJustBehind,
   kBehind,
   kFarBehind,
@@ -65,8 +66,8 @@ enum class WatchState : std::uint8_t {
   kLive,   ///< it gets each revision when that is published; etcd calls this synced
   kEnded,  ///< a compaction has canceled it, and its IDs stay taken
 };
-inline constexpr std::size_t kReplayLanes = 3;
-inline constexpr std::size_t kWatchStates = 6;
+inline constexpr std::size_t kReplayLanes = 4;
+inline constexpr std::size_t kWatchStates = 7;
 
 /// The watches of one stream that get the same responses. They change their state together, so the
 /// cost of a write, of a full queue or of a replay does not depend on how many they are.
@@ -128,6 +129,8 @@ struct WatchStreamState {
   std::list<WatchBroadcast>& in(WatchState state) {
     return broadcasts.at(static_cast<std::size_t>(state));
   }
+  /// Whether new live events would overtake postponed ones.
+  bool is_postponing() { return replays_postponed || !in(WatchState::kPostponed).empty(); }
 
   std::uint64_t id = 0;
   std::shared_ptr<WatchQueue> queue;  ///< null once the stream is closed
@@ -141,6 +144,7 @@ struct WatchStreamState {
   std::int64_t next_id = 0;
   std::array<bool, kReplayLanes> waits_in_lane{};
   bool waits_for_retry = false;
+  bool replays_postponed = false;  ///< its postponed broadcasts are being replayed
 };
 
 }  // namespace truss::mvcc

@@ -8,11 +8,18 @@
 /// identical responses. Each waits in one of three queues (lanes), by how many revisions it lacks.
 /// A lane runs one replay (a scan of the history) at a time, and the lanes take turns slice by
 /// slice, so a watch that starts at a recent revision does not wait for replays of old history.
+///
+/// A fourth lane serves the postponed broadcasts. Its replays take all of them that a stream has,
+/// and end at the same revision for each, so the stream sends their events as it does live ones.
 namespace truss::mvcc {
 namespace {
 
 constexpr std::size_t kMaxPicked = 256;  // the most broadcasts in one replay
-/// A broadcast that lacks more revisions than these limits waits in the second or the third lane.
+/// A stream with more postponed broadcasts is behind. Their replay would block writers for too
+/// long.
+constexpr std::size_t kMaxPostponed = 4096;
+constexpr auto kPostponedLane = static_cast<std::size_t>(WatchState::kPostponed);
+/// A broadcast that lacks more revisions than these limits waits in the next lane.
 constexpr std::int64_t kJustBehindRevisions = 32;
 constexpr std::int64_t kBehindRevisions = 1000;
 
@@ -27,6 +34,13 @@ bool is_behind(const WatchStreamState& stream) {
                              [](const auto& list) { return !list.empty(); });
 }
 
+/// Whether `stream` has postponed only the events that `broadcast` lacks too.
+bool postpones_the_same(WatchStreamState& stream, const WatchBroadcast& broadcast) {
+  const std::list<WatchBroadcast>& postponed = stream.in(WatchState::kPostponed);
+  return postponed.size() == 1 && postponed.front().next_revision == broadcast.next_revision &&
+         postponed.front().filter == broadcast.filter;
+}
+
 }  // namespace
 
 std::int64_t WatchHub::oldest_replayable() const { return source_->compact_revision(); }
@@ -34,6 +48,16 @@ std::int64_t WatchHub::oldest_replayable() const { return source_->compact_revis
 void WatchHub::fall_behind(WatchBroadcast& broadcast, std::int64_t current) {
   set_state(broadcast, lane_for(broadcast.next_revision, current));
   request_replays(broadcast.stream);
+}
+
+void WatchHub::postpone(WatchBroadcast& broadcast) {
+  set_state(broadcast, WatchState::kPostponed);
+  request_replays(broadcast.stream);
+}
+
+void WatchHub::stop_postponing(WatchStreamState& stream, std::int64_t current) {
+  for (auto& postponed = stream.in(WatchState::kPostponed); !postponed.empty();)
+    fall_behind(postponed.front(), current);
 }
 
 /// Queues the stream in each lane in which it has broadcasts.
@@ -91,29 +115,60 @@ void WatchHub::schedule_slice(std::size_t lane) {
   });
 }
 
+/// Removes the lane's first stream, and returns it if it needs a replay and has room for one.
+WatchStreamState* WatchHub::pop_ready_stream(std::size_t lane) {
+  WatchStreamState* const stream = pop_stream(lanes_[lane].streams);
+  if (stream == nullptr) return nullptr;
+  stream->waits_in_lane[lane] = false;
+  if (stream->broadcasts[lane].empty()) return nullptr;
+  if (stream->queue->may_replay()) return stream;
+  block(*stream);
+  return nullptr;
+}
+
+void WatchHub::pick_unless_compacted(WatchBroadcast& broadcast, std::int64_t current,
+                                     std::vector<WatchBroadcast*>& picked) {
+  const std::int64_t compacted = oldest_replayable();
+  // After a snapshot a watcher may be ahead of the store; it just waits.
+  if (broadcast.next_revision < compacted && broadcast.next_revision <= current) {
+    cancel_compacted(broadcast, compacted);
+  } else {
+    set_state(broadcast, WatchState::kReplaying);
+    picked.push_back(&broadcast);
+  }
+}
+
 /// Takes one broadcast from each waiting stream in turn.
 std::vector<WatchBroadcast*> WatchHub::pick(std::size_t lane, std::int64_t current) {
-  const std::int64_t compacted = oldest_replayable();
-  std::deque<std::uint64_t>& waiting = lanes_[lane].streams;
   std::vector<WatchBroadcast*> picked;
-  for (std::size_t left = kMaxPicked; left > 0 && !waiting.empty(); --left) {
-    WatchStreamState* const stream = pop_stream(waiting);
+  for (std::size_t left = kMaxPicked; left > 0 && !lanes_[lane].streams.empty(); --left) {
+    WatchStreamState* const stream = pop_ready_stream(lane);
     if (stream == nullptr) continue;
-    stream->waits_in_lane[lane] = false;
-    if (stream->broadcasts[lane].empty()) continue;
-    if (!stream->queue->may_replay()) {
-      block(*stream);
-      continue;
-    }
-    WatchBroadcast& broadcast = stream->broadcasts[lane].front();
-    // After a snapshot a watcher may be ahead of the store; it just waits.
-    if (broadcast.next_revision < compacted && broadcast.next_revision <= current) {
-      cancel_compacted(broadcast, compacted);
-    } else {
-      set_state(broadcast, WatchState::kReplaying);
-      picked.push_back(&broadcast);
-    }
+    pick_unless_compacted(stream->broadcasts[lane].front(), current, picked);
     request_replays(*stream);
+  }
+  return picked;
+}
+
+/// Takes the postponed broadcasts of one stream, and of the next streams that lack the same events.
+std::vector<WatchBroadcast*> WatchHub::pick_postponed(Lane& lane, std::int64_t current) {
+  offer_gathered();  // The replay must not overtake these events.
+  std::vector<WatchBroadcast*> picked;
+  for (std::size_t left = kMaxPicked; left > 0 && !lane.streams.empty(); --left) {
+    const auto next = streams_.find(lane.streams.front());
+    if (!picked.empty() && next != streams_.end() &&
+        (picked.size() > lane.postponing.size() ||
+         !postpones_the_same(*next->second, *picked.front()))) {
+      break;
+    }
+    WatchStreamState* const stream = pop_ready_stream(kPostponedLane);
+    if (stream == nullptr) continue;
+    std::list<WatchBroadcast>& postponed = stream->in(WatchState::kPostponed);
+    if (postponed.size() > kMaxPostponed) stop_postponing(*stream, current);
+    const std::size_t before = picked.size();
+    while (!postponed.empty()) pick_unless_compacted(postponed.front(), current, picked);
+    stream->replays_postponed = picked.size() > before;
+    if (stream->replays_postponed) lane.postponing.push_back(stream->id);
   }
   return picked;
 }
@@ -134,14 +189,18 @@ void WatchHub::run_slice(std::size_t number) {
   bool keeps_lock = false;
   if (lane.replay == nullptr) {
     const std::int64_t current = source_->current_revision();
-    std::vector<WatchBroadcast*> picked = pick(number, current);
-    if (!picked.empty())
-      lane.replay = std::make_unique<WatchReplay>(std::move(picked), current, replayed_values_);
-    // A watch becomes live only if no revision is added during its last replay. The two lanes of
+    const bool is_ordered = number == kPostponedLane;
+    std::vector<WatchBroadcast*> picked =
+        is_ordered ? pick_postponed(lane, current) : pick(number, current);
+    if (!picked.empty()) {
+      lane.replay =
+          std::make_unique<WatchReplay>(std::move(picked), current, replayed_values_, is_ordered);
+    }
+    // A watch becomes live only if no revision is added during its last replay. The lanes of
     // short replays therefore keep writers out during a replay's first slice.
     keeps_lock = number != static_cast<std::size_t>(WatchState::kFarBehind);
   }
-  if (lane.replay != nullptr && advance(*lane.replay, lock, keeps_lock)) {
+  if (lane.replay != nullptr && advance(lane, lock, keeps_lock)) {
     finished = std::move(lane.replay);
     records_replayed_ += finished->records_read();
   }
@@ -150,7 +209,8 @@ void WatchHub::run_slice(std::size_t number) {
 }
 
 /// Runs one slice, and returns whether the replay is over.
-bool WatchHub::advance(WatchReplay& replay, Lock& lock, bool keeps_lock) {
+bool WatchHub::advance(Lane& lane, Lock& lock, bool keeps_lock) {
+  WatchReplay& replay = *lane.replay;
   const Result<bool> is_complete = [&]() -> Result<bool> {
     TRUSS_ASSIGN(ReadView view, source_->view(replay.position()));
     // If a compaction has overtaken the replay, its targets start again from their first revision.
@@ -170,6 +230,11 @@ bool WatchHub::advance(WatchReplay& replay, Lock& lock, bool keeps_lock) {
   if (is_complete && !*is_complete) return false;
   offer_gathered();
   const std::int64_t current = source_->current_revision();
+  if (is_complete && !lane.postponing.empty()) deliver_postponed(lane, current);
+  for (const std::uint64_t id : std::exchange(lane.postponing, {})) {
+    if (const auto stream = streams_.find(id); stream != streams_.end())
+      stream->second->replays_postponed = false;
+  }
   for (const WatchReplay::Target& target : replay.targets()) {
     for (const std::uint64_t serial : target.serials) {
       const auto it = replaying_.find(serial);
@@ -180,6 +245,39 @@ bool WatchHub::advance(WatchReplay& replay, Lock& lock, bool keeps_lock) {
     }
   }
   return true;
+}
+
+/// Gives each stream its postponed events as one batch. No broadcast is replaying afterwards.
+void WatchHub::deliver_postponed(Lane& lane, std::int64_t current) {
+  WatchReplay& replay = *lane.replay;
+  absl::flat_hash_map<std::uint64_t, std::vector<WatchResponse>> batches;
+  for (const WatchReplay::Target& target : replay.targets()) {
+    for (const std::uint64_t serial : target.serials) {
+      const auto it = replaying_.find(serial);
+      if (it == replaying_.end() || it->second->stream.queue == nullptr) continue;
+      WatchBroadcast& broadcast = *it->second;
+      if (const EventList& events = target.result.list; !events.empty()) {
+        WatchResponse& response = batches[broadcast.stream.id].emplace_back(
+            broadcast.response(events.back().kv->mod_revision));
+        response.events = events;
+        response.event_bytes = target.result.bytes;
+        events_total_ += events.size() * broadcast.size();
+      }
+      broadcast.next_revision = std::max(broadcast.next_revision, target.next);
+      broadcast.next_revision <= current ? postpone(broadcast) : resume(broadcast, current);
+    }
+  }
+  for (const std::uint64_t id : lane.postponing) {
+    const auto found = streams_.find(id);
+    if (found == streams_.end()) continue;
+    WatchStreamState& stream = *found->second;
+    std::vector<WatchResponse>& batch = batches[id];
+    stream.queue->end_replay(batch.empty() ? 0 : replay.bytes_read(),
+                             replay.time() / std::ssize(lane.postponing));
+    stream.queue->offer_postponed(batch);
+    // Only merged revisions let a client catch up that is so far behind.
+    if (replay.has_most_revisions()) stop_postponing(stream, current);
+  }
 }
 
 void WatchHub::deliver(WatchBroadcast& broadcast, const WatchReplay::Target& target,

@@ -50,6 +50,8 @@ struct Change {
 ///
 /// States of a broadcast (see WatchState):
 /// - Live: it receives each revision when the write is published. etcd calls this synced.
+/// - Postponed: it has kept up, but its stream had no memory for its events. Later events of the
+///   stream's live broadcasts are postponed too, and one replay reads them for all of these.
 /// - Behind: it needs earlier revisions. It waits for a replay in one of three queues (lanes),
 ///   depending on how many revisions it lacks. While its stream has no room, the stream is
 ///   blocked, and is retried on a timer.
@@ -60,6 +62,7 @@ struct Change {
 /// - A watch receives its events in revision order, each exactly once, until it is canceled. To
 ///   ensure that, the hub's lock is held while a revision becomes visible, so a watch gets that
 ///   revision either live or from a replay.
+/// - The live and the postponed watches of a stream receive their events in revision order.
 /// - The hub's lock is taken before the store's lock.
 /// - A slow client never blocks a write. Background work holds the lock only for short slices, and
 ///   lets a waiting writer go first.
@@ -147,10 +150,14 @@ class WatchHub : public std::enable_shared_from_this<WatchHub> {
   struct Lane {
     std::deque<std::uint64_t> streams;  ///< the streams that have broadcasts in this lane
     std::unique_ptr<WatchReplay> replay;
+    std::vector<std::uint64_t> postponing;  ///< the streams whose postponed events `replay` reads
     bool is_scheduled = false;
   };
   std::int64_t oldest_replayable() const;
   void fall_behind(WatchBroadcast& broadcast, std::int64_t current);
+  void postpone(WatchBroadcast& broadcast);
+  /// Makes all postponed broadcasts of the stream fall behind.
+  void stop_postponing(WatchStreamState& stream, std::int64_t current);
   void request_replays(WatchStreamState& stream);
   /// Sets the stream aside until its queue has room for a replay.
   void block(WatchStreamState& stream);
@@ -160,7 +167,12 @@ class WatchHub : public std::enable_shared_from_this<WatchHub> {
   void schedule_slice(std::size_t lane);
   void run_slice(std::size_t number);
   std::vector<WatchBroadcast*> pick(std::size_t lane, std::int64_t current);
-  bool advance(WatchReplay& replay, Lock& lock, bool keeps_lock);
+  std::vector<WatchBroadcast*> pick_postponed(Lane& lane, std::int64_t current);
+  WatchStreamState* pop_ready_stream(std::size_t lane);
+  void pick_unless_compacted(WatchBroadcast& broadcast, std::int64_t current,
+                             std::vector<WatchBroadcast*>& picked);
+  bool advance(Lane& lane, Lock& lock, bool keeps_lock);
+  void deliver_postponed(Lane& lane, std::int64_t current);
   void deliver(WatchBroadcast& broadcast, const WatchReplay::Target& target, std::int64_t current);
   void cancel_compacted(WatchBroadcast& broadcast, std::int64_t compacted);
   void cancel_corrupt(WatchBroadcast& broadcast, const Error& error, std::int64_t current);

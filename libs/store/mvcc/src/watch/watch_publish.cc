@@ -93,7 +93,9 @@ void WatchHub::leave_to_replay(const Event& event) {
     while (!group->broadcasts.empty()) {
       WatchBroadcast& broadcast = *group->broadcasts.back();
       broadcast.next_revision = std::max(broadcast.next_revision, first);
-      fall_behind(broadcast, event.kv->mod_revision);
+      // Streams without other watches have no order to keep, and share an ordinary replay.
+      const bool is_alone = broadcast.stream.watchers.size() == broadcast.size();
+      is_alone ? fall_behind(broadcast, event.kv->mod_revision) : postpone(broadcast);
     }
   });
   live_.prune(SIZE_MAX);  // The revision's other events would visit each empty group.
@@ -142,7 +144,7 @@ void WatchHub::list_deliveries(WatchGroup& group, const SizedEvents& events) {
   }
 }
 
-/// A broadcast whose events do not fit into the queue catches up from history.
+/// If the events do not fit into the queue, their broadcasts get them from history.
 void WatchHub::offer_to_stream(std::span<const Delivery> deliveries) {
   for (const Delivery& delivery : deliveries) {
     const EventList& events = delivery.events.list;
@@ -151,15 +153,19 @@ void WatchHub::offer_to_stream(std::span<const Delivery> deliveries) {
     response.events = events;
     response.event_bytes = delivery.events.bytes;
   }
-  deliveries.front().broadcast->stream.queue->offer_live(responses_);
+  using Offer = WatchQueue::Offer;
+  WatchStreamState& stream = deliveries.front().broadcast->stream;
+  const Offer offer =
+      stream.is_postponing() ? Offer::kNoMemory : stream.queue->offer_live(responses_);
   for (std::size_t i = 0; i < deliveries.size(); ++i) {
     WatchBroadcast& broadcast = *deliveries[i].broadcast;
-    if (responses_[i].events.empty()) {
+    if (offer == Offer::kQueued) {
       events_total_ += deliveries[i].events.list.size() * broadcast.size();
       continue;
     }
     broadcast.next_revision = responses_[i].events.front().kv->mod_revision;
-    fall_behind(broadcast, source_->current_revision());
+    offer == Offer::kNoMemory ? postpone(broadcast)
+                              : fall_behind(broadcast, source_->current_revision());
   }
   responses_.clear();
 }

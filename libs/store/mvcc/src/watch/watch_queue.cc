@@ -4,10 +4,11 @@
 #include "truss/mvcc/burst_budget.h"
 #include "truss/mvcc/watch.h"
 
-/// The queue of one watch stream accepts responses in three ways:
+/// The queue of one watch stream accepts responses in four ways:
 /// 1. offer() takes a response without events, or a replayed one that may_replay() has allowed.
 /// 2. offer_live() takes the live events that fit into `room_()` bytes.
 /// 3. Further live events are charged, as a "burst", to the BurstBudget that all streams share.
+/// 4. offer_postponed() takes live events for which neither had room, after may_replay().
 ///
 /// A batch is what one offer has added. A live batch has one entry for each broadcast, which may
 /// hold several revisions. take() moves such a batch into the heap `merging_`, and returns one
@@ -49,7 +50,13 @@ WatchQueue::~WatchQueue() {
 }
 
 bool WatchQueue::is_full() const {
-  return batches_ / (pacer_ != nullptr && pacer_->keeps_up() ? kReadingFactor : 1) >= limit_;
+  if (batches_ < limit_) return false;
+  return batches_ / kReadingFactor >= limit_ || pacer_ == nullptr || !pacer_->keeps_up() ||
+         pacer_->is_memory_short();
+}
+
+std::size_t WatchQueue::replay_room() const {
+  return pacer_ == nullptr ? room_() : std::min(room_(), pacer_->replay_window());
 }
 
 bool WatchQueue::offer(WatchResponse& response, bool forced) {
@@ -67,34 +74,57 @@ bool WatchQueue::offer(WatchResponse& response, bool forced) {
   return true;
 }
 
-void WatchQueue::offer_live(std::span<WatchResponse> responses) {
+WatchQueue::Offer WatchQueue::offer_live(std::span<WatchResponse> responses) {
+  if (pacer_ != nullptr) pacer_->on_live(responses.size() * sizeof(Entry));
   std::unique_lock lock(mutex_);
-  if (is_full()) return;
-  const bool was_empty = queue_.empty() && merging_.empty();
+  if (is_full())
+    return pacer_ != nullptr && pacer_->is_memory_short() ? Offer::kNoMemory : Offer::kBehind;
   const std::size_t room = room_();
-  std::size_t output = 0;
-  std::size_t accepted = 0;
-  for (WatchResponse& response : responses) {
-    const std::size_t bytes = response.event_bytes;
-    const std::size_t live = bytes_of(Source::kLive);
-    Source source = Source::kLive;
-    if (live + sizeof(Entry) + bytes > room && (live > 0 || bursts_ != nullptr)) {
-      const std::size_t own = bytes_of(Source::kBurst);
-      if (bursts_ == nullptr || (own > 0 && own + bytes > bursts_->stream_share()) ||
-          !bursts_->hold(response.events.begin(), bytes)) {
-        continue;
-      }
-      source = Source::kBurst;
-    }
-    output += bytes * (1 + response.others.size());
-    ++accepted;
-    push(response, source);
+  const std::size_t queued = bytes_of(Source::kLive);
+  std::span<const WatchResponse> excess = responses;
+  for (std::size_t live = queued; !excess.empty(); excess = excess.subspan(1)) {
+    live += sizeof(Entry) + excess.front().event_bytes;
+    if (live > room) break;
   }
-  if (accepted == 0) return;
+  if (bursts_ == nullptr) {
+    if (!excess.empty() && queued > 0) return Offer::kBehind;
+    excess = {};
+  }
+  if (!hold_burst(excess)) return Offer::kNoMemory;
+  push_batch(std::move(lock), responses, Source::kLive, excess.size());
+  return Offer::kQueued;
+}
+
+void WatchQueue::offer_postponed(std::span<WatchResponse> responses) {
+  if (!responses.empty()) push_batch(std::unique_lock(mutex_), responses, Source::kPostponed, 0);
+}
+
+/// Charges all of the responses to `bursts_`, or none.
+bool WatchQueue::hold_burst(std::span<const WatchResponse> responses) {
+  std::size_t own = bytes_of(Source::kBurst);
+  for (std::size_t i = 0; i < responses.size(); ++i) {
+    const std::size_t bytes = responses[i].event_bytes;
+    if ((own > 0 && own + bytes > bursts_->stream_share()) ||
+        !bursts_->hold(responses[i].events.begin(), bytes)) {
+      for (const WatchResponse& held : responses.first(i)) bursts_->release(held.events.begin());
+      return false;
+    }
+    own += sizeof(Entry) + bytes;
+  }
+  return true;
+}
+
+void WatchQueue::push_batch(std::unique_lock<std::mutex> lock, std::span<WatchResponse> responses,
+                            Source source, std::size_t bursts) {
+  const bool was_empty = queue_.empty() && merging_.empty();
+  std::size_t output = 0;
+  for (std::size_t i = 0; i < responses.size(); ++i) {
+    output += responses[i].event_bytes * (1 + responses[i].others.size());
+    push(responses[i], i + bursts < responses.size() ? source : Source::kBurst);
+  }
   queue_.back().ends_batch = true;
   ++batches_;
   lock.unlock();
-  if (pacer_ != nullptr) pacer_->on_live(accepted * sizeof(Entry));
   if (was_empty && wake_) wake_(output);
 }
 
@@ -114,8 +144,8 @@ void WatchQueue::release(const Entry& entry) {
 
 bool WatchQueue::may_replay() {
   std::unique_lock lock(mutex_);
-  const std::size_t replayed = bytes_of(Source::kReplay);
-  const bool has_room = !is_full() && (replayed == 0 || replayed < room_());
+  const std::size_t replayed = bytes_of(Source::kReplay) + bytes_of(Source::kPostponed);
+  const bool has_room = !is_full() && (replayed == 0 || replayed < replay_room());
   // This is set first, so a stream that makes room meanwhile cannot miss it.
   is_held_back_ = true;
   lock.unlock();
@@ -130,7 +160,7 @@ void WatchQueue::end_replay(std::size_t bytes, Duration time) {
 }
 
 std::size_t WatchQueue::batch_bytes() const {
-  const std::size_t room = room_();
+  const std::size_t room = replay_room();
   return room < kRoom ? room : kMaxResponseBytes;
 }
 

@@ -9,7 +9,8 @@
 /// revision. The pass is divided into slices of limited work, and each slice continues the scan.
 ///
 /// A target becomes full when its response reaches a limit, and a later replay continues it. The
-/// scan is "sated" while all targets whose start it has reached are full.
+/// scan is "sated" while all targets whose start it has reached are full. An ordered pass
+/// has no limits for its targets, and instead ends early for all of them.
 namespace truss::mvcc {
 namespace {
 
@@ -22,6 +23,8 @@ constexpr std::size_t kBytesPerWork = 256;
 constexpr std::size_t kResponsesPerPass = 4;
 constexpr std::size_t kMinPassBytes = 256 << 10;
 constexpr std::size_t kPassBytesPerEvent = 256;
+/// An ordered pass may read this much, and kPassBytesPerEvent for each target to pay for its setup.
+constexpr std::size_t kMinOrderedBytes = 32 << 10;
 /// A smaller record is cheaper to copy than to look up.
 constexpr std::size_t kMinSharedRecordBytes = 4 << 10;
 
@@ -67,7 +70,7 @@ void ReplayedValues::add(const EventList& events) {
 }
 
 WatchReplay::WatchReplay(std::vector<WatchBroadcast*> picked, std::int64_t current,
-                         ReplayedValues& values)
+                         ReplayedValues& values, bool is_ordered)
     : values_(values), last_(current), broadcasts_(std::ssize(picked)) {
   std::ranges::sort(picked, [](const WatchBroadcast* a, const WatchBroadcast* b) {
     return std::tie(a->next_revision, a->filter, a->serial) <
@@ -88,10 +91,15 @@ WatchReplay::WatchReplay(std::vector<WatchBroadcast*> picked, std::int64_t curre
   for (Target& target : targets_) {
     by_key_.at(target.filter.key, target.filter.end).push_back(&target);
     max_bytes_ = std::max({max_bytes_, kMinPassBytes, kResponsesPerPass * target.max_bytes});
+    if (!is_ordered) continue;
+    ordered_bytes_ = std::max({std::exchange(target.max_bytes, SIZE_MAX), kMinOrderedBytes,
+                               targets_.size() * kPassBytesPerEvent});
   }
   max_events_ = max_bytes_ / kPassBytesPerEvent;
   position_ = {std::clamp<std::int64_t>(starts_.front(), 0, current + 1), 0};
 }
+
+bool WatchReplay::has_most_revisions() const { return revisions_ >= kMaxRevisionsBatch; }
 
 Result<bool> WatchReplay::run_slice(ReadView& view) {
   work_ = 0;
@@ -148,6 +156,11 @@ Result<> WatchReplay::see(const ReadView::Record& record) {
   if (!event) return {};
   work_ += record.value.size() / kBytesPerWork;
   bytes_ += record.value.size();
+  if (ordered_bytes_ > 0) {
+    const std::int64_t revision = record.revision.main;
+    if (std::exchange(counted_revision_, revision) != revision) ++revisions_;
+    if (bytes_ >= ordered_bytes_ || has_most_revisions()) end_with(revision);
+  }
   return event->map([](const Event&) {});  // Keeps only an error.
 }
 
@@ -180,14 +193,17 @@ void WatchReplay::stop_at(Target& target, std::int64_t revision) {
   ++full_;
 }
 
-/// Called when the pass holds too much memory. Makes `revision` the last one of the pass, because a
-/// revision is never split between responses.
-void WatchReplay::limit_memory(std::int64_t revision) {
-  if (std::exchange(last_, revision) != revision) {
-    for (Target& target : targets_) {
-      if (!target.full) target.next = revision + 1;
-    }
+/// Makes `revision` the last one of the pass. A revision is never split between responses.
+void WatchReplay::end_with(std::int64_t revision) {
+  if (std::exchange(last_, revision) == revision) return;
+  for (Target& target : targets_) {
+    if (!target.full) target.next = revision + 1;
   }
+}
+
+/// Called when the pass holds too much memory.
+void WatchReplay::limit_memory(std::int64_t revision) {
+  end_with(revision);
   // `position_.sub` counts the records read of this revision, and each may add one event beyond the
   // limit. More events mean that overlapping targets hold copies of them. The largest target then
   // leaves this revision to a later pass.

@@ -51,8 +51,10 @@ class WatchReplay {
     bool full = false;  ///< the response takes no further events
   };
 
-  /// The pass ends with the revision `current`, or earlier if it has collected many events.
-  WatchReplay(std::vector<WatchBroadcast*> picked, std::int64_t current, ReplayedValues& values);
+  /// The pass ends with the revision `current`, or earlier if it has collected many events. If
+  /// it `is_ordered`, no target receives a later revision than another target lacks afterwards.
+  WatchReplay(std::vector<WatchBroadcast*> picked, std::int64_t current, ReplayedValues& values,
+              bool is_ordered);
 
   /// Continues for well under a millisecond. `view` must hold the records from position() on.
   /// Returns whether the pass is complete. Errors: kCorruption.
@@ -65,7 +67,11 @@ class WatchReplay {
   }
   std::span<Target> targets() { return targets_; }
   std::uint64_t records_read() const { return records_read_; }
+  std::size_t bytes_read() const { return bytes_; }
+  /// Whether an ordered pass has found as many revisions as one response may hold.
+  bool has_most_revisions() const;
   void add_time(Duration time) { time_ += time; }
+  Duration time() const { return time_; }
   /// Returns each broadcast's share of the time that the slices have taken.
   Duration time_per_broadcast() const { return time_ / broadcasts_; }
 
@@ -74,6 +80,7 @@ class WatchReplay {
   Result<> see(const ReadView::Record& record);
   void take(Target& target, const Event& event);
   void stop_at(Target& target, std::int64_t revision);
+  void end_with(std::int64_t revision);
   void limit_memory(std::int64_t revision);
   bool is_sated_at(std::int64_t revision);
 
@@ -87,7 +94,10 @@ class WatchReplay {
   std::size_t begun_ = 0;             ///< the number of `starts_` that the scan has reached
   std::size_t full_ = 0;              ///< the number of full targets
   Revision position_;
-  std::size_t max_bytes_ = 0;   ///< of `bytes_`
+  std::size_t max_bytes_ = 0;      ///< of `bytes_`
+  std::size_t ordered_bytes_ = 0;  ///< the `bytes_` that end an ordered pass; otherwise 0
+  std::size_t revisions_ = 0;      ///< with events, counted only in an ordered pass
+  std::int64_t counted_revision_ = 0;
   std::size_t max_events_ = 0;  ///< of `events_`
   std::size_t events_ = 0;      ///< the events that all targets hold
   std::size_t bytes_ = 0;       ///< the size of the records of those events

@@ -53,6 +53,7 @@ enum class Purpose : std::uint8_t {
   kWrite,
   kRead,
   kNewStream,      ///< output of a stream whose client may not be reading
+  kLiveStream,     ///< the same, but the stream has caught up, so it is not replaying old history
   kReadingStream,  ///< output of a stream whose client has read much
 };
 enum class Priority : std::uint8_t { kLight, kBulk };
@@ -60,7 +61,7 @@ enum class Priority : std::uint8_t { kLight, kBulk };
 struct MemoryDemand {
   Purpose purpose = Purpose::kRead;
   std::uint64_t bytes = 0;
-  std::uint64_t held = 0;  ///< by the other grants of the same connection
+  std::uint64_t held = 0;  ///< by the connection's other grants; small writes count apart
   Duration waited{0};
   bool is_next = true;  ///< no bulk demand is waiting ahead of this one
 
@@ -83,6 +84,10 @@ struct Holdings {
 /// Whether the client may grow. All clients have the same bound, which falls as they hold more, so
 /// the largest is rejected first. Packet switches share their buffers by such a dynamic threshold.
 bool may_hold(const Holdings& holdings);
+
+/// Whether a client that holds `client` bytes, and may grow, should first wait until other clients'
+/// momentary use has ended. `is_call` says that the client's own use is momentary too.
+bool must_slow_down(const MemoryUse& use, std::uint64_t client, bool is_call);
 
 /// Memory that is freed only when a client reads its responses or finishes its request.
 struct Backlog {
