@@ -75,7 +75,6 @@ std::shared_ptr<const DrainPolicy> unless_spared(
                                                                                  : drain_policy;
 }
 
-/// One net thread and the connections that live on it.
 /// A connection that its host had no memory for. It is served all the same, so that health checks
 /// get through, until newer ones displace it.
 struct Provisional {
@@ -84,6 +83,7 @@ struct Provisional {
   std::size_t bytes;
 };
 
+/// One net thread and the connections that live on it.
 struct Worker {
   Worker(const std::string& name, Clock& clock, Turns* turns)
       : own(std::make_unique<IoThread>(name, clock, turns)), thread(*own) {}
@@ -247,6 +247,7 @@ void Server::Impl::adopt(Worker& worker, SocketPtr socket, const Asked& port,
   }
   if (options.unsent_kernel_bytes > 0) limit_unsent(*socket, options.unsent_kernel_bytes);
   const std::string peer = peer_name(*socket);
+  hooks.memory_connection = MemoryAccount::connection_of(peer);
   const bool on_loopback = on_network && is_on_loopback(*socket);
   if (port->tls) guard(hooks, port, peer);
   hooks.choose = [this, &worker, protocols = port->protocols, peer](

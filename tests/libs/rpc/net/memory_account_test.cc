@@ -247,6 +247,43 @@ TEST_CASE_FIXTURE(AccountLab, "memory: stalled streams hold back no reading stre
   CHECK(peak <= 400 * kMebibyte);
 }
 
+TEST_CASE_FIXTURE(AccountLab,
+                  "memory: live events pass stalled replays, in a part of the reserve") {
+  for (int i = 0; i < 200; ++i) respond(4, Purpose::kNewStream);
+  for (int i = 0; i < 4; ++i) CHECK(respond(4, Purpose::kLiveStream).outcome == Code::kOk);
+  CHECK_FALSE(respond(4, Purpose::kLiveStream).outcome);
+  CHECK(respond(4, Purpose::kReadingStream).outcome == Code::kOk);
+}
+
+TEST_CASE_FIXTURE(AccountLab, "memory: smaller reads that overlap do not starve a large one") {
+  base_mib = 260;
+  std::deque<Response*> smaller = {&respond(40), &respond(40)};
+  const Response& large = respond(200);
+  for (int second = 0; second < 15 && !large.outcome; ++second) {
+    smaller.push_back(&respond(40));
+    run_for(1);
+    smaller.front()->call.reset();
+    smaller.pop_front();
+  }
+  CHECK(large.outcome == Code::kOk);
+}
+
+TEST_CASE_FIXTURE(AccountLab, "memory: a small write does not wait for its connection's list") {
+  respond(400, Purpose::kRead, "10.0.0.1:1");
+  CHECK_FALSE(respond(60).outcome);
+  CHECK(
+      account->try_claim({Purpose::kSmallWrite, 4000, MemoryAccount::connection_of("10.0.0.1:1")}));
+}
+
+TEST_CASE_FIXTURE(AccountLab, "memory: a paused download stays if the data fills the memory") {
+  base_mib = 500;
+  responses.push_back({.mib = 1, .address = "10.0.0.1:1", .outcome = Code::kOk});
+  run_for(3);
+  account->note(0);
+  run_for(1);
+  CHECK_FALSE(responses.front().is_dropped);
+}
+
 TEST_CASE_FIXTURE(AccountLab, "memory: a soft limit delays reads but rejects nothing") {
   hard_mib = 0;
   for (int i = 0; i < 5; ++i) respond(600);
@@ -289,6 +326,31 @@ TEST_CASE_FIXTURE(AccountLab, "memory: another client's response or burst reject
     run_for(1);
   }
   CHECK(fill(Kind::kWatches, "10.0.0.1:1", kMebibyte) == kMebibyte);
+}
+
+TEST_CASE_FIXTURE(AccountLab, "memory: momentary use delays a large holder, and never rejects it") {
+  const std::size_t holder = MemoryAccount::connection_of("10.0.0.1:1");
+  for (const Kind kind : {Kind::kWatches, Kind::kStreams, Kind::kCalls})
+    fill(kind, "10.0.0.1:1", 40 * kMebibyte);
+  respond(40).is_read = true;
+  for (const Kind kind : {Kind::kWatches, Kind::kStreams, Kind::kCalls}) {
+    base_mib = 340;
+    world.run_for(std::chrono::milliseconds(200));
+    CHECK(fill(kind, "10.0.0.1:1", kMebibyte) == kMebibyte);
+    CHECK(fill(kind, "10.0.0.1:2", kMebibyte) == kMebibyte);
+    CHECK(account->delays_input(holder));
+    CHECK_FALSE(account->delays_input(MemoryAccount::connection_of("10.0.0.1:2")));
+    base_mib = 20;
+    world.run_for(std::chrono::milliseconds(200));
+    CHECK_FALSE(account->delays_input(holder));
+  }
+}
+
+TEST_CASE_FIXTURE(AccountLab,
+                  "memory: calls that grow although their input is delayed are stopped") {
+  respond(440).is_read = true;
+  run_for(1);
+  CHECK(fill(Kind::kCalls, "10.0.0.1:1") < 50 * kMebibyte);
 }
 
 TEST_CASE_FIXTURE(AccountLab,

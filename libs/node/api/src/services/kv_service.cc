@@ -417,10 +417,13 @@ void KvService::if_response_fits(const CallInfo& info, const SharedBytes& reques
   const ReadOptions options{true, must_measure ? read_cost(cost) : encoding_cost(cost),
                             request.size() + 2 * decoded_bytes(txn)};
   when_readable(options, info, std::move(done),
-                [this, must_measure, cost, txn = std::move(txn), propose = std::move(propose),
+                [this, must_measure, cost, copies = kCopiesOfWrite * request.size(),
+                 txn = std::move(txn), propose = std::move(propose),
                  known = info](const Attempt& attempt, Done& answer) -> Shortage {
-                  const std::size_t bytes =
+                  std::size_t bytes =
                       must_measure ? response_memory(context_.server.store(), txn) : 0;
+                  // A grant for the response replaces the one for the write's copies.
+                  if (bytes > net::kSmallMessageBytes) bytes += copies;
                   std::optional<Grant> grant = claim_for(attempt, bytes);
                   if (!grant) return bytes;
                   std::move(*grant).keep_for(attempt.client.gone);

@@ -35,6 +35,9 @@ constexpr std::size_t kSlowLinkPullBytes = 64u << 10;
 /// One read may hold thousands of requests. The session gets it in slices, for about this long.
 constexpr Duration kInputTime = std::chrono::microseconds(500);
 constexpr std::size_t kInputSliceBytes = 8u << 10;
+/// Input that waits for memory is retried this often. One slice passes after each longest delay.
+constexpr Duration kInputRetryInterval = std::chrono::milliseconds(10);
+constexpr Duration kMaxInputDelay = std::chrono::milliseconds(500);
 /// A socket that has taken nothing for this long is blocked, rather than just full.
 constexpr Duration kBlockedAfter = std::chrono::seconds(1);
 constexpr int kTimeoutsPerHandshake = 3;  // limits a whole handshake, in handshake timeouts
@@ -209,8 +212,27 @@ void Connection::socket_writable() {
   session_changed();
 }
 
+bool Connection::is_input_delayed() const {
+  return hooks_.memory != nullptr && hooks_.memory->delays_input(hooks_.memory_connection);
+}
+
+/// Returns whether the input must wait. It is then retried.
+bool Connection::wait_for_memory() {
+  if (!is_input_delayed() || (input_due_ && thread_.clock().now() >= *input_due_)) {
+    input_due_.reset();
+    return false;
+  }
+  input_delayed_at_ = thread_.clock().now();
+  if (!input_due_) input_due_ = input_delayed_at_ + kMaxInputDelay;
+  if (std::exchange(reading_, true)) return true;
+  thread_.post_at(input_delayed_at_ + kInputRetryInterval, [weak = weak_from_this()] {
+    if (const auto self = weak.lock()) self->socket_readable();
+  });
+  return true;
+}
+
 void Connection::on_readable() {
-  if (open_ && !failed_ && (lingering_ || wants_input())) {
+  if (open_ && !failed_ && (lingering_ || (wants_input() && !wait_for_memory()))) {
     backlog_.empty() ? read_socket() : take_backlog();
   }
   session_changed();
@@ -242,7 +264,7 @@ ByteView Connection::take_share(ByteView bytes) {
     if (closed_ || failed_) return {};
     bytes.remove_prefix(std::min(slice, bytes.size()));
     const Duration elapsed = thread_.clock().now() - start;
-    if (elapsed >= kInputTime) break;
+    if (elapsed >= kInputTime || is_input_delayed()) break;
     // Cheap input gets larger slices.
     if (elapsed < kInputTime / 8) slice = std::min(4 * slice, bytes.size());
   }
@@ -465,6 +487,10 @@ std::vector<Backlog> Connection::backlogs() {
   std::vector<Backlog> found = session_->backlogs(now);
   const bool has_pending = !pending_.empty() || stream_->held_bytes() > 0;
   const Duration blocked = has_pending ? now - moved_at_ : Duration();
+  // A stream has not stalled while it waits for a slow socket, or while its input is not read.
+  const Duration most_idle =
+      std::min(has_pending ? blocked : Duration::max(), now - input_delayed_at_);
+  for (Backlog& backlog : found) backlog.idle = std::min(backlog.idle, most_idle);
   if (found.empty() || (found.front().drop && blocked < kBlockedAfter)) return found;
   Backlog whole = std::move(found.front());
   for (const Backlog& other : std::span(found).subspan(1)) {

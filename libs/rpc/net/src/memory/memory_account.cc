@@ -20,6 +20,8 @@ constexpr std::uint64_t kSamplesPerLimit = 128;
 constexpr Duration kReleaseInterval = std::chrono::milliseconds(10);
 /// Memory is lasting once it has been in use for one to two of these periods.
 constexpr Duration kBasePeriod = std::chrono::seconds(3);
+/// A connection that stops growing is read at full speed again after this time.
+constexpr Duration kSlowedFor = std::chrono::seconds(1);
 /// A container can be resized while it runs.
 constexpr Duration kHardLimitInterval = std::chrono::seconds(1);
 
@@ -90,6 +92,11 @@ void MemoryAccount::sample(MonoTime now) {
   next_sample_ = now + kSampleInterval;
   used_ = sampled_bytes_;
   allowance_ = stream_allowance({limit(), hard_limit_, sampled_bytes_});
+  absl::erase_if(slowed_, [this, now](const auto& entry) {
+    const Slowed& slowed = entry.second;
+    return now >= slowed.until || !must_slow_down(allocated_use(), slowed.client, slowed.is_call);
+  });
+  has_slowed_ = !slowed_.empty();
 
   const std::uint64_t explained = p_.buffers() + open_.all + calls_.all;
   const std::uint64_t rest = sampled_bytes_ - std::min(sampled_bytes_, explained);
@@ -128,6 +135,12 @@ MemoryUse MemoryAccount::use() const {
           .light = granted_[static_cast<std::size_t>(Priority::kLight)]};
 }
 
+MemoryUse MemoryAccount::allocated_use() const {
+  MemoryUse state = use();
+  state.used -= reserved_bytes_;
+  return state;
+}
+
 bool MemoryAccount::grow(Charge& charge, std::size_t bytes, bool is_final) {
   Lock lock(mutex_);
   const std::size_t before = charge.held_;
@@ -141,7 +154,7 @@ bool MemoryAccount::grow(Charge& charge, std::size_t bytes, bool is_final) {
     record(charge, bytes);
     is_accepted = is_within_share(charge, holdings);
   }
-  if (is_accepted) {
+  if (is_accepted && slow_down(charge, bytes - before)) {
     unsampled_bytes_ += bytes - before;
     return true;
   }
@@ -151,19 +164,13 @@ bool MemoryAccount::grow(Charge& charge, std::size_t bytes, bool is_final) {
   return false;
 }
 
-/// Sets `holdings` if the result is false.
+/// Sets `holdings` unless half of the memory is free.
 bool MemoryAccount::is_within_share(const Charge& charge, Holdings& holdings) {
   if (sampled_bytes_ + unsampled_bytes_ <= hard_limit_ / 2) return true;
   holdings = holdings_of(charge);
-  // Growth cannot wait. Once the reserve is in use, for any reason, large holders must therefore
-  // stop until backlogs have been dropped. Calls go first, because clients repeat them.
-  const MemoryUse state = use();
-  const std::uint64_t used = sampled_bytes_ + unsampled_bytes_;
-  const bool is_call = charge.kind_ == Kind::kCalls;
-  if (is_call && !state.fits(used) && holdings.client > hard_limit_ / 16) return false;
-  const bool is_momentary = state.bulk > 0 || calls_.all > hard_limit_ / 8;
-  if (state.is_critical(used) && is_momentary &&
-      holdings.client > hard_limit_ / (is_call ? 128 : 16))
+  // Calls must not use up the reserve, even if the lasting memory leaves them nothing else.
+  if (charge.kind_ == Kind::kCalls && holdings.client > hard_limit_ / 16 &&
+      !use().fits(holdings.others + holdings.client))
     return false;
   if (may_hold(holdings)) return true;
   const Totals& hosts = ledger_of(charge.kind_).by_host;
@@ -171,6 +178,32 @@ bool MemoryAccount::is_within_share(const Charge& charge, Holdings& holdings) {
   holdings.on_largest_host =
       std::ranges::all_of(hosts, [own](const auto& host) { return host.second <= own; });
   return may_hold(holdings);
+}
+
+/// Delays the client's further input if momentary use fills the memory. Returns false if that does
+/// not stop the client's calls from growing, as with responses that it does not read.
+bool MemoryAccount::slow_down(const Charge& charge, std::size_t growth) {
+  const MemoryUse state = allocated_use();
+  // Waiting cannot help if the lasting memory is too large. may_hold() then allows little.
+  if (state.fits(state.used) || !state.fits(base() + open_.all)) return true;
+  const std::uint64_t client = holdings_of(charge).client;
+  const bool is_call = charge.kind_ == Kind::kCalls;
+  if (!must_slow_down(state, client, is_call)) return true;
+  // A new connection has no input to delay. It is served provisionally instead.
+  if (charge.kind_ == Kind::kConnections) return false;
+  const auto [entry, is_new] = slowed_.try_emplace(
+      connection_of(charge.address_), Slowed{client, is_call, p_.clock.now() + kSlowedFor});
+  has_slowed_ = true;
+  if (is_new || !is_call) return true;
+  entry->second.call_growth += growth;
+  return entry->second.call_growth <= memory_reserve(hard_limit_) / 2;
+}
+
+bool MemoryAccount::delays_input(std::size_t connection) {
+  if (!has_slowed_.load(std::memory_order_relaxed)) return false;
+  const Lock lock(mutex_);
+  refresh(0);
+  return slowed_.contains(connection);
 }
 
 Holdings MemoryAccount::holdings_of(const Charge& charge) {

@@ -25,6 +25,14 @@ constexpr Duration kHopelessAfter = std::chrono::seconds(1);
 /// When the queue has not moved for this long, slow readers are in the way. The larger of them and
 /// the claim is then rejected.
 constexpr Duration kSlowReadersAfter = std::chrono::seconds(60);
+/// The oldest claim goes first when it has been the oldest for this long.
+constexpr Duration kOverdueAfter = std::chrono::seconds(10);
+
+/// Returns the key under which the claim's grant is counted. A connection's small writes have their
+/// own, so that they do not wait because of its lists.
+std::size_t holder_of(const MemoryAccount::Claim& claim) {
+  return claim.purpose == Purpose::kSmallWrite ? ~claim.connection : claim.connection;
+}
 
 }  // namespace
 
@@ -101,14 +109,14 @@ void MemoryAccount::forget_call(const std::weak_ptr<const void>& call) {
 }
 
 MemoryDemand MemoryAccount::demand_of(const Claim& claim) const {
-  const auto held = granted_by_connection_.find(claim.connection);
+  const auto held = granted_by_connection_.find(holder_of(claim));
   return {claim.purpose, claim.bytes, held == granted_by_connection_.end() ? 0 : held->second};
 }
 
 MemoryAccount::Grant MemoryAccount::grant(const Claim& claim, Priority priority) {
   Grant granted;
   granted.account_ = shared_from_this();
-  granted.share_ = {claim.bytes, claim.connection, priority};
+  granted.share_ = {claim.bytes, holder_of(claim), priority};
   add_share(granted.share_);
   return granted;
 }
@@ -158,19 +166,26 @@ void MemoryAccount::serve_soon() {
 /// Orders the waiters by the magnitude of what their connections would hold, and then by arrival.
 /// Connections that have stalled before come last. Nothing tells a client that reads from one that
 /// will stall, so every other turn begins with the newest streams. A crowd of stalled clients then
-/// delays neither a later nor an earlier stream for long.
-std::vector<MemoryAccount::Waiters::iterator> MemoryAccount::waiters_in_turn() {
+/// delays neither a later nor an earlier stream for long. An overdue claim precedes all but
+/// small ones, or a large one would never find the memory free of others.
+std::vector<MemoryAccount::Waiters::iterator> MemoryAccount::waiters_in_turn(MonoTime now) {
   absl::flat_hash_map<std::size_t, std::uint64_t> held = granted_by_connection_;
   std::vector<std::pair<std::tuple<bool, int, bool, std::ptrdiff_t>, Waiters::iterator>> ranked;
   for (auto waiter = waiters_.begin(); waiter != waiters_.end(); ++waiter) {
     const Claim& claim = waiter->claim;
-    const auto magnitude = static_cast<int>(std::bit_width(held[claim.connection] += claim.bytes));
+    const auto magnitude = static_cast<int>(std::bit_width(held[holder_of(claim)] += claim.bytes));
     const bool is_new = claim.purpose == Purpose::kNewStream;
     const std::ptrdiff_t place = std::ssize(ranked);
     const bool goes_first = newest_first_ && claim.purpose >= Purpose::kNewStream;
     ranked.push_back(
         {{waiter->has_stalled, goes_first ? 0 : magnitude, is_new, goes_first ? -place : place},
          waiter});
+  }
+  if (!waiters_.empty() &&
+      now - std::max(waiters_.front().arrived, oldest_left_at_) >= kOverdueAfter) {
+    auto& [has_stalled, magnitude, is_new, place] = ranked.front().first;
+    has_stalled = false;
+    magnitude = std::min(magnitude, static_cast<int>(std::bit_width(limit() / 32)));
   }
   std::ranges::sort(ranked, [](const auto& a, const auto& b) { return a.first < b.first; });
   std::vector<Waiters::iterator> order;
@@ -189,10 +204,11 @@ void MemoryAccount::serve() {
   now < next_release_ ? sample(now) : release_freed_memory(now);
   waiters_shortage_ = {};
   bool is_next = true;
-  for (const Waiters::iterator waiter : waiters_in_turn()) {
+  for (const Waiters::iterator waiter : waiters_in_turn(now)) {
     auto outcome = decide(*waiter, is_next, now);
     if (!outcome) continue;
     outcomes.emplace_back(std::move(waiter->resume), *std::move(outcome));
+    if (waiter == waiters_.begin()) oldest_left_at_ = now;
     served.splice(served.end(), waiters_, waiter);
   }
   if (!outcomes.empty()) newest_first_ = !newest_first_;
@@ -304,8 +320,15 @@ void MemoryAccount::drop_backlogs(std::vector<Backlog> backlogs) {
   }
   sample(now);
   Shortage lacking = shortage();
-  // If the data itself fills the memory, cutting off readers would gain nothing.
-  if (total < hard_limit_ / 32) lacking.is_urgent = false;
+  // If the data itself fills the memory, dropping backlogs gains nothing. Only a stalled client
+  // whose grant keeps another one waiting must then give way.
+  if (total < hard_limit_ / 32) {
+    lacking.is_urgent = false;
+    std::erase_if(backlogs, [this](const Backlog& backlog) {
+      return waiters_shortage_.bytes == 0 ||
+             !granted_by_connection_.contains(connection_of(backlog.address));
+    });
+  }
   // A shortage without waiters is checked again, because its backlogs may not have stalled yet.
   if (lacking.bytes > 0 && total >= hard_limit_ / 32 && waiters_.empty()) {
     p_.executor.post_at(next_scan_, [self = shared_from_this()] {

@@ -29,7 +29,8 @@ namespace truss::net {
 ///
 /// Clients use memory in three ways:
 /// - A Charge is memory that a client holds open, such as streams and watches. Waiting does not
-///   free it, so its growth can be rejected. That depends only on the lasting memory use.
+///   free it, so its growth can be rejected. That depends only on the lasting memory use. While
+///   momentary use fills the memory, the input of a large holder that grows is delayed instead.
 /// - A Grant is memory for one large request, response or batch of events. It may have to wait.
 /// - Smaller buffers need no permission. They are reported with note(), and bounded by allowance().
 ///
@@ -173,6 +174,10 @@ class MemoryAccount : public std::enable_shared_from_this<MemoryAccount> {
   /// when the claim cannot fit (kResourceExhausted). The claims of streams never fail that way.
   void wait(Claim claim, Resume resume);
 
+  /// Whether the connection should not be read now, because its requests would make it grow. It
+  /// usually takes no lock.
+  bool delays_input(std::size_t connection);
+
   void add_backlog_source(BacklogSource source);
   /// Checks whether the container was resized, and returns the limit.
   std::uint64_t refresh_limit();
@@ -198,6 +203,13 @@ class MemoryAccount : public std::enable_shared_from_this<MemoryAccount> {
   };
   using Waiters = std::list<Waiter>;
   struct Scan;
+  /// A connection that has grown although must_slow_down() applied to it.
+  struct Slowed {
+    std::uint64_t client = 0;  ///< what it held then
+    bool is_call = false;
+    MonoTime until{};
+    std::uint64_t call_growth = 0;  ///< since then
+  };
 
   /// The connections of a Unix socket all have the address `@`.
   static bool names_one_connection(std::string_view address) { return address != "@"; }
@@ -211,11 +223,14 @@ class MemoryAccount : public std::enable_shared_from_this<MemoryAccount> {
   void record(Charge& charge, std::size_t bytes);
   Holdings holdings_of(const Charge& charge);
   bool is_within_share(const Charge& charge, Holdings& holdings);
+  bool slow_down(const Charge& charge, std::size_t growth);
   void refresh(std::size_t bytes);
   void sample(MonoTime now);
   void release_freed_memory(MonoTime now);
   void follow_hard_limit(MonoTime now);
   MemoryUse use() const;
+  /// Like use(), but without the grants that have not been allocated yet.
+  MemoryUse allocated_use() const;
   /// The memory that no client is charged for, without its momentary peaks.
   std::uint64_t base() const { return std::min(lowest_base_[0], lowest_base_[1]); }
 
@@ -229,7 +244,7 @@ class MemoryAccount : public std::enable_shared_from_this<MemoryAccount> {
   void add_share(const Share& share);
   void remove_share(const Share& share);
   void forget_call(const std::weak_ptr<const void>& call);
-  std::vector<Waiters::iterator> waiters_in_turn();
+  std::vector<Waiters::iterator> waiters_in_turn(MonoTime now);
   std::optional<Result<Grant>> decide(Waiter& waiter, bool& is_next, MonoTime now);
   bool may_fit_later(const Waiter& waiter) const;
   Shortage shortage() const;
@@ -242,6 +257,7 @@ class MemoryAccount : public std::enable_shared_from_this<MemoryAccount> {
   std::atomic<std::size_t> allowance_{SIZE_MAX};
   std::atomic<std::uint64_t> unsampled_bytes_{0};  ///< allocated since the last sample
   std::atomic<MonoTime> next_sample_{};
+  std::atomic<bool> has_slowed_{false};  ///< `slowed_` is not empty
 
   mutable std::mutex mutex_;  // guards the rest
   std::uint64_t hard_limit_ = p_.limit;
@@ -252,6 +268,7 @@ class MemoryAccount : public std::enable_shared_from_this<MemoryAccount> {
   MonoTime next_release_{};
   Ledger open_;
   Ledger calls_;
+  absl::flat_hash_map<std::size_t, Slowed> slowed_;  ///< by connection
 
   std::uint64_t reserved_bytes_ = 0;        ///< granted, but not allocated yet
   std::array<std::uint64_t, 2> granted_{};  ///< by Priority
@@ -259,6 +276,7 @@ class MemoryAccount : public std::enable_shared_from_this<MemoryAccount> {
   std::map<std::weak_ptr<const void>, Share, std::owner_less<>> kept_;  ///< by call
   Waiters waiters_;
   MonoTime moved_at_{};        ///< when the queue was last empty, or a bulk claim left it
+  MonoTime oldest_left_at_{};  ///< when the oldest waiter last left the queue
   bool newest_first_ = false;  ///< see waiters_in_turn()
   Shortage waiters_shortage_;  ///< as of the last serve()
 
