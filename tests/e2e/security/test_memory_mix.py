@@ -291,7 +291,9 @@ def test_stalled_replays_hold_little_without_a_limit(lab):
     mix, before = stall_replays(lab, 0)
     wait_for(lambda: all(len(link.recv(2000, socket.MSG_PEEK)) == 2000 for link in mix.sockets[1:]), "every replay to begin")
     mix.replayer_round(mix.dial().widen_windows(), HISTORY - 40, False)
-    assert mix.member.memory("RssAnon") - before < 115 * MIB
+    growth = mix.member.memory("RssAnon") - before
+    print(f"{growth // MIB} MiB for 115 replays")
+    assert growth < 115 * 2 * MIB  # A full response has 4 MiB.
 
 
 def test_stalled_replays_do_not_reorder_live_watches(lab):

@@ -487,9 +487,10 @@ std::vector<Backlog> Connection::backlogs() {
   std::vector<Backlog> found = session_->backlogs(now);
   const bool has_pending = !pending_.empty() || stream_->held_bytes() > 0;
   const Duration blocked = has_pending ? now - moved_at_ : Duration();
-  // A stream has not stalled while it waits for a slow socket, or while its input is not read.
+  // A stream has not stalled while it waits for a slow socket or for the connection's turn, or
+  // while its input is not read.
   const Duration most_idle =
-      std::min(has_pending ? blocked : Duration::max(), now - input_delayed_at_);
+      std::min(has_pending || output_waits_ ? blocked : Duration::max(), now - input_delayed_at_);
   for (Backlog& backlog : found) backlog.idle = std::min(backlog.idle, most_idle);
   if (found.empty() || (found.front().drop && blocked < kBlockedAfter)) return found;
   Backlog whole = std::move(found.front());
