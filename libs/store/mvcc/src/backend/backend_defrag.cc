@@ -1,6 +1,7 @@
 #include "backend/backend_impl.h"
 #include "truss/common/check.h"
 #include "truss/common/log_text.h"
+#include "truss/common/space_claims.h"
 
 /// Online defragmentation. Without a request, defragment_idly() shrinks the file in small commits
 /// within the I/O budget. A request either copies the database (backend_rewrite.cc), or works in
@@ -18,6 +19,7 @@ constexpr std::uint64_t kStepPages = 1024;
 constexpr int kMaxPasses = 5;
 /// A pass that joins gaps moves about an eighth of the file.
 constexpr int kMaxJoins = 12;
+constexpr std::uint64_t kMinStepPages = 16;
 /// Pages that readers still use cannot be truncated. Defragmentation waits briefly for them.
 constexpr Duration kReaderPause = std::chrono::milliseconds(20);
 constexpr int kMaxPauses = 100;
@@ -26,19 +28,25 @@ constexpr Duration kShrinkRetryPause = std::chrono::seconds(30);
 
 }  // namespace
 
+/// If the copy fails, `done` gets that error, even after the file has been shrunk in place.
 void Backend::shrink_below(std::uint64_t target_bytes, bool by_copy,
                            std::function<void(Result<>)> done) {
   const Impl::Method method{.copies = by_copy, .target_bytes = target_bytes};
-  impl_->post([impl = impl_, method, done = std::move(done)] { impl->defragment(done, method); });
+  const auto finish = [impl = impl_.get(), by_copy,
+                       done = std::move(done)](const Result<>& outcome) {
+    done(outcome && by_copy ? impl->last_copy : outcome);
+  };
+  impl_->post([impl = impl_, method, finish] { impl->defragment(finish, method); });
 }
 
 SnapshotTransfers& Backend::transfers() { return impl_->transfers; }
 
 void Backend::Impl::defragment(std::function<void(Result<>)> done, Method method) {
   TRUSS_CHECK(executor.is_current());
-  // A request joins the running defragmentation, unless that has reached its erasure (step 2).
-  if (defragmentation && defragmentation->erasure) {
-    // The erasure misses what has been deleted since it began, so start again after it.
+  // A request joins the running defragmentation, with two exceptions that start again after it. An
+  // erasure (step 2) misses what has been deleted since it began, and a target needs its own
+  // method.
+  if (defragmentation && (defragmentation->erasure || method.target_bytes != UINT64_MAX)) {
     return defragmentation->done.push_back(
         [this, done, method](const Result<>&) { defragment(done, method); });
   }
@@ -51,6 +59,7 @@ void Backend::Impl::defragment(std::function<void(Result<>)> done, Method method
   defragmentation->start = clock.now();
   defragmentation->erases = method.erases;
   defragmentation->target_bytes = method.target_bytes;
+  defragmentation->step_pages = kStepPages;
   defragmentation->before = now;
   defragmentation->last_size = now.size_bytes;
   defragmentation->done.push_back(std::move(done));
@@ -68,12 +77,13 @@ void Backend::Impl::defragment(std::function<void(Result<>)> done, Method method
 void Backend::Impl::defragment_step(bool from_start) {
   TRUSS_CHECK(executor.is_current());
   drop_file_view();  // This cached read view would keep pages from being freed.
-  const Result<bool> more = db->defragment(kStepPages, from_start);
+  const Result<bool> more = db->defragment(defragmentation->step_pages, from_start);
   drop_file_view();
-  if (!more) return end_defragmentation(Unexpected(more.error()));
   const auto schedule_step = [this](bool new_pass) {
     post([impl = shared_from_this(), new_pass] { impl->defragment_step(new_pass); });
   };
+  if (!more && retry_in_smaller_steps(more.error())) return schedule_step(true);
+  if (!more) return end_defragmentation(Unexpected(more.error()));
   if (*more) return schedule_step(false);
   const bolt::Stats now = db->stats();
   const std::uint64_t size = now.size_bytes;
@@ -102,6 +112,20 @@ bool Backend::Impl::begin_joining_gaps(const bolt::Stats& now) {
   running.passes = 1;
   running.joining_gaps = bolt::join_gaps(*db).value_or(false);
   return running.joining_gaps;
+}
+
+/// A step enlarges the file if it joins gaps, or if it moves several leaves toward one gap. When
+/// the disk has no room for that, ordinary passes use the gaps that exist by then and return the
+/// space.
+bool Backend::Impl::retry_in_smaller_steps(const Error& error) {
+  Defragmentation& running = *defragmentation;
+  if (!is_out_of_space(error) || running.target_bytes == UINT64_MAX) return false;
+  const bool was_joining = std::exchange(running.joining_gaps, false);
+  if (!was_joining && running.step_pages == kMinStepPages) return false;
+  running.step_pages = std::max(running.step_pages / 4, kMinStepPages);
+  // The pages that have moved are not free yet, so a second pass must follow the next one.
+  running.last_size = UINT64_MAX;
+  return true;
 }
 
 void Backend::Impl::erase_step(MonoTime deadline) {

@@ -109,10 +109,12 @@ struct Backend::Impl : std::enable_shared_from_this<Backend::Impl> {
   void copy_step();
   Result<> switch_to_copy();
   /// Removes the unfinished copy, and defragments in place instead.
-  void abandon_copy();
+  void abandon_copy(const Error& cause);
   void end_copy();
   void defragment_step(bool from_start);
   bool begin_joining_gaps(const bolt::Stats& now);
+  /// Returns whether the defragmentation can continue after a step has failed with `error`.
+  bool retry_in_smaller_steps(const Error& error);
   void erase_step(MonoTime deadline);
   void end_defragmentation(const Result<>& outcome);
   /// Has the file go on growing smaller though nobody writes.
@@ -180,11 +182,13 @@ struct Backend::Impl : std::enable_shared_from_this<Backend::Impl> {
     std::uint64_t target_bytes = UINT64_MAX;
     int joins = 0;                               ///< the passes that have joined gaps
     bool joining_gaps = false;                   ///< the present pass does so
+    std::uint64_t step_pages = 0;                ///< the pages that one commit moves
     std::optional<bolt::OnlineErasure> erasure;  ///< set once the file has shrunk
     std::vector<std::function<void(Result<>)>> done;
   };
   std::optional<Defragmentation> defragmentation;
   std::shared_ptr<DatabaseCopy> copy;  ///< null unless a defragmentation writes a new file
+  Result<> last_copy;                  ///< the outcome of the most recent copy
   std::vector<Task> deferred_updates;  ///< They wait for `copy`, and their callers wait for them.
   SnapshotTransfers transfers;
   bool idle_step_armed = false;

@@ -17,7 +17,7 @@ void Backend::replace(std::string received, std::shared_ptr<const bolt::KnownLea
 void Backend::Impl::run_replace(const std::string& received, const bolt::KnownLeaves* leaves,
                                 const Prepare& prepare) {
   TRUSS_CHECK(executor.is_current());
-  if (copy) abandon_copy();
+  if (copy) abandon_copy(Error{Code::kAborted, "the leader has sent a snapshot", 0});
   if (defragmentation && defragmentation->erasure) defragmentation->erasure.emplace();
   const auto attempt = [&]() -> Result<> {
     TRUSS_TRY(fs.rename(received, options.path));

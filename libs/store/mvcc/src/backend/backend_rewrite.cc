@@ -39,7 +39,7 @@ void Backend::rewrite_in_place(std::function<void(Result<>)> done) {
 
 void Backend::Impl::begin_copy() {
   auto file = create_anew(fs, copy_path(options));
-  if (!file) return abandon_copy();
+  if (!file) return abandon_copy(file.error());
   copy = std::make_shared<DatabaseCopy>(*db, *std::move(file), copy_path(options));
   copy_step();
 }
@@ -53,11 +53,8 @@ void Backend::Impl::copy_step() {
     });
   }
   const Result<> switched = complete.and_then([this](bool) { return switch_to_copy(); });
-  if (!switched) {
-    logger.warn("failed to write a new database file; defragmenting in place",
-                {{"error", switched.error().message}});
-    return abandon_copy();
-  }
+  if (!switched) return abandon_copy(switched.error());
+  last_copy = {};
   end_copy();
   end_defragmentation({});
 }
@@ -90,7 +87,10 @@ Result<> Backend::Impl::switch_to_copy() {
   return {};
 }
 
-void Backend::Impl::abandon_copy() {
+void Backend::Impl::abandon_copy(const Error& cause) {
+  logger.warn("failed to write a new database file; defragmenting in place",
+              {{"error", cause.message}});
+  last_copy = Unexpected(cause);
   (void)fs.remove(copy_path(options));
   end_copy();
   post([impl = shared_from_this()] { impl->defragment_step(true); });
