@@ -19,11 +19,18 @@ constexpr const char* kQuotaCompacted = "compacted the history to end the NOSPAC
 /// A disk whose reserve takes all writes, but that has no room for a copy of the database.
 struct TightDisk final : DiskReserve {
   Result<DiskUsage> usage(GrowingFile, const std::string&) override {
-    return DiskUsage{.size_bytes = 1 << 30, .free_bytes = 6 << 20, .held_bytes = 256 << 20};
+    return DiskUsage{.size_bytes = 1 << 30, .free_bytes = free_bytes, .held_bytes = 256 << 20};
   }
   void hold(GrowingFile, const std::string&, const ReserveTarget&) override {}
   void allow_waiting(bool) override {}
+
+  std::uint64_t free_bytes = 6 << 20;
 };
+
+std::optional<truss::testing::SimFault> fail_database_copy(const truss::testing::SimOp& op) {
+  if (!op.path.ends_with("db.tmp.0")) return std::nullopt;
+  return truss::testing::SimFault::error(EIO);
+}
 
 class FullCluster : public PeerCluster {
  public:
@@ -52,6 +59,18 @@ class FullCluster : public PeerCluster {
       REQUIRE(*(*this)[name].put("w" + (i % period < live ? std::to_string(i) : ""), value));
       if (i % 20 == 0) world.run_for(std::chrono::milliseconds(150));
     }
+  }
+  /// Fills the quota with live keys of 73%, which only a copy can bring below the threshold.
+  void fill_for_copy(const std::string& name) {
+    write(name, 184, 8000, 1);
+    fill(name, 1, 8000);
+  }
+  void delete_keys(const std::string& name, ByteView key, ByteView range_end = {}) {
+    std::string deletion;
+    PbWriter out(deletion);
+    out.field_bytes(1, key);
+    if (!range_end.empty()) out.field_bytes(2, range_end);
+    REQUIRE(*(*this)[name].ask(Op::kDeleteRange, deletion));
   }
   std::uint64_t file_bytes(const std::string& name) {
     return static_cast<std::uint64_t>((*this)[name]->maintenance().status().db_size_bytes);
@@ -111,6 +130,11 @@ TEST_CASE("quota policy: a compaction removes as little as gives lasting space, 
     if (live <= 297) REQUIRE(left == 500);
     if (live > 297 && live <= 703) REQUIRE(left == (live + 703) / 2);
     if (live > 703 && live < 750) REQUIRE(left == live);
+    const QuotaCompaction in_place =
+        plan_quota_compaction(1'000'000, 1'000'000, even_history(live, 1000 - live), 0);
+    if (live < 750)
+      REQUIRE(1000 - static_cast<std::uint64_t>(in_place.revision) ==
+              std::max<std::uint64_t>(live, 500));
   }
 }
 
@@ -128,12 +152,13 @@ TEST_CASE("quota policy: an estimate above the real size is scaled down") {
 
 TEST_CASE("quota policy: in every state, it compacts exactly when that is needed and has waited") {
   using std::chrono::seconds;
-  for (unsigned bits = 0; bits < 1U << 13; ++bits) {
+  for (unsigned bits = 0; bits < 1U << 14; ++bits) {
     const auto bit = [bits](unsigned number) { return (bits >> number & 1U) != 0; };
     QuotaState state{.is_kubernetes = bit(0),
                      .is_leader = bit(1),
                      .any_alarm = bit(2) || bit(3),
                      .own_alarm = bit(3),
+                     .operator_alarm = bit(13),
                      .is_busy = bit(4),
                      .auto_defrag = bit(11),
                      .defragmented = bit(5),
@@ -145,9 +170,10 @@ TEST_CASE("quota policy: in every state, it compacts exactly when that is needed
     if (bit(9)) state.plan = QuotaCompaction{bit(10) ? 7 : 0};
     const bool has_duty = state.own_alarm || (state.is_leader && state.any_alarm);
     const bool is_needed = has_duty && bit(7) && bit(8);
-    const bool may_act = is_needed && state.auto_defrag && !state.is_busy;
+    const bool may_act = is_needed && state.auto_defrag && !state.operator_alarm && !state.is_busy;
     const bool can_help = may_act && state.is_kubernetes && bit(9) && bit(10);
-    const int wait = (state.watchers_are_current ? 3 : 20) + (state.is_leader ? 0 : 5);
+    const int wait =
+        (state.watchers_are_current && state.peers_disarm ? 3 : 20) + (state.is_leader ? 0 : 5);
     for (const int waited : {0, wait - 1, wait, 25}) {
       CAPTURE(bits);
       CAPTURE(waited);
@@ -158,6 +184,8 @@ TEST_CASE("quota policy: in every state, it compacts exactly when that is needed
       if (step == QuotaStep::kDefragment) REQUIRE((may_act && state.is_kubernetes));
       REQUIRE((step == QuotaStep::kCompact) == (can_help && waited >= wait && state.peers_disarm));
       REQUIRE((step == QuotaStep::kWaitForWatchers) == (can_help && waited < wait));
+      REQUIRE(can_end_own_alarm(state) ==
+              (state.own_alarm && state.auto_defrag && (can_help || !is_needed)));
     }
   }
 }
@@ -170,7 +198,11 @@ TEST_CASE("quota policy: it defragments before it would remove the whole history
   CHECK(next_quota_step(state) == QuotaStep::kDefragment);
   state.defragmented = true;
   CHECK(next_quota_step(state) == QuotaStep::kReportNoRoom);
-  state.has_room_for_copy = true;
+  state.max_copy_bytes = 730;
+  CHECK(next_quota_step(state) == QuotaStep::kWaitForWatchers);
+  state.max_copy_bytes = 1000;
+  CHECK(next_quota_step(state) == QuotaStep::kDefragment);
+  state.copied = true;
   CHECK(next_quota_step(state) == QuotaStep::kWaitForWatchers);
 }
 
@@ -245,11 +277,7 @@ TEST_CASE("quota: the history stays while live keys fill the quota, and deletion
   CHECK(!cluster.recovers("a"));
   CHECK(cluster.compacted("a") == -1);
   CHECK(cluster["a"].logger().contains("a compaction cannot end the NOSPACE alarm"));
-  std::string deletion;
-  PbWriter out(deletion);
-  out.field_bytes(1, "k1");
-  out.field_bytes(2, "k3");
-  REQUIRE(*cluster["a"].ask(Op::kDeleteRange, deletion));
+  cluster.delete_keys("a", "k1", "k3");
   CHECK(cluster.recovers("a", 20));
 }
 
@@ -425,12 +453,90 @@ TEST_CASE("quota: the half-empty pages of live keys are not mistaken for history
   CHECK(cluster.compacted("a") == -1);
 }
 
-TEST_CASE("quota: the recovery leaves an operator's alarm") {
+TEST_CASE("quota: the history stays while an operator's alarm would keep the outage") {
   FullCluster cluster(1);
   cluster.fill("a");
-  const AlarmMember by_operator{raft::kNoNode, AlarmType::kNoSpace};
-  REQUIRE(*cluster["a"].ask(Op::kAlarm,
-                            encode_body(AlarmRequest{AlarmAction::kActivate, by_operator})));
-  CHECK(!cluster.recovers("a", 20));
-  CHECK(cluster["a"]->maintenance().alarms() == std::vector{by_operator});
+  const auto ask_as_operator = [&cluster](AlarmAction action) {
+    const AlarmRequest request{action, {raft::kNoNode, AlarmType::kNoSpace}};
+    REQUIRE(*cluster["a"].ask(Op::kAlarm, encode_body(request)));
+  };
+  ask_as_operator(AlarmAction::kActivate);
+  CHECK(!cluster.recovers("a", 30));
+  CHECK(cluster.compacted("a") == -1);
+  CHECK(cluster["a"].logger().contains("an operator has raised"));
+  REQUIRE(*cluster["a"].ask(
+      Op::kCompaction, encode_body(CompactionRequest{cluster["a"]->store().current_revision()})));
+  CHECK(!cluster.recovers("a", 10));
+  CHECK(cluster["a"]->maintenance().alarms() ==
+        std::vector{AlarmMember{raft::kNoNode, AlarmType::kNoSpace}});
+  ask_as_operator(AlarmAction::kDeactivate);
+  CHECK(cluster.recovers("a", 1));
+}
+
+TEST_CASE("quota: the history stays until a follower can write the copy that its alarm needs") {
+  for (const bool has_room : {false, true}) {
+    CAPTURE(has_room);
+    TightDisk tight;
+    FullCluster cluster(3);
+    if (!has_room) cluster.move_to("c", tight);
+    cluster.reserve = nullptr;
+    cluster.make_follower("c");
+    if (has_room) cluster.disk("c").inject(fail_database_copy);
+    const std::string leader = cluster.leader();
+    cluster.fill_for_copy("c");
+    CHECK(!cluster.recovers(leader, 30));
+    cluster.kill(leader);
+    REQUIRE(cluster.start(leader));
+    CHECK(!cluster.recovers(cluster.leader(), 30));
+    CHECK(cluster.compacted("c") == -1);
+    tight.free_bytes = 1 << 29;
+    cluster.disk("c").inject({});
+    CHECK(cluster.recovers(leader, 30));
+  }
+}
+
+TEST_CASE("quota: a recovery whose last copy fails discards no further history") {
+  FullCluster cluster(1);
+  cluster.fill_for_copy("a");
+  REQUIRE(cluster.run_until([&] { return cluster.compacted("a") > 0; }));
+  cluster.disk("a").inject(fail_database_copy);
+  const auto download = cluster["a"]->maintenance().open_snapshot().value();
+  std::size_t unsent = 100;
+  download->track_unsent([&unsent] { return unsent; });
+  std::string piece(1000, '\0');
+  REQUIRE(download->read(piece));
+  const std::int64_t compacted = cluster.compacted("a");
+  for (const char* key : {"w1", "w2", "w3"}) {
+    cluster.delete_keys("a", key);
+    CHECK(!cluster.recovers("a", 15));
+    --unsent;
+  }
+  CHECK(cluster.compacted("a") == compacted);
+  cluster.disk("a").inject({});
+  CHECK(cluster.recovers("a", 20));
+}
+
+TEST_CASE("quota: room for a copy of the live keys is enough, and a stalled download yields it") {
+  TightDisk tight;
+  FullCluster cluster(1);
+  cluster.move_to("a", tight);
+  cluster.fill_for_copy("a");
+  const auto download = cluster["a"]->maintenance().open_snapshot().value();
+  CHECK(!cluster.recovers("a", 35));
+  CHECK(cluster.compacted("a") == -1);
+  std::string piece(1000, '\0');
+  CHECK(!download->read(piece));
+  tight.free_bytes = (8 << 20) + kSmallQuota * 9 / 10;
+  CHECK(cluster.recovers("a", 15));
+}
+
+TEST_CASE("quota: the alarm ends although its member's disk is full, if a quorum has space") {
+  TightDisk tight;
+  FullCluster cluster(3);
+  cluster.move_to("c", tight);
+  cluster.make_follower("c");
+  cluster.fill("c");
+  tight.free_bytes = 0;
+  CHECK(cluster.recovers(cluster.leader(), 20));
+  CHECK(cluster["c"].logger().contains("the disk is full"));
 }

@@ -87,8 +87,10 @@ std::vector<raft::NodeId> DiskAlarm::automatic_alarms() const {
 bool DiskAlarm::review() {
   const bool full = member_.status.disk_full;
   if (!full) announced_ = false;
+  // A full disk must not stop the other members' writes if the quorum does not need this member.
+  const bool blocks_quorum = full && !member_.health.verdict().writes.dispensable;
   for (const raft::NodeId id : quota_alarms(p_, automatic_alarms())) {
-    if (full || !p_.quota.file_fits(p_.quota.limit_bytes() / 4)) break;
+    if (blocks_quorum || !p_.quota.file_fits(p_.quota.limit_bytes() / 4)) break;
     clear(id,
           [this, id] { return std::ranges::count(quota_alarms(p_, automatic_alarms()), id) > 0; });
   }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include "truss/apply/log_request.h"
@@ -13,10 +14,10 @@
 namespace truss::server {
 namespace {
 
-/// The request is empty. The response is the number of slow watchers in decimal, or kKeepsAlarmText
-/// if the member has an alarm that it cannot end automatically.
+/// The response is the number of slow watchers in decimal. If the request is kEndsAlarmText, a
+/// member that can end its alarm appends that text. Release 0.7.0 neither sends nor appends it.
 constexpr const char* kSlowWatchersExtension = "slow-watchers";
-constexpr const char* kKeepsAlarmText = "keeps-alarm";
+constexpr std::string_view kEndsAlarmText = " ends-alarm";
 /// The key that Kubernetes' API server writes before each compaction.
 constexpr const char* kKubernetesCompactionKey = "compact_rev_key";
 /// While deletions continue, the history is measured again at this interval.
@@ -30,13 +31,17 @@ std::string_view reason_for_keeping_history(QuotaStep step) {
     case QuotaStep::kReportOtherStore:
       return "--auto-disarm does not compact the history because the key compact_rev_key does not "
              "exist; compact the history or delete keys (see docs/guides/disk-space.md)";
+    case QuotaStep::kReportOperatorAlarm:
+      return "--auto-disarm does not compact the history because an operator has raised a NOSPACE "
+             "alarm; run etcdctl alarm disarm when writes may resume";
     case QuotaStep::kReportNoRoom:
       return "--auto-disarm does not compact the history because the live keys take almost three "
-             "quarters of the quota, and the disk has no room for a copy of the database; free "
-             "some disk space, or delete keys";
+             "quarters of the quota, and a copy of the database has failed or does not fit on the "
+             "disk; free some disk space, or delete keys";
     case QuotaStep::kReportPeerAlarm:
       return "--auto-disarm does not compact the history because another member does not clear its "
-             "own NOSPACE alarm; compact, defragment and disarm (see docs/guides/disk-space.md)";
+             "own NOSPACE alarm; check that member's log, or compact, defragment and disarm (see "
+             "docs/guides/disk-space.md)";
     default:
       return "a compaction cannot end the NOSPACE alarm because the live keys take at least three "
              "quarters of the quota; delete keys, or raise --quota-backend-bytes";
@@ -49,38 +54,41 @@ QuotaCompactor::QuotaCompactor(Dependencies dependencies)
     : p_(dependencies),
       member_(dependencies.member),
       shrinker_({member_, p_.executor, p_.backend, p_.store}) {
-  const bool recovers = member_.config.auto_disarm && auto_defrag();
-  if (recovers) p_.quota.expect_shrinking(p_.store);
+  if (member_.config.auto_disarm && auto_defrag()) p_.quota.expect_shrinking(p_.store);
   p_.peer_rpc.handle(kSlowWatchersExtension,
-                     [this, recovers](const std::string&, PeerRpcService::Reply reply) {
-                       if (!recovers && p_.alarm.is_on(member_.id)) {
-                         return reply(std::string(kKeepsAlarmText));
-                       }
-                       reply(std::to_string(p_.store.watch_stats().slow_watchers));
+                     [this](const std::string& request, PeerRpcService::Reply reply) {
+                       reply(answer_peer(request));
                      });
+}
+
+std::string QuotaCompactor::answer_peer(const std::string& request) const {
+  std::string response = std::to_string(p_.store.watch_stats().slow_watchers);
+  if (request == kEndsAlarmText && can_end_alarm_) response += kEndsAlarmText;
+  return response;
 }
 
 void QuotaCompactor::review() {
   if (!member_.config.auto_disarm || p_.quota.limit_bytes() < 0) return;
-  drop_outdated_history();
+  drop_outdated_findings();
   QuotaState state = observe();
   shrinker_.review(state);
-  if (pending_) return;
   state.is_busy = state.is_busy || shrinker_.is_running();
+  can_end_alarm_ = can_end_own_alarm(state);
+  if (pending_) return;
   switch (const QuotaStep step = next_quota_step(state)) {
     case QuotaStep::kNothing:
       attempt_ = {};
       return;
     case QuotaStep::kWaitForStore:
-      return;
+      return query_peers();  // The compaction may follow directly, and needs recent reports.
     case QuotaStep::kMeasure:
       return measure();
     case QuotaStep::kDefragment:
-      attempt_.shrunk = true;
-      attempt_.copied = state.has_room_for_copy;
+      attempt_.defragmented = true;
       return shrinker_.shrink(state);
     case QuotaStep::kReportNoDefrag:
     case QuotaStep::kReportOtherStore:
+    case QuotaStep::kReportOperatorAlarm:
     case QuotaStep::kReportLiveData:
     case QuotaStep::kReportNoRoom:
       // The wait starts again when deletions make a compaction useful, so that watchers get them.
@@ -98,13 +106,14 @@ void QuotaCompactor::review() {
   }
 }
 
-void QuotaCompactor::drop_outdated_history() {
+/// After a compaction by any member, a further one needs its own measurement, copy and wait.
+void QuotaCompactor::drop_outdated_findings() {
+  const std::int64_t compact_revision = p_.store.compact_revision();
+  if (std::exchange(compact_revision_, compact_revision) != compact_revision) attempt_ = {};
   if (!attempt_.history) return;
   const bool has_grown = attempt_.history->current_revision != p_.store.current_revision() &&
                          member_.clock().now() >= attempt_.measured_at + kHistoryLifetime;
-  if (has_grown || attempt_.history->compact_revision != p_.store.compact_revision()) {
-    attempt_.history.reset();
-  }
+  if (has_grown || attempt_.history->compact_revision != compact_revision) attempt_.history.reset();
 }
 
 QuotaState QuotaCompactor::observe() const {
@@ -122,12 +131,15 @@ QuotaState QuotaCompactor::observe() const {
   state.is_kubernetes = p_.store.live_keys(kKubernetesCompactionKey, {}) > 0;
   state.is_leader = member_.status.is_leader;
   state.own_alarm = p_.alarm.awaits_smaller_database();
-  state.has_room_for_copy = shrinker_.has_room_for_copy();
-  state.defragmented = attempt_.copied || (attempt_.shrunk && !state.has_room_for_copy);
+  state.operator_alarm = p_.alarm.is_on(raft::kNoNode);
+  state.max_copy_bytes = shrinker_.max_copy_bytes();
+  state.defragmented = attempt_.defragmented;
+  state.copied = shrinker_.has_copied();
   state.watchers_are_current = watchers_are_current();
   state.peers_disarm = peers_disarm();
   if (attempt_.history) {
-    state.plan = plan_quota_compaction(state.quota_bytes, state.in_use_bytes, *attempt_.history);
+    state.plan = plan_quota_compaction(state.quota_bytes, state.in_use_bytes, *attempt_.history,
+                                       state.max_copy_bytes);
   }
   if (attempt_.waiting_since) state.waited = member_.clock().now() - *attempt_.waiting_since;
   return state;
@@ -135,22 +147,22 @@ QuotaState QuotaCompactor::observe() const {
 
 QuotaCompactor::PeerReport QuotaCompactor::report_of(raft::NodeId peer) const {
   const auto found = attempt_.peers.find(peer);
-  return found == attempt_.peers.end() ? PeerReport::kNone : found->second;
+  return found == attempt_.peers.end() ? PeerReport{} : found->second;
 }
 
 bool QuotaCompactor::watchers_are_current() const {
   const auto is_current = [this](const Member& peer) {
-    return report_of(peer.id) == PeerReport::kCurrent;
+    return report_of(peer.id).watchers_are_current;
   };
   return p_.store.watch_stats().slow_watchers == 0 &&
          std::ranges::all_of(member_.other_members(), is_current);
 }
 
-/// An etcd member does not respond to the query, and never clears its alarm.
+/// An etcd member does not respond to the query, and never clears its alarm. A member of release
+/// 0.7.0 with --auto-disarm proposes the compaction itself.
 bool QuotaCompactor::peers_disarm() const {
-  return std::ranges::all_of(p_.alarm.peers_with_quota_alarm(), [this](raft::NodeId peer) {
-    return report_of(peer) != PeerReport::kNone && report_of(peer) != PeerReport::kKeepsAlarm;
-  });
+  return std::ranges::all_of(p_.alarm.peers_with_quota_alarm(),
+                             [this](raft::NodeId peer) { return report_of(peer).can_end_alarm; });
 }
 
 void QuotaCompactor::measure() {
@@ -185,13 +197,14 @@ void QuotaCompactor::report(QuotaStep step, const QuotaState& state) {
 
 void QuotaCompactor::query_peers() {
   const auto decode = [](const Result<std::string>& response) {
-    if (!response) return PeerReport::kNone;
-    if (*response == kKeepsAlarmText) return PeerReport::kKeepsAlarm;
-    return *response == "0" ? PeerReport::kCurrent : PeerReport::kSlowWatchers;
+    if (!response) return PeerReport{};
+    return PeerReport{response->starts_with('0'), response->ends_with(kEndsAlarmText)};
   };
+  const std::string request(kEndsAlarmText);
   for (const Member& peer : member_.other_members()) {
     if (!asked_peers_.insert(peer.id).second) continue;
-    p_.peer_rpc.ask(peer, {member_.cluster, kSlowWatchersExtension, {}}, member_.poll_timeout(),
+    p_.peer_rpc.ask(peer, {member_.cluster, kSlowWatchersExtension, request},
+                    member_.poll_timeout(),
                     [this, decode, id = peer.id](const Result<std::string>& response) {
                       p_.executor.post([this, id, decoded = decode(response)] {
                         asked_peers_.erase(id);

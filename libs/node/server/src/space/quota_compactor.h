@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -19,6 +20,8 @@ namespace truss::server {
 ///
 /// Invariants:
 /// - A compaction is an ordinary entry, so every member applies it, including etcd.
+/// - A compaction is proposed only after every running member with a quota alarm has reported that
+///   it can then clear that alarm. Each member judges its own file, disk and quota.
 /// - The history is measured only after a linearizable read, so an alarm that this member sees
 ///   only because it lags causes no compaction.
 /// - Nothing is stored. After a restart or an election, the responsible member starts over, and
@@ -45,20 +48,23 @@ class QuotaCompactor {
 
  private:
   /// A peer's response to query_peers().
-  enum class PeerReport : std::uint8_t { kNone, kCurrent, kSlowWatchers, kKeepsAlarm };
-  /// What this member has learned since the database became too large.
+  struct PeerReport {
+    bool watchers_are_current = false;
+    bool can_end_alarm = false;
+  };
+  /// What this member has learned since the database became too large or was last compacted.
   struct Attempt {
     std::optional<mvcc::HistorySizes> history{};
     MonoTime measured_at{};
     std::optional<MonoTime> waiting_since{};
     std::map<raft::NodeId, PeerReport> peers{};
-    bool shrunk = false;                       ///< a defragmentation was forced during this attempt
-    bool copied = false;                       ///< that defragmentation had room for a copy
+    bool defragmented = false;
     QuotaStep reported = QuotaStep::kNothing;  ///< the last reason for not compacting in the log
   };
 
   bool auto_defrag() const { return member_.config.auto_defrag_bytes > 0; }
-  void drop_outdated_history();
+  std::string answer_peer(const std::string& request) const;
+  void drop_outdated_findings();
   QuotaState observe() const;
   PeerReport report_of(raft::NodeId peer) const;
   bool watchers_are_current() const;
@@ -73,7 +79,9 @@ class QuotaCompactor {
   ThisMember& member_;
   QuotaShrinker shrinker_;
   Attempt attempt_;
-  bool pending_ = false;  ///< A measurement or a proposal is in progress.
+  std::int64_t compact_revision_ = 0;       ///< of the store at the previous review
+  std::atomic<bool> can_end_alarm_{false};  ///< The thread that responds to peers reads it.
+  bool pending_ = false;                    ///< A measurement or a proposal is in progress.
   std::optional<mvcc::HistoryScan> scan_;
   std::set<raft::NodeId> asked_peers_;  ///< the peers whose response is outstanding
 };

@@ -23,7 +23,7 @@ bool is_too_large(const QuotaState& state) {
 }
 
 Duration required_wait(const QuotaState& state) {
-  return (state.watchers_are_current ? kMinWatcherWait : kMaxWatcherWait) +
+  return (state.watchers_are_current && state.peers_disarm ? kMinWatcherWait : kMaxWatcherWait) +
          (state.is_leader ? Duration{} : kFollowerDelay);
 }
 
@@ -32,7 +32,8 @@ Duration required_wait(const QuotaState& state) {
 /// Space that the records do not explain counts as live data. It holds leases, or it is unused
 /// space that a compaction is not certain to free.
 QuotaCompaction plan_quota_compaction(std::uint64_t quota_bytes, std::uint64_t in_use_bytes,
-                                      const mvcc::HistorySizes& history) {
+                                      const mvcc::HistorySizes& history,
+                                      std::uint64_t max_copy_bytes) {
   std::uint64_t history_bytes = 0;
   for (const auto& step : history.steps) history_bytes += step.bytes;
   // Records of different sizes can share pages better than the estimate assumes.
@@ -45,8 +46,9 @@ QuotaCompaction plan_quota_compaction(std::uint64_t quota_bytes, std::uint64_t i
   QuotaCompaction plan{0, in_use_without(history_bytes)};
   if (plan.live_bytes >= disarm_bytes(quota_bytes)) return plan;
   // Aim at half of the quota. If the live data is large, keep half of the history that would fit.
-  const std::uint64_t target =
-      std::max(quota_bytes / 2, (plan.live_bytes + shrinkable_bytes(quota_bytes)) / 2);
+  // Shrinking in place needs that space instead, because large values leave large gaps.
+  const std::uint64_t with_history = (plan.live_bytes + shrinkable_bytes(quota_bytes)) / 2;
+  const std::uint64_t target = std::max(quota_bytes / 2, std::min(with_history, max_copy_bytes));
   std::uint64_t removed = 0;
   for (const auto& step : history.steps) {
     if (step.bytes == 0) continue;
@@ -60,20 +62,28 @@ QuotaCompaction plan_quota_compaction(std::uint64_t quota_bytes, std::uint64_t i
 QuotaStep next_quota_step(const QuotaState& state) {
   if (!is_responsible(state) || !is_too_large(state)) return QuotaStep::kNothing;
   if (!state.auto_defrag) return QuotaStep::kReportNoDefrag;
+  if (state.operator_alarm) return QuotaStep::kReportOperatorAlarm;
   if (state.is_busy) return QuotaStep::kWaitForStore;
   // Only Kubernetes' history is compacted. Its clients expect compactions, but its API server
   // cannot compact during the alarm, because it first writes a key.
   if (!state.is_kubernetes) return QuotaStep::kReportOtherStore;
   if (!state.plan) return QuotaStep::kMeasure;
-  // Fuller pages may make it unnecessary to remove the whole history.
-  const bool keeps_no_history = state.plan->live_bytes > shrinkable_bytes(state.quota_bytes);
-  if (!state.defragmented && (state.plan->revision == 0 || keeps_no_history)) {
-    return QuotaStep::kDefragment;
-  }
+  // Fuller pages may make it unnecessary to remove the whole history. The defragmentation also
+  // shows whether a copy succeeds, before the recovery depends on one.
+  const bool needs_copy = state.plan->live_bytes > shrinkable_bytes(state.quota_bytes);
+  const bool is_compact = state.defragmented && (state.copied || !state.can_copy());
+  if (!is_compact && (state.plan->revision == 0 || needs_copy)) return QuotaStep::kDefragment;
   if (state.plan->revision == 0) return QuotaStep::kReportLiveData;
-  if (keeps_no_history && !state.has_room_for_copy) return QuotaStep::kReportNoRoom;
+  if (needs_copy && state.plan->live_bytes > state.max_copy_bytes) return QuotaStep::kReportNoRoom;
   if (state.waited < required_wait(state)) return QuotaStep::kWaitForWatchers;
   return state.peers_disarm ? QuotaStep::kCompact : QuotaStep::kReportPeerAlarm;
+}
+
+bool can_end_own_alarm(const QuotaState& state) {
+  if (!state.own_alarm || !state.auto_defrag) return false;
+  const QuotaStep step = next_quota_step(state);
+  return step == QuotaStep::kNothing || step == QuotaStep::kWaitForWatchers ||
+         step == QuotaStep::kReportPeerAlarm || step == QuotaStep::kCompact;
 }
 
 bool needs_shrinking(const QuotaState& state) {

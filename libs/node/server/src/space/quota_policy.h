@@ -30,45 +30,56 @@ struct QuotaCompaction {
 };
 
 /// Returns the oldest revision whose compaction leaves half of the quota free. If the live data is
-/// too large for that, the compaction removes half of the history that would fit, or more.
+/// too large for that, the compaction removes half of the history that would fit, or more. Beyond
+/// half of the quota, it keeps only history that a copy of at most `max_copy_bytes` can hold.
 QuotaCompaction plan_quota_compaction(std::uint64_t quota_bytes, std::uint64_t in_use_bytes,
-                                      const mvcc::HistorySizes& history);
+                                      const mvcc::HistorySizes& history,
+                                      std::uint64_t max_copy_bytes = UINT64_MAX);
 
 /// What a member with `--auto-disarm` knows at one moment.
 struct QuotaState {
   bool is_kubernetes = false;  ///< The key `compact_rev_key` exists.
   bool is_leader = false;
-  bool any_alarm = false;  ///< Some member has raised NOSPACE because of its quota.
-  bool own_alarm = false;  ///< This member will clear such an alarm when its file has shrunk.
-  bool is_busy = false;    ///< A compaction or a defragmentation is running.
+  bool any_alarm = false;       ///< Some member has raised NOSPACE because of its quota.
+  bool own_alarm = false;       ///< This member will clear such an alarm when its file has shrunk.
+  bool operator_alarm = false;  ///< NOSPACE is raised without a member ID, and no member clears it.
+  bool is_busy = false;         ///< A compaction or a defragmentation is running.
   bool auto_defrag = false;
-  bool has_room_for_copy = false;     ///< The disk has space for a defragmented copy of the file.
-  bool defragmented = false;          ///< kDefragment was carried out during this alarm.
+  bool defragmented = false;          ///< kDefragment was carried out since the last compaction.
+  bool copied = false;                ///< The last defragmentation wrote a new file.
   bool watchers_are_current = false;  ///< All members have reported that no watcher is behind.
   bool peers_disarm = false;  ///< All peers that must clear an alarm have reported that they will.
   std::uint64_t quota_bytes = 0;
   std::uint64_t file_bytes = 0;
   std::uint64_t in_use_bytes = 0;
+  std::uint64_t max_copy_bytes = 0;  ///< the most data that this member can now copy to a new file
   std::optional<QuotaCompaction> plan{};  ///< nullopt until the history has been measured
   Duration waited{};                      ///< since the first kWaitForWatchers
+
+  bool can_copy() const { return in_use_bytes <= max_copy_bytes; }
 };
 
 /// The history stays in each of the steps that only report.
 enum class QuotaStep : std::uint8_t {
-  kNothing,           ///< This member need not compact, and forgets what it has measured.
-  kReportNoDefrag,    ///< The file would not shrink, because `--auto-defrag` is off.
-  kReportOtherStore,  ///< The store may not be Kubernetes', so the operator must free the space.
-  kWaitForStore,      ///< The sizes are still changing.
-  kMeasure,           ///< The history must be measured.
-  kDefragment,        ///< Half-empty pages may make the live data look larger than it is.
-  kReportLiveData,    ///< Only deletions or a larger quota can help.
-  kReportNoRoom,      ///< Only a copy could make the file small enough.
-  kWaitForWatchers,   ///< The compaction could cancel watches, including that of the archiver.
-  kReportPeerAlarm,   ///< The alarm of a peer, such as an etcd member, would remain.
+  kNothing,              ///< This member need not compact, and forgets what it has measured.
+  kReportNoDefrag,       ///< The file would not shrink, because `--auto-defrag` is off.
+  kReportOtherStore,     ///< The store may not be Kubernetes', so the operator must free the space.
+  kReportOperatorAlarm,  ///< Writes would still fail, and the operator may need the history.
+  kWaitForStore,         ///< The sizes are still changing.
+  kMeasure,              ///< The history must be measured.
+  kDefragment,           ///< Half-empty pages may make the live data look larger than it is.
+  kReportLiveData,       ///< Only deletions or a larger quota can help.
+  kReportNoRoom,         ///< Only a copy could make the file small enough.
+  kWaitForWatchers,      ///< The compaction could cancel watches, including that of the archiver.
+  kReportPeerAlarm,      ///< The alarm of a peer, such as an etcd member, would remain.
   kCompact,
 };
 
 QuotaStep next_quota_step(const QuotaState& state);
+
+/// Whether this member has established that it can clear its alarm once the history is compacted.
+/// The result does not depend on the peers, so members that wait for each other cannot deadlock.
+bool can_end_own_alarm(const QuotaState& state);
 
 /// Whether this member should defragment its file once it is not busy. A member without an alarm of
 /// its own does so too, because its file would otherwise outgrow the quota.

@@ -34,28 +34,32 @@ void QuotaShrinker::review(const QuotaState& state) {
 void QuotaShrinker::shrink(const QuotaState& state) {
   running_ = true;
   attempted_ = conditions(state);
-  const auto finish = [this](const Result<>&) {
-    p_.executor.post([this] {
+  const bool by_copy = state.can_copy();
+  const auto finish = [this, by_copy](const Result<>& outcome) {
+    p_.executor.post([this, by_copy, succeeded = outcome.has_value()] {
       running_ = false;
+      copied_ = by_copy && succeeded;
       next_attempt_ = p_.member.clock().now() + kBetweenShrinkAttempts;
+      if (by_copy && !succeeded) next_copy_ = next_attempt_;
     });
   };
-  p_.backend.shrink_below(disarm_bytes(state.quota_bytes), state.has_room_for_copy, finish);
+  p_.backend.shrink_below(disarm_bytes(state.quota_bytes), by_copy, finish);
 }
 
 /// A copy can exceed the pages in use, because it leaves a tenth of each page empty. The writes
 /// during the copy have the disk reserve.
-bool QuotaShrinker::has_room_for_copy() const {
+std::uint64_t QuotaShrinker::max_copy_bytes() const {
   const ThisMember& member = p_.member;
-  if (member.status.disk_full) return false;
-  if (member.env.reserve == nullptr) return true;
+  if (member.status.disk_full || member.clock().now() < next_copy_) return 0;
+  if (member.env.reserve == nullptr) return UINT64_MAX;
   const auto disk = member.env.reserve->usage(GrowingFile::kDatabase, member.dir.snap);
-  const std::uint64_t needed = p_.backend.in_use_bytes() / 8 * 9 + kCopyMarginBytes;
-  return !disk || (!disk->over_quota && disk->free_bytes >= needed);
+  if (!disk) return UINT64_MAX;
+  if (disk->over_quota || disk->free_bytes < kCopyMarginBytes) return 0;
+  return (disk->free_bytes - kCopyMarginBytes) / 9 * 8;
 }
 
 QuotaShrinker::Conditions QuotaShrinker::conditions(const QuotaState& state) const {
-  return {p_.store.compact_revision(), state.any_alarm, state.has_room_for_copy,
+  return {p_.store.compact_revision(), state.any_alarm, state.can_copy(),
           p_.backend.stats().old_reader};
 }
 
@@ -64,7 +68,8 @@ void QuotaShrinker::abort_stalled_transfers(const QuotaState& state) {
   const MonoTime now = p_.member.clock().now();
   mvcc::SnapshotTransfers& transfers = p_.backend.transfers();
   transfers.poll(now);
-  const bool lacks_room = needs_shrinking(state) && !state.has_room_for_copy;
+  const bool lacks_room = (needs_shrinking(state) && !state.can_copy()) ||
+                          next_quota_step(state) == QuotaStep::kReportNoRoom;
   if (!lacks_room && !p_.member.status.disk_full) return;
   if (const std::uint64_t count = transfers.abort_stalled(now - kMaxTransferStall); count > 0) {
     p_.member.logger().warn("aborted stalled snapshot transfers to free their disk space",

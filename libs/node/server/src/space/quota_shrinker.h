@@ -13,7 +13,8 @@ namespace truss::server {
 ///
 /// It writes a new file if the disk has room for one, because neither fragmentation nor readers can
 /// defeat a copy, and a copy takes the fewest disk operations. Otherwise it shrinks the file in
-/// place. Only a lack of disk space makes it abort a snapshot transfer, and only a stalled one.
+/// place. It aborts a snapshot transfer only if that has stalled, and the disk is full or the file
+/// cannot be copied.
 ///
 /// Executor: space.
 class QuotaShrinker {
@@ -31,14 +32,17 @@ class QuotaShrinker {
   /// Starts a defragmentation now.
   void shrink(const QuotaState& state);
   bool is_running() const { return running_; }
-  bool has_room_for_copy() const;
+  /// Whether the last defragmentation has written a new file.
+  bool has_copied() const { return copied_; }
+  /// Returns the most data that a copy could hold. It is 0 for a while after a copy has failed.
+  std::uint64_t max_copy_bytes() const;
 
  private:
   /// What decides the result of a defragmentation. A change ends the pause after a failed one.
   struct Conditions {
     std::int64_t compact_revision = 0;
     bool any_alarm = false;
-    bool has_room_for_copy = false;
+    bool can_copy = false;
     bool old_reader = false;
     bool operator==(const Conditions&) const = default;
   };
@@ -49,8 +53,10 @@ class QuotaShrinker {
 
   const Dependencies p_;
   bool running_ = false;
+  bool copied_ = false;
   std::optional<Conditions> attempted_;  ///< of the last attempt, while the file stays too large
   MonoTime next_attempt_;
+  MonoTime next_copy_;
   std::optional<std::int64_t> expedited_revision_;
 };
 
