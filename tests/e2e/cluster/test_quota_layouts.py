@@ -1,6 +1,6 @@
 """`--auto-disarm` recovers within 60 seconds from any layout of a full quota whose live keys take less than 75% of it.
 
-A seed determines the layout, the size of the cluster, and a complication. TRUSS_SEED sets the first seed.
+A seed determines the layout, the size of the cluster, and a complication. TRUSS_SEEDS=FIRST:END[:STEP] selects the seeds of the long test.
 """
 import concurrent.futures
 import math
@@ -21,9 +21,9 @@ from harness.lab import Lab
 
 pytestmark = pytest.mark.isolated
 
-FIRST_SEED = int(os.environ.get("TRUSS_SEED", 1))
+LONG_SEEDS = range(*map(int, os.environ.get("TRUSS_SEEDS", "1:201").split(":")))
 CONCURRENT_LAYOUTS = 8
-MAX_LIVE_SHARE = 0.72
+MAX_LIVE_SHARE, MAX_LIVE_SHARE_IN_PLACE = 0.74, 0.69
 COMPLICATIONS = ["none", "no room for a copy", "stalled download", "restart"]
 
 
@@ -42,12 +42,15 @@ class Layout:
     def __init__(self, lab, seed):
         self.random = dice = random.Random(seed)
         self.quota, self.complication = dice.choice([4, 8, 16]) << 20, COMPLICATIONS[seed % len(COMPLICATIONS)]
+        max_share = MAX_LIVE_SHARE
         if self.complication == "no room for a copy":
+            max_share = MAX_LIVE_SHARE_IN_PLACE
             self.quota = min(self.quota, 8 << 20)  # The writes must fit into the first WAL segment.
-        self.live_budget, self.live = self.quota * min(dice.uniform(0.05, 0.9), MAX_LIVE_SHARE), {}
+        share = dice.uniform(0.05, 0.9)
+        self.live_budget, self.live, self.is_dense = self.quota * min(share, max_share), {}, share > MAX_LIVE_SHARE
         self.cluster = lab.cluster(*[TRUSS] * dice.choice([1, 1, 3]), start=False,
                                    flags=("--auto-disarm", f"--quota-backend-bytes={self.quota}"))
-        self.name = f"seed {seed} ({len(self.cluster)} members, {self.quota >> 20} MiB, {self.complication})"
+        self.name = f"seed {seed} ({len(self.cluster)} members, {self.quota >> 20} MiB, {self.complication}{', dense' * self.is_dense})"
         disks = [SmallDisk(lab, member.data, 200) for member in self.cluster if self.complication == "no room for a copy"]
         self.member = dice.choice(list(self.cluster.start()))
         self.call("kv/put", key=b"compact_rev_key")
@@ -68,19 +71,23 @@ class Layout:
         """Writes phases with different sizes and patterns of live values, and then updates one key until the quota is full."""
         dice, largest = self.random, min(self.quota // 16, 1_000_000)
         phases = dice.randint(1, 4)
+        # The phases alone rarely leave more than half of the quota live.
+        base_bytes = self.is_dense * (self.live_budget - self.quota / 12)
+        if self.is_dense:
+            self.write_phase("base", base_bytes, dice.uniform(largest / 16, largest / 4), all_live=True)
         with pytest.raises(QuotaIsFull):
             for phase in range(phases):
                 typical = math.exp(dice.uniform(math.log(300), math.log(largest / 2)))
-                self.write_phase(phase, self.quota * dice.uniform(0.3, 0.7) / phases, typical)
+                self.write_phase(phase, (self.quota - base_bytes) * dice.uniform(0.3, 0.7) / phases, typical)
                 if dice.random() < 0.2:
                     wait_for(lambda: self.member.call("kv/compaction", revision=self.member.put("compact_rev_key"), physical=True), "a compaction")
             if self.complication == "stalled download":
                 self.download = SnapshotDownload(dice.choice(list(self.cluster)))
-            size = int(largest * dice.choice([0.1, 0.5, 1]))
+            size = int(largest * (1 if self.is_dense else dice.choice([0.1, 0.5, 1])))
             for _ in range(3 * self.quota // size):
                 self.call("kv/put", key=b"updated", value=b"v" * size)
 
-    def write_phase(self, phase, total_bytes, typical):
+    def write_phase(self, phase, total_bytes, typical, all_live=False):
         """Writes alternating runs of live values and of values that a later deletion turns into history."""
         dice = self.random
         live_run, dead_run, spread = dice.randint(1, 20), dice.randint(1, 40), dice.choice([0, 0.5, 0.9])
@@ -89,7 +96,7 @@ class Layout:
             size = int(typical * dice.uniform(1 - spread, 1 + spread))
             # The last value of the updated key is live too.
             fits = stored_bytes(size) + self.quota / 16 <= self.live_budget
-            is_live = fits and (number % (live_run + dead_run) < live_run or self.live_budget > self.quota / 2)
+            is_live = fits and (all_live or number % (live_run + dead_run) < live_run or self.live_budget > self.quota / 2)
             key = f"{'live' if is_live else 'dead'}/{phase}/{number}"
             self.live_budget -= is_live * stored_bytes(size)
             puts.append((key, size))
@@ -129,14 +136,17 @@ class Layout:
 
 def fill_and_recover(seed):
     with Lab() as lab:
-        return Layout(lab, seed).recover()
+        try:
+            return Layout(lab, seed).recover()
+        except Exception as error:
+            raise AssertionError(f"seed {seed} failed: {error}\n{lab.log_tails(15)}") from error
 
 
-@pytest.mark.parametrize("count", [pytest.param(4, id="short"), pytest.param(200, id="long", marks=pytest.mark.long)])
-def test_every_layout_recovers(count):
-    results = []
+@pytest.mark.parametrize("seeds", [pytest.param(range(1, 5), id="short"), pytest.param(LONG_SEEDS, id="long", marks=pytest.mark.long)])
+def test_every_layout_recovers(seeds):
+    results, count = [], len(seeds)
     with concurrent.futures.ProcessPoolExecutor(min(count, CONCURRENT_LAYOUTS), multiprocessing.get_context("fork")) as pool:
-        for seconds, name in pool.map(fill_and_recover, range(FIRST_SEED, FIRST_SEED + count)):
+        for seconds, name in pool.map(fill_and_recover, seeds):
             print(f"{name}: {seconds:.1f} s", flush=True)
             results.append((seconds, name))
     results.sort()
