@@ -1,5 +1,6 @@
 truss_library(recovery
   SOURCES
+    src/commit_check.cc
     src/corrupt_pages.cc
     src/database_end.cc
     src/database_protocol.cc

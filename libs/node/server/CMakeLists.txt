@@ -45,7 +45,6 @@ truss_library(server
     src/consensus/faulty_leader.cc
     src/consensus/lease_handover.cc
     src/consensus/link_watch.cc
-    src/consensus/commit_check.cc
     src/consensus/lost_commit_guard.cc
     src/consensus/lost_data_machine.cc
     src/consensus/lost_data_guard.cc

@@ -1,9 +1,9 @@
 #include "truss/recovery/lost_commit.h"
 
-#include "consensus/commit_check.h"
 #include "disk_tools.h"
 #include "lost_data_tools.h"
 #include "truss/apply/db_summary.h"
+#include "truss/recovery/commit_check.h"
 #include "truss/wal/sync_record.h"
 
 /// Members that hold committed writes which their cluster has lost.

@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "consensus/commit_check.h"
 #include "consensus/lost_data_guard.h"
+#include "truss/recovery/commit_check.h"
 #include "truss/recovery/lost_commit.h"
 #include "truss/wal/sync_record.h"
 

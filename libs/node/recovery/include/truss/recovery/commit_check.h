@@ -23,7 +23,7 @@
 ///
 /// The end of a leader's log and its commit index do change, so a message proves nothing by them.
 /// Only a response to a request that was sent after the member's commit shows a missing entry.
-namespace truss::server::commit_check {
+namespace truss::recovery::commit_check {
 
 /// The request is a Request, and the response is a Response.
 inline constexpr const char* kExtension = "commit-check";
@@ -95,4 +95,4 @@ enum class Cause : std::uint8_t {
 /// Explains a conflict. An operator who restores or forces a cluster gives up entries on purpose.
 Cause cause_of_conflict(Origin own, Origin leader, bool leader_is_member);
 
-}  // namespace truss::server::commit_check
+}  // namespace truss::recovery::commit_check

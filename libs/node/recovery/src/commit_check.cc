@@ -1,10 +1,10 @@
-#include "consensus/commit_check.h"
+#include "truss/recovery/commit_check.h"
 
 #include <algorithm>
 
 #include "truss/common/message.h"
 
-namespace truss::server::commit_check {
+namespace truss::recovery::commit_check {
 namespace {
 
 constexpr auto kRequestLayout = [](auto& request, auto& field) {
@@ -92,4 +92,4 @@ Cause cause_of_conflict(Origin own, Origin leader, bool leader_is_member) {
   return own == Origin::kChosen && leader_was_replaced ? Cause::kFormerCluster : Cause::kLostCommit;
 }
 
-}  // namespace truss::server::commit_check
+}  // namespace truss::recovery::commit_check
