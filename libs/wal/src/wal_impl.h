@@ -64,7 +64,8 @@ struct Wal::Impl {
   }
   /// Makes the writer append to `log`, the contents of the held segments.
   Result<> continue_after(const ReadResult& log);
-  /// Writes the records of `log` again that the sync record does not confirm, and syncs the tail.
+  /// Writes the records of `log` again that neither the sync record nor a direct read confirms, and
+  /// syncs the tail.
   Result<> sync_unconfirmed(const ReadResult& log);
   /// Ends the process if the step failed.
   void must(const Result<>& result, const char* step);

@@ -1,4 +1,6 @@
 #include <algorithm>
+#include <cerrno>
+#include <memory>
 
 #include "checked_read.h"
 #include "truss/common/zeros.h"
@@ -60,6 +62,31 @@ Result<> check_unchanged(const HeldSegment& tail, std::uint64_t begin, const Rea
                   "open the log again");
 }
 
+/// Opens `path` for reads that bypass the page cache. Returns null if the file system has none.
+/// Some file systems accept the flag and use the cache anyway, but those also accept a misaligned
+/// read.
+std::unique_ptr<File> open_uncached(FileSystem& fs, const std::string& path) {
+  std::unique_ptr<File> file = fs.open(path, {.direct = true}).value_or(nullptr);
+  if (!file) return nullptr;
+  char byte = 0;
+  const auto probe = file->pread({&byte, 1}, 1);
+  if (probe || probe.error().sys_errno != EINVAL) return nullptr;
+  return file;
+}
+
+/// Whether `uncached` returns `bytes` at `offset`.
+bool is_stored(File& uncached, ByteView bytes, std::uint64_t offset) {
+  const std::size_t skipped = offset % kDirectAlign;
+  const std::size_t size =
+      (skipped + bytes.size() + kDirectAlign - 1) / kDirectAlign * kDirectAlign;
+  std::string buffer(size + kDirectAlign, '\0');
+  void* start = buffer.data();
+  std::size_t space = buffer.size();
+  auto* const aligned = static_cast<char*>(std::align(kDirectAlign, size, start, space));
+  const std::size_t got = uncached.pread({aligned, size}, offset - skipped).value_or(0);
+  return got >= skipped && ByteView(aligned, got).substr(skipped).starts_with(bytes);
+}
+
 ReadLimits limits_of(const Options& options) {
   ReadLimits limits = options.limits;
   limits.refuse_synced_hole &= options.refuse_synced_hole && options.sync;
@@ -97,19 +124,22 @@ Result<> Wal::resume_after(const ReadResult& log) {
 
 /// After a failed sync, Linux keeps the unwritten pages in its cache, but treats them as clean.
 /// They can then be read, although no later sync stores them unless they are written again. The
-/// previous writer may have lacked direct I/O even if this one has it. The kernel may also drop
-/// such a page before it is copied, so the records are verified afterwards.
+/// previous writer may have lacked direct I/O even if this one has it, so direct reads only select
+/// the chunks that the disk lacks. The kernel may also drop such a page before it is copied, so the
+/// records are verified afterwards.
 Result<> Wal::Impl::sync_unconfirmed(const ReadResult& log) {
   constexpr std::uint64_t kCopyBytes = 1 << 20;
   if (!options.sync) return {};
   File& file = *tail().file;
   const std::uint64_t begin = confirmed_offset(fs, dir, tail(), log);
   const std::uint64_t end = log.report.tail_offset;
+  const auto uncached = begin < end ? open_uncached(fs, tail().path) : nullptr;
   std::string chunk;
   for (std::uint64_t at = begin; at < end; at += chunk.size()) {
     chunk.resize(std::min(kCopyBytes, end - at));
     TRUSS_ASSIGN(const std::size_t got, file.pread(chunk, at));
-    must(file.pwrite(ByteView(chunk).substr(0, got), at), "write");
+    const ByteView bytes = ByteView(chunk).substr(0, got);
+    if (!uncached || !is_stored(*uncached, bytes, at)) must(file.pwrite(bytes, at), "write");
   }
   sync_file(file);
   return begin == end ? Result<>() : check_unchanged(tail(), begin, log.report);

@@ -1,6 +1,7 @@
 #include <doctest/doctest.h>
 
 #include "test_log.h"
+#include "truss/common/forwarding_files.h"
 #include "truss/common/testing/sweep.h"
 
 using namespace truss;
@@ -128,7 +129,43 @@ struct LogAfterFailedSync : TestLog {
   }
 };
 
+/// A file system with direct reads, which must be aligned and return only what is on the disk.
+class DirectReads final : public ForwardingFileSystem {
+ public:
+  explicit DirectReads(testing::SimFileSystem& cached) : ForwardingFileSystem(cached) {
+    SeededRandom random(1);
+    disk_ = cached.crashed(random, testing::CrashStyle::kLoseAll);
+    disk_->inject([](const testing::SimOp& op) -> std::optional<testing::SimFault> {
+      if (op.kind != testing::OpKind::kRead || (op.offset | op.length) % kDirectAlign == 0)
+        return std::nullopt;
+      return testing::SimFault::error(EINVAL);
+    });
+  }
+  Result<std::unique_ptr<File>> open(const std::string& path, OpenOptions options) override {
+    if (options.direct && !options.write) return disk_->open(path, options);
+    return ForwardingFileSystem::open(path, options);
+  }
+
+ private:
+  std::unique_ptr<testing::SimFileSystem> disk_;
+};
+
 }  // namespace
+
+TEST_CASE_FIXTURE(LogAfterFailedSync,
+                  "with direct I/O, only what the disk lacks is written again") {
+  SUBCASE("with a sync record") { fail_sync(true); }
+  SUBCASE("without one") { fail_sync(false); }
+  wal.reset();
+  for (const int expected : {1, 0}) {
+    DirectReads files(fs);
+    int writes = 0;
+    fs.observe([&](const testing::SimOp& op) { writes += op.kind == testing::OpKind::kWrite; });
+    CHECK(open_and_read(files, process, dir, {}, options).value().contents.entries.size() == 2);
+    fs.observe({});
+    CHECK(writes == expected);
+  }
+}
 
 TEST_CASE_FIXTURE(LogAfterFailedSync, "what a log returns after a failed sync is on disk") {
   SUBCASE("with a sync record") { fail_sync(true); }
