@@ -59,8 +59,6 @@ TEST_CASE("the sweep fails without any one of the directory syncs") {
   CHECK(sites.erase("/data/member/member/snap after rename") == 1);
   // Truss starts without a .snap file. Only etcd 3.6 and earlier need this sync.
   CHECK(sites.erase("/data/member/member/snap after create") == 1);
-  // The sync record matters only if the disk also drops a write (see lost_commit_test.cc).
-  CHECK(sites.erase("/data/member/member/wal after create") == 1);
   // The empty /data could be left from a killed start (see data_dir_test.cc), but here it is
   // synced.
   std::erase_if(sites, [](const std::string& site) { return site.starts_with("/ after"); });

@@ -12,6 +12,7 @@
 #include "truss/common/check.h"
 #include "truss/schema/meta.h"
 #include "truss/wal/maintenance.h"
+#include "truss/wal/sync_record.h"
 
 namespace truss::testing {
 namespace {
@@ -33,7 +34,8 @@ std::string wal_dir_of(const ServerWorkload& spec) {
 }
 
 /// The db must not be ahead of the log: `consistent_index` is in it as committed. `disk` is spoilt.
-Verdict judge_order(SimFileSystem& disk, const std::string& wal_dir) {
+/// With `needs_record`, the sync record must reach that index too.
+Verdict judge_order(SimFileSystem& disk, const std::string& wal_dir, bool needs_record) {
   if (!exists(disk, kDb)) return {};
   const auto root = bolt::find_sound_root(disk, kDb);
   if (!root) return {};  // whether that is fine is for the member to say
@@ -47,6 +49,10 @@ Verdict judge_order(SimFileSystem& disk, const std::string& wal_dir) {
   const auto meta = schema::read_meta(*tx);
   if (!meta) return "meta: " + meta.error().message;
   if (meta->consistent_index == 0) return {};
+  const auto synced = wal::read_sync_record(disk, wal_dir);
+  if (needs_record && (!synced || synced->log.last_index.value() < meta->consistent_index)) {
+    return "db at index " + std::to_string(meta->consistent_index) + " is ahead of the sync record";
+  }
   const auto marks = wal::valid_snapshots(disk, wal_dir);
   if (!marks) return "db without log: " + marks.error().message;
   raft::SnapshotMark newest;
@@ -65,9 +71,16 @@ class Judge {
   Judge(const ServerWorkload& spec, const History& history, bool again = true)
       : spec_(spec), history_(history), again_(again) {}
 
+  /// A member ignores a failed write or sync of the sync record.
+  Judge& after_io_error() {
+    needs_record_ = false;
+    return *this;
+  }
+
   Verdict operator()(SimFileSystem& disk) {
     const std::uint64_t seed = 1000 + crashes_++;
-    if (Verdict verdict = judge_order(*disk.clone(), wal_dir_of(spec_)); !verdict.empty()) {
+    if (Verdict verdict = judge_order(*disk.clone(), wal_dir_of(spec_), needs_record_);
+        !verdict.empty()) {
       return verdict;
     }
     SimServer member(disk, seed, config_of(spec_));
@@ -83,8 +96,9 @@ class Judge {
   /// It starts; now and then it is crashed again at points on its way.
   Verdict judge_start(SimFileSystem& disk, SimServer& member, std::uint64_t seed) {
     if (!again_ || seed % 64 != 0) return member.start();
-    CrashSweep sweep({.seed = seed, .copies_per_point = 1},
-                     Judge(spec_, history_, /*again=*/false));
+    Judge inner(spec_, history_, /*again=*/false);
+    inner.needs_record_ = needs_record_;
+    CrashSweep sweep({.seed = seed, .copies_per_point = 1}, inner);
     sweep.attach(disk);
     std::string problem = member.start();
     CrashSweep::detach(disk);
@@ -118,6 +132,7 @@ class Judge {
   const ServerWorkload& spec_;
   const History& history_;
   bool again_;
+  bool needs_record_ = true;
   std::uint64_t crashes_ = 0;
 };
 
@@ -318,8 +333,9 @@ FaultSweep::Outcome sweep_server_faults(const ServerWorkload& spec) {
   faults.check = [&](SimFileSystem& disk) -> Verdict {
     SeededRandom random(spec.seed);
     const auto crashed = disk.crashed(random);
-    if (Verdict verdict = Judge(spec, *history)(*crashed); !verdict.empty()) return verdict;
-    return Judge(spec, *history)(*disk.clone());
+    if (Verdict verdict = Judge(spec, *history).after_io_error()(*crashed); !verdict.empty())
+      return verdict;
+    return Judge(spec, *history).after_io_error()(*disk.clone());
   };
   return faults.sweep();
 }

@@ -19,7 +19,10 @@ SimCluster::Tune pre_vote(bool on) {
 /// Watches one member's requests for votes, and at each looks at what its disk would keep.
 class Asking {
  public:
-  Asking(SimCluster& cluster, std::string name) : cluster_(cluster), name_(std::move(name)) {
+  /// If the disk `skips_syncs`, the sync record would reveal that before the votes are examined.
+  Asking(SimCluster& cluster, std::string name, bool skips_syncs = false)
+      : cluster_(cluster), name_(std::move(name)) {
+    options_.limits.check_completeness = !skips_syncs;
     cluster_.wire.tap = [this](const raft::Message& m) {
       const bool asks = m.type == raft::MessageType::kVote && m.from == SimCluster::id_of(name_);
       if (asks) check(m);
@@ -34,10 +37,7 @@ class Asking {
     ++times_;
     const auto disk = cluster_.disk(name_).crashed(random_, truss::testing::CrashStyle::kLoseAll);
     truss::testing::SimProcess process;
-    wal::Options options;
-    options.limits.check_completeness =
-        false;  // The sync record would reveal a skipped sync first.
-    auto kept = wal::open_and_read(*disk, process, "/data/member/wal", {}, options);
+    auto kept = wal::open_and_read(*disk, process, "/data/member/wal", {}, options_);
     REQUIRE_MESSAGE(kept, (kept ? "" : kept.error().message));
     const raft::HardState& state = kept->contents.hard_state;
     const auto& entries = kept->contents.entries;
@@ -48,6 +48,7 @@ class Asking {
 
   SimCluster& cluster_;
   const std::string name_;
+  wal::Options options_;
   SeededRandom random_{5};
   int times_ = 0;
   int early_ = 0;
@@ -102,7 +103,7 @@ TEST_CASE("whoever asks for votes before its new term is on disk is noticed") {
     const std::string leader = cluster.leader();
     REQUIRE(!leader.empty());
     const std::string target = SimCluster::other({leader});
-    const Asking asking(cluster, target);
+    const Asking asking(cluster, target, /*skips_syncs=*/true);
     cluster.disk(target).inject(truss::testing::skip_matching([](const truss::testing::SimOp& op) {
       return op.kind == truss::testing::OpKind::kSyncData && op.path.ends_with(".wal");
     }));
