@@ -32,6 +32,10 @@ Code code_of(int status) {
       return Code::kOutOfRange;
     case 412:
       return Code::kFailedPrecondition;
+    case 502:
+    case 503:
+    case 504:  // A proxy has not reached the peer, or the peer is starting or stopping.
+      return Code::kUnavailable;
     default:
       return Code::kInternal;
   }
@@ -51,7 +55,7 @@ Result<net::HttpResponse> judge(Result<net::HttpResponse> answer) {
 
 /// Whether the request has not reached a running member. A proxy reports that with these statuses.
 bool is_unreached(const Result<net::HttpResponse>& answer) {
-  return !answer || (answer->status >= 502 && answer->status <= 504);
+  return !answer || code_of(answer->status) == Code::kUnavailable;
 }
 
 Unexpected unreadable(const Error& why) { return fail(Code::kUnknown, why.message); }

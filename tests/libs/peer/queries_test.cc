@@ -111,6 +111,13 @@ TEST_CASE("nobody there, no URL, and after the stop") {
   a.queries.stop();
 }
 
+TEST_CASE("the status 503 means that a peer is unavailable, and not that it rejects a request") {
+  Asker a;
+  Station starting(3);  // It responds with 503, because its transport has not started.
+  starting.server->start();
+  CHECK(a.ask_at<PeerMembers>(starting.url, &Queries::members).error().code == Code::kUnavailable);
+}
+
 TEST_CASE("a query does not return to the URL of a peer that has failed") {
   Asker a;
   Station refusing(3);  // It responds with 503, because its transport has not started.
