@@ -8,6 +8,7 @@ truss_library(recovery
     src/database_view.cc
     src/entry_search.cc
     src/fetched_records.cc
+    src/history_comparison.cc
     src/inspection.cc
     src/known_peers.cc
     src/wal_coverage.cc
@@ -24,6 +25,7 @@ truss_library(recovery
     src/peer_rpc_service.cc
     src/settings.cc
     src/snap_files.cc
+    src/source_check.cc
     src/startup_repair.cc
     src/table.cc
     src/unreadable_pages.cc

@@ -2,7 +2,25 @@
 
 #include <algorithm>
 
+#include "truss/apply/log_request.h"
 #include "truss/common/message.h"
+
+namespace truss::recovery {
+
+bool is_startup_entry(const raft::Entry& entry) {
+  if (entry.type != raft::EntryType::kNormal) return false;
+  if (entry.data.empty()) return true;
+  const auto request = decode_log_request(entry.data.view());
+  return request && (std::holds_alternative<MemberAttributesSet>(request->op) ||
+                     std::holds_alternative<ClusterVersionSet>(request->op) ||
+                     std::holds_alternative<LegacyRequest>(request->op));
+}
+
+bool is_client_request(const raft::Entry& entry) {
+  return entry.type == raft::EntryType::kNormal && !is_startup_entry(entry);
+}
+
+}  // namespace truss::recovery
 
 namespace truss::recovery::commit_check {
 namespace {
@@ -22,6 +40,8 @@ constexpr auto kResponseLayout = [](auto& response, auto& field) {
   field(5, response.commit.term);
   field(6, response.term);
   field(7, response.checksum);
+  field(8, response.leader);
+  field(9, response.leader_term);
 };
 
 /// Whether no log can hold both the committed entries and the leader's `entry`.
@@ -34,6 +54,17 @@ bool contradicts(const CommittedLog& log, raft::SnapshotMark entry) {
 }
 
 }  // namespace
+
+Origin origin_of(const Settings& config, raft::NodeId id, bool chosen) {
+  if (chosen) return Origin::kChosen;
+  const raft::NodeId initial =
+      cluster::compute_member_id(config.advertise_peer_urls, config.initial_cluster_token);
+  return id == initial ? Origin::kBootstrapped : Origin::kOther;
+}
+
+bool is_rejection(const Error& error) {
+  return error.code == Code::kNotFound || error.code == Code::kInternal;
+}
 
 std::string Request::encode() const { return encode_proto(*this, kRequestLayout); }
 
@@ -77,8 +108,7 @@ std::optional<Conflict> find_conflict(const CommittedLog& log, const raft::Messa
 std::optional<Conflict> find_conflict(raft::SnapshotMark last,
                                       std::optional<std::uint32_t> checksum,
                                       const Response& response) {
-  if (!response.leads) return std::nullopt;
-  const bool lacks = response.last_index < last.index;
+  const bool lacks = response.leads && response.last_index < last.index;
   const bool other_term = response.term != raft::Term() && response.term != last.term;
   // Members that have forgotten their votes can elect a second leader of a term.
   const bool other_data = checksum && response.checksum && checksum != response.checksum;

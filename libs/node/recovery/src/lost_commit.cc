@@ -40,8 +40,16 @@ cluster::ExtensionRequest LostCommit::report() const {
   return {cluster, kLostCommitExtension, sent.encode()};
 }
 
-Result<> save_lost_commit(FileSystem& files, const DataDir& dir, const LostCommit& proof) {
-  return replace_file(files, dir.lost_commit(), proof.encode());
+void record_lost_commit(const Services& env, const DataDir& dir, const LostCommit& proof) {
+  if (const Result<> saved = replace_file(env.files, dir.lost_commit(), proof.encode()); !saved) {
+    env.logger.warn("failed to write the marker file of lost writes",
+                    {{"error", saved.error().message}});
+  }
+}
+
+void notify_peers(const LostCommit& proof, const Settings& config, PeerRpcService& peer_rpc) {
+  const Duration timeout = std::chrono::seconds(1) + config.election_timeout;
+  for (const Member& peer : proof.peers) (void)peer_rpc.ask(peer, proof.report(), timeout);
 }
 
 std::optional<LostCommit> load_lost_commit(FileSystem& files, const DataDir& dir) {
@@ -77,6 +85,12 @@ std::string lost_commit_advice(const LostCommit& proof, const DataDir& dir) {
          "; this directory may be their only copy, so the member neither serves nor repairs it; "
          "save both this directory and a snapshot of the cluster, and compare them (see "
          "docs/guides/lost-writes.md)";
+}
+
+std::string not_restored_advice(const std::string& peer, const Settings& config) {
+  return peer + " was restored from a backup, but " + config.data_dir +
+         " holds the data from before the restore; move the directory aside and keep it; then "
+         "restore the same backup there, or start this member with --rejoin";
 }
 
 }  // namespace truss::recovery

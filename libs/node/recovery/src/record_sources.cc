@@ -31,7 +31,8 @@ RecordSource peer_source(const RepairPeers& peers, const Member& peer, const Dat
                           if (!response) return done(Unexpected(response.error()));
                           done(std::move(response->chunk));
                         });
-          }};
+          },
+          peer};
 }
 
 /// Collects the responses to pin_peers(), and calls `done` after the last one.

@@ -142,7 +142,9 @@ class Recovery {
   Result<> run(RecoveryProgress progress) {
     progress_ = std::move(progress);
     Inspection found = inspect_directory(config_, env_, helper_, progress_);
-    if (found.lost_commit && !config_.force_new_cluster) notify_peers(*found.lost_commit);
+    // The peers keep a report only in memory, so each refused start repeats it.
+    if (found.lost_commit && !config_.force_new_cluster)
+      notify_peers(*found.lost_commit, config_, peer_rpc_);
     return follow_table(found, config_, *this);
   }
 
@@ -202,12 +204,6 @@ class Recovery {
   }
 
  private:
-  /// The peers keep a report only in memory, so each refused start repeats it.
-  void notify_peers(const LostCommit& proof) {
-    const Duration timeout = std::chrono::seconds(1) + config_.election_timeout;
-    for (const Member& peer : proof.peers) (void)peer_rpc_.ask(peer, proof.report(), timeout);
-  }
-
   void inspect_again(Inspection& found) {
     found = {OpenPlan()};  // Two copies of a large WAL's entries may not fit into memory.
     found = inspect_directory(config_, env_, helper_, progress_);

@@ -1,10 +1,9 @@
 #include "truss/recovery/startup_repair.h"
 
 #include <algorithm>
-#include <future>
 
 #include "peer_download.h"
-#include "truss/common/await.h"
+#include "source_check.h"
 #include "truss/common/space_claims.h"
 #include "truss/common/visible_text.h"
 #include "truss/recovery/database_rebuild.h"
@@ -22,8 +21,9 @@ namespace {
 constexpr Duration kRepairGrace = std::chrono::seconds(10);
 
 /// Repairs the database in rounds, until one succeeds or patience() has passed. Each round asks the
-/// peers to pin (keep readable) their database states, which become sources of records. It then
-/// tries to rebuild these target states in order:
+/// peers to pin (keep readable) their database states, which become sources of records unless
+/// they belong to another history (see SourceCheck). It then tries to rebuild these target states
+/// in order:
 /// 1. The member's own state, with the corrupt ranges filled in from other sources.
 /// 2. An empty database, if the WAL is complete and can be replayed on it.
 /// 3. The state of a peer (adopt()).
@@ -42,6 +42,7 @@ class StartupRepair {
         wal_(fault.wal),
         corruption_(fault.damage),
         coverage_(wal_, dir_, env_.files),
+        source_check_(fault, coverage_, config, environment, peer_rpc),
         quarantine_(env_.files, env_.runtime.clock(), config),
         fetched_(env_.files, dir_.snap,
                  env_.free_bytes ? env_.free_bytes(dir_.snap) : std::nullopt) {}
@@ -66,7 +67,11 @@ class StartupRepair {
     const MonoTime start = env_.runtime.clock().now();
     for (int round = 0;; ++round) {
       PeerOffers offers =
-          wait_for<PeerOffers>([&](auto done) { pin_peers(peers, std::move(done)); });
+          wait_for<PeerOffers>(peer_rpc_, [&](auto done) { pin_peers(peers, std::move(done)); });
+      if (Result<> checked = source_check_.filter(offers); !checked) {
+        release_peers(peers);
+        return checked;
+      }
       cache_reads(offers.sources);
       const bool hopeless = round > 0 && offers.sources.empty();
       bool repaired = !hopeless && try_all_targets(offers.sources);
@@ -108,6 +113,11 @@ class StartupRepair {
   std::string advice(const RepairPeers& peers, const PeerOffers& offers) const {
     std::string text = "; the data directory was not changed";
     if (failure_->code == Code::kResourceExhausted) return text + "; free some disk space";
+    if (source_check_.found_fork()) {
+      return text +
+             "; another member lacks writes that this member had committed, so keep this directory "
+             "(see docs/guides/lost-writes.md)";
+    }
     if (offers.unreachable > 0) return text + "; start the other members, and then this one";
     if (peers.members.empty() && env_.files.stat(dir_.db).value_or(FileInfo()).size > 0)
       return text + "; " + salvage_advice(config_);
@@ -129,8 +139,9 @@ class StartupRepair {
          env_.files.list(dir_.snap).value_or(std::vector<std::string>())) {
       if (!name.ends_with(".snap.db")) continue;
       for (auto& view : DatabaseView::of_file(env_.files, join_path(dir_.snap, name))) {
-        if (view->has_checksums())
-          sources_.push_back(local_source(peer_rpc_, name, std::move(view)));
+        if (!view->has_checksums()) continue;
+        RecordSource source = local_source(peer_rpc_, name, std::move(view));
+        if (!source_check_.rejects(source)) sources_.push_back(std::move(source));
       }
     }
   }
@@ -144,9 +155,7 @@ class StartupRepair {
     }
     const std::size_t own = sources_.size();
     add_received_files();
-    std::ranges::copy_if(offered, std::back_inserter(sources_), [this](const auto& source) {
-      return !coverage_.contradicts(source.state);
-    });
+    sources_.insert(sources_.end(), offered.begin(), offered.end());
     for (RecordSource& source : sources_) {
       source = bridged_by_wal(std::move(source), [this]() -> const ReplayableWal& { return wal_; });
     }
@@ -195,6 +204,7 @@ class StartupRepair {
     if (std::exchange(has_downloaded_, true)) return false;
     const std::string path = join_path(dir_.snap, "db.tmp.peer");
     const auto try_with = [&](RecordSource downloaded) {
+      if (source_check_.rejects(downloaded)) return false;
       std::vector<RecordSource> sources = offered;
       sources.push_back(std::move(downloaded));
       return try_all_targets(sources);
@@ -240,7 +250,7 @@ class StartupRepair {
     auto matching = matching_source(peer_rpc_, env_.files, dir_.db, target, sources_,
                                     wal_.is_complete() ? "" : dir_.wal);
     if (matching && fault_.trusts_own_file) sources.push_back(*std::move(matching));
-    const auto outcome = wait_for<DatabaseRebuild::Outcome>([&](auto done) {
+    const auto outcome = wait_for<DatabaseRebuild::Outcome>(peer_rpc_, [&](auto done) {
       DatabaseRebuild::begin(env_, path, target, std::move(sources), std::move(done));
     });
     if (!note(outcome.status)) return false;
@@ -301,17 +311,6 @@ class StartupRepair {
     return false;
   }
 
-  /// Runs `begin` on the executor of the service, and waits until it has called its argument.
-  template <class T, class Begin>
-  T wait_for(Begin begin) {
-    std::promise<T> promise;
-    auto future = promise.get_future();
-    peer_rpc_.executor().post([&begin, promise = std::move(promise)]() mutable {
-      begin([result = std::move(promise)](T value) mutable { result.set_value(std::move(value)); });
-    });
-    return await(peer_rpc_.executor(), std::move(future));
-  }
-
   const Settings& config_;
   const Services& env_;
   PeerRpcService& peer_rpc_;
@@ -320,6 +319,7 @@ class StartupRepair {
   const ReplayableWal& wal_;
   const DatabaseCorruption& corruption_;
   const WalCoverage coverage_;
+  SourceCheck source_check_;
   Quarantine quarantine_;
   FetchedRecords fetched_;
   std::optional<DatabaseState> rehearsed_;  ///< set if nothing may be written

@@ -152,6 +152,18 @@ bool WalCoverage::replays_from(std::uint64_t index) const {
   });
 }
 
+commit_check::CommittedLog WalCoverage::committed_log() const {
+  // The entries up to a received snapshot may be leftovers that were never committed.
+  const auto term_at = [this](raft::Index index) {
+    const bool committed = index > superseded_ && index <= wal_.hard_state.commit;
+    return committed ? wal_.term_of(index).value_or(raft::Term()) : raft::Term();
+  };
+  const raft::Index end = std::min(wal_.hard_state.commit, wal_.last);
+  raft::SnapshotMark last{end, term_at(end)};
+  if (last.term == raft::Term()) last = newest_committed_snapshot(wal_);
+  return {last, term_at, nullptr};
+}
+
 /// Whether the WAL has a committed entry of another term at the index of `state`.
 bool WalCoverage::contradicts(const DatabaseState& state) const {
   const raft::Index index(state.index);

@@ -10,7 +10,9 @@
 #include "truss/common/await.h"
 #include "truss/common/own_files.h"
 #include "truss/raft/codec.h"
+#include "truss/recovery/history_comparison.h"
 #include "truss/recovery/quarantine.h"
+#include "truss/recovery/received_snapshot.h"
 #include "upkeep/wal_verifier.h"
 
 namespace truss::server {
@@ -287,8 +289,16 @@ Result<> Node::make_loops(Opened opened) {
       config().unsafe_no_fsync ? static_cast<mvcc::WalGate&>(*wal_) : *commit_gate_;
   state_.backend->set_wal_gate(&gate);
   const FaultDetector::Database database{*backend_executor_, state_.backend->metrics()};
-  RaftPolicies::Dependencies policies{
-      waiters_, *state_.lessor, *removal_, history_of(opened), database, opened.commit_is_inferred};
+  const auto compare_databases = [this](raft::Index received, std::function<void(bool)> done) {
+    DatabaseView::pin(*state_.backend, *state_.store, *snapshot_executor_,
+                      [this, received, reply = std::move(done)](auto own) {
+                        const std::string path = received_db_path(member_->dir.snap, received);
+                        reply(own && have_forked(**own, env_.files, path));
+                      });
+  };
+  RaftPolicies::Dependencies policies{waiters_,           *state_.lessor, *removal_,
+                                      history_of(opened), database,       opened.commit_is_inferred,
+                                      compare_databases};
   TRUSS_ASSIGN(raft_, RaftLoop::create({*member_, *raft_executor_, *wal_, std::move(log),
                                         snapshot.index, std::move(policies)}));
   snapshots_.reset(new Snapshots(

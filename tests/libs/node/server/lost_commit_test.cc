@@ -3,7 +3,11 @@
 #include "disk_tools.h"
 #include "lost_data_tools.h"
 #include "truss/apply/db_summary.h"
+#include "truss/datadir/data_dir.h"
 #include "truss/recovery/commit_check.h"
+#include "truss/recovery/history_comparison.h"
+#include "truss/recovery/quarantine.h"
+#include "truss/schema/revision.h"
 #include "truss/wal/sync_record.h"
 
 /// Members that hold committed writes which their cluster has lost.
@@ -14,11 +18,18 @@ using std::chrono::seconds;
 
 constexpr const char* kReport = "the cluster has lost writes";
 
-void put_keys(PeerCluster& cluster, const std::string& prefix, int count) {
+void put_keys(PeerCluster& cluster, const std::string& prefix, int count,
+              const std::string& value = "v") {
   for (int i = 0; i < count; ++i) {
-    REQUIRE(*cluster[cluster.leader()].put(prefix + std::to_string(i), "v"));
+    REQUIRE(*cluster[cluster.leader()].put(prefix + std::to_string(i), value));
   }
   cluster.world.run_for(seconds(2));
+}
+
+void snapshot_often(Config& config) {
+  config.snapshot_count = 7;
+  config.snapshot_catchup_entries = 5;
+  config.repair_timeout = seconds(20);
 }
 
 std::uint64_t holders(PeerCluster& cluster, const std::string& name) {
@@ -38,7 +49,8 @@ void check_no_alarm(PeerCluster& cluster, const std::vector<std::string>& names)
 struct Forked {
   /// The two members elect a leader of the term of those writes if they have forgotten one term,
   /// and of an earlier term if they have forgotten more.
-  explicit Forked(int forgotten_terms = 0) {
+  explicit Forked(int forgotten_terms = 0, std::function<void(Config&)> change = nullptr)
+      : cluster(3, std::move(change)) {
     holder = cluster.leader();
     lagging = cluster.follower();
     for (const std::string name : {"a", "b", "c"}) {
@@ -54,7 +66,8 @@ struct Forked {
       cluster.world.run_for(std::chrono::milliseconds(2370));
       start_until_ready(cluster, leader);
     }
-    put_keys(cluster, "old", 20);
+    put_keys(cluster, "old", 20, old_value);
+    holder_applied = cluster[holder]->maintenance().status().applied;
     const raft::Term term = cluster[holder]->term();
     cluster.kill(holder);
     cluster.kill(reverted);
@@ -103,14 +116,48 @@ struct Forked {
 
   /// Starts the holder, and checks that it stops and stays stopped.
   void check_holder_stops() {
-    const std::uint64_t applied = read_db_summary(cluster.disk(holder), kDb)->meta.consistent_index;
     REQUIRE(cluster.start(holder));
     REQUIRE(cluster.run_until([&] { return has_exited(cluster, holder); }));
     CHECK(has_logged(cluster, holder, kReport));
     cluster.power_off(holder);
-    CHECK(read_db_summary(cluster.disk(holder), kDb)->meta.consistent_index == applied);
+    FileSystem& disk = cluster.disk(holder);
+    CHECK(read_db_summary(disk, kDb)->meta.consistent_index <= holder_applied.value());
+    CHECK(read_file(disk, kDb)->find("new0") == std::string::npos);
+    const auto names = disk.list(parent_path(kDb)).value();
+    CHECK(std::ranges::none_of(names, [](const auto& name) { return name.ends_with(".snap.db"); }));
     cluster.wire.connects = nullptr;
     check_start_is_refused();
+    check_majority_reports();
+  }
+
+  /// Starts the holder with an unusable database, and checks that its data stays as it is.
+  void check_repair_stops() {
+    const auto data_files = [this] {
+      auto files = fingerprint(cluster.disk(holder), "/data");
+      std::erase_if(files, [](const auto& file) {
+        return !file.first.ends_with(".wal") && !file.first.ends_with("db");
+      });
+      return files;
+    };
+    const auto before = data_files();
+    REQUIRE_FALSE(cluster.start(holder));
+    CHECK(cluster.error(holder).find(kReport) != std::string::npos);
+    CHECK(data_files() == before);
+    check_majority_reports();
+    check_start_is_refused();
+  }
+
+  /// Overwrites every copy of the holder's first lost key.
+  void corrupt_database() {
+    std::string bytes = read_file(cluster.disk(holder), kDb).value();
+    const auto file = cluster.disk(holder).open(kDb, {.write = true}).value();
+    REQUIRE(bytes.find("old0") != std::string::npos);
+    for (auto at = bytes.find("old0"); at != std::string::npos; at = bytes.find("old0", at + 1)) {
+      REQUIRE(file->pwrite("########", at));
+    }
+  }
+
+  void check_majority_reports() {
     for (const std::string& name : {lagging, reverted}) {
       CHECK(has_logged(cluster, name, kReport));
       CHECK(holders(cluster, name) == 1);
@@ -130,6 +177,8 @@ struct Forked {
   PeerCluster cluster;
   std::string holder, lagging, reverted;
   raft::NodeId holder_id;
+  raft::Index holder_applied;
+  const std::string old_value = std::string(400, 'v');
 };
 
 TEST_CASE_FIXTURE(Forked, "lost commit: the holder stops, whatever the leader's log is like") {
@@ -160,6 +209,11 @@ TEST_CASE_FIXTURE(Forked, "lost commit: the holder stops, whatever the leader's 
       return cluster.world.clock().now() >= from || (!bulk && url != PeerCluster::url(holder));
     };
   }
+  SUBCASE("compacted, and known only from the snapshot") {
+    put_keys(cluster, "new", 250);
+    restart_majority();
+    block_requests();
+  }
   SUBCASE("compacted, and the response arrives after the snapshot") {
     put_keys(cluster, "new", 250);
     restart_majority();
@@ -180,6 +234,25 @@ TEST_CASE("lost commit: the holder stops although the leader has the same term")
     put_keys(f.cluster, "new", 40);
     f.block_requests();
   }
+  SUBCASE("and a compacted log") {
+    put_keys(f.cluster, "new", 250);
+    f.restart_majority();
+  }
+  SUBCASE("and a compacted log and history") {
+    put_keys(f.cluster, "new", 250);
+    std::string body;
+    PbWriter(body).put_varint(1, 240);
+    REQUIRE(*f.cluster[f.lagging].ask(Op::kCompaction, body));
+    f.restart_majority();
+  }
+  SUBCASE("and a shorter log, long after a repair of the holder") {
+    Quarantine(f.cluster.disk(f.holder), f.cluster.world.clock(), f.cluster.config(f.holder))
+        .record_rollback();
+    for (const std::string& name : {f.lagging, f.reverted}) f.cluster[name].pause(true);
+    f.cluster.world.run_for(std::chrono::hours(1) + seconds(1));
+    for (const std::string& name : {f.lagging, f.reverted}) f.cluster[name].pause(false);
+    f.drop_appends_to_holder();
+  }
   SUBCASE("and a successor") {
     put_keys(f.cluster, "new", 40);
     f.restart_majority();
@@ -192,6 +265,169 @@ TEST_CASE("lost commit: the holder stops instead of deposing a leader of an earl
   SUBCASE("with a shorter log") {}
   SUBCASE("with a compacted log") { put_keys(f.cluster, "new", 250); }
   f.check_holder_stops();
+}
+
+TEST_CASE("lost commit: a holder with an unusable database does not take a peer's data") {
+  int forgotten_terms = 0;
+  int writes = 250;
+  bool missing = true;
+  SUBCASE("the peers have a later term") {}
+  SUBCASE("the peers have a later term and a shorter log") { writes = 0; }
+  SUBCASE("the peers have other entries of the same term") {
+    forgotten_terms = 1;
+    writes = 40;
+  }
+  SUBCASE("the peers have compacted those entries") {
+    forgotten_terms = 1;
+    missing = false;
+  }
+  Forked f(forgotten_terms, snapshot_often);
+  put_keys(f.cluster, "new", writes);
+  if (missing) {
+    REQUIRE(f.cluster.disk(f.holder).remove(Forked::kDb));
+  } else {
+    f.restart_majority();
+    f.corrupt_database();
+  }
+  f.check_repair_stops();
+}
+
+TEST_CASE("lost commit: a peer without a leader neither repairs nor stops a member") {
+  Forked f(0, snapshot_often);
+  put_keys(f.cluster, "new", 40);
+  f.cluster.stop(f.reverted);
+  f.cluster.settle();
+  REQUIRE(f.cluster.disk(f.holder).remove(Forked::kDb));
+  REQUIRE(f.cluster.start(f.holder));
+  f.cluster.wire.isolate(PeerCluster::url(f.holder));
+  f.cluster.settle();
+  CHECK(has_logged(f.cluster, f.holder, "all from the WAL"));
+  CHECK(f.cluster[f.holder].get("old19") == f.old_value);
+  check_no_alarm(f.cluster, {f.holder, f.lagging});
+}
+
+TEST_CASE_FIXTURE(Forked, "lost commit: a once-restored holder stops under an unknown leader") {
+  for (const std::string& name : {holder, lagging, reverted}) {
+    REQUIRE(datadir::make_mark(cluster.disk(name), cluster.config(name).dir().authoritative()));
+    cluster.config(name).strict_reconfig_check = false;  // The holder is down.
+  }
+  restart_majority();
+  cluster.settle();
+  REQUIRE(cluster.add(lagging, "d", true));
+  cluster.settle();
+  const auto list_holder = [this](Config& config) {
+    config.initial_cluster[holder] = {PeerCluster::url(holder)};
+  };
+  REQUIRE_MESSAGE(cluster.join("d", list_holder), cluster.error("d"));
+  REQUIRE(cluster["d"].run_until_ready());
+  cluster.settle();
+  REQUIRE(cluster.promote(lagging, cluster.id("d")));
+  cluster.settle();
+  cluster[cluster.leader()]->cluster().move_leader(cluster.id("d"), [](const Result<>&) {});
+  cluster.settle();
+  REQUIRE(cluster.leader() == "d");
+  check_holder_stops();
+}
+
+TEST_CASE_FIXTURE(Forked,
+                  "lost commit: the holder turns clients away as soon as it has the proof") {
+  block_requests();
+  REQUIRE(cluster.start(holder));
+  REQUIRE(cluster.run_until([&] {
+    return has_exited(cluster, holder) ||
+           cluster[holder]->serving_state() == ServingState::kNotServing;
+  }));
+  REQUIRE_FALSE(has_logged(cluster, holder, kReport));  // It still waits for the leader's response.
+  CHECK_FALSE(is_merely_late(cluster[holder]->maintenance().status().serving));
+}
+
+TEST_CASE("lost commit: a snapshot is dropped if its sender no longer leads") {
+  PeerCluster cluster(3, snapshot_often);
+  const std::string leader = cluster.leader();
+  const std::string late = cluster.follower();
+  put_keys(cluster, "first", 1);
+  cluster.stop(late);
+  cluster.settle();
+  put_keys(cluster, "k", 30);
+  cluster.stop(leader);
+  start_until_ready(cluster, leader);
+  const std::string sender = cluster.leader();
+  cluster.wire.query_delay = [](const auto&, const auto&) {
+    return std::chrono::milliseconds(900);
+  };
+  REQUIRE(cluster.start(late));
+  REQUIRE(cluster.run_until([&] { return cluster.wire.counts().snapshots_delivered > 0; }));
+  cluster.wire.route = [](const auto&...) { return std::optional<Duration>(); };
+  cluster.kill(sender);
+  REQUIRE(cluster.start(sender));
+  cluster.settle();
+  CHECK_FALSE(has_logged(cluster, late, "applying snapshot"));
+  cluster.wire.route = nullptr;
+  REQUIRE(cluster[late].run_until_ready());
+  CHECK(cluster[late].get("k29") == "v");
+  check_no_alarm(cluster, {"a", "b", "c"});
+}
+
+TEST_CASE("lost commit: a leader of the former cluster that cannot respond raises no alarm") {
+  PeerCluster cluster(3, [](Config& config) { config.snapshot_count = 20; });
+  put_keys(cluster, "k", 1);
+  raft::Message append;
+  append.type = kApp;
+  append.from = cluster.id("c");
+  append.to = cluster.id("a");
+  SUBCASE("after a restore") {
+    cluster.wire.route = [](const auto&...) { return std::optional<Duration>(); };
+    restore(cluster, {"a", "b"});
+    cluster.kill("c");
+    cluster.wire.route = nullptr;
+    for (const std::string name : {"a", "b"}) REQUIRE(cluster.start(name));
+    put_keys(cluster, "restored", 1);
+  }
+  SUBCASE("while a forced member replays the removal of its peers") {
+    put_keys(cluster, "k", 25);  // The member lists its peers from its snapshot on.
+    for (const std::string name : {"a", "b", "c"}) cluster.kill(name);
+    cluster.config("a").force_new_cluster = true;
+    REQUIRE(cluster.start("a"));
+    cluster["a"].apply_thread().hang(true);
+  }
+  cluster.wire.fake(PeerCluster::url("c"), {});  // It rejects the check, as etcd does.
+  append.index = append.commit = cluster["a"]->maintenance().status().committed;
+  append.term = append.log_term = raft::Term{50};
+  cluster.wire.carry(PeerCluster::url("a"), PeerCluster::url("a"), append);
+  cluster.settle();
+  CHECK(cluster["a"]->term() < append.term);
+  CHECK(has_logged(cluster, "a", "ignoring a leader") != cluster.config("a").force_new_cluster);
+  check_no_alarm(cluster, {"a"});
+  CHECK(describe(cluster["a"]->maintenance().status().serving).find("lacks") == std::string::npos);
+}
+
+TEST_CASE(
+    "lost commit: only different records or a lower revision show that databases have forked") {
+  // Each letter is the value of a revision. A dot is a missing record, and a dash is a deletion.
+  const auto history = [](std::uint64_t index, const std::string& values) {
+    const auto revision = static_cast<std::int64_t>(values.size());
+    return History{
+        {.index = index, .revision = revision}, [values](const RecordQuery& query) {
+          RecordChunk chunk{.next = query.end};
+          for (std::size_t i = 0; i < values.size(); ++i) {
+            const schema::RevisionKey key({static_cast<std::int64_t>(i + 1), 0}, values[i] == '-');
+            const BucketPosition at{false, std::string(key.view())};
+            if (values[i] != '.' && query.from <= at && at < query.end)
+              chunk.records.emplace_back(at.key, values.substr(i, 1));
+          }
+          return chunk;
+        }};
+  };
+  const History own = history(10, "ab.d");
+  for (const std::string same : {"abcd", "abxdef", "....e", "a..d", ""}) {
+    CHECK_FALSE(have_forked(own, history(20, same)));
+  }
+  for (const std::string forked : {"abcx", "xbcde", ".x..e", "abc-", "abc"}) {
+    CHECK(have_forked(own, history(20, forked)));
+  }
+  CHECK_FALSE(have_forked(own, history(5, "ab")));
+  const std::string equal(1000, 'e');
+  CHECK(have_forked(history(10, "a" + equal), history(20, "b" + equal)));
 }
 
 TEST_CASE_FIXTURE(Forked, "lost commit: no repair touches the holder's files") {
@@ -225,7 +461,7 @@ TEST_CASE_FIXTURE(Forked, "lost commit: --force-new-cluster chooses the holder's
     cluster.config(holder).force_new_cluster = force;
     start_until_ready(cluster, holder);
     cluster.settle();
-    CHECK(cluster[holder].get("old19") == "v");
+    CHECK(cluster[holder].get("old19") == old_value);
     CHECK_FALSE(cluster[holder].get("new0"));
     check_no_alarm(cluster, {holder});
     cluster.stop(holder);

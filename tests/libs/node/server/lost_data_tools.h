@@ -8,6 +8,9 @@
 
 #include "peer_cluster.h"
 #include "truss/recovery/lost_data.h"
+#include "truss/snap/snapshotter.h"
+#include "truss/snap/v2_store.h"
+#include "truss/wal/wal.h"
 
 /// Helpers for the tests of members that have lost their data.
 namespace truss::server::testing {
@@ -54,6 +57,36 @@ class Backup {
   const std::string name_;
   std::map<std::string, std::string> files_;
 };
+
+/// Stops the members, and replaces their logs with a snapshot of term 1, as a restore does. They
+/// must have applied the same entries.
+inline void restore(PeerCluster& cluster, const std::vector<std::string>& names) {
+  Server& first = *cluster[names.front()];
+  const ClusterId cluster_id = first.cluster_id();
+  raft::Snapshot snapshot;
+  raft::SnapshotMetadata& meta = snapshot.metadata;
+  meta.index = first.maintenance().status().applied;
+  meta.term = raft::Term{1};
+  const auto members = first.members();
+  for (const Member& member : *members) meta.conf_state.voters.push_back(member.id);
+  snapshot.data = SharedBytes::copy(snap::write_v2_store({*members, {}, {}}));
+  for (const std::string& name : names) {
+    const raft::NodeId id = cluster.id(name);
+    cluster.stop(name);
+    FileSystem& disk = cluster.disk(name);
+    REQUIRE(remove_all(disk, "/data/member/wal"));
+    NullLogger logger;
+    REQUIRE(snap::Snapshotter(disk, logger, "/data/member/snap").save(snapshot));
+    truss::testing::SimProcess process;
+    wal::Options options;
+    options.segment_bytes = cluster.config(name).wal_segment_bytes;
+    const std::string identity = wal::encode_identity({id, cluster_id.value()});
+    const auto log = wal::Wal::create(disk, process, "/data/member/wal", identity, options).value();
+    log->save_snapshot({meta.index, meta.term}, &meta.conf_state);
+    log->save({meta.term, id, meta.index}, {});
+    log->close();
+  }
+}
 
 /// Adds a learner through `a` and promotes it.
 inline void grow(PeerCluster& cluster, const std::string& name) {

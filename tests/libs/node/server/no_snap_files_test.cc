@@ -121,7 +121,11 @@ TEST_CASE_FIXTURE(WithoutV2Data, "a received database is installed at a start wi
   cluster.stop(follower);
   write(200);
   REQUIRE(cluster.start(follower));
+  // Raft accepts a snapshot only after the replay, so the apply thread hangs between the two.
+  cluster[follower].snapshot_thread().hang(true);
+  cluster.world.run_for(std::chrono::milliseconds(200));
   cluster[follower].apply_thread().hang(true);
+  cluster[follower].snapshot_thread().hang(false);
   REQUIRE(cluster.run_until([&] { return cluster.wire.counts().snapshots_delivered == 1; }));
   cluster.settle();
   cluster.kill(follower);

@@ -10,29 +10,6 @@
 namespace truss::server::testing {
 namespace {
 
-/// Stops the only member, `a`, and replaces its log with a snapshot of term 1, as a restore does.
-void restore_alone(PeerCluster& cluster) {
-  const raft::NodeId id = cluster.id("a");
-  const std::string identity = wal::encode_identity({id, cluster["a"]->cluster_id().value()});
-  raft::Snapshot snapshot;
-  snapshot.metadata.index = raft::Index{cluster["a"]->maintenance().status().applied.value()};
-  snapshot.metadata.term = raft::Term{1};
-  snapshot.metadata.conf_state.voters = {id};
-  snapshot.data = SharedBytes::copy(snap::write_v2_store({*cluster["a"]->members(), {}, {}}));
-  cluster.stop("a");
-  FileSystem& disk = cluster.disk("a");
-  REQUIRE(remove_all(disk, "/data/member/wal"));
-  NullLogger logger;
-  REQUIRE(snap::Snapshotter(disk, logger, "/data/member/snap").save(snapshot));
-  truss::testing::SimProcess process;
-  wal::Options options;
-  options.segment_bytes = cluster.config("a").wal_segment_bytes;
-  const auto log = wal::Wal::create(disk, process, "/data/member/wal", identity, options).value();
-  log->save_snapshot({snapshot.metadata.index, raft::Term{1}}, &snapshot.metadata.conf_state);
-  log->save({raft::Term{1}, id, snapshot.metadata.index}, {});
-  log->close();
-}
-
 /// Sends `a` a heartbeat from a leader that it does not know.
 void send_unknown_heartbeat(PeerCluster& cluster) {
   raft::Message heartbeat;
@@ -129,7 +106,7 @@ TEST_CASE("a restored cluster of one ignores its old leader after a raft snapsho
   PeerCluster cluster(1);
   REQUIRE(cluster["a"].run_until_ready());
   REQUIRE(*cluster["a"].put("restored", "yes"));
-  restore_alone(cluster);
+  restore(cluster, {"a"});
   cluster.config("a").snapshot_count = 5;
   start_until_ready(cluster, "a");
   for (int i = 0; i < 30; ++i) REQUIRE(*cluster["a"].put("key", "value"));

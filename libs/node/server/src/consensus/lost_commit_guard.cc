@@ -6,6 +6,7 @@
 #include "consensus/lost_data_peers.h"
 #include "truss/common/crc32c.h"
 #include "truss/recovery/peer_poll.h"
+#include "truss/snap/snap_file.h"
 
 namespace truss::server {
 namespace {
@@ -17,30 +18,24 @@ bool is_snapshot_message(const raft::Message& message) {
   return message.type == raft::MessageType::kSnap;
 }
 
-/// Members write their own copies of bootstrap entries, and a sole voter on an outdated copy writes
-/// its own startup entries. Only a client's request must therefore have the same data everywhere.
-bool is_client_request(const raft::Entry& entry) {
-  return entry.type == raft::EntryType::kNormal && !is_startup_entry(entry);
-}
-
-commit_check::Origin origin_of(const ThisMember& member, const lost_data::State& state) {
-  using enum commit_check::Origin;
-  if (state.authoritative) return kChosen;
-  const Config& config = member.config;
-  const raft::NodeId initial =
-      compute_member_id(config.advertise_peer_urls, config.initial_cluster_token);
-  return member.id == initial ? kBootstrapped : kOther;
+/// Returns the response if it comes from the leader of `term`, or from one of its followers.
+std::optional<commit_check::Response> response_for(raft::NodeId leader, raft::Term term,
+                                                   const Result<std::string>& body) {
+  auto response = body ? commit_check::Response::decode(*body) : std::nullopt;
+  const bool follows = response && response->leader == leader && response->leader_term == term;
+  return follows || (response && response->leads) ? response : std::nullopt;
 }
 
 }  // namespace
 
 LostCommitGuard::LostCommitGuard(RaftContext& raft, const LostDataGuard& lost_data,
-                                 bool commit_is_inferred)
+                                 bool commit_is_inferred, CompareDatabases compare_databases)
     : member_(raft.member),
       raft_(raft),
       lost_data_(lost_data),
       commit_is_inferred_(commit_is_inferred),
-      origin_(origin_of(raft.member, lost_data.state())) {}
+      origin_(commit_check::origin_of(member_.config, member_.id, lost_data.state().authoritative)),
+      compare_databases_(std::move(compare_databases)) {}
 
 // --- Messages --------------------------------------------------------------------------------
 
@@ -78,7 +73,12 @@ bool LostCommitGuard::intercepts_leader(const raft::Message& message) {
       !check_.responded && check_.last.term > kBootstrapTerm) {
     check_.attempts_left = kCommitCheckAttempts;
   }
-  return check_.is_open() && hold(message);
+  if (check_.is_open()) return hold(message);
+  if (!is_snapshot_message(message)) return !held_.empty() && hold(message);
+  const raft::Index snapshot = message.snapshot.metadata.index;
+  if (snapshot <= last.index || snapshot == check_.compared) return false;
+  compare_databases(snapshot);
+  return hold(message);
 }
 
 /// A leader of an earlier term need not have what its successors have committed, and raft's
@@ -93,8 +93,8 @@ bool LostCommitGuard::delays_deposition(Leadership sender, raft::SnapshotMark la
   return sender == check_.with && check_.is_open() && raft_.now() < check_.delays_until;
 }
 
-/// A snapshot would replace the proof, so it waits for the end of the check. Appends wait with it,
-/// because rejecting them would make the leader send the snapshot again.
+/// A snapshot would replace the proof, so it waits for the check and the comparison. Appends wait
+/// with it, because rejecting them would make the leader send the snapshot again.
 bool LostCommitGuard::hold(const raft::Message& message) {
   if (message.type == raft::MessageType::kHeartbeat) return false;
   if (is_snapshot_message(message)) {
@@ -111,10 +111,10 @@ void LostCommitGuard::release() {
 }
 
 void LostCommitGuard::tick() {
-  if (check_.attempts_left > 0 && !check_.asking) ask();
-  if (raft_.now() >= check_.delays_until && std::ranges::none_of(held_, is_snapshot_message)) {
-    release();
-  }
+  if (check_.attempts_left > 0 && !check_.asking && raft_.now() >= check_.next_attempt) ask();
+  const bool snapshot_waits =
+      (check_.is_open() || comparing_) && std::ranges::any_of(held_, is_snapshot_message);
+  if (raft_.now() >= check_.delays_until && !snapshot_waits) release();
   std::erase_if(holders_, [this](raft::NodeId id) { return id != member_.id && !is_member(id); });
   member_.status.lost_commit_holders = holders_.size();
 }
@@ -134,6 +134,9 @@ void LostCommitGuard::begin_check(Leadership with, raft::SnapshotMark last,
             .must_have_last = is_current && knows_commit_term(last.index),
             .conflict = conflict,
             .attempts_left = kCommitCheckAttempts};
+  // Only the cause of the conflict is open now, and only a restored or forced member can outlast
+  // it.
+  if (conflict && origin_ != commit_check::Origin::kChosen) member_.health.record_lost_commit();
   if (first || !is_current) check_.delays_until = raft_.now() + member_.config.heartbeat_interval;
   if (const auto entry = stored_entry(last); entry && is_client_request(*entry)) {
     check_.checksum = crc32c(entry->data.view());
@@ -141,46 +144,73 @@ void LostCommitGuard::begin_check(Leadership with, raft::SnapshotMark last,
   ask();
 }
 
+/// A member that was added during this member's absence has no known URL. Its followers answer for
+/// it, because its log contains their committed entries.
 void LostCommitGuard::ask() {
-  std::vector<Member> leader = peers_after_loss(member_);
-  std::erase_if(leader, [this](const Member& peer) { return peer.id != check_.with.leader; });
-  if (leader.empty()) {
-    // The replay of the log may yet add the leader.
-    if (raft_.applied >= raft_.commit_at_start) conclude({});
-    return;
+  const Leadership with = check_.with;
+  std::vector<Member> asked = peers_after_loss(member_);
+  const bool knows_leader = std::ranges::count(asked, with.leader, &Member::id) > 0;
+  if (knows_leader) {
+    std::erase_if(asked, [&](const Member& peer) { return peer.id != with.leader; });
+  } else if (raft_.applied < raft_.commit_at_start) {
+    return;  // The replay of the log may yet add the leader.
   }
   --check_.attempts_left;
   check_.asking = true;
-  const commit_check::Request request{member_.id, check_.with.leader, check_.with.term,
-                                      check_.last.index};
+  check_.next_attempt = raft_.now() + member_.config.election_timeout;
+  const commit_check::Request request{member_.id, with.leader, with.term, check_.last.index};
   using Poll = PeerPoll<std::string>;
   Poll::begin(
-      std::move(leader),
+      std::move(asked),
       [this, body = request.encode()](const std::string& url, Poll::Answer answer) {
         member_.env.queries.call_extension(url, {member_.cluster, commit_check::kExtension, body},
                                            member_.poll_timeout(), std::move(answer));
       },
-      [this, check = checks_](std::vector<Result<std::string>> all) {
-        raft_.mailbox.run([this, check, body = std::move(all.front())] {
-          if (check == checks_ && !member_.stopping) on_response(body);
+      [this, knows_leader, check = checks_](std::vector<Result<std::string>> all) {
+        raft_.mailbox.run([this, knows_leader, check, bodies = std::move(all)] {
+          if (check == checks_ && !member_.stopping) on_responses(bodies, knows_leader);
         });
-      });
+      },
+      [with](const auto& body) { return response_for(with.leader, with.term, body).has_value(); });
 }
 
-void LostCommitGuard::on_response(const Result<std::string>& body) {
+void LostCommitGuard::on_responses(const std::vector<Result<std::string>>& bodies,
+                                   bool from_leader) {
   check_.asking = false;
-  // etcd and earlier releases reject the request. After other errors, the next tick repeats it.
-  check_.responded =
-      body || body.error().code == Code::kNotFound || body.error().code == Code::kInternal;
-  if (!check_.responded && check_.attempts_left > 0) return;
-  const auto response =
-      commit_check::Response::decode(body.value_or("")).value_or(commit_check::Response());
-  if (body && !response.leads) {
+  for (const Result<std::string>& body : bodies) {
+    if (const auto response = response_for(check_.with.leader, check_.with.term, body)) {
+      check_.responded = true;
+      return conclude(*response);
+    }
+  }
+  if (from_leader && bodies.front()) {
     // The sender no longer leads, so nobody can vouch for its snapshot.
     std::erase_if(held_, is_snapshot_message);
     check_.responded = check_.saw_snapshot = false;
+    const auto response = commit_check::Response::decode(*bodies.front());
+    return conclude({response.value_or(commit_check::Response()).origin});
   }
-  conclude(response);
+  check_.responded = std::ranges::all_of(bodies, [](const Result<std::string>& body) {
+    return !body && commit_check::is_rejection(body.error());
+  });
+  if (check_.responded || check_.attempts_left == 0) conclude({});
+}
+
+/// The database lacks committed entries until the log has been replayed. A tick then tries again.
+void LostCommitGuard::compare_databases(raft::Index snapshot) {
+  if (raft_.applied < raft_.commit_at_start || std::exchange(comparing_, true)) return;
+  compare_databases_(snapshot, [this, snapshot, check = checks_](bool forked) {
+    raft_.mailbox.run([this, snapshot, check, forked] {
+      comparing_ = false;
+      if (check != checks_ || check_.conflict || member_.stopping) return;
+      const raft::SnapshotMark last = committed_log().last;
+      if (forked && last.index < snapshot) {
+        return begin_check(check_.with, last, commit_check::Conflict{last.index, true});
+      }
+      check_.compared = snapshot;
+      release();
+    });
+  });
 }
 
 void LostCommitGuard::conclude(const commit_check::Response& response) {
@@ -192,22 +222,20 @@ void LostCommitGuard::conclude(const commit_check::Response& response) {
   if (!check_.conflict) return release();
   held_.clear();
   const raft::NodeId leader = check_.with.leader;
-  // A forced member lists its former peers until it has replayed their removal. A newly restored
-  // member may meet a former peer that cannot state its origin, such as etcd.
-  const lost_data::State& own = lost_data_.state();
-  const bool may_be_former =
-      (own.forced && raft_.applied < raft_.commit_at_start) ||
-      (own.restored && !response.leads && response.origin == commit_check::Origin::kOther);
-  switch (commit_check::cause_of_conflict(origin_, response.origin,
-                                          is_member(leader) && !may_be_former)) {
+  const bool is_confirmed = response.leads || response.leader == leader;
+  // A newly restored member may meet a former peer that cannot state its origin, such as etcd. The
+  // former peers of a forced member are removed, so LostDataGuard drops their messages.
+  const bool may_be_former = lost_data_.state().restored && !is_confirmed &&
+                             response.origin == commit_check::Origin::kOther;
+  const bool is_current = (is_member(leader) || is_confirmed) && !may_be_former &&
+                          !member_.membership.is_removed(leader);
+  switch (commit_check::cause_of_conflict(origin_, response.origin, is_current)) {
     case commit_check::Cause::kLostCommit:
       return stop();
     case commit_check::Cause::kNotRestored:
+      discard_received_databases();
       return member_.env.process.fatal(
-          "leader " + id_text(leader) + " was restored from a backup, but " +
-          member_.config.data_dir +
-          " holds the data from before the restore; move the directory aside and keep it; then "
-          "restore the same backup there, or start this member with --rejoin");
+          not_restored_advice("leader " + id_text(leader), member_.config));
     case commit_check::Cause::kFormerCluster:
       check_.conflict.reset();
       ignored_ = check_.with;
@@ -221,6 +249,7 @@ void LostCommitGuard::conclude(const commit_check::Response& response) {
 
 /// `check_.conflict` stays set, so raft gets no further message while the peers are notified.
 void LostCommitGuard::stop() {
+  member_.health.record_lost_commit();
   const LostCommit proof{.member = member_.id,
                          .cluster = member_.cluster,
                          .commit = check_.last.index,
@@ -228,11 +257,9 @@ void LostCommitGuard::stop() {
                          .leader_term = check_.with.term,
                          .conflict = check_.conflict->index,
                          .peers = peers_after_loss(member_)};
-  // Without the marker, the next start finds the same proof again.
-  if (const Result<> saved = save_lost_commit(member_.env.files, member_.dir, proof); !saved) {
-    member_.logger().warn("failed to write the marker file of lost writes",
-                          {{"error", saved.error().message}});
-  }
+  // On a full disk, this makes room for the marker.
+  discard_received_databases();
+  record_lost_commit(member_.env.for_recovery(), member_.dir, proof);
   record_holder(member_.id, proof.commit);
   raft_.node->step_down();
   raft_.node->forget_leader();
@@ -244,9 +271,24 @@ void LostCommitGuard::stop() {
       },
       [this, advice = lost_commit_advice(proof, member_.dir)](const auto&) {
         raft_.mailbox.run([this, advice] {
-          if (!member_.stopping) member_.env.process.fatal(advice);
+          if (member_.stopping) return;
+          discard_received_databases();
+          member_.env.process.fatal(advice);
         });
       });
+}
+
+/// Removes the databases of the snapshots that raft has not accepted. They belong to the other
+/// history, and an operator or a repair could take them for this member's data.
+void LostCommitGuard::discard_received_databases() const {
+  FileSystem& files = member_.env.files;
+  const raft::Index commit = committed_log().last.index;
+  for (const std::string& name :
+       files.list(member_.dir.snap).value_or(std::vector<std::string>())) {
+    if (snap::parse_snap_db_file_name(name) > commit)
+      (void)files.remove(join_path(member_.dir.snap, name));
+  }
+  (void)files.sync_dir(member_.dir.snap);
 }
 
 // --- The other side --------------------------------------------------------------------------
@@ -258,11 +300,20 @@ Result<std::string> LostCommitGuard::respond(ByteView body,
   const raft::BasicStatus own = raft_.node->basic_status();
   commit_check::Response response{origin_};
   // A member that has bootstrapped again after a wipe can lead in an old term, but has no peers.
+  if (!is_member(request->from)) return response.encode();
   response.leads = request->leader == member_.id && request->term == own.hard_state.term &&
-                   own.soft_state.role == raft::Role::kLeader && is_member(request->from);
-  if (!response.leads) return response.encode();
-  response.last_index = own.last_index;
-  response.commit = committed_log().last;
+                   own.soft_state.role == raft::Role::kLeader;
+  const raft::SnapshotMark commit = committed_log().last;
+  // The bootstrap entries of a wiped member need not be those of its cluster.
+  if (!response.leads && commit.term <= kBootstrapTerm) return response.encode();
+  response.commit = commit;
+  response.leader = checked_leader();
+  response.leader_term = own.hard_state.term;
+  if (response.leads) {
+    response.last_index = own.last_index;
+  } else if (request->index > commit.index) {
+    return response.encode();
+  }
   response.term = raft_.node->term_at(request->index);
   if (const auto entry = stored_entry({request->index, response.term})) {
     response.checksum = crc32c(entry->data.view());
@@ -315,6 +366,15 @@ commit_check::CommittedLog LostCommitGuard::committed_log() const {
             const auto stored = stored_entry({entry.index, entry.term});
             return stored && stored->data != entry.data && is_client_request(*stored);
           }};
+}
+
+/// Returns the current leader, unless this member may yet find, or has found, a conflict with it.
+raft::NodeId LostCommitGuard::checked_leader() const {
+  const raft::BasicStatus own = raft_.node->basic_status();
+  const Leadership current{own.soft_state.leader, own.hard_state.term};
+  const bool in_doubt =
+      check_.conflict || current == ignored_ || (current == check_.with && check_.is_open());
+  return in_doubt ? raft::kNoNode : current.leader;
 }
 
 /// Whether the entry at `commit` was committed in this member's term or an earlier one. That may be

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <set>
 #include <string>
@@ -17,19 +18,28 @@ namespace truss::server {
 ///
 /// The guard examines each append and snapshot before raft does. It also asks each new leader about
 /// the last committed entry, because a heartbeat describes no entry, and a snapshot only its last
-/// one. On a proof, it writes the marker file, notifies the peers and ends the process. The peers
-/// log the report and export it as a metric.
+/// one. If it does not know the leader yet, it asks the leader's followers. The terms of two
+/// histories can agree, so it also compares the database of a snapshot with this member's own. On a
+/// proof, it writes the marker file, notifies the peers and ends the process. The peers log the
+/// report and export it as a metric.
 ///
 /// Invariants:
 /// - Raft never sees a message that conflicts with the committed log, and sees no message from any
 ///   peer once a conflict is proved.
-/// - Raft sees a leader's snapshot only after that leader has responded, or cannot respond.
+/// - Raft sees a leader's snapshot only after that leader has responded, or cannot respond, and
+///   after the databases have been compared.
 ///
 /// Executor: raft.
 class LostCommitGuard {
  public:
+  /// Finds out whether this member's database and the one that was received for `snapshot` have
+  /// forked (see history_comparison.h). `done` may run on any thread.
+  using CompareDatabases =
+      std::function<void(raft::Index snapshot, std::function<void(bool)> done)>;
+
   /// \param commit_is_inferred  the commit index at the start may stem from the database
-  LostCommitGuard(RaftContext& raft, const LostDataGuard& lost_data, bool commit_is_inferred);
+  LostCommitGuard(RaftContext& raft, const LostDataGuard& lost_data, bool commit_is_inferred,
+                  CompareDatabases compare_databases);
 
   /// Returns true if raft must not process `message` now. Call it for every message.
   bool intercepts(const raft::Message& message);
@@ -57,6 +67,8 @@ class LostCommitGuard {
     std::optional<commit_check::Conflict> conflict{};  ///< a proof, whose cause is not known yet
     MonoTime delays_until{};
     int attempts_left = 0;
+    MonoTime next_attempt{};
+    raft::Index compared{};  ///< the snapshot whose database has shown no fork
     bool asking = false;
     bool responded = false;     ///< the leader has responded, or has rejected the request
     bool saw_snapshot = false;  ///< the leader has sent a snapshot
@@ -71,13 +83,16 @@ class LostCommitGuard {
   void begin_check(Leadership with, raft::SnapshotMark last,
                    std::optional<commit_check::Conflict> conflict);
   void ask();
-  void on_response(const Result<std::string>& body);
+  void on_responses(const std::vector<Result<std::string>>& bodies, bool from_leader);
+  void compare_databases(raft::Index snapshot);
   void conclude(const commit_check::Response& response);
   void stop();
+  void discard_received_databases() const;
   void examine_acknowledgment(const raft::Message& ack);
   void record_holder(raft::NodeId holder, raft::Index commit);
 
   commit_check::CommittedLog committed_log() const;
+  raft::NodeId checked_leader() const;
   bool knows_commit_term(raft::Index commit) const;
   bool is_member(raft::NodeId id) const;
   std::optional<raft::Entry> stored_entry(raft::SnapshotMark mark) const;
@@ -87,9 +102,11 @@ class LostCommitGuard {
   const LostDataGuard& lost_data_;
   const bool commit_is_inferred_;
   const commit_check::Origin origin_;
+  const CompareDatabases compare_databases_;
 
   Check check_;
   std::uint64_t checks_ = 0;         ///< counts the checks, to recognize outdated responses
+  bool comparing_ = false;           ///< `compare_databases_` is running
   std::vector<raft::Message> held_;  ///< messages that wait for the end of `check_`
   Leadership ignored_;               ///< a leader of the cluster before a restore or a forced start
   std::set<raft::NodeId> holders_;   ///< the members that are known to hold lost commits

@@ -89,15 +89,6 @@ bool append_to_log(raft::RawNode& node, raft::SnapshotMark end, std::vector<raft
 
 }  // namespace
 
-bool is_startup_entry(const raft::Entry& entry) {
-  if (entry.type != raft::EntryType::kNormal) return false;
-  if (entry.data.empty()) return true;
-  const auto request = decode_log_request(entry.data.view());
-  return request && (std::holds_alternative<MemberAttributesSet>(request->op) ||
-                     std::holds_alternative<ClusterVersionSet>(request->op) ||
-                     std::holds_alternative<LegacyRequest>(request->op));
-}
-
 LostDataGuard::LostDataGuard(RaftContext& raft, Removal& removal, History history)
     : member_(raft.member),
       raft_(raft),

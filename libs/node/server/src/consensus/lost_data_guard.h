@@ -8,12 +8,10 @@
 #include "consensus/lost_data_machine.h"
 #include "consensus/raft_context.h"
 #include "members/removal.h"
+#include "truss/recovery/commit_check.h"
 #include "truss/recovery/log_gap.h"
 
 namespace truss::server {
-
-/// Whether `entry` is of a kind that a member proposes when it starts, without a client's request.
-bool is_startup_entry(const raft::Entry& entry);
 
 /// Keeps a member that may have lost acknowledged entries or votes from breaking raft's guarantees.
 /// Such a loss follows a wiped directory, an outdated copy or a corrupt WAL. The pure state machine

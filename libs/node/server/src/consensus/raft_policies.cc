@@ -10,7 +10,8 @@ namespace truss::server {
 
 RaftPolicies::RaftPolicies(RaftContext& raft, Dependencies dependencies)
     : lost_data(raft, dependencies.removal, std::move(dependencies.history)),
-      lost_commit(raft, lost_data, dependencies.commit_is_inferred),
+      lost_commit(raft, lost_data, dependencies.commit_is_inferred,
+                  std::move(dependencies.compare_databases)),
       early_transfer([&raft](raft::Message transfer) {
         raft.mailbox.run([&raft, message = std::move(transfer)] { raft.step(message); });
       }),

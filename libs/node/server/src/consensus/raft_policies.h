@@ -49,6 +49,7 @@ class RaftPolicies {
     LostDataGuard::History history;
     FaultDetector::Database database;
     bool commit_is_inferred = false;  ///< see LostCommitGuard
+    LostCommitGuard::CompareDatabases compare_databases;
   };
   RaftPolicies(RaftContext& raft, Dependencies dependencies);
 

@@ -87,6 +87,11 @@ void Health::record_handover() {
   last_handover_ = now;
 }
 
+void Health::record_lost_commit() {
+  if (lost_commit_.exchange(true)) return;
+  report(Fault::kRecovery, Condition::kFailing, {.detail = "the leader lacks committed entries"});
+}
+
 void Health::record_disk_alarm(bool active) {
   const std::lock_guard lock(mutex_);
   if (!disk_alarm_.exchange(active) && active && worsened_) worsened_();

@@ -31,6 +31,10 @@ class Health {
   void record_handover();
   /// Records that the member has begun to accept clients.
   void record_ready() { ready_.store(true, std::memory_order_relaxed); }
+  /// Records that the member's data has forked from its cluster's. The member then turns all
+  /// clients away until it exits, whatever the state of its peers.
+  void record_lost_commit();
+  bool holds_lost_commit() const { return lost_commit_; }
   /// Records whether an automatic NOSPACE alarm is active, which even a healthy member can clear.
   void record_disk_alarm(bool active);
 
@@ -80,6 +84,7 @@ class Health {
   std::atomic<ServingState> state_{ServingState::kServing};
   std::atomic<bool> ready_{false};
   std::atomic<bool> disk_alarm_{false};
+  std::atomic<bool> lost_commit_{false};
 
   mutable std::mutex mutex_;  // guards the rest
   std::array<Record, kFaults.size()> records_{};

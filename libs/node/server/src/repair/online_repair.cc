@@ -155,7 +155,8 @@ void OnlineRepair::rebuilt(DatabaseRebuild::Outcome outcome, std::size_t unreach
 }
 
 void OnlineRepair::install(const std::string& suppliers, const std::string& set_aside) {
-  if (member_.stopping) return;
+  // The records of the peers may belong to another history.
+  if (member_.stopping || member_.health.holds_lost_commit()) return;
   p_.store.install(rebuilt_db_path(member_.dir.snap), [this, suppliers, set_aside] {
     p_.resume(true);
     executor_.post([this, suppliers, set_aside] {

@@ -101,7 +101,8 @@ void ServingMonitor::review(bool caught_up) {
   HealthInputs facts = health_.facts();
   facts.caught_up = caught_up;
   facts.read_wait = now - unserved_since_.value_or(now);
-  const bool away = confirm(decide_health(facts).clients, facts.turns_away, now);
+  const bool away =
+      health_.holds_lost_commit() || confirm(decide_health(facts).clients, facts.turns_away, now);
   const auto present = before.faults.empty() ? ServingState::kServing : ServingState::kDegraded;
   change_to(away ? ServingState::kNotServing : present, is_merely_late(before));
   log_faults(before.faults, now);

@@ -7,6 +7,17 @@
 
 #include "truss/raft/snapshot_mark.h"
 #include "truss/raft/types.h"
+#include "truss/recovery/settings.h"
+
+namespace truss::recovery {
+
+/// Whether `entry` is of a kind that a member proposes when it starts, without a client's request.
+bool is_startup_entry(const raft::Entry& entry);
+/// Members write their own copies of bootstrap entries, and a sole voter on an outdated copy writes
+/// its own startup entries. Only a client's request must therefore have the same data everywhere.
+bool is_client_request(const raft::Entry& entry);
+
+}  // namespace truss::recovery
 
 /// Decides whether a leader lacks or contradicts the entries that a member has committed. All
 /// functions are pure. The argument below needs a leader of at least the member's term, unless
@@ -35,10 +46,19 @@ enum class Origin : std::uint8_t {
   kChosen,        ///< a restore or --force-new-cluster has chosen the member's data
 };
 
-/// Asks the leader of `term` about the entry at `index`.
+/// Returns the origin of the member `id`. `chosen` says whether its data was ever restored or
+/// forced.
+Origin origin_of(const Settings& config, raft::NodeId id, bool chosen);
+
+/// Whether the peer has received a request, but does not serve it. etcd, earlier releases and
+/// members that have not started do that. After other errors, the request should be repeated.
+bool is_rejection(const Error& error);
+
+/// Asks a member about the entry at `index`. The leader of `term` describes its whole log, and
+/// every other member describes only its committed entries.
 struct Request {
   raft::NodeId from{};
-  raft::NodeId leader{};
+  raft::NodeId leader{};  ///< may be absent
   raft::Term term{};
   raft::Index index{};
 
@@ -46,14 +66,17 @@ struct Request {
   static std::optional<Request> decode(ByteView bytes);
 };
 
+/// A responder that does not list the requester as a member states only its origin.
 struct Response {
   Origin origin = Origin::kOther;
-  /// Whether the responder is still the requested leader. Otherwise the following fields are empty.
-  bool leads = false;
-  raft::Index last_index{};
-  raft::SnapshotMark commit{};              ///< the leader's last committed entry
+  bool leads = false;                       ///< the responder is still the requested leader
+  raft::Index last_index{};                 ///< set if `leads`
+  raft::SnapshotMark commit{};              ///< the responder's last committed entry
   raft::Term term{};                        ///< of the requested entry; 0 if unknown
   std::optional<std::uint32_t> checksum{};  ///< of that entry's data, if it is still in memory
+  /// The responder's leader, once the responder has checked it. Its log contains `commit`.
+  raft::NodeId leader{};
+  raft::Term leader_term{};
 
   std::string encode() const;
   static std::optional<Response> decode(ByteView bytes);

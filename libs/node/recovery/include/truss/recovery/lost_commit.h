@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "truss/recovery/opening.h"
+#include "truss/recovery/peer_rpc_service.h"
 #include "truss/recovery/settings.h"
 
 /// A member that holds committed entries which its cluster has lost stops, and writes the marker
@@ -31,8 +32,12 @@ struct LostCommit {
   cluster::ExtensionRequest report() const;
 };
 
-/// Replaces the marker file atomically. The file is durable on return.
-Result<> save_lost_commit(FileSystem& files, const DataDir& dir, const LostCommit& proof);
+/// Replaces the marker file atomically. The file is durable on return. A failure is only logged,
+/// because the next start then finds the same proof again.
+void record_lost_commit(const Services& env, const DataDir& dir, const LostCommit& proof);
+/// Sends the report to each peer, and waits for the responses.
+/// Thread: the one that starts the server.
+void notify_peers(const LostCommit& proof, const Settings& config, PeerRpcService& peer_rpc);
 /// Returns nullopt if there is no marker file. An unreadable file yields a value without a member.
 std::optional<LostCommit> load_lost_commit(FileSystem& files, const DataDir& dir);
 /// Removes the marker file, if there is one. The removal is durable on return.
@@ -44,5 +49,8 @@ bool applies_to(const LostCommit& proof, const Result<OpenPlan>& opening);
 
 /// Returns one line that says why the member does not serve, and what to do.
 std::string lost_commit_advice(const LostCommit& proof, const DataDir& dir);
+/// Returns the same for a member whose cluster was restored without it. `peer` names a member of
+/// the restored cluster.
+std::string not_restored_advice(const std::string& peer, const Settings& config);
 
 }  // namespace truss::recovery

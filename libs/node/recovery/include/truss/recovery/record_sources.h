@@ -19,6 +19,7 @@ struct RecordSource {
   DatabaseState state;
   /// Thread: it is called, and calls `done` later, on the executor of the PeerRpcService.
   std::function<void(const RecordQuery& query, Done done)> read;
+  Member peer{};  ///< empty for a local source
 };
 
 RecordSource local_source(PeerRpcService& peer_rpc, std::string name,

@@ -26,7 +26,8 @@ struct DatabaseFault {
 ///
 /// While it waits for its peers, the member serves its intact records to them.
 ///
-/// Errors: one line that names the lost records and says what to do. Nothing was changed then.
+/// Errors: one line that names the lost records and says what to do. Nothing was changed then,
+/// except that a proof of lost writes leaves its marker file (see lost_commit.h).
 /// Thread: the one that starts the server. Durability: the new database is on disk under its name.
 Result<> repair_database(const DatabaseFault& fault, const Settings& config, const Services& env,
                          PeerRpcService& peer_rpc);

@@ -3,6 +3,7 @@
 #include <optional>
 
 #include "truss/apply/db_summary.h"
+#include "truss/recovery/commit_check.h"
 #include "truss/recovery/database_protocol.h"
 #include "truss/recovery/replayable_wal.h"
 #include "truss/recovery/settings.h"
@@ -17,6 +18,8 @@ class WalCoverage {
 
   /// Whether the WAL holds all entries after a snapshot that a database at `index` covers.
   bool replays_from(std::uint64_t index) const;
+  /// Returns the entries that the WAL shows as committed. The result refers to this object.
+  commit_check::CommittedLog committed_log() const;
   /// Whether the WAL shows that `state` belongs to another history.
   bool contradicts(const DatabaseState& state) const;
   /// Whether the member can start on `state` with the WAL as it is.
