@@ -49,8 +49,11 @@ class TreeSurvey : public TreeWalk<TreeSurvey> {
   void visit_page(const PageRef& page, const Subtree& at) {
     // If this is the first of several unknown siblings, announce the others, assuming the same
     // size.
-    announce_reads(file_, std::exchange(unannounced_, {}), view_.page_size,
-                   std::min(page.bytes, PageSource::kMaxRun * view_.page_size));
+    const std::span<const LeafName> siblings = std::exchange(unannounced_, {});
+    if (!siblings.empty() && visitor_.wants_read_ahead()) {
+      announce_reads(file_, siblings, view_.page_size,
+                     std::min(page.bytes, PageSource::kMaxRun * view_.page_size));
+    }
     if (page.leaf && surveyed_) return static_cast<void>(require(visitor_.read(name_, page)));
     TreeWalk::visit_page(page, at);
     visit_unknown(at.depth + 1, at.nesting);

@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <signal.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -209,6 +210,19 @@ void SystemProcess::fatal(std::string_view why) {
   std::fprintf(stderr, "fatal: %s\n", visible_text(why).c_str());
   std::fflush(stderr);
   ::_exit(1);
+}
+
+std::optional<std::uint64_t> SystemProcess::major_faults() const {
+  rusage usage{};
+  if (::getrusage(RUSAGE_SELF, &usage) != 0) return std::nullopt;
+  return static_cast<std::uint64_t>(usage.ru_majflt);
+}
+
+std::optional<ThreadIo> SystemProcess::thread_io() const {
+  rusage usage{};
+  if (::getrusage(RUSAGE_THREAD, &usage) != 0) return std::nullopt;
+  return ThreadIo{static_cast<std::uint64_t>(usage.ru_inblock) * 512,
+                  static_cast<std::uint64_t>(usage.ru_nvcsw)};
 }
 
 }  // namespace truss

@@ -386,8 +386,8 @@ void Node::keep_checkpoint(mvcc::LoadedIndex* loaded) {
   const std::uint64_t min_bytes =
       uses_checkpoint(config()) ? config().checkpoint_min_bytes : UINT64_MAX;
   checkpoint_writer_.reset(new mvcc::CheckpointWriter(
-      {env_.files, *checkpoint_executor_, member_->clock(), env_.logger, *state_.backend,
-       *state_.store, member_->dir.checkpoint(), min_bytes},
+      {env_.files, *checkpoint_executor_, member_->clock(), env_.process, env_.logger,
+       *state_.backend, *state_.store, member_->dir.checkpoint(), min_bytes},
       loaded));
 }
 

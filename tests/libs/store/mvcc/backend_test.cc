@@ -1,4 +1,5 @@
 #include "backend/cold_reads.h"
+#include "counting_process.h"
 #include "fixture.h"
 #include "truss/schema/membership.h"
 
@@ -383,14 +384,19 @@ TEST_CASE("the expected size counts unwritten records once, and only beyond the 
   CHECK(f.backend->expected_size().size_bytes == f.backend->size_bytes());
 }
 
-TEST_CASE("the database counts as cold from a slow point read until many were fast") {
+TEST_CASE("the database counts as cold from a slow read with a page fault until many were fast") {
   truss::testing::SimClock clock;
-  ColdReads reads(clock);
+  CountingProcess process;
+  process.faults = 1000;
+  ColdReads reads(clock, process);
   const auto read = [&](Duration took, std::size_t records) {
     const MonoTime start = reads.begin_read();
     clock.advance(took);
     reads.end_read(start, records);
   };
+  for (int i = 0; i < 3; ++i) read(ColdReads::kMissTime, 1);
+  CHECK_FALSE(reads.is_cold());
+  ++process.faults;
   read(ColdReads::kMissTime, 2);
   CHECK_FALSE(reads.is_cold());
   read(ColdReads::kMissTime, 1);

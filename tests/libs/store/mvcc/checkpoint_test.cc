@@ -5,6 +5,7 @@
 
 #include "checkpoint/catalog.h"
 #include "checkpoint_comparison.h"
+#include "counting_process.h"
 #include "fixture.h"
 #include "truss/bolt/verify.h"
 #include "truss/common/coding.h"
@@ -40,9 +41,9 @@ struct CheckpointedStore : Fixture {
 
   void start_writer(LoadedIndex* loaded = nullptr) {
     executor = world.make_executor("checkpoint");
-    writer.reset(new CheckpointWriter(
-        {disk, *executor, world.clock(), logger, *backend, *store, kCheckpointDir, 64 << 10},
-        loaded));
+    writer.reset(new CheckpointWriter({disk, *executor, world.clock(), process, logger, *backend,
+                                       *store, kCheckpointDir, 64 << 10},
+                                      loaded));
   }
   void kill_writer() {
     if (executor) executor->stop();
@@ -86,6 +87,7 @@ struct CheckpointedStore : Fixture {
     return list_checkpoint_segments(disk, kCheckpointDir).value();
   }
 
+  CountingProcess process;
   std::unique_ptr<Executor> executor;
   std::unique_ptr<CheckpointWriter> writer;
   std::unique_ptr<testing::SimFileSystem> copy;
@@ -264,6 +266,38 @@ TEST_CASE("checkpoint: it adds at most 5% to the writes, and nothing when the st
   f.executor->stop();
   f.writer->finish();
   CHECK(f.load().value().read_bytes == 0);
+}
+
+TEST_CASE("checkpoint: only a step that reads from the disk pauses long beside the WAL") {
+  CheckpointedStore f;
+  bool cached = false;
+  std::uint64_t* counter = nullptr;
+  SUBCASE("cached") { cached = true; }
+  SUBCASE("on a block device") { counter = &f.process.io.bytes_read; }
+  SUBCASE("on a file system that does not count its reads") { counter = &f.process.io.sleeps; }
+  for (int i = 0; i < 100; ++i) f.put("new" + std::to_string(i), std::string(3000, 'v'));
+  f.backend->force_commit();
+
+  Duration took{};
+  bool written = false;
+  f.disk.inject([&](const testing::SimOp& op) -> std::optional<testing::SimFault> {
+    written = written || (op.kind == testing::OpKind::kWrite && op.path.ends_with(".index"));
+    if (op.kind != testing::OpKind::kRead) return std::nullopt;
+    f.world.clock().advance(std::chrono::microseconds(500));
+    took += std::chrono::microseconds(500);
+    if (counter != nullptr) *counter += op.length;
+    return std::nullopt;
+  });
+  IoBudget& budget = f.backend->io_budget();
+  for (int i = 0; i < 3000 && !written; ++i) {
+    budget.record_wal_sync(f.world.clock().now(), f.world.clock().now());
+    f.world.run_for(std::chrono::milliseconds(1));
+  }
+  f.disk.inject([](const testing::SimOp&) -> std::optional<testing::SimFault> { return {}; });
+  REQUIRE(written);
+  const MonoTime now = f.world.clock().now();
+  const Duration pause = budget.charge(IoBudget::Priority::kPrompt, {}, now, now) - now;
+  CHECK((cached ? pause < took : pause > 7 * took));
 }
 
 TEST_CASE("checkpoint: it shrinks with the database, and a small database has none") {

@@ -32,6 +32,8 @@ class LeafVisitor {
   /// Is called for each other leaf, which is verified and valid during the call. The visitor must
   /// reject a leaf that holds buckets. An error ends the walk.
   virtual Result<> read(const LeafName& name, const PageRef& leaf) = 0;
+  /// Whether the next pages should be read ahead, which is wasted if they are in the page cache.
+  virtual bool wants_read_ahead() { return true; }
 };
 
 /// Walks the top-level bucket `bucket` in the state that `tx` began with. `file` holds that state.

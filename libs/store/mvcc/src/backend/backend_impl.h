@@ -148,7 +148,7 @@ struct Backend::Impl : std::enable_shared_from_this<Backend::Impl> {
   mutable std::mutex db_mutex;
   std::mutex file_view_mutex;                 // taken after `mutex`
   std::shared_ptr<const FileView> file_view;  // of the last commit; null until somebody reads
-  ColdReads cold_reads{clock};
+  ColdReads cold_reads{clock, process};
   std::shared_ptr<Batch> open = std::make_shared<Batch>();
   std::deque<std::shared_ptr<Batch>> closed;      // oldest first, the front one is being committed
   std::atomic<std::uint64_t> unwritten_bytes{0};  // the `record_bytes` of all batches

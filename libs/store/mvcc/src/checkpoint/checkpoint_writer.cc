@@ -29,11 +29,30 @@ constexpr Duration kBusyPoll = std::chrono::milliseconds(200);
 constexpr Duration kIdlePoll = std::chrono::seconds(1);
 constexpr Duration kMaxFinishTime = std::chrono::seconds(3);
 
+/// Estimates how many bytes the current thread has read from the disk since this object's creation.
+/// Some file systems do not count their reads, so each sleep also counts as one operation.
+class DiskReadMeter {
+ public:
+  explicit DiskReadMeter(const Process& process) : process_(process), start_(process.thread_io()) {}
+
+  /// Returns UINT64_MAX if the process has no counters.
+  std::uint64_t bytes() const {
+    const std::optional<ThreadIo> now = process_.thread_io();
+    if (!start_ || !now) return UINT64_MAX;
+    return std::max(now->bytes_read - start_->bytes_read,
+                    (now->sleeps - start_->sleeps) * IoBudget::kOperationBytes);
+  }
+
+ private:
+  const Process& process_;
+  const std::optional<ThreadIo> start_;
+};
+
 /// Collects the leaves that the catalog lacks, and stops the walk when they fill a segment.
 class NewLeaves final : public bolt::LeafVisitor {
  public:
-  NewLeaves(SegmentCatalog& catalog, std::uint64_t max_bytes)
-      : catalog_(catalog), max_bytes_(max_bytes) {}
+  NewLeaves(SegmentCatalog& catalog, std::uint64_t max_bytes, const Process& process)
+      : catalog_(catalog), max_bytes_(max_bytes), disk_reads_(process) {}
 
   std::uint64_t recognize(const bolt::LeafName& name) override {
     const SegmentCatalog::Place* place = catalog_.use(name);
@@ -45,12 +64,17 @@ class NewLeaves final : public bolt::LeafVisitor {
     bytes_ += leaf.bytes;
     return segment_.add(name, leaf);
   }
+  /// A few sleeps are usually waits for a lock.
+  bool wants_read_ahead() override { return disk_reads_.bytes() > 4 * IoBudget::kOperationBytes; }
+
   const SegmentBuilder& segment() const { return segment_; }
   std::uint64_t bytes() const { return bytes_; }
+  std::uint64_t uncached_bytes() const { return std::min(bytes_, disk_reads_.bytes()); }
 
  private:
   SegmentCatalog& catalog_;
   const std::uint64_t max_bytes_;
+  const DiskReadMeter disk_reads_;
   SegmentBuilder segment_;
   std::uint64_t bytes_ = 0;
 };
@@ -101,9 +125,23 @@ class CheckpointWriter::Impl {
     }
     const MonoTime start = p_.clock.now();
     if (!step()) return schedule(kPauseAfterFailure);
-    const MonoTime end = p_.clock.now();
-    const IoCost cost{1, std::exchange(step_bytes_, 0)};
-    schedule(p_.backend.io_budget().charge(IoBudget::Priority::kPrompt, cost, start, end) - end);
+    schedule(pause_after_step(start, p_.clock.now()));
+  }
+
+  /// Recently written leaves are usually in the page cache, and reading them cannot delay the WAL.
+  /// The I/O budget is therefore charged only with the share of the step that used the disk.
+  Duration pause_after_step(MonoTime start, MonoTime end) {
+    const std::uint64_t bytes = std::exchange(step_bytes_, 0);
+    const std::uint64_t disk_bytes = std::min(bytes, std::exchange(step_disk_bytes_, 0));
+    const Duration took = end - start;
+    const Duration on_disk =
+        disk_bytes == bytes
+            ? took
+            : std::chrono::duration_cast<Duration>(
+                  took * (static_cast<double>(disk_bytes) / static_cast<double>(bytes)));
+    const MonoTime next = p_.backend.io_budget().charge(IoBudget::Priority::kPrompt,
+                                                        {1, disk_bytes}, end - on_disk, end);
+    return std::max(took, next - end);
   }
 
   bool is_too_small() const { return p_.backend.size_bytes() < p_.min_database_bytes; }
@@ -173,7 +211,8 @@ class CheckpointWriter::Impl {
   /// Returns whether the walk has reached the end of the bucket.
   Result<bool> describe_new_leaves() {
     TRUSS_ASSIGN(auto pinned, p_.backend.committed());
-    NewLeaves leaves(catalog_, std::max(kMinStepBytes, pinned.size_bytes() / kLagDivisor));
+    NewLeaves leaves(catalog_, std::max(kMinStepBytes, pinned.size_bytes() / kLagDivisor),
+                     p_.process);
     catalog_.begin_walk();
     const Result<> walked = bolt::survey_bucket(
         pinned.tx(), *pinned.readers().cached, schema::bucket_name(schema::BucketId::kKey), leaves);
@@ -181,6 +220,7 @@ class CheckpointWriter::Impl {
     const std::uint64_t txid = pinned.tx().meta().txid;
     pinned.tx().rollback();
     step_bytes_ = leaves.bytes();
+    step_disk_bytes_ = leaves.uncached_bytes();
     if (!leaves.segment().leaves().empty()) TRUSS_TRY(write(leaves.segment(), txid));
     return walked.has_value();
   }
@@ -190,6 +230,7 @@ class CheckpointWriter::Impl {
     last_number_ = std::max(last_number_, numbers.empty() ? 0 : numbers.front()) + 1;
     const std::string path = checkpoint_segment_path(p_.dir, last_number_);
     const std::string bytes = segment.encode(txid);
+    step_disk_bytes_ += bytes.size();
     credit_bytes_ -= static_cast<std::int64_t>(bytes.size() + kFileOverheadBytes);
     Result<> written =
         create_anew(p_.fs, path).and_then([&](const auto& file) { return file->pwrite(bytes, 0); });
@@ -234,6 +275,7 @@ class CheckpointWriter::Impl {
   std::uint64_t lag_bytes_ = 0;    ///< written to the database since the last complete walk
   std::int64_t credit_bytes_ = 0;  ///< A step may overdraw it by one segment.
   std::uint64_t step_bytes_ = 0;   ///< of the leaves that the last step has read
+  std::uint64_t step_disk_bytes_ = 0;  ///< that the last step has read from the disk or written
   std::uint64_t pages_written_ = 0;
   std::uint64_t put_bytes_ = 0;
 };

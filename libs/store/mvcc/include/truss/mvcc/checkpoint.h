@@ -41,6 +41,7 @@ class CheckpointWriter {
     FileSystem& fs;
     Executor& executor;  ///< Its tasks block. Stop it before the writer is destroyed.
     Clock& clock;
+    const Process& process;
     Logger& logger;
     Backend& backend;
     const Store& store;
