@@ -5,8 +5,11 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <random>
+#include <set>
 #include <string>
 
+#include "consensus/batch_window.h"
 #include "peer_cluster.h"
 
 /// How a leader batches proposals at different write rates. All times are simulated.
@@ -19,7 +22,9 @@ using namespace std::chrono_literals;
 struct BatchingCluster : PeerCluster {
   BatchingCluster() : first(leader()), other(follower()) {
     settle();
-    wire.route = [](const std::string&, const std::string&, const raft::Message&) {
+    wire.route = [this](const std::string&, const std::string& to, const raft::Message& message) {
+      if (to == other && message.type == raft::MessageType::kApp && !message.entries.empty())
+        ++batches;
       return std::optional<Duration>(500us);
     };
   }
@@ -40,10 +45,33 @@ struct BatchingCluster : PeerCluster {
       world.run_for(1ms);
     }
   }
+  /// Sends independent puts to the leader, at a Poisson rate per second.
+  void random_load(double rate, int puts) {
+    std::mt19937 random(1);
+    for (int i = 0; i < puts; ++i) {
+      put(first);
+      const double seconds = std::exponential_distribution<double>(rate)(random);
+      world.run_for(std::chrono::duration_cast<Duration>(std::chrono::duration<double>(seconds)));
+    }
+  }
+  /// Runs clients that send their next put `pause` after each response.
+  void waiting_load(int clients, Duration pause, Duration time) {
+    std::multiset<MonoTime> due;
+    for (int i = 0; i < clients; ++i) due.insert(world.clock().now() + i * 100us);
+    for (const MonoTime end = world.clock().now() + time; world.clock().now() < end;) {
+      while (!due.empty() && *due.begin() <= world.clock().now()) {
+        due.erase(due.begin());
+        put(first, [this, &due, pause] { due.insert(world.clock().now() + pause); });
+      }
+      world.run_for(100us);
+    }
+    world.run_for(20ms);
+  }
 
   const std::string first;
   const std::string other;
   int acknowledged = 0;
+  int batches = 0;
   Duration slowest{};
 };
 
@@ -55,6 +83,51 @@ TEST_CASE("at a high write rate, a write takes only its round trips") {
   cluster.world.run_for(10ms);
   CHECK(cluster.acknowledged == 1200);
   CHECK(cluster.slowest < 2100us);
+}
+
+TEST_CASE("a thousand independent writes per second share a batch every four milliseconds") {
+  BatchingCluster cluster;
+  cluster.random_load(1000, 1000);
+  cluster.batches = 0;
+  cluster.random_load(1000, 400);
+  cluster.world.run_for(10ms);
+  CHECK(cluster.acknowledged == 1400);
+  CHECK(cluster.batches < 115);
+  CHECK(cluster.slowest <= BatchWindow::kMaxWait + 1100us);
+
+  SUBCASE("waiting clients that follow are not paced for long") {
+    cluster.waiting_load(2, 500us, 600ms);
+    cluster.slowest = {};
+    cluster.waiting_load(2, 500us, 100ms);
+    CHECK(cluster.slowest < 2100us);
+  }
+}
+
+TEST_CASE("light loads and clients that wait for each response are not paced") {
+  BatchingCluster cluster;
+  SUBCASE("light") { cluster.random_load(300, 300); }
+  SUBCASE("one client") { cluster.waiting_load(1, 100us, 700ms); }
+  SUBCASE("four clients") { cluster.waiting_load(4, 2ms, 700ms); }
+  CHECK(cluster.acknowledged >= 300);
+  CHECK(cluster.slowest < 2100us);
+}
+
+TEST_CASE("pacing needs a heavy load whose bursts are more than twice its average") {
+  const auto favored = [](std::uint64_t rate, std::uint64_t average, std::uint64_t maximum) {
+    return BatchWindow::favors_pacing({.time = 1s,
+                                       .entries = rate,
+                                       .batches = 100,
+                                       .sum_in_flight = 100 * average,
+                                       .max_in_flight = maximum});
+  };
+  CHECK(favored(1000, 4, 9));
+  CHECK_FALSE(favored(499, 4, 9));
+  CHECK_FALSE(favored(3001, 4, 9));
+  for (std::uint64_t clients = 1; clients <= 64; ++clients) {
+    for (std::uint64_t average = clients <= 4 ? 1 : (clients + 1) / 2; average <= clients;
+         ++average)
+      CHECK_FALSE(favored(1000, average, clients));
+  }
 }
 
 TEST_CASE("a burst of large writes to a distant quorum takes no more round trips than one write") {

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
+#include <cstdint>
+#include <utility>
 
 #include "truss/common/clock.h"
 
@@ -11,12 +13,14 @@ namespace truss::server {
 /// Decides how long proposals wait for the previous batch, so that they share their messages and
 /// syncs. See docs/decisions/0030-run-to-completion.md.
 ///
-/// Nothing waits while the log is committed, so batches form only when requests arrive faster than
-/// they commit. While entries are uncommitted:
+/// While entries are uncommitted:
 /// - On every member, proposals do not wake the raft loop while the WAL syncs. An iteration that
 ///   runs for another reason takes them.
 /// - A leader keeps a small batch back even then, for up to twice the time of its own sync and at
 ///   most kMaxWait. The wait thus does not grow with the distance to the peers.
+///
+/// While the log is committed, nothing waits, unless the recent load favors_pacing(). A leader then
+/// starts a small batch only every kMaxWait.
 ///
 /// RaftMailbox guards this object with its lock.
 class BatchWindow {
@@ -26,13 +30,41 @@ class BatchWindow {
   static constexpr std::size_t kEnoughProposals = 32;
   static constexpr std::size_t kEnoughBytes = 256 << 10;
 
-  /// Records that an append was passed to the WAL. `replicates` says that it holds entries which
-  /// this member, as the leader, also sends to others.
-  void record_append(MonoTime now, bool replicates) {
+  /// The batches that a leader has started in a short time.
+  struct Load {
+    Duration time{};
+    std::uint64_t entries = 0;
+    std::uint64_t batches = 0;
+    /// The uncommitted entries at the start of each batch, including the batch's own.
+    std::uint64_t sum_in_flight = 0;
+    std::uint64_t max_in_flight = 0;
+    std::uint64_t earlier_max = 0;  ///< the decaying maximum of the previous samples
+  };
+
+  /// Whether pacing would save many syncs without lowering the throughput.
+  ///
+  /// Pacing slows down clients that wait for each response. Such clients never have more entries in
+  /// flight than there are clients, and usually have more than half as many. Independent requests
+  /// arrive in bursts instead, so their maximum is far above their average.
+  static bool favors_pacing(const Load& load) {
+    const std::uint64_t burst = std::max(load.max_in_flight, load.earlier_max);
+    return is_heavy(load) && load.max_in_flight >= kMinBurst &&
+           2 * load.sum_in_flight < burst * load.batches;
+  }
+
+  /// Records that an append was passed to the WAL. `replicated` is the number of its entries that
+  /// this member, as the leader, also sends to others. `in_flight` counts all uncommitted entries.
+  void record_append(MonoTime now, std::size_t replicated, std::uint64_t in_flight) {
     ++unsynced_appends_;
-    if (!replicates) return;
+    if (replicated == 0) return;
     began_ = now;
     ends_ = now + kMaxWait;
+    load_.time = now - load_since_;
+    if (load_.time >= kSampleTime) end_sample(now);
+    load_.entries += replicated;
+    ++load_.batches;
+    load_.sum_in_flight += in_flight;
+    load_.max_in_flight = std::max(load_.max_in_flight, in_flight);
   }
   void record_synced(int appends, MonoTime now) {
     unsynced_appends_ -= appends;
@@ -40,20 +72,58 @@ class BatchWindow {
   }
   void record_uncommitted(bool uncommitted) { has_uncommitted_ = uncommitted; }
 
-  bool has_uncommitted() const { return has_uncommitted_; }
+  bool is_pacing() const { return pacing_; }
   /// Whether a new proposal must not wake the raft loop. The end of the sync wakes it instead.
   bool awaits_sync() const { return has_uncommitted_ && unsynced_appends_ > 0; }
   /// Whether an iteration must leave a batch of this size in the mailbox. That ends at ends().
-  bool holds(MonoTime now, std::size_t proposals, std::size_t bytes) const {
-    return has_uncommitted_ && now < ends_ && proposals < kEnoughProposals && bytes < kEnoughBytes;
+  bool holds(const Clock& clock, std::size_t proposals, std::size_t bytes) const {
+    return (pacing_ || has_uncommitted_) && proposals < kEnoughProposals && bytes < kEnoughBytes &&
+           clock.now() < ends();
   }
-  MonoTime ends() const { return ends_; }
+  MonoTime ends() const { return pacing_ ? began_ + kMaxWait : ends_; }
 
  private:
+  /// In entries per second. Below this range, few entries would share a batch. Above it, the
+  /// throughput matters more than the syncs.
+  static constexpr double kMinPacedRate = 500;
+  static constexpr double kMaxPacedRate = 3000;
+  static constexpr std::uint64_t kMinBurst = 5;
+  static constexpr Duration kSampleTime = std::chrono::milliseconds(200);
+  /// Some waiting clients are recognized only while they are paced, so the next attempt waits.
+  static constexpr Duration kPauseAfterPacing = std::chrono::seconds(8);
+
+  static bool is_heavy(const Load& load) {
+    const double rate =
+        static_cast<double>(load.entries) / std::chrono::duration<double>(load.time).count();
+    return rate >= kMinPacedRate && rate <= kMaxPacedRate;
+  }
+
+  /// Pacing starts or ends when two samples in a row call for it. It also ends after an idle time,
+  /// because other clients may follow.
+  void end_sample(MonoTime now) {
+    const bool favored = favors_pacing(load_) && now >= paused_until_;
+    const bool repeated = std::exchange(favored_, favored) == favored;
+    load_since_ = now;
+    if (load_.time > 4 * kSampleTime) {
+      load_ = {};
+      pacing_ = false;
+      return;
+    }
+    if (repeated && pacing_ && !favored && is_heavy(load_)) paused_until_ = now + kPauseAfterPacing;
+    if (repeated) pacing_ = favored;
+    load_ = {.earlier_max = std::max(load_.max_in_flight, load_.earlier_max * 15 / 16)};
+  }
+
   int unsynced_appends_ = 0;
   bool has_uncommitted_ = false;
   MonoTime began_;
   MonoTime ends_;
+
+  Load load_;
+  MonoTime load_since_;
+  MonoTime paused_until_;
+  bool favored_ = false;  ///< by the previous sample
+  bool pacing_ = false;
 };
 
 }  // namespace truss::server
