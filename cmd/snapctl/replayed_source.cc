@@ -38,6 +38,8 @@ ReplayedSource::ReplayedSource(Session& session, const ArchiveOptions& place, st
 
 void ReplayedSource::replay() {
   if (!is_directory_) return;
+  const Result<waltool::DataDir> dir = waltool::locate(session_.files, name_);
+  holds_lost_writes_ = dir && !waltool::check_no_lost_commit(session_.files, *dir);
   if (const Result<> replayed = try_replay(); !replayed)
     skip_replay(tool::message_of(replayed.error()));
 }
@@ -104,6 +106,11 @@ const std::string& ReplayedSource::path_to_cut() const {
 
 void ReplayedSource::warn() const {
   const std::string start = "snapctl: warning: " + visible_text(name_) + ": ";
+  if (holds_lost_writes_) {
+    console_.err << start
+                 << "this member holds writes that its cluster has lost, and lacks the cluster's "
+                    "later writes; compare both sides before you restore either\n";
+  }
   if (!problem_.empty()) {
     console_.err << start << "acknowledged writes may be missing: "
                  << tool::program_names().in_message(visible_text(problem_)) << "\n";

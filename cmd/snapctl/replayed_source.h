@@ -51,6 +51,7 @@ class ReplayedSource {
   bool is_leaders_database_ = false;
   std::unique_ptr<snaptool::ScratchDatabase> copy_;
   std::optional<waltool::TailPlan> plan_;  ///< set if the plan has been carried out
+  bool holds_lost_writes_ = false;
   bool newer_received_ = false;
   std::string problem_;
 };

@@ -72,6 +72,7 @@ class TestLostCommit(Scenario):
         for command in "fsck", "repair":
             result = walctl(command, self.holder.data, code=None)
             assert result.code != 0 and REPORT in result.out + result.err
+        assert REPORT in walctl("migrate", self.holder.data, "--target-version=3.5", "--force", code=1).err
         assert contents(self.holder) == before
 
     def test_the_holder_returns_with_rejoin_on_an_empty_directory(self):
@@ -80,7 +81,7 @@ class TestLostCommit(Scenario):
         wait_for(lambda: [member.metrics()[METRIC] for member in self.majority] == [0, 0], "the end of the report")
 
     def test_a_cut_of_the_saved_directory_has_the_lost_writes(self):
-        snapctl("cut", self.lab.dir / "saved", self.lab.dir / "saved.db")
+        assert "compare both sides" in snapctl("cut", self.lab.dir / "saved", self.lab.dir / "saved.db").err
         assert "lost19" in snapctl("get", self.lab.dir / "saved.db", "lost19").out
 
     def test_reset_members_chooses_the_saved_directory(self):

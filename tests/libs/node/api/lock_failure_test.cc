@@ -289,6 +289,20 @@ TEST_CASE("a withdrawal leaves a key with which a call of etcd waits") {
   CHECK(lab.keys() == Keys{"n/1", "n/2"});
 }
 
+TEST_CASE("a late withdrawal leaves a key that a silent member may have created") {
+  Lab lab;
+  REQUIRE(lab.start(lab.leader, 1)->succeeded());
+  lab.join_as_etcd(2);
+  const auto retry = lab.start(lab.follower, 2);
+  lab.cluster.wire.isolate(lab.cluster.url(lab.follower));
+  retry->cancel();
+  lab.run(20s);
+  lab.cluster.wire.connects = [url = lab.cluster.url(lab.names[2])](const auto&, const auto& to,
+                                                                    bool) { return to != url; };
+  lab.recover();
+  CHECK(lab.keys() == Keys{"n/1", "n/2"});
+}
+
 TEST_CASE("a late withdrawal leaves the oldest key if a snapshot may hide its holder") {
   Lab lab([](server::Config& config) {
     config.snapshot_count = 10;

@@ -28,8 +28,11 @@ WithdrawalScope withdrawal_scope(const WithdrawalFacts& facts) {
   if (facts.joined_by_other) return kNothing;
   if (!facts.is_late) return facts.is_creator ? kEvenIfOldest : kUnlessOldest;
   const bool knows_all_calls = facts.is_creator && !facts.has_gap;
-  if (facts.has_etcd_member) return knows_all_calls ? kUnlessOldest : kNothing;
-  return knows_all_calls ? kEvenIfOldest : kUnlessOldest;
+  if (knows_all_calls) {
+    return facts.etcd == server::EtcdPresence::kPresent ? kUnlessOldest : kEvenIfOldest;
+  }
+  // A member that does not respond may run etcd, and a call may be waiting there with this key.
+  return facts.etcd == server::EtcdPresence::kAbsent ? kUnlessOldest : kNothing;
 }
 
 /// Receives the outcome of the transaction that queues the key. The server may keep an origin
@@ -116,13 +119,13 @@ bool Withdrawal::is_user_permitted() const {
 /// lost the permission, the member uses its own rights, as it does for an expired lease, but only
 /// to undo the call's own write.
 void Withdrawal::attempt() {
-  if (is_late() && !has_etcd_member_.has_value()) return prepare();
+  if (is_late() && !etcd_.has_value()) return prepare();
   const WithdrawalScope scope =
       withdrawal_scope({.is_creator = is_creator_,
                         .joined_by_other = sharing_->joined_by_other >= create_revision_,
                         .has_gap = sharing_->unobserved >= create_revision_,
-                        .is_late = has_etcd_member_.has_value(),
-                        .has_etcd_member = has_etcd_member_.value_or(false)});
+                        .is_late = etcd_.has_value(),
+                        .etcd = etcd_.value_or(server::EtcdPresence::kUnknown)});
   const bool is_permitted = is_user_permitted();
   if (scope == WithdrawalScope::kNothing || (!is_permitted && !is_creator_)) return finish();
   etcdserverpb::TxnRequest txn =
@@ -150,15 +153,15 @@ void Withdrawal::retry() {
 void Withdrawal::prepare() {
   if (context_.server.lessor().key_count(lease::LeaseId{lease_}) == 0) return finish();
   poll_since_.reset();
-  has_etcd_member_.reset();
+  etcd_.reset();
   after_read(&Withdrawal::poll_members, &Withdrawal::prepare);
 }
 
 void Withdrawal::poll_members() {
   if (!is_late()) return catch_up();
   if (!poll_since_) poll_since_ = context_.clock.now();
-  has_etcd_member_ = context_.server.cluster().has_etcd_member(*poll_since_);
-  if (has_etcd_member_.has_value()) return catch_up();
+  etcd_ = context_.server.cluster().etcd_presence(*poll_since_);
+  if (etcd_.has_value()) return catch_up();
   run_after(context_.server.config().heartbeat_interval, &Withdrawal::poll_members);
 }
 

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "calls/local_calls.h"
+#include "truss/server/cluster.h"
 
 namespace truss::api {
 
@@ -14,7 +15,7 @@ struct WithdrawalFacts {
   bool joined_by_other = false;  ///< see server::KeySharing
   bool has_gap = false;          ///< a snapshot may hide that such a call has joined
   bool is_late = false;          ///< an etcd member would have given up by now
-  bool has_etcd_member = false;  ///< known only if the withdrawal is late
+  server::EtcdPresence etcd = server::EtcdPresence::kUnknown;  ///< polled only if it is late
 };
 enum class WithdrawalScope : std::uint8_t { kNothing, kUnlessOldest, kEvenIfOldest };
 /// Decides when the key may be deleted. The library's README gives the reasons.
@@ -87,8 +88,8 @@ class Withdrawal final : public std::enable_shared_from_this<Withdrawal> {
   Task finished_;
   std::int64_t create_revision_ = 0;
   MonoTime late_from_;
-  std::optional<MonoTime> poll_since_;   ///< when this attempt found a quorum
-  std::optional<bool> has_etcd_member_;  ///< the result of this attempt's poll
+  std::optional<MonoTime> poll_since_;        ///< when this attempt found a quorum
+  std::optional<server::EtcdPresence> etcd_;  ///< the result of this attempt's poll
   bool is_creator_ = false;
   bool in_doubt_ = false;
   bool may_be_in_snapshot_ = false;

@@ -18,6 +18,8 @@ void SharedKeys::comparison_failed(const mvcc::TxnRequest& txn, std::int64_t rev
   const mvcc::Compare& absent = txn.compare.front();
   const auto* create = std::get_if<mvcc::PutRequest>(&txn.success.front().op);
   if (create == nullptr || create->key != absent.key) return;
+  if (absent.target == mvcc::CompareTarget::kValue || absent.target == mvcc::CompareTarget::kLease)
+    return;
   const bool by_truss = absent.result == mvcc::CompareResult::kLess && absent.number == 1;
   if (!by_truss && absent.number != 0) return;
   const std::lock_guard lock(table_->mutex);

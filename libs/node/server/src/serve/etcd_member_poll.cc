@@ -8,7 +8,7 @@
 
 namespace truss::server {
 
-std::optional<bool> EtcdMemberPoll::result_since(MonoTime since) {
+std::optional<EtcdPresence> EtcdMemberPoll::result_since(MonoTime since) {
   const auto is_known = [&] { return state_->result && state_->began >= since; };
   std::unique_lock lock(state_->mutex);
   if (!is_known() && !member_.stopping && !std::exchange(state_->is_running, true)) {
@@ -35,7 +35,11 @@ void EtcdMemberPoll::begin() {
        began = member_.clock().now()](const std::vector<Result<std::string>>& answers) {
         const std::lock_guard lock(state->mutex);
         state->is_running = false;
-        state->result = std::ranges::any_of(answers, is_etcd);
+        const bool all_responded =
+            std::ranges::all_of(answers, [](const auto& answer) { return answer.has_value(); });
+        state->result = std::ranges::any_of(answers, is_etcd) ? EtcdPresence::kPresent
+                        : all_responded                       ? EtcdPresence::kAbsent
+                                                              : EtcdPresence::kUnknown;
         state->began = began;
       },
       is_etcd);

@@ -5,22 +5,23 @@
 #include <optional>
 
 #include "members/this_member.h"
+#include "truss/server/cluster.h"
 
 namespace truss::server {
 
-/// Implements Cluster::has_etcd_member(). At most one poll runs at a time. Thread: any.
+/// Implements Cluster::etcd_presence(). At most one poll runs at a time. Thread: any.
 class EtcdMemberPoll {
  public:
   explicit EtcdMemberPoll(const ThisMember& member) : member_(member) {}
 
-  std::optional<bool> result_since(MonoTime since);
+  std::optional<EtcdPresence> result_since(MonoTime since);
 
  private:
   struct State {
     std::mutex mutex;
     bool is_running = false;
-    std::optional<bool> result;  ///< of the last poll that has ended
-    MonoTime began;              ///< the start of that poll
+    std::optional<EtcdPresence> result;  ///< of the last poll that has ended
+    MonoTime began;                      ///< the start of that poll
   };
 
   void begin();

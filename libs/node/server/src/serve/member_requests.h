@@ -31,7 +31,7 @@ class MemberRequests final : public Cluster {
               const Requester& requester = {}) override;
   void promote(raft::NodeId id, ApplyCallback done, const Requester& requester = {}) override;
   void move_leader(raft::NodeId target, DoneCallback done) override;
-  std::optional<bool> has_etcd_member(MonoTime since) override {
+  std::optional<EtcdPresence> etcd_presence(MonoTime since) override {
     return etcd_poll_.result_since(since);
   }
 

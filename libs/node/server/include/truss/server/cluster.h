@@ -15,6 +15,9 @@ namespace truss::server {
 
 enum class DowngradeAction : std::uint8_t { kValidate = 0, kEnable = 1, kCancel = 2 };
 
+/// Whether any other member runs etcd. It is kUnknown if a member has not responded.
+enum class EtcdPresence : std::uint8_t { kAbsent, kUnknown, kPresent };
+
 /// Membership changes and leadership transfers. Thread: any.
 class Cluster {
  public:
@@ -34,7 +37,7 @@ class Cluster {
   virtual void move_leader(raft::NodeId target, DoneCallback done) = 0;
   /// Returns whether a member has responded as etcd does, in a poll that began at `since` or later.
   /// If no such poll has ended, it starts one. While the result is nullopt, the caller asks again.
-  virtual std::optional<bool> has_etcd_member(MonoTime since) = 0;
+  virtual std::optional<EtcdPresence> etcd_presence(MonoTime since) = 0;
 };
 
 /// The cluster downgrade API. Thread: any.
