@@ -380,7 +380,7 @@ Inspection usable_after(const Inspection& found, const wal::Identity& identity) 
   return after;
 }
 
-Inspection inspect_directory(const Settings& config, const Services& env, Executor& helper,
+Inspection inspect_directory(const Settings& config, const Services& env,
                              const RecoveryProgress& progress) {
   // Without syncs, the sync record is not maintained, so its resume point could not be withdrawn.
   const bool reads_all = progress.verify_all || progress.wal_rewritten ||
@@ -388,7 +388,7 @@ Inspection inspect_directory(const Settings& config, const Services& env, Execut
                          config.unsafe_no_fsync;
   const WalExtent extent = reads_all ? WalExtent::kAll : WalExtent::kNeeded;
   Inspection found{progress.start_error ? Unexpected(*progress.start_error)
-                                        : examine(config.dir(), config, env.files, helper, extent)};
+                                        : examine(config.dir(), config, env.files, extent)};
   if (const auto loss = load_lost_data(env.files, config).value_or(std::nullopt)) {
     found.marker = loss->kind == LostData::Kind::kWiped ? TableInputs::Marker::kWiped
                                                         : TableInputs::Marker::kBehind;

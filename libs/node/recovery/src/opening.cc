@@ -252,10 +252,9 @@ Result<> check_rebuildable(const DataDir& dir, const std::vector<wal::SnapshotRe
 
 }  // namespace
 
-wal::ReadLimits read_limits(const Settings& config, CompatLevel level, Executor& helper) {
+wal::ReadLimits read_limits(const Settings& config, CompatLevel level) {
   // Only the database shows whether the sync record and a later snapshot count; see check_log().
   return {.max_record_bytes = level == CompatLevel::k34 ? wal::k34RecordLimitBytes : 0,
-          .helper = config.processors > 1 ? &helper : nullptr,
           .refuse_synced_hole = !config.unsafe_no_fsync,
           .check_completeness = false};
 }
@@ -275,7 +274,7 @@ void forget_restored_versions(OpenPlan& plan) {
 
 /// Examines the WAL and the `.snap` files. `plan` must already describe the database.
 Result<> examine_rest(const DataDir& dir, const Settings& config, FileSystem& files,
-                      Executor& helper, OpenPlan& plan) {
+                      OpenPlan& plan) {
   const raft::SnapshotMark likely = likely_snapshot(dir, files, plan.db);
   TRUSS_ASSIGN(wal::WholeLog whole, plan.wal_skipped_to
                                         ? wal::read_log_after(files, dir.wal, *plan.wal_skipped_to,
@@ -303,7 +302,7 @@ Result<> examine_rest(const DataDir& dir, const Settings& config, FileSystem& fi
   }
   if (plan.wal_skipped_to) return {};
   whole.contents.reset();
-  const wal::ReadLimits limits = read_limits(config, plan.level, helper);
+  const wal::ReadLimits limits = read_limits(config, plan.level);
   TRUSS_ASSIGN(wal::ReadResult log, wal::read_log(files, dir.wal, plan.start(), limits));
   return check_log(dir, config, files, log, plan);
 }
@@ -331,9 +330,9 @@ Result<StartingRoot> find_starting_root(const DataDir& dir, const Settings& conf
 }
 
 Result<OpenPlan> examine_from(std::uint64_t txid, OpenPlan plan, const DataDir& dir,
-                              const Settings& config, FileSystem& files, Executor& helper) {
+                              const Settings& config, FileSystem& files) {
   TRUSS_ASSIGN(plan.db, read_db_summary(files, dir.db, txid));
-  TRUSS_TRY(examine_rest(dir, config, files, helper, plan));
+  TRUSS_TRY(examine_rest(dir, config, files, plan));
   return plan;
 }
 
@@ -341,13 +340,13 @@ Result<OpenPlan> examine_from(std::uint64_t txid, OpenPlan plan, const DataDir& 
 /// record. Returns nullopt unless the directory needs no recovery, so that every refusal and repair
 /// rests on the whole WAL.
 std::optional<OpenPlan> examine_needed(OpenPlan plan, const DataDir& dir, const Settings& config,
-                                       FileSystem& files, Executor& helper) {
+                                       FileSystem& files) {
   const bolt::Meta meta = plan.root->meta;
   plan.wal_skipped_to = wal::read_resume_point(files, dir.wal);
   if (!plan.wal_skipped_to || !plan.root->damage.empty() || !meta.root_checksum) {
     return std::nullopt;
   }
-  auto found = examine_from(meta.txid, std::move(plan), dir, config, files, helper);
+  auto found = examine_from(meta.txid, std::move(plan), dir, config, files);
   if (!found || !found->log) return std::nullopt;
   return *std::move(found);
 }
@@ -355,11 +354,11 @@ std::optional<OpenPlan> examine_needed(OpenPlan plan, const DataDir& dir, const 
 }  // namespace
 
 Result<OpenPlan> examine(const DataDir& dir, const Settings& config, FileSystem& files,
-                         Executor& helper, WalExtent extent) {
+                         WalExtent extent) {
   OpenPlan plan;
   TRUSS_TRY(check_pieces(dir, files, plan));
   if (!plan.db_exists) {
-    TRUSS_TRY(examine_rest(dir, config, files, helper, plan));
+    TRUSS_TRY(examine_rest(dir, config, files, plan));
     return plan;
   }
   auto root = find_starting_root(dir, config, files);
@@ -367,15 +366,15 @@ Result<OpenPlan> examine(const DataDir& dir, const Settings& config, FileSystem&
   OpenPlan plan_without_root = plan;
   plan.root = *std::move(root);
   if (extent == WalExtent::kNeeded) {
-    if (auto usual = examine_needed(plan, dir, config, files, helper)) return *std::move(usual);
+    if (auto usual = examine_needed(plan, dir, config, files)) return *std::move(usual);
   }
   const std::uint64_t txid = plan.root->meta.txid;
   const bool older = plan.root->older;
-  auto found = examine_from(txid, std::move(plan), dir, config, files, helper);
+  auto found = examine_from(txid, std::move(plan), dir, config, files);
   if (found || !older) return found;
   // The older root is unusable, for example because the WAL does not reach back to it. The
   // transaction ID 0 selects the newest root instead.
-  auto newest = examine_from(0, std::move(plan_without_root), dir, config, files, helper);
+  auto newest = examine_from(0, std::move(plan_without_root), dir, config, files);
   return newest ? std::move(newest) : std::move(found);
 }
 

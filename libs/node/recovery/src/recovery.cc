@@ -114,7 +114,7 @@ class Rehearsal {
   }
 
  private:
-  Inspection inspect() { return inspect_directory(config_, env_, peer_rpc_.executor(), progress_); }
+  Inspection inspect() { return inspect_directory(config_, env_, progress_); }
   void conclude(StartForecast::Outcome outcome, std::string detail) {
     out_ = {outcome, out_.cases, std::move(detail), {}, out_.opens};
   }
@@ -135,13 +135,13 @@ class Rehearsal {
 /// Carries out the actions of the table.
 class Recovery {
  public:
-  Recovery(const Settings& config, const Services& env, Executor& helper, PeerRpcService& peer_rpc,
+  Recovery(const Settings& config, const Services& env, PeerRpcService& peer_rpc,
            const StartSteps& steps)
-      : config_(config), env_(env), helper_(helper), peer_rpc_(peer_rpc), steps_(steps) {}
+      : config_(config), env_(env), peer_rpc_(peer_rpc), steps_(steps) {}
 
   Result<> run(RecoveryProgress progress) {
     progress_ = std::move(progress);
-    Inspection found = inspect_directory(config_, env_, helper_, progress_);
+    Inspection found = inspect_directory(config_, env_, progress_);
     // The peers keep a report only in memory, so each refused start repeats it.
     if (found.lost_commit && !config_.force_new_cluster)
       notify_peers(*found.lost_commit, config_, peer_rpc_);
@@ -206,7 +206,7 @@ class Recovery {
  private:
   void inspect_again(Inspection& found) {
     found = {OpenPlan()};  // Two copies of a large WAL's entries may not fit into memory.
-    found = inspect_directory(config_, env_, helper_, progress_);
+    found = inspect_directory(config_, env_, progress_);
   }
 
   /// A repair can take the database back to an earlier state, which discards the only copy of later
@@ -249,7 +249,6 @@ class Recovery {
 
   const Settings& config_;
   const Services& env_;
-  Executor& helper_;
   PeerRpcService& peer_rpc_;
   const StartSteps& steps_;
   RecoveryProgress progress_;
@@ -263,10 +262,10 @@ bool has_next_segment(FileSystem& files, const std::string& wal_dir) {
 
 }  // namespace
 
-Result<> recover_and_start(const Settings& config, const Services& env, Executor& helper,
-                           PeerRpcService& peer_rpc, const StartSteps& steps) {
+Result<> recover_and_start(const Settings& config, const Services& env, PeerRpcService& peer_rpc,
+                           const StartSteps& steps) {
   const bool was_left_open = has_next_segment(env.files, config.dir().wal);
-  TRUSS_TRY(Recovery(config, env, helper, peer_rpc, steps).run({}));
+  TRUSS_TRY(Recovery(config, env, peer_rpc, steps).run({}));
   // Only a successful start shows that no running member owns the file.
   if (was_left_open) {
     env.logger.warn(
@@ -280,7 +279,7 @@ Result<> recover_and_start(const Settings& config, const Services& env, Executor
 Result<> repair_data_dir(const Settings& config, const Services& env, bool undecodable) {
   PeerRpcService peer_rpc(env);
   const StartSteps nothing{[](const OpenPlan&) { return Result<>(); }};
-  return Recovery(config, env, peer_rpc.executor(), peer_rpc, nothing)
+  return Recovery(config, env, peer_rpc, nothing)
       .run({.verify_all = true, .undecodable = undecodable});
 }
 

@@ -189,8 +189,7 @@ TEST_CASE_FIXTURE(StoppedMember, "an inspection scans a corrupt WAL once") {
     passes += op.kind == testing::OpKind::kRead && op.path == path && op.offset == 0 ? 1 : 0;
     return std::nullopt;
   });
-  const auto helper = runtime.make_executor("helper");
-  CHECK(inspect_directory(config, services(disk), *helper, {}).wal_repair.has_value());
+  CHECK(inspect_directory(config, services(disk), {}).wal_repair.has_value());
   CHECK(passes == 2);  // The first pass is the attempt to open the WAL as it is.
   disk.inject({});
 }
@@ -200,8 +199,7 @@ TEST_CASE_FIXTURE(StoppedMember, "segments that cannot be opened are not treated
     if (op.kind != testing::OpKind::kOpen || !op.path.ends_with(".wal")) return std::nullopt;
     return testing::SimFault::error(ENOENT);  // This is the error for a dangling link.
   });
-  const auto helper = runtime.make_executor("helper");
-  const Inspection found = inspect_directory(config, services(disk), *helper, {});
+  const Inspection found = inspect_directory(config, services(disk), {});
   CHECK_FALSE(found.opening.has_value());
   CHECK_FALSE(found.wal_repair.has_value());
   disk.inject({});
@@ -220,7 +218,7 @@ TEST_CASE_FIXTURE(StoppedMember, "a failed start is not repeated unless a repair
                          [&] { return loaded; }};
   SUBCASE("the database loads") {}
   SUBCASE("it fails to load") { loaded = fail(Code::kPermissionDenied, "denied"); }
-  const Result<> started = recover_and_start(config, env, peer_rpc.executor(), peer_rpc, steps);
+  const Result<> started = recover_and_start(config, env, peer_rpc, steps);
   REQUIRE(started.has_value() == loaded.has_value());
   if (!started) CHECK(started.error().message == "denied");
   CHECK(opens == 1);

@@ -33,7 +33,7 @@ namespace {
 wal::Options wal_options(const Config& config, CompatLevel level, Executor& allocator) {
   wal::Options options;
   options.segment_bytes = config.wal_segment_bytes;
-  options.limits = read_limits(config, level, allocator);
+  options.limits = read_limits(config, level);
   options.sync = !config.unsafe_no_fsync;
   options.allocator = &allocator;
   return options;
@@ -458,7 +458,7 @@ Result<Opened> open_data_dir(const Config& config, ClusterInquiry& inquiry, cons
     TRUSS_ASSIGN(Opened opened, reopen(std::move(plan), true, config, inquiry, env, allocator));
     return bump_forced_cluster(config, env, std::move(opened));
   };
-  if (bumps) TRUSS_TRY(recover_and_start(config, services, allocator, peer_rpc, {bump}));
+  if (bumps) TRUSS_TRY(recover_and_start(config, services, peer_rpc, {bump}));
 
   std::optional<Opened> result;
   const auto open = [&](OpenPlan plan) -> Result<> {
@@ -471,7 +471,7 @@ Result<Opened> open_data_dir(const Config& config, ClusterInquiry& inquiry, cons
     if (!loaded) result.reset();
     return loaded;
   };
-  TRUSS_TRY(recover_and_start(config, services, allocator, peer_rpc, {open, load_result}));
+  TRUSS_TRY(recover_and_start(config, services, peer_rpc, {open, load_result}));
   return *std::move(result);
 }
 

@@ -48,9 +48,9 @@ struct Inspection {
   std::optional<DatabaseFault> database_fault{};  ///< set if the database is unusable
 };
 
-/// Reads a data directory and changes nothing. `helper` takes part in reading a large WAL.
+/// Reads a data directory and changes nothing.
 /// Thread: one that may block.
-Inspection inspect_directory(const Settings& config, const Services& env, Executor& helper,
+Inspection inspect_directory(const Settings& config, const Services& env,
                              const RecoveryProgress& progress);
 
 /// Whether the files name no other member, and the WAL ends as a copy of a running member can.

@@ -60,12 +60,12 @@ enum class WalExtent : std::uint8_t { kNeeded, kAll };
 ///
 /// Errors: one line that names the file, the position and what to do.
 Result<OpenPlan> examine(const DataDir& dir, const Settings& config, FileSystem& files,
-                         Executor& helper, WalExtent extent);
+                         WalExtent extent);
 
 /// Whether the member keeps a checkpoint. The initial corruption check reads all values anyway.
 inline bool uses_checkpoint(const Settings& config) { return !config.initial_corrupt_check; }
 
-/// Returns the limits for reading the WAL at `level`. `helper` is used if there are several CPUs.
-wal::ReadLimits read_limits(const Settings& config, CompatLevel level, Executor& helper);
+/// Returns the limits for reading the WAL at `level`.
+wal::ReadLimits read_limits(const Settings& config, CompatLevel level);
 
 }  // namespace truss::recovery

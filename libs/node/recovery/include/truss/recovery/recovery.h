@@ -25,11 +25,10 @@ struct StartSteps {
   std::function<Result<>()> load{};  ///< optional; kCorruption means that records are undecodable
 };
 
-/// Repairs the directory until `steps` succeed. It may wait for peers. `helper` takes part in
-/// reading a large WAL.
+/// Repairs the directory until `steps` succeed. It may wait for peers.
 /// Errors: one line that says why the member refuses to start, and what to do; I/O.
-Result<> recover_and_start(const Settings& config, const Services& env, Executor& helper,
-                           PeerRpcService& peer_rpc, const StartSteps& steps);
+Result<> recover_and_start(const Settings& config, const Services& env, PeerRpcService& peer_rpc,
+                           const StartSteps& steps);
 
 /// What a member would do if it were started on a data directory.
 struct StartForecast {
