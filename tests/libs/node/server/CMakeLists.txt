@@ -1,61 +1,61 @@
 truss_test(server
   SOURCES
-    alarm_test.cc
-    auth_test.cc
-    cluster_test.cc
-    corruption_test.cc
-    data_dir_test.cc
-    database_repair_test.cc
-    divergence_test.cc
-    explainer_test.cc
-    failing_disk_test.cc
-    failover_test.cc
-    force_new_cluster_test.cc
-    gathering_test.cc
-    handover_test.cc
-    identity_test.cc
-    inbox_test.cc
-    join_test.cc
-    lease_forward_test.cc
-    lease_stall_test.cc
-    lost_commit_test.cc
-    lost_data_test.cc
-    newcomer_test.cc
-    online_repair_test.cc
-    outdated_acks_test.cc
-    peer_url_check_test.cc
-    purger_test.cc
-    reconfiguration_test.cc
-    repair_sources_test.cc
-    background_test.cc
+    apply/alarm_test.cc
+    apply/auth_test.cc
+    consensus/cluster_test.cc
+    upkeep/corruption_test.cc
+    start/data_dir_test.cc
+    repair/database_repair_test.cc
+    upkeep/divergence_test.cc
+    consensus/explainer_test.cc
+    repair/failing_disk_test.cc
+    consensus/failover_test.cc
+    start/force_new_cluster_test.cc
+    consensus/gathering_test.cc
+    consensus/handover_test.cc
+    start/identity_test.cc
+    consensus/inbox_test.cc
+    start/join_test.cc
+    serve/lease_forward_test.cc
+    upkeep/lease_stall_test.cc
+    consensus/lost_commit_test.cc
+    consensus/lost_data_test.cc
+    members/newcomer_test.cc
+    repair/online_repair_test.cc
+    consensus/outdated_acks_test.cc
+    upkeep/peer_url_check_test.cc
+    upkeep/purger_test.cc
+    members/reconfiguration_test.cc
+    repair/repair_sources_test.cc
+    upkeep/background_test.cc
     server_test.cc
-    serving_test.cc
-    slow_member_test.cc
-    snapshot_test.cc
-    disk_admission_test.cc
-    version_test.cc
-    voting_test.cc
-    wal_repair_test.cc
-    planned_stop_test.cc
-    proposal_queue_test.cc
-    raft_policy_test.cc
-    read_quorum_test.cc
-    no_snap_files_test.cc
-    commit_timing_test.cc
-    lone_wal_repair_test.cc
-    sole_voter_test.cc
-    batching_test.cc
-    throttle_test.cc
-    health_policy_test.cc
-    admission_test.cc
-    write_admission_test.cc
-    lost_data_machine_test.cc
-    unwritten_data_test.cc
-    leader_log_test.cc
-    membership_log_test.cc
-    quota_compaction_test.cc
+    upkeep/serving_test.cc
+    consensus/slow_member_test.cc
+    snapshots/snapshot_test.cc
+    consensus/disk_admission_test.cc
+    members/version_test.cc
+    consensus/voting_test.cc
+    repair/wal_repair_test.cc
+    consensus/planned_stop_test.cc
+    consensus/proposal_queue_test.cc
+    consensus/raft_policy_test.cc
+    consensus/read_quorum_test.cc
+    snapshots/no_snap_files_test.cc
+    consensus/commit_timing_test.cc
+    repair/lone_wal_repair_test.cc
+    consensus/sole_voter_test.cc
+    consensus/batching_test.cc
+    consensus/throttle_test.cc
+    members/health_policy_test.cc
+    admission/admission_test.cc
+    admission/write_admission_test.cc
+    consensus/lost_data_machine_test.cc
+    admission/unwritten_data_test.cc
+    members/leader_log_test.cc
+    members/membership_log_test.cc
+    space/quota_compaction_test.cc
   LINK server_fixtures server wal snap schema bolt mvcc lease common_testing test_support absl::flat_hash_map)
-target_include_directories(tests-server PRIVATE ${CMAKE_SOURCE_DIR}/libs/node/server/src)
+target_include_directories(tests-server PRIVATE ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_SOURCE_DIR}/libs/node/server/src)
 
 truss_test(server_threads
   SOURCES threads_test.cc
@@ -63,6 +63,6 @@ truss_test(server_threads
   LABELS threads)
 
 truss_test(server_recovery
-  SOURCES recovery_agreement_test.cc recovery_table_test.cc
+  SOURCES repair/recovery_agreement_test.cc repair/recovery_table_test.cc
   LINK server_fixtures server walctl_commands wal snap schema bolt mvcc lease common_testing test_support absl::flat_hash_map)
-target_include_directories(tests-server_recovery PRIVATE ${CMAKE_SOURCE_DIR}/libs/node/server/src)
+target_include_directories(tests-server_recovery PRIVATE ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_SOURCE_DIR}/libs/node/server/src)

@@ -1,6 +1,6 @@
 #include <sstream>
 
-#include "../../tools/waltool/sim_names.h"
+#include "../../../tools/waltool/sim_names.h"
 #include "commands.h"
 #include "disk_tools.h"
 #include "truss/bolt/meta_pages.h"
