@@ -191,6 +191,8 @@ bool MemoryAccount::slow_down(const Charge& charge, std::size_t growth) {
   if (!must_slow_down(state, client, is_call)) return true;
   // A new connection has no input to delay. It is served provisionally instead.
   if (charge.kind_ == Kind::kConnections) return false;
+  // The clients of a Unix socket share an address, so all of them would be delayed.
+  if (!names_one_connection(charge.address_)) return false;
   const auto [entry, is_new] = slowed_.try_emplace(
       connection_of(charge.address_), Slowed{client, is_call, p_.clock.now() + kSlowedFor});
   has_slowed_ = true;

@@ -164,7 +164,11 @@ std::vector<WatchBroadcast*> WatchHub::pick_postponed(Lane& lane, std::int64_t c
     WatchStreamState* const stream = pop_ready_stream(kPostponedLane);
     if (stream == nullptr) continue;
     std::list<WatchBroadcast>& postponed = stream->in(WatchState::kPostponed);
-    if (postponed.size() > kMaxPostponed) stop_postponing(*stream, current);
+    // A long scan for one stream would delay the live events of all other postponed streams.
+    const bool is_far_behind = std::ranges::any_of(postponed, [&](const WatchBroadcast& broadcast) {
+      return broadcast.next_revision <= current - 10 * kBehindRevisions;
+    });
+    if (postponed.size() > kMaxPostponed || is_far_behind) stop_postponing(*stream, current);
     const std::size_t before = picked.size();
     while (!postponed.empty()) pick_unless_compacted(postponed.front(), current, picked);
     stream->replays_postponed = picked.size() > before;

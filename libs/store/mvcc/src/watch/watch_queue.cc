@@ -77,8 +77,12 @@ bool WatchQueue::offer(WatchResponse& response, bool forced) {
 WatchQueue::Offer WatchQueue::offer_live(std::span<WatchResponse> responses) {
   if (pacer_ != nullptr) pacer_->on_live(responses.size() * sizeof(Entry));
   std::unique_lock lock(mutex_);
-  if (is_full())
-    return pacer_ != nullptr && pacer_->is_memory_short() ? Offer::kNoMemory : Offer::kBehind;
+  if (is_full()) {
+    if (pacer_ == nullptr) return Offer::kBehind;
+    // Such a queue is full only for lack of memory, even if that has just ended.
+    const bool is_read = batches_ / kReadingFactor < limit_ && pacer_->keeps_up();
+    return is_read || pacer_->is_memory_short() ? Offer::kNoMemory : Offer::kBehind;
+  }
   const std::size_t room = room_();
   const std::size_t queued = bytes_of(Source::kLive);
   std::span<const WatchResponse> excess = responses;
