@@ -347,6 +347,15 @@ TEST_CASE_FIXTURE(AccountLab, "memory: momentary use delays a large holder, and 
 }
 
 TEST_CASE_FIXTURE(AccountLab,
+                  "memory: a large holder does not delay a Unix socket's other clients") {
+  respond(40).is_read = true;
+  base_mib = 440;
+  world.run_for(std::chrono::milliseconds(200));
+  fill(Kind::kCalls, "@", 40 * kMebibyte);
+  CHECK_FALSE(account->delays_input(MemoryAccount::connection_of("@")));
+}
+
+TEST_CASE_FIXTURE(AccountLab,
                   "memory: calls that grow although their input is delayed are stopped") {
   respond(440).is_read = true;
   run_for(1);

@@ -378,6 +378,19 @@ TEST_CASE("streams without memory share a replay, and are behind after 1000 revi
   CHECK(queue->take().value().events.size() > 1);
 }
 
+TEST_CASE("a postponed stream with few events is behind once it lags by 10,000 revisions") {
+  Fixture f;
+  const auto [queue, stream] = stream_within(f, 0, 1000);
+  stream->create({.key = "a"});
+  while (queue->take()) {
+  }
+  for (int i = 0; i < 10'100; ++i) f.put(i < 50 ? "a" : "other", "");
+  while (queue->take()) {
+  }
+  f.world.run_for(std::chrono::milliseconds(50));
+  CHECK(queue->take().value().events.size() > 1);
+}
+
 TEST_CASE("a compaction cancels only the watches whose events were postponed") {
   Fixture f;
   Watching w(f);
