@@ -229,4 +229,9 @@ Result<RecordChunk> DatabaseView::read(const RecordQuery& query) {
   return read_range(query, end);
 }
 
+Result<RecordChunk> DatabaseView::read_stored(RecordQuery query) {
+  query.target.compacted = 0;
+  return read_range(query, query.end);
+}
+
 }  // namespace truss::recovery

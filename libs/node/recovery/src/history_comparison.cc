@@ -10,6 +10,7 @@ namespace {
 /// The newest revisions come first, because a fork affects all revisions after its beginning.
 constexpr std::int64_t kComparedSpans[] = {16, 256, 4096};
 constexpr int kMaxComparedChunks = 16;
+constexpr std::size_t kEnoughEqualRecords = 16;
 
 /// A put and a deletion at one revision have keys that differ only after this prefix.
 ByteView revision_of_record(const std::pair<std::string, std::string>& record) {
@@ -55,13 +56,17 @@ struct HistoryComparison {
 
 }  // namespace
 
-bool have_forked(const History& own, const History& other, std::size_t enough) {
+History history_of(DatabaseView& view) {
+  return {view.state(), [&view](const RecordQuery& query) { return view.read_stored(query); }};
+}
+
+bool have_forked(const History& own, const History& other) {
   std::int64_t last = std::min(own.state.revision, other.state.revision);
   // No entry lowers the revision. A revision of 0 is unknown.
   if (last != 0 && last < own.state.revision && other.state.index > own.state.index) return true;
   HistoryComparison comparison{own, other};
   for (const std::int64_t span : kComparedSpans) {
-    if (last == 0 || comparison.equal_records >= enough) break;
+    if (last == 0 || comparison.equal_records >= kEnoughEqualRecords) break;
     const std::int64_t before = std::max<std::int64_t>(0, last - span);
     if (comparison.differ_in(BucketPosition::after_revision(before),
                              BucketPosition::after_revision(last))) {
@@ -75,9 +80,6 @@ bool have_forked(const History& own, const History& other, std::size_t enough) {
 bool have_forked(DatabaseView& own, FileSystem& files, const std::string& path) {
   const auto views = DatabaseView::of_file(files, path);
   if (views.empty() || !own.has_checksums()) return false;
-  const auto history_of = [](DatabaseView& view) {
-    return History{view.state(), [&view](const RecordQuery& query) { return view.read(query); }};
-  };
   return have_forked(history_of(own), history_of(*views.front()));
 }
 

@@ -7,12 +7,6 @@
 #include "truss/wal/maintenance.h"
 
 namespace truss::recovery {
-namespace {
-
-/// A peer's records cross the network, so their comparison ends early.
-constexpr std::size_t kEnoughEqualRecords = 16;
-
-}  // namespace
 
 SourceCheck::SourceCheck(const DatabaseFault& fault, const WalCoverage& coverage,
                          const Settings& config, const Services& env, PeerRpcService& peer_rpc)
@@ -37,7 +31,7 @@ Result<> SourceCheck::filter(PeerOffers& offers) {
   // The operator of a forced member has already chosen its data.
   bool is_former_cluster = config_.force_new_cluster;
   std::vector<RecordSource> leaderless;
-  bool saw_fork = false;
+  bool leader_agrees = false;
   for (RecordSource& source : std::exchange(offers.sources, {})) {
     const Result<Finding> finding = examine(source);
     if (!finding) {
@@ -46,10 +40,11 @@ Result<> SourceCheck::filter(PeerOffers& offers) {
     }
     const bool has_leader = finding->response.leader != raft::kNoNode;
     if (!finding->conflict && !coverage_.contradicts(source.state)) {
+      leader_agrees |= finding->response.leader == source.peer.id;
       (has_leader ? offers.sources : leaderless).push_back(std::move(source));
       continue;
     }
-    saw_fork = true;
+    found_fork_ = true;
     // A peer without a leader may itself be the member that holds lost writes.
     if (!finding->conflict || !has_leader) continue;
     const auto cause = commit_check::cause_of_conflict(origin, finding->response.origin, true);
@@ -57,13 +52,14 @@ Result<> SourceCheck::filter(PeerOffers& offers) {
       return fail(Code::kFailedPrecondition, not_restored_advice(source.name, config_));
     }
     is_former_cluster |= cause == kFormerCluster;
-    proof = *finding;
+    if (!proof || proof->only_records_differ) proof = *finding;
   }
-  found_fork_ |= saw_fork;
+  // A follower whose records differ from the leader's has diverged itself.
+  if (proof && proof->only_records_differ && leader_agrees) proof.reset();
   if (proof && !is_former_cluster) return stop(*proof);
   // The other peers may be on the same side of the fork, even if they could not show it.
   if (proof) offers.sources.clear();
-  if (!saw_fork) std::ranges::move(leaderless, std::back_inserter(offers.sources));
+  if (!found_fork_) std::ranges::move(leaderless, std::back_inserter(offers.sources));
   std::ranges::stable_sort(offers.sources, std::greater<>(),
                            [](const RecordSource& source) { return source.state.index; });
   return {};
@@ -88,7 +84,13 @@ Result<SourceCheck::Finding> SourceCheck::examine(const RecordSource& source) {
         finding.conflict = write->index;
     }
   }
-  if (!finding.conflict && has_other_records(source)) finding.conflict = log_.last.index;
+  if (finding.conflict) return finding;
+  peer_read_failed_ = false;
+  finding.only_records_differ = has_other_records(source);
+  if (finding.only_records_differ) finding.conflict = log_.last.index;
+  if (!finding.conflict && peer_read_failed_) {
+    return fail(Code::kUnavailable, "cannot read the records of " + source.name);
+  }
   return finding;
 }
 
@@ -126,16 +128,17 @@ bool SourceCheck::has_other_records(const RecordSource& source) {
   // The older state is needed only if a corrupt page hides the newest revision.
   for (const auto& view : DatabaseView::of_file(env_.files, config_.dir().db)) {
     if (!view->has_checksums() || view->state().revision == 0) continue;
-    const History own{view->state(), [&view](const RecordQuery& q) { return view->read(q); }};
-    return have_forked(own, history_of(source), kEnoughEqualRecords);
+    return have_forked(history_of(*view), history_of_peer(source));
   }
   return false;
 }
 
-History SourceCheck::history_of(const RecordSource& source) {
+History SourceCheck::history_of_peer(const RecordSource& source) {
   return {source.state, [this, &source](const RecordQuery& query) {
-            return wait_for<Result<RecordChunk>>(
+            auto chunk = wait_for<Result<RecordChunk>>(
                 peer_rpc_, [&](auto done) { source.read(query, std::move(done)); });
+            peer_read_failed_ |= !chunk;
+            return chunk;
           }};
 }
 

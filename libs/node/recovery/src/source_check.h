@@ -52,6 +52,7 @@ class SourceCheck {
   struct Finding {
     commit_check::Response response{};
     std::optional<raft::Index> conflict{};  ///< a committed entry that the peer contradicts
+    bool only_records_differ = false;
   };
   struct Write {
     raft::Index index;
@@ -62,7 +63,7 @@ class SourceCheck {
   Result<commit_check::Response> ask(const Member& peer, raft::Index index);
   std::optional<Write> last_write_through(raft::Index index);
   bool has_other_records(const RecordSource& source);
-  History history_of(const RecordSource& source);
+  History history_of_peer(const RecordSource& source);
   Unexpected stop(const Finding& finding);
 
   const DatabaseFault& fault_;
@@ -73,6 +74,7 @@ class SourceCheck {
   const commit_check::CommittedLog log_;
   std::optional<std::vector<Write>> writes_;  ///< the clients' committed requests, by index
   bool found_fork_ = false;
+  bool peer_read_failed_ = false;  ///< in the last comparison of records
 };
 
 }  // namespace truss::recovery

@@ -427,7 +427,8 @@ TEST_CASE(
   }
   CHECK_FALSE(have_forked(own, history(5, "ab")));
   const std::string equal(1000, 'e');
-  CHECK(have_forked(history(10, "a" + equal), history(20, "b" + equal)));
+  CHECK_FALSE(have_forked(history(10, "a" + equal), history(20, "b" + equal)));
+  CHECK(have_forked(history(10, "a" + equal), history(20, "b" + std::string(1000, '.'))));
 }
 
 TEST_CASE_FIXTURE(Forked, "lost commit: no repair touches the holder's files") {

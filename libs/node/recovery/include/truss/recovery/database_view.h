@@ -42,6 +42,9 @@ class DatabaseView {
   /// Returns about a mebibyte at most. The chunk always ends after `query.from`.
   /// Errors: kAborted if the running member has compacted beyond the target meanwhile.
   Result<RecordChunk> read(const RecordQuery& query);
+  /// Like read(), but also returns the records that an unfinished compaction will delete. It thus
+  /// never has to scan other records.
+  Result<RecordChunk> read_stored(RecordQuery query);
 
  private:
   /// The newest revision of each key that changed between the last finished compaction and `at`.
