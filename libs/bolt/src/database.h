@@ -57,7 +57,10 @@ class Database final : public std::enable_shared_from_this<Database> {
   std::vector<std::uint64_t> readers() const;
   Result<bool> defragment(std::uint64_t pages, bool from_start);
 
-  /// See join_gaps(). The caller must have the writer's turn.
+  /// See pack_below() and join_gaps(). The caller must have the writer's turn.
+  void begin_packing(std::uint64_t limit) {
+    writer_->defragmentation.begin_packing(writer_->freelist, limit);
+  }
   bool begin_evacuation() { return writer_->defragmentation.begin_evacuation(writer_->freelist); }
 
   // -- check.cc

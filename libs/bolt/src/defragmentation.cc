@@ -13,7 +13,7 @@
 
 // Shrinks a file that is in use. A pass sets `limit_`, a page ID slightly above the number of pages
 // in use, and visits all leaves in key order over many commits. It merges sparse leaves, and loads
-// the leaves at or above the limit into memory, so that the commit rewrites them below it.
+// the leaves that end above the limit into memory, so that the commit rewrites them below it.
 //
 // Each commit calls advance(), which is in one of these states:
 // 1. Idle (`limit_` is 0): due() counts down `rest_`, the commits until the next pass may start.
@@ -40,26 +40,46 @@ struct Leaf {
   ByteView key;            ///< the leaf's key in its parent branch
   std::uint64_t page = 0;  ///< 0 if the leaf is already in memory
   std::uint64_t pages = 1;
-  std::uint64_t items = 0;
-  std::uint64_t bytes = 0;
+  TreeRef contents;
 };
 
 /// The parent branch of the leaf that holds a key.
 struct Branch {
   TreeRef at;  ///< the branch, or the leaf itself if it is the root
   std::uint32_t index = 0;
+  int depth = 0;                 ///< 0 for the root
   std::optional<ByteView> next;  ///< the first key after this branch
   bool must_move = false;        ///< a page on the path from the root must move
 };
 
-std::uint64_t data_bytes(const PageRef& leaf) {
-  KeyValue last;
-  if (leaf.count == 0 || !leaf.pair(leaf.count - 1, last)) return kHeaderBytes;
-  return static_cast<std::uint64_t>(last.value.data() + last.value.size() - leaf.data);
+/// Returns the number of pages that `leaves` would take if they were merged, and then split as a
+/// commit does that. Returns nullopt if a leaf is corrupt.
+std::optional<std::uint64_t> pages_if_merged(std::span<const Leaf> leaves, const Tx::Impl& tx) {
+  const std::uint64_t page_size = tx.view.page_size;
+  const auto full_bytes = static_cast<std::uint64_t>(static_cast<double>(page_size) * kFill);
+  const std::uint64_t per_item = kElementBytes + (tx.writes_checksums() ? kChecksumBytes : 0);
+  const std::uint64_t trailer = tx.writes_checksums() ? kTrailerBytes : 0;
+  std::uint64_t pages = 0, items = 0, bytes = kHeaderBytes;
+  const auto end_leaf = [&] {
+    pages += (std::exchange(bytes, kHeaderBytes) + trailer + page_size - 1) / page_size;
+    items = 0;
+  };
+  for (const Leaf& leaf : leaves) {
+    for (std::uint32_t i = 0; i < leaf.contents.count(); ++i) {
+      KeyValue pair;
+      if (!leaf.contents.pair(i, pair)) return std::nullopt;
+      const std::uint64_t item_bytes = per_item + pair.key.size() + pair.value.size();
+      if (items >= kMinKeysPerPage && bytes + item_bytes > full_bytes) end_leaf();
+      bytes += item_bytes;
+      ++items;
+    }
+  }
+  end_leaf();
+  return pages;
 }
 
-/// Returns the range from one gap to a later one that has the most free pages below `limit`, and at
-/// most `max_used` other pages. The range is empty if there is none.
+/// Returns the range that begins at a gap, has `max_used` other pages, and has the most free pages
+/// below `limit`. The range is empty if there is no gap.
 Run emptiest_range(const Freelist& list, std::uint64_t limit, std::uint64_t max_used) {
   std::deque<Run> gaps;
   std::uint64_t free = 0, most_free = 0;
@@ -71,9 +91,9 @@ Run emptiest_range(const Freelist& list, std::uint64_t limit, std::uint64_t max_
     free += gap.count;
     const auto length = [&] { return gap.first + gap.count - gaps.front().first; };
     for (; length() - free > max_used; gaps.pop_front()) free -= gaps.front().count;
-    if (gaps.size() < 2 || free <= most_free) return;
+    if (free <= most_free) return;
     most_free = free;
-    best = {gaps.front().first, length()};
+    best = {gaps.front().first, std::min(free + max_used, list.high_water() - gaps.front().first)};
   });
   return best;
 }
@@ -86,6 +106,11 @@ class Defragmentation::Pass {
  public:
   Pass(Defragmentation& pass, Tx::Impl& tx, std::uint64_t pages)
       : pass_(pass), tx_(tx), pages_(pages), scan_budget_(pages * kLeavesScannedPerPage) {}
+  ~Pass() {
+    for (const Run run : reserved_) tx_.writer->freelist.unreserve(run);
+  }
+  Pass(const Pass&) = delete;
+  Pass& operator=(const Pass&) = delete;
 
   Result<bool> run() {
     while (pages_ > 0 && scan_budget_ > 0) {
@@ -125,7 +150,7 @@ class Defragmentation::Pass {
     if (!tree.top(out.at)) return false;
     if (!out.at.node) out.must_move = pass_.must_move(tree.root);
     if (out.at.leaf()) return true;
-    for (int depth = 0; depth < kMaxDepth; ++depth) {
+    for (; out.depth < kMaxDepth; ++out.depth) {
       if (!out.at.child_index(pass_.key_, out.index)) return false;
       TreeRef below;
       if (!out.at.child(tx_.view, out.index, below)) return false;
@@ -150,13 +175,16 @@ class Defragmentation::Pass {
     }
     std::vector<Leaf> leaves;
     std::uint32_t i = branch.index;
-    for (Leaf leaf; i < branch.at.count() && leaves.size() < std::min(pages_, scan_budget_); ++i) {
-      if (read_leaf(branch.at, i, leaf)) leaves.push_back(leaf);
+    for (std::uint64_t pages = 0;
+         i < branch.at.count() && pages < pages_ && leaves.size() < scan_budget_; ++i) {
+      Leaf leaf;
+      if (!read_leaf(branch.at, i, leaf)) continue;
+      leaves.push_back(leaf);
+      pages += pass_.must_move(leaf.page, leaf.pages) ? leaf.pages : 1;
     }
     scan_budget_ -= std::min(scan_budget_, leaves.size() + 1);
     const std::optional<ByteView> next = key_after(branch, i);
-    // Rewriting any leaf also rewrites, and thus moves, the branches above it.
-    if (branch.must_move && !leaves.empty()) load_leaf(tree, leaves.front());
+    if (branch.must_move && !leaves.empty()) load_branches(tree, leaves.front(), branch.depth);
     TRUSS_TRY(process_leaves(tree, leaves));
     go_to(next);
     return {};
@@ -176,12 +204,10 @@ class Defragmentation::Pass {
   }
 
   bool read_leaf(const TreeRef& branch, std::uint32_t i, Leaf& out) const {
-    TreeRef leaf;
+    TreeRef& leaf = out.contents;
     if (!branch.key(i, out.key) || !branch.child(tx_.view, i, leaf) || !leaf.leaf()) return false;
     out.page = branch.child_page(i);
-    out.items = leaf.count();
-    out.bytes = leaf.node ? leaf.node->bytes() : data_bytes(leaf.page);
-    out.pages = leaf.node ? (out.bytes + tx_.view.page_size - 1) / tx_.view.page_size
+    out.pages = leaf.node ? (leaf.node->bytes() + tx_.view.page_size - 1) / tx_.view.page_size
                           : std::uint64_t{leaf.page.overflow()} + 1;
     return true;
   }
@@ -204,20 +230,12 @@ class Defragmentation::Pass {
     return {};
   }
 
-  /// Whether merging `leaves` would save at least a fifth of their pages.
+  /// Whether merging `leaves` would save a fifth of their pages, or a 64th in a packing pass.
   bool saves_enough_pages(std::span<const Leaf> leaves) const {
-    std::uint64_t items = 0, bytes = 0;
-    for (const Leaf& leaf : leaves) {
-      items += leaf.items;
-      bytes += leaf.bytes - std::min(leaf.bytes, kHeaderBytes);
-    }
-    if (leaves.size() < 2 || bytes == 0) return false;
-    const double room = static_cast<double>(tx_.view.page_size) * kFill - kHeaderBytes;
-    const auto items_per_page =
-        static_cast<std::uint64_t>(room * static_cast<double>(items) / static_cast<double>(bytes));
-    if (items_per_page < kMinKeysPerPage) return false;
-    const std::uint64_t pages = (items + items_per_page - 1) / items_per_page;
-    return pages < leaves.size() && (leaves.size() - pages) * 5 >= leaves.size();
+    if (leaves.size() < 2) return false;
+    const std::uint64_t pages = pages_if_merged(leaves, tx_).value_or(leaves.size());
+    return pages < leaves.size() &&
+           (leaves.size() - pages) * (pass_.packs_ ? 64 : 5) >= leaves.size();
   }
 
   /// Merges adjacent leaves. Does nothing if they cannot all be loaded.
@@ -236,13 +254,26 @@ class Defragmentation::Pass {
     return tree.join(*above.node, above.index, count);
   }
 
-  /// Moves a leaf out of the evacuated range, or from the end of the file to a lower place.
+  /// Moves a leaf out of the evacuated range, or from the end of the file to a lower place. That
+  /// place is reserved, because a second leaf that counted on it would enlarge the file.
   void move(Bucket::Impl& tree, const Leaf& leaf) {
     pass_.largest_leaf_ = std::max(pass_.largest_leaf_, leaf.pages);
-    if (!pass_.must_move(leaf.page)) return;
+    if (!pass_.must_move(leaf.page, leaf.pages)) return;
     if (pass_.evacuated_.count > 0) return load_leaf(tree, leaf);
-    const auto place = tx_.writer->freelist.place(leaf.pages);
-    if (place && *place < leaf.page) load_leaf(tree, leaf);
+    const std::optional<Run> place = tx_.writer->freelist.reserve(leaf.pages, leaf.page);
+    if (!place) return;
+    reserved_.push_back(*place);
+    load_leaf(tree, leaf);
+  }
+
+  /// Loads the branches above `leaf`, whose parent is at `depth`. The leaf itself may fit no gap.
+  void load_branches(Bucket::Impl& tree, const Leaf& leaf, int depth) {
+    Result<Node*> node = tree.root_in_memory();
+    for (int level = 0; level < depth && node && !(*node)->leaf; ++level) {
+      node = tree.child_in_memory(**node, (*node)->child_index(leaf.key));
+    }
+    moved_ = true;
+    pages_ -= std::min<std::uint64_t>(pages_, 1);
   }
 
   /// Loads a leaf and its ancestors into memory, so that the commit rewrites them.
@@ -258,6 +289,7 @@ class Defragmentation::Pass {
   std::uint64_t pages_;        ///< pages that this commit may still move
   std::uint64_t scan_budget_;  ///< leaves that this commit may still examine
   bool moved_ = false;         ///< a page was loaded for rewriting; the result of run()
+  std::vector<Run> reserved_;  ///< the places of the leaves that this commit moves down
 };
 
 /// The limit is slightly above the number of pages in use, because commits continue to write during
@@ -282,13 +314,21 @@ void Defragmentation::begin(Freelist& list) {
   key_.clear();
   settling_ = waited_ = 0;
   evacuated_ = {};
+  packs_ = false;
   largest_leaf_ = 0;
 }
 
-/// The range must be able to hold several of the largest leaves. It is not larger than necessary,
+void Defragmentation::begin_packing(Freelist& list, std::uint64_t limit) {
+  begin(list);
+  limit_ = std::max<std::uint64_t>(limit, kFirstDataPage);
+  list.prefer_below(limit_);
+  packs_ = true;
+}
+
+/// The range must be able to hold two of the largest leaves. It is not larger than necessary,
 /// because the file grows if its pages fit nowhere else.
 bool Defragmentation::begin_evacuation(Freelist& list) {
-  const std::uint64_t max_used = std::max(list.high_water() / 8, 4 * largest_leaf_);
+  const std::uint64_t max_used = std::max(list.high_water() / 8, 2 * largest_leaf_);
   const Run range = emptiest_range(list, limit_for(list), max_used);
   if (range.count == 0) return false;
   begin(list);
@@ -296,8 +336,8 @@ bool Defragmentation::begin_evacuation(Freelist& list) {
   return true;
 }
 
-bool Defragmentation::must_move(std::uint64_t page) const {
-  if (evacuated_.count == 0) return page >= limit_;
+bool Defragmentation::must_move(std::uint64_t page, std::uint64_t pages) const {
+  if (evacuated_.count == 0) return page + pages > limit_;
   return page >= evacuated_.first && page < evacuated_.first + evacuated_.count;
 }
 
@@ -330,7 +370,7 @@ Result<bool> Defragmentation::advance(Tx::Impl& tx, std::uint64_t pages) {
   }
   if (!active() && due(list)) begin(list);
   if (!active() || pages == 0) return false;
-  pages = std::min(pages, list.free_count() / 2);
+  if (!packs_) pages = std::min(pages, list.free_count() / 2);
   if (pages == 0 && ++waited_ >= kSettling) settling_ = kSettling;  // readers hold all freed pages
   list.avoid(evacuated_);
   return Pass(*this, tx, pages).run();
@@ -347,6 +387,13 @@ void Defragmentation::settle(Freelist& list) {
   limit_ = 0;
   list.prefer_below(0);
   evacuated_ = {};
+}
+
+Result<> pack_below(DB& db, std::uint64_t target_bytes) {
+  TRUSS_ASSIGN(const Tx writer_lock, db.begin_write());
+  OpenDatabase::of(db).begin_packing((std::max<std::uint64_t>(target_bytes, 1) - 1) /
+                                     db.page_size());
+  return {};
 }
 
 Result<bool> join_gaps(DB& db) {

@@ -10,13 +10,14 @@ namespace truss::bolt {
 /// Shrinks a file while it is in use, by moving a few pages in each commit.
 ///
 /// A pass visits all leaves in key order. It sets a page limit slightly above the number of pages
-/// in use, and loads the leaves at or above the limit into memory so that the commit rewrites them.
-/// During the pass, new pages are allocated below the limit. Adjacent leaves are merged if that
-/// saves pages. A few commits after the pass, neither root uses the end of the file, and the file
-/// can be truncated.
+/// in use, and loads the leaves that end above the limit into memory so that the commit rewrites
+/// them. During the pass, new pages are allocated below the limit. Adjacent leaves are merged if
+/// that saves pages. A few commits after the pass, neither root uses the end of the file, and the
+/// file can be truncated.
 ///
 /// A leaf stays if no gap below it is large enough. An evacuation is a pass that instead empties
-/// one range of the file, so that the small gaps in that range become one large gap.
+/// one range of the file, so that the small gaps in that range become one large gap. When the next
+/// pass fills that gap from its start, the remainder has moved toward the end of the file.
 ///
 /// Thread: the writer's.
 class Defragmentation {
@@ -28,8 +29,10 @@ class Defragmentation {
 
   /// Starts a pass, regardless of the number of free pages.
   void begin(Freelist& list);
+  /// Starts a pass with the page limit `limit` that also merges leaves for small savings.
+  void begin_packing(Freelist& list, std::uint64_t limit);
   /// Starts an evacuation of the range that yields the largest gap. Returns false, and does
-  /// nothing, if no range has several gaps.
+  /// nothing, if there is no gap.
   bool begin_evacuation(Freelist& list);
   /// Loads up to `pages` pages into memory so that the commit moves them. Call it once per commit,
   /// before the nodes are written. Returns whether any page was loaded.
@@ -54,7 +57,7 @@ class Defragmentation {
   }
   static std::uint64_t limit_for(const Freelist& list);
   bool worthwhile(const Freelist& list) const;
-  bool must_move(std::uint64_t page) const;
+  bool must_move(std::uint64_t page, std::uint64_t pages = 1) const;
   bool due(const Freelist& list);
   void settle(Freelist& list);
 
@@ -63,6 +66,7 @@ class Defragmentation {
   std::uint64_t limit_ = 0;         ///< the page limit, or 0 if no pass is active
   std::uint64_t high_water_ = 0;    ///< the high-water mark at the start of the pass
   Run evacuated_;                   ///< the range to empty; no pages unless this is an evacuation
+  bool packs_ = false;              ///< begin_packing() has started the pass
   std::uint64_t largest_leaf_ = 0;  ///< in pages, of those that the pass has seen
   std::string tree_;                ///< the current bucket, or empty for the top level
   std::string key_;                 ///< the first key in `tree_` not yet visited

@@ -68,6 +68,13 @@ std::uint64_t Freelist::allocate(std::uint64_t count) {
   return first;
 }
 
+std::optional<Run> Freelist::reserve(std::uint64_t count, std::uint64_t below) {
+  const auto first = spans_.place(count, limit_);
+  if (!first || *first >= below) return std::nullopt;
+  static_cast<void>(spans_.take(count, limit_));
+  return Run{*first, count};
+}
+
 void Freelist::trim() {
   const auto end = spans_.take_end(high_water_);
   if (!end) return;

@@ -41,10 +41,10 @@ class Freelist {
   void prefer_below(std::uint64_t limit) { limit_ = limit; }
   /// Keeps the running transaction from allocating in `range`, even if the file must grow instead.
   void avoid(Run range) { spans_.avoid(range); }
-  /// Where allocate() would put them, nullopt for past the high-water mark.
-  std::optional<std::uint64_t> place(std::uint64_t count) const {
-    return spans_.place(count, limit_);
-  }
+  /// Sets aside the pages that allocate() would take, if they begin below `below`, so that the next
+  /// call finds others. unreserve() must return them before the transaction allocates or ends.
+  std::optional<Run> reserve(std::uint64_t count, std::uint64_t below);
+  void unreserve(Run run) { spans_.add(run); }
   /// Lowers the high-water mark, in the running transaction, to the last page that isn't free.
   void trim();
 

@@ -1,6 +1,9 @@
 #include "backend/cold_reads.h"
 #include "counting_process.h"
 #include "fixture.h"
+#include "truss/common/forwarding_files.h"
+#include "truss/common/random.h"
+#include "truss/common/space_claims.h"
 #include "truss/schema/membership.h"
 
 using namespace truss;
@@ -322,6 +325,92 @@ TEST_CASE("an idle file shrinks once a snapshot that overlapped the compaction h
     f.world.run_for(std::chrono::seconds(10));
     CHECK(f.backend->size_bytes() < size / 4);
   }
+}
+
+TEST_CASE("shrinking in place leaves at most a 64th of the file free, whatever the layout") {
+  for (std::uint64_t seed = 0; seed < 8; ++seed) {
+    CAPTURE(seed);
+    SeededRandom random(seed);
+    Fixture f;
+    f.backend_options.bolt.defragment_pages = 0;
+    f.backend_options.bolt.freelist_type =
+        seed % 2 == 0 ? bolt::FreelistType::kHashMap : bolt::FreelistType::kArray;
+    f.reopen();
+    const std::uint64_t typical_bytes = std::uint64_t{3000} << random.below(6);
+    const std::uint64_t live_run = 1 + random.below(30);
+    for (std::uint64_t i = 0; i < 2'000'000 / typical_bytes; ++i) {
+      const std::string value(typical_bytes / 2 + random.below(typical_bytes), 'v');
+      f.put("live" + std::to_string(i), value);
+      if (i % live_run != 0) continue;
+      f.put("updated", value);
+      f.backend->force_commit();
+    }
+    f.put("updated", std::string(200'000, 'v'));
+    f.compact(f.store->current_revision());
+    const std::uint32_t hash = f.store->hash_kv(0).value().hash;
+    const std::uint64_t target = f.backend->in_use_bytes() / 63 * 64;
+    std::optional<Result<>> outcome;
+    f.backend->shrink_below(target, false, [&outcome](const Result<>& r) { outcome = r; });
+    REQUIRE(f.world.run_until([&outcome] { return outcome.has_value(); }));
+    CHECK(*outcome);
+    CHECK(f.backend->size_bytes() < target);
+    f.reopen();
+    CHECK(f.store->hash_kv(0).value().hash == hash);
+  }
+}
+
+TEST_CASE("shrinking in place merges leaves that a compaction has emptied only a little") {
+  Fixture f;
+  for (int i = 0; i < 8000; ++i)
+    f.put(i % 10 == 0 ? "updated" : std::to_string(i), std::string(100, 'v'));
+  f.backend->force_commit();
+  f.compact(f.store->current_revision());
+  const std::uint64_t target = f.backend->in_use_bytes() / 100 * 94;
+  std::optional<Result<>> outcome;
+  f.backend->shrink_below(target, false, [&outcome](const Result<>& r) { outcome = r; });
+  REQUIRE(f.world.run_until([&outcome] { return outcome.has_value(); }));
+  CHECK(f.backend->size_bytes() < target);
+}
+
+TEST_CASE("gaps are joined although the disk has little room for the pages that move") {
+  struct CappedFiles final : ForwardingFileSystem, SpaceClaims {
+    explicit CappedFiles(FileSystem& files) : ForwardingFileSystem(files) {}
+    Result<> claim(const std::string& path, std::uint64_t end) override {
+      if (end <= max_bytes) return {};
+      ++rejections;
+      return fail_errno("allocate " + path, ENOSPC);
+    }
+    Result<> permit_rewrite(const std::string&) override { return {}; }
+    std::uint64_t max_bytes = UINT64_MAX;
+    int rejections = 0;
+  };
+  Fixture f;
+  f.backend_options.bolt.defragment_pages = 0;
+  f.reopen();
+  for (int i = 0; i < 40; ++i) {
+    f.put("live" + std::to_string(i), std::string(100'000, 'v'));
+    f.put("updated", std::string(70'000, 'v'));
+    f.backend->force_commit();
+  }
+  f.compact(f.store->current_revision());
+  f.shut();
+  CappedFiles files(f.disk);
+  const auto executor = f.world.make_executor("capped");
+  const auto backend = Backend::open(files, *executor, f.world.clock(), f.world.process(), f.logger,
+                                     f.backend_options)
+                           .value();
+  const std::uint64_t before = backend->size_bytes();
+  files.max_bytes = before + before / 20;
+  REQUIRE(backend->defragment());
+  CHECK(files.rejections == 0);  // An ordinary pass moves a leaf only if a gap is left for it.
+  std::optional<Result<>> outcome;
+  backend->shrink_below(before * 9 / 10, false, [&outcome](const Result<>& r) { outcome = r; });
+  REQUIRE(f.world.run_until([&outcome] { return outcome.has_value(); }));
+  CHECK(files.rejections > 0);
+  CHECK(*outcome);
+  CHECK(backend->size_bytes() < before * 9 / 10);
+  backend->close();
+  executor->stop();
 }
 
 TEST_CASE("leftovers of an interrupted defragmentation are removed at open") {

@@ -43,11 +43,17 @@ class UnusedPages {
 /// Durability: none, and a crash can corrupt the file.
 Result<bool> erase_unused_space(File& file, const std::string& path);
 
+/// Starts a pass that aims at a file smaller than `target_bytes`. Unlike an ordinary pass of
+/// DB::defragment(), it leaves no slack, and merges leaves even if that saves little. Run it with
+/// `DB::defragment(pages, false)`. Waits for the present writer.
+/// Errors: kFailedPrecondition if `db` is read-only.
+[[nodiscard]] Result<> pack_below(DB& db, std::uint64_t target_bytes);
+
 /// Helps a file whose gaps are too small for the leaves at its end, after a pass of
-/// DB::defragment() has failed to shrink it. Starts a pass that moves the pages between many small
-/// gaps elsewhere, which can enlarge the file by about an eighth. Run that pass with
-/// `DB::defragment(pages, false)`, and then an ordinary one. Returns false if there are no gaps to
-/// join. Waits for the present writer. Errors: kFailedPrecondition if `db` is read-only.
+/// DB::defragment() has failed to shrink it. Starts a pass that moves the pages between and after
+/// some gaps elsewhere, which can enlarge the file by about an eighth. Run that pass with
+/// `DB::defragment(pages, false)`, and then one that shrinks the file. Returns false if there are
+/// no gaps. Waits for the present writer. Errors: kFailedPrecondition if `db` is read-only.
 [[nodiscard]] Result<bool> join_gaps(DB& db);
 
 /// Zeroes the free pages of an open database in steps. It erases all data that was deleted before

@@ -8,7 +8,8 @@
 /// place:
 /// 1. defragment_step() moves pages toward the start of the file, in passes. Another pass follows
 ///    as long as the last one has shrunk the file by more than a sixteenth.
-///    If the file then still exceeds the request's target, a pass joins gaps, and step 1 repeats.
+///    While the file then still exceeds the request's target, passes pack it as tightly as its gaps
+///    allow, and other passes join those gaps.
 /// 2. erase_step() overwrites the free pages with zeros, unless the request only shrinks.
 namespace truss::mvcc {
 namespace {
@@ -18,7 +19,7 @@ constexpr std::uint64_t kStepPages = 1024;
 /// The first pass merges half-empty leaves, and later passes truncate the space that this frees.
 constexpr int kMaxPasses = 5;
 /// A pass that joins gaps moves about an eighth of the file.
-constexpr int kMaxJoins = 12;
+constexpr int kMaxJoins = 20;
 constexpr std::uint64_t kMinStepPages = 16;
 /// Pages that readers still use cannot be truncated. Defragmentation waits briefly for them.
 constexpr Duration kReaderPause = std::chrono::milliseconds(20);
@@ -61,7 +62,7 @@ void Backend::Impl::defragment(std::function<void(Result<>)> done, Method method
   defragmentation->target_bytes = method.target_bytes;
   defragmentation->step_pages = kStepPages;
   defragmentation->before = now;
-  defragmentation->last_size = now.size_bytes;
+  defragmentation->before_pass = now;
   defragmentation->done.push_back(std::move(done));
   metrics.defragmenting = true;
   const std::string size = size_text(now.size_bytes);
@@ -82,7 +83,7 @@ void Backend::Impl::defragment_step(bool from_start) {
   const auto schedule_step = [this](bool new_pass) {
     post([impl = shared_from_this(), new_pass] { impl->defragment_step(new_pass); });
   };
-  if (!more && retry_in_smaller_steps(more.error())) return schedule_step(true);
+  if (!more && retry_in_smaller_steps(more.error())) return schedule_step(false);
   if (!more) return end_defragmentation(Unexpected(more.error()));
   if (*more) return schedule_step(false);
   const bolt::Stats now = db->stats();
@@ -93,39 +94,49 @@ void Backend::Impl::defragment_step(bool from_start) {
                      [impl = shared_from_this()] { impl->defragment_step(false); });
     return;
   }
-  const std::uint64_t size_before_pass = std::exchange(defragmentation->last_size, size);
-  if (std::exchange(defragmentation->joining_gaps, false)) return schedule_step(true);
-  if (++defragmentation->passes <= kMaxPasses && size < size_before_pass - size_before_pass / 16)
+  const bolt::Stats before = std::exchange(defragmentation->before_pass, now);
+  const bool may_repeat = ++defragmentation->passes <= kMaxPasses;
+  if (defragmentation->pass == Defragmentation::Pass::kOrdinary && may_repeat &&
+      size < before.size_bytes - before.size_bytes / 16) {
     return schedule_step(true);
-  if (begin_joining_gaps(now)) return schedule_step(false);
+  }
+  const bool has_gained = size < before.size_bytes || now.in_use_bytes < before.in_use_bytes;
+  if (pursue_target(now, may_repeat && has_gained)) return schedule_step(false);
   if (!defragmentation->erases) return end_defragmentation({});
   defragmentation->erasure.emplace();
   erase_step(clock.now() + kMaxErasureWait);
 }
 
 /// An old reader would keep the emptied pages from becoming a gap.
-bool Backend::Impl::begin_joining_gaps(const bolt::Stats& now) {
+bool Backend::Impl::pursue_target(const bolt::Stats& now, bool has_gained) {
+  using enum Defragmentation::Pass;
   Defragmentation& running = *defragmentation;
-  const bool helps = now.size_bytes >= running.target_bytes &&
-                     now.in_use_bytes < running.target_bytes && !now.old_reader;
-  if (!helps || ++running.joins > kMaxJoins) return false;
-  running.passes = 1;
-  running.joining_gaps = bolt::join_gaps(*db).value_or(false);
-  return running.joining_gaps;
+  if (now.size_bytes < running.target_bytes) return false;
+  if (running.pass != kJoining && now.old_reader) return false;
+  if (running.pass != kPacking || has_gained) return begin_packing();
+  if (now.in_use_bytes >= running.target_bytes || ++running.joins > kMaxJoins) return false;
+  running.pass = kJoining;
+  return bolt::join_gaps(*db).value_or(false);
 }
 
-/// A step enlarges the file if it joins gaps, or if it moves several leaves toward one gap. When
-/// the disk has no room for that, ordinary passes use the gaps that exist by then and return the
-/// space.
+bool Backend::Impl::begin_packing() {
+  using enum Defragmentation::Pass;
+  Defragmentation& running = *defragmentation;
+  if (std::exchange(running.pass, kPacking) != kPacking) running.passes = 1;
+  return bolt::pack_below(*db, running.target_bytes).has_value();
+}
+
+/// A step enlarges the file if it joins gaps or merges leaves. When the disk has no room for that,
+/// packing uses the gaps that exist by then and returns the space.
 bool Backend::Impl::retry_in_smaller_steps(const Error& error) {
   Defragmentation& running = *defragmentation;
   if (!is_out_of_space(error) || running.target_bytes == UINT64_MAX) return false;
-  const bool was_joining = std::exchange(running.joining_gaps, false);
+  const bool was_joining = running.pass == Defragmentation::Pass::kJoining;
   if (!was_joining && running.step_pages == kMinStepPages) return false;
   running.step_pages = std::max(running.step_pages / 4, kMinStepPages);
   // The pages that have moved are not free yet, so a second pass must follow the next one.
-  running.last_size = UINT64_MAX;
-  return true;
+  running.before_pass.size_bytes = UINT64_MAX;
+  return begin_packing();
 }
 
 void Backend::Impl::erase_step(MonoTime deadline) {

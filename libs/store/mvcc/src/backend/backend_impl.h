@@ -112,7 +112,9 @@ struct Backend::Impl : std::enable_shared_from_this<Backend::Impl> {
   void abandon_copy(const Error& cause);
   void end_copy();
   void defragment_step(bool from_start);
-  bool begin_joining_gaps(const bolt::Stats& now);
+  /// Returns whether it has begun a further pass toward the request's target.
+  bool pursue_target(const bolt::Stats& now, bool has_gained);
+  bool begin_packing();
   /// Returns whether the defragmentation can continue after a step has failed with `error`.
   bool retry_in_smaller_steps(const Error& error);
   void erase_step(MonoTime deadline);
@@ -175,13 +177,13 @@ struct Backend::Impl : std::enable_shared_from_this<Backend::Impl> {
   struct Defragmentation {
     MonoTime start;
     bolt::Stats before;
-    std::uint64_t last_size = 0;  ///< when the present pass began
+    bolt::Stats before_pass;
+    enum class Pass : std::uint8_t { kOrdinary, kPacking, kJoining } pass = Pass::kOrdinary;
     int passes = 1;
     int pauses = 0;
     bool erases = false;
     std::uint64_t target_bytes = UINT64_MAX;
     int joins = 0;                               ///< the passes that have joined gaps
-    bool joining_gaps = false;                   ///< the present pass does so
     std::uint64_t step_pages = 0;                ///< the pages that one commit moves
     std::optional<bolt::OnlineErasure> erasure;  ///< set once the file has shrunk
     std::vector<std::function<void(Result<>)>> done;
