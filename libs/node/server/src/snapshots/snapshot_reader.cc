@@ -1,8 +1,8 @@
 #include "snapshots/snapshot_reader.h"
 
 #include <algorithm>
+#include <memory>
 #include <mutex>
-#include <optional>
 #include <string>
 
 #include "truss/bolt/image_verifier.h"
@@ -58,9 +58,15 @@ struct FileSnapshotReader::Transfer final : mvcc::SnapshotTransfer {
     image.reset();
     unsent_bytes = nullptr;
   }
+  /// Returns null after abort(). The caller reads without the mutex, so that a hung disk does not
+  /// block the thread that polls and aborts transfers.
+  std::shared_ptr<Image> pin() const {
+    const std::lock_guard lock(mutex);
+    return image;
+  }
 
   mutable std::mutex mutex;  ///< guards the following fields
-  std::optional<Image> image;
+  std::shared_ptr<Image> image;
   std::uint64_t read_bytes = 0;
   std::function<std::size_t()> unsent_bytes;
 };
@@ -71,7 +77,7 @@ Result<std::unique_ptr<FileSnapshotReader>> FileSnapshotReader::open(mvcc::Backe
   TRUSS_ASSIGN(auto unused, bolt::UnusedPages::of_newest(view.db()));
   const std::uint64_t size = view.size_bytes();
   auto transfer = std::make_shared<Transfer>();
-  transfer->image.emplace(std::move(view), std::move(head), std::move(unused));
+  transfer->image = std::make_shared<Image>(std::move(view), std::move(head), std::move(unused));
   backend.transfers().add(transfer);
   return std::unique_ptr<FileSnapshotReader>(new FileSnapshotReader(std::move(transfer), size));
 }
@@ -80,18 +86,19 @@ Result<std::unique_ptr<FileSnapshotReader>> FileSnapshotReader::open(mvcc::Backe
 FileSnapshotReader::~FileSnapshotReader() { transfer_->abort(); }
 
 Result<std::uint64_t> FileSnapshotReader::consistent_index() {
-  const std::lock_guard lock(transfer_->mutex);
-  if (!transfer_->image) return transfer_aborted();
-  TRUSS_ASSIGN(const schema::Meta meta, schema::read_meta(transfer_->image->view.tx()));
+  const std::shared_ptr<Image> image = transfer_->pin();
+  if (!image) return transfer_aborted();
+  TRUSS_ASSIGN(const schema::Meta meta, schema::read_meta(image->view.tx()));
   return meta.consistent_index;
 }
 
 Result<std::size_t> FileSnapshotReader::read_at(std::uint64_t offset, std::span<char> into) {
   if (offset >= size_) return 0;
   into = into.first(std::min<std::uint64_t>(into.size(), size_ - offset));
+  const std::shared_ptr<Image> image = transfer_->pin();
+  if (!image) return transfer_aborted();
+  TRUSS_TRY(image->read(offset, into));
   const std::lock_guard lock(transfer_->mutex);
-  if (!transfer_->image) return transfer_aborted();
-  TRUSS_TRY(transfer_->image->read(offset, into));
   transfer_->read_bytes += into.size();
   return into.size();
 }
