@@ -23,7 +23,7 @@ pytestmark = pytest.mark.isolated
 
 LONG_SEEDS = range(*map(int, os.environ.get("TRUSS_SEEDS", "1:201").split(":")))
 CONCURRENT_LAYOUTS = 8
-MAX_LIVE_SHARE, MAX_LIVE_SHARE_IN_PLACE = 0.74, 0.69
+MAX_LIVE_SHARE, MAX_LIVE_SHARE_IN_PLACE = 0.74, 0.73
 COMPLICATIONS = ["none", "no room for a copy", "stalled download", "restart"]
 
 

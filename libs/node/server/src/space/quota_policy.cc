@@ -7,10 +7,16 @@
 namespace truss::server {
 namespace {
 
-/// Returns the most data with which shrinking in place ends the alarm. It leaves a sixteenth of the
-/// file free.
+/// Returns the most data with which ordinary passes of shrinking in place end the alarm. They leave
+/// a sixteenth of the file free.
 std::uint64_t shrinkable_bytes(std::uint64_t quota_bytes) {
   return disarm_bytes(quota_bytes) / 16 * 15;
+}
+
+/// Returns the most data with which the alarm ends without a copy. Packing in place can leave a few
+/// gaps, and a few more leaves than a copy has.
+std::uint64_t packable_bytes(std::uint64_t quota_bytes) {
+  return disarm_bytes(quota_bytes) - disarm_bytes(quota_bytes) / 64;
 }
 
 bool is_responsible(const QuotaState& state) {
@@ -19,7 +25,7 @@ bool is_responsible(const QuotaState& state) {
 
 bool is_too_large(const QuotaState& state) {
   return state.file_bytes >= disarm_bytes(state.quota_bytes) &&
-         state.in_use_bytes > shrinkable_bytes(state.quota_bytes);
+         state.in_use_bytes > packable_bytes(state.quota_bytes);
 }
 
 Duration required_wait(const QuotaState& state) {
@@ -70,9 +76,12 @@ QuotaStep next_quota_step(const QuotaState& state) {
   if (!state.plan) return QuotaStep::kMeasure;
   // Fuller pages may make it unnecessary to remove the whole history. The defragmentation also
   // shows whether a copy succeeds, before the recovery depends on one.
-  const bool needs_copy = state.plan->live_bytes > shrinkable_bytes(state.quota_bytes);
-  const bool is_compact = state.defragmented && (state.copied || !state.can_copy());
-  if (!is_compact && (state.plan->revision == 0 || needs_copy)) return QuotaStep::kDefragment;
+  const bool keeps_no_history = state.plan->live_bytes > shrinkable_bytes(state.quota_bytes);
+  const bool needs_copy = state.plan->live_bytes > packable_bytes(state.quota_bytes);
+  if (!state.defragmented && (state.plan->revision == 0 || keeps_no_history)) {
+    return QuotaStep::kDefragment;
+  }
+  if (needs_copy && state.can_copy() && !state.copied) return QuotaStep::kDefragment;
   if (state.plan->revision == 0) return QuotaStep::kReportLiveData;
   if (needs_copy && state.plan->live_bytes > state.max_copy_bytes) return QuotaStep::kReportNoRoom;
   if (state.waited < required_wait(state)) return QuotaStep::kWaitForWatchers;

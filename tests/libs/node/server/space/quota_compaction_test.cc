@@ -60,9 +60,9 @@ class FullCluster : public PeerCluster {
       if (i % 20 == 0) world.run_for(std::chrono::milliseconds(150));
     }
   }
-  /// Fills the quota with live keys of 73%, which only a copy can bring below the threshold.
+  /// Fills the quota with live keys of 74.6%, which only a copy is sure to bring below 75%.
   void fill_for_copy(const std::string& name) {
-    write(name, 184, 8000, 1);
+    write(name, 187, 8000, 1);
     fill(name, 1, 8000);
   }
   void delete_keys(const std::string& name, ByteView key, ByteView range_end = {}) {
@@ -166,7 +166,7 @@ TEST_CASE("quota policy: in every state, it compacts exactly when that is needed
                      .peers_disarm = bit(12),
                      .quota_bytes = 1600};
     state.file_bytes = bit(7) ? 1200 : 1199;
-    state.in_use_bytes = bit(8) ? 1126 : 1125;
+    state.in_use_bytes = bit(8) ? 1183 : 1182;
     if (bit(9)) state.plan = QuotaCompaction{bit(10) ? 7 : 0};
     const bool has_duty = state.own_alarm || (state.is_leader && state.any_alarm);
     const bool is_needed = has_duty && bit(7) && bit(8);
@@ -194,16 +194,22 @@ TEST_CASE("quota policy: it defragments before it would remove the whole history
   QuotaState state{
       .is_kubernetes = true, .any_alarm = true, .own_alarm = true, .auto_defrag = true};
   state.quota_bytes = state.file_bytes = state.in_use_bytes = 1000;
-  state.plan = QuotaCompaction{7, 730};
+  state.plan = QuotaCompaction{7, 745};
   CHECK(next_quota_step(state) == QuotaStep::kDefragment);
   state.defragmented = true;
   CHECK(next_quota_step(state) == QuotaStep::kReportNoRoom);
-  state.max_copy_bytes = 730;
+  state.max_copy_bytes = 745;
   CHECK(next_quota_step(state) == QuotaStep::kWaitForWatchers);
   state.max_copy_bytes = 1000;
   CHECK(next_quota_step(state) == QuotaStep::kDefragment);
   state.copied = true;
   CHECK(next_quota_step(state) == QuotaStep::kWaitForWatchers);
+  state.plan = QuotaCompaction{7, 730};
+  state.copied = false;
+  for (const std::uint64_t max_copy_bytes : {0U, 1000U}) {
+    state.max_copy_bytes = max_copy_bytes;
+    CHECK(next_quota_step(state) == QuotaStep::kWaitForWatchers);
+  }
 }
 
 TEST_CASE("quota policy: a file is shrunk if that ends an alarm, or if it outgrows the quota") {
@@ -380,6 +386,21 @@ TEST_CASE("quota: a slow download is never aborted, and the alarm ends after it"
   CHECK(cluster.recovers("a", 15));
 }
 
+TEST_CASE("quota: a download does not lock its transfer while it waits for the disk") {
+  FullCluster cluster(1);
+  const auto download = cluster["a"]->maintenance().open_snapshot().value();
+  int reads = 0;
+  cluster.disk("a").inject([&](const truss::testing::SimOp&) {
+    download->track_unsent({});  // This takes the same lock as the check for stalled transfers.
+    ++reads;
+    return std::optional<truss::testing::SimFault>();
+  });
+  std::string image(download->size_bytes(), '\0');
+  CHECK(download->read(image));
+  cluster.disk("a").inject({});
+  CHECK(reads > 0);
+}
+
 TEST_CASE("quota: a download from a follower does not bring the alarm back") {
   TightDisk tight;
   FullCluster cluster(3);
@@ -495,8 +516,23 @@ TEST_CASE("quota: the history stays until a follower can write the copy that its
   }
 }
 
+TEST_CASE("quota: live keys of 73% recover twice without a copy") {
+  for (const bool has_room : {false, true}) {
+    CAPTURE(has_room);
+    TightDisk tight;
+    FullCluster cluster(1);
+    has_room ? cluster.disk("a").inject(fail_database_copy) : cluster.move_to("a", tight);
+    cluster.write("a", 183, 8000, 1);
+    for (int round = 0; round < 2; ++round) {
+      cluster.fill("a", 1, 8000);
+      REQUIRE(cluster.recovers("a", 20));
+    }
+  }
+}
+
 TEST_CASE("quota: a recovery whose last copy fails discards no further history") {
   FullCluster cluster(1);
+  for (const char* key : {"s1", "s2", "s3"}) REQUIRE(*cluster["a"].put(key, "v"));
   cluster.fill_for_copy("a");
   REQUIRE(cluster.run_until([&] { return cluster.compacted("a") > 0; }));
   cluster.disk("a").inject(fail_database_copy);
@@ -506,7 +542,7 @@ TEST_CASE("quota: a recovery whose last copy fails discards no further history")
   std::string piece(1000, '\0');
   REQUIRE(download->read(piece));
   const std::int64_t compacted = cluster.compacted("a");
-  for (const char* key : {"w1", "w2", "w3"}) {
+  for (const char* key : {"s1", "s2", "s3"}) {
     cluster.delete_keys("a", key);
     CHECK(!cluster.recovers("a", 15));
     --unsent;
