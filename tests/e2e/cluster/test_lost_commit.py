@@ -72,7 +72,7 @@ class TestLostCommit(Scenario):
         for command in "fsck", "repair":
             result = walctl(command, self.holder.data, code=None)
             assert result.code != 0 and REPORT in result.out + result.err
-        assert REPORT in walctl("migrate", self.holder.data, "--target-version=3.5", "--force", code=1).err
+        assert REPORT in walctl("migrate", self.holder.data, "--target-version=3.5", "--force", code=5).err
         assert contents(self.holder) == before
 
     def test_the_holder_returns_with_rejoin_on_an_empty_directory(self):
