@@ -323,6 +323,7 @@ void Defragmentation::begin_packing(Freelist& list, std::uint64_t limit) {
   limit_ = std::max<std::uint64_t>(limit, kFirstDataPage);
   list.prefer_below(limit_);
   packs_ = true;
+  blocked_ = false;
 }
 
 /// The range must be able to hold two of the largest leaves. It is not larger than necessary,
@@ -370,7 +371,8 @@ Result<bool> Defragmentation::advance(Tx::Impl& tx, std::uint64_t pages) {
   }
   if (!active() && due(list)) begin(list);
   if (!active() || pages == 0) return false;
-  if (!packs_) pages = std::min(pages, list.free_count() / 2);
+  // An old reader keeps every replaced page, so unlimited packing would enlarge the file.
+  if (!packs_ || blocked_) pages = std::min(pages, list.free_count() / 2);
   if (pages == 0 && ++waited_ >= kSettling) settling_ = kSettling;  // readers hold all freed pages
   list.avoid(evacuated_);
   return Pass(*this, tx, pages).run();

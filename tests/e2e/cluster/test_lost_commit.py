@@ -72,6 +72,7 @@ class TestLostCommit(Scenario):
         for command in "fsck", "repair":
             result = walctl(command, self.holder.data, code=None)
             assert result.code != 0 and REPORT in result.out + result.err
+            assert "member remove" not in result.out + result.err
         assert REPORT in walctl("migrate", self.holder.data, "--target-version=3.5", "--force", code=5).err
         assert contents(self.holder) == before
 

@@ -60,7 +60,7 @@ History history_of(DatabaseView& view) {
   return {view.state(), [&view](const RecordQuery& query) { return view.read_stored(query); }};
 }
 
-bool have_forked(const History& own, const History& other) {
+bool have_forked(const History& own, const History& other, std::size_t* equal_records) {
   std::int64_t last = std::min(own.state.revision, other.state.revision);
   // No entry lowers the revision. A revision of 0 is unknown.
   if (last != 0 && last < own.state.revision && other.state.index > own.state.index) return true;
@@ -74,6 +74,7 @@ bool have_forked(const History& own, const History& other) {
     }
     last = before;
   }
+  if (equal_records != nullptr) *equal_records = comparison.equal_records;
   return false;
 }
 

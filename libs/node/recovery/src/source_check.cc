@@ -40,7 +40,7 @@ Result<> SourceCheck::filter(PeerOffers& offers) {
     }
     const bool has_leader = finding->response.leader != raft::kNoNode;
     if (!finding->conflict && !coverage_.contradicts(source.state)) {
-      leader_agrees |= finding->response.leader == source.peer.id;
+      leader_agrees |= finding->response.leader == source.peer.id && finding->has_equal_records;
       (has_leader ? offers.sources : leaderless).push_back(std::move(source));
       continue;
     }
@@ -86,7 +86,9 @@ Result<SourceCheck::Finding> SourceCheck::examine(const RecordSource& source) {
   }
   if (finding.conflict) return finding;
   peer_read_failed_ = false;
+  equal_records_ = 0;
   finding.only_records_differ = has_other_records(source);
+  finding.has_equal_records = equal_records_ > 0;
   if (finding.only_records_differ) finding.conflict = log_.last.index;
   if (!finding.conflict && peer_read_failed_) {
     return fail(Code::kUnavailable, "cannot read the records of " + source.name);
@@ -128,7 +130,7 @@ bool SourceCheck::has_other_records(const RecordSource& source) {
   // The older state is needed only if a corrupt page hides the newest revision.
   for (const auto& view : DatabaseView::of_file(env_.files, config_.dir().db)) {
     if (!view->has_checksums() || view->state().revision == 0) continue;
-    return have_forked(history_of(*view), history_of_peer(source));
+    return have_forked(history_of(*view), history_of_peer(source), &equal_records_);
   }
   return false;
 }

@@ -53,6 +53,7 @@ class SourceCheck {
     commit_check::Response response{};
     std::optional<raft::Index> conflict{};  ///< a committed entry that the peer contradicts
     bool only_records_differ = false;
+    bool has_equal_records = false;
   };
   struct Write {
     raft::Index index;
@@ -75,6 +76,7 @@ class SourceCheck {
   std::optional<std::vector<Write>> writes_;  ///< the clients' committed requests, by index
   bool found_fork_ = false;
   bool peer_read_failed_ = false;  ///< in the last comparison of records
+  std::size_t equal_records_ = 0;  ///< in that comparison
 };
 
 }  // namespace truss::recovery

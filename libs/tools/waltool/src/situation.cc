@@ -111,6 +111,8 @@ Situation situation_of(FileSystem& fs, const GivenPaths& given, const Evidence& 
     if (judgement.repair.kind != RepairKind::kNone) s.finding = Finding::kRepairable;
     return s;
   }
+  // The operator must first compare both sides, which the member's own message explains.
+  if (e.member_ends_at(Case::kLostCommit)) return s;
   s.finding = Finding::kLoss;
   s.has_wal = true;
   s.ran_truss = e.synced || (s.ran_truss && !(e.db && e.db->foreign));

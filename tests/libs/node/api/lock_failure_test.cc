@@ -301,6 +301,10 @@ TEST_CASE("a late withdrawal leaves a key that a silent member may have created"
                                                                     bool) { return to != url; };
   lab.recover();
   CHECK(lab.keys() == Keys{"n/1", "n/2"});
+
+  lab.cluster.wire.connects = nullptr;  // The member turns out to run Truss.
+  lab.run(20s);
+  CHECK(lab.keys() == Keys{"n/1"});
 }
 
 TEST_CASE("a late withdrawal leaves the oldest key if a snapshot may hide its holder") {

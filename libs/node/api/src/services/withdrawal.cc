@@ -127,6 +127,11 @@ void Withdrawal::attempt() {
                         .is_late = etcd_.has_value(),
                         .etcd = etcd_.value_or(server::EtcdPresence::kUnknown)});
   const bool is_permitted = is_user_permitted();
+  // The member that has not responded may return, and show that it does not run etcd.
+  if (scope == WithdrawalScope::kNothing && etcd_ == server::EtcdPresence::kUnknown &&
+      sharing_->joined_by_other < create_revision_ && (is_permitted || is_creator_)) {
+    return retry();
+  }
   if (scope == WithdrawalScope::kNothing || (!is_permitted && !is_creator_)) return finish();
   etcdserverpb::TxnRequest txn =
       withdrawal(name_, key_, create_revision_, scope == WithdrawalScope::kEvenIfOldest);

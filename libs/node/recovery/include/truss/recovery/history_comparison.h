@@ -24,8 +24,9 @@ History history_of(DatabaseView& view);
 /// Returns whether the two states provably belong to different histories. It compares the newest
 /// revisions that both have reached, and ends once 16 records have agreed, because an older
 /// difference is then more likely corruption than a fork. It reads at most about 16 MiB from each
-/// side, and treats a failed read as no evidence.
-bool have_forked(const History& own, const History& other);
+/// side, and treats a failed read as no evidence. Without a fork, it reports how many records
+/// have agreed.
+bool have_forked(const History& own, const History& other, std::size_t* equal_records = nullptr);
 
 /// The same for the database file at `path`. An `own` view without checksums proves nothing.
 bool have_forked(DatabaseView& own, FileSystem& files, const std::string& path);
