@@ -100,7 +100,7 @@ struct Worker {
 };
 
 /// The memory of an idle connection, and what TLS adds to it.
-constexpr std::size_t kIdleConnectionBytes = 28 << 10;
+constexpr std::size_t kIdleConnectionBytes = 20 << 10;
 constexpr std::size_t kTlsConnectionBytes = 20 << 10;
 /// All event loops together keep this many provisional connections of each Connection::Activity.
 /// A silent one without TLS needs little memory, so it counts only as a fraction.
