@@ -1,4 +1,6 @@
 // Single faults, and what each tool says about them.
+#include <algorithm>
+
 #include "tools.h"
 #include "truss/bolt/bolt.h"
 #include "truss/schema/key_value.h"
