@@ -1,5 +1,6 @@
 #include "truss/cluster/member_json.h"
 
+#include "truss/common/join.h"
 #include "truss/common/json_writer.h"
 #include "truss/common/text.h"
 #include "truss/json/json.h"
@@ -53,9 +54,7 @@ Result<MemberContext> parse_member_json(std::string_view json) {
 }
 
 std::string members_json(const std::vector<Member>& members) {
-  std::string out = "[";
-  for (const Member& member : members) out += (out.size() > 1 ? "," : "") + member_json(member);
-  return out + "]";
+  return "[" + join_words(members, ",", member_json) + "]";
 }
 
 Result<std::vector<Member>> parse_members_json(std::string_view json) {

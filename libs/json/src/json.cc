@@ -4,9 +4,8 @@
 #include <rapidjson/document.h>
 #include <rapidjson/error/en.h>
 
-#include <charconv>
-
 #include "truss/common/go_text.h"
+#include "truss/common/parse_number.h"
 
 namespace truss {
 namespace {
@@ -77,18 +76,18 @@ std::string unescape_lone_low_surrogates(ByteView text) {
   std::string out;
   bool after_high = false;
   while (!text.empty()) {
-    unsigned unit = 0;
-    const bool is_unit = text.starts_with("\\u") && text.size() >= 6 &&
-                         std::from_chars(&text[2], &text[2] + 4, unit, 16).ptr == &text[2] + 4;
-    const ByteView next = text.substr(0, is_unit ? 6 : text[0] == '\\' ? 2 : 1);
+    const bool is_escape = text.starts_with("\\u") && text.size() >= 6;
+    const auto parsed = is_escape ? parse_number<unsigned>(text.substr(2, 4), 16) : std::nullopt;
+    const unsigned unit = parsed.value_or(0);
+    const ByteView next = text.substr(0, parsed ? 6 : text[0] == '\\' ? 2 : 1);
     // Low surrogates are 0xDC00 to 0xDFFF, and high surrogates are 0xD800 to 0xDBFF.
-    if (is_unit && unit >> 10 == 0xDC00 >> 10 && !after_high) {
+    if (unit >> 10 == 0xDC00 >> 10 && !after_high) {
       out += {'\xED', static_cast<char>(0x80 | (unit >> 6 & 0x3F)),
               static_cast<char>(0x80 | (unit & 0x3F))};
     } else {
       out += next;
     }
-    after_high = is_unit && unit >> 10 == 0xD800 >> 10;
+    after_high = unit >> 10 == 0xD800 >> 10;
     text.remove_prefix(next.size());
   }
   return out;

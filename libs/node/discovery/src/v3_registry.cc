@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "truss/common/prefix_end.h"
+
 namespace truss::discovery {
 namespace {
 
@@ -46,8 +48,7 @@ Result<std::optional<std::string>> V3Registry::size() {
 Result<std::vector<Registry::Entry>> V3Registry::entries() {
   return with_client([&](client::Client& client) -> Result<std::vector<Entry>> {
     const std::string members = prefix_ + "members/";
-    // `0` is the byte after `/`, so this range holds exactly the keys with the prefix.
-    TRUSS_ASSIGN(const auto found, client.range(members, prefix_ + "members0"));
+    TRUSS_ASSIGN(const auto found, client.range(members, prefix_end(members)));
     cluster_id_ = found.header.cluster_id;
     std::vector<Entry> out;
     for (const auto& kv : found.kvs) {

@@ -4,6 +4,7 @@
 
 #include "messages.h"
 #include "truss/common/json_writer.h"
+#include "truss/common/prefix_end.h"
 #include "truss/common/text.h"
 #include "truss/json/json.h"
 #include "truss/proto/rpc.pb.h"
@@ -150,7 +151,7 @@ void Registry::stop(std::function<void()> done) {
 void Registry::watch() {
   watch_ = std::make_shared<Watch>(*this);
   watch_->terms.key = options_.registration_prefix + "/";
-  watch_->terms.range_end = options_.registration_prefix + "0";  // the character after the slash
+  watch_->terms.range_end = prefix_end(watch_->terms.key);
   space_.enter(watch_->terms.key, watch_->terms.range_end);
   shared_watches_.add(watch_);
 }

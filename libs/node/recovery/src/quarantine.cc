@@ -1,10 +1,10 @@
 #include "truss/recovery/quarantine.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cstdlib>
 
 #include "truss/common/own_files.h"
+#include "truss/common/parse_number.h"
 #include "truss/recovery/settings.h"
 
 namespace truss::recovery {
@@ -30,12 +30,11 @@ std::vector<Quarantine::Kept> Quarantine::list() const {
   std::vector<Kept> out;
   for (const std::string& name : files_.list(dir_).value_or(std::vector<std::string>())) {
     if (own_file_kind(name) != OwnFile::kRepairRecord) continue;
-    Kept kept{join_path(dir_, name)};
-    const char* const end = name.data() + name.size();
-    const auto first = std::from_chars(name.data(), end, kept.sequence);
-    if (first.ec != std::errc() || first.ptr == end || *first.ptr != '-') continue;
-    const auto second = std::from_chars(first.ptr + 1, end, kept.seconds);
-    if (second.ec == std::errc() && kept.seconds >= 0) out.push_back(std::move(kept));
+    std::string_view rest = name;
+    const auto sequence = take_number<std::uint64_t>(rest);
+    if (!sequence || !rest.starts_with('-')) continue;
+    const std::int64_t seconds = leading_number<std::int64_t>(rest.substr(1)).value_or(-1);
+    if (seconds >= 0) out.push_back({join_path(dir_, name), *sequence, seconds});
   }
   std::ranges::sort(out, {}, &Kept::sequence);
   return out;
@@ -53,9 +52,8 @@ std::int64_t Quarantine::last_repair_seconds() const {
   std::int64_t last = kept.empty() ? 0 : kept.back().seconds;
   for (const std::string& name : files_.list(dir_).value_or(std::vector<std::string>())) {
     if (own_file_kind(name) != OwnFile::kRollbackRecord) continue;
-    std::int64_t seconds = 0;
-    std::from_chars(name.data() + kRollbackPrefix.size(), name.data() + name.size(), seconds);
-    last = std::max(last, seconds);
+    const auto seconds = leading_number<std::int64_t>(name.substr(kRollbackPrefix.size()));
+    last = std::max(last, seconds.value_or(0));
   }
   return last;
 }

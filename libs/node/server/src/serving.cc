@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "truss/cluster/member.h"
+#include "truss/common/join.h"
 #include "truss/common/log_text.h"
 
 namespace truss::server {
@@ -59,11 +60,7 @@ std::string describe(const ServingStatus& status) {
   if (status.faults.empty() && status.state == ServingState::kNotServing) {
     return "catching up after a fault";
   }
-  std::string text;
-  for (const ActiveFault& fault : status.faults) {
-    text += (text.empty() ? "" : "; ") + describe(fault);
-  }
-  return text;
+  return join_words(status.faults, "; ", [](const ActiveFault& fault) { return describe(fault); });
 }
 
 }  // namespace truss::server

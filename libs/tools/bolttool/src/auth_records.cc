@@ -1,5 +1,6 @@
 #include "auth_records.h"
 
+#include "truss/common/join.h"
 #include "truss/common/prefix_end.h"
 #include "truss/schema/auth.h"
 
@@ -53,12 +54,9 @@ std::string user_text(const AuthUser& user) {
 }
 
 std::string role_text(const AuthRole& role) {
-  std::string out;
-  for (const Permission& p : role.permissions) {
-    out += (out.empty() ? "" : "; ") + type_text(p.type) + " " + range_text(p);
-  }
-  if (!out.empty()) return out;
-  return role.name == "root" ? "all permissions" : "no permissions";
+  if (role.permissions.empty()) return role.name == "root" ? "all permissions" : "no permissions";
+  return join_words(role.permissions, "; ",
+                    [](const Permission& p) { return type_text(p.type) + " " + range_text(p); });
 }
 
 void write_user(tool::JsonWriter& json, const AuthUser& user) {

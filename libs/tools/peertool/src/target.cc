@@ -6,6 +6,7 @@
 #include "advice.h"
 #include "getter.h"
 #include "metrics_text.h"
+#include "truss/common/join.h"
 #include "truss/measure/open_loop.h"
 #include "truss/peer/bodies.h"
 #include "truss/peer/probe.h"
@@ -107,10 +108,9 @@ class Target {
     if (!answer) return;
     const auto members = peer::parse_members(answer->body);
     if (!members) return;
-    std::string names;
-    for (const cluster::Member& m : *members) {
-      names += (names.empty() ? "" : ", ") + peer::id_text(m.id.value()) + " (" + m.name + ")";
-    }
+    const std::string names = join_words(*members, ", ", [](const cluster::Member& m) {
+      return peer::id_text(m.id.value()) + " (" + m.name + ")";
+    });
     report.notes.push_back("members: " + names);
   }
 

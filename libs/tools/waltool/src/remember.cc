@@ -9,6 +9,7 @@
 #include "truss/cluster/member_json.h"
 #include "truss/common/check.h"
 #include "truss/common/file_writes.h"
+#include "truss/common/join.h"
 #include "truss/common/own_files.h"
 #include "truss/schema/membership.h"
 #include "truss/schema/records.h"
@@ -403,9 +404,9 @@ Result<RememberPlan> plan_remember(const Evidence& evidence, const Judgement& ju
 std::vector<std::string> remember_steps(const DataDir& dir, const Evidence& evidence,
                                         const RememberPlan& plan, const NewCluster& cluster) {
   std::vector<std::string> out;
-  std::string members;
-  for (const cluster::Member& member : cluster.members)
-    members += (members.empty() ? "" : ", ") + member.name + " (" + hex_id(member.id.value()) + ")";
+  const std::string members = join_words(cluster.members, ", ", [](const cluster::Member& member) {
+    return member.name + " (" + hex_id(member.id.value()) + ")";
+  });
   out.push_back("this directory becomes member " + hex_id(cluster.self.value()) +
                 " of the new cluster " + hex_id(cluster.id) + ", whose members are: " + members);
   if (evidence.identity)

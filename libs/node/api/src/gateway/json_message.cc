@@ -4,12 +4,12 @@
 #include <google/protobuf/message.h>
 
 #include <algorithm>
-#include <charconv>
 #include <cmath>
 #include <limits>
 #include <vector>
 
 #include "truss/common/base64.h"
+#include "truss/common/parse_number.h"
 
 namespace truss::api {
 namespace {
@@ -81,23 +81,15 @@ std::string go_enum_name(const google::protobuf::EnumDescriptor& type) {
   return std::string(type.file()->package()) + "." + name;
 }
 
-template <class Int>
-bool parse_int(ByteView text, Int& out) {
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), out);
-  return error == std::errc() && end == text.data() + text.size();
-}
-
 // protojson also takes 1.0 and 1e3 where the value is whole and exact.
 template <class Int>
-bool parse_whole(ByteView text, Int& out) {
-  if (parse_int(text, out)) return true;
-  double d = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), d);
-  if (error != std::errc() || end != text.data() + text.size() || d != std::trunc(d)) return false;
+std::optional<Int> parse_whole(ByteView text) {
+  if (const auto number = parse_number<Int>(text)) return number;
+  const auto d = parse_number<double>(text);
+  if (!d || *d != std::trunc(*d)) return std::nullopt;
   const double limit = std::ldexp(1.0, std::numeric_limits<Int>::digits);
-  if (d >= limit || d < (std::is_signed_v<Int> ? -limit : 0)) return false;
-  out = static_cast<Int>(d);
-  return true;
+  if (*d >= limit || *d < (std::is_signed_v<Int> ? -limit : 0)) return std::nullopt;
+  return static_cast<Int>(*d);
 }
 
 const FieldDescriptor* field_named(const Descriptor& type, const std::string& name) {
@@ -242,9 +234,8 @@ class Filler {
     ByteView digits = v.raw;
     if (v.kind == Kind::kString) digits = digits.substr(1, digits.size() - 2);
     if (v.kind != Kind::kNumber && v.kind != Kind::kString) return bad(v, f);
-    Int number = 0;
-    if (v2_ ? parse_whole(digits, number) : parse_int(digits, number))
-      return set(number), Result<>{};
+    if (const auto number = v2_ ? parse_whole<Int>(digits) : parse_number<Int>(digits))
+      return set(*number), Result<>{};
     if (v2_ || v.kind == Kind::kNumber) return bad(v, f);
     // jsonpb strips the quotes and hands the rest to the JSON decoder.
     const JsonStep inner = read_json(digits, true);
@@ -267,8 +258,10 @@ class Filler {
                        go_enum_name(*f.enum_type()));
       }
       number = named->number();
-    } else if (v.kind != Kind::kNumber || !parse_int(v.raw, number)) {
-      return bad(v, f);
+    } else {
+      const auto parsed = parse_number<int>(v.raw);
+      if (v.kind != Kind::kNumber || !parsed) return bad(v, f);
+      number = *parsed;
     }
     const Reflection& r = *m.GetReflection();
     f.is_repeated() ? r.AddEnumValue(&m, &f, number) : r.SetEnumValue(&m, &f, number);
@@ -299,11 +292,9 @@ class Filler {
     // Go's decoder also takes an array of numbers for []byte.
     std::string out;
     for (const JsonValue& item : v.items) {
-      std::uint8_t byte = 0;
-      if (item.kind != Kind::kNumber || !parse_int(item.raw, byte)) {
-        return invalid(wrong_kind(item, "uint8"));
-      }
-      out += static_cast<char>(byte);
+      const auto byte = parse_number<std::uint8_t>(item.raw);
+      if (item.kind != Kind::kNumber || !byte) return invalid(wrong_kind(item, "uint8"));
+      out += static_cast<char>(*byte);
     }
     return out;
   }

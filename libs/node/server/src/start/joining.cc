@@ -4,6 +4,7 @@
 #include <set>
 
 #include "members/version_poll.h"
+#include "truss/common/join.h"
 #include "truss/recovery/lost_data.h"
 
 namespace truss::server {
@@ -43,9 +44,7 @@ Result<> check_config(const Config& config) {
 }
 
 std::string list_text(const std::vector<std::string>& items) {
-  std::string out = "[";
-  for (const std::string& item : items) out += (out.size() > 1 ? " " : "") + item;
-  return out + "]";
+  return "[" + join_words(items, " ") + "]";
 }
 
 /// As Go prints a RaftCluster.

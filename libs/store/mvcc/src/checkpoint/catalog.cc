@@ -1,8 +1,8 @@
 #include "checkpoint/catalog.h"
 
 #include <algorithm>
-#include <charconv>
 
+#include "truss/common/parse_number.h"
 #include "truss/mvcc/checkpoint.h"
 
 /// The checkpoint is a saved copy of the key index. It consists of segment files. Each segment
@@ -22,8 +22,8 @@ Result<std::vector<std::uint64_t>> list_checkpoint_segments(FileSystem& fs,
   TRUSS_ASSIGN(const auto names, fs.list(dir));
   std::vector<std::uint64_t> numbers;
   for (const std::string& name : names) {
-    std::int32_t parsed = 0;  // 31 bits, so that later numbers still fit in Place::segment
-    std::from_chars(name.data(), name.data() + name.size(), parsed);
+    // The limit is 31 bits, so that later numbers still fit in Place::segment.
+    const std::int32_t parsed = leading_number<std::int32_t>(name).value_or(0);
     const auto number = static_cast<std::uint64_t>(parsed);
     if (parsed > 0 && join_path(dir, name) == checkpoint_segment_path(dir, number))
       numbers.push_back(number);
