@@ -10,7 +10,6 @@ truss_library(tool
     src/lock_holder.cc
     src/member_files.cc
     src/names.cc
-    src/nearest.cc
     src/next.cc
     src/output.cc
     src/parse.cc

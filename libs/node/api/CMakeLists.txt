@@ -48,7 +48,6 @@ truss_library(api
     src/services/watch_service.cc
     src/codec/wire_scan.cc
     src/codec/kv_rewrite.cc
-    src/endpoints/memory_metrics.cc
     src/gateway/json_pieces.cc
     src/gateway/large_response.cc
     src/audit/audit_fields.cc
@@ -56,7 +55,6 @@ truss_library(api
     src/calls/call_record.cc
     src/calls/rpc_profile.cc
     src/calls/stream_record.cc
-    src/endpoints/request_metrics.cc
     src/usage/top_usage.cc
     src/usage/usage_meter.cc
     src/usage/usage_names.cc

@@ -1,7 +1,6 @@
 truss_library(display
   SOURCES
     src/node.cc
-    src/descriptors.cc
     src/protobuf_log.cc
     src/proto_decoder.cc
     src/cbor.cc

@@ -23,7 +23,6 @@ truss_library(peertool
     src/render.cc
     src/report.cc
     src/saturation.cc
-    src/scratch_folder.cc
     src/self_rig.cc
     src/shared_connection.cc
     src/target.cc

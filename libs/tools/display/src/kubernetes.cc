@@ -1,15 +1,18 @@
 #include "kubernetes.h"
 
+#include <google/protobuf/descriptor.h>
+#include <google/protobuf/descriptor.pb.h>
+#include <google/protobuf/descriptor_database.h>
 #include <google/protobuf/io/coded_stream.h>
 #include <isa-l/igzip_lib.h>
 
 #include <algorithm>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
 
 #include "cbor.h"
-#include "descriptors.h"
 #include "node.h"
 #include "proto_decoder.h"
 #include "truss/common/bytes.h"
@@ -18,6 +21,7 @@
 #include "truss/common/join.h"
 #include "truss/common/spelling.h"
 #include "truss/display/object_metadata.h"
+#include "truss/display/protobuf_log.h"
 
 // identify() removes any compression frame, and recognizes the encoding by its prefix: encrypted,
 // protobuf, CBOR or JSON. It decodes enough for a summary, and decode_object() decodes all fields.
@@ -194,6 +198,63 @@ StoredValue identify(ByteView key, ByteView value) {
   out.secret = is_secret_key(key) || kind == "Secret" || kind == "SecretList";
   if (out.encoding == StoredValue::Encoding::kEncrypted || is_well_formed(out)) return out;
   return {.secret = out.secret || may_contain_secret(value)};
+}
+
+/// The message types of a FileDescriptorSet that the user has supplied.
+class Descriptors {
+ public:
+  /// Errors: kInvalidArgument if `bytes` are not a complete descriptor set.
+  Result<> load(ByteView bytes);
+  /// Finds the message `kind` in a package that ends with the group and the version, such as
+  /// `k8s.io.api.apps.v1` for `apps/v1`. Returns null if there is none.
+  const google::protobuf::Descriptor* find(const std::string& api_version,
+                                           const std::string& kind) const;
+
+ private:
+  google::protobuf::SimpleDescriptorDatabase files_;
+  google::protobuf::DescriptorPool pool_{&files_};
+  std::multimap<std::string, const google::protobuf::Descriptor*> by_name_;
+};
+
+Result<> Descriptors::load(ByteView bytes) {
+  constexpr int kMaxFiles = 1000;  // The pool follows imports recursively.
+  silence_protobuf_log();
+  google::protobuf::FileDescriptorSet set;
+  if (!set.ParseFromString(std::string(bytes)) || set.file_size() == 0 ||
+      set.file_size() > kMaxFiles)
+    return fail(Code::kInvalidArgument, "not a descriptor set of 1 to 1000 files");
+  for (const auto& file : set.file()) files_.Add(file);  // It ignores a repeated file.
+  for (const auto& file : set.file()) {
+    const auto* const built = pool_.FindFileByName(file.name());
+    if (built == nullptr)
+      return fail(Code::kInvalidArgument,
+                  truss::quoted(file.name()) + " is invalid, or a file that it imports is missing");
+    for (int i = 0; i < built->message_type_count(); ++i)
+      by_name_.emplace(built->message_type(i)->name(), built->message_type(i));
+  }
+  return {};
+}
+
+const google::protobuf::Descriptor* Descriptors::find(const std::string& api_version,
+                                                      const std::string& kind) const {
+  // For example, `apps/v1` matches the package k8s.io.api.apps.v1, and `v1` is in the group core.
+  const auto parts = split(api_version, '/');
+  const std::string group = parts.size() == 1 ? "core" : split(parts.front(), '.').front();
+  const std::string suffix = group + "." + parts.back();
+  const google::protobuf::Descriptor* similar = nullptr;
+  for (auto [it, end] = by_name_.equal_range(kind); it != end; ++it) {
+    const std::string package(it->second->file()->package());
+    if (package.ends_with("." + suffix)) return it->second;
+    // The group internal.apiserver.k8s.io has the package apiserverinternal.
+    if (package.ends_with(suffix)) similar = it->second;
+  }
+  return similar;
+}
+
+Result<std::shared_ptr<const Descriptors>> parse_descriptors(ByteView bytes) {
+  auto out = std::make_shared<Descriptors>();
+  TRUSS_TRY(out->load(bytes));
+  return out;
 }
 
 DecodedObject decode_object(const StoredValue& stored, ByteView value,

@@ -1,20 +1,27 @@
 // A throwaway member whose only other voter is this process.
 #include <signal.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
 
+#include <algorithm>
+#include <cstdlib>
 #include <deque>
+#include <filesystem>
+#include <fstream>
 #include <future>
+#include <iterator>
 #include <optional>
 
 #include "drive.h"
 #include "link_rig.h"
 #include "numbers.h"
 #include "raft_leader.h"
-#include "scratch_folder.h"
 #include "truss/common/coding.h"
 #include "truss/common/log_text.h"
 #include "truss/peer/queries.h"
 #include "truss/peer/text.h"
 #include "truss/tool/child_process.h"
+#include "truss/tool/unfinished.h"
 
 namespace truss::peertool {
 namespace {
@@ -45,6 +52,66 @@ SharedBytes put_entry(std::size_t value_bytes) {
   PbWriter(request).put_bytes(kPutField, put);
   PbWriter(request).put_bytes(kHeaderField, header);
   return SharedBytes::copy(request);
+}
+
+/// A folder of our own, removed with all in it.
+class ScratchFolder {
+ public:
+  ScratchFolder() = default;
+  ~ScratchFolder();
+  ScratchFolder(const ScratchFolder&) = delete;
+  ScratchFolder& operator=(const ScratchFolder&) = delete;
+
+  /// \param parent  empty: $TMPDIR, /tmp
+  /// Errors: I/O.
+  Result<> make(const std::string& parent);
+  void keep() {
+    keep_ = true;
+    unfinished_.reset();
+  }
+  const std::string& path() const { return path_; }
+  /// Bytes that may still be written there.
+  Result<std::uint64_t> free_bytes() const;
+
+ private:
+  std::string path_;
+  std::optional<tool::Unfinished> unfinished_;
+  bool keep_ = false;
+};
+
+ScratchFolder::~ScratchFolder() {
+  std::error_code ignored;
+  if (!path_.empty() && !keep_) std::filesystem::remove_all(path_, ignored);
+}
+
+Result<> ScratchFolder::make(const std::string& parent) {
+  const char* tmp = std::getenv("TMPDIR");
+  const std::string folder = !parent.empty()                  ? parent
+                             : tmp != nullptr && *tmp != '\0' ? tmp
+                                                              : "/tmp";
+  std::string name = folder + "/peerbench-XXXXXX";
+  if (::mkdtemp(name.data()) == nullptr) {
+    return fail_errno("create a temporary directory in " + folder, errno);
+  }
+  path_ = name;
+  unfinished_.emplace(path_);
+  return {};
+}
+
+Result<std::uint64_t> ScratchFolder::free_bytes() const {
+  struct statvfs info {};
+  if (::statvfs(path_.c_str(), &info) != 0) return fail_errno("statvfs " + path_, errno);
+  return std::uint64_t{info.f_bavail} * info.f_frsize;
+}
+
+/// The end of a log, in one line.
+std::string last_words(const std::string& path) {
+  std::ifstream in(path, std::ios::binary);
+  std::string text{std::istreambuf_iterator<char>(in), std::istreambuf_iterator<char>()};
+  text = text.substr(text.size() - std::min<std::size_t>(text.size(), 600));
+  while (text.ends_with('\n')) text.pop_back();
+  std::replace(text.begin(), text.end(), '\n', ' ');
+  return text.empty() ? "(no output)" : text;
 }
 
 class MemberRig final : public LinkRig {

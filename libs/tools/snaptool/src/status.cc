@@ -2,17 +2,45 @@
 
 #include "content_walk.h"
 #include "live_key_counter.h"
-#include "trailer_check.h"
 #include "truss/bolt/meta.h"
 #include "truss/bolt/page.h"
+#include "truss/common/executor.h"
 #include "truss/recovery/database_end.h"
 #include "truss/schema/buckets.h"
 #include "truss/schema/membership.h"
 #include "truss/schema/meta.h"
+#include "truss/snaptool/db_file.h"
 #include "truss/snaptool/records.h"
 
 namespace truss::snaptool {
 namespace {
+
+/// Compares the SHA-256 of a snapshot with its trailer: on a thread of its own if `threads` are
+/// more than one, at once otherwise.
+class TrailerCheck {
+ public:
+  TrailerCheck(FileSystem& fs, const std::string& path, unsigned threads,
+               const Progress& progress) {
+    const auto check = [this, &fs, path, progress] {
+      result_ = check_trailer(fs, path, true, progress);
+    };
+    if (threads > 1) {
+      thread_ = Thread("sha256", check);
+    } else {
+      check();
+    }
+  }
+  TrailerCheck(const TrailerCheck&) = delete;
+  TrailerCheck& operator=(const TrailerCheck&) = delete;
+  Result<> wait() {
+    thread_.join();
+    return result_;
+  }
+
+ private:
+  Result<> result_;
+  Thread thread_;
+};
 
 Result<> count_key(ByteView key, ByteView value, LiveKeyCounter& live) {
   TRUSS_ASSIGN(const auto revision, schema::decode_revision(key));

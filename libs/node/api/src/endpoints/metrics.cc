@@ -3,9 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "endpoints/memory_metrics.h"
 #include "endpoints/peer_metrics_text.h"
-#include "endpoints/request_metrics.h"
 #include "endpoints/truss_metrics.h"
 #include "truss/api/process_metrics.h"
 #include "truss/common/metrics_text.h"

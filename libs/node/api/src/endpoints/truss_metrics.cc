@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "truss/common/memory_meter.h"
 #include "truss/common/metrics_text.h"
 #include "truss/common/text.h"
 #include "truss/common/version.h"
@@ -169,6 +170,47 @@ void add_truss_metrics(MetricsText& out, const Context& context, const server::S
             static_cast<double>(counters.raft_queued_bytes));
   if (!context.options.certificates) return;
   for (const auto& certificate : context.options.certificates()) add_certificate(out, certificate);
+}
+
+void add_memory_limit(MetricsText& out, const Context& context) {
+  const net::MemoryAccount::Counts counts = context.memory->counts();
+  out.gauge("truss_memory_limit_bytes", "The memory limit in bytes, or 0 if there is none.",
+            static_cast<double>(context.memory->refresh_limit()));
+  out.gauge("truss_memory_used_bytes",
+            "Memory that counts toward the limit, in bytes. Mapped files do not count.",
+            static_cast<double>(anonymous_memory()));
+  out.gauge("truss_memory_waiting_requests",
+            "Number of large requests and watch streams that are waiting for memory.",
+            static_cast<double>(counts.waiting));
+  out.counter(
+      "truss_memory_delayed_requests_total",
+      "Total number of times that a large request or a watch stream had to wait for memory.",
+      static_cast<double>(counts.delayed));
+  out.counter(
+      "truss_memory_rejections_total",
+      "Total number of requests, streams and connections that were rejected for lack of memory.",
+      static_cast<double>(counts.rejected));
+}
+
+void add_request_log_metrics(MetricsText& out, const Dispatcher& dispatcher) {
+  const auto add_slow = [&](RequestKind kind, std::string_view type) {
+    out.counter("truss_slow_requests_total",
+                "Total number of unary requests that exceeded --warning-unary-request-duration.",
+                static_cast<double>(dispatcher.slow_calls().slow_calls(kind)), {{"type", type}});
+  };
+  add_slow(RequestKind::kLease, "lease");
+  add_slow(RequestKind::kOther, "other");
+  add_slow(RequestKind::kRead, "read");
+  add_slow(RequestKind::kWrite, "write");
+  const AuditLog* const audit = dispatcher.audit();
+  const BatchLog::Counts counts = audit != nullptr ? audit->counts() : BatchLog::Counts();
+  out.counter("truss_audit_log_lines_total",
+              "Total number of audit log lines, including the dropped ones.",
+              static_cast<double>(counts.lines));
+  out.counter("truss_audit_log_dropped_lines_total",
+              "Total number of audit log lines that were dropped because the output was slow or "
+              "failed.",
+              static_cast<double>(counts.dropped));
 }
 
 }  // namespace truss::api

@@ -72,7 +72,6 @@ class BatchWindow {
   }
   void record_uncommitted(bool uncommitted) { has_uncommitted_ = uncommitted; }
 
-  bool is_pacing() const { return pacing_; }
   /// Whether a new proposal must not wake the raft loop. The end of the sync wakes it instead.
   bool awaits_sync() const { return has_uncommitted_ && unsynced_appends_ > 0; }
   /// Whether an iteration must leave a batch of this size in the mailbox. That ends at ends().
