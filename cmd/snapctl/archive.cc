@@ -96,7 +96,7 @@ Result<> run_archive(const Session& session, const ArchiveArguments& args, tool:
   ::mallopt(M_MMAP_THRESHOLD, 256 << 10);
   const tool::InterruptFlag interrupted;
   tool::outlive_closed_pipes();
-  archive::Monitor monitor(session.clock, options.every, options.base_every);
+  archive::Monitor monitor(session.clock, options.every, options.base_backup_every);
   // Every loop of the archiver and of its store polls this function, so each call shows that the
   // archiver is alive.
   options.stop = [&, archiver_thread = std::this_thread::get_id()] {
@@ -177,8 +177,8 @@ void add_archive(tool::Command& root, Session& session,
   add_retention(command, &to.retention, "7d, or the archive's recorded period if that is longer",
                 "2, or the archive's recorded number if that is higher");
   add_period(command, "--base-every",
-             "how often to take a new base backup (a full copy of the database)", &to.base_every,
-             "6h");
+             "how often to take a new base backup (a full copy of the database)",
+             &to.base_backup_every, "6h");
   add_period(command, "--hash-every",
              "how often to record a hash of the cluster's data (HashKV); `snapctl drill` checks "
              "restored data against this hash",

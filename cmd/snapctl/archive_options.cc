@@ -120,7 +120,7 @@ void add_period(tool::Command& command, const std::string& name, const std::stri
 }
 
 void add_retention(tool::Command& command, archive::RetentionFlags* to,
-                   const std::string& default_keep, const std::string& default_bases) {
+                   const std::string& default_keep, const std::string& default_base_backups) {
   const auto parse = [to](const std::string& text) -> Result<> {
     TRUSS_ASSIGN(to->keep, archive::parse_period(text));
     return {};
@@ -132,14 +132,14 @@ void add_retention(tool::Command& command, archive::RetentionFlags* to,
   command.option("--keep-bases", "N",
                  "minimum number of base backups (full copies of the database) to keep, however "
                  "old they are; the changes made after them are kept too (default: " +
-                     default_bases + ")",
-                 &to->keep_bases);
+                     default_base_backups + ")",
+                 &to->keep_base_backups);
 }
 
 void add_retention(tool::Record& record, const archive::Retention& retention) {
   record.add("retention", "retention", archive::retention_text(retention))
       .also("keepSeconds", std::chrono::duration<double>(retention.keep).count())
-      .also("keepBases", retention.keep_bases);
+      .also("keepBases", retention.keep_base_backups);
 }
 
 }  // namespace truss::snapctl

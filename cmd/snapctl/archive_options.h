@@ -54,7 +54,7 @@ void add_period(tool::Command& command, const std::string& name, const std::stri
                 Duration* to, const std::string& shown);
 /// Adds --keep and --keep-bases. The strings describe their defaults in the help.
 void add_retention(tool::Command& command, archive::RetentionFlags* to,
-                   const std::string& default_keep, const std::string& default_bases);
+                   const std::string& default_keep, const std::string& default_base_backups);
 /// Adds a retention to the output of a command.
 void add_retention(tool::Record& record, const archive::Retention& retention);
 

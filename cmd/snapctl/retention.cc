@@ -38,7 +38,7 @@ std::optional<archive::Retention> retention_of(const archive::Archive& opened,
     return std::nullopt;
   }
   const archive::Retention retention = flags.over(recorded.value_or(archive::Retention{}));
-  if (!flags.keep_bases) opened.warn(cause + "using " + archive::retention_text(retention));
+  if (!flags.keep_base_backups) opened.warn(cause + "using " + archive::retention_text(retention));
   return retention;
 }
 

@@ -74,7 +74,7 @@ BUGS = [
         "return place->pages;", "return BUG ? 1 : place->pages;"),
     Bug("leader-with-fault-stays", SERVER + "consensus/faulty_leader.cc", "if (member_.status.is_leader &&",
         "if (!BUG && member_.status.is_leader &&", liveness=True),
-    Bug("apply-repeats-entries-after-restart", SERVER + "apply/apply_loop.cc", "return !fresh ||", "return (!fresh && !BUG) ||"),
+    Bug("apply-repeats-entries-after-restart", SERVER + "apply/apply_loop.cc", "return !unapplied ||", "return (!unapplied && !BUG) ||"),
     Bug("apply-skips-entry-after-restart", SERVER + "apply/apply_loop.cc",
         "entry.index.value() > p_.backend.consistent_index();",
         "entry.index.value() > p_.backend.consistent_index() + (BUG && !cluster_.attached() && applied_.value() > 20);"),

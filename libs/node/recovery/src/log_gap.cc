@@ -8,8 +8,8 @@
 
 /// A member that has lost entries sends each peer an EntryRequest, and the peer responds with the
 /// entries that it can prove to belong to the same log (see entries_for()). LogGap collects the
-/// responses. Stranded entries are the intact ones after the gap, and the floor is the last entry
-/// that the log had. Both messages reuse the fields of a raft message as their encoding.
+/// responses. Stranded entries are the intact ones after the gap. Both messages reuse the fields of
+/// a raft message as their encoding.
 namespace truss::recovery {
 namespace {
 
@@ -54,18 +54,19 @@ Result<EntryResponse> EntryResponse::decode(ByteView bytes) {
       std::move(message.entries), {message.index, message.log_term}, message.reject};
 }
 
-/// Runs on the peer: `log`, `stranded` and `floor` are its own. The requester wants the entries
-/// after `request.after`, and once had the entry `request.later`. Two logs that both had an entry
-/// of one term agree up to the earlier of the two, because both are prefixes of one leader's log.
+/// Runs on the peer: `log`, `stranded` and `former_end` are its own. The requester wants the
+/// entries after `request.after`, and once had the entry `request.later`. Two logs that both had an
+/// entry of one term agree up to the earlier of the two, because both are prefixes of one leader's
+/// log.
 std::vector<raft::Entry> entries_for(const EntryRequest& request, const raft::MemoryStorage& log,
                                      std::span<const raft::Entry> stranded,
-                                     raft::SnapshotMark floor) {
+                                     raft::SnapshotMark former_end) {
   // `shared` is the last index up to which both logs provably agree.
   raft::Index shared = last_of_term(log, request.later.term, request.later.index);
   for (const raft::Entry& entry : stranded) {
     if (entry.term == request.later.term) shared = entry.index;
   }
-  if (floor.term == request.later.term) shared = floor.index;
+  if (former_end.term == request.later.term) shared = former_end.index;
   shared = std::min(shared, request.later.index);
   std::vector<raft::Entry> out;
   if (request.after >= shared) return out;
@@ -84,18 +85,18 @@ std::vector<raft::Entry> entries_for(const EntryRequest& request, const raft::Me
   return out;
 }
 
-LogGap::LogGap(raft::NodeId self, raft::SnapshotMark end, raft::SnapshotMark floor,
+LogGap::LogGap(raft::NodeId self, raft::SnapshotMark end, raft::SnapshotMark former_end,
                std::vector<raft::Entry> intact)
-    : self_(self), floor_(floor), stranded_(std::move(intact)) {
+    : self_(self), former_end_(former_end), stranded_(std::move(intact)) {
   advance(end);
 }
 
 std::string LogGap::describe() const {
-  return lost_entries_text(end_.index, stranded_, floor_.index);
+  return lost_entries_text(end_.index, stranded_, former_end_.index);
 }
 
 EntryRequest LogGap::request() const {
-  if (stranded_.empty()) return {end_.index, floor_};
+  if (stranded_.empty()) return {end_.index, former_end_};
   return {end_.index, {stranded_.front().index, stranded_.front().term}};
 }
 
@@ -109,7 +110,7 @@ std::vector<raft::Entry> LogGap::continuation(std::span<const raft::Entry> entri
   for (const std::span<const raft::Entry> source : {entries, stranded()}) {
     for (const raft::Entry& entry : source) {
       const bool is_next = entry.index == end_.index + run.size() + 1;
-      if (is_next && entry.index <= floor_.index) run.push_back(entry);
+      if (is_next && entry.index <= former_end_.index) run.push_back(entry);
     }
   }
   return run;

@@ -20,17 +20,16 @@ namespace {
 
 /// The marker file records a loss of data across restarts. Its kinds are "wiped" (the member
 /// bootstrapped again after losing its directory), "behind" (the log may lack acknowledged entries)
-/// and "contested" (an unknown member has the cluster ID of this sole voter). A log that reaches
-/// the "floor" has every committed entry that was lost. The floor is "exact" if it is the last
-/// entry that the member had. "Stranded" entries are the intact ones after a gap.
+/// and "contested" (an unknown member has the cluster ID of this sole voter). "Stranded" entries
+/// are the intact ones after a gap.
 constexpr std::uint64_t kMaxMarkerBytes = 4096;
 
-/// The file holds a CRC-32C, and a raft message with the floor and the entries.
-Result<> save_stranded_entries(FileSystem& files, const Settings& config, raft::SnapshotMark floor,
-                               std::vector<raft::Entry> entries) {
+/// The file holds a CRC-32C, and a raft message with `required_end` and the entries.
+Result<> save_stranded_entries(FileSystem& files, const Settings& config,
+                               raft::SnapshotMark required_end, std::vector<raft::Entry> entries) {
   raft::Message message;
-  message.index = floor.index;
-  message.log_term = floor.term;
+  message.index = required_end.index;
+  message.log_term = required_end.term;
   message.entries = std::move(entries);
   std::string bytes(sizeof(std::uint32_t), '\0');
   raft::encode(message, raft::MessageForm::k36, bytes);
@@ -81,8 +80,8 @@ std::string give_up_advice(const Settings& config) {
          cluster::kRevisionBumpFlags;
 }
 
-/// The file holds `KIND LEADER INDEX FLOOR-INDEX FLOOR-TERM` in hexadecimal, or is empty for a
-/// wiped directory. Earlier releases omit the floor.
+/// The file holds `KIND LEADER INDEX END-INDEX END-TERM` in hexadecimal, or is empty for a
+/// wiped directory. Earlier releases omit the last two fields.
 Result<std::optional<LostData>> load_lost_data(FileSystem& files, const Settings& config) {
   const auto text = read_file(files, config.dir().lost_data(), kMaxMarkerBytes);
   if (!text && text.error().code == Code::kNotFound) return std::nullopt;
@@ -98,12 +97,12 @@ Result<std::optional<LostData>> load_lost_data(FileSystem& files, const Settings
   std::string kind;
   std::uint64_t leader = 0;
   std::uint64_t index = 0;
-  std::uint64_t floor_index = 0;
-  std::uint64_t floor_term = 0;
-  fields >> kind >> std::hex >> leader >> index >> floor_index >> floor_term;
+  std::uint64_t end_index = 0;
+  std::uint64_t end_term = 0;
+  fields >> kind >> std::hex >> leader >> index >> end_index >> end_term;
   LostData loss{kind == "contested" ? LostData::Kind::kContested : LostData::Kind::kBehind,
                 raft::NodeId(leader), raft::Index(index)};
-  if (fields && floor_term != 0) loss.floor = {raft::Index(floor_index), raft::Term(floor_term)};
+  if (fields && end_term != 0) loss.required_end = {raft::Index(end_index), raft::Term(end_term)};
   return loss;
 }
 
@@ -115,7 +114,8 @@ Result<> save_lost_data(FileSystem& files, const Settings& config, const LostDat
     if (!exists(files, stranded)) TRUSS_TRY(replace_file(files, stranded, {}));
     text = (loss.kind == LostData::Kind::kBehind ? "behind " : "contested ") +
            id_text(loss.leader) + " " + id_text(loss.index.value()) + " " +
-           id_text(loss.floor.index.value()) + " " + id_text(loss.floor.term.value()) + "\n";
+           id_text(loss.required_end.index.value()) + " " +
+           id_text(loss.required_end.term.value()) + "\n";
   } else if (exists(files, stranded)) {
     TRUSS_TRY(files.remove(stranded));
     TRUSS_TRY(files.sync_dir(parent_path(stranded)));
@@ -123,36 +123,36 @@ Result<> save_lost_data(FileSystem& files, const Settings& config, const LostDat
   return replace_file(files, config.dir().lost_data(), text);
 }
 
-Result<> record_lost_entries(FileSystem& files, const Settings& config, raft::SnapshotMark floor,
-                             std::vector<raft::Entry> stranded) {
+Result<> record_lost_entries(FileSystem& files, const Settings& config,
+                             raft::SnapshotMark required_end, std::vector<raft::Entry> stranded) {
   TRUSS_ASSIGN(const auto earlier, load_lost_data(files, config));
   if (earlier && earlier->kind == LostData::Kind::kWiped) return {};
-  LostData loss{.kind = LostData::Kind::kBehind, .floor = floor};
-  // Keep the earlier record, unless the new floor is unknown or is beyond the earlier floor.
-  if (earlier && earlier->kind == loss.kind && loss.has_floor() &&
-      !(earlier->has_floor() && wal::is_behind(earlier->floor, floor))) {
+  LostData loss{.kind = LostData::Kind::kBehind, .required_end = required_end};
+  // Keep the earlier record, unless the new required end is unknown or is later.
+  if (earlier && earlier->kind == loss.kind && loss.has_required_end() &&
+      !(earlier->has_required_end() && wal::is_behind(earlier->required_end, required_end))) {
     loss = *earlier;
   }
   if (loss.is_exact() && loss.leader == raft::kNoNode) {
     // No leader has changed the log since the earlier loss, so both lists belong to the same log.
-    std::ranges::move(load_stranded_entries(files, config, loss.floor),
+    std::ranges::move(load_stranded_entries(files, config, loss.required_end),
                       std::back_inserter(stranded));
     std::ranges::sort(stranded, {}, &raft::Entry::index);
     const auto same_index = [](const auto& a, const auto& b) { return a.index == b.index; };
     stranded.erase(std::unique(stranded.begin(), stranded.end(), same_index), stranded.end());
-    TRUSS_TRY(save_stranded_entries(files, config, loss.floor, std::move(stranded)));
+    TRUSS_TRY(save_stranded_entries(files, config, loss.required_end, std::move(stranded)));
   }
   return save_lost_data(files, config, loss);
 }
 
 std::vector<raft::Entry> load_stranded_entries(FileSystem& files, const Settings& config,
-                                               raft::SnapshotMark floor) {
+                                               raft::SnapshotMark required_end) {
   const auto bytes = read_file(files, config.dir().stranded_entries());
   if (!bytes || bytes->size() < sizeof(std::uint32_t)) return {};
   const ByteView body = ByteView(*bytes).substr(sizeof(std::uint32_t));
   if (load_le<std::uint32_t>(bytes->data()) != crc32c(body)) return {};
   auto message = raft::decode_message(body);
-  if (!message || raft::SnapshotMark{message->index, message->log_term} != floor) return {};
+  if (!message || raft::SnapshotMark{message->index, message->log_term} != required_end) return {};
   return std::move(message->entries);
 }
 

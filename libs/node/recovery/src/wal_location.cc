@@ -7,28 +7,29 @@
 
 /// A missing WAL may only be hidden by a wrong --wal-dir or an unmounted volume, and must then not
 /// be replaced. `member/wal-location` therefore identifies the directory that contained the WAL
-/// (the "holder") by its inode and creation time. If they still match, a missing WAL was really
-/// deleted, and the recorded member and cluster IDs may be used to repair it.
+/// by its inode and creation time. If they still match, a missing WAL was really deleted, and the
+/// recorded member and cluster IDs may be used to repair it.
 namespace truss::recovery {
 namespace {
 
 constexpr std::uint64_t kMaxWalLocationBytes = 512;
 
-/// Returns the holder: the parent of the WAL directory, or that directory if it is a mount point.
-std::optional<FileIdentity> holder_of_wal(const std::string& wal, const IdentifyFile& identify) {
+/// Returns the parent of the WAL directory, or that directory if it is a mount point.
+std::optional<FileIdentity> containing_directory(const std::string& wal,
+                                                 const IdentifyFile& identify) {
   const auto own = identify(wal);
   const auto parent = identify(parent_path(wal));
   return own && parent && own->mount != parent->mount ? own : parent;
 }
 
-/// The record holds the member ID, the cluster ID, the inode and the creation time of the holder
-/// directory, the name of the WAL directory, and a CRC-32C. Returns an empty string if the
-/// directory cannot be identified.
+/// The record holds the member ID, the cluster ID, the inode and the creation time of the
+/// containing directory, the name of the WAL directory, and a CRC-32C. Returns an empty string if
+/// the directory cannot be identified.
 std::string encode_wal_location(std::string wal, const wal::Identity& identity,
                                 const IdentifyFile& identify) {
   while (wal.size() > 1 && wal.back() == '/') wal.pop_back();
-  const auto holder = identify ? holder_of_wal(wal, identify) : std::nullopt;
-  if (!holder) return {};
+  const auto directory = identify ? containing_directory(wal, identify) : std::nullopt;
+  if (!directory) return {};
   std::string bytes;
   const auto append = [&bytes](std::uint64_t word) {
     bytes.append(sizeof word, '\0');
@@ -36,8 +37,8 @@ std::string encode_wal_location(std::string wal, const wal::Identity& identity,
   };
   append(identity.node_id.value());
   append(identity.cluster_id);
-  append(holder->inode);
-  append(holder->created_ns);
+  append(directory->inode);
+  append(directory->created_ns);
   bytes += wal.substr(wal.rfind('/') + 1);
   append(crc32c(bytes));
   return bytes;

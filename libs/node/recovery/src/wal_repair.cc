@@ -14,8 +14,8 @@
 
 /// plan() plans the repair without I/O:
 /// 1. diagnose() decides whether anything needs a repair.
-/// 2. choose_base() picks the snapshot after which the new WAL begins (the base).
-/// 3. split_entries() keeps the consecutive entries after the base. Entries after a gap are
+/// 2. choose_start_snapshot() picks the snapshot after which the new WAL begins.
+/// 3. split_entries() keeps the consecutive entries after it. Entries after a gap are
 ///    "stranded": they are saved separately until the gap is filled from the peers.
 ///
 /// `log_` is what is left of the old WAL. `log_.last` is its end before the corruption, and
@@ -65,7 +65,7 @@ void WalRepair::plan_contents() {
     }
     keep_bootstrap_recognizable();
   }
-  choose_base();
+  choose_start_snapshot();
   split_entries();
   // A wrong term in the database makes it look newer than the entries that are lost.
   if (!has_lost() && !gives_up() &&
@@ -104,7 +104,8 @@ void WalRepair::record_database_ahead() {
 }
 
 raft::SnapshotMark WalRepair::kept_end() const {
-  return kept_.empty() ? base() : raft::SnapshotMark{kept_.back().index, kept_.back().term};
+  return kept_.empty() ? start_snapshot()
+                       : raft::SnapshotMark{kept_.back().index, kept_.back().term};
 }
 
 bool WalRepair::refers_to_snapshots() const {
@@ -142,11 +143,11 @@ raft::Index WalRepair::consecutive_end(raft::Index from) const {
   return from;
 }
 
-/// Returns whether the WAL records the base snapshot and has all applied entries after it.
+/// Returns whether the WAL records start_snapshot() and has all applied entries after it.
 bool WalRepair::snapshot_leads_to_database() const {
-  const bool recorded = base().index == raft::Index() ||
-                        std::ranges::find(log_.snapshots, base()) != log_.snapshots.end();
-  return recorded && consecutive_end(base().index) >= applied_;
+  const bool recorded = start_snapshot().index == raft::Index() ||
+                        std::ranges::find(log_.snapshots, start_snapshot()) != log_.snapshots.end();
+  return recorded && consecutive_end(start_snapshot().index) >= applied_;
 }
 
 /// From 3.6 on, the database has the membership, so a snapshot record needs no `.snap` file.
@@ -163,10 +164,11 @@ bool WalRepair::record_leads_to_database() const {
 /// term is used instead if the WAL lacks it, or disagrees and has an entry there that was replaced.
 /// That is assumed if the WAL may have lost its end. It is certain if a `.snap` file contradicts an
 /// uncommitted entry, as it can after the repair of the database from a peer.
-void WalRepair::choose_base() {
+void WalRepair::choose_start_snapshot() {
   std::optional<raft::Term> term = log_.term_at(applied_);
-  const bool term_in_snapshot = base().index == applied_ && term != raft::Term(db_.meta.term);
-  const raft::Term db_term = term_in_snapshot ? base().term : raft::Term(db_.meta.term);
+  const bool term_in_snapshot =
+      start_snapshot().index == applied_ && term != raft::Term(db_.meta.term);
+  const raft::Term db_term = term_in_snapshot ? start_snapshot().term : raft::Term(db_.meta.term);
   const bool may_be_replaced =
       !log_.end_known || (term_in_snapshot && applied_ > log_.state.commit);
   if (db_term != raft::Term() && (!term || (may_be_replaced && *term != db_term))) {
@@ -206,9 +208,9 @@ bool WalRepair::database_knows_members() const {
 }
 
 void WalRepair::split_entries() {
-  const raft::Index end = consecutive_end(base().index);
+  const raft::Index end = consecutive_end(start_snapshot().index);
   for (const raft::Entry& entry : log_.entries) {
-    if (entry.index <= base().index) continue;
+    if (entry.index <= start_snapshot().index) continue;
     (entry.index <= end ? kept_ : stranded_).push_back(entry);
   }
 }
@@ -241,7 +243,8 @@ cluster::MemberIds WalRepair::members_after_replay() const {
 
 raft::HardState WalRepair::hard_state() const {
   TRUSS_CHECK(obstacle_ == Obstacle::kNone, why_);
-  raft::HardState state = wal::merge_states(log_.state, {base().term, raft::kNoNode, applied_});
+  raft::HardState state =
+      wal::merge_states(log_.state, {start_snapshot().term, raft::kNoNode, applied_});
   state.commit = std::min(state.commit, kept_end().index);
   // The only voter has committed whatever it has synced.
   if (has_lost() && is_single_member()) state.commit = kept_end().index;
@@ -298,13 +301,13 @@ Result<> WalRepair::write(const Services& env) const {
     TRUSS_TRY(env.files.sync_dir(join_path(dir.wal, "..")));
   }
   if (records_loss()) {
-    const raft::SnapshotMark floor = log_.end_known ? log_.last : raft::SnapshotMark();
-    TRUSS_TRY(record_lost_entries(env.files, *config_, floor, stranded_));
+    const raft::SnapshotMark required_end = log_.end_known ? log_.last : raft::SnapshotMark();
+    TRUSS_TRY(record_lost_entries(env.files, *config_, required_end, stranded_));
   }
   if (snapshot_is_new_) {
     TRUSS_TRY(snap::Snapshotter(env.files, env.logger, dir.snap).save(snapshot_));
   }
-  wal::Rewrite contents{*log_.identity, {base(), std::nullopt}, kept_, state};
+  wal::Rewrite contents{*log_.identity, {start_snapshot(), std::nullopt}, kept_, state};
   if (db_.meta.conf_state && !snapshot_.empty()) {
     contents.snapshot.conf_state = snapshot_.metadata.conf_state;
   }
@@ -320,7 +323,7 @@ Result<> WalRepair::write(const Services& env) const {
   (void)Quarantine(env.files, env.runtime.clock(), *config_).keep("wal", log_.corruption + "\n");
   env.logger.warn("repaired a corrupt WAL; the corrupt segments are kept as *.corrupt",
                   {{"corruption", log_.corruption},
-                   {"snapshot-index", base().index.value()},
+                   {"snapshot-index", start_snapshot().index.value()},
                    {"last-index", kept_end().index.value()},
                    {"lost", has_lost() ? lost_text() : "nothing"}});
   return {};

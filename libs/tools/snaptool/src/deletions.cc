@@ -158,19 +158,19 @@ Result<> search_history(MemberReader member, HistorySearch& search,
 }
 
 /// Returns each deleted key as it was before its deletion. Neighboring keys that one revision
-/// deleted form a "run", which is read with one range request.
+/// deleted are read with one range request.
 class KeysBeforeDeletion final : public KeySource {
  public:
   KeysBeforeDeletion(MemberReader member, Deletions& deletions)
       : member_(member), deletions_(deletions), unread_(deletions.keys.begin()) {}
 
   Result<std::optional<schema::KeyValueView>> next() override {
-    while (run_ || unread_ != deletions_.keys.end()) {
-      if (!run_) TRUSS_TRY(open_run());
-      TRUSS_ASSIGN(const auto kv, run_->next());
+    while (range_reader_ || unread_ != deletions_.keys.end()) {
+      if (!range_reader_) TRUSS_TRY(open_next_range());
+      TRUSS_ASSIGN(const auto kv, range_reader_->next());
       if (kv && deletions_.keys.contains(std::string(kv->key)))
         return before_deletion_timestamp(*kv);
-      if (!kv) run_.reset();
+      if (!kv) range_reader_.reset();
     }
     return std::nullopt;
   }
@@ -197,11 +197,11 @@ class KeysBeforeDeletion final : public KeySource {
     return kv;
   }
 
-  Result<> open_run() {
+  Result<> open_next_range() {
     const auto first = unread_;
     while (unread_ != deletions_.keys.end() && unread_->second == first->second) ++unread_;
     const KeyRange range{first->first, std::prev(unread_)->first + '\0'};
-    TRUSS_ASSIGN(run_, live_keys(member_, range, first->second - 1));
+    TRUSS_ASSIGN(range_reader_, live_keys(member_, range, first->second - 1));
     return {};
   }
 
@@ -209,7 +209,7 @@ class KeysBeforeDeletion final : public KeySource {
   Deletions& deletions_;
   client::KeyValue unmarked_;
   std::map<std::string, std::int64_t>::const_iterator unread_;
-  std::unique_ptr<KeySource> run_;
+  std::unique_ptr<KeySource> range_reader_;
 };
 
 }  // namespace

@@ -60,7 +60,7 @@ RepairPlan plan_rebuild(const Evidence& e, const StartingPoint& from, const Judg
       repair.kept_end().index < found.needed)
     return plan;
   plan.kind = RepairKind::kRebuild;
-  plan.base = repair.base();
+  plan.base = repair.start_snapshot();
   plan.last = repair.kept_end().index;
   plan.state = repair.hard_state();
   plan.new_snapshot =

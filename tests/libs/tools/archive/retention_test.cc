@@ -59,20 +59,21 @@ struct RetentionCase {
     return out;
   }
 
-  PrunePlan plan(int keep, std::uint64_t keep_bases) const {
-    return plan_prune(catalog(), {{std::chrono::seconds(keep), keep_bases}});
+  PrunePlan plan(int keep, std::uint64_t keep_base_backups) const {
+    return plan_prune(catalog(), {{std::chrono::seconds(keep), keep_base_backups}});
   }
 };
 
 /// Returns the first rule that the plan breaks, or "".
-std::string broken_rule(const RetentionCase& given, int keep, std::uint64_t keep_bases) {
-  const PrunePlan plan = given.plan(keep, keep_bases);
+std::string broken_rule(const RetentionCase& given, int keep, std::uint64_t keep_base_backups) {
+  const PrunePlan plan = given.plan(keep, keep_base_backups);
   const auto deleted = [&](int i) {
     return std::ranges::count(plan.base_backups, given.id(i)) > 0;
   };
   RetentionCase readable = given;
   std::ranges::fill(readable.base_backups, Readability::kReadable);
-  if (!std::ranges::includes(readable.plan(keep, keep_bases).base_backups, plan.base_backups))
+  if (!std::ranges::includes(readable.plan(keep, keep_base_backups).base_backups,
+                             plan.base_backups))
     return "a base expires because some base is unreadable";
   std::uint64_t usable = 0, usable_left = 0;
   for (int i = 0; i < given.size(); ++i) {
@@ -87,7 +88,7 @@ std::string broken_rule(const RetentionCase& given, int keep, std::uint64_t keep
     if (!deleted(i) && std::ranges::any_of(plan.segments, follows))
       return "a base that stays loses a segment";
   }
-  if (usable_left < std::min(usable, keep_bases)) return "too few usable bases are left";
+  if (usable_left < std::min(usable, keep_base_backups)) return "too few usable bases are left";
   if (!plan.base_backups.empty() &&
       std::ranges::count(plan.base_backups, plan.oldest_kept.value().id) > 0)
     return "no readable base is left";
@@ -99,7 +100,7 @@ std::string broken_rule(const RetentionCase& given, int keep, std::uint64_t keep
       continue;
     const auto later = std::count_if(given.base_backups.begin() + i + 2, given.base_backups.end(),
                                      [](Readability one) { return one != Readability::kDenied; });
-    if (std::cmp_less(later, keep_bases)) continue;
+    if (std::cmp_less(later, keep_base_backups)) continue;
     return "a base stays although it has expired twice over";
   }
   return "";
@@ -116,9 +117,9 @@ TEST_CASE("retention is safe and makes progress for every combination of unreada
       given.unconfirmed = given.split > 0 && variant % 2 == 1;
       given.dated = variant % 4 < 2;
       for (const int keep : {1, 10, 20, 40}) {
-        for (const std::uint64_t keep_bases : {1U, 3U}) {
-          INFO(combination, " ", variant, " ", keep, " ", keep_bases);
-          REQUIRE(broken_rule(given, keep, keep_bases) == "");
+        for (const std::uint64_t keep_base_backups : {1U, 3U}) {
+          INFO(combination, " ", variant, " ", keep, " ", keep_base_backups);
+          REQUIRE(broken_rule(given, keep, keep_base_backups) == "");
         }
       }
     }

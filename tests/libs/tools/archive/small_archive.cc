@@ -90,10 +90,10 @@ std::unique_ptr<bolt::DB> SmallArchive::database() {
   return db;
 }
 
-Result<std::uint64_t> SmallArchive::prune_before(int horizon, std::uint64_t keep_bases,
+Result<std::uint64_t> SmallArchive::prune_before(int horizon, std::uint64_t keep_base_backups,
                                                  const std::function<bool()>& stop) {
   const PruneOptions options{
-      {std::chrono::seconds(1), keep_bases}, second(1'000'000'000), second(horizon + 1)};
+      {std::chrono::seconds(1), keep_base_backups}, second(1'000'000'000), second(horizon + 1)};
   return prune(*store, plan_prune(read_catalog(*store).value(), options), stop);
 }
 

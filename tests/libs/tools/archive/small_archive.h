@@ -48,7 +48,7 @@ class SmallArchive {
   Archive open();
   /// Prunes as if the retention period began at second `horizon` of the archive's own clock.
   Result<std::uint64_t> prune_before(
-      int horizon, std::uint64_t keep_bases = 1,
+      int horizon, std::uint64_t keep_base_backups = 1,
       const std::function<bool()>& stop = [] { return false; });
   /// Returns the keys and values of a past state, in the form `a=1 b=2 `.
   Result<std::string> keys_at(const Point& point = {});

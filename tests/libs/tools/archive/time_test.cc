@@ -74,7 +74,7 @@ TEST_CASE("a clock that is ahead expires nothing") {
   CHECK_FALSE(plan_prune(small.open().catalog, options).oldest_kept);
   options.trust_clock = true;
   CHECK(plan_prune(small.open().catalog, options).base_backups.size() == 3);
-  options.retention.keep_bases = 3;
+  options.retention.keep_base_backups = 3;
   CHECK(plan_prune(small.open().catalog, options).base_backups.size() == 1);
 }
 

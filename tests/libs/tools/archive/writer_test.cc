@@ -31,7 +31,7 @@ struct TestWriter {
   FakeClock clock;
   Host host;
   ArchiverOptions options;
-  Monitor monitor{clock, options.every, options.base_every};
+  Monitor monitor{clock, options.every, options.base_backup_every};
   Context context;
   Pruner pruner{context};
   Appender appender{context, pruner};

@@ -26,7 +26,7 @@ class AuditLog final : public server::ChangeLog {
   AuditLog(server::Server& server, const Options& options, const Clock& clock);
 
   bool covers(const Method& method, RequestKind kind) const {
-    return level_ == AuditLevel::kAll || method.profile.is_action || kind == RequestKind::kWrite;
+    return level_ == AuditLevel::kAll || method.profile.is_mutating || kind == RequestKind::kWrite;
   }
   /// `change` is null unless the call has created a revision.
   void log_call(const FinishedCall& call, const server::Change* change);

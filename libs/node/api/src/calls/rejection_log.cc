@@ -27,7 +27,7 @@ bool is_denial(const Error& error) {
 }
 
 void log_if_denied_write(const Context& context, const FinishedCall& call) {
-  const bool writes = call.kind == RequestKind::kWrite || call.method.profile.is_action;
+  const bool writes = call.kind == RequestKind::kWrite || call.method.profile.is_mutating;
   if (call.error == nullptr || !writes || !is_denial(*call.error)) return;
   const auto suppressed = context.observed.denied_write_lines.admit(context.clock.now());
   if (!suppressed) return;

@@ -1,5 +1,4 @@
-// The table kProfiles assigns a profile to each RPC. An "action" changes something, so
-// `--audit-log=writes` records it; a "query" does not. The numbers in this file are protobuf field
+// The table kProfiles assigns a profile to each RPC. The numbers in this file are protobuf field
 // numbers of the request messages.
 
 #include "calls/rpc_profile.h"
@@ -21,12 +20,12 @@ constexpr AuditedField kActionField{"action", FieldType::kNumber, 1};
 constexpr AuditedField kLeaderKeyField{"name", FieldType::kText, 1, 2};
 
 template <class... Fields>
-constexpr RpcProfile action_with(Fields... fields) {
+constexpr RpcProfile mutating(Fields... fields) {
   return {RpcShape::kOther, true, {fields...}};
 }
 
 template <class... Fields>
-constexpr RpcProfile query_with(Fields... fields) {
+constexpr RpcProfile read_only(Fields... fields) {
   return {RpcShape::kOther, false, {fields...}};
 }
 
@@ -41,7 +40,7 @@ constexpr ProfileRow kProfiles[] = {
     {"Put", {RpcShape::kPut, true}},
     {"DeleteRange", {RpcShape::kDelete, true}},
     {"Txn", {RpcShape::kTxn}},
-    {"Compact", action_with(AuditedField{"compact_revision", FieldType::kNumber, 1})},
+    {"Compact", mutating(AuditedField{"compact_revision", FieldType::kNumber, 1})},
     {"Watch", {RpcShape::kWatch}},
     {"LeaseGrant", {RpcShape::kLeaseGrant, true, {AuditedField{"ttl", FieldType::kNumber, 1}}}},
     {"LeaseRevoke", {RpcShape::kLease, true, {kLeaseField}}},
@@ -49,43 +48,43 @@ constexpr ProfileRow kProfiles[] = {
     {"LeaseTimeToLive", {RpcShape::kLease, false, {kLeaseField}}},
     {"LeaseLeases", {RpcShape::kLease}},
     {"MemberAdd", {RpcShape::kMemberAdd, true}},
-    {"MemberRemove", action_with(kMemberField)},
-    {"MemberUpdate", action_with(kMemberField)},
-    {"MemberPromote", action_with(kMemberField)},
-    {"MemberList", query_with()},
-    {"Alarm", action_with(kActionField, AuditedField{"target_member", FieldType::kMemberId, 2},
-                          AuditedField{"alarm", FieldType::kNumber, 3})},
-    {"Status", query_with()},
-    {"Hash", query_with()},
-    {"HashKV", query_with()},
-    {"MoveLeader", action_with(kMemberField)},
-    {"Downgrade", action_with(kActionField, AuditedField{"version", FieldType::kText, 2})},
-    {"AuthStatus", query_with()},
-    {"Authenticate", action_with(kUserField)},
-    {"UserAdd", action_with(kUserField)},
-    {"UserGet", query_with(kUserField)},
-    {"UserList", query_with()},
-    {"UserDelete", action_with(kUserField)},
-    {"UserChangePassword", action_with(kUserField)},
-    {"UserGrantRole", action_with(kUserField, kSecondRoleField)},
-    {"UserRevokeRole", action_with(kUserField, kSecondRoleField)},
-    {"RoleAdd", action_with(kRoleField)},
-    {"RoleGet", query_with(kRoleField)},
-    {"RoleList", query_with()},
-    {"RoleDelete", action_with(kRoleField)},
+    {"MemberRemove", mutating(kMemberField)},
+    {"MemberUpdate", mutating(kMemberField)},
+    {"MemberPromote", mutating(kMemberField)},
+    {"MemberList", read_only()},
+    {"Alarm", mutating(kActionField, AuditedField{"target_member", FieldType::kMemberId, 2},
+                       AuditedField{"alarm", FieldType::kNumber, 3})},
+    {"Status", read_only()},
+    {"Hash", read_only()},
+    {"HashKV", read_only()},
+    {"MoveLeader", mutating(kMemberField)},
+    {"Downgrade", mutating(kActionField, AuditedField{"version", FieldType::kText, 2})},
+    {"AuthStatus", read_only()},
+    {"Authenticate", mutating(kUserField)},
+    {"UserAdd", mutating(kUserField)},
+    {"UserGet", read_only(kUserField)},
+    {"UserList", read_only()},
+    {"UserDelete", mutating(kUserField)},
+    {"UserChangePassword", mutating(kUserField)},
+    {"UserGrantRole", mutating(kUserField, kSecondRoleField)},
+    {"UserRevokeRole", mutating(kUserField, kSecondRoleField)},
+    {"RoleAdd", mutating(kRoleField)},
+    {"RoleGet", read_only(kRoleField)},
+    {"RoleList", read_only()},
+    {"RoleDelete", mutating(kRoleField)},
     {"RoleGrantPermission",
-     action_with(kRoleField, AuditedField{"permission", FieldType::kNumber, 2, 1},
-                 AuditedField{"key", FieldType::kText, 2, 2},
-                 AuditedField{"range_end", FieldType::kText, 2, 3})},
-    {"RoleRevokePermission", action_with(kRoleField, AuditedField{"key", FieldType::kText, 2},
-                                         AuditedField{"range_end", FieldType::kText, 3})},
-    {"Lock", action_with(kNameField)},
-    {"Unlock", action_with(kNameField)},
-    {"Campaign", action_with(kNameField)},
-    {"Proclaim", action_with(kLeaderKeyField)},
-    {"Resign", action_with(kLeaderKeyField)},
-    {"Leader", query_with(kNameField)},
-    {"Observe", query_with(kNameField)},
+     mutating(kRoleField, AuditedField{"permission", FieldType::kNumber, 2, 1},
+              AuditedField{"key", FieldType::kText, 2, 2},
+              AuditedField{"range_end", FieldType::kText, 2, 3})},
+    {"RoleRevokePermission", mutating(kRoleField, AuditedField{"key", FieldType::kText, 2},
+                                      AuditedField{"range_end", FieldType::kText, 3})},
+    {"Lock", mutating(kNameField)},
+    {"Unlock", mutating(kNameField)},
+    {"Campaign", mutating(kNameField)},
+    {"Proclaim", mutating(kLeaderKeyField)},
+    {"Resign", mutating(kLeaderKeyField)},
+    {"Leader", read_only(kNameField)},
+    {"Observe", read_only(kNameField)},
 };
 
 /// Finds the first key of a transaction, and stops at its first write. The depth of the recursion
@@ -118,7 +117,7 @@ RpcProfile profile_of(std::string_view path) {
   for (const ProfileRow& row : kProfiles) {
     if (row.method == method) return row.profile;
   }
-  return action_with();
+  return mutating();
 }
 
 RequestSummary summarize(const RpcProfile& profile, ByteView request) {

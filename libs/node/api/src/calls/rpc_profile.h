@@ -35,11 +35,11 @@ struct AuditedField {
 struct RpcProfile {
   RpcShape shape = RpcShape::kOther;
   /// Whether `--audit-log=writes` records the RPC. A transaction is recorded if it can write.
-  bool is_action = false;
+  bool is_mutating = false;
   std::array<AuditedField, 4> fields = {};
 };
 
-/// An RPC without a profile of its own is an action, so that a new RPC is audited by default.
+/// An RPC without a profile of its own counts as mutating, so that a new RPC is audited by default.
 RpcProfile profile_of(std::string_view path);
 
 enum class RequestKind : std::uint8_t { kRead, kWrite, kWatch, kLease, kOther };

@@ -1,8 +1,8 @@
 // Two unrelated rewrites of KV requests:
 // - The open_* functions imitate etcd 3.4, which treats a present but empty `range_end` as
 //   unbounded in reads. `sent` is the request as the client encoded it.
-// - A "dated" range is one that specifies a revision. It is proposed inside a nested transaction,
-//   because etcd members up to 3.6 skip the top-level ranges of another member's transaction.
+// - A range that specifies a revision is proposed inside a nested transaction, because etcd members
+//   up to 3.6 skip the top-level ranges of another member's transaction.
 
 #include "codec/kv_rewrite.h"
 
@@ -40,7 +40,7 @@ void open_txn(etcdserverpb::TxnRequest& txn, const mvcc::TxnRequest& sent) {
   open_branch(*txn.mutable_failure(), sent.failure);
 }
 
-bool is_dated_range(const mvcc::RequestOp& op) {
+bool is_range_with_revision(const mvcc::RequestOp& op) {
   const auto* range = std::get_if<mvcc::RangeRequest>(&op.op);
   return range != nullptr && range->revision != 0;
 }
@@ -56,12 +56,12 @@ void open_empty_range_ends(google::protobuf::Message& request, ByteView sent) {
   }
 }
 
-bool has_dated_range(const mvcc::TxnRequest& txn) {
-  return std::any_of(txn.success.begin(), txn.success.end(), is_dated_range) ||
-         std::any_of(txn.failure.begin(), txn.failure.end(), is_dated_range);
+bool has_range_with_revision(const mvcc::TxnRequest& txn) {
+  return std::any_of(txn.success.begin(), txn.success.end(), is_range_with_revision) ||
+         std::any_of(txn.failure.begin(), txn.failure.end(), is_range_with_revision);
 }
 
-SharedBytes nest_dated_ranges(ByteView txn) {
+SharedBytes nest_ranges_with_revision(ByteView txn) {
   auto message = parse<etcdserverpb::TxnRequest>(txn);
   for (auto* branch : {message.mutable_success(), message.mutable_failure()}) {
     for (etcdserverpb::RequestOp& op : *branch) {
@@ -73,10 +73,10 @@ SharedBytes nest_dated_ranges(ByteView txn) {
   return serialize(message);
 }
 
-void unnest_dated_ranges(const mvcc::TxnRequest& asked, mvcc::TxnResult& result) {
+void unnest_ranges_with_revision(const mvcc::TxnRequest& asked, mvcc::TxnResult& result) {
   const auto& branch = result.succeeded ? asked.success : asked.failure;
   for (std::size_t i = 0; i < branch.size(); ++i) {
-    if (!is_dated_range(branch[i])) continue;
+    if (!is_range_with_revision(branch[i])) continue;
     auto nested = std::get<mvcc::TxnResult>(std::move(result.responses[i].op));
     result.responses[i] = std::move(nested.responses.front());
   }

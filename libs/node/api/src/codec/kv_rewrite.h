@@ -16,11 +16,11 @@ namespace truss::api {
 void open_empty_range_ends(google::protobuf::Message& request, ByteView sent);
 
 /// Whether a top-level range of the transaction specifies a revision.
-bool has_dated_range(const mvcc::TxnRequest& txn);
+bool has_range_with_revision(const mvcc::TxnRequest& txn);
 /// Returns the encoded transaction with each top-level range that specifies a revision wrapped in
 /// its own nested transaction.
-SharedBytes nest_dated_ranges(ByteView txn);
-/// Undoes nest_dated_ranges() in `result`, so that it matches the original request `asked`.
-void unnest_dated_ranges(const mvcc::TxnRequest& asked, mvcc::TxnResult& result);
+SharedBytes nest_ranges_with_revision(ByteView txn);
+/// Undoes nest_ranges_with_revision() in `result`, so that it matches the original request `asked`.
+void unnest_ranges_with_revision(const mvcc::TxnRequest& asked, mvcc::TxnResult& result);
 
 }  // namespace truss::api

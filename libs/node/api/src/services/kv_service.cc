@@ -564,14 +564,14 @@ void KvService::admit_txn(const CallInfo& info, SharedBytes request, mvcc::TxnRe
 /// release check.
 void KvService::propose_txn(const CallInfo& info, SharedBytes request, mvcc::TxnRequest txn,
                             const mvcc::Cost& cost, Done done) {
-  if (!has_dated_range(txn))
+  if (!has_range_with_revision(txn))
     return propose(server::Op::kTxn, std::move(request), info, cost, std::move(done));
   context_.server.kv().propose(
-      server::Op::kTxn, nest_dated_ranges(request.view()).view(), info.by,
+      server::Op::kTxn, nest_ranges_with_revision(request.view()).view(), info.by,
       [this, request, txn = std::move(txn), encoding = encoding_cost(cost), client = info.requester,
        account = info.cost, done = std::move(done)](Result<server::ApplyResponse> applied) mutable {
         if (failed(applied, done)) return;
-        unnest_dated_ranges(txn, std::get<mvcc::TxnResult>(applied->result));
+        unnest_ranges_with_revision(txn, std::get<mvcc::TxnResult>(applied->result));
         respond_applied(*std::move(applied), encoding, client, account, std::move(done));
       },
       with_work(info.requester, cost));

@@ -17,8 +17,8 @@
 
 /// Raft queues jobs, each of which holds committed entries or a snapshot. turn() serves the queued
 /// requests to send a snapshot (`sends_`), and then applies one job. `scheduled_` means that a turn
-/// is posted, running or waiting. An entry is "fresh" if the database does not contain it yet.
-/// Other entries are replayed after a restart, and change only the in-memory membership.
+/// is posted, running or waiting. Entries that the database already contains are replayed after a
+/// restart, and change only the in-memory membership.
 namespace truss::server {
 namespace {
 
@@ -204,12 +204,12 @@ void ApplyLoop::apply_entry(const raft::Entry& entry, const Result<LogRequest>& 
   if (entry.index != applied_ + 1) diverged(entry, "the preceding entry is missing");
   {
     const mvcc::Backend::Hold hold(p_.backend);
-    const bool fresh = entry.index.value() > p_.backend.consistent_index();
-    if (fresh) enter_fresh(entry);
+    const bool unapplied = entry.index.value() > p_.backend.consistent_index();
+    if (unapplied) advance_consistent_index(entry);
     if (entry.type == raft::EntryType::kConfChange) {
-      apply_conf_change(entry, fresh);
+      apply_conf_change(entry, unapplied);
     } else if (entry.type == raft::EntryType::kNormal) {
-      apply_normal(entry, request, fresh);
+      apply_normal(entry, request, unapplied);
     } else {
       diverged(entry, "the entry has the type ConfChangeV2, which no etcd release writes");
     }
@@ -220,9 +220,9 @@ void ApplyLoop::apply_entry(const raft::Entry& entry, const Result<LogRequest>& 
   status_.proposals_applied.fetch_add(1, std::memory_order_relaxed);
 }
 
-/// The first fresh entry also attaches the membership to the database. From then on, membership
+/// The first unapplied entry also attaches the membership to the database. From then on, membership
 /// changes are written to the database as well as to memory.
-void ApplyLoop::enter_fresh(const raft::Entry& entry) {
+void ApplyLoop::advance_consistent_index(const raft::Entry& entry) {
   p_.backend.set_consistent_index(entry.index.value(), entry.term.value());
   if (cluster_.attached()) return;
   const auto stale = cluster_.attach();
@@ -246,14 +246,14 @@ void ApplyLoop::log_promotions(const std::vector<raft::NodeId>& stale) {
 }
 
 void ApplyLoop::apply_normal(const raft::Entry& entry, const Result<LogRequest>& request,
-                             bool fresh) {
+                             bool unapplied) {
   if (entry.data.empty()) {
     if (status_.is_leader && entry.term.value() == status_.term) on_became_leader();
     return;
   }
   if (!request) diverged(entry, request.error().message);
   const MonoTime start = member_.clock().now();
-  const bool succeeded = apply_request(*request, fresh);
+  const bool succeeded = apply_request(*request, unapplied);
   const Duration took = member_.clock().now() - start;
   status_.apply_times.add(op_of(*request), succeeded, took);
   bound_replay_time(took);
@@ -301,22 +301,22 @@ void ApplyLoop::record_slow(const raft::Entry& entry, const LogRequest& request,
 }
 
 /// Returns whether the request succeeded.
-bool ApplyLoop::apply_request(const LogRequest& request, bool fresh) {
-  if (!MembershipApplier::handles(request)) return !fresh || apply_to_data(request);
+bool ApplyLoop::apply_request(const LogRequest& request, bool unapplied) {
+  if (!MembershipApplier::handles(request)) return !unapplied || apply_to_data(request);
   if (const auto* legacy = std::get_if<LegacyRequest>(&request.op)) record_legacy(*legacy);
   const std::string before = membership_.version();
   const std::string version = version_set_by(request);
   if (!version.empty()) check_version(version);
-  if (cluster_.apply(request, fresh)) {
+  if (cluster_.apply(request, unapplied)) {
     // An older release may now open this directory, so the log after the newest snapshot must hold
     // nothing that it cannot read. Source: etcdserver ForceSnapshot.
     logger_.info("Cluster version downgrade detected, forcing snapshot",
                  {{"prev-cluster-version", before}, {"new-cluster-version", version}});
     lowered_ = true;
   }
-  if (attributes_set_by(request)) log_members(fresh);
+  if (attributes_set_by(request)) log_members(unapplied);
   if (const auto* set = std::get_if<DowngradeInfoSet>(&request.op);
-      set && fresh && set->info.enabled) {
+      set && unapplied && set->info.enabled) {
     logger_.info("cluster downgrade enabled", {{"target-version", set->info.target_version},
                                                {"server-version", server_version(level_)}});
   }
@@ -427,13 +427,13 @@ void ApplyLoop::check_version(const std::string& version) {
     logger_.info("set cluster version", {{"cluster-version", version}});
 }
 
-void ApplyLoop::apply_conf_change(const raft::Entry& entry, bool fresh) {
+void ApplyLoop::apply_conf_change(const raft::Entry& entry, bool unapplied) {
   Result<MemberChange> decoded = decode_member_change(entry);
   if (!decoded) diverged(entry, decoded.error().message);
   auto& [change, context] = *decoded;
-  TRUSS_CHECK(
-      !fresh || !changes_quorum(change, member_.id) || entry.index.value() <= status_.synced_commit,
-      "a membership change would be applied before its commit is synced");
+  TRUSS_CHECK(!unapplied || !changes_quorum(change, member_.id) ||
+                  entry.index.value() <= status_.synced_commit,
+              "a membership change would be applied before its commit is synced");
   const std::uint64_t id = change.id;
   if (const auto allowed = cluster_.apply(*decoded); !allowed) {
     change.node_id = raft::kNoNode;  // tells raft that the change was rejected
@@ -441,11 +441,11 @@ void ApplyLoop::apply_conf_change(const raft::Entry& entry, bool fresh) {
     conf_responses_.emplace_back(id, Unexpected(allowed.error()));
     return;
   }
-  log_members(fresh);
+  log_members(unapplied);
   if (context.is_promote && !cluster_.attached()) promoted_before_.insert(change.node_id);
   context.member.id = change.node_id;
   if (!context.is_promote) record_peer(change, context.member);
-  if (fresh && change.node_id != member_.id &&
+  if (unapplied && change.node_id != member_.id &&
       needs_listing(member_.config, *membership_.members(), change.node_id, snapshot_index_)) {
     status_.snapshot_wanted = true;
   }
@@ -456,10 +456,10 @@ void ApplyLoop::apply_conf_change(const raft::Entry& entry, bool fresh) {
 }
 
 /// Logs how the current entry has changed the member list.
-void ApplyLoop::log_members(bool fresh) {
+void ApplyLoop::log_members(bool unapplied) {
   using enum MembershipLog::Source;
   member_.membership_log.record(*membership_.members(), applied_ + 1,
-                                fresh ? kEntry : kReplayedEntry);
+                                unapplied ? kEntry : kReplayedEntry);
 }
 
 /// Notifies the transport that a peer was added or removed, or that its URLs changed.

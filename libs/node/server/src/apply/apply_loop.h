@@ -100,17 +100,17 @@ class ApplyLoop final : public StateMachine {
   void apply_job(ApplyJob& job);
   void apply_entries(std::span<const raft::Entry> entries);
   void apply_entry(const raft::Entry& entry, const Result<LogRequest>& request);
-  /// Advances the consistent index to a fresh entry, which is one that the database lacks.
-  void enter_fresh(const raft::Entry& entry);
+  /// Advances the consistent index to an entry that the database lacks.
+  void advance_consistent_index(const raft::Entry& entry);
   void log_promotions(const std::vector<raft::NodeId>& stale);
-  void apply_normal(const raft::Entry& entry, const Result<LogRequest>& request, bool fresh);
+  void apply_normal(const raft::Entry& entry, const Result<LogRequest>& request, bool unapplied);
   void record_slow(const raft::Entry& entry, const LogRequest& request, Duration took);
-  bool apply_request(const LogRequest& request, bool fresh);
+  bool apply_request(const LogRequest& request, bool unapplied);
   bool apply_to_data(const LogRequest& request);
   Change prepare_change(const LogRequest& request) const;
   void report_change(const LogRequest& request, Change change);
   void on_became_leader();
-  void apply_conf_change(const raft::Entry& entry, bool fresh);
+  void apply_conf_change(const raft::Entry& entry, bool unapplied);
   void record_peer(const raft::ConfChange& change, const Member& peer);
   void replace_peers(const std::vector<Member>& before);
   void record_legacy(const LegacyRequest& request);
@@ -127,7 +127,7 @@ class ApplyLoop final : public StateMachine {
   void report_skipped_revisions(std::int64_t first);
   Result<> load_installed(const raft::Snapshot& snapshot);
 
-  void log_members(bool fresh);
+  void log_members(bool unapplied);
   void check_version(const std::string& version);
   /// Ends the process, because this member cannot reach the same state as the others.
   [[noreturn]] void diverged(const raft::Entry& entry, const std::string& why) const;

@@ -73,8 +73,8 @@ void LocalProposals::detect_stall() {
   });
 }
 
-/// Proposals that were sent to a previous leader are "orphaned", and fail at `orphaned_until_`. If
-/// that leader is still running, it gets an election timeout to pass them on.
+/// Proposals that were sent to a previous leader fail at `orphaned_until_`. If that leader is still
+/// running, it gets an election timeout to pass them on.
 void LocalProposals::record_new_leader() {
   if (raft_.term() == leader_term_) return;
   leader_term_ = raft_.term();

@@ -16,9 +16,9 @@
 /// gathers the facts for an event, handle() runs one step, and perform() carries out the actions.
 ///
 /// The "marker" is the file that records a loss across restarts. `gap_` tracks the entries that a
-/// corrupt WAL has lost, between the end of the log and the "floor", the last entry that it had.
-/// "Stranded" entries are the intact ones after the gap. A "stranger" is an unknown member with
-/// this cluster's ID. A "blank" log bootstraps a cluster of one, and has no client request.
+/// corrupt WAL has lost, up to the last entry that it had. "Stranded" entries are the intact ones
+/// after the gap. A "stranger" is an unknown member with this cluster's ID. A "blank" log
+/// bootstraps a cluster of one, and has no client request.
 namespace truss::server {
 namespace {
 
@@ -109,7 +109,7 @@ LostDataGuard::LostDataGuard(RaftContext& raft, Removal& removal, History histor
   state.listening = state.blank && !state.authoritative && config.advertise_peer_urls_given;
   adopt(lost_data::start(state, holds_only_bootstrap_entries(log_)));
   if (restores_log(state_)) {
-    gap_.emplace(member_.id, last_entry_of(log_), state_.marker->floor,
+    gap_.emplace(member_.id, last_entry_of(log_), state_.marker->required_end,
                  std::move(history.stranded));
   }
   if (!is_catching_up(state_)) return;
@@ -480,9 +480,10 @@ Result<std::string> LostDataGuard::respond(ByteView body) const {
   if (own.last_index != end.index || own.soft_state.role == raft::Role::kLeader) {
     end = {own.last_index, own.hard_state.term};
   }
-  return EntryResponse{gap_ ? entries_for(request, log_, gap_->stranded(), state_.marker->floor)
-                            : entries_for(request, log_, {}, {}),
-                       latest_entry_ever(state_, end), /*has_lost=*/!may_.serve}
+  return EntryResponse{
+      gap_ ? entries_for(request, log_, gap_->stranded(), state_.marker->required_end)
+           : entries_for(request, log_, {}, {}),
+      latest_entry_ever(state_, end), /*has_lost=*/!may_.serve}
       .encode();
 }
 

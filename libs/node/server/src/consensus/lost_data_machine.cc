@@ -10,9 +10,8 @@
 /// process the message. The sections of Rules cover the three ways in which a loss shows:
 /// 1. The log has only the bootstrap entries (kUnproven). The member is new (kTrusted), unless a
 ///    peer knows that it "has run", that is, published its client URLs (kWiped).
-/// 2. The log lacks acknowledged entries. The floor is the index and term from which on a log has
-///    every committed entry that was lost. It is unknown (kUnknownLoss), derived from a leader's
-///    term (kBoundedLoss), or the member's own former last entry (kExactLoss).
+/// 2. The log lacks acknowledged entries. LostData::required_end is unknown (kUnknownLoss), derived
+///    from a leader's term (kBoundedLoss), or the member's own former last entry (kExactLoss).
 /// 3. A stranger, which is an unknown member with this cluster's ID, contacts the only voter
 ///    (kContested).
 ///
@@ -42,7 +41,7 @@ Phase phase_of(const LostData& marker) {
   if (marker.kind == LostData::Kind::kWiped) return kWiped;
   if (marker.kind == LostData::Kind::kContested) return kContested;
   if (marker.is_exact()) return kExactLoss;
-  return marker.has_floor() ? kBoundedLoss : kUnknownLoss;
+  return marker.has_required_end() ? kBoundedLoss : kUnknownLoss;
 }
 
 Permissions permissions(const State& s) {
@@ -227,18 +226,18 @@ struct Rules {
   /// may be the only one in the candidate's quorum that had such an entry.
   bool may_vote() const {
     const LostData& loss = *s.marker;
-    const bool reaches_floor = !wal::is_behind({m.index, m.log_term}, loss.floor);
-    if (s.phase == kExactLoss) return reaches_floor;
+    const bool reaches_required_end = !wal::is_behind({m.index, m.log_term}, loss.required_end);
+    if (s.phase == kExactLoss) return reaches_required_end;
     if (s.phase == kUnknownLoss) return m.index >= loss.index && is_only_other_voter();
-    // The leader that has set the floor has every entry that this member lost.
-    const bool set_floor = m.from == loss.leader && m.term >= loss.floor.term;
-    return reaches_floor || (set_floor && m.index >= loss.index);
+    // The leader that has set the required end has every entry that this member lost.
+    const bool set_required_end = m.from == loss.leader && m.term >= loss.required_end.term;
+    return reaches_required_end || (set_required_end && m.index >= loss.index);
   }
 
   /// The member may have left the sender's term, and must not give a deposed leader a quorum.
   bool may_follow() {
     if (m.term < f.term) return true;  // Raft's response makes that leader step down.
-    if (lacks_acknowledged() && exceeds_floor()) begin_loss(m.from, m.commit);
+    if (lacks_acknowledged() && exceeds_required_end()) begin_loss(m.from, m.commit);
     if (s.phase == kUnknownLoss && is_only_other_voter()) bound_loss(raft::Index());
     if (s.phase == kUnknownLoss) {
       // While its heartbeats are ignored, the leader responds only if a quorum without this member
@@ -247,7 +246,7 @@ struct Rules {
       act(kProbe);
       return false;
     }
-    if (s.phase == kBoundedLoss && m.term + 1 < s.marker->floor.term) return false;
+    if (s.phase == kBoundedLoss && m.term + 1 < s.marker->required_end.term) return false;
     if (restores_log(s) && f.awaits_sender) return false;
     if (lacks_acknowledged()) {
       // A leader never resends entries that a follower has acknowledged, but its successor does.
@@ -259,16 +258,16 @@ struct Rules {
     // Once a leader has changed the log, the entries of the former log may no longer fit.
     const bool appends = !m.entries.empty() && m.index <= f.restored_end;
     if (restores_log(s) && (appends || m.type == raft::MessageType::kSnap)) {
-      record({LostData::Kind::kBehind, m.from, s.marker->index, s.marker->floor});
+      record({LostData::Kind::kBehind, m.from, s.marker->index, s.marker->required_end});
     }
     return true;
   }
 
   /// Whether the heartbeat shows that the member had acknowledged entries beyond the recorded
-  /// floor.
-  bool exceeds_floor() const {
-    if (s.phase == kExactLoss) return m.commit > s.marker->floor.index;
-    return s.phase == kBoundedLoss && m.term >= s.marker->floor.term;
+  /// required end.
+  bool exceeds_required_end() const {
+    if (s.phase == kExactLoss) return m.commit > s.marker->required_end.index;
+    return s.phase == kBoundedLoss && m.term >= s.marker->required_end.term;
   }
 
   /// In a cluster of two, the other voter is part of every quorum.
@@ -279,12 +278,12 @@ struct Rules {
            (s.marker->leader == raft::kNoNode || s.marker->leader == m.from);
   }
 
-  /// Sets the floor to the term after the sender's. Everything that this member has acknowledged is
-  /// from the sender's term or earlier, so a log with a later entry has all of it that is
-  /// committed.
+  /// Sets the required end to the term after the sender's. Everything that this member has
+  /// acknowledged is from the sender's term or earlier, so a log with a later entry has all of it
+  /// that is committed.
   void bound_loss(raft::Index commit) {
-    const raft::SnapshotMark floor{raft::Index(), m.term + 1};
-    record({LostData::Kind::kBehind, m.from, std::max(commit, s.marker->index), floor});
+    const raft::SnapshotMark required_end{raft::Index(), m.term + 1};
+    record({LostData::Kind::kBehind, m.from, std::max(commit, s.marker->index), required_end});
   }
 
   void tick_catching_up() {
@@ -293,7 +292,7 @@ struct Rules {
     const bool alone = f.sole_voter && f.applied == s.initial.commit;
     if (alone && (s.phase != kExactLoss || f.conf.learners.empty())) return act(kRemoveMarker);
     if (s.phase == kExactLoss) {
-      if (!wal::is_behind(f.durable_end, s.marker->floor)) return act(kRemoveMarker);
+      if (!wal::is_behind(f.durable_end, s.marker->required_end)) return act(kRemoveMarker);
       if (restores_log(s)) act(kFetchEntries);
       return;
     }
@@ -304,7 +303,7 @@ struct Rules {
       act(kAdvise);
     }
     if (s.phase != kBoundedLoss || s.reading || f.leader == raft::kNoNode) return;
-    if (f.term <= s.ignored_term || f.term + 1 < s.marker->floor.term) return;
+    if (f.term <= s.ignored_term || f.term + 1 < s.marker->required_end.term) return;
     s.reading = true;
     s.read_is_outdated = false;
     act(kRead);
@@ -440,8 +439,8 @@ raft::SnapshotMark latest_entry_ever(const State& state, raft::SnapshotMark end)
   if (state.phase == kUnknownLoss || state.phase == kWiped) {
     return {end.index, raft::Term(UINT64_MAX)};
   }
-  const bool below_floor = is_catching_up(state) && wal::is_behind(end, state.marker->floor);
-  return below_floor ? state.marker->floor : end;
+  const bool falls_short = is_catching_up(state) && wal::is_behind(end, state.marker->required_end);
+  return falls_short ? state.marker->required_end : end;
 }
 
 }  // namespace truss::server::lost_data

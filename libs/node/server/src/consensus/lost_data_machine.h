@@ -25,8 +25,6 @@ inline bool asks_vote(const raft::Message& message) {
 ///
 /// Terms:
 /// - The marker is the file that records a loss across restarts (see LostData).
-/// - The floor is an index and a term. A log that is at least this up to date has every committed
-///   entry that this member has lost.
 /// - The bootstrap entries are the membership changes with which a new cluster's log begins.
 /// - A stranger is an unknown member that has this cluster's ID.
 /// - A member "has run" once it has published its client URLs (see has_run()).
@@ -40,8 +38,8 @@ namespace truss::server::lost_data {
 /// | kTrusted     | any candidate                                     | yes (1, 2) | yes    |
 /// | kUnproven    | a log that has only the bootstrap entries (1)     | yes (1, 2) | yes    |
 /// | kUnknownLoss | the only other voter                              | no         | no     |
-/// | kBoundedLoss | a log at the floor, or the leader that has set it | no         | no     |
-/// | kExactLoss   | a log at the floor                                | no         | no     |
+/// | kBoundedLoss | a log at `required_end`, or the leader who set it | no         | no     |
+/// | kExactLoss   | a log at `required_end`                           | no         | no     |
 /// | kContested   | no stranger                                       | no         | yes    |
 /// | kWiped       | no candidate                                      | no         | no     |
 ///
@@ -54,11 +52,12 @@ enum class Phase : std::uint8_t {
   kUnproven,
   /// The member has lost entries, terms or votes, and does not know which. It follows no leader.
   kUnknownLoss,
-  /// A leader has proved that it has a quorum without this member, which bounds the loss: the floor
-  /// is any entry of the term after that leader's. A linearizable read ends the phase.
+  /// A leader has proved that it has a quorum without this member, which bounds the loss:
+  /// `required_end` is any entry of the term after that leader's. A linearizable read ends the
+  /// phase.
   kBoundedLoss,
   /// The member knows its term, its vote and its last entry before the loss. That entry serves as
-  /// the floor, and the phase ends when the log has reached it.
+  /// `required_end`, and the phase ends when the log has reached it.
   kExactLoss,
   /// The member considers itself the only voter, but a stranger suggests otherwise. The phase ends
   /// when the strangers are silent.

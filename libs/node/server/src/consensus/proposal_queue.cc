@@ -8,18 +8,17 @@
 #include "truss/server/errors.h"
 
 /// A proposal is fresh until the next propose() or park(), and parked while raft cannot accept it,
-/// for example without a leader. It is stranded, or orphaned, if raft accepted it but the leader
-/// changed before it was applied. Each fail_if_*() function returns whether it failed the request.
+/// for example without a leader. Each fail_if_*() function returns whether it failed the request.
 namespace truss::server {
 
 void ProposalQueue::add(std::vector<Proposal> fresh) {
   // A request is registered before it arrives here, so mark_orphaned() may have recorded it.
-  for (const Proposal& p : fresh) stranded_.erase(p.id);
+  for (const Proposal& p : fresh) orphaned_.erase(p.id);
   std::move(fresh.begin(), fresh.end(), std::back_inserter(fresh_));
 }
 
 void ProposalQueue::add(raft::ConfChange change, Requester requester) {
-  stranded_.erase(change.id);
+  orphaned_.erase(change.id);
   changes_.push_back({std::move(change), std::move(requester)});
 }
 
@@ -89,17 +88,17 @@ void ProposalQueue::propose_changes(raft::RawNode& node) {
 
 void ProposalQueue::mark_orphaned() {
   const std::vector<std::uint64_t> ids = waiters_.unapplied();
-  stranded_ = {ids.begin(), ids.end()};
-  for (const Proposal& p : fresh_) stranded_.erase(p.id);
-  for (const Proposal& p : parked_) stranded_.erase(p.id);
-  for (const Change& c : changes_) stranded_.erase(c.change.id);
+  orphaned_ = {ids.begin(), ids.end()};
+  for (const Proposal& p : fresh_) orphaned_.erase(p.id);
+  for (const Proposal& p : parked_) orphaned_.erase(p.id);
+  for (const Change& c : changes_) orphaned_.erase(c.change.id);
 }
 
 std::size_t ProposalQueue::fail_orphaned() {
-  const std::set<std::uint64_t> stranded = std::exchange(stranded_, {});
+  const std::set<std::uint64_t> orphaned = std::exchange(orphaned_, {});
   std::size_t failed = 0;
   for (const std::uint64_t id : waiters_.unapplied()) {
-    if (!stranded.contains(id)) continue;
+    if (!orphaned.contains(id)) continue;
     if (waiters_.answer(id, Unexpected(errors::timeout_leader_fail()))) ++failed;
   }
   return failed;

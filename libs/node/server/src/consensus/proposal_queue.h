@@ -19,7 +19,7 @@ namespace truss::server {
 /// - Parked: it cannot be proposed now, for example because no leader is reachable. It stays for as
 ///   long as its client waits.
 /// - Accepted: raft has appended or forwarded it, and the queue forgets it.
-/// - Stranded, or orphaned: it was accepted, but a new leader was elected before it was applied.
+/// - Orphaned: it was accepted, but a new leader was elected before it was applied.
 ///   The queue records only its ID. It fails in fail_orphaned() unless it has been applied by then.
 ///
 /// Invariants:
@@ -54,7 +54,7 @@ class ProposalQueue {
 
   /// Records the requests that were sent to earlier leaders. Call it when a new term has a leader.
   void mark_orphaned();
-  bool has_orphaned() const { return !stranded_.empty(); }
+  bool has_orphaned() const { return !orphaned_.empty(); }
   /// Fails the recorded requests that are still unanswered, and returns their number. They cannot
   /// be proposed again, because a copy may still be on its way to the new leader.
   std::size_t fail_orphaned();
@@ -77,7 +77,7 @@ class ProposalQueue {
   std::vector<Proposal> fresh_;
   std::deque<Proposal> parked_;  // older than `fresh_`; their clients may have timed out
   std::vector<Change> changes_;
-  std::set<std::uint64_t> stranded_;
+  std::set<std::uint64_t> orphaned_;
 };
 
 }  // namespace truss::server

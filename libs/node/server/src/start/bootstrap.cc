@@ -375,7 +375,8 @@ Result<Opened> reopen(OpenPlan plan, bool force, const Config& config, ClusterIn
   opened.loss = loss;
   // After a corruption of the WAL, the intact entries that followed the lost ones (the stranded
   // entries) were saved next to the marker file that records the loss.
-  if (loss && loss->is_exact()) opened.stranded = load_stranded_entries(files, config, loss->floor);
+  if (loss && loss->is_exact())
+    opened.stranded = load_stranded_entries(files, config, loss->required_end);
   opened.self = plan.identity.node_id;
   opened.cluster = ClusterId(plan.identity.cluster_id);
   const raft::SnapshotMark from = plan.start();

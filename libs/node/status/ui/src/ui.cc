@@ -1,7 +1,7 @@
-// There are three kinds of requests: a "visit" is an HTTP request for /ui or /top, a "call" is the
-// gRPC method of `peerbench top`, and a peer requests this member's report. An accept_*() function
-// takes each on a network thread, reserves a QueueSlot, and posts it to the `ui` executor. Visits
-// and calls then wait for a survey of the other members (with_peer_reports()).
+// There are three kinds of requests: a web request for /ui or /top, a peer's request for this
+// member's report, and the gRPC call of `peerbench top`. An accept_*() function takes each on a
+// network thread, reserves a QueueSlot, and posts it to the `ui` executor. Web requests and calls
+// then wait for a survey of the other members (with_peer_reports()).
 
 #include "truss/ui/ui.h"
 
@@ -28,7 +28,7 @@ constexpr std::size_t kLoggedNameBytes = 128;
 
 enum class View : bool { kPage, kJson };
 
-struct Visit {
+struct WebRequest {
   View view;
   std::string authorization;
   std::string remote;
@@ -99,60 +99,62 @@ struct Ui::Impl {
     thread->post_at(clock.now() + pause, [this] { tick(); });
   }
 
-  void accept_visit(View view, Visitors visitors, const net::HttpRequest& request,
-                    net::HttpReply reply) {
+  void accept_web_request(View view, Visitors visitors, const net::HttpRequest& request,
+                          net::HttpReply reply) {
     if (!accept_read(request, reply)) return;
-    QueueSlot slot = take_slot(waiting_visits);
+    QueueSlot slot = take_slot(waiting_web_requests);
     if (!slot) return send_busy(reply);
-    Visit visit{view,
-                std::string(request.header("authorization")),
-                request.peer,
-                request.certificate_name,
-                std::string(request.header("user-agent")),
-                visitors};
-    thread->post([this, reply, visit = std::move(visit), slot = std::move(slot)]() mutable {
-      reply.closed() ? reply.abort() : answer_visit(visit, reply, std::move(slot));
-    });
+    WebRequest web_request{view,
+                           std::string(request.header("authorization")),
+                           request.peer,
+                           request.certificate_name,
+                           std::string(request.header("user-agent")),
+                           visitors};
+    thread->post(
+        [this, reply, web_request = std::move(web_request), slot = std::move(slot)]() mutable {
+          reply.closed() ? reply.abort() : answer_web_request(web_request, reply, std::move(slot));
+        });
   }
 
-  void answer_visit(const Visit& visit, net::HttpReply reply, QueueSlot slot) {
+  void answer_web_request(const WebRequest& web_request, net::HttpReply reply, QueueSlot slot) {
     const Admission permission =
-        admission(server.auth_store(), visit.authorization, server.config().bcrypt_cost);
-    report_login(visit, permission);
-    if (permission.status != 200) return reject(visit, permission, reply);
+        admission(server.auth_store(), web_request.authorization, server.config().bcrypt_cost);
+    report_login(web_request, permission);
+    if (permission.status != 200) return reject(web_request, permission, reply);
     // On a metrics listener (kAnybody), client names and key prefixes require a login.
-    const bool hidden = visit.visitors == Visitors::kAnybody && permission.user.empty();
-    with_peer_reports([this, reply, visit, hidden, slot = std::move(slot)]() mutable {
+    const bool hidden = web_request.visitors == Visitors::kAnybody && permission.user.empty();
+    with_peer_reports([this, reply, web_request, hidden, slot = std::move(slot)]() mutable {
       Overview now = overview(hidden ? top::Names::kHidden : top::Names::kShown);
-      if (visit.view == View::kJson)
+      if (web_request.view == View::kJson)
         return reply.send(200, kJsonHeaders, top::to_json(report_of(now)) + "\n");
       collector.add_contents(now);
-      link_members(now, visit.visitors == Visitors::kClients);
+      link_members(now, web_request.visitors == Visitors::kClients);
       reply.send(200, kHeaders, page(now));
     });
   }
 
-  // Passes the result of a login to `on_login`. A visit with neither a user name nor a reason for
+  // Passes the result of a login to `on_login`. A request with neither a user name nor a reason for
   // its rejection was not a login attempt.
-  void report_login(const Visit& visit, const Admission& permission) const {
+  void report_login(const WebRequest& web_request, const Admission& permission) const {
     if (!options.on_login || (permission.user.empty() && permission.refusal.empty())) return;
     const Code rejection =
         permission.status == 403 ? Code::kPermissionDenied : Code::kUnauthenticated;
-    options.on_login({.path = visit.view == View::kPage ? "/ui" : "/top",
+    options.on_login({.path = web_request.view == View::kPage ? "/ui" : "/top",
                       .user = permission.user,
-                      .certificate = visit.certificate,
-                      .address = visit.remote,
-                      .user_agent = visit.user_agent,
+                      .certificate = web_request.certificate,
+                      .address = web_request.remote,
+                      .user_agent = web_request.user_agent,
                       .result = permission.status == 200 ? Code::kOk : rejection,
                       .error = permission.refusal});
   }
 
-  void reject(const Visit& visit, const Admission& permission, net::HttpReply& reply) const {
+  void reject(const WebRequest& web_request, const Admission& permission,
+              net::HttpReply& reply) const {
     if (options.logger != nullptr && !permission.refusal.empty()) {
       options.logger->warn(
-          visit.view == View::kPage ? "rejected a login to /ui" : "rejected a login to /top",
+          web_request.view == View::kPage ? "rejected a login to /ui" : "rejected a login to /top",
           {{"user", std::string_view(permission.user).substr(0, kLoggedNameBytes)},
-           {"remote-addr", visit.remote},
+           {"remote-addr", web_request.remote},
            {"error", permission.refusal}});
     }
     net::Metadata headers = kTextHeaders;
@@ -228,7 +230,7 @@ struct Ui::Impl {
   server::Server& server;
   Clock& clock;
   const Options options;
-  std::atomic<int> waiting_visits{0};
+  std::atomic<int> waiting_web_requests{0};
   std::atomic<int> waiting_calls{0};
   std::atomic<int> waiting_peers{0};
   Collector collector{server, clock, options};
@@ -253,7 +255,7 @@ void Ui::stop() { impl_->stop(); }
 void Ui::install_page(net::Server& net, Visitors visitors) {
   net.add_http(
       {.path = "/ui",
-       .handler = std::bind_front(&Impl::accept_visit, impl_.get(), View::kPage, visitors)});
+       .handler = std::bind_front(&Impl::accept_web_request, impl_.get(), View::kPage, visitors)});
 }
 
 void Ui::install_page_hint(net::Server& net) {
@@ -268,7 +270,7 @@ void Ui::install_page_hint(net::Server& net) {
 void Ui::install_json(net::Server& net, Visitors visitors) {
   net.add_http(
       {.path = "/top",
-       .handler = std::bind_front(&Impl::accept_visit, impl_.get(), View::kJson, visitors)});
+       .handler = std::bind_front(&Impl::accept_web_request, impl_.get(), View::kJson, visitors)});
 }
 
 void Ui::install_grpc(net::Server& net) {

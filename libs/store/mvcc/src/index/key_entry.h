@@ -120,7 +120,7 @@ class KeyEntry {
   /// The size of the largest record in the history.
   SizeClass largest() const { return largest_; }
   /// A revision after which the key was neither created nor deleted.
-  std::int64_t stable_since() const {
+  std::int64_t same_keys_since() const {
     return live() ? std::max(created_, items_.front().main) : items_.back().main;
   }
   /// Returns the key, the revisions and the version of the record of `put`, which is an item of

@@ -133,11 +133,10 @@ RangeExtent KeyIndex::measure(const KeyRange& range, std::int64_t at, std::size_
   KeyTree::Ranks ranks{tree_.rank(first), tree_.rank(last)};
   const std::size_t live_first = tree_.live_before(first);
   const std::size_t live = tree_.live_before(last) - live_first;
-  // In a stable range, no key was created or deleted after `at`.
-  const bool stable =
-      tree_.summary().stable_since <= at || tree_.summarize(ranks).stable_since <= at;
+  const bool has_same_keys =
+      tree_.summary().same_keys_since <= at || tree_.summarize(ranks).same_keys_since <= at;
   // Each key that was created after `at` can move the end of the result by one live key.
-  const std::size_t changes = stable ? 0 : log_.since(at).value_or(SIZE_MAX);
+  const std::size_t changes = has_same_keys ? 0 : log_.since(at).value_or(SIZE_MAX);
   // count() reads the log if that is no longer than the range. Otherwise the range is scanned.
   const std::size_t counting = changes <= live ? changes : ranks.last - ranks.first;
   // If the limit ends the read early, narrow `ranks` to the part that the read can reach.
@@ -149,13 +148,13 @@ RangeExtent KeyIndex::measure(const KeyRange& range, std::int64_t at, std::size_
     }
   }
   const KeySummary found = tree_.summarize(ranks);
-  const std::uint64_t scanned = stable ? found.live : found.entries;
+  const std::uint64_t scanned = has_same_keys ? found.live : found.entries;
   const std::uint64_t keys = std::min<std::uint64_t>(scanned, most);
   const std::uint64_t largest = found.largest.bytes();
   return {.scanned = scanned,
           .counting = counting,
           .keys = keys,
-          .bytes = std::min(stable ? found.live_bytes : found.bytes, keys * largest),
+          .bytes = std::min(has_same_keys ? found.live_bytes : found.bytes, keys * largest),
           .largest_record = largest,
           .longest_key = found.longest_key};
 }

@@ -18,7 +18,7 @@ struct KeySummary {
             .live = live ? 1U : 0U,
             .bytes = bytes,
             .live_bytes = live ? bytes : 0,
-            .stable_since = entry.stable_since(),
+            .same_keys_since = entry.same_keys_since(),
             .longest_key = static_cast<std::uint32_t>(entry.key().size()),
             .largest = entry.largest()};
   }
@@ -28,7 +28,7 @@ struct KeySummary {
     live += other.live;
     bytes += other.bytes;
     live_bytes += other.live_bytes;
-    stable_since = std::max(stable_since, other.stable_since);
+    same_keys_since = std::max(same_keys_since, other.same_keys_since);
     longest_key = std::max(longest_key, other.longest_key);
     largest = std::max(largest, other.largest);
   }
@@ -44,7 +44,7 @@ struct KeySummary {
   std::size_t live = 0;
   std::uint64_t bytes = 0;
   std::uint64_t live_bytes = 0;
-  std::int64_t stable_since = 0;  ///< No key was created or deleted after this revision.
+  std::int64_t same_keys_since = 0;  ///< No key was created or deleted after this revision.
   std::uint32_t longest_key = 0;
   SizeClass largest{};
 };

@@ -3,8 +3,8 @@
 #include "index/key_tree.h"
 
 /// Queries over ranges of ranks, which skip subtrees by their summaries. A rank is the position of
-/// an entry in key order. A subtree is "stable" if no key in it was created or deleted after the
-/// revision of the query, so that its count and bitmap of live keys apply.
+/// an entry in key order. A subtree's count and bitmap of live keys apply from `same_keys_since`
+/// on.
 namespace truss::mvcc {
 
 /// A subtree whose first entry has the rank `offset`.
@@ -44,10 +44,11 @@ struct KeyTree::Subtree {
   }
 
   /// Appends the entries that may be live to `out`, and returns false once it is full. With
-  /// `selection.count`, the live keys of stable subtrees are added to `counted` instead.
+  /// `selection.count`, the live keys of subtrees with the same keys are added to `counted`
+  /// instead.
   bool select(const Selection& selection, Entries& out, std::size_t& counted) const {
-    const bool stable = summary.stable_since <= selection.at;
-    if (stable && (summary.live == 0 || (selection.count && inside(selection.ranks)))) {
+    const bool has_same_keys = summary.same_keys_since <= selection.at;
+    if (has_same_keys && (summary.live == 0 || (selection.count && inside(selection.ranks)))) {
       counted += summary.live;
       return true;
     }
@@ -56,8 +57,8 @@ struct KeyTree::Subtree {
         return child.select(selection, out, counted);
       });
     }
-    std::uint64_t slots = slots_in(selection.ranks) & (stable ? leaf().live : UINT64_MAX);
-    if (stable && selection.count) {
+    std::uint64_t slots = slots_in(selection.ranks) & (has_same_keys ? leaf().live : UINT64_MAX);
+    if (has_same_keys && selection.count) {
       counted += static_cast<std::size_t>(std::popcount(slots));
       return true;
     }

@@ -8,9 +8,8 @@
 /// target. A target is the broadcasts (sets of identical watches) with the same filter and start
 /// revision. The pass is divided into slices of limited work, and each slice continues the scan.
 ///
-/// A target becomes full when its response reaches a limit, and a later replay continues it. The
-/// scan is "sated" while all targets whose start it has reached are full. An ordered pass
-/// has no limits for its targets, and instead ends early for all of them.
+/// A target becomes full when its response reaches a limit, and a later replay continues it. An
+/// ordered pass has no limits for its targets, and instead ends early for all of them.
 namespace truss::mvcc {
 namespace {
 
@@ -112,30 +111,30 @@ Result<bool> WatchReplay::run_slice(ReadView& view) {
   return true;
 }
 
-/// Returns false if the slice's work is used up. When the scan is sated, it skips to the start of
-/// the next target. Each of the full targets' later passes would otherwise read those records
-/// again.
+/// Returns false if the slice's work is used up. When all begun targets are full, the scan skips to
+/// the start of the next target. Each of the full targets' later passes would otherwise read those
+/// records again.
 Result<bool> WatchReplay::scan(ReadView& view) {
   bool out_of_work = false;
-  bool sated = false;
+  bool begun_targets_full = false;
   const auto see_one = [&](const ReadView::Record& record) -> Result<bool> {
     if (record.revision.main > last_) return false;
     out_of_work = work_ >= kWorkPerSlice;
     if (out_of_work) return false;
     position_ = {record.revision.main, record.revision.sub + 1};
     TRUSS_TRY(see(record));
-    sated = is_sated_at(record.revision.main);
-    return !sated;
+    begun_targets_full = are_begun_targets_full(record.revision.main);
+    return !begun_targets_full;
   };
   for (;;) {
     TRUSS_TRY(view.scan(position_, {last_ + 1, 0}, see_one));
-    if (!std::exchange(sated, false) || full_ == targets_.size()) return !out_of_work;
+    if (!std::exchange(begun_targets_full, false) || full_ == targets_.size()) return !out_of_work;
     position_ = {starts_[begun_], 0};
   }
 }
 
 /// Whether every target that begins at or before the revision is full.
-bool WatchReplay::is_sated_at(std::int64_t revision) {
+bool WatchReplay::are_begun_targets_full(std::int64_t revision) {
   while (begun_ < starts_.size() && starts_[begun_] <= revision) ++begun_;
   return full_ == begun_;
 }

@@ -82,7 +82,7 @@ class WatchReplay {
   void stop_at(Target& target, std::int64_t revision);
   void end_with(std::int64_t revision);
   void limit_memory(std::int64_t revision);
-  bool is_sated_at(std::int64_t revision);
+  bool are_begun_targets_full(std::int64_t revision);
 
   ReplayedValues& values_;
   std::int64_t last_;  ///< the revision with which the pass ends

@@ -57,7 +57,7 @@ constexpr auto kHeadLayout = [](auto& head, auto& visit) {
   visit(37, head.withdrawn_after);
   visit(38, head.surplus);
   visit(39, head.keep_ms);
-  visit(40, head.keep_bases);
+  visit(40, head.keep_base_backups);
   visit(41, head.earlier_base_backups);
   visit(42, head.adjoins);
 };

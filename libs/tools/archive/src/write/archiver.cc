@@ -237,7 +237,7 @@ class Archiver {
   /// Stands by if another archiver writes. Otherwise continues the timeline, or begins a new one.
   Result<> take_role(Connection& connection) {
     const std::optional<ResumePoint>& last_segment = appender_.last_segment();
-    if (last_segment && !appender_.is_writer() && !standby_.is_vacant(last_segment->head))
+    if (last_segment && !appender_.is_writer() && !standby_.may_write_after(last_segment->head))
       return stand_by(connection);
     if (!connection.stream) return begin_timeline(connection);
     if (!appender_.is_writer()) {

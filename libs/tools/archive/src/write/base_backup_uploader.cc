@@ -63,7 +63,7 @@ std::string BaseBackupUploader::reason_for_base_backup(const Head& end) {
   // The wall clock also counts the time in which no archiver ran.
   const auto age = std::max(context_.steady_now() - newest_->steady_time,
                             time_now(context_.host.clock) - newest_->time);
-  if (age >= std::chrono::ceil<Time::duration>(context_.options.base_every))
+  if (age >= std::chrono::ceil<Time::duration>(context_.options.base_backup_every))
     return "the previous base was " + age_text(age) + " old";
   const std::uint64_t changed = end.changed_bytes - newest_->changed_bytes;
   if (changed > max_changed_bytes(*newest_))

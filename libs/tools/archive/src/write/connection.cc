@@ -57,7 +57,7 @@ Result<> Connector::resume(Connection& connection) {
                            });
   // The proof makes the member read its whole database, so a standby waits until it takes over.
   const bool proves =
-      end_.defect.empty() && (appender_.is_writer() || standby_.is_vacant(last_segment.head));
+      end_.defect.empty() && (appender_.is_writer() || standby_.may_write_after(last_segment.head));
   if (feed) {
     stream->feed = *std::move(feed);
     if (!last_segment.head.key_id.empty())

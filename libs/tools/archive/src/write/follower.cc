@@ -69,7 +69,8 @@ void Follower::update_retention() {
   Head& head = writer_.head();
   record_retention(retention, head);
   const auto recorded = recorded_retention(before);
-  if (recorded && (head.keep_ms < before.keep_ms || head.keep_bases < before.keep_bases))
+  if (recorded &&
+      (head.keep_ms < before.keep_ms || head.keep_base_backups < before.keep_base_backups))
     context_.warn("this archiver shortens the archive's retention from " +
                   retention_text(*recorded) + " to " + retention_text(retention));
 }

@@ -13,9 +13,9 @@ double in_seconds(std::chrono::duration<double> time) { return time.count(); }
 
 }  // namespace
 
-Monitor::Monitor(const Clock& clock, Duration every, Duration base_every)
+Monitor::Monitor(const Clock& clock, Duration every, Duration base_backup_every)
     : clock_(clock),
-      base_every_(base_every),
+      base_backup_every_(base_backup_every),
       started_(clock.now()),
       every_(every),
       active_at_(started_) {}
@@ -63,7 +63,7 @@ std::string Monitor::health_problem_locked() const {
     return "the archive's last update is " + age_of(now - *complete_at_) + " old";
   if (!writer_) return "";
   if (!base_backup_at_) return "the current timeline has no base backup yet";
-  if (now - *base_backup_at_ > 2 * base_every_ + std::chrono::minutes(1))
+  if (now - *base_backup_at_ > 2 * base_backup_every_ + std::chrono::minutes(1))
     return "the newest base backup is " + age_of(now - *base_backup_at_) + " old";
   return "";
 }

@@ -19,7 +19,7 @@ constexpr std::uint64_t kDeletionsPerCheck = 256;
 struct BaseBackupInfo {
   ObjectId id;
   bool usable = false;  ///< A restore can use it, if necessary after a retrieval from cold storage.
-  bool counts = false;  ///< It counts toward Retention::keep_bases.
+  bool counts = false;  ///< It counts toward Retention::keep_base_backups.
   Time::duration age{};  ///< A lower bound.
 };
 
@@ -60,7 +60,7 @@ std::vector<BaseBackupInfo> facts_of_base_backups(const Catalog& catalog,
 std::optional<std::size_t> oldest_needed(const std::vector<BaseBackupInfo>& base_backups,
                                          const Retention& retention) {
   const auto keep = std::chrono::ceil<Time::duration>(retention.keep);
-  const std::uint64_t minimum = std::max<std::uint64_t>(retention.keep_bases, 1);
+  const std::uint64_t minimum = std::max<std::uint64_t>(retention.keep_base_backups, 1);
   auto remaining =
       static_cast<std::uint64_t>(std::ranges::count_if(base_backups, &BaseBackupInfo::counts));
   std::optional<std::size_t> oldest, oldest_usable;
@@ -93,24 +93,25 @@ Result<> check_still_present(Store& store, const Head& base_backup) {
 std::optional<Retention> recorded_retention(const Head& segment) {
   if (segment.keep_ms == 0) return std::nullopt;
   constexpr std::uint64_t kLongestMs = Duration::max() / std::chrono::milliseconds(1);
-  return Retention{Time::duration(std::min(segment.keep_ms, kLongestMs)), segment.keep_bases};
+  return Retention{Time::duration(std::min(segment.keep_ms, kLongestMs)),
+                   segment.keep_base_backups};
 }
 
 void record_retention(const Retention& retention, Head& segment) {
   segment.keep_ms =
       static_cast<std::uint64_t>(std::chrono::ceil<Time::duration>(retention.keep).count());
-  segment.keep_bases = retention.keep_bases;
+  segment.keep_base_backups = retention.keep_base_backups;
 }
 
 Retention archiver_retention(const RetentionFlags& flags, const Head& segment) {
   const Retention standard, recorded = recorded_retention(segment).value_or(standard);
-  return flags.over(
-      {std::max(recorded.keep, standard.keep), std::max(recorded.keep_bases, standard.keep_bases)});
+  return flags.over({std::max(recorded.keep, standard.keep),
+                     std::max(recorded.keep_base_backups, standard.keep_base_backups)});
 }
 
 std::string retention_text(const Retention& retention) {
   return "--keep " + age_text(std::chrono::ceil<Time::duration>(retention.keep)) +
-         " --keep-bases " + std::to_string(retention.keep_bases);
+         " --keep-bases " + std::to_string(retention.keep_base_backups);
 }
 
 /// Reduces the list of earlier base backups' times that a new base backup records. Base backups up

@@ -6,10 +6,10 @@
 #include "write/schedule.h"
 
 // An archive stores a cluster's revisions as numbered segments, in gapless series called timelines.
-// Its "end" is the Head (header) of the last segment. The end is "vacant" if this archiver may try
-// to write after it: the current writer has released the archive, has stored no segment for
-// silence_timeout(), or has lagged behind the cluster for lag_timeout(). A wrong decision is safe,
-// because Appender admits only one writer.
+// Its "end" is the Head (header) of the last segment. This archiver may try to write after it if
+// the current writer has released the archive, has stored no segment for silence_timeout(), or has
+// lagged behind the cluster for lag_timeout(). A wrong decision is safe, because Appender admits
+// only one writer.
 namespace truss::archive {
 
 void Standby::observe(const Head& end) {
@@ -20,16 +20,16 @@ void Standby::observe(const Head& end) {
   const bool abandoned = !seen_ && (end.writer == context_.options.name ||
                                     time_now(context_.host.clock) - end.time > silence);
   // Release 0.3 recorded no interval. Its archiver has normally been stopped for the upgrade.
-  vacant_ = abandoned || end.writer_state == WriterState::kReleased || end.interval_ms == 0;
+  writer_is_gone_ = abandoned || end.writer_state == WriterState::kReleased || end.interval_ms == 0;
   seen_ = end;
   seen_at_ = context_.now();
   behind_since_.reset();
   context_.set_steady_now(end.steady_time);
 }
 
-bool Standby::is_vacant(const Head& end) {
+bool Standby::may_write_after(const Head& end) {
   observe(end);
-  return vacant_;
+  return writer_is_gone_;
 }
 
 /// Moves `end` to the last segment of its timeline. Returns: whether it moved.
@@ -58,7 +58,7 @@ Result<Standby::Outcome> Standby::wait(Head end, Source& source, bool diverged) 
     const Head before = end;
     TRUSS_ASSIGN(const bool moved, advance(end));
     observe(end);
-    if (vacant_ || end.timeline_uid != before.timeline_uid) return Outcome::kReread;
+    if (writer_is_gone_ || end.timeline_uid != before.timeline_uid) return Outcome::kReread;
     if (moved && (end.writer_state == WriterState::kClosed || !end.alert.empty()))
       return Outcome::kReread;
     if (moved && diverged) return Outcome::kWriterIsAlive;
@@ -71,10 +71,10 @@ Result<Standby::Outcome> Standby::wait(Head end, Source& source, bool diverged) 
         !check_not_behind({.cluster_id = end.cluster_id, .revision = end.revision}, now))
       return Outcome::kReread;
     if (!diverged && now.revision > end.revision && !behind_since_) behind_since_ = context_.now();
-    vacant_ = asked - seen_at_ > silence_timeout(every) ||
-              (behind_since_ && asked - *behind_since_ > lag_timeout(every));
-    if (vacant_) announced_.clear();
-    if (vacant_ || asked >= recheck_at) return Outcome::kReread;
+    writer_is_gone_ = asked - seen_at_ > silence_timeout(every) ||
+                      (behind_since_ && asked - *behind_since_ > lag_timeout(every));
+    if (writer_is_gone_) announced_.clear();
+    if (writer_is_gone_ || asked >= recheck_at) return Outcome::kReread;
   }
 }
 

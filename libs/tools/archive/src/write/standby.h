@@ -12,8 +12,9 @@ class Standby {
   explicit Standby(Context& context) : context_(context) {}
 
   /// Returns whether this archiver may try to write after `end` without waiting any longer.
-  bool is_vacant(const Head& end);
-  /// Treats the next end like the one at startup: it is vacant if it is old or this archiver's own.
+  bool may_write_after(const Head& end);
+  /// Treats the next end like the one at startup: its writer is gone if it is old or this
+  /// archiver's own.
   void forget() { seen_.reset(); }
 
   enum class Outcome : std::uint8_t {
@@ -33,7 +34,7 @@ class Standby {
   std::optional<Head> seen_;
   MonoTime seen_at_;
   std::optional<MonoTime> behind_since_;  ///< Since when the cluster has been ahead of seen_.
-  bool vacant_ = false;                   ///< The writer of seen_ is presumed gone.
+  bool writer_is_gone_ = false;           ///< The writer of seen_ is presumed gone.
   std::string announced_;                 ///< The writer that the last "standing by" message named.
 };
 

@@ -105,7 +105,7 @@ Result<> Succession::close_timeline(const std::string& reason) {
 /// counts.
 bool Succession::base_backup_is_surplus() const {
   if (context_.options.new_timeline == end_.next_timeline()) return false;
-  const auto period = std::chrono::ceil<Time::duration>(context_.options.base_every);
+  const auto period = std::chrono::ceil<Time::duration>(context_.options.base_backup_every);
   return std::ranges::any_of(end_.catalog.spans, [&](const Span& span) {
     return !span.base_backup.surplus &&
            context_.steady_now() - span.base_backup.steady_time < period;

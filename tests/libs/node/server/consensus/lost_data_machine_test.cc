@@ -28,8 +28,8 @@ constexpr NodeId kPeer{2};
 constexpr Index kEnd{5};
 constexpr Index kCommit{4};
 constexpr Term kOwnTerm{3};
-constexpr raft::SnapshotMark kExactFloor{Index(8), kOwnTerm};
-constexpr raft::SnapshotMark kTermFloor{Index(), Term(5)};
+constexpr raft::SnapshotMark kExactEnd{Index(8), kOwnTerm};
+constexpr raft::SnapshotMark kBoundedEnd{Index(), Term(5)};
 
 raft::ConfState voters(std::uint64_t count) {
   raft::ConfState conf;
@@ -46,9 +46,9 @@ std::vector<State> all_states() {
   for (const std::optional<LostData>& marker : std::vector<std::optional<LostData>>{
            std::nullopt, LostData{Kind::kWiped}, LostData{Kind::kBehind},
            LostData{Kind::kBehind, kPeer, Index(7)},
-           LostData{Kind::kBehind, kPeer, Index(7), kTermFloor},
-           LostData{Kind::kBehind, raft::kNoNode, Index(), kExactFloor},
-           LostData{Kind::kBehind, kPeer, Index(), kExactFloor}, LostData{Kind::kContested, kPeer},
+           LostData{Kind::kBehind, kPeer, Index(7), kBoundedEnd},
+           LostData{Kind::kBehind, raft::kNoNode, Index(), kExactEnd},
+           LostData{Kind::kBehind, kPeer, Index(), kExactEnd}, LostData{Kind::kContested, kPeer},
            LostData{Kind::kContested, kPeer, kEnd}}) {
     starts.push_back(start(started_with(marker), false).state);
   }
@@ -95,7 +95,7 @@ std::vector<raft::Message> all_messages() {
       for (const std::uint64_t term : {0, 2, 3, 4, 5}) {
         for (const raft::SnapshotMark position : {raft::SnapshotMark{Index(3), kBootstrapTerm},
                                                   {Index(7), kOwnTerm},
-                                                  kExactFloor,
+                                                  kExactEnd,
                                                   {Index(9), Term(5)}}) {
           messages.push_back(message_of(type, from, Term(term), position));
         }
@@ -133,8 +133,8 @@ const std::vector<std::function<void(Observations&)>> kSituations{
     [](Observations& f) {
       f.leader = kPeer;
       f.term = Term(5);
-      f.durable_end = kExactFloor;
-      f.last_index = kExactFloor.index;
+      f.durable_end = kExactEnd;
+      f.last_index = kExactEnd.index;
       f.only_bootstrap = false;
     },
     [](Observations& f) { f.sender_is_removed = f.is_removed = true; },
@@ -165,7 +165,7 @@ void for_each_event(const State& state, const raft::ConfState& conf,
     // The guard reports this event only after the action kRemoveMarker.
     if (event == Event::kMessage || (event == Event::kMarkerRemoved && !state.marker)) continue;
     for (const raft::Message& message :
-         {raft::Message(), message_of(MessageType::kApp, kPeer, Term(4), kExactFloor)}) {
+         {raft::Message(), message_of(MessageType::kApp, kPeer, Term(4), kExactEnd)}) {
       for (const auto& response : kResponses) {
         Observations facts = facts_of(state, message, conf);
         situation(facts);
@@ -181,15 +181,16 @@ bool has(const Step& next, Action action) { return std::ranges::count(next.actio
 bool same_marker(const std::optional<LostData>& a, const std::optional<LostData>& b) {
   if (!a || !b) return !a && !b;
   return a->kind == b->kind && a->leader == b->leader && a->index == b->index &&
-         a->floor == b->floor;
+         a->required_end == b->required_end;
 }
 
 /// Whether the candidate has every committed entry that a member with this marker can have lost.
 bool has_lost_entries(const LostData& loss, const Observations& f) {
   const raft::Message& m = f.message;
-  if (loss.has_floor() && !wal::is_behind({m.index, m.log_term}, loss.floor)) return true;
+  if (loss.has_required_end() && !wal::is_behind({m.index, m.log_term}, loss.required_end))
+    return true;
   if (loss.is_exact() || m.index < loss.index) return false;
-  if (loss.has_floor()) return m.from == loss.leader && m.term >= loss.floor.term;
+  if (loss.has_required_end()) return m.from == loss.leader && m.term >= loss.required_end.term;
   return f.conf.voters.size() == 2 && m.from == kPeer && f.applied >= kCommit;
 }
 
@@ -204,8 +205,9 @@ bool may_remove_marker(const State& s, Event event, const Observations& f) {
   if (event == Event::kFetchProgress) {
     return restores_log(s) && f.gap_is_uncommitted && !f.conf_change_pending;
   }
-  const bool at_floor = s.phase == Phase::kExactLoss && f.durable_end == s.marker->floor;
-  return event == Event::kTick && f.applied >= kCommit && (f.sole_voter || at_floor);
+  const bool at_required_end =
+      s.phase == Phase::kExactLoss && f.durable_end == s.marker->required_end;
+  return event == Event::kTick && f.applied >= kCommit && (f.sole_voter || at_required_end);
 }
 
 /// Returns the first invariant that the step breaks, or nullptr.
@@ -246,7 +248,7 @@ const char* broken_invariant(const State& s, Event event, const Observations& f,
     return "an unproven log does not grow";
   if (may.follow && current) {
     if (after.phase == Phase::kUnknownLoss) return "a leader first proves its quorum";
-    if (after.phase == Phase::kBoundedLoss && m.term + 1 < after.marker->floor.term)
+    if (after.phase == Phase::kBoundedLoss && m.term + 1 < after.marker->required_end.term)
       return "a deposed leader is not followed";
     if (m.type == MessageType::kHeartbeat && m.commit > f.last_index)
       return "a leader that counts on lost entries gets no response";
@@ -306,8 +308,8 @@ TEST_CASE("every step of the lost-data machine keeps the safety invariants") {
 
 TEST_CASE("a read does not end a loss if a leader has revealed missing entries since it began") {
   const raft::ConfState conf = voters(3);
-  const raft::Message heartbeat = message_of(MessageType::kHeartbeat, kPeer, Term(4), kExactFloor);
-  State state = start(started_with(LostData{Kind::kBehind, kPeer, kEnd, kTermFloor}), false).state;
+  const raft::Message heartbeat = message_of(MessageType::kHeartbeat, kPeer, Term(4), kExactEnd);
+  State state = start(started_with(LostData{Kind::kBehind, kPeer, kEnd, kBoundedEnd}), false).state;
   Observations facts = facts_of(state, heartbeat, conf);
   facts.term = Term(4);
   facts.leader = kPeer;
@@ -320,7 +322,7 @@ TEST_CASE("a read does not end a loss if a leader has revealed missing entries s
 
 TEST_CASE("the end of a contest does not remove the marker of a later loss") {
   const raft::ConfState conf = voters(3);
-  const raft::Message heartbeat = message_of(MessageType::kHeartbeat, kPeer, Term(4), kExactFloor);
+  const raft::Message heartbeat = message_of(MessageType::kHeartbeat, kPeer, Term(4), kExactEnd);
   State state = start(started_with(LostData{Kind::kContested, kPeer}), false).state;
   Observations facts = facts_of(state, heartbeat, conf);
   state = step(state, Event::kMessage, facts).state;
@@ -331,14 +333,14 @@ TEST_CASE("the end of a contest does not remove the marker of a later loss") {
 
 TEST_CASE("requests for lost entries keep the wire format of release 0.4.0") {
   const raft::Message request =
-      raft::decode_message(EntryRequest{kEnd, kExactFloor}.encode()).value();
+      raft::decode_message(EntryRequest{kEnd, kExactEnd}.encode()).value();
   CHECK(request.commit == kEnd);
-  CHECK(raft::SnapshotMark{request.index, request.log_term} == kExactFloor);
+  CHECK(raft::SnapshotMark{request.index, request.log_term} == kExactEnd);
   const raft::Message response =
-      raft::decode_message(EntryResponse{std::vector<raft::Entry>(2), kExactFloor, true}.encode())
+      raft::decode_message(EntryResponse{std::vector<raft::Entry>(2), kExactEnd, true}.encode())
           .value();
   CHECK(response.entries.size() == 2);
-  CHECK(raft::SnapshotMark{response.index, response.log_term} == kExactFloor);
+  CHECK(raft::SnapshotMark{response.index, response.log_term} == kExactEnd);
   CHECK(response.reject);
 }
 

@@ -166,7 +166,7 @@ TEST_CASE_FIXTURE(WalCluster, "a power failure at any point of the repair forget
   SimFileSystem& disk = cluster.disk(names[1]);
   corrupt_entry(disk, "applied");
   corrupt_entry(disk, "last");
-  const raft::SnapshotMark floor = wal::read_sync_record(disk, kWalDir)->log.last();
+  const raft::SnapshotMark required_end = wal::read_sync_record(disk, kWalDir)->log.last();
   SeededRandom random(1);
   std::vector<std::unique_ptr<SimFileSystem>> crashed;
   disk.observe([&](const auto&) { crashed.push_back(disk.crashed(random)); });
@@ -178,9 +178,9 @@ TEST_CASE_FIXTURE(WalCluster, "a power failure at any point of the repair forget
     SimRuntime world(1);
     SimServer server(world, *copy, config);
     REQUIRE_MESSAGE(server.started(), server.error());
-    CHECK(server->term() == floor.term);
-    CHECK(load_lost_data(*copy, config).value().value().floor == floor);
-    CHECK(load_stranded_entries(*copy, config, floor).size() == 1);
+    CHECK(server->term() == required_end.term);
+    CHECK(load_lost_data(*copy, config).value().value().required_end == required_end);
+    CHECK(load_stranded_entries(*copy, config, required_end).size() == 1);
   }
 }
 

@@ -33,25 +33,25 @@ struct EntryResponse {
 
 /// Returns the entries that a member with `log` and the `stranded` entries can prove to be part of
 /// the requester's log. Two logs that both had an entry of one term agree up to the earlier of the
-/// two entries, because both are prefixes of that term's leader's log. `floor` is the last entry
-/// that this member had, if `log` is a prefix of what it had.
+/// two entries, because both are prefixes of that term's leader's log. `former_end` is the last
+/// entry that this member had, if `log` is a prefix of what it had.
 std::vector<raft::Entry> entries_for(const EntryRequest& request, const raft::MemoryStorage& log,
                                      std::span<const raft::Entry> stranded,
-                                     raft::SnapshotMark floor);
+                                     raft::SnapshotMark former_end);
 
 /// The entries that a corrupt WAL has lost, and what the peers have said about them. Filling the
 /// gap needs no leader, so it also works if several members are corrupt in different places. The
 /// class does no I/O. It is used before the WAL is replaced, and again while the member runs.
 class LogGap {
  public:
-  /// `end` is the last entry before the gap, and `floor` is the last entry that the log had.
+  /// `end` is the last entry before the gap, and `former_end` is the last entry that the log had.
   /// `intact` are the entries that are left, in ascending order.
-  LogGap(raft::NodeId self, raft::SnapshotMark end, raft::SnapshotMark floor,
+  LogGap(raft::NodeId self, raft::SnapshotMark end, raft::SnapshotMark former_end,
          std::vector<raft::Entry> intact);
 
   /// The last entry of the part of the log that has no gap.
   raft::SnapshotMark end() const { return end_; }
-  bool is_closed() const { return end_.index >= floor_.index; }
+  bool is_closed() const { return end_.index >= former_end_.index; }
   /// The intact entries after the gap.
   std::span<const raft::Entry> stranded() const { return stranded_; }
   /// Names the first lost entries.
@@ -78,7 +78,7 @@ class LogGap {
  private:
   raft::NodeId self_;
   raft::SnapshotMark end_;
-  raft::SnapshotMark floor_;
+  raft::SnapshotMark former_end_;
   std::vector<raft::Entry> stranded_;
   std::map<raft::NodeId, EntryResponse> responses_;  ///< without their entries
   std::map<raft::NodeId, bool> exhausted_;

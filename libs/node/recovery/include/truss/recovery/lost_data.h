@@ -37,38 +37,39 @@ struct LostData {
     /// part of the cluster's history, so the member refuses to start and needs a new ID.
     kWiped,
     /// The log may lack entries that the member acknowledged. The member does not campaign until it
-    /// has caught up, and votes only for a candidate whose log has reached `floor` (see below).
+    /// has caught up, and votes only for a candidate whose log has reached `required_end`.
     kBehind,
     /// The member considers itself the only voter, but an unknown member has its cluster ID. It
     /// does not lead while that lasts. `index` is 0 unless its log has forked from the cluster's.
     kContested,
   };
 
-  bool has_floor() const { return floor.term != raft::Term(); }
-  /// Whether `floor` is the last entry that the member had. It then also knows its term and vote.
-  bool is_exact() const { return floor.index != raft::Index(); }
+  bool has_required_end() const { return required_end.term != raft::Term(); }
+  /// Whether `required_end` is the last entry that the member had. It then also knows its term and
+  /// vote.
+  bool is_exact() const { return required_end.index != raft::Index(); }
 
   Kind kind = Kind::kWiped;
   /// If is_exact(), the first leader that has changed the log since the loss. Otherwise the leader
-  /// that has revealed the loss or has set `floor`.
+  /// that has revealed the loss or has set `required_end`.
   raft::NodeId leader{};
   raft::Index index{};  ///< a vote for `leader` requires a log that reaches this index
   /// A log that is at least this up to date has every committed entry that the member has lost.
-  raft::SnapshotMark floor{};
+  raft::SnapshotMark required_end{};
 };
 
 /// Returns nullopt if there is no marker file. Errors: I/O errors.
 Result<std::optional<LostData>> load_lost_data(FileSystem& files, const Settings& config);
 /// Replaces the marker file atomically. The file is durable on return.
 Result<> save_lost_data(FileSystem& files, const Settings& config, const LostData& loss);
-/// Adds a loss in the WAL to the marker file. `floor` is the last entry that the WAL had, or empty
-/// if that is unknown. `stranded` are the intact entries after the first lost one, which are saved
-/// next to the marker. Both files are durable on return.
-Result<> record_lost_entries(FileSystem& files, const Settings& config, raft::SnapshotMark floor,
-                             std::vector<raft::Entry> stranded);
-/// Returns the stranded entries that were saved for `floor`, or none if they are unreadable.
+/// Adds a loss in the WAL to the marker file. `required_end` is the last entry that the WAL had, or
+/// empty if that is unknown. `stranded` are the intact entries after the first lost one, which are
+/// saved next to the marker. Both files are durable on return.
+Result<> record_lost_entries(FileSystem& files, const Settings& config,
+                             raft::SnapshotMark required_end, std::vector<raft::Entry> stranded);
+/// Returns the stranded entries that were saved for `required_end`, or none if they are unreadable.
 std::vector<raft::Entry> load_stranded_entries(FileSystem& files, const Settings& config,
-                                               raft::SnapshotMark floor);
+                                               raft::SnapshotMark required_end);
 /// Removes the marker file and the stranded entries. The removal is durable on return.
 Result<> clear_lost_data(FileSystem& files, const Settings& config);
 

@@ -69,7 +69,9 @@ class WalRepair {
   bool has_lost() const { return !log_.end_known || wal::is_behind(kept_end(), log_.last); }
   std::string lost_text() const;
   /// The snapshot after which the new WAL begins, or {0, 0} if it begins with the first entry.
-  raft::SnapshotMark base() const { return {snapshot_.metadata.index, snapshot_.metadata.term}; }
+  raft::SnapshotMark start_snapshot() const {
+    return {snapshot_.metadata.index, snapshot_.metadata.term};
+  }
   raft::SnapshotMark kept_end() const;
   /// The hard state of the new WAL. Invariant: there is no obstacle.
   raft::HardState hard_state() const;
@@ -90,7 +92,7 @@ class WalRepair {
   bool records_loss() const { return has_lost() && !is_single_member(); }
   void record_database_ahead();
   void keep_bootstrap_recognizable();
-  void choose_base();
+  void choose_start_snapshot();
   void split_entries();
   bool refers_to_snapshots() const;
   bool lacks_database() const;

@@ -21,7 +21,7 @@ struct ArchiverOptions {
   std::string host_name;  ///< Distinguishes clusters that are reached by equal endpoints, such as
                           ///< localhost.
   Duration every = std::chrono::seconds(5);  ///< Each change is stored within this time.
-  Duration base_every = std::chrono::hours(6);
+  Duration base_backup_every = std::chrono::hours(6);
   Duration hash_every = std::chrono::hours(1);
   RetentionFlags retention;
   /// Allows a cluster that is unrelated to the archive to begin the timeline with this number. The

@@ -98,8 +98,8 @@ struct Head {
   std::string held{};  ///< More timelines whose last backup stays, as a repeated varint field 1.
   /// If not 0, the timeline has ended, and its revisions after this one may mix two histories.
   std::int64_t withdrawn_after = 0;
-  std::uint64_t keep_ms = 0;     ///< The writer's --keep, or 0 if a release before 0.5 wrote this.
-  std::uint64_t keep_bases = 0;  ///< The writer's --keep-bases.
+  std::uint64_t keep_ms = 0;  ///< The writer's --keep, or 0 if a release before 0.5 wrote this.
+  std::uint64_t keep_base_backups = 0;  ///< The writer's --keep-bases.
 
   // Base backups only.
   std::int64_t compact_revision = 0;  ///< 0 if the cluster has never been compacted.

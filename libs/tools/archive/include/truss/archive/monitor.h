@@ -23,8 +23,8 @@ class Monitor {
     std::uint64_t warnings = 0;
   };
 
-  /// `clock` is borrowed. \param every, base_every  the archiver's intervals
-  Monitor(const Clock& clock, Duration every, Duration base_every);
+  /// `clock` is borrowed. \param every, base_backup_every  the archiver's intervals
+  Monitor(const Clock& clock, Duration every, Duration base_backup_every);
 
   /// Records the archive's last segment (file of changes), which any archiver may have stored.
   /// \param complete_at  when the segment last covered the cluster; nullopt if that is unknown
@@ -51,7 +51,7 @@ class Monitor {
   Duration stall_limit() const;
 
   const Clock& clock_;
-  const Duration base_every_;
+  const Duration base_backup_every_;
   const MonoTime started_;
   mutable std::mutex mutex_;  ///< Guards the members below.
   Duration every_;            ///< The interval of the archiver that writes.

@@ -12,17 +12,17 @@ namespace truss::archive {
 
 struct Retention {
   Duration keep = std::chrono::hours(7 * 24);  ///< Every point in this period stays restorable.
-  std::uint64_t keep_bases = 2;                ///< This many base backups stay, whatever their age.
+  std::uint64_t keep_base_backups = 2;         ///< This many base backups stay, whatever their age.
 };
 
 /// The retention flags of a command. An omitted flag must never shorten the archive's retention.
 struct RetentionFlags {
   std::optional<Duration> keep{};
-  std::optional<std::uint64_t> keep_bases{};
+  std::optional<std::uint64_t> keep_base_backups{};
 
   /// Returns `fallback`, overridden by the flags that were given.
   Retention over(const Retention& fallback) const {
-    return {keep.value_or(fallback.keep), keep_bases.value_or(fallback.keep_bases)};
+    return {keep.value_or(fallback.keep), keep_base_backups.value_or(fallback.keep_base_backups)};
   }
 };
 
