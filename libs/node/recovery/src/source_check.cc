@@ -1,6 +1,7 @@
 #include "source_check.h"
 
 #include <algorithm>
+#include <map>
 
 #include "truss/common/crc32c.h"
 #include "truss/recovery/lost_commit.h"
@@ -18,7 +19,7 @@ SourceCheck::SourceCheck(const DatabaseFault& fault, const WalCoverage& coverage
       log_(coverage.committed_log()) {}
 
 bool SourceCheck::rejects(const RecordSource& source) {
-  const bool forked = coverage_.contradicts(source.state) || has_other_records(source);
+  const bool forked = coverage_.contradicts(source.state) || match_records(source).difference;
   found_fork_ |= forked;
   return forked;
 }
@@ -27,11 +28,11 @@ Result<> SourceCheck::filter(PeerOffers& offers) {
   using enum commit_check::Cause;
   const bool chosen = exists(env_.files, config_.dir().authoritative());
   const auto origin = commit_check::origin_of(config_, fault_.wal.identity->node_id, chosen);
-  std::optional<Finding> proof;
+  std::vector<Finding> proofs;
   // The operator of a forced member has already chosen its data.
   bool is_former_cluster = config_.force_new_cluster;
   std::vector<RecordSource> leaderless;
-  bool leader_agrees = false;
+  std::map<raft::NodeId, BucketPosition> newest_equal;
   for (RecordSource& source : std::exchange(offers.sources, {})) {
     const Result<Finding> finding = examine(source);
     if (!finding) {
@@ -40,7 +41,7 @@ Result<> SourceCheck::filter(PeerOffers& offers) {
     }
     const bool has_leader = finding->response.leader != raft::kNoNode;
     if (!finding->conflict && !coverage_.contradicts(source.state)) {
-      leader_agrees |= finding->response.leader == source.peer.id && finding->has_equal_records;
+      newest_equal[source.peer.id] = finding->records.newest_equal;
       (has_leader ? offers.sources : leaderless).push_back(std::move(source));
       continue;
     }
@@ -52,13 +53,21 @@ Result<> SourceCheck::filter(PeerOffers& offers) {
       return fail(Code::kFailedPrecondition, not_restored_advice(source.name, config_));
     }
     is_former_cluster |= cause == kFormerCluster;
-    if (!proof || proof->only_records_differ) proof = *finding;
+    proofs.push_back(*finding);
   }
-  // A follower whose records differ from the leader's has diverged itself.
-  if (proof && proof->only_records_differ && leader_agrees) proof.reset();
-  if (proof && !is_former_cluster) return stop(*proof);
-  // The other peers may be on the same side of the fork, even if they could not show it.
-  if (proof) offers.sources.clear();
+  // A follower whose records differ from its leader's has diverged itself. Agreement at an earlier
+  // revision does not show that, because a fork leaves the records before it equal.
+  std::erase_if(proofs, [&](const Finding& proof) {
+    const auto& difference = proof.records.difference;
+    return difference && newest_equal[proof.response.leader] >= *difference;
+  });
+  if (!proofs.empty()) {
+    if (!is_former_cluster) return stop(proofs.front());
+    // The other peers may be on the same side of the fork, even if they could not show it. That
+    // includes those that offer only a download.
+    offers.sources.clear();
+    offers.unsupported = 0;
+  }
   if (!found_fork_) std::ranges::move(leaderless, std::back_inserter(offers.sources));
   std::ranges::stable_sort(offers.sources, std::greater<>(),
                            [](const RecordSource& source) { return source.state.index; });
@@ -86,10 +95,8 @@ Result<SourceCheck::Finding> SourceCheck::examine(const RecordSource& source) {
   }
   if (finding.conflict) return finding;
   peer_read_failed_ = false;
-  equal_records_ = 0;
-  finding.only_records_differ = has_other_records(source);
-  finding.has_equal_records = equal_records_ > 0;
-  if (finding.only_records_differ) finding.conflict = log_.last.index;
+  finding.records = match_records(source);
+  if (finding.records.difference) finding.conflict = log_.last.index;
   if (!finding.conflict && peer_read_failed_) {
     return fail(Code::kUnavailable, "cannot read the records of " + source.name);
   }
@@ -125,14 +132,14 @@ std::optional<SourceCheck::Write> SourceCheck::last_write_through(raft::Index in
   return after == writes_->begin() ? std::nullopt : std::optional(*std::prev(after));
 }
 
-bool SourceCheck::has_other_records(const RecordSource& source) {
-  if (!fault_.trusts_own_file || log_.last.term <= kBootstrapTerm) return false;
+HistoryMatch SourceCheck::match_records(const RecordSource& source) {
+  if (!fault_.trusts_own_file || log_.last.term <= kBootstrapTerm) return {};
   // The older state is needed only if a corrupt page hides the newest revision.
   for (const auto& view : DatabaseView::of_file(env_.files, config_.dir().db)) {
     if (!view->has_checksums() || view->state().revision == 0) continue;
-    return have_forked(history_of(*view), history_of_peer(source), &equal_records_);
+    return match_histories(history_of(*view), history_of_peer(source));
   }
-  return false;
+  return {};
 }
 
 History SourceCheck::history_of_peer(const RecordSource& source) {

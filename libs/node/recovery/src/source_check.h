@@ -52,8 +52,7 @@ class SourceCheck {
   struct Finding {
     commit_check::Response response{};
     std::optional<raft::Index> conflict{};  ///< a committed entry that the peer contradicts
-    bool only_records_differ = false;
-    bool has_equal_records = false;
+    HistoryMatch records{};                 ///< empty if the logs have shown the conflict
   };
   struct Write {
     raft::Index index;
@@ -63,7 +62,7 @@ class SourceCheck {
   Result<Finding> examine(const RecordSource& source);
   Result<commit_check::Response> ask(const Member& peer, raft::Index index);
   std::optional<Write> last_write_through(raft::Index index);
-  bool has_other_records(const RecordSource& source);
+  HistoryMatch match_records(const RecordSource& source);
   History history_of_peer(const RecordSource& source);
   Unexpected stop(const Finding& finding);
 
@@ -76,7 +75,6 @@ class SourceCheck {
   std::optional<std::vector<Write>> writes_;  ///< the clients' committed requests, by index
   bool found_fork_ = false;
   bool peer_read_failed_ = false;  ///< in the last comparison of records
-  std::size_t equal_records_ = 0;  ///< in that comparison
 };
 
 }  // namespace truss::recovery

@@ -3,10 +3,12 @@
 #include "disk_tools.h"
 #include "lost_data_tools.h"
 #include "truss/apply/db_summary.h"
+#include "truss/bolt/bolt.h"
 #include "truss/datadir/data_dir.h"
 #include "truss/recovery/commit_check.h"
 #include "truss/recovery/history_comparison.h"
 #include "truss/recovery/quarantine.h"
+#include "truss/schema/key_value.h"
 #include "truss/schema/revision.h"
 #include "truss/wal/sync_record.h"
 
@@ -17,6 +19,7 @@ using enum raft::MessageType;
 using std::chrono::seconds;
 
 constexpr const char* kReport = "the cluster has lost writes";
+constexpr const char* kDb = "/data/member/snap/db";
 
 void put_keys(PeerCluster& cluster, const std::string& prefix, int count,
               const std::string& value = "v") {
@@ -45,6 +48,16 @@ void check_no_alarm(PeerCluster& cluster, const std::vector<std::string>& names)
   }
 }
 
+/// Overwrites every copy of the key old0 in the database.
+void corrupt_first_old_key(FileSystem& disk) {
+  std::string bytes = read_file(disk, kDb).value();
+  const auto file = disk.open(kDb, {.write = true}).value();
+  REQUIRE(bytes.find("old0") != std::string::npos);
+  for (auto at = bytes.find("old0"); at != std::string::npos; at = bytes.find("old0", at + 1)) {
+    REQUIRE(file->pwrite("########", at));
+  }
+}
+
 /// `holder` is down, and has the only copy of the keys old0 to old19. The other two members run.
 struct Forked {
   /// The two members elect a leader of the term of those writes if they have forgotten one term,
@@ -56,6 +69,7 @@ struct Forked {
     for (const std::string name : {"a", "b", "c"}) {
       if (name != holder && name != lagging) reverted = name;
     }
+    REQUIRE(*cluster[holder].put("shared", "v"));
     cluster.settle();
     holder_id = cluster.id(holder);
     const auto copy = cluster.disk(reverted).clone();
@@ -98,6 +112,15 @@ struct Forked {
   void restart_majority() {
     for (const std::string& name : {lagging, reverted}) cluster.stop(name);
     start_majority();
+  }
+
+  /// Returns once the leader has compacted its whole history.
+  void compact() {
+    const std::string leader = cluster.leader();
+    std::string body;
+    PbWriter(body).put_varint(1, cluster[leader]->store().current_revision());
+    REQUIRE(*cluster[leader].ask(Op::kCompaction, body));
+    cluster.world.run_for(std::chrono::milliseconds(200));
   }
 
   /// The holder's requests get no response, and so it learns as little as from an etcd leader.
@@ -147,15 +170,7 @@ struct Forked {
     check_start_is_refused();
   }
 
-  /// Overwrites every copy of the holder's first lost key.
-  void corrupt_database() {
-    std::string bytes = read_file(cluster.disk(holder), kDb).value();
-    const auto file = cluster.disk(holder).open(kDb, {.write = true}).value();
-    REQUIRE(bytes.find("old0") != std::string::npos);
-    for (auto at = bytes.find("old0"); at != std::string::npos; at = bytes.find("old0", at + 1)) {
-      REQUIRE(file->pwrite("########", at));
-    }
-  }
+  void corrupt_database() { corrupt_first_old_key(cluster.disk(holder)); }
 
   void check_majority_reports() {
     for (const std::string& name : {lagging, reverted}) {
@@ -173,7 +188,6 @@ struct Forked {
     CHECK(fingerprint(cluster.disk(holder), "/data") == before);
   }
 
-  static constexpr const char* kDb = "/data/member/snap/db";
   PeerCluster cluster;
   std::string holder, lagging, reverted;
   raft::NodeId holder_id;
@@ -245,6 +259,11 @@ TEST_CASE("lost commit: the holder stops although the leader has the same term")
     REQUIRE(*f.cluster[f.lagging].ask(Op::kCompaction, body));
     f.restart_majority();
   }
+  SUBCASE("and has overwritten and compacted its own writes at the holder's revisions") {
+    for (int i = 0; i < 250; ++i) REQUIRE(*f.cluster[f.lagging].put("new0", "v"));
+    f.compact();
+    f.restart_majority();
+  }
   SUBCASE("and a shorter log, long after a repair of the holder") {
     Quarantine(f.cluster.disk(f.holder), f.cluster.world.clock(), f.cluster.config(f.holder))
         .record_rollback();
@@ -284,7 +303,7 @@ TEST_CASE("lost commit: a holder with an unusable database does not take a peer'
   Forked f(forgotten_terms, snapshot_often);
   put_keys(f.cluster, "new", writes);
   if (missing) {
-    REQUIRE(f.cluster.disk(f.holder).remove(Forked::kDb));
+    REQUIRE(f.cluster.disk(f.holder).remove(kDb));
   } else {
     f.restart_majority();
     f.corrupt_database();
@@ -292,12 +311,70 @@ TEST_CASE("lost commit: a holder with an unusable database does not take a peer'
   f.check_repair_stops();
 }
 
+TEST_CASE("lost commit: a leader that agrees only before the fork does not refute its follower") {
+  Forked f(1, snapshot_often);
+  PeerCluster& cluster = f.cluster;
+  put_keys(cluster, "new", 250);
+  f.restart_majority();
+  const std::string leader = cluster.leader();
+  std::string deletion;
+  PbWriter(deletion).put_bytes(1, "new");
+  PbWriter(deletion).put_bytes(2, "nex");
+  REQUIRE(*cluster[leader].ask(Op::kDeleteRange, deletion));
+  cluster.settle();
+  // Only the follower keeps the differing records, because it does not learn of the next commit.
+  const raft::Index committed = cluster[leader]->maintenance().status().committed;
+  cluster.wire.route = [committed](const auto&, const auto&, const raft::Message& m) {
+    return m.commit > committed ? std::nullopt
+                                : std::optional<Duration>(std::chrono::milliseconds(1));
+  };
+  f.compact();
+  f.corrupt_database();
+  REQUIRE_FALSE(cluster.start(f.holder));
+  CHECK(cluster.error(f.holder).find(kReport) != std::string::npos);
+}
+
+TEST_CASE("lost commit: a leader with the member's records refutes a diverged follower") {
+  PeerCluster cluster(3, snapshot_often);
+  put_keys(cluster, "old", 20, std::string(400, 'v'));
+  const std::string leader = cluster.leader();
+  const std::string diverged = cluster.follower();
+  std::string damaged;
+  for (const std::string name : {"a", "b", "c"}) {
+    if (name != leader && name != diverged) damaged = name;
+  }
+  const std::int64_t revision = cluster[leader]->store().current_revision();
+  cluster.stop(diverged);
+  {
+    const auto db = bolt::DB::open(cluster.disk(diverged), kDb, {.page_checksums = true}).value();
+    auto tx = db->begin_write().value();
+    const SharedBytes record = schema::encode_key_value(
+        {.key = "old19", .create_revision = revision, .mod_revision = revision, .version = 1});
+    REQUIRE(
+        tx.bucket("key").value()->put(schema::RevisionKey({revision, 0}).view(), record.view()));
+    REQUIRE(tx.commit());
+  }
+  start_until_ready(cluster, diverged);
+  cluster.stop(damaged);
+  corrupt_first_old_key(cluster.disk(damaged));
+  bool reaches_leader = true;
+  SUBCASE("if it responds") {}
+  SUBCASE("but not otherwise") { reaches_leader = false; }
+  cluster.wire.connects = [&](const std::string&, const std::string& to, bool) {
+    return reaches_leader || to != PeerCluster::url(leader);
+  };
+  CHECK(static_cast<bool>(cluster.start(damaged)) == reaches_leader);
+  CHECK(exists(cluster.disk(damaged), cluster.config(damaged).dir().lost_commit()) !=
+        reaches_leader);
+  cluster.wire.connects = nullptr;
+}
+
 TEST_CASE("lost commit: a peer without a leader neither repairs nor stops a member") {
   Forked f(0, snapshot_often);
   put_keys(f.cluster, "new", 40);
   f.cluster.stop(f.reverted);
   f.cluster.settle();
-  REQUIRE(f.cluster.disk(f.holder).remove(Forked::kDb));
+  REQUIRE(f.cluster.disk(f.holder).remove(kDb));
   REQUIRE(f.cluster.start(f.holder));
   f.cluster.wire.isolate(PeerCluster::url(f.holder));
   f.cluster.settle();
@@ -361,7 +438,11 @@ TEST_CASE("lost commit: a snapshot is dropped if its sender no longer leads") {
   cluster.kill(sender);
   REQUIRE(cluster.start(sender));
   cluster.settle();
+  // A snapshot that was merely held would be released once its sender stops responding.
+  cluster.kill(sender);
+  cluster.world.run_for(seconds(15));
   CHECK_FALSE(has_logged(cluster, late, "applying snapshot"));
+  REQUIRE(cluster.start(sender));
   cluster.wire.route = nullptr;
   REQUIRE(cluster[late].run_until_ready());
   CHECK(cluster[late].get("k29") == "v");
@@ -431,6 +512,58 @@ TEST_CASE(
   CHECK(have_forked(history(10, "a" + equal), history(20, "b" + std::string(1000, '.'))));
 }
 
+TEST_CASE("lost commit: a key's creation shows a fork only if the key must be live") {
+  // Each letter puts that key, and its capital deletes the key. A question mark is a corrupt page.
+  const auto history = [](const std::string& writes, std::int64_t compacted) {
+    std::map<std::int64_t, std::pair<std::string, std::string>> records;
+    std::map<char, schema::KeyValue> live;
+    std::int64_t revision = 0;
+    for (const char write : writes) {
+      const bool deletes = write >= 'A' && write <= 'Z';
+      const char name = deletes ? static_cast<char>(write - 'A' + 'a') : write;
+      schema::KeyValue& kv = live[name];
+      if (++revision <= compacted) records.erase(kv.mod_revision);
+      if (deletes) kv = {};
+      kv.key = name;
+      if (!deletes) kv.mod_revision = revision;
+      if (!deletes && kv.create_revision == 0) kv.create_revision = revision;
+      if (deletes && revision <= compacted) continue;
+      records[revision] = {std::string(schema::RevisionKey({revision, 0}, deletes).view()),
+                           std::string(schema::encode_key_value(kv.view()).view())};
+    }
+    const auto hole = static_cast<std::int64_t>(writes.find('?') + 1);
+    return History{{.index = writes.size(), .revision = revision},
+                   [records, hole](const RecordQuery& query) {
+                     const BucketPosition after_hole = BucketPosition::after_revision(hole);
+                     if (hole > 0 && query.from < after_hole) return RecordChunk{true, after_hole};
+                     RecordChunk chunk{.next = query.end};
+                     for (const auto& record : records) {
+                       const BucketPosition at{false, record.second.first};
+                       if (query.from <= at && at < query.end)
+                         chunk.records.push_back(record.second);
+                     }
+                     return chunk;
+                   }};
+  };
+  CHECK(have_forked(history("abc", 0), history("axxxx", 5)));
+  CHECK(have_forked(history("a?bc", 0), history("ayxxxY", 6)));
+  CHECK_FALSE(have_forked(history("a?bc", 0), history("axbcxbc", 7)));
+  // No two states of one history differ, whatever either has compacted.
+  int alarms = 0;
+  for (int n = 0; n < 4 * 4 * 4 * 4 * 4; ++n) {
+    std::string writes;
+    for (int digits = n; writes.size() < 5; digits /= 4) writes += "abAB"[digits % 4];
+    for (std::int64_t length = 1; length < 5; ++length) {
+      for (const std::int64_t own_compacted : {std::int64_t{0}, length}) {
+        const History own = history(writes.substr(0, length), own_compacted);
+        for (const std::int64_t compacted : {3, 5})
+          alarms += have_forked(own, history(writes, compacted)) ? 1 : 0;
+      }
+    }
+  }
+  CHECK(alarms == 0);
+}
+
 TEST_CASE_FIXTURE(Forked, "lost commit: no repair touches the holder's files") {
   check_holder_stops();
   FileSystem& disk = cluster.disk(holder);
@@ -448,8 +581,12 @@ TEST_CASE_FIXTURE(Forked,
   check_holder_stops();
   restart_majority();
   check_start_is_refused();
-  CHECK(holders(cluster, lagging) == 1);
+  // Without its marker, the holder runs for a moment, which does not end the report either.
+  REQUIRE(clear_lost_commit(cluster.disk(holder), cluster.config(holder).dir()));
+  REQUIRE(cluster.start(holder));
   cluster.settle();
+  CHECK(holders(cluster, lagging) == 1);
+  CHECK_FALSE(has_logged(cluster, lagging, "now has the cluster's data"));
   REQUIRE(cluster.remove(lagging, holder_id));
   cluster.settle();
   CHECK(holders(cluster, lagging) == 0);
@@ -566,8 +703,7 @@ TEST_CASE("the sync record is on disk when the database has been committed") {
   put_keys(cluster, "last", 3);
   const raft::Index applied = cluster["a"]->maintenance().status().applied;
   cluster.power_off("a");
-  REQUIRE(read_db_summary(cluster.disk("a"), Forked::kDb)->meta.consistent_index ==
-          applied.value());
+  REQUIRE(read_db_summary(cluster.disk("a"), kDb)->meta.consistent_index == applied.value());
   const auto record = wal::read_sync_record(cluster.disk("a"), "/data/member/wal");
   REQUIRE(record);
   CHECK(record->log.last_index == applied);
