@@ -115,8 +115,16 @@ void LostCommitGuard::tick() {
   const bool snapshot_waits =
       (check_.is_open() || comparing_) && std::ranges::any_of(held_, is_snapshot_message);
   if (raft_.now() >= check_.delays_until && !snapshot_waits) release();
-  std::erase_if(holders_, [this](raft::NodeId id) { return id != member_.id && !is_member(id); });
+  std::erase_if(holders_, [this](const auto& holder) {
+    return holder.first != member_.id && !is_member(holder.first);
+  });
   member_.status.lost_commit_holders = holders_.size();
+  if (holders_.empty() || raft_.now() < next_holder_poll_) return;
+  next_holder_poll_ = raft_.now() + member_.poll_timeout();
+  for (const Member& peer : member_.other_members()) {
+    const auto holder = holders_.find(peer.id);
+    if (holder != holders_.end() && holder->second != 0) ask_holder(peer, holder->second);
+  }
 }
 
 // --- The check of a leader -------------------------------------------------------------------
@@ -331,6 +339,7 @@ Result<std::string> LostCommitGuard::receive_report(ByteView body) {
   if (!proof) return fail(Code::kInvalidArgument, "the report of lost writes is malformed");
   if (proof->member != member_.id && is_member(proof->member)) {
     record_holder(proof->member, proof->commit);
+    holders_[proof->member] = ++reports_;
   }
   return std::string();
 }
@@ -348,12 +357,44 @@ void LostCommitGuard::examine_acknowledgment(const raft::Message& ack) {
 }
 
 void LostCommitGuard::record_holder(raft::NodeId holder, raft::Index commit) {
-  if (!holders_.insert(holder).second) return;
+  if (!holders_.try_emplace(holder).second) return;
   member_.status.lost_commit_holders = holders_.size();
   member_.logger().error(
       "the cluster has lost writes that a member had committed; save both that member's data "
       "directory and a snapshot of the cluster, and compare them (see docs/guides/lost-writes.md)",
       {{"member-id", id_text(holder)}, {"member-commit-index", commit.value()}});
+}
+
+/// A restore gives a member new data under its old ID. A raft message would not show that, because
+/// it may be older than the report. The response counts only if no later report has arrived.
+void LostCommitGuard::ask_holder(const Member& holder, std::uint64_t report) {
+  const commit_check::Request request{.from = member_.id, .index = committed_log().last.index};
+  using Poll = PeerPoll<std::string>;
+  Poll::begin(
+      {holder},
+      [this, body = request.encode()](const std::string& url, Poll::Answer answer) {
+        member_.env.queries.call_extension(url, {member_.cluster, commit_check::kExtension, body},
+                                           member_.poll_timeout(), std::move(answer));
+      },
+      [this, id = holder.id, report](const std::vector<Result<std::string>>& bodies) {
+        if (!bodies.front()) return;
+        raft_.mailbox.run([this, id, report, body = *bodies.front()] {
+          const auto response = commit_check::Response::decode(body);
+          const auto found = holders_.find(id);
+          if (member_.stopping || found == holders_.end() || found->second != report) return;
+          if (!response || !has_returned(*response)) return;
+          holders_.erase(found);
+          member_.logger().info("the member that held lost writes now has the cluster's data",
+                                {{"member-id", id_text(id)}});
+        });
+      });
+}
+
+/// Whether the holder has checked this member's leader, and has committed an entry of its term.
+bool LostCommitGuard::has_returned(const commit_check::Response& holder) const {
+  return holder.leader != raft::kNoNode && holder.leader == checked_leader() &&
+         holder.leader_term == raft_.term() && holder.commit.term == raft_.term() &&
+         !find_conflict(committed_log(), holder.commit);
 }
 
 // --- Helpers ---------------------------------------------------------------------------------

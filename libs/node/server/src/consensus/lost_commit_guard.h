@@ -1,8 +1,8 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <optional>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -21,7 +21,8 @@ namespace truss::server {
 /// one. If it does not know the leader yet, it asks the leader's followers. The terms of two
 /// histories can agree, so it also compares the database of a snapshot with this member's own. On a
 /// proof, it writes the marker file, notifies the peers and ends the process. The peers log the
-/// report and export it as a metric.
+/// report and export it as a metric, until the member is removed, or follows their leader again
+/// because an operator has replaced its data.
 ///
 /// Invariants:
 /// - Raft never sees a message that conflicts with the committed log, and sees no message from any
@@ -90,6 +91,8 @@ class LostCommitGuard {
   void discard_received_databases() const;
   void examine_acknowledgment(const raft::Message& ack);
   void record_holder(raft::NodeId holder, raft::Index commit);
+  void ask_holder(const Member& holder, std::uint64_t report);
+  bool has_returned(const commit_check::Response& holder) const;
 
   commit_check::CommittedLog committed_log() const;
   raft::NodeId checked_leader() const;
@@ -109,7 +112,11 @@ class LostCommitGuard {
   bool comparing_ = false;           ///< `compare_databases_` is running
   std::vector<raft::Message> held_;  ///< messages that wait for the end of `check_`
   Leadership ignored_;               ///< a leader of the cluster before a restore or a forced start
-  std::set<raft::NodeId> holders_;   ///< the members that are known to hold lost commits
+  /// The members that are known to hold lost commits, each with the number of its last report. The
+  /// number is 0 for a member that sends no report, and thus keeps running on its own history.
+  std::map<raft::NodeId, std::uint64_t> holders_;
+  std::uint64_t reports_ = 0;
+  MonoTime next_holder_poll_{};
 };
 
 }  // namespace truss::server
