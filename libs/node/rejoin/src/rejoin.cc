@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <future>
+#include <map>
 #include <set>
 #include <utility>
 
@@ -72,6 +73,41 @@ std::vector<std::string> peer_urls_except(const std::vector<cluster::Member>& me
     if (member.id != id) urls.insert(urls.end(), member.peer_urls.begin(), member.peer_urls.end());
   }
   return urls;
+}
+
+/// Returns how many of `members` respond at one of their URLs. Waits for `enough` of them at most.
+std::size_t count_responding(const Rejoin::Environment& env,
+                             const std::vector<client::Member>& members, std::size_t enough) {
+  std::vector<std::string> urls;
+  std::map<std::string, std::uint64_t> owners;
+  for (const client::Member& member : members) {
+    for (const std::string& url : member.peer_urls) {
+      urls.push_back(url);
+      owners[tidy_url(url)] = member.id;
+    }
+  }
+  const auto query = [&queries = env.queries, owners](const std::string& url, auto done) {
+    queries.members(url, kRejoinQueryTimeout,
+                    [id = owners.at(url),
+                     answer = std::move(done)](const Result<cluster::PeerMembers>& list) mutable {
+                      answer(list.map([id](const auto&) { return id; }));
+                    });
+  };
+  // The poll calls this for one answer at a time, and not after it has ended.
+  std::set<std::uint64_t> responding;
+  const auto is_enough = [&](const Result<std::uint64_t>& id) {
+    if (id) responding.insert(*id);
+    return responding.size() >= enough;
+  };
+  query_all<std::uint64_t>(env.executor, urls, query, is_enough);
+  return responding.size();
+}
+
+/// No server is older than its cluster's version, so a server of that version is the oldest one.
+bool is_oldest_server(const Result<cluster::PeerVersions>& versions) {
+  const auto own = versions ? cluster::parse_version(versions->server) : std::nullopt;
+  const auto agreed = versions ? cluster::parse_version(versions->cluster) : std::nullopt;
+  return own && agreed && own->minor_only() == agreed->minor_only();
 }
 
 Unexpected refuse(std::string why) { return fail(Code::kFailedPrecondition, std::move(why)); }
@@ -221,9 +257,8 @@ Result<> Rejoin::check_not_running(const cluster::Member* self) const {
 Result<> Rejoin::check_can_return(const std::vector<client::Member>& members,
                                   const client::Member& old) const {
   std::uint32_t learners = 0;
-  std::size_t voters = 0;
+  std::vector<client::Member> other_voters;
   std::vector<std::string> voter_urls;
-  std::vector<std::size_t> voter_of_url;
   for (const client::Member& other : members) {
     if (other.id == old.id) continue;
     const bool is_namesake = other.name == config_.name && old.name != config_.name;
@@ -236,21 +271,11 @@ Result<> Rejoin::check_can_return(const std::vector<client::Member>& members,
       ++learners;
       continue;
     }
-    ++voters;
+    other_voters.push_back(other);
     voter_urls.insert(voter_urls.end(), other.peer_urls.begin(), other.peer_urls.end());
-    voter_of_url.resize(voter_urls.size(), voters);
   }
-  // Every voter counts, because the oldest one decides the rules.
-  const std::vector<MemberList> lists = member_lists_at(voter_urls, nullptr);
-  std::set<std::size_t> responding_voters;
-  std::vector<std::string> responding_urls;
-  for (std::size_t i = 0; i < lists.size(); ++i) {
-    if (!lists[i]) continue;
-    responding_voters.insert(voter_of_url[i]);
-    responding_urls.push_back(voter_urls[i]);
-  }
-  const std::size_t responding = responding_voters.size();
-  TRUSS_ASSIGN(const cluster::CompatLevel level, check_version(responding_urls));
+  const std::size_t voters = other_voters.size();
+  TRUSS_ASSIGN(const cluster::CompatLevel level, check_version(voter_urls));
   const std::uint32_t limit = level < cluster::CompatLevel::k36 ? 1 : config_.max_learners;
   if (learners >= limit && old.is_learner && !was_voter()) {
     return refuse("the cluster has no free learner slot (the limit is " + std::to_string(limit) +
@@ -267,6 +292,7 @@ Result<> Rejoin::check_can_return(const std::vector<client::Member>& members,
                   cluster::kRevisionBumpFlags +
                   ", and add this member again (see docs/guides/disaster-recovery.md)");
   }
+  const std::size_t responding = count_responding(env_, other_voters, needed);
   if (responding >= needed) return {};
   return fail(Code::kUnavailable,
               "only " + std::to_string(responding) + " of the " + std::to_string(voters) +
@@ -282,10 +308,13 @@ Result<cluster::CompatLevel> Rejoin::check_version(const std::vector<std::string
       [this](const auto& url, auto done) {
         env_.queries.version(url, kRejoinQueryTimeout, std::move(done));
       },
-      nullptr);
+      is_oldest_server);
   std::optional<cluster::Version> agreed;
   std::optional<cluster::Version> oldest;
-  for (const auto& response : versions) {
+  std::vector<std::string> responding;
+  for (std::size_t i = 0; i < urls.size(); ++i) {
+    const auto& response = versions[i];
+    if (response || response.error().code == Code::kCanceled) responding.push_back(urls[i]);
     if (!response) continue;
     const auto own = cluster::parse_version(response->server);
     if (own && (!oldest || *own < *oldest)) oldest = own;
@@ -299,14 +328,15 @@ Result<cluster::CompatLevel> Rejoin::check_version(const std::vector<std::string
                   std::string(cluster::level_name(highest)) +
                   "; run the archive or image for that version, or check --compat");
   }
-  const auto is_enabled = [](const Result<bool>& enabled) { return enabled.value_or(false); };
+  // The response is linearizable, so the first one decides.
   const auto downgrades = query_all<bool>(
-      env_.executor, urls,
+      env_.executor, responding,
       [this](const auto& url, auto done) {
         env_.queries.downgrade_enabled(url, kRejoinQueryTimeout, std::move(done));
       },
-      is_enabled);
-  if (std::ranges::any_of(downgrades, is_enabled)) {
+      [](const Result<bool>& enabled) { return enabled.has_value(); });
+  if (std::ranges::any_of(downgrades,
+                          [](const auto& enabled) { return enabled.value_or(false); })) {
     return refuse("the cluster is being downgraded; wait until the downgrade has finished");
   }
   return cluster::nearest_level(oldest.value_or(*agreed));

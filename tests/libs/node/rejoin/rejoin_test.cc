@@ -315,6 +315,19 @@ TEST_CASE("at level 3.4, the old identity stays while another voter is down") {
   wiped.check_refused("only 3 of the 4");
 }
 
+TEST_CASE("a rejoin does not wait for a silent voter that it does not need") {
+  WipedMember wiped(5);
+  PeerCluster& cluster = wiped.cluster;
+  REQUIRE(!cluster.leader().empty());
+  cluster.settle();
+  cluster.wire.connects = [](const std::string& from, const std::string& to, bool) {
+    return from != PeerCluster::url("c") || to != PeerCluster::url("e");
+  };
+  const MonoTime start = cluster.world.clock().now();
+  REQUIRE(wiped.prepare());
+  CHECK(cluster.world.clock().now() - start < std::chrono::seconds(3));  // a query's timeout
+}
+
 TEST_CASE_FIXTURE(WipedMember, "a rejoin syncs the directory that a killed attempt has created") {
   REQUIRE(cluster.disk("c").make_dir("/data", 0700));
   requests_left = 2;
