@@ -233,6 +233,8 @@ Result<int> survey(Session& session, std::vector<std::string> dirs, tool::Consol
     warn(console, waltool::unreadable_parts(where, evidence));
     for (const waltool::FullVolume& volume : evidence.full_volumes) warn(console, {volume.text()});
     const waltool::Survivor survivor = waltool::survivor_of(dir, evidence);
+    if (survivor.holds_lost_writes)
+      warn(console, {dir + " may hold the only copy of writes that its cluster has lost; keep it"});
     auto own = std::ranges::find_if(clusters, [&](const auto& c) { return c.admits(survivor); });
     if (own == clusters.end()) own = clusters.emplace(own);
     own->survivors.push_back(survivor);
@@ -255,6 +257,12 @@ Result<int> survey(Session& session, std::vector<std::string> dirs, tool::Consol
     print_line(console,
                "a member is running, so this ranking can still change. If the cluster has lost its "
                "quorum for good, stop all members and run the survey again.");
+    return code;
+  }
+  if (std::ranges::any_of(survivors, &waltool::Survivor::holds_lost_writes)) {
+    print_line(console,
+               "the ranking cannot choose between the two sides of lost writes; save and compare "
+               "both, as docs/guides/lost-writes.md describes");
     return code;
   }
   const waltool::Advice advice = advice_for(session, clusters);

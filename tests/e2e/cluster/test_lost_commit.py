@@ -61,6 +61,11 @@ class TestLostCommit(Scenario):
     def test_both_sides_can_be_compared(self):
         assert "- lost19 " in snapctl("diff", self.holder.data, self.majority[0].endpoint, code=1).out
 
+    def test_a_survey_says_that_the_holder_has_the_lost_writes(self):
+        result = walctl("survey", self.holder.data)
+        assert "only copy of writes that its cluster has lost" in result.err and "lost-writes.md" in result.out
+        assert "for 2 of 3 voters" in result.out and "has lost data" not in result.out and "reset-members" not in result.out
+
     def test_no_start_and_no_repair_changes_the_files(self):
         shutil.copytree(self.holder.data, self.lab.dir / "saved")
         # The leader's database may or may not have arrived before the holder stopped.
@@ -124,3 +129,8 @@ def test_a_restore_with_the_same_ids_raises_no_alarm(lab, rollback):
     if rollback:
         lose_writes(lab, cluster)
         assert_stops(late, REPORT)
+        # A restore ends the report, although the member keeps its ID.
+        assert [member.metrics()[METRIC] for member in early] == [1, 1]
+        restore(late)
+        late.start()
+        wait_for(lambda: [member.metrics()[METRIC] for member in early] == [0, 0], "the end of the report")

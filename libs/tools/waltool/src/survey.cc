@@ -83,6 +83,12 @@ std::string further_entries(const Survivor& s, const Reach& reach) {
   return out;
 }
 
+const char* incompleteness(const Survivor& s) {
+  if (s.wal_only) return "is only a WAL";
+  return s.holds_lost_writes ? "is damaged, but holds writes that its cluster has lost"
+                             : "has lost data";
+}
+
 /// Every committed entry is on a majority of the voters. The surveyed directories therefore have
 /// all committed entries only if the other voters cannot form a majority. Returns what else may be
 /// lost, or an empty string.
@@ -103,7 +109,7 @@ std::string unseen_writes(const std::vector<Survivor>& survivors) {
       "an unknown number of later writes, because no intact directory was given for " +
       std::to_string(unseen) + " of " + std::to_string(voters) + " voters";
   for (const Survivor& s : survivors)
-    if (!s.complete) out += " (" + s.dir + (s.wal_only ? " is only a WAL)" : " has lost data)");
+    if (!s.complete) out += " (" + s.dir + " " + incompleteness(s) + ")";
   return out;
 }
 
@@ -123,8 +129,10 @@ Survivor survivor_of(std::string dir, const Evidence& e) {
   out.wal_only = e.is_wal_only();
   out.db_whole = e.db && !e.db_lost();
   out.unusable = !judgement.mismatches.empty() || out.wal_only || (refused && !out.db_whole);
-  out.complete = !refused && !out.unusable && !e.lost_data &&
-                 !e.member_would(Outcome::kNeedsPeers) &&
+  // A directory that holds lost writes is refused even if it is intact.
+  out.holds_lost_writes = e.member_ends_at(Case::kLostCommit);
+  const bool intact = !refused || (out.holds_lost_writes && e.faults.empty());
+  out.complete = intact && !out.unusable && !e.lost_data && !e.member_would(Outcome::kNeedsPeers) &&
                  !e.member_would(Outcome::kStartsIncomplete) && !e.ends_before_sync &&
                  judgement.repair.given_up.empty();
   out.founded = founded_through(e) > Index(0);

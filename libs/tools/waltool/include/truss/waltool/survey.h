@@ -36,6 +36,7 @@ struct Survivor {
   std::string db_difference{};
   bool complete = false;            ///< the directory has every entry that the member acknowledged
   bool membership_pending = false;  ///< the WAL has a membership change that `members` lacks
+  bool holds_lost_writes = false;   ///< the member has stopped, because its cluster lost writes
 };
 
 Survivor survivor_of(std::string dir, const Evidence& evidence);
