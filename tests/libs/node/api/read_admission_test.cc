@@ -101,14 +101,23 @@ TEST_CASE_FIXTURE(LargeReads, "admission: a backlog of small reads waits in fair
   CHECK(services->read_admission.may_skip_admission(ReadAdmission::kSmallRead));
 }
 
-TEST_CASE("admission: the memory limit bounds the large reads that run at once") {
+TEST_CASE("admission: the memory limit bounds concurrent large reads only if memory is short") {
+  std::uint64_t used_mib = 0;
   Options options;
   options.read_threads = 8;
   options.memory_limit = 24 << 20;
   options.hard_memory_limit = [] { return std::uint64_t{0}; };
+  options.memory_used = [&used_mib] { return used_mib << 20; };
   LargeReads api(options);
-  for (int i = 0; i < 8; ++i) api.get("large", "10.0.0.1:1");
-  CHECK(api.services->read_admission.stats().queued == 6);
+  for (const std::uint64_t mib : {12U, 13U, 1U}) {
+    used_mib = mib;
+    api.world.run_for(std::chrono::seconds(1));
+    api.responses.clear();
+    for (int i = 0; i < 8; ++i) api.get("large", "10.0.0.1:1");
+    CHECK(api.services->read_admission.stats().queued == (mib > 12 ? 6 : 0));
+    REQUIRE(
+        api.world.run_until([&] { return api.responses.size() == 8; }, std::chrono::minutes(1)));
+  }
 }
 
 TEST_CASE("admission: a serializable read leaves the network thread after another has stalled") {

@@ -33,25 +33,32 @@ constexpr std::array<std::size_t, server::kCostClasses> kLargestResponseOfClass 
 
 /// A read holds its records in memory before the memory account learns the size of its response.
 /// Another large read therefore starts only while the estimated responses of the running reads
-/// total less than a sixteenth of the memory limit.
-Duration large_reads_budget(std::uint64_t memory_limit) {
-  return memory_limit == 0 ? Duration::max() : response_cost(memory_limit / 16);
+/// fit into the free memory, or into a sixteenth of the limit if less than half is free.
+Duration large_reads_budget(std::uint64_t limit, std::uint64_t used) {
+  return response_cost(used > limit / 2 ? limit / 16 : limit - net::memory_reserve(limit) - used);
 }
 
 }  // namespace
 
 ReadAdmission::ReadAdmission(Clock& clock, Executors executors, std::size_t cpus,
-                             std::uint64_t memory_limit)
+                             net::MemoryAccount& memory)
     : clock_(clock),
       executors_(executors),
+      memory_(memory),
       queues_{{{clock, kShortReadsBudget * static_cast<Duration::rep>(cpus)},
-               {clock, large_reads_budget(memory_limit), cpus},
-               {clock, large_reads_budget(memory_limit), cpus}}},
+               {clock, Duration::max(), cpus},
+               {clock, Duration::max(), cpus}}},
       scans_(std::make_shared<server::AdmissionQueue>(clock, kOneReadBudget)) {}
 
 /// Cost classes 0 and 1 share the queue and the pool of short reads.
 server::AdmissionQueue& ReadAdmission::queue_of(int cost_class) {
   return queues_[static_cast<std::size_t>(std::max(cost_class - 1, 0))];
+}
+
+void ReadAdmission::update_budget(int cost_class) {
+  if (cost_class <= 1 || !memory_.is_set()) return;
+  memory_.note(0);
+  queue_of(cost_class).set_budget(large_reads_budget(memory_.limit(), memory_.used()));
 }
 
 ReadPool& ReadAdmission::pool_of(Duration cost) const {
@@ -78,16 +85,18 @@ void ReadAdmission::run(const server::Requester& requester, Duration cost, std::
   cost = std::max(cost, kMinAdmittedCost);
   if (cost <= kSmallRead) ++waiting_small_reads_;
   using Turn = Result<server::AdmissionQueue::Ticket>;
+  update_budget(server::cost_class(cost));
   queue_of(server::cost_class(cost))
       .admit(requester, cost, bytes,
              [this, cost, placement, read = std::move(read)](Turn turn) mutable {
                if (cost <= kSmallRead) --waiting_small_reads_;
                const Duration work = turn ? cost : Duration{};
                place(work, placement,
-                     [this, read = std::move(read), ticket = std::move(turn)]() mutable {
+                     [this, work, read = std::move(read), ticket = std::move(turn)]() mutable {
                        if (!ticket) return read(Unexpected(std::move(ticket).error()));
                        const MonoTime start = clock_.now();
                        read({});
+                       update_budget(server::cost_class(work));
                        ticket->finish(clock_.now() - start);
                      });
              });

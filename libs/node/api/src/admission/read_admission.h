@@ -14,6 +14,7 @@
 #include "admission/read_pool.h"
 #include "calls/method.h"
 #include "truss/common/executor.h"
+#include "truss/net/memory_account.h"
 #include "truss/server/admission_queue.h"
 
 namespace truss::api {
@@ -65,9 +66,9 @@ class ReadAdmission {
   /// Performs a read, or fails it with the given error.
   using Read = absl::AnyInvocable<void(Result<>)>;
 
-  /// The reads of each pool may use `cpus` CPUs. `memory_limit` is in bytes, or 0 for none. The
+  /// The reads of each pool may use `cpus` CPUs. `memory` must outlive this object, and the
   /// executors must stop before this object is destroyed.
-  ReadAdmission(Clock& clock, Executors executors, std::size_t cpus, std::uint64_t memory_limit);
+  ReadAdmission(Clock& clock, Executors executors, std::size_t cpus, net::MemoryAccount& memory);
 
   /// Returns a fixed executor of the pool for `cost`, for work that must run in order.
   Executor& executor_of(Duration cost) const { return pool_of(cost).serial_executor(); }
@@ -113,6 +114,7 @@ class ReadAdmission {
   ReadPool& pool_of(Duration cost) const;
   void place(Duration cost, Placement placement, Task task);
   server::AdmissionQueue& queue_of(int cost_class);
+  void update_budget(int cost_class);
   // These functions require `mutex_`.
   void forget_response(const server::Requester& requester);
   void update_pause(const Connection& connection, Unsent& unsent);
@@ -120,6 +122,7 @@ class ReadAdmission {
 
   Clock& clock_;
   const Executors executors_;
+  net::MemoryAccount& memory_;
   std::array<server::AdmissionQueue, 3> queues_;
   /// The server may destroy the callback of a scan, which holds a ticket, after this object.
   const std::shared_ptr<server::AdmissionQueue> scans_;

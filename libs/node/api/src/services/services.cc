@@ -74,8 +74,9 @@ Services::Services(server::Server& server, Runtime& runtime, Logger& logger, Opt
       tracer(options.tracing
                  ? std::make_unique<Tracer>(*options.tracing, runtime.clock(), logger, entropy64())
                  : nullptr),
+      memory(make_memory_account(options, runtime.clock(), *calls, logger)),
       read_admission(runtime.clock(), {short_reads, medium_reads, long_reads, *calls},
-                     options.read_threads, options.memory_limit),
+                     options.read_threads, *memory),
       context{server,
               options,
               runtime.clock(),
@@ -87,7 +88,7 @@ Services::Services(server::Server& server, Runtime& runtime, Logger& logger, Opt
               passwords,
               observed,
               tracer.get(),
-              make_memory_account(options, runtime.clock(), *calls, logger),
+              memory,
               read_admission},
       watch(context, runtime) {
   kv.register_methods(methods);

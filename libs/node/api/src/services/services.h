@@ -53,6 +53,7 @@ struct Services {
   auth::PasswordWorkers passwords;
   Observed observed;
   std::unique_ptr<Tracer> tracer;  ///< null: off
+  std::shared_ptr<net::MemoryAccount> memory;
   ReadAdmission read_admission;
   Context context;
   KvService kv{context};
