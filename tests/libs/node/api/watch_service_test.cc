@@ -519,6 +519,35 @@ TEST_CASE("watch: only a shortage of memory makes a replay's responses smaller")
   }
 }
 
+TEST_CASE("watch: a client's watches may still grow a little after others have filled the memory") {
+  std::uint64_t used = 10 << 20;
+  Options options;
+  options.memory_limit = 64 << 20;
+  options.memory_used = [&used] { return used; };
+  SimApi api(k36, options);
+  Watcher proxy(api);
+  int count = 0;
+  const auto adds = [&](int watches) {
+    bool is_accepted = true;
+    for (int i = 0; i < watches; ++i) {
+      proxy.send(create(std::to_string(count++) + std::string(2'000, 'k')));
+      is_accepted = !proxy.next().canceled() && is_accepted;
+    }
+    return is_accepted;
+  };
+  REQUIRE(adds(200));
+  used = 80 << 20;
+  api.world.run_for(std::chrono::seconds(7));
+  std::deque<net::MemoryAccount::Charge> others;
+  for (int i = 0; i < 400; ++i) {
+    others.emplace_back(api.services->context.memory, net::MemoryAccount::Kind::kStreams,
+                        "10.0.0.9:" + std::to_string(i));
+    REQUIRE(others.back().grow_to(24 << 10));
+  }
+  CHECK(adds(4));
+  CHECK_FALSE(adds(10));
+}
+
 TEST_CASE("watch: a replay waits while a large response fills the memory") {
   std::uint64_t used = 10 << 20;
   Options options;

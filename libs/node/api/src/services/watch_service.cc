@@ -281,7 +281,9 @@ class WatchSession final : public net::StreamHandler,
       if (filter == WatchCreateRequest::NOPUT) request.no_put = true;
       if (filter == WatchCreateRequest::NODELETE) request.no_delete = true;
     }
-    if (!charge_.grow_to(watch_bytes_ + mvcc::WatchStream::memory_bytes_of(request)))
+    const std::size_t bytes = watch_bytes_ + mvcc::WatchStream::memory_bytes_of(request);
+    // The margin lets a client replace its watches by slightly larger ones once memory is full.
+    if (!charge_.try_grow_to(bytes + bytes / 32) && !charge_.grow_to(bytes))
       return refuse(status_text(charge_.rejection()));
     const std::int64_t id = watches_->create(request);
     if (id != kNoWatch && r.progress_notify()) {
