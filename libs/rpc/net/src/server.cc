@@ -99,7 +99,9 @@ struct Worker {
   const std::shared_ptr<BusyConnections> busy = std::make_shared<BusyConnections>(thread.impl());
 };
 
-/// The memory of an idle connection, and what TLS adds to it.
+/// The memory of an idle connection, and what TLS adds to it. An HTTP/2 connection allocates 29 KB,
+/// of which only 16 KB are resident on fresh pages. Charging it all would reject clients while
+/// memory is free, so any excess counts once the account has measured it.
 constexpr std::size_t kIdleConnectionBytes = 20 << 10;
 constexpr std::size_t kTlsConnectionBytes = 20 << 10;
 /// All event loops together keep this many provisional connections of each Connection::Activity.

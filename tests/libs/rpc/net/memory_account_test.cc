@@ -5,6 +5,7 @@
 #include <deque>
 
 #include "grpc_session_support.h"
+#include "http1_session_support.h"
 #include "memory/peak_bytes.h"
 #include "truss/common/testing/sim_runtime.h"
 
@@ -344,6 +345,80 @@ TEST_CASE_FIXTURE(AccountLab, "memory: momentary use delays a large holder, and 
     world.run_for(std::chrono::milliseconds(200));
     CHECK_FALSE(account->delays_input(holder));
   }
+}
+
+TEST_CASE_FIXTURE(AccountLab,
+                  "memory: a crowd of small holders waits until stalled clients yield") {
+  Kind kind = Kind::kCalls;
+  SUBCASE("calls") {}
+  SUBCASE("streams") { kind = Kind::kStreams; }
+  const Response& stalled = respond(400, Purpose::kNewStream);
+  std::size_t last = 0;
+  for (int i = 0; i < 200; ++i) {
+    const std::string address = "10.0.0.1:" + std::to_string(i);
+    last = MemoryAccount::connection_of(address);
+    MemoryAccount::Charge& charge = charges.emplace_back(account, kind, address);
+    for (std::size_t held = 0; held < kMebibyte && !account->delays_input(last);) {
+      REQUIRE(charge.grow_to(held += 64 << 10));
+      charged += 64 << 10;
+    }
+  }
+  CHECK(used() < 480 * kMebibyte);
+  CHECK(account->delays_input(last));
+  world.run_for(std::chrono::milliseconds(2500));
+  CHECK(stalled.is_dropped);
+  CHECK_FALSE(account->delays_input(last));
+}
+
+TEST_CASE_FIXTURE(AccountLab, "memory: a few large holders make no crowd of a small one") {
+  respond(380).is_read = true;
+  for (const char* address : {"10.0.0.1:1", "10.0.0.1:2"})
+    fill(Kind::kCalls, address, 30 * kMebibyte);
+  CHECK(fill(Kind::kCalls, "10.0.0.1:3", kMebibyte) == kMebibyte);
+  CHECK_FALSE(account->delays_input(MemoryAccount::connection_of("10.0.0.1:3")));
+}
+
+TEST_CASE_FIXTURE(AccountLab, "memory: a crowd does not wait for the data or for itself") {
+  base_mib = 440;
+  for (int i = 0; i < 100; ++i) {
+    const std::string address = "10.0.0.1:" + std::to_string(i);
+    CHECK(fill(Kind::kCalls, address, 256 << 10) == 256 << 10);
+    REQUIRE_FALSE(account->delays_input(MemoryAccount::connection_of(address)));
+  }
+}
+
+TEST_CASE_FIXTURE(AccountLab, "memory: a host's many connections stay out of the reserve") {
+  respond(450).is_read = true;
+  CHECK(fill(Kind::kConnections, "10.0.0.1:1") <= 16 * kMebibyte);
+}
+
+TEST_CASE_FIXTURE(AccountLab, "memory: large unfinished requests leave room for a small one") {
+  ServerOptions options;
+  options.max_unfinished_request_bytes = 8 * kMebibyte;
+  ServiceTable table;
+  table.set_memory_account(account);
+  RequestAccount large(options, table, "10.0.0.1:1");
+  RequestAccount small(options, table, "10.0.0.1:2");
+  std::size_t large_share = 0;
+  std::size_t small_share = 0;
+  REQUIRE(large.hold(large_share, 8 * kMebibyte));
+  CHECK_FALSE(large.hold(large_share, 8 * kMebibyte + 100'000));
+  CHECK(small.hold(small_share, 300'000));
+  CHECK_FALSE(small.hold(small_share, kMebibyte));
+  large.release(large_share);
+  small.release(small_share);
+}
+
+TEST_CASE_FIXTURE(AccountLab, "memory: an HTTP connection does not keep the loop's buffer") {
+  testing::Web web;
+  web.table.set_memory_account(account);
+  REQUIRE(web.server().receive("GET /whole HTTP/1.1\r\nHost: a\r\n\r\n"));
+  web.mailbox->run_all();
+  std::string out;
+  out.reserve(kMebibyte);
+  web.server().pull(out, kMebibyte);
+  CHECK(out.starts_with("HTTP/1.1 200"));
+  CHECK(out.capacity() >= kMebibyte);
 }
 
 TEST_CASE_FIXTURE(AccountLab,

@@ -288,6 +288,7 @@ std::size_t GrpcServerSession::deliver(CallState& call, ByteView bytes, std::siz
 
 void GrpcServerSession::deliver_message(CallState& call, SharedBytes message) {
   const bool first = !std::exchange(call.dispatched, true);
+  has_whole_request_ = true;
   if (call.handler != nullptr) return call.handler->on_message(std::move(message));
   if (call.method->stream || !first) return;
   // kOpenCallBytes, the estimate for any call, covers the smallest requests. A handler copies a
@@ -305,6 +306,7 @@ void GrpcServerSession::deliver_message(CallState& call, SharedBytes message) {
 
 void GrpcServerSession::on_remote_end(Http2Stream& stream) {
   CallState& call = call_of(stream);
+  has_whole_request_ = true;
   if (call.web != nullptr) return call.web->remote_end();
   if (call.refusal) return send_refusal(call);
   if (call.answered) return;

@@ -17,6 +17,7 @@ namespace {
 constexpr Duration kPromptHalfClose = std::chrono::milliseconds(100);
 /// Such a client may also have closed the whole connection, so it counts as gone after this time.
 constexpr Duration kHalfCloseGrace = std::chrono::seconds(1);
+constexpr std::size_t kKeptOutputBytes = 4 << 10;
 
 bool has_given_up(const InputEnd& end) {
   return end.total || end.waited >= kPromptHalfClose || end.age >= kHalfCloseGrace;
@@ -149,7 +150,7 @@ void Http1ServerSession::on_body(ByteView piece) {
 
 void Http1ServerSession::on_message_end() {
   if (closing_) return;
-  request_done_ = true;
+  request_done_ = has_whole_request_ = true;
   if (!dispatched_) return dispatch();
   if (current_ != nullptr && current_->body) current_->body({}, true);
 }
@@ -227,6 +228,8 @@ void Http1ServerSession::write_chunk(HttpState& state, SharedBytes bytes) {
   }
   std::array<char, 20> size{};
   const auto end = std::to_chars(size.data(), size.data() + size.size(), chunk.size(), 16).ptr;
+  // Without this, the last two bytes would double the buffer.
+  out_.reserve(out_.size() + chunk.size() + size.size());
   out_.append(size.data(), end).append("\r\n").append(chunk).append("\r\n");
 }
 
@@ -295,7 +298,9 @@ bool Http1ServerSession::receive_end() {
 
 void Http1ServerSession::pull(std::string& out, std::size_t limit_bytes) {
   if (out.size() >= limit_bytes || out_.empty()) return;
-  if (out.empty() && out_.size() <= limit_bytes) {
+  // A swap saves a copy, but an idle connection would keep a buffer that it is not charged for.
+  const bool keeps_buffer = table_.memory() == nullptr;
+  if (keeps_buffer && out.empty() && out_.size() <= limit_bytes) {
     in_flight_ += out_.size();
     return out.swap(out_);
   }
@@ -303,6 +308,7 @@ void Http1ServerSession::pull(std::string& out, std::size_t limit_bytes) {
   out.append(out_, 0, take);
   out_.erase(0, take);
   in_flight_ += take;
+  if (!keeps_buffer && out_.empty() && out_.capacity() > kKeptOutputBytes) std::string().swap(out_);
 }
 
 void Http1ServerSession::wrote(std::size_t bytes) {

@@ -7,6 +7,7 @@
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 
+#include <algorithm>
 #include <cstring>
 #include <span>
 
@@ -38,6 +39,8 @@ constexpr std::size_t kInputSliceBytes = 8u << 10;
 /// Input that waits for memory is retried this often. One slice passes after each longest delay.
 constexpr Duration kInputRetryInterval = std::chrono::milliseconds(10);
 constexpr Duration kMaxInputDelay = std::chrono::milliseconds(500);
+/// What is read stays in memory while the input waits, so reads shrink to this as the memory fills.
+constexpr std::size_t kMinReadBytes = 16u << 10;
 /// A socket that has taken nothing for this long is blocked, rather than just full.
 constexpr Duration kBlockedAfter = std::chrono::seconds(1);
 constexpr int kTimeoutsPerHandshake = 3;  // limits a whole handshake, in handshake timeouts
@@ -50,6 +53,11 @@ constexpr auto kLingerWhileStopping = std::chrono::milliseconds(10);
 bool has_unacknowledged_output(Socket& socket) {
   int bytes = 0;
   return ::ioctl(socket.native_handle(), SIOCOUTQ, &bytes) == 0 && bytes > 0;
+}
+
+bool is_writable(Socket& socket) {
+  pollfd state{socket.native_handle(), POLLOUT, 0};
+  return ::poll(&state, 1, 0) > 0 && state.revents == POLLOUT;
 }
 
 }  // namespace
@@ -218,11 +226,14 @@ bool Connection::is_input_delayed() const {
 
 /// Returns whether the input must wait. It is then retried.
 bool Connection::wait_for_memory() {
-  if (!is_input_delayed() || (input_due_ && thread_.clock().now() >= *input_due_)) {
+  const bool is_delayed = is_input_delayed();
+  if (!is_delayed) input_delayed_since_.reset();
+  if (!is_delayed || (input_due_ && thread_.clock().now() >= *input_due_)) {
     input_due_.reset();
     return false;
   }
   input_delayed_at_ = thread_.clock().now();
+  if (!input_delayed_since_) input_delayed_since_ = input_delayed_at_;
   if (!input_due_) input_due_ = input_delayed_at_ + kMaxInputDelay;
   if (std::exchange(reading_, true)) return true;
   thread_.post_at(input_delayed_at_ + kInputRetryInterval, [weak = weak_from_this()] {
@@ -239,10 +250,12 @@ void Connection::on_readable() {
 }
 
 void Connection::read_socket() {
-  const std::span<char> buffer = thread_.read_buffer();
+  std::span<char> buffer = thread_.read_buffer();
+  if (hooks_.memory != nullptr)
+    buffer = buffer.first(std::clamp(hooks_.memory->allowance(), kMinReadBytes, buffer.size()));
   const IoOutcome got = stream_->read(buffer);
   written_since_read_ = 0;
-  // TLS stops reading before the buffer is full, but not while half of it is free.
+  // TLS stops reading before the buffer is full, but not while half of a large one is free.
   const bool input_exhausted =
       !got.needs_room && got.bytes < buffer.size() / 2 && !stream_->has_more();
   if (got.kind == IoOutcome::Kind::kWouldBlock) return;
@@ -486,12 +499,18 @@ std::vector<Backlog> Connection::backlogs() {
   const MonoTime now = thread_.clock().now();
   std::vector<Backlog> found = session_->backlogs(now);
   const bool has_pending = !pending_.empty() || stream_->held_bytes() > 0;
+  // If the client has made room, it is this loop that is late.
+  if (has_pending && now - moved_at_ >= kBlockedAfter && is_writable(*socket_)) moved_at_ = now;
   const Duration blocked = has_pending ? now - moved_at_ : Duration();
   // A stream has not stalled while it waits for a slow socket or for the connection's turn, or
   // while its input is not read.
-  const Duration most_idle =
-      std::min(has_pending || output_waits_ ? blocked : Duration::max(), now - input_delayed_at_);
-  for (Backlog& backlog : found) backlog.idle = std::min(backlog.idle, most_idle);
+  const bool waits = has_pending || output_waits_ || has_waited_;
+  const Duration most_idle = std::min(waits ? blocked : Duration::max(), now - input_delayed_at_);
+  // Unfinished requests that wait for each other's memory would wait forever. Clients that have yet
+  // to show that they finish a request therefore give way, as if they had stalled.
+  const bool gives_way = input_delayed_since_ && session_->awaits_first_request();
+  for (Backlog& backlog : found)
+    backlog.idle = gives_way ? now - *input_delayed_since_ : std::min(backlog.idle, most_idle);
   if (found.empty() || (found.front().drop && blocked < kBlockedAfter)) return found;
   Backlog whole = std::move(found.front());
   for (const Backlog& other : std::span(found).subspan(1)) {

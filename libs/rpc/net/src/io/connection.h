@@ -164,7 +164,8 @@ class Connection final : public Flushable,
   MonoTime started_;
   MonoTime moved_at_;  ///< when the socket last took output; set only with a memory limit
   std::optional<MonoTime> input_due_;  ///< when input is read although memory is still short
-  MonoTime input_delayed_at_;          ///< when input last had to wait for memory
+  std::optional<MonoTime> input_delayed_since_;
+  MonoTime input_delayed_at_;  ///< when input last had to wait for memory
   TimerId timer_ = TimerId::kNone;
   bool open_ = false;           ///< bytes can pass
   bool asking_ = false;         ///< waiting for ConnectionHooks::admit

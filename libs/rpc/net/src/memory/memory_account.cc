@@ -2,11 +2,16 @@
 // The memory use is the last sample, plus what has been granted or noted since. Growth of a charge
 // is judged by the lasting use instead, which is base() plus the charges. base() is the lowest
 // recent sample without charges and message buffers, so no client's burst can raise it.
+// Momentary use bounds that growth too, but by delaying input: first that of crowds (crowding.h),
+// and then that of single large holders. Growth thus stops before it has used up the reserve,
+// however it is spread over connections.
 
 #include "truss/net/memory_account.h"
 
 #include <algorithm>
 #include <utility>
+
+#include "memory/crowding.h"
 
 /// jemalloc defines this function. It is null in a program that uses another allocator.
 extern "C" [[gnu::weak]] int mallctl(const char*, void*, std::size_t*, void*, std::size_t);
@@ -22,6 +27,8 @@ constexpr Duration kReleaseInterval = std::chrono::milliseconds(10);
 constexpr Duration kBasePeriod = std::chrono::seconds(3);
 /// A connection that stops growing is read at full speed again after this time.
 constexpr Duration kSlowedFor = std::chrono::seconds(1);
+/// A crowd waits until stalled clients have been dropped, or all of it would grow again at once.
+constexpr Duration kCrowdSlowedFor = std::chrono::seconds(3);
 /// A container can be resized while it runs.
 constexpr Duration kHardLimitInterval = std::chrono::seconds(1);
 
@@ -75,7 +82,11 @@ void MemoryAccount::note(std::size_t bytes) {
 void MemoryAccount::refresh(std::size_t bytes) {
   const MonoTime now = p_.clock.now();
   if (now < next_sample_.load() && unsampled_bytes_ + bytes < limit() / kSamplesPerLimit) return;
+  const std::uint64_t previous = sampled_bytes_;
   sample(now);
+  // A flood of writes frees a whole reserve of copies within one kReleaseInterval.
+  if (sampled_bytes_ >= previous + limit() / kSamplesPerLimit && !use().fits(sampled_bytes_))
+    next_release_ = now;
   if (hard_limit_ != 0 && sampled_bytes_ > hard_limit_ / 8 * 7) release_freed_memory(now);
   if (!is_scanning_ && now >= next_scan_ && shortage().bytes > 0) serve_soon();
 }
@@ -92,9 +103,12 @@ void MemoryAccount::sample(MonoTime now) {
   next_sample_ = now + kSampleInterval;
   used_ = sampled_bytes_;
   allowance_ = stream_allowance({limit(), hard_limit_, sampled_bytes_});
-  absl::erase_if(slowed_, [this, now](const auto& entry) {
+  const MemoryUse state = allocated_use();
+  const bool crowds_wait = is_crowded(state, base() + open_.all + calls_.all);
+  absl::erase_if(slowed_, [&](const auto& entry) {
     const Slowed& slowed = entry.second;
-    return now >= slowed.until || !must_slow_down(allocated_use(), slowed.client, slowed.is_call);
+    return now >= slowed.until ||
+           !(crowds_wait || must_slow_down(state, slowed.client, slowed.is_call));
   });
   has_slowed_ = !slowed_.empty();
 
@@ -184,19 +198,26 @@ bool MemoryAccount::is_within_share(const Charge& charge, Holdings& holdings) {
 /// not stop the client's calls from growing, as with responses that it does not read.
 bool MemoryAccount::slow_down(const Charge& charge, std::size_t growth) {
   const MemoryUse state = allocated_use();
+  const bool crowds_wait = is_crowded(state, base() + open_.all + calls_.all);
   // Waiting cannot help if the lasting memory is too large. may_hold() then allows little.
-  if (state.fits(state.used) || !state.fits(base() + open_.all)) return true;
+  if ((state.fits(state.used) && !crowds_wait) || !state.fits(base() + open_.all)) return true;
   const std::uint64_t client = holdings_of(charge).client;
   const bool is_call = charge.kind_ == Kind::kCalls;
-  if (!must_slow_down(state, client, is_call)) return true;
-  // A new connection has no input to delay. It is served provisionally instead.
-  if (charge.kind_ == Kind::kConnections) return false;
+  const bool is_large = must_slow_down(state, client, is_call);
+  // A new connection has no input to delay. It is served provisionally instead, so that its host
+  // cannot keep adding to a crowd that waits.
+  if (charge.kind_ == Kind::kConnections)
+    return !is_large && (slowed_.empty() || client <= hard_limit_ / 16);
   // The clients of a Unix socket share an address, so all of them would be delayed.
-  if (!names_one_connection(charge.address_)) return false;
-  const auto [entry, is_new] = slowed_.try_emplace(
-      connection_of(charge.address_), Slowed{client, is_call, p_.clock.now() + kSlowedFor});
+  if (!names_one_connection(charge.address_)) return !is_large;
+  const bool in_crowd =
+      crowds_wait && is_in_crowd(state, client, ledger_of(charge.kind_).by_connection);
+  if (!is_large && !in_crowd) return true;
+  const MonoTime until = p_.clock.now() + (in_crowd ? kCrowdSlowedFor : kSlowedFor);
+  const auto [entry, is_new] =
+      slowed_.try_emplace(connection_of(charge.address_), Slowed{client, is_call, until});
   has_slowed_ = true;
-  if (is_new || !is_call) return true;
+  if (is_new || !is_call || !is_large) return true;
   entry->second.call_growth += growth;
   return entry->second.call_growth <= memory_reserve(hard_limit_) / 2;
 }

@@ -283,8 +283,11 @@ Shortage MemoryAccount::shortage() const {
     return {std::max(used - hard_limit_ / 8 * 7, waiters_shortage_.bytes), hard_limit_ / 16,
             state.is_critical(used) || waiters_shortage_.is_urgent, Duration::max()};
   }
+  // A crowd whose input is delayed needs memory as much as a waiting claim does.
+  if (!slowed_.empty() && used > hard_limit_ / 4 * 3)
+    return {std::max(used - hard_limit_ / 4 * 3, waiters_shortage_.bytes)};
   if (waiters_shortage_.bytes > 0) return waiters_shortage_;
-  // An unfinished request cannot wait for memory, so stalled calls must make room in advance.
+  // An unfinished request holds memory while it waits, so stalled calls must make room in advance.
   if (used > hard_limit_ / 2 && calls_.all > hard_limit_ / 4)
     return {std::min(used - hard_limit_ / 2, calls_.all - hard_limit_ / 4)};
   return {};

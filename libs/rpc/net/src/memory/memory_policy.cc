@@ -80,8 +80,8 @@ bool may_hold(const Holdings& h) {
 }
 
 bool must_slow_down(const MemoryUse& use, std::uint64_t client, bool is_call) {
-  if (use.is_critical(use.used)) return client > use.hard_limit / (is_call ? 128 : 16);
-  return is_call && !use.fits(use.used) && client > use.hard_limit / 16;
+  if (is_call && use.is_critical(use.used)) return client > use.hard_limit / 128;
+  return !use.fits(use.used) && client > use.hard_limit / 16;
 }
 
 std::vector<std::size_t> choose_backlogs(std::span<const Backlog> backlogs,
