@@ -3,7 +3,8 @@ import shutil
 
 import pytest
 
-from harness import ETCD, TRUSS, snapctl, truss, wait_for, walctl
+from e2e.cluster.test_database_repair import VERSION_FIELD, corrupt, forget_first_entries
+from harness import ETCD, TRUSS, etcd, snapctl, truss, wait_for, walctl
 from harness.faults import overwrite
 from harness.plugin import Scenario
 
@@ -11,7 +12,7 @@ REPORT = "the cluster has lost writes"
 METRIC = "truss_lost_commit_members"
 
 
-def lose_writes(lab, cluster):
+def lose_writes(lab, cluster, transfers=0):
     """Leaves the first member stopped with the only copy of 20 keys, and the other two running."""
     holder, lagging, reverted = cluster
     cluster.make_leader(holder)
@@ -20,6 +21,9 @@ def lose_writes(lab, cluster):
     shutil.copytree(reverted.data, copy)
     reverted.start()
     lagging.stop()
+    for _ in range(transfers):
+        cluster.make_leader(reverted)
+        cluster.make_leader(holder)
     for number in range(20):
         holder.put(f"lost{number}", "value")
     for member in reverted, holder:
@@ -101,6 +105,32 @@ def test_a_member_notices_that_an_etcd_leader_lacks_its_writes(lab):
     lose_writes(lab, cluster)
     assert_stops(cluster[0], REPORT)
     cluster[1].put("after", "value")
+
+
+def test_a_download_from_etcd_that_shows_lost_writes_is_not_forgotten(lab):
+    cluster = lab.cluster(truss("3.4"), ETCD, ETCD, flags=["--snapshot-count=5"])
+    holder = cluster[0]
+    holder.put("early", "<marked value>" + "x" * 5000)
+    lose_writes(lab, cluster)
+    for number in range(30):
+        cluster[1].put("new", str(number))
+    forget_first_entries([holder])
+    corrupt(holder, b"<marked value>", VERSION_FIELD)
+    assert_stops(holder, REPORT)
+    cluster[1].call("kv/deleterange", key=b"new")
+    cluster[1].call("kv/compaction", revision=33, physical=True)
+    assert_stops(holder, REPORT)
+
+
+@pytest.mark.long
+def test_the_term_of_a_download_from_etcd_shows_lost_writes(lab):
+    cluster = lab.cluster(TRUSS, etcd("3.6"), etcd("3.6"), flags=["--snapshot-count=5"])
+    lose_writes(lab, cluster, transfers=3)
+    for number in range(60):
+        cluster[1].put("new", str(number))
+    forget_first_entries([cluster[0]])
+    cluster[0].db.unlink()
+    assert_stops(cluster[0], REPORT)
 
 
 @pytest.mark.parametrize("rollback", [False, True], ids=["alone", "and-a-later-rollback"])

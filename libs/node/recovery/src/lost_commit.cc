@@ -74,7 +74,7 @@ bool applies_to(const LostCommit& proof, const Result<OpenPlan>& opening) {
 }
 
 std::string lost_commit_advice(const LostCommit& proof, const DataDir& dir) {
-  const std::string evidence = proof.member == raft::kNoNode
+  const std::string evidence = proof.leader == raft::kNoNode
                                    ? ""
                                    : " (leader " + id_text(proof.leader) + " of term " +
                                          std::to_string(proof.leader_term.value()) +

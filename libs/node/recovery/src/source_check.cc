@@ -19,15 +19,27 @@ SourceCheck::SourceCheck(const DatabaseFault& fault, const WalCoverage& coverage
       log_(coverage.committed_log()) {}
 
 bool SourceCheck::rejects(const RecordSource& source) {
-  const bool forked = coverage_.contradicts(source.state) || match_records(source).difference;
+  const bool forked = contradicts(source.state) || match_records(source).difference;
   found_fork_ |= forked;
   return forked;
 }
 
+Result<> SourceCheck::stop_unless_chosen() {
+  if (config_.force_new_cluster || is_chosen()) return {};
+  return stop({.conflict = log_.last.index});
+}
+
+bool SourceCheck::is_chosen() const { return exists(env_.files, config_.dir().authoritative()); }
+
+bool SourceCheck::contradicts(const DatabaseState& state) const {
+  const raft::SnapshotMark applied{raft::Index(state.index), raft::Term(state.term)};
+  return coverage_.contradicts(state) ||
+         (log_.last.term > kBootstrapTerm && find_conflict(log_, applied));
+}
+
 Result<> SourceCheck::filter(PeerOffers& offers) {
   using enum commit_check::Cause;
-  const bool chosen = exists(env_.files, config_.dir().authoritative());
-  const auto origin = commit_check::origin_of(config_, fault_.wal.identity->node_id, chosen);
+  const auto origin = commit_check::origin_of(config_, fault_.wal.identity->node_id, is_chosen());
   std::vector<Finding> proofs;
   // The operator of a forced member has already chosen its data.
   bool is_former_cluster = config_.force_new_cluster;
@@ -40,7 +52,7 @@ Result<> SourceCheck::filter(PeerOffers& offers) {
       continue;
     }
     const bool has_leader = finding->response.leader != raft::kNoNode;
-    if (!finding->conflict && !coverage_.contradicts(source.state)) {
+    if (!finding->conflict && !contradicts(source.state)) {
       newest_equal[source.peer.id] = finding->records.newest_equal;
       (has_leader ? offers.sources : leaderless).push_back(std::move(source));
       continue;

@@ -38,6 +38,10 @@ class SourceCheck {
   /// Whether this member's files show that `source` belongs to another history. Asks no peer about
   /// its log.
   bool rejects(const RecordSource& source);
+  /// Call this after rejects() for the download from a serving peer, which may soon compact the
+  /// evidence. Unless a restore or a forced start explains the fork, this writes the marker file,
+  /// notifies the peers, and returns kFailedPrecondition.
+  Result<> stop_unless_chosen();
 
   /// Removes the offers that belong to another history, and those whose peers do not respond now.
   /// Errors: kFailedPrecondition if the peer of such a history has a leader, so that this member
@@ -59,6 +63,8 @@ class SourceCheck {
     std::uint32_t checksum = 0;
   };
 
+  bool is_chosen() const;
+  bool contradicts(const DatabaseState& state) const;
   Result<Finding> examine(const RecordSource& source);
   Result<commit_check::Response> ask(const Member& peer, raft::Index index);
   std::optional<Write> last_write_through(raft::Index index);

@@ -77,6 +77,7 @@ class StartupRepair {
       bool repaired = !hopeless && try_all_targets(offers.sources);
       if (!repaired && offers.unsupported > 0) repaired = try_download(peers, offers.sources);
       release_peers(peers);
+      TRUSS_TRY(download_check_);
       if (repaired) {
         fetched_.discard();
         return {};
@@ -204,14 +205,17 @@ class StartupRepair {
     if (std::exchange(has_downloaded_, true)) return false;
     const std::string path = join_path(dir_.snap, "db.tmp.peer");
     const auto try_with = [&](RecordSource downloaded) {
-      if (source_check_.rejects(downloaded)) return false;
+      if (source_check_.rejects(downloaded)) {
+        download_check_ = source_check_.stop_unless_chosen();
+        return false;
+      }
       std::vector<RecordSource> sources = offered;
       sources.push_back(std::move(downloaded));
       return try_all_targets(sources);
     };
     auto source = open_downloaded_database(peer_rpc_, env_.files, path, "an earlier download");
     bool repaired = source && try_with(*std::move(source));
-    if (!repaired) {
+    if (!repaired && download_check_) {
       sources_.clear();  // They keep the earlier download open.
       source = download_peer_database(peers, env_, path);
       if (!source) {
@@ -324,6 +328,7 @@ class StartupRepair {
   FetchedRecords fetched_;
   std::optional<DatabaseState> rehearsed_;  ///< set if nothing may be written
   bool has_downloaded_ = false;
+  Result<> download_check_;            ///< an error if a download has shown lost writes
   std::vector<RecordSource> sources_;  ///< of the present round, the local ones first
   std::optional<Error> failure_;
 };
