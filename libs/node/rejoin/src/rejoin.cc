@@ -110,6 +110,15 @@ bool is_oldest_server(const Result<cluster::PeerVersions>& versions) {
   return own && agreed && own->minor_only() == agreed->minor_only();
 }
 
+/// Ends a poll of `urls` once half of them have given a `decisive` answer. A server at a voter's
+/// URL may have founded another cluster, but fewer than half can have while this one has a quorum.
+template <class Decisive>
+auto confirmed_by_half(const std::vector<std::string>& urls, Decisive decisive) {
+  return [left = (urls.size() + 1) / 2, decisive](const auto& answer) mutable {
+    return decisive(answer) && --left == 0;
+  };
+}
+
 Unexpected refuse(std::string why) { return fail(Code::kFailedPrecondition, std::move(why)); }
 
 }  // namespace
@@ -308,7 +317,7 @@ Result<cluster::CompatLevel> Rejoin::check_version(const std::vector<std::string
       [this](const auto& url, auto done) {
         env_.queries.version(url, kRejoinQueryTimeout, std::move(done));
       },
-      is_oldest_server);
+      confirmed_by_half(urls, is_oldest_server));
   std::optional<cluster::Version> agreed;
   std::optional<cluster::Version> oldest;
   std::vector<std::string> responding;
@@ -328,13 +337,13 @@ Result<cluster::CompatLevel> Rejoin::check_version(const std::vector<std::string
                   std::string(cluster::level_name(highest)) +
                   "; run the archive or image for that version, or check --compat");
   }
-  // The response is linearizable, so the first one decides.
+  // The response is linearizable, so all members of a cluster give the same one.
   const auto downgrades = query_all<bool>(
       env_.executor, responding,
       [this](const auto& url, auto done) {
         env_.queries.downgrade_enabled(url, kRejoinQueryTimeout, std::move(done));
       },
-      [](const Result<bool>& enabled) { return enabled.has_value(); });
+      confirmed_by_half(urls, [](const Result<bool>& enabled) { return enabled.has_value(); }));
   if (std::ranges::any_of(downgrades,
                           [](const auto& enabled) { return enabled.value_or(false); })) {
     return refuse("the cluster is being downgraded; wait until the downgrade has finished");

@@ -328,6 +328,22 @@ TEST_CASE("a rejoin does not wait for a silent voter that it does not need") {
   CHECK(cluster.world.clock().now() - start < std::chrono::seconds(3));  // a query's timeout
 }
 
+TEST_CASE("the first response does not decide a rejoin, because it may be another cluster's") {
+  WipedMember wiped(5);
+  PeerCluster& cluster = wiped.cluster;
+  cluster.kill("e");
+  REQUIRE(!cluster.leader().empty());
+  cluster.settle();
+  server::testing::FakePeer founder;
+  founder.version.server = founder.version.cluster = "3.5.0";
+  cluster.wire.fake(PeerCluster::url("e"), founder);
+  cluster.wire.query_delay = [](const std::string&, const std::string& to) {
+    return std::chrono::milliseconds(to == PeerCluster::url("e") ? 0 : 20);
+  };
+  wiped.flags.compat = cluster::CompatLevel::k35;
+  wiped.check_refused("--compat");
+}
+
 TEST_CASE_FIXTURE(WipedMember, "a rejoin syncs the directory that a killed attempt has created") {
   REQUIRE(cluster.disk("c").make_dir("/data", 0700));
   requests_left = 2;
