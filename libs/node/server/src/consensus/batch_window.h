@@ -20,12 +20,13 @@ namespace truss::server {
 ///   most kMaxWait. The wait thus does not grow with the distance to the peers.
 ///
 /// While the log is committed, nothing waits, unless the recent load favors_pacing(). A leader then
-/// starts a small batch only every kMaxWait.
+/// starts a small batch only every kPacingInterval.
 ///
 /// RaftMailbox guards this object with its lock.
 class BatchWindow {
  public:
   static constexpr Duration kMaxWait = std::chrono::milliseconds(4);
+  static constexpr Duration kPacingInterval = std::chrono::milliseconds(5);
   /// A batch of this size would gain little from more proposals.
   static constexpr std::size_t kEnoughProposals = 32;
   static constexpr std::size_t kEnoughBytes = 256 << 10;
@@ -79,7 +80,7 @@ class BatchWindow {
     return (pacing_ || has_uncommitted_) && proposals < kEnoughProposals && bytes < kEnoughBytes &&
            clock.now() < ends();
   }
-  MonoTime ends() const { return pacing_ ? began_ + kMaxWait : ends_; }
+  MonoTime ends() const { return pacing_ ? began_ + kPacingInterval : ends_; }
 
  private:
   /// In entries per second. Below this range, few entries would share a batch. Above it, the

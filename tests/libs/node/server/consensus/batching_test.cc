@@ -85,15 +85,15 @@ TEST_CASE("at a high write rate, a write takes only its round trips") {
   CHECK(cluster.slowest < 2100us);
 }
 
-TEST_CASE("a thousand independent writes per second share a batch every four milliseconds") {
+TEST_CASE("a thousand independent writes per second share a batch every five milliseconds") {
   BatchingCluster cluster;
   cluster.random_load(1000, 1000);
   cluster.batches = 0;
   cluster.random_load(1000, 400);
   cluster.world.run_for(10ms);
   CHECK(cluster.acknowledged == 1400);
-  CHECK(cluster.batches < 115);
-  CHECK(cluster.slowest <= BatchWindow::kMaxWait + 1100us);
+  CHECK(cluster.batches < 92);
+  CHECK(cluster.slowest <= BatchWindow::kPacingInterval + 1100us);
 
   SUBCASE("waiting clients that follow are not paced for long") {
     cluster.waiting_load(2, 500us, 600ms);
