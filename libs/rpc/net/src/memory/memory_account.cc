@@ -87,7 +87,8 @@ void MemoryAccount::refresh(std::size_t bytes) {
   // A flood of writes frees a whole reserve of copies within one kReleaseInterval.
   if (sampled_bytes_ >= previous + limit() / kSamplesPerLimit && !use().fits(sampled_bytes_))
     next_release_ = now;
-  if (hard_limit_ != 0 && sampled_bytes_ > hard_limit_ / 8 * 7) release_freed_memory(now);
+  if (hard_limit_ != 0 && (sampled_bytes_ > hard_limit_ / 8 * 7 || !use().fits(sampled_bytes_)))
+    release_freed_memory(now);
   if (!is_scanning_ && now >= next_scan_ && shortage().bytes > 0) serve_soon();
 }
 

@@ -280,7 +280,9 @@ Shortage MemoryAccount::shortage() const {
   const std::uint64_t used = sampled_bytes_;
   if (!state.fits(used)) {
     // Only a client that holds much can be the cause, so smaller ones that read are spared.
-    return {std::max(used - hard_limit_ / 8 * 7, waiters_shortage_.bytes), hard_limit_ / 16,
+    const std::uint64_t target =
+        hard_limit_ - std::max(hard_limit_ / 8, memory_reserve(hard_limit_));
+    return {std::max(used - target, waiters_shortage_.bytes), hard_limit_ / 16,
             state.is_critical(used) || waiters_shortage_.is_urgent, Duration::max()};
   }
   // A crowd whose input is delayed needs memory as much as a waiting claim does.

@@ -16,10 +16,10 @@ namespace truss::net {
 /// Requests and responses of up to this size never wait for other clients' memory.
 inline constexpr std::size_t kSmallMessageBytes = 64 << 10;
 
-/// Returns the part of a limit that is kept for light work and for short-lived copies. These do not
-/// shrink with the limit, so a small limit keeps more than the usual sixteenth.
+/// Returns the part of a limit that is kept for light work, and for the copies that the WAL and the
+/// database make of accepted writes. These shrink less than the limit does.
 constexpr std::uint64_t memory_reserve(std::uint64_t limit) {
-  return std::clamp<std::uint64_t>(8 << 20, limit / 16, limit / 8);
+  return std::max(limit / 16, std::min<std::uint64_t>(limit / 6, 24 << 20));
 }
 
 /// The state of the memory at one moment.
