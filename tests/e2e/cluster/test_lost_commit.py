@@ -114,6 +114,7 @@ def test_a_download_from_etcd_that_shows_lost_writes_is_not_forgotten(lab):
     lose_writes(lab, cluster)
     for number in range(30):
         cluster[1].put("new", str(number))
+    (holder.data / "member/authoritative").touch()  # A restore in the past explains no later fork.
     forget_first_entries([holder])
     corrupt(holder, b"<marked value>", VERSION_FIELD)
     assert_stops(holder, REPORT)

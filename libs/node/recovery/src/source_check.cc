@@ -24,12 +24,15 @@ bool SourceCheck::rejects(const RecordSource& source) {
   return forked;
 }
 
-Result<> SourceCheck::stop_unless_chosen() {
-  if (config_.force_new_cluster || is_chosen()) return {};
+Result<bool> SourceCheck::accepts_download(const RecordSource& source) {
+  const bool by_terms = contradicts(source.state);
+  const auto difference = by_terms ? std::nullopt : match_records(source).difference;
+  if (!by_terms && !difference) return true;
+  found_fork_ = true;
+  const bool is_chosen = config_.force_new_cluster || log_.last.term <= kBootstrapTerm;
+  if (is_chosen || (difference && equal_at_leader_ >= *difference)) return false;
   return stop({.conflict = log_.last.index});
 }
-
-bool SourceCheck::is_chosen() const { return exists(env_.files, config_.dir().authoritative()); }
 
 bool SourceCheck::contradicts(const DatabaseState& state) const {
   const raft::SnapshotMark applied{raft::Index(state.index), raft::Term(state.term)};
@@ -39,7 +42,8 @@ bool SourceCheck::contradicts(const DatabaseState& state) const {
 
 Result<> SourceCheck::filter(PeerOffers& offers) {
   using enum commit_check::Cause;
-  const auto origin = commit_check::origin_of(config_, fault_.wal.identity->node_id, is_chosen());
+  const bool chosen = exists(env_.files, config_.dir().authoritative());
+  const auto origin = commit_check::origin_of(config_, fault_.wal.identity->node_id, chosen);
   std::vector<Finding> proofs;
   // The operator of a forced member has already chosen its data.
   bool is_former_cluster = config_.force_new_cluster;
@@ -54,6 +58,8 @@ Result<> SourceCheck::filter(PeerOffers& offers) {
     const bool has_leader = finding->response.leader != raft::kNoNode;
     if (!finding->conflict && !contradicts(source.state)) {
       newest_equal[source.peer.id] = finding->records.newest_equal;
+      if (finding->response.leader == source.peer.id)
+        equal_at_leader_ = finding->records.newest_equal;
       (has_leader ? offers.sources : leaderless).push_back(std::move(source));
       continue;
     }

@@ -38,10 +38,9 @@ class SourceCheck {
   /// Whether this member's files show that `source` belongs to another history. Asks no peer about
   /// its log.
   bool rejects(const RecordSource& source);
-  /// Call this after rejects() for the download from a serving peer, which may soon compact the
-  /// evidence. Unless a restore or a forced start explains the fork, this writes the marker file,
-  /// notifies the peers, and returns kFailedPrecondition.
-  Result<> stop_unless_chosen();
+  /// Whether the download from a serving peer may be used. Errors: kFailedPrecondition if it shows
+  /// lost writes. The marker file is then written, because the peer may soon compact the evidence.
+  Result<bool> accepts_download(const RecordSource& source);
 
   /// Removes the offers that belong to another history, and those whose peers do not respond now.
   /// Errors: kFailedPrecondition if the peer of such a history has a leader, so that this member
@@ -63,7 +62,6 @@ class SourceCheck {
     std::uint32_t checksum = 0;
   };
 
-  bool is_chosen() const;
   bool contradicts(const DatabaseState& state) const;
   Result<Finding> examine(const RecordSource& source);
   Result<commit_check::Response> ask(const Member& peer, raft::Index index);
@@ -79,6 +77,7 @@ class SourceCheck {
   PeerRpcService& peer_rpc_;
   const commit_check::CommittedLog log_;
   std::optional<std::vector<Write>> writes_;  ///< the clients' committed requests, by index
+  BucketPosition equal_at_leader_{};  ///< the newest record that a leader has confirmed
   bool found_fork_ = false;
   bool peer_read_failed_ = false;  ///< in the last comparison of records
 };

@@ -205,10 +205,9 @@ class StartupRepair {
     if (std::exchange(has_downloaded_, true)) return false;
     const std::string path = join_path(dir_.snap, "db.tmp.peer");
     const auto try_with = [&](RecordSource downloaded) {
-      if (source_check_.rejects(downloaded)) {
-        download_check_ = source_check_.stop_unless_chosen();
-        return false;
-      }
+      const Result<bool> accepted = source_check_.accepts_download(downloaded);
+      if (!accepted) download_check_ = Unexpected(accepted.error());
+      if (!accepted.value_or(false)) return false;
       std::vector<RecordSource> sources = offered;
       sources.push_back(std::move(downloaded));
       return try_all_targets(sources);
