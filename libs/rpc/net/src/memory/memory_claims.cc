@@ -286,9 +286,10 @@ Shortage MemoryAccount::shortage() const {
             state.is_critical(used) || waiters_shortage_.is_urgent, Duration::max()};
   }
   // A crowd whose input is delayed needs memory as much as a waiting claim does.
+  Shortage lacking = waiters_shortage_;
   if (!slowed_.empty() && used > hard_limit_ / 4 * 3)
-    return {std::max(used - hard_limit_ / 4 * 3, waiters_shortage_.bytes)};
-  if (waiters_shortage_.bytes > 0) return waiters_shortage_;
+    lacking.bytes = std::max(lacking.bytes, used - hard_limit_ / 4 * 3);
+  if (lacking.bytes > 0) return lacking;
   // An unfinished request holds memory while it waits, so stalled calls must make room in advance.
   if (used > hard_limit_ / 2 && calls_.all > hard_limit_ / 4)
     return {std::min(used - hard_limit_ / 2, calls_.all - hard_limit_ / 4)};
