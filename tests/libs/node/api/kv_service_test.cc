@@ -235,13 +235,14 @@ TEST_CASE("kv: a large write waits while another client's response fills the mem
   options.memory_limit = 64 << 20;
   options.memory_used = [&used] { return used; };
   SimApi api(k36, options);
-  auto list = api.services->context.memory->try_claim({.bytes = 46 << 20, .connection = 1});
+  const std::size_t room = options.memory_limit - net::memory_reserve(options.memory_limit) - used;
+  auto list = api.services->context.memory->try_claim({.bytes = room, .connection = 1});
   REQUIRE(list);
-  used += 46 << 20;
-  list->allocated(46 << 20);
+  used += room;
+  list->allocated(room);
   CHECK(api.put("fits", std::string(100'000, 'v')));
   api.services->calls->post_at(api.world.clock().now() + std::chrono::seconds(3), [&] {
-    used -= 46 << 20;
+    used -= room;
     list.reset();
   });
   CHECK(api.put("waits", std::string(1'200'000, 'v')));

@@ -555,10 +555,12 @@ TEST_CASE("watch: a replay waits while a large response fills the memory") {
   options.memory_used = [&used] { return used; };
   SimApi api(k36, options);
   REQUIRE(api.put("k", "old"));
-  auto list = api.services->context.memory->try_claim({.bytes = 45 << 20});
+  const std::size_t room = options.memory_limit - net::memory_reserve(options.memory_limit) - used;
+  const std::size_t bytes = room - (1 << 20);
+  auto list = api.services->context.memory->try_claim({.bytes = bytes});
   REQUIRE(list);
-  used += 45 << 20;
-  list->allocated(45 << 20);
+  used += bytes;
+  list->allocated(bytes);
   Watcher replaying(api);
   Watcher live(api);
   replaying.send(create("k", 2));
@@ -568,7 +570,7 @@ TEST_CASE("watch: a replay waits while a large response fills the memory") {
   CHECK(live.port->sent.size() == 2);
   CHECK(replaying.next().created());
   CHECK(replaying.quiet());
-  used -= 45 << 20;
+  used -= bytes;
   list.reset();
   api.settle();
   CHECK(replaying.next().events_size() == 2);
