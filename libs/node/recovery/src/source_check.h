@@ -77,7 +77,7 @@ class SourceCheck {
   PeerRpcService& peer_rpc_;
   const commit_check::CommittedLog log_;
   std::optional<std::vector<Write>> writes_;  ///< the clients' committed requests, by index
-  BucketPosition equal_at_leader_{};  ///< the newest record that a leader has confirmed
+  BucketPosition equal_at_leader_{};          ///< the newest record that a leader has confirmed
   bool found_fork_ = false;
   bool peer_read_failed_ = false;  ///< in the last comparison of records
 };
