@@ -93,13 +93,15 @@ std::size_t count_responding(const Rejoin::Environment& env,
                       answer(list.map([id](const auto&) { return id; }));
                     });
   };
-  // The poll calls this for one answer at a time, and not after it has ended.
-  std::set<std::uint64_t> responding;
-  const auto is_enough = [&](const Result<std::uint64_t>& id) {
-    if (id) responding.insert(*id);
-    return responding.size() >= enough;
+  // The poll may outlive this call, so its predicate owns its state.
+  auto is_enough = [enough, seen = std::set<std::uint64_t>()](const auto& id) mutable {
+    if (id) seen.insert(*id);
+    return seen.size() >= enough;
   };
-  query_all<std::uint64_t>(env.executor, urls, query, is_enough);
+  std::set<std::uint64_t> responding;
+  for (const auto& id : query_all<std::uint64_t>(env.executor, urls, query, is_enough)) {
+    if (id) responding.insert(*id);
+  }
   return responding.size();
 }
 
