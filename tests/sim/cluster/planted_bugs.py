@@ -112,7 +112,7 @@ BUGS = [
     Bug("recovery-votes-after-losing-data", SERVER + "consensus/lost_data_machine.cc",
         "return asks_vote(m) ? may_vote()", "return asks_vote(m) ? BUG || may_vote()",
         liveness=True, faults="wal-corruption,power-failure,partition"),
-    Bug("recovery-never-promotes-rejoined-member", "libs/node/rejoin/src/rejoin.cc",
+    Bug("recovery-never-promotes-rejoined-member", "libs/node/rejoin/src/after_start.cc",
         "if (!was_voter()) return;", "if (BUG || !was_voter()) return;", liveness=True),
     Bug("recovery-keeps-full-disk-alarm", SERVER + "space/disk_alarm.cc",
         "if (is_needed(id) ||", "if (BUG || is_needed(id) ||", liveness=True),
