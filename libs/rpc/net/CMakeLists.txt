@@ -74,6 +74,9 @@ truss_library(net
     src/tls/certificate_policies.cc
     src/tls/name_constraints.cc
     src/tls/sent_chain.cc
+    src/io/connection_input.cc
+    src/io/connection_open.cc
+    src/io/connection_output.cc
   PUBLIC common
   PRIVATE truss_asio truss_boost PkgConfig::cares PkgConfig::isal PkgConfig::nghttp2 OpenSSL::SSL
     absl::btree absl::flat_hash_map absl::flat_hash_set absl::inlined_vector absl::strings)
