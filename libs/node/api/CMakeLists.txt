@@ -64,5 +64,7 @@ truss_library(api
     src/codec/txn_limit.cc
     src/services/watch_memory.cc
     src/services/watch_sender.cc
+    src/services/kv_admission.cc
+    src/services/kv_writes.cc
   PUBLIC server net absl::flat_hash_map absl::hash
   PRIVATE proto mvcc OpenSSL::Crypto)
