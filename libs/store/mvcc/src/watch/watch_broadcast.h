@@ -57,7 +57,7 @@ struct Watcher {
 };
 
 enum class WatchState : std::uint8_t {
-  // These four wait for a replay from history, each in its own queue (a "lane").
+  // These four wait for a replay from history, each in its own queue.
   kPostponed,  ///< it has kept up, but its stream had no memory for the events
   kJustBehind,
   kBehind,
@@ -66,7 +66,7 @@ enum class WatchState : std::uint8_t {
   kLive,   ///< it gets each revision when that is published; etcd calls this synced
   kEnded,  ///< a compaction has canceled it, and its IDs stay taken
 };
-inline constexpr std::size_t kReplayLanes = 4;
+inline constexpr std::size_t kReplayQueues = 4;
 inline constexpr std::size_t kWatchStates = 7;
 
 /// The watches of one stream that get the same responses. They change their state together, so the
@@ -142,7 +142,7 @@ struct WatchStreamState {
   absl::btree_multiset<std::int64_t> start_revisions;  ///< of the watchers that have one
   std::size_t broadcast_bytes = 0;                     ///< the sum of broadcast_memory()
   std::int64_t next_id = 0;
-  std::array<bool, kReplayLanes> waits_in_lane{};
+  std::array<bool, kReplayQueues> waits_in_replay_queue{};
   bool waits_for_retry = false;
   bool replays_postponed = false;  ///< its postponed broadcasts are being replayed
 };

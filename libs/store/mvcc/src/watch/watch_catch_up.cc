@@ -5,11 +5,11 @@
 #include "watch/watch_hub.h"
 
 /// Catches up the broadcasts that are behind. A broadcast is the watches of one stream that get
-/// identical responses. Each waits in one of three queues (lanes), by how many revisions it lacks.
-/// A lane runs one replay (a scan of the history) at a time, and the lanes take turns slice by
+/// identical responses. Each waits in one of three queues, by how many revisions it lacks.
+/// A queue runs one replay (a scan of the history) at a time, and the queues take turns slice by
 /// slice, so a watch that starts at a recent revision does not wait for replays of old history.
 ///
-/// A fourth lane serves the postponed broadcasts. Its replays take all of them that a stream has,
+/// A fourth queue serves the postponed broadcasts. Its replays take all of them that a stream has,
 /// and end at the same revision for each, so the stream sends their events as it does live ones.
 namespace truss::mvcc {
 namespace {
@@ -18,19 +18,19 @@ constexpr std::size_t kMaxPicked = 256;  // the most broadcasts in one replay
 /// A stream with more postponed broadcasts is behind. Their replay would block writers for too
 /// long.
 constexpr std::size_t kMaxPostponed = 4096;
-constexpr auto kPostponedLane = static_cast<std::size_t>(WatchState::kPostponed);
-/// A broadcast that lacks more revisions than these limits waits in the next lane.
+constexpr auto kPostponedQueue = static_cast<std::size_t>(WatchState::kPostponed);
+/// A broadcast that lacks more revisions than these limits waits in the next replay queue.
 constexpr std::int64_t kJustBehindRevisions = 32;
 constexpr std::int64_t kBehindRevisions = 1000;
 
-WatchState lane_for(std::int64_t next_revision, std::int64_t current) {
+WatchState replay_queue_for(std::int64_t next_revision, std::int64_t current) {
   if (next_revision > current - kJustBehindRevisions) return WatchState::kJustBehind;
   return next_revision > current - kBehindRevisions ? WatchState::kBehind : WatchState::kFarBehind;
 }
 
 /// Whether a broadcast of the stream waits for a replay, or is in one.
 bool is_behind(const WatchStreamState& stream) {
-  return std::ranges::any_of(std::span(stream.broadcasts).first(kReplayLanes + 1),
+  return std::ranges::any_of(std::span(stream.broadcasts).first(kReplayQueues + 1),
                              [](const auto& list) { return !list.empty(); });
 }
 
@@ -46,7 +46,7 @@ bool postpones_the_same(WatchStreamState& stream, const WatchBroadcast& broadcas
 std::int64_t WatchHub::oldest_replayable() const { return source_->compact_revision(); }
 
 void WatchHub::fall_behind(WatchBroadcast& broadcast, std::int64_t current) {
-  set_state(broadcast, lane_for(broadcast.next_revision, current));
+  set_state(broadcast, replay_queue_for(broadcast.next_revision, current));
   request_replays(broadcast.stream);
 }
 
@@ -60,14 +60,15 @@ void WatchHub::stop_postponing(WatchStreamState& stream, std::int64_t current) {
     fall_behind(postponed.front(), current);
 }
 
-/// Queues the stream in each lane in which it has broadcasts.
+/// Adds the stream to each replay queue in which it has broadcasts.
 void WatchHub::request_replays(WatchStreamState& stream) {
   if (stream.queue == nullptr) return;
-  for (std::size_t lane = 0; lane < kReplayLanes; ++lane) {
-    if (stream.broadcasts[lane].empty() || std::exchange(stream.waits_in_lane[lane], true))
+  for (std::size_t number = 0; number < kReplayQueues; ++number) {
+    if (stream.broadcasts[number].empty() ||
+        std::exchange(stream.waits_in_replay_queue[number], true))
       continue;
-    lanes_[lane].streams.push_back(stream.id);
-    schedule_slice(lane);
+    replay_queues_[number].streams.push_back(stream.id);
+    schedule_slice(number);
   }
 }
 
@@ -107,20 +108,20 @@ bool WatchHub::resume_replays(std::uint64_t stream_id) {
   return true;
 }
 
-void WatchHub::schedule_slice(std::size_t lane) {
-  if (std::exchange(lanes_[lane].is_scheduled, true)) return;
-  executor_.post([hub = shared_from_this(), lane] {
-    hub->run_slice(lane);
+void WatchHub::schedule_slice(std::size_t number) {
+  if (std::exchange(replay_queues_[number].is_scheduled, true)) return;
+  executor_.post([hub = shared_from_this(), number] {
+    hub->run_slice(number);
     std::this_thread::yield();  // A thread that was woken meanwhile gets the CPU at once.
   });
 }
 
-/// Removes the lane's first stream, and returns it if it needs a replay and has room for one.
-WatchStreamState* WatchHub::pop_ready_stream(std::size_t lane) {
-  WatchStreamState* const stream = pop_stream(lanes_[lane].streams);
+/// Removes the queue's first stream, and returns it if it needs a replay and has room for one.
+WatchStreamState* WatchHub::pop_ready_stream(std::size_t number) {
+  WatchStreamState* const stream = pop_stream(replay_queues_[number].streams);
   if (stream == nullptr) return nullptr;
-  stream->waits_in_lane[lane] = false;
-  if (stream->broadcasts[lane].empty()) return nullptr;
+  stream->waits_in_replay_queue[number] = false;
+  if (stream->broadcasts[number].empty()) return nullptr;
   if (stream->queue->may_replay()) return stream;
   block(*stream);
   return nullptr;
@@ -139,29 +140,30 @@ void WatchHub::pick_unless_compacted(WatchBroadcast& broadcast, std::int64_t cur
 }
 
 /// Takes one broadcast from each waiting stream in turn.
-std::vector<WatchBroadcast*> WatchHub::pick(std::size_t lane, std::int64_t current) {
+std::vector<WatchBroadcast*> WatchHub::pick(std::size_t number, std::int64_t current) {
   std::vector<WatchBroadcast*> picked;
-  for (std::size_t left = kMaxPicked; left > 0 && !lanes_[lane].streams.empty(); --left) {
-    WatchStreamState* const stream = pop_ready_stream(lane);
+  for (std::size_t left = kMaxPicked; left > 0 && !replay_queues_[number].streams.empty(); --left) {
+    WatchStreamState* const stream = pop_ready_stream(number);
     if (stream == nullptr) continue;
-    pick_unless_compacted(stream->broadcasts[lane].front(), current, picked);
+    pick_unless_compacted(stream->broadcasts[number].front(), current, picked);
     request_replays(*stream);
   }
   return picked;
 }
 
 /// Takes the postponed broadcasts of one stream, and of the next streams that lack the same events.
-std::vector<WatchBroadcast*> WatchHub::pick_postponed(Lane& lane, std::int64_t current) {
+std::vector<WatchBroadcast*> WatchHub::pick_postponed(ReplayQueue& replay_queue,
+                                                      std::int64_t current) {
   offer_gathered();  // The replay must not overtake these events.
   std::vector<WatchBroadcast*> picked;
-  for (std::size_t left = kMaxPicked; left > 0 && !lane.streams.empty(); --left) {
-    const auto next = streams_.find(lane.streams.front());
+  for (std::size_t left = kMaxPicked; left > 0 && !replay_queue.streams.empty(); --left) {
+    const auto next = streams_.find(replay_queue.streams.front());
     if (!picked.empty() && next != streams_.end() &&
-        (picked.size() > lane.postponing.size() ||
+        (picked.size() > replay_queue.postponing.size() ||
          !postpones_the_same(*next->second, *picked.front()))) {
       break;
     }
-    WatchStreamState* const stream = pop_ready_stream(kPostponedLane);
+    WatchStreamState* const stream = pop_ready_stream(kPostponedQueue);
     if (stream == nullptr) continue;
     std::list<WatchBroadcast>& postponed = stream->in(WatchState::kPostponed);
     // A long scan for one stream would delay the live events of all other postponed streams.
@@ -172,7 +174,7 @@ std::vector<WatchBroadcast*> WatchHub::pick_postponed(Lane& lane, std::int64_t c
     const std::size_t before = picked.size();
     while (!postponed.empty()) pick_unless_compacted(postponed.front(), current, picked);
     stream->replays_postponed = picked.size() > before;
-    if (stream->replays_postponed) lane.postponing.push_back(stream->id);
+    if (stream->replays_postponed) replay_queue.postponing.push_back(stream->id);
   }
   return picked;
 }
@@ -186,35 +188,35 @@ void WatchHub::cancel_compacted(WatchBroadcast& broadcast, std::int64_t compacte
 }
 
 void WatchHub::run_slice(std::size_t number) {
-  Lane& lane = lanes_[number];
+  ReplayQueue& replay_queue = replay_queues_[number];
   std::unique_ptr<WatchReplay> finished;  // It is freed without the lock.
   Lock lock = lock_after_writers();
   if (down_) return;
   bool keeps_lock = false;
-  if (lane.replay == nullptr) {
+  if (replay_queue.replay == nullptr) {
     const std::int64_t current = source_->current_revision();
-    const bool is_ordered = number == kPostponedLane;
+    const bool is_ordered = number == kPostponedQueue;
     std::vector<WatchBroadcast*> picked =
-        is_ordered ? pick_postponed(lane, current) : pick(number, current);
+        is_ordered ? pick_postponed(replay_queue, current) : pick(number, current);
     if (!picked.empty()) {
-      lane.replay =
+      replay_queue.replay =
           std::make_unique<WatchReplay>(std::move(picked), current, replayed_values_, is_ordered);
     }
-    // A watch becomes live only if no revision is added during its last replay. The lanes of
+    // A watch becomes live only if no revision is added during its last replay. The queues of
     // short replays therefore keep writers out during a replay's first slice.
     keeps_lock = number != static_cast<std::size_t>(WatchState::kFarBehind);
   }
-  if (lane.replay != nullptr && advance(lane, lock, keeps_lock)) {
-    finished = std::move(lane.replay);
+  if (replay_queue.replay != nullptr && advance(replay_queue, lock, keeps_lock)) {
+    finished = std::move(replay_queue.replay);
     records_replayed_ += finished->records_read();
   }
-  lane.is_scheduled = false;
-  if (lane.replay != nullptr || !lane.streams.empty()) schedule_slice(number);
+  replay_queue.is_scheduled = false;
+  if (replay_queue.replay != nullptr || !replay_queue.streams.empty()) schedule_slice(number);
 }
 
 /// Runs one slice, and returns whether the replay is over.
-bool WatchHub::advance(Lane& lane, Lock& lock, bool keeps_lock) {
-  WatchReplay& replay = *lane.replay;
+bool WatchHub::advance(ReplayQueue& replay_queue, Lock& lock, bool keeps_lock) {
+  WatchReplay& replay = *replay_queue.replay;
   const Result<bool> is_complete = [&]() -> Result<bool> {
     TRUSS_ASSIGN(ReadView view, source_->view(replay.position()));
     // If a compaction has overtaken the replay, its targets start again from their first revision.
@@ -234,8 +236,8 @@ bool WatchHub::advance(Lane& lane, Lock& lock, bool keeps_lock) {
   if (is_complete && !*is_complete) return false;
   offer_gathered();
   const std::int64_t current = source_->current_revision();
-  if (is_complete && !lane.postponing.empty()) deliver_postponed(lane, current);
-  for (const std::uint64_t id : std::exchange(lane.postponing, {})) {
+  if (is_complete && !replay_queue.postponing.empty()) deliver_postponed(replay_queue, current);
+  for (const std::uint64_t id : std::exchange(replay_queue.postponing, {})) {
     if (const auto stream = streams_.find(id); stream != streams_.end())
       stream->second->replays_postponed = false;
   }
@@ -252,8 +254,8 @@ bool WatchHub::advance(Lane& lane, Lock& lock, bool keeps_lock) {
 }
 
 /// Gives each stream its postponed events as one batch. No broadcast is replaying afterwards.
-void WatchHub::deliver_postponed(Lane& lane, std::int64_t current) {
-  WatchReplay& replay = *lane.replay;
+void WatchHub::deliver_postponed(ReplayQueue& replay_queue, std::int64_t current) {
+  WatchReplay& replay = *replay_queue.replay;
   absl::flat_hash_map<std::uint64_t, std::vector<WatchResponse>> batches;
   for (const WatchReplay::Target& target : replay.targets()) {
     for (const std::uint64_t serial : target.serials) {
@@ -271,13 +273,13 @@ void WatchHub::deliver_postponed(Lane& lane, std::int64_t current) {
       broadcast.next_revision <= current ? postpone(broadcast) : resume(broadcast, current);
     }
   }
-  for (const std::uint64_t id : lane.postponing) {
+  for (const std::uint64_t id : replay_queue.postponing) {
     const auto found = streams_.find(id);
     if (found == streams_.end()) continue;
     WatchStreamState& stream = *found->second;
     std::vector<WatchResponse>& batch = batches[id];
     stream.queue->end_replay(batch.empty() ? 0 : replay.bytes_read(),
-                             replay.time() / std::ssize(lane.postponing));
+                             replay.time() / std::ssize(replay_queue.postponing));
     stream.queue->offer_postponed(batch);
     // Only merged revisions let a client catch up that is so far behind.
     if (replay.has_most_revisions()) stop_postponing(stream, current);

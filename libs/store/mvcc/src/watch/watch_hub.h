@@ -52,7 +52,7 @@ struct Change {
 /// - Live: it receives each revision when the write is published. etcd calls this synced.
 /// - Postponed: it has kept up, but its stream had no memory for its events. Later events of the
 ///   stream's live broadcasts are postponed too, and one replay reads them for all of these.
-/// - Behind: it needs earlier revisions. It waits for a replay in one of three queues (lanes),
+/// - Behind: it needs earlier revisions. It waits for a replay in one of three queues,
 ///   depending on how many revisions it lacks. While its stream has no room, the stream is
 ///   blocked, and is retried on a timer.
 /// - Replaying: its events are being read from the store's history.
@@ -147,8 +147,8 @@ class WatchHub : public std::enable_shared_from_this<WatchHub> {
 
   // watch_catch_up.cc. These functions require the lock, except for run_slice() and
   // retry_blocked().
-  struct Lane {
-    std::deque<std::uint64_t> streams;  ///< the streams that have broadcasts in this lane
+  struct ReplayQueue {
+    std::deque<std::uint64_t> streams;  ///< the streams that have broadcasts in this queue
     std::unique_ptr<WatchReplay> replay;
     std::vector<std::uint64_t> postponing;  ///< the streams whose postponed events `replay` reads
     bool is_scheduled = false;
@@ -164,15 +164,15 @@ class WatchHub : public std::enable_shared_from_this<WatchHub> {
   void schedule_retry();
   /// Retries the first `streams` streams in `blocked_`.
   void retry_blocked(std::size_t streams);
-  void schedule_slice(std::size_t lane);
+  void schedule_slice(std::size_t number);
   void run_slice(std::size_t number);
-  std::vector<WatchBroadcast*> pick(std::size_t lane, std::int64_t current);
-  std::vector<WatchBroadcast*> pick_postponed(Lane& lane, std::int64_t current);
-  WatchStreamState* pop_ready_stream(std::size_t lane);
+  std::vector<WatchBroadcast*> pick(std::size_t number, std::int64_t current);
+  std::vector<WatchBroadcast*> pick_postponed(ReplayQueue& replay_queue, std::int64_t current);
+  WatchStreamState* pop_ready_stream(std::size_t number);
   void pick_unless_compacted(WatchBroadcast& broadcast, std::int64_t current,
                              std::vector<WatchBroadcast*>& picked);
-  bool advance(Lane& lane, Lock& lock, bool keeps_lock);
-  void deliver_postponed(Lane& lane, std::int64_t current);
+  bool advance(ReplayQueue& replay_queue, Lock& lock, bool keeps_lock);
+  void deliver_postponed(ReplayQueue& replay_queue, std::int64_t current);
   void deliver(WatchBroadcast& broadcast, const WatchReplay::Target& target, std::int64_t current);
   void cancel_compacted(WatchBroadcast& broadcast, std::int64_t compacted);
   void cancel_corrupt(WatchBroadcast& broadcast, const Error& error, std::int64_t current);
@@ -192,7 +192,7 @@ class WatchHub : public std::enable_shared_from_this<WatchHub> {
   std::vector<WatchResponse> responses_;  // reused by offer_to_stream()
   ReplayedValues replayed_values_;        // used only on `executor_`
   bool gathering_ = false;
-  std::array<Lane, kReplayLanes> lanes_;
+  std::array<ReplayQueue, kReplayQueues> replay_queues_;
   absl::flat_hash_map<std::uint64_t, WatchBroadcast*> replaying_;  // by serial number
   std::deque<std::uint64_t> blocked_;                              // see block()
   std::uint64_t next_stream_ = 1;
