@@ -71,7 +71,7 @@ void fuzz(ByteView input) {
   }
   if (const auto marker = decode_restore_marker(input))
     TRUSS_CHECK(decode_restore_marker(encode_restore_marker(*marker)).has_value());
-  (void)revision_digest(input, Detail::kShape);
+  (void)revision_digest(input, Detail::kMetadata);
   const BaseBackupTimes times = decode_base_backup_times(input);
   TRUSS_CHECK(decode_base_backup_times(encode_base_backup_times(times)).size() == times.size());
   if (const auto head = decode_head(input)) {

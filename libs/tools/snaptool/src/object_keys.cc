@@ -5,8 +5,7 @@
 #include "truss/common/spelling.h"
 
 // kube-apiserver stores objects under `ROOT/RESOURCE/[NAMESPACE/]NAME`, where RESOURCE is one
-// segment, `GROUP/PLURAL` or `services/...`. An object's "containers" are its namespace and its
-// CustomResourceDefinition, whose deletion deletes the object too.
+// segment, `GROUP/PLURAL` or `services/...`.
 namespace truss::snaptool {
 namespace {
 
@@ -15,7 +14,7 @@ bool is_resource_group(ByteView segment) {
   return segment == "services" || segment.find('.') != ByteView::npos;
 }
 
-Container namespace_container(ByteView root, ByteView name, bool required) {
+EnclosingObject enclosing_namespace(ByteView root, ByteView name, bool required) {
   return {std::string(root) + "/namespaces/" + std::string(name), required};
 }
 
@@ -37,7 +36,8 @@ ByteView namespace_in_key(ByteView root, ByteView key) {
   return last_segment(without_last_segment(key));
 }
 
-std::vector<Container> containers_of(ByteView key, const display::ObjectMetadata& metadata) {
+std::vector<EnclosingObject> enclosing_objects(ByteView key,
+                                               const display::ObjectMetadata& metadata) {
   const ByteView directory = without_last_segment(key);
   const ByteView name = last_segment(directory);
   const bool namespaced = !metadata.readable || name == metadata.namespace_name;
@@ -45,14 +45,14 @@ std::vector<Container> containers_of(ByteView key, const display::ObjectMetadata
   const ByteView above = without_last_segment(resource);
   // The key of an encrypted object does not show whether its resource has one segment or two.
   if (!metadata.readable)
-    return {namespace_container(above, name, false),
-            namespace_container(without_last_segment(above), name, false)};
+    return {enclosing_namespace(above, name, false),
+            enclosing_namespace(without_last_segment(above), name, false)};
   const ByteView group = without_last_segment(metadata.api_version);
   const bool custom = !group.empty() && last_segment(above) == group;
   const ByteView root =
       custom || last_segment(above) == "services" ? without_last_segment(above) : above;
-  std::vector<Container> out;
-  if (namespaced && !name.empty()) out.push_back(namespace_container(root, name, true));
+  std::vector<EnclosingObject> out;
+  if (namespaced && !name.empty()) out.push_back(enclosing_namespace(root, name, true));
   // Some groups of Kubernetes itself are stored like custom resources, but have no definition.
   if (custom)
     out.push_back({std::string(root) + "/apiextensions.k8s.io/customresourcedefinitions/" +

@@ -20,12 +20,13 @@ ByteView without_last_segment(ByteView key);
 ByteView namespace_in_key(ByteView root, ByteView key);
 
 /// A namespace or a CustomResourceDefinition, whose deletion deletes an object too.
-struct Container {
+struct EnclosingObject {
   std::string key;
   bool required = false;  ///< If false, the key is a guess, and its absence means nothing.
 };
 /// Returns the namespace and the resource definition that the object at `key` belongs to.
-std::vector<Container> containers_of(ByteView key, const display::ObjectMetadata& metadata);
+std::vector<EnclosingObject> enclosing_objects(ByteView key,
+                                               const display::ObjectMetadata& metadata);
 
 /// Returns whether an object whose metadata cannot be read may be `owner`, judging by its key.
 /// `namespace_name` is the namespace of the object that names the owner.

@@ -10,11 +10,12 @@
 namespace truss::snaptool {
 namespace {
 
-/// Sorts the Kubernetes objects to restore, so that each follows its owners and its containers (its
-/// namespace and CustomResourceDefinition). Among the objects that are ready, the oldest comes
-/// first. An object's "fate" says whether Kubernetes would keep it after the restore. It is decided
-/// when the object is placed, because it depends on the fates of the earlier objects. Metadata is
-/// `marked` if it has a deletionTimestamp, and not `readable` if it is encrypted or malformed.
+/// Sorts the Kubernetes objects to restore, so that each follows its owners and its enclosing
+/// objects (its namespace and CustomResourceDefinition). Among the objects that are ready, the
+/// oldest comes first. An object's "fate" says whether Kubernetes would keep it after the restore.
+/// It is decided when the object is placed, because it depends on the fates of the earlier objects.
+/// Metadata is `marked` if it has a deletionTimestamp, and not `readable` if it is encrypted or
+/// malformed.
 class ObjectPlanner {
  public:
   ObjectPlanner(std::vector<PlannedObject>& objects, const ExistingObjects& existing)
@@ -77,8 +78,8 @@ class ObjectPlanner {
 
   std::vector<std::size_t> dependencies(const PlannedObject& object) const {
     std::vector<std::size_t> out = planned_owners(object);
-    for (const Container& container : containers_of(object.key, object.metadata)) {
-      if (const auto found = by_key_.find(container.key); found != by_key_.end())
+    for (const EnclosingObject& enclosing : enclosing_objects(object.key, object.metadata)) {
+      if (const auto found = by_key_.find(enclosing.key); found != by_key_.end())
         out.push_back(found->second);
     }
     return out;
@@ -109,28 +110,28 @@ class ObjectPlanner {
     return fate;
   }
 
-  /// Returns false if the cluster is deleting the container.
-  bool check_container(const Container& container) {
-    const auto planned = by_key_.find(container.key);
+  /// Returns false if the cluster is deleting the enclosing object.
+  bool check_enclosing(const EnclosingObject& enclosing) {
+    const auto planned = by_key_.find(enclosing.key);
     if (planned != by_key_.end() && objects_[planned->second].is_written()) return true;
-    const auto found = existing_.by_key.find(container.key);
+    const auto found = existing_.by_key.find(enclosing.key);
     if (found == existing_.by_key.end()) {
-      if (container.required && existing_.complete)
-        note(container.key,
+      if (enclosing.required && existing_.complete)
+        note(enclosing.key,
              "does not exist, so Kubernetes cannot use the objects that belong to it" +
-                 namespace_advice(container.key));
+                 namespace_advice(enclosing.key));
       return true;
     }
     if (found->second.marked)
-      note(container.key,
+      note(enclosing.key,
            "is terminating; wait until it is gone, and then restore it with its contents");
     return !found->second.marked;
   }
 
   Fate fate_of(const PlannedObject& object) {
     if (object.metadata.marked) return Fate::kMarked;
-    for (const Container& container : containers_of(object.key, object.metadata)) {
-      if (!check_container(container)) return Fate::kTerminating;
+    for (const EnclosingObject& enclosing : enclosing_objects(object.key, object.metadata)) {
+      if (!check_enclosing(enclosing)) return Fate::kTerminating;
     }
     if (!object.by_namespace && object.metadata.kind == "Namespace" &&
         !std::exchange(namespace_noted_, true))
@@ -235,8 +236,8 @@ Result<ExistingObjects> find_related(const KeyReader& cluster,
   };
   std::set<std::string> keys;
   for (const PlannedObject& object : objects) {
-    for (Container& container : containers_of(object.key, object.metadata))
-      keys.insert(std::move(container.key));
+    for (EnclosingObject& enclosing : enclosing_objects(object.key, object.metadata))
+      keys.insert(std::move(enclosing.key));
   }
   TRUSS_TRY(tolerate_denial(add_possible_owners(cluster, objects, keys)));
   for (const std::string& key : keys) {

@@ -50,13 +50,13 @@ struct ExistingObjects {
   bool complete = true;  ///< false if the user may not read all of them
 };
 
-/// Reads the containers (namespaces and CustomResourceDefinitions) and the possible owners of
-/// `objects`. *Errors:* those of `cluster` and of MetadataBudget.
+/// Reads the enclosing objects (namespaces and CustomResourceDefinitions) and the possible owners
+/// of `objects`. *Errors:* those of `cluster` and of MetadataBudget.
 Result<ExistingObjects> find_related(const KeyReader& cluster,
                                      const std::vector<PlannedObject>& objects);
 
-/// Sets `fate` and `position`. An object follows its containers and its owners. Otherwise objects
-/// keep the order of their creation, which is the best guess for those that are encrypted.
+/// Sets `fate` and `position`. An object follows its enclosing objects and its owners. Otherwise
+/// objects keep the order of their creation, which is the best guess for those that are encrypted.
 /// Returns a bounded number of notes for the user.
 std::vector<std::string> plan_objects(std::vector<PlannedObject>& objects,
                                       const ExistingObjects& existing);

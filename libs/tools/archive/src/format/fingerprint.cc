@@ -3,8 +3,7 @@
 #include "format/crypto.h"
 #include "format/records.h"
 
-// Digests by which an archiver recognizes its cluster. A "shape" is the sizes and counters of a
-// change without its key and value, which is all that an encrypted archive may reveal.
+// Digests by which an archiver recognizes its cluster.
 namespace truss::archive {
 namespace {
 
@@ -18,7 +17,7 @@ std::string varints(std::initializer_list<std::int64_t> numbers) {
   return bytes;
 }
 
-std::string shape_of_put(const schema::KeyValueView& kv) {
+std::string metadata_of_put(const schema::KeyValueView& kv) {
   return varints({std::ssize(kv.key) + std::ssize(kv.value), kv.create_revision, kv.mod_revision,
                   kv.version, kv.lease});
 }
@@ -48,26 +47,27 @@ bool is_valid_window(const DigestWindow& window) {
 
 std::string revision_digest(ByteView records, Detail detail) {
   if (detail == Detail::kContent) return short_digest({}, records);
-  std::string shape;
+  std::string metadata;
   for (FieldReader in(records); in.next();) {
     const bool put = static_cast<Tag>(in.field()) == Tag::kPut;
     const ByteView bytes = in.bytes();
-    shape += put ? shape_of_put(schema::decode_key_value(bytes).value_or(schema::KeyValueView{}))
-                 : varints({std::ssize(bytes)});
+    metadata +=
+        put ? metadata_of_put(schema::decode_key_value(bytes).value_or(schema::KeyValueView{}))
+            : varints({std::ssize(bytes)});
   }
-  return short_digest({}, shape);
+  return short_digest({}, metadata);
 }
 
 std::string put_digest(const schema::KeyValueView& kv, Detail detail) {
-  const std::string shape = shape_of_put(kv);
-  if (detail == Detail::kShape) return short_digest({}, shape);
-  return sha256({shape, varints({std::ssize(kv.key)}), kv.key, kv.value})
+  const std::string metadata = metadata_of_put(kv);
+  if (detail == Detail::kMetadata) return short_digest({}, metadata);
+  return sha256({metadata, varints({std::ssize(kv.key)}), kv.key, kv.value})
       .substr(0, kShortDigestBytes);
 }
 
 std::string key_digest(const schema::KeyValueView& kv, Detail detail) {
-  const std::string shape = varints({kv.create_revision, std::ssize(kv.key)});
-  return short_digest({}, detail == Detail::kShape ? shape : shape + std::string(kv.key));
+  const std::string metadata = varints({kv.create_revision, std::ssize(kv.key)});
+  return short_digest({}, detail == Detail::kMetadata ? metadata : metadata + std::string(kv.key));
 }
 
 std::size_t DigestWindow::size() const { return digests.size() / kShortDigestBytes; }

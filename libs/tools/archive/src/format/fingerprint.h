@@ -16,10 +16,10 @@ enum class Detail : bool {
   kContent,  ///< Keys, values and their metadata.
   /// Only sizes, revisions, versions and lease IDs. An encrypted archive uses this, because anyone
   /// could test guesses against a digest that the archiver can compute without a secret.
-  kShape,
+  kMetadata,
 };
 inline Detail detail_of(const Head& head) {
-  return head.key_id.empty() ? Detail::kContent : Detail::kShape;
+  return head.key_id.empty() ? Detail::kContent : Detail::kMetadata;
 }
 
 /// Returns the digest of a revision's encoded kPut and kDelete records.

@@ -37,7 +37,7 @@ constexpr auto kHeadLayout = [](auto& head, auto& visit) {
   visit(17, head.compact_revision);
   visit(18, head.db_bytes);
   visit(19, head.reason);
-  visit(20, head.shapes);
+  visit(20, head.metadata_digests);
   visit(21, head.steady_time);
   visit(22, head.epoch);
   visit(23, head.epoch_start);
@@ -76,7 +76,8 @@ bool is_valid_time(Time time) {
 }
 
 /// Checks the ranges of a decoded header. `epoch` is the number of a segment, which for a segment
-/// cannot be later than its own. `revision_digests` and `shapes` are concatenated digests.
+/// cannot be later than its own. `revision_digests` and `metadata_digests` are concatenated
+/// digests.
 bool is_plausible(const Head& head) {
   constexpr std::int64_t kMaxRevision = INT64_MAX / 4 * 3;  // A restore must be able to add to it.
   return head.revision_before >= 0 && head.revision_before <= head.revision &&
@@ -86,7 +87,7 @@ bool is_plausible(const Head& head) {
              head.id.number + (head.id.kind == ObjectKind::kBaseBackup ? UINT32_MAX : 0) &&
          head.clock_step_ms >= -kMaxMs && head.clock_step_ms <= kMaxMs &&
          head.revision_digests.size() % kShortDigestBytes == 0 &&
-         head.shapes.size() % kShortDigestBytes == 0;
+         head.metadata_digests.size() % kShortDigestBytes == 0;
 }
 
 }  // namespace

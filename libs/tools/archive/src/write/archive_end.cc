@@ -5,8 +5,7 @@
 #include "format/object.h"
 
 // The archive's end is its last readable segment (file of changes), after which the appender
-// continues. A "defect" is a property of the archive, such as a corrupt segment or a changed key,
-// that forces a new timeline, which is a new history with its own base backup.
+// continues. A corrupt segment or a changed key forces a new timeline.
 namespace truss::archive {
 
 Result<> ArchiveEnd::read() {
@@ -19,21 +18,21 @@ Result<> ArchiveEnd::read() {
   for (const Problem& problem : catalog.problems) {
     if (!problem.in_cold_storage()) context_.warn(problem.what);
   }
-  defect.clear();
+  new_timeline_reason.clear();
   appender_.reset(std::nullopt);
   const auto& last = catalog.last_segment;
   if (before && (!last || last->id < before->head.id)) standby_.forget();
   if (before && !last && catalog.timelines.empty())
-    defect = "the destination was emptied: " + before->head.id.name() + " is missing";
+    new_timeline_reason = "the destination was emptied: " + before->head.id.name() + " is missing";
   TRUSS_TRY(check_encryption(last                    ? *last
                              : catalog.spans.empty() ? Head{}
                                                      : catalog.spans.back().base_backup));
   if (catalog.timelines.empty()) return {};
-  TRUSS_TRY(find_defect());
+  TRUSS_TRY(check_last_timeline());
   if (!last) return {};
   const auto digest = check_object(context_.store, last->id);
   if (!digest && digest.error().code != Code::kCorruption) return Unexpected(digest.error());
-  if (!digest) defect = digest.error().message;
+  if (!digest) new_timeline_reason = digest.error().message;
   // The digests by which the cluster is recognized stay valid in memory if the last segment has not
   // changed.
   const bool same = before && digest && before->digest == *digest;
@@ -52,25 +51,27 @@ Result<> ArchiveEnd::check_encryption(const Head& head) const {
                                              "--encrypt-to FILE, or use another destination");
 }
 
-/// Sets defect if the archive itself rules out continuing its last timeline.
-Result<> ArchiveEnd::find_defect() {
+/// Sets `new_timeline_reason` if the archive itself rules out continuing its last timeline.
+Result<> ArchiveEnd::check_last_timeline() {
   const Timeline& timeline = catalog.timelines.back();
   const auto& last = catalog.last_segment;
-  if (last && last->key_id != context_.options.key.id()) defect = "the encryption key has changed";
+  if (last && last->key_id != context_.options.key.id())
+    new_timeline_reason = "the encryption key has changed";
   if (last && last->writer_state == WriterState::kClosed)
-    defect = "the previous timeline was closed";
+    new_timeline_reason = "the previous timeline was closed";
   // An adjoining timeline begins at the previous one's last revision. A base backup that is taken
   // later would leave its first revisions unrestorable.
   if (last && last->adjoins && timeline.base_backups.empty())
-    defect = "the previous timeline had no base";
-  if (timeline.segments.empty()) defect = timeline_directory(timeline.number) + " has no segment";
+    new_timeline_reason = "the previous timeline had no base";
+  if (timeline.segments.empty())
+    new_timeline_reason = timeline_directory(timeline.number) + " has no segment";
   const ObjectId end{timeline.number,
                      timeline.segments.empty() ? 0 : timeline.segments.back().last};
   for (const Problem& problem : catalog.problems) {
     if (problem.id < end) continue;
     if (problem.code != Code::kCorruption && !problem.in_cold_storage())
       return fail(problem.code, problem.what);
-    defect = problem.what;
+    new_timeline_reason = problem.what;
   }
   return {};
 }

@@ -14,7 +14,7 @@ class ArchiveEnd {
   ArchiveEnd(Context& context, Appender& appender, Standby& standby)
       : context_(context), appender_(appender), standby_(standby) {}
 
-  /// Reads the archive, and sets `catalog`, `defect` and the last segment in
+  /// Reads the archive, and sets `catalog`, `new_timeline_reason` and the last segment in
   /// Appender::last_segment().
   /// *Errors:* the store's; kFailedPrecondition if the archive is encrypted and there is no key.
   Result<> read();
@@ -23,11 +23,12 @@ class ArchiveEnd {
   std::string timeline_uid() const;
 
   Catalog catalog;
-  std::string defect;  ///< Why no cluster can continue the last timeline. Empty if one can.
+  /// Why no cluster can continue the last timeline. Empty if one can.
+  std::string new_timeline_reason;
 
  private:
   Result<> check_encryption(const Head& head) const;
-  Result<> find_defect();
+  Result<> check_last_timeline();
 
   Context& context_;
   Appender& appender_;

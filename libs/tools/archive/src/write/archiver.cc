@@ -203,7 +203,7 @@ class Archiver {
 
   /// Records in the archive that it no longer follows the cluster, for status, restore and drill.
   Result<> raise_alert(const std::string& reason) {
-    if (!appender_.is_writer() || !end_.defect.empty() ||
+    if (!appender_.is_writer() || !end_.new_timeline_reason.empty() ||
         !appender_.last_segment()->head.alert.empty() ||
         appender_.last_segment()->head.writer_state == WriterState::kClosed)
       return {};
@@ -285,7 +285,7 @@ class Archiver {
     TRUSS_ASSIGN(const bool snapshot_usable, succession_.open_stream(connection, *snapshot));
     TRUSS_TRY(succession_.close_timeline(connection.obstacle));
     committed_ = true;
-    end_.defect.clear();
+    end_.new_timeline_reason.clear();
     state_.base_backups.reset(std::nullopt, end_.catalog.base_backup_times());
     context_.monitor.count(&Monitor::Counters::timelines);
     Follower follower(context_, state_, source, *connection.stream);

@@ -13,7 +13,7 @@
 //
 // kDataLoss means that the histories differ, and kOutOfRange that they cannot be compared. Neither
 // is an error of connect(), which returns a Connection with an `obstacle` instead of a `stream`. A
-// `defect` of the archive is an obstacle for every cluster.
+// `new_timeline_reason` of the archive is an obstacle for every cluster.
 namespace truss::archive {
 
 Result<Connection> Connector::connect(const std::string& address) {
@@ -27,17 +27,18 @@ Result<Connection> Connector::connect(const std::string& address) {
   const auto position = out.source->position();
   if (!position) return fail(address, position.error());
   out.position = *position;
-  out.obstacle = end_.defect.empty() ? "the archive was empty" : end_.defect;
+  out.obstacle =
+      end_.new_timeline_reason.empty() ? "the archive was empty" : end_.new_timeline_reason;
   if (!appender_.last_segment()) return out;
   const auto resumed = resume(out);
-  if (resumed && end_.defect.empty()) return out;
+  if (resumed && end_.new_timeline_reason.empty()) return out;
   out.stream.reset();
   if (resumed) return out;
   out.diverged = resumed.error().code == Code::kDataLoss;
   out.reproduces_end &= !out.diverged;
   if (!out.diverged && resumed.error().code != Code::kOutOfRange)
     return fail(address, resumed.error());
-  if (out.diverged || end_.defect.empty()) out.obstacle = resumed.error().message;
+  if (out.diverged || end_.new_timeline_reason.empty()) out.obstacle = resumed.error().message;
   return out;
 }
 
@@ -56,8 +57,8 @@ Result<> Connector::resume(Connection& connection) {
                              stream->key_space_checked = true;
                            });
   // The proof makes the member read its whole database, so a standby waits until it takes over.
-  const bool proves =
-      end_.defect.empty() && (appender_.is_writer() || standby_.may_write_after(last_segment.head));
+  const bool proves = end_.new_timeline_reason.empty() &&
+                      (appender_.is_writer() || standby_.may_write_after(last_segment.head));
   if (feed) {
     stream->feed = *std::move(feed);
     if (!last_segment.head.key_id.empty())

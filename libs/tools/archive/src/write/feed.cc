@@ -64,23 +64,24 @@ Result<std::unique_ptr<Feed>> Feed::resume(const Clock& clock, Source& source,
   // `end` is the header of the last archived file. The strongest digests are used:
   // 1. `last_segment.revision_digests`: content digests, in memory if this process wrote the file.
   // 2. `end.revision_digests`: content digests, which an encrypted archive omits from its headers.
-  // 3. `end.shapes`: digests of only the sizes and counters of the changes.
+  // 3. `end.metadata_digests`: digests of only the sizes and counters of the changes.
   const bool in_memory = !last_segment.revision_digests.empty(),
-             shapes = !in_memory && end.revision_digests.empty();
+             metadata_only = !in_memory && end.revision_digests.empty();
   // Release 0.3 salted the content digests of an encrypted archive with the public key.
-  const bool salted = !in_memory && !shapes && !end.key_id.empty();
+  const bool salted = !in_memory && !metadata_only && !end.key_id.empty();
   if (salted && end.key_id != key.id())
     return fail(Code::kOutOfRange, "the encryption key has changed");
   TRUSS_ASSIGN(ByteView revision_digests, usable_digests(source, end,
                                                          in_memory ? last_segment.revision_digests
-                                                         : shapes  ? end.shapes
-                                                                   : end.revision_digests));
+                                                         : metadata_only ? end.metadata_digests
+                                                                         : end.revision_digests));
   TRUSS_ASSIGN(auto feed, begin(clock, source, end.revision + 1 - digest_count(revision_digests)));
   for (; !revision_digests.empty(); revision_digests.remove_prefix(kShortDigestBytes)) {
     TRUSS_ASSIGN(const Change change, feed->await_next());
     const std::string digest =
-        salted ? short_digest(key, change.records)
-               : revision_digest(change.records, shapes ? Detail::kShape : Detail::kContent);
+        salted
+            ? short_digest(key, change.records)
+            : revision_digest(change.records, metadata_only ? Detail::kMetadata : Detail::kContent);
     if (!revision_digests.starts_with(digest)) return differs_at(change.revision);
     sink(change);
   }

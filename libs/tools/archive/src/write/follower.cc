@@ -290,10 +290,10 @@ Result<> Follower::poll_settings() {
   // An encrypted archive stores only a digest of sizes, and random bytes that mark each change.
   if (context_.options.key.public_key.empty()) {
     stored = digest;
-  } else if (const std::string shape = short_digest({}, access.shape);
-             !stored.starts_with(shape) || (!before.empty() && before != digest)) {
+  } else if (const std::string metadata = short_digest({}, access.metadata);
+             !stored.starts_with(metadata) || (!before.empty() && before != digest)) {
     stored =
-        shape + random_bytes(kShortDigestBytes);  // A digest would let readers guess user names.
+        metadata + random_bytes(kShortDigestBytes);  // A digest would let readers guess user names.
   }
   return {};
 }

@@ -142,7 +142,7 @@ bool contains_state_of(const Ancestor& ancestor, const Candidate& candidate) {
   if (ancestor.comparisons.empty()) return ancestor.digest_matches > 0;
   return std::ranges::any_of(ancestor.comparisons, [&](const Comparison& comparison) {
     const Head& head = *comparison.head;
-    if (comparison.contradicted || detail_of(head) == Detail::kShape) return false;
+    if (comparison.contradicted || detail_of(head) == Detail::kMetadata) return false;
     if (head.id.kind == ObjectKind::kBaseBackup)
       return comparison.matches > 0 && candidate.revision >= head.revision;
     return comparison.matches + ancestor.digest_matches > 0 &&
@@ -160,7 +160,7 @@ std::string why_rejected(const Ancestor& last, const Candidate& candidate) {
   }
   if (candidate.cluster_id != last.end->cluster_id && !is_in_place(*last.end, candidate))
     return "it has another ID and other endpoints, and was not restored from this archive";
-  if (detail_of(*last.end) == Detail::kShape)
+  if (detail_of(*last.end) == Detail::kMetadata)
     return "it was not restored from this archive, and encrypted contents cannot be compared";
   return "it does not contain any archived state";
 }

@@ -7,8 +7,8 @@
 
 // Builds segments, the archive's files of changes. Each also carries three kinds of evidence by
 // which a later archiver recognizes the cluster:
-// - The revision digests cover the contents of the last revisions. Shapes cover only their sizes
-//   and counters.
+// - The revision digests cover the contents of the last revisions. The metadata digests cover only
+//   their sizes and counters.
 // - The state checkpoint is a HashKV value and a running digest of the revisions since then.
 // - The fingerprint samples the first keys and puts of the timeline (the archived history).
 namespace truss::archive {
@@ -48,7 +48,8 @@ void SegmentWriter::open_next(std::string digest) {
 
 void SegmentWriter::add_revision_digest(ByteView records) {
   push_digest(revision_digests_, revision_digest(records, Detail::kContent));
-  if (!head_.key_id.empty()) push_digest(shapes_, revision_digest(records, Detail::kShape));
+  if (!head_.key_id.empty())
+    push_digest(metadata_digests_, revision_digest(records, Detail::kMetadata));
 }
 
 void SegmentWriter::sample(const Change& change) {
@@ -109,7 +110,7 @@ Result<std::string> SegmentWriter::close() {
   if (encrypted && head_.revision > head_.revision_before)
     note(Tag::kRevisionDigests, ByteView(revision_digests_));
   head_.revision_digests = encrypted ? "" : revision_digests_;
-  head_.shapes = shapes_;
+  head_.metadata_digests = metadata_digests_;
   // The next state checkpoint takes effect once its hash has arrived and this segment includes its
   // revision.
   if (next_state_checkpoint_ &&

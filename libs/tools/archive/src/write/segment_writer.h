@@ -48,7 +48,7 @@ class SegmentWriter {
   /// Takes over the revision digests of last(), instead of add_revision_digest().
   void keep_revision_digests(std::string revision_digests) {
     revision_digests_ = std::move(revision_digests);
-    shapes_ = last_.shapes;
+    metadata_digests_ = last_.metadata_digests;
   }
   /// Records that the following records were seen at `time`.
   void stamp(Time time);
@@ -74,7 +74,7 @@ class SegmentWriter {
   Head head_;
   Fingerprint fingerprint_;
   std::string revision_digests_;
-  std::string shapes_;
+  std::string metadata_digests_;
   std::optional<StateCheckpoint> state_checkpoint_;
   std::optional<StateCheckpoint> next_state_checkpoint_;
   Time stamped_;

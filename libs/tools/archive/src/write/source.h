@@ -70,8 +70,8 @@ class Source {
   Result<std::string> members();
 
   struct Access {
-    std::string content;  ///< Changes when users, roles or the authentication switch change.
-    std::string shape;    ///< Usually changes too, but reveals no names.
+    std::string content;   ///< Changes when users, roles or the authentication switch change.
+    std::string metadata;  ///< Usually changes too, but reveals no names.
   };
   Result<Access> access();
   /// Checks that the endpoint serves access(), members() and lease_ids().

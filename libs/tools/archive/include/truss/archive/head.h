@@ -76,7 +76,8 @@ struct Head {
   std::string previous{};            ///< The final checksum of the previous segment.
   std::string
       revision_digests{};  ///< Without encryption: digests of the last revisions, oldest first.
-  std::string shapes{};    ///< With encryption: digests of those revisions' sizes and counters.
+  /// With encryption: digests of those revisions' sizes and counters.
+  std::string metadata_digests{};
   std::uint64_t raft_term = 0;
   std::uint64_t raft_index = 0;
   /// The time from which the epoch covers the cluster. Zero until the writer has caught up.
