@@ -16,7 +16,7 @@
 
 /// Verifies a certificate chain as Go does. PathSearch builds paths from the leaf to a trusted
 /// certificate. It checks each issuer when it adds it, and then the usages, names and policies of
-/// the complete path. A "fault" is an X509_V_ERR_ code, or X509_V_OK if the check passes.
+/// the complete path. Each check returns an X509_V_ERR_ code, or X509_V_OK if it passes.
 namespace truss::net {
 namespace {
 
@@ -37,7 +37,7 @@ struct PathNode {
 using CertificatePath = std::vector<const PathNode*>;
 
 /// An X509_V_ERR_ code, and the certificate to which it applies.
-struct PathFault {
+struct PathError {
   int error = X509_V_OK;
   X509* certificate = nullptr;
 };
@@ -58,7 +58,7 @@ bool has_strong_signature(X509* certificate) {
 }
 
 /// Checks what does not depend on the position of a certificate in the path.
-int certificate_fault(const PathNode& node) {
+int certificate_error(const PathNode& node) {
   if (node.extensions.has_unhandled_critical) return X509_V_ERR_UNHANDLED_CRITICAL_EXTENSION;
   if (!has_become_valid(*node.certificate)) return X509_V_ERR_CERT_NOT_YET_VALID;
   if (has_expired(*node.certificate)) return X509_V_ERR_CERT_HAS_EXPIRED;
@@ -69,19 +69,19 @@ int certificate_fault(const PathNode& node) {
 }
 
 /// Checks whether `issuer` may extend the path `below`.
-int issuer_fault(const PathNode& issuer, bool trusted, const CertificatePath& below) {
+int issuer_error(const PathNode& issuer, bool trusted, const CertificatePath& below) {
   // Certificates before version 3 cannot be marked as CAs, so only the CA file makes them one.
   const bool is_ca = X509_get_version(issuer.certificate) == X509_VERSION_3
                          ? issuer.extensions.is_ca.value_or(false)
                          : trusted && issuer.extensions.is_ca.value_or(true);
   if (!is_ca) return X509_V_ERR_INVALID_CA;
   if (!issuer.extensions.usage_allows_signing) return X509_V_ERR_KEYUSAGE_NO_CERTSIGN;
-  if (const int error = certificate_fault(issuer); error != X509_V_OK) return error;
+  if (const int error = certificate_error(issuer); error != X509_V_OK) return error;
   const bool too_long = std::cmp_greater(below.size() - 1, issuer.extensions.max_intermediates);
   return too_long ? X509_V_ERR_PATH_LENGTH_EXCEEDED : X509_V_OK;
 }
 
-PathFault usage_fault(const CertificatePath& path, std::uint32_t usage) {
+PathError usage_error(const CertificatePath& path, std::uint32_t usage) {
   for (const PathNode* node : path) {
     const bool allowed = usage == XKU_SSL_CLIENT ? node->extensions.usage_allows_clients
                                                  : node->extensions.usage_allows_servers;
@@ -90,7 +90,7 @@ PathFault usage_fault(const CertificatePath& path, std::uint32_t usage) {
   return {};
 }
 
-PathFault name_fault(const CertificatePath& path) {
+PathError name_error(const CertificatePath& path) {
   for (std::size_t ca = 1; ca < path.size(); ++ca) {
     const std::optional<NameConstraints>& constraints = path[ca]->extensions.constraints;
     if (!constraints) continue;
@@ -103,7 +103,7 @@ PathFault name_fault(const CertificatePath& path) {
   return {};
 }
 
-PathFault policy_fault(const CertificatePath& path) {
+PathError policy_error(const CertificatePath& path) {
   std::vector<const CertificatePolicies*> downwards;
   for (std::size_t i = path.size() - 1; i > 0; --i) {
     downwards.push_back(&path[i - 1]->extensions.policies);
@@ -112,7 +112,7 @@ PathFault policy_fault(const CertificatePath& path) {
   return {X509_V_ERR_NO_EXPLICIT_POLICY, path.front()->certificate};
 }
 
-/// Estimates the bytes that name_fault() and policy_fault() visit.
+/// Estimates the bytes that name_error() and policy_error() visit.
 std::uint64_t compared_bytes(const CertificatePath& path) {
   std::uint64_t names_below = 0;
   std::uint64_t bytes = 0;
@@ -162,7 +162,7 @@ class PathSearch {
       X509* const one = sk_X509_value(others, i);
       if (one != leaf && !add_presented(one)) return false;
     }
-    if (const int error = certificate_fault(presented_.front()); error != X509_V_OK) {
+    if (const int error = certificate_error(presented_.front()); error != X509_V_OK) {
       return reject(Progress::kCertificateChecked, {error, leaf});
     }
     path_.push_back(&presented_.front());
@@ -180,12 +180,12 @@ class PathSearch {
   enum class Progress : std::uint8_t { kNone, kNoIssuer, kCertificateChecked, kPathComplete };
 
   /// Records a failure. Always returns false, so that callers can return its result.
-  bool reject(Progress progress, PathFault fault) {
+  bool reject(Progress progress, PathError failure) {
     if (progress > progress_) {
       progress_ = progress;
-      error_ = fault.error;
-      X509_up_ref(fault.certificate);
-      culprit_.reset(fault.certificate);
+      error_ = failure.error;
+      X509_up_ref(failure.certificate);
+      culprit_.reset(failure.certificate);
     }
     return false;
   }
@@ -254,7 +254,7 @@ class PathSearch {
       return reject(Progress::kCertificateChecked, {X509_V_ERR_CA_MD_TOO_WEAK, last});
     }
     if (!is_signed_by(*last, *issuer.certificate)) return false;
-    if (const int error = issuer_fault(issuer, trusted, path_); error != X509_V_OK) {
+    if (const int error = issuer_error(issuer, trusted, path_); error != X509_V_OK) {
       return reject(Progress::kCertificateChecked, {error, issuer.certificate});
     }
     path_.push_back(&issuer);
@@ -265,13 +265,13 @@ class PathSearch {
 
   /// Runs the checks that need the complete path.
   bool accepts_path() {
-    PathFault fault = usage_fault(path_, usage_);
-    if (fault.error == X509_V_OK && (compared_ += compared_bytes(path_)) > kMaxComparedBytes) {
-      fault = {X509_V_ERR_CERT_CHAIN_TOO_LONG, path_.front()->certificate};
+    PathError result = usage_error(path_, usage_);
+    if (result.error == X509_V_OK && (compared_ += compared_bytes(path_)) > kMaxComparedBytes) {
+      result = {X509_V_ERR_CERT_CHAIN_TOO_LONG, path_.front()->certificate};
     }
-    if (fault.error == X509_V_OK) fault = name_fault(path_);
-    if (fault.error == X509_V_OK) fault = policy_fault(path_);
-    return fault.error == X509_V_OK || reject(Progress::kPathComplete, fault);
+    if (result.error == X509_V_OK) result = name_error(path_);
+    if (result.error == X509_V_OK) result = policy_error(path_);
+    return result.error == X509_V_OK || reject(Progress::kPathComplete, result);
   }
 
   X509_STORE_CTX& context_;
