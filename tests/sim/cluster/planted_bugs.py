@@ -117,7 +117,7 @@ BUGS = [
     Bug("recovery-keeps-full-disk-alarm", SERVER + "space/disk_alarm.cc",
         "if (is_needed(id) ||", "if (BUG || is_needed(id) ||", liveness=True),
     Bug("write-budget-takes-distance-for-overload", SERVER + "admission/write_budget.h",
-        "kBaseLatencies * base_", "!BUG * kBaseLatencies * base_", faults="none"),
+        "kTargetLatencies * unloaded_latency_", "!BUG * kTargetLatencies * unloaded_latency_", faults="none"),
     Bug("lease-renewals-do-not-share-round-trips", SERVER + "serve/renewal_forwarder.cc",
         "ids.size() < kMaxRenewalsPerBatch", "ids.size() < (BUG ? 1 : kMaxRenewalsPerBatch)", faults="none"),
     Bug("proxy-watch-joins-future-revision", PROXY + "shared_watches.cc", "watcher->next = source->next;",

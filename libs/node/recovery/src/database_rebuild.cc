@@ -5,11 +5,11 @@
 #include "truss/common/text.h"
 #include "truss/schema/revision.h"
 
-/// Writes a new database in the state `target_`, one bucket after another. A "supplier" is a local
-/// file or a peer that may have the records. advance() asks the first supplier whose `usable_from`
-/// is not beyond `position_`. take() then either writes the returned chunk and moves `position_`,
-/// or moves `usable_from` past the range that the supplier lacks. The rebuild fails if no supplier
-/// is left for a range. With an empty `path_`, there is no `builder_`, and nothing is written.
+/// Writes a new database in the state `target_`, one bucket after another. advance() asks the first
+/// source whose `usable_from` is not beyond `position_`. take() then either writes the returned
+/// chunk and moves `position_`, or moves `usable_from` past the range that the source lacks. The
+/// rebuild fails if no source is left for a range. With an empty `path_`, there is no `builder_`,
+/// and nothing is written.
 namespace truss::recovery {
 namespace {
 
@@ -51,7 +51,7 @@ void DatabaseRebuild::begin(const Services& environment, std::string path,
                             Done done) {
   const auto rebuild = std::make_shared<DatabaseRebuild>(environment.files, std::move(path), target,
                                                          std::move(done));
-  for (RecordSource& source : sources) rebuild->suppliers_.push_back({std::move(source)});
+  for (RecordSource& source : sources) rebuild->sources_.push_back({std::move(source)});
   const Result<> created = rebuild->create(environment);
   created ? rebuild->advance() : rebuild->finish(created);
 }
@@ -77,8 +77,8 @@ Result<> DatabaseRebuild::create(const Services& environment) {
 
 Result<> DatabaseRebuild::begin_bucket() {
   position_ = {};
-  for (Supplier& supplier : suppliers_) {
-    if (supplier.failures < kMaxSourceFailures) supplier.usable_from = {};
+  for (SourceProgress& progress : sources_) {
+    if (progress.failures < kMaxSourceFailures) progress.usable_from = {};
   }
   return builder_ ? builder_->begin_bucket(schema::bucket_name(bucket()), 0) : Result<>();
 }
@@ -86,7 +86,7 @@ Result<> DatabaseRebuild::begin_bucket() {
 Result<> DatabaseRebuild::end_bucket() {
   if (!builder_) return next_bucket();
   if (bucket() == schema::BucketId::kMeta) {
-    // The suppliers have omitted the compacted records, so the compaction is marked as finished.
+    // The sources have omitted the compacted records, so the compaction is marked as finished.
     if (target_.compacted > 0) {
       meta_[std::string(schema::kFinishedCompactKey)] =
           schema::RevisionKey({target_.compacted, 0}).view();
@@ -114,40 +114,40 @@ void DatabaseRebuild::advance() {
     const bool last = bucket_ + 1 == schema::kBucketCount;
     if (Result<> ended = end_bucket(); last || !ended) return finish(std::move(ended));
   }
-  query_next_supplier();
+  query_next_source();
 }
 
-void DatabaseRebuild::query_next_supplier() {
+void DatabaseRebuild::query_next_source() {
   RecordQuery query{target_, bucket(), position_, bucket_end()};
-  for (Supplier& supplier : suppliers_) {
-    if (supplier.usable_from > position_) {
-      query.end = std::min(query.end, supplier.usable_from);
+  for (SourceProgress& progress : sources_) {
+    if (progress.usable_from > position_) {
+      query.end = std::min(query.end, progress.usable_from);
       continue;
     }
-    return supplier.source.read(
-        query, [self = shared_from_this(), &supplier, query](Result<RecordChunk> chunk) {
-          const Result<> taken = self->take(supplier, query, std::move(chunk));
+    return progress.source.read(
+        query, [self = shared_from_this(), &progress, query](Result<RecordChunk> chunk) {
+          const Result<> taken = self->take(progress, query, std::move(chunk));
           taken ? self->advance() : self->finish(taken);
         });
   }
   finish(missing(query.end));
 }
 
-Result<> DatabaseRebuild::take(Supplier& supplier, const RecordQuery& query,
+Result<> DatabaseRebuild::take(SourceProgress& progress, const RecordQuery& query,
                                Result<RecordChunk> chunk) {
   if (chunk && !fits_query(*chunk, query)) {
     chunk = fail(Code::kInvalidArgument, "the records lie outside the requested range");
   }
   if (!chunk) {
-    if (++supplier.failures < kMaxSourceFailures) return {};
-    supplier.usable_from = BucketPosition::end();
-    failure_ = supplier.source.name + ": " + chunk.error().message;
+    if (++progress.failures < kMaxSourceFailures) return {};
+    progress.usable_from = BucketPosition::end();
+    failure_ = progress.source.name + ": " + chunk.error().message;
     return {};
   }
-  supplier.failures = 0;
-  (chunk->unavailable ? supplier.usable_from : position_) = chunk->next;
+  progress.failures = 0;
+  (chunk->unavailable ? progress.usable_from : position_) = chunk->next;
   if (chunk->unavailable || !builder_) return {};
-  supplier.records += chunk->records.size();
+  progress.records += chunk->records.size();
   if (bucket() == schema::BucketId::kMeta) {
     meta_.insert(chunk->records.begin(), chunk->records.end());
     return {};
@@ -171,10 +171,10 @@ void DatabaseRebuild::finish(Result<> status) {
   file_.reset();
   if (!status && !path_.empty()) (void)files_.remove(path_);
   Outcome outcome{std::move(status), bucket()};
-  for (const Supplier& supplier : std::exchange(suppliers_, {})) {
-    if (supplier.records == 0) continue;
-    if (!outcome.suppliers.empty()) outcome.suppliers += ", ";
-    outcome.suppliers += std::to_string(supplier.records) + " from " + supplier.source.name;
+  for (const SourceProgress& progress : std::exchange(sources_, {})) {
+    if (progress.records == 0) continue;
+    if (!outcome.records_by_source.empty()) outcome.records_by_source += ", ";
+    outcome.records_by_source += std::to_string(progress.records) + " from " + progress.source.name;
   }
   done_(std::move(outcome));
 }

@@ -258,7 +258,7 @@ class StartupRepair {
     });
     if (!note(outcome.status)) return false;
     if (rehearsed_) rehearsed_ = target;
-    return rehearsed_ || note(put_in_place(path, snapshot, outcome.suppliers));
+    return rehearsed_ || note(put_in_place(path, snapshot, outcome.records_by_source));
   }
 
   bool replay_wal() { return wal_.is_complete() && (rehearsed_ || note(start_empty())); }
@@ -276,7 +276,7 @@ class StartupRepair {
   }
 
   Result<> put_in_place(std::string path, std::optional<raft::SnapshotMark> snapshot,
-                        const std::string& suppliers) {
+                        const std::string& records_by_source) {
     TRUSS_TRY(vacate_pages(env_.files, env_.process, path,
                            unreadable_pages(open_corrupt({.direct = true}).get(), corruption_)));
     if (snapshot) {
@@ -298,8 +298,9 @@ class StartupRepair {
     const std::string kept =
         keep_corrupt_pages(quarantine_, corrupt.get(), corruption_).value_or("");
     ++peer_rpc_.counts().database_repairs;
-    env_.logger.warn("repaired the database",
-                     {{"error", corruption_.summary}, {"records", suppliers}, {"set-aside", kept}});
+    env_.logger.warn(
+        "repaired the database",
+        {{"error", corruption_.summary}, {"records", records_by_source}, {"set-aside", kept}});
     return {};
   }
 

@@ -9,15 +9,15 @@
 namespace truss::server {
 
 /// Decides how much write work, measured as estimated processing time, may be proposed but not yet
-/// applied. The "base latency" is that of a write that does not queue, including network and sync.
+/// applied.
 ///
 /// The budget starts open (at its maximum), and shrinks only for a standing queue: a round of
-/// writes (kRound) of which even the fastest took several times the base latency. A burst or a disk
-/// stall does not shrink it, because some writes stay fast. The reduced budget still holds several
-/// base latencies of work, so the log is never idle.
+/// writes (kRound) of which even the fastest took several times the unloaded latency. A burst or a
+/// disk stall does not shrink it, because some writes stay fast. The reduced budget still holds
+/// several unloaded latencies of work, so the log is never idle.
 ///
 /// If the latency stays high although little is in flight, the queue was not its cause. That
-/// latency then becomes the base.
+/// latency then becomes the unloaded latency.
 class WriteBudget {
  public:
   /// About 50 MB or 30,000 small writes, which fits into the transport's queue to the leader.
@@ -55,10 +55,12 @@ class WriteBudget {
   bool is_open() const { return limit_ == widest(); }
   Duration limit() const { return limit_; }
   /// The latency beyond which a queue counts as harmful.
-  Duration target() const { return kBaseLatencies * base_.value_or(Duration{}) + kHarmlessDelay; }
+  Duration target() const {
+    return kTargetLatencies * unloaded_latency_.value_or(Duration{}) + kHarmlessDelay;
+  }
 
  private:
-  static constexpr int kBaseLatencies = 4;
+  static constexpr int kTargetLatencies = 4;
   static constexpr Duration kHarmlessDelay = std::chrono::milliseconds(50);
 
   struct Round {
@@ -67,19 +69,22 @@ class WriteBudget {
     Duration in_flight;
   };
 
-  /// Returns the open budget: 32 base latencies, but at least about 8 MB or 5,000 small writes.
+  /// Returns the open budget: 32 unloaded latencies, but at least about 8 MB or 5,000 small writes.
   /// More would gain nothing, and would let a flood fill the log before its harm can be measured.
   Duration widest() const {
     constexpr int kWindowLatencies = 32;
     constexpr Duration kNarrowest = std::chrono::milliseconds(125);
-    return base_ ? std::min(most_, std::max(kWindowLatencies * *base_, kNarrowest)) : most_;
+    return unloaded_latency_
+               ? std::min(most_, std::max(kWindowLatencies * *unloaded_latency_, kNarrowest))
+               : most_;
   }
 
   /// Sets the next limit from the ratio of the target latency to the round's lowest latency. Above
   /// the target, the limit shrinks by at least a quarter. Otherwise it grows by 10% to 300%.
   void decide(const Round& round) {
     const Duration load = std::min(round.in_flight, limit_);
-    if (!base_ || load <= kLeast || round.fastest < *base_) base_ = round.fastest;
+    if (!unloaded_latency_ || load <= kLeast || round.fastest < *unloaded_latency_)
+      unloaded_latency_ = round.fastest;
     const double room = std::chrono::duration<double>(target()) / (round.fastest + Duration(1));
     const auto next = room < 1 ? load * std::min(room, 0.75) : limit_ * std::clamp(room, 1.1, 4.0);
     limit_ = std::clamp(std::chrono::duration_cast<Duration>(next), kLeast, widest());
@@ -87,7 +92,7 @@ class WriteBudget {
 
   Duration most_ = kOpen;
   Duration limit_ = most_;
-  std::optional<Duration> base_;  ///< the latency of a write that does not queue
+  std::optional<Duration> unloaded_latency_;  ///< includes the network and the sync
   std::optional<Round> round_;
   MonoTime decided_at_{};
 };

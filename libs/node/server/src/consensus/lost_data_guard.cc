@@ -17,8 +17,7 @@
 ///
 /// The "marker" is the file that records a loss across restarts. `gap_` tracks the entries that a
 /// corrupt WAL has lost, up to the last entry that it had. "Stranded" entries are the intact ones
-/// after the gap. A "stranger" is an unknown member with this cluster's ID. A "blank" log
-/// bootstraps a cluster of one, and has no client request.
+/// after the gap. A "blank" log bootstraps a cluster of one, and has no client request.
 namespace truss::server {
 namespace {
 
@@ -104,8 +103,8 @@ LostDataGuard::LostDataGuard(RaftContext& raft, Removal& removal, History histor
   state.bootstraps_single_member = config.new_cluster && config.initial_cluster.size() <= 1;
   state.marker = history.loss;
   state.blank = history.blank;
-  // A blank member listens for strangers before it leads, unless it has the default peer URL and so
-  // has never had peers.
+  // A blank member listens for unknown members before it leads, unless it has the default peer URL
+  // and so has never had peers.
   state.listening = state.blank && !state.authoritative && config.advertise_peer_urls_given;
   adopt(lost_data::start(state, holds_only_bootstrap_entries(log_)));
   if (restores_log(state_)) {
@@ -248,7 +247,7 @@ void LostDataGuard::perform(lost_data::Action action, const lost_data::Observati
       return logger.info("this member has caught up after losing data, and votes again",
                          {{"last-index", log_.last_index().value()}});
     case kReportContest:
-      if (std::exchange(reported_stranger_, true)) return;
+      if (std::exchange(reported_unknown_member_, true)) return;
       return logger.error(
           std::string("an unknown member has this cluster's ID, so this member stops accepting "
                       "writes; if its directory is an outdated copy, replace this member (see "
@@ -256,8 +255,8 @@ void LostDataGuard::perform(lost_data::Action action, const lost_data::Observati
                       "this one once with --force-new-cluster ") +
               cluster::kRevisionBumpFlags,
           {{"from", id_text(message.from)}});
-    case kReportStranger:
-      if (std::exchange(reported_stranger_, true)) return;
+    case kReportUnknownMember:
+      if (std::exchange(reported_unknown_member_, true)) return;
       return logger.error(
           "ignoring raft messages from an unknown member that has this cluster's ID; if it belongs "
           "to an earlier cluster, stop it; otherwise this member has lost data and must be "

@@ -91,8 +91,8 @@ class LostDataGuard {
 
   std::vector<raft::Message> held_;  ///< messages that wait for the result of a query to the peers
   std::string restored_peer_;        ///< the URL of the peer that caused Event::kRestoredPeer
-  bool reported_stranger_ = false;   ///< whether a report about an unknown member was logged
-  SharedBytes probe_context_;        ///< identifies the response to probe()
+  bool reported_unknown_member_ = false;  ///< whether a report about an unknown member was logged
+  SharedBytes probe_context_;             ///< identifies the response to probe()
   MonoTime next_probe_;
   MonoTime next_transfer_;
   std::size_t transfers_ = 0;  ///< the number of transfer requests; rotates the successor

@@ -12,8 +12,7 @@
 ///    peer knows that it "has run", that is, published its client URLs (kWiped).
 /// 2. The log lacks acknowledged entries. LostData::required_end is unknown (kUnknownLoss), derived
 ///    from a leader's term (kBoundedLoss), or the member's own former last entry (kExactLoss).
-/// 3. A stranger, which is an unknown member with this cluster's ID, contacts the only voter
-///    (kContested).
+/// 3. An unknown member with this cluster's ID contacts the only voter (kContested).
 ///
 /// The marker is the file that records a loss across restarts. A blank member has bootstrapped a
 /// cluster of one, and has stored no request since. See lost_data_machine.h for each field.
@@ -27,13 +26,13 @@ using enum Phase;
 constexpr int kMaxFailedQueries = 3;
 /// After this many polls without a quorum of responses, a raft connection counts as a response.
 constexpr int kMaxFailedPolls = 20;
-/// For this long after a start, a stranger's vote request is evidence. Later, it more likely
+/// For this long after a start, an unknown member's vote request is evidence. Later, it more likely
 /// comes from a forgotten member of an earlier cluster.
-constexpr Duration kStrangerWindow = std::chrono::minutes(1);
+constexpr Duration kUnknownMemberWindow = std::chrono::minutes(1);
 /// Etcd and Truss dial a missing peer every 100 ms.
 constexpr Duration kListeningTime = std::chrono::milliseconds(300);
 /// The number of election timeouts that a condition must last before the member acts on it: the
-/// silence of strangers, the lack of a leader, or the lack of a copy of a lost entry.
+/// silence of unknown members, the lack of a leader, or the lack of a copy of a lost entry.
 constexpr int kElectionTimeoutsToWait = 10;
 constexpr int kTimeoutsBetweenAdvice = 60;
 
@@ -97,7 +96,7 @@ struct Rules {
     // The transport rejects removed members too, but only after their removal has been replayed.
     if (f.sender_is_removed) return false;
     if (m.term == raft::Term()) return admit_dial();
-    if (!is_catching_up(s) && is_single_member()) return admit_stranger();
+    if (!is_catching_up(s) && is_single_member()) return admit_unknown_member();
     if (m.to != f.self) return true;  // Raft rejects the message.
     if (s.phase == kUnproven) return admit_unproven();
     // A leader never sends a commit index that the follower has not acknowledged.
@@ -109,7 +108,7 @@ struct Rules {
   void on_tick() {
     if (f.conf.voters.size() > 1) s.blank = false;
     if (f.uptime >= kListeningTime) s.listening = false;
-    if (s.phase == kContested && f.uptime - s.last_stranger >= patience()) act(kRemoveMarker);
+    if (s.phase == kContested && f.uptime - s.last_contested >= patience()) act(kRemoveMarker);
     if (!has_replayed()) return;
     if (is_catching_up(s)) return tick_catching_up();
     if (s.awaits_quorum && !std::exchange(s.polling, true)) act(kPollPeers);
@@ -213,7 +212,7 @@ struct Rules {
       }
       return outdated;
     }
-    // The replay may yet show that the sender is a stranger, and the marker must survive that.
+    // The replay may yet show that the sender is unknown, and the marker must survive that.
     if (s.phase == kContested && !has_replayed()) return false;
     begin_loss(m.from, m.commit);
     // The member has applied new entries, so it may be serving. Only a restart ends that.
@@ -328,15 +327,15 @@ struct Rules {
   // --- A member that considers itself the only voter -------------------------------------------
   //
   // Its cluster may have grown since the directory was wiped or copied. No quorum stops such a
-  // member from acknowledging writes, and the only evidence is a stranger.
+  // member from acknowledging writes, and the only evidence is an unknown member.
 
   /// Whether the member is the only voter, or will be when it has replayed its log.
   bool is_single_member() const {
     return f.sole_voter || (f.conf.voters.empty() && !has_replayed() && s.bootstraps_single_member);
   }
 
-  /// Handles a connection from a stranger. A blank member receives one only if a running cluster
-  /// already has a member at this peer URL, which means that this directory was wiped.
+  /// Handles a connection from an unknown member. A blank member receives one only if a running
+  /// cluster already has a member at this peer URL, which means that this directory was wiped.
   bool admit_dial() {
     if (s.listening && f.sole_voter && m.from != f.self && !is_catching_up(s)) {
       act(kReportDial);
@@ -345,21 +344,21 @@ struct Rules {
     return false;
   }
 
-  bool admit_stranger() {
+  bool admit_unknown_member() {
     if (!f.sole_voter || !has_replayed() || m.term <= kBootstrapTerm) return false;
     const bool contested = s.phase == kContested;
     // The member has stored requests that another leader cannot have, so it must follow none.
     const bool forked = f.has_own_requests || (contested && s.marker->index != raft::Index());
-    if (!asks_vote(m) && !s.authoritative && !s.blank && !forked) return follow_stranger();
+    if (!asks_vote(m) && !s.authoritative && !s.blank && !forked) return follow_unknown_member();
     // An entry that is not applied yet may add or promote the sender. A learner can apply its
     // promotion before the leader does.
     if ((f.applied < s.initial_end || f.conf_change_pending) && !contested) return false;
     // A leader's message is always evidence. A vote request is evidence only if it comes early,
     // from a candidate that has more than the bootstrap entries.
-    const bool recent = contested || f.uptime < kStrangerWindow;
+    const bool recent = contested || f.uptime < kUnknownMemberWindow;
     const bool is_evidence = !asks_vote(m) || (recent && m.log_term > kBootstrapTerm);
     if (s.authoritative || !is_evidence) {
-      act(kReportStranger);
+      act(kReportUnknownMember);
     } else if (s.blank) {
       exit_as_wiped(kExitWiped);
     } else {
@@ -368,8 +367,8 @@ struct Rules {
     return false;
   }
 
-  /// The member follows a stranger that leads, as etcd does.
-  bool follow_stranger() {
+  /// The member follows an unknown member that leads, as etcd does.
+  bool follow_unknown_member() {
     if (lacks_acknowledged() && m.term >= f.term) {
       // Either side may be the outdated one, so the directory is not marked as wiped.
       record({LostData::Kind::kContested, m.from, f.last_index});
@@ -380,9 +379,10 @@ struct Rules {
     return true;
   }
 
-  /// Enters kContested. `forked` says that this member has stored requests that the stranger lacks.
+  /// Enters kContested. `forked` says that this member has stored requests that the unknown member
+  /// lacks.
   void contest(bool forked) {
-    s.last_stranger = f.uptime;
+    s.last_contested = f.uptime;
     act(kReportContest);
     if (s.phase == kContested) return;
     record({LostData::Kind::kContested, m.from, forked ? f.durable_end.index : raft::Index()});

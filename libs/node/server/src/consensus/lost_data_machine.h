@@ -26,7 +26,6 @@ inline bool asks_vote(const raft::Message& message) {
 /// Terms:
 /// - The marker is the file that records a loss across restarts (see LostData).
 /// - The bootstrap entries are the membership changes with which a new cluster's log begins.
-/// - A stranger is an unknown member that has this cluster's ID.
 /// - A member "has run" once it has published its client URLs (see has_run()).
 /// - A member is blank if it has bootstrapped a cluster of one, and its log holds no later
 ///   membership change and no client request.
@@ -40,7 +39,7 @@ namespace truss::server::lost_data {
 /// | kUnknownLoss | the only other voter                              | no         | no     |
 /// | kBoundedLoss | a log at `required_end`, or the leader who set it | no         | no     |
 /// | kExactLoss   | a log at `required_end`                           | no         | no     |
-/// | kContested   | no stranger                                       | no         | yes    |
+/// | kContested   | no unknown member                                 | no         | yes    |
 /// | kWiped       | no candidate                                      | no         | no     |
 ///
 /// (1) Not while State::awaits_quorum. (2) Not while State::listening.
@@ -59,8 +58,8 @@ enum class Phase : std::uint8_t {
   /// The member knows its term, its vote and its last entry before the loss. That entry serves as
   /// `required_end`, and the phase ends when the log has reached it.
   kExactLoss,
-  /// The member considers itself the only voter, but a stranger suggests otherwise. The phase ends
-  /// when the strangers are silent.
+  /// The member considers itself the only voter, but an unknown member suggests otherwise. The
+  /// phase ends when the unknown members are silent.
   kContested,
   /// The directory is not part of the cluster's history. The process is about to end.
   kWiped,
@@ -80,21 +79,21 @@ struct State {
   bool awaits_first_entry = false;   ///< the log holds only the bootstrap of several members
   bool awaits_quorum = false;        ///< no quorum has confirmed yet that this member is new
   bool blank = false;                ///< the member is blank and has no second voter yet
-  bool listening = false;            ///< a blank member listens for strangers before it leads
+  bool listening = false;            ///< a blank member listens for peers before it leads
   bool polling = false;              ///< a kPollPeers is in flight
   bool reading = false;              ///< a kRead is in flight
   bool read_is_outdated = false;     ///< new evidence of a loss arrived during that kRead
   int failed_polls = 0;              ///< consecutive polls while a quorum has raft connections
   int failed_queries = 0;            ///< kHold queries that no peer has confirmed
   raft::Term ignored_term{};         ///< the leader of this term expects entries that the log lacks
-  Duration last_stranger{};          ///< the uptime at which a stranger last contested this member
+  Duration last_contested{};         ///< the uptime when an unknown member last contested this one
   std::optional<Duration> deadline{};  ///< the uptime of the next kAdvise, or of kExitNoCopy
 };
 
 enum class Event : std::uint8_t {
   kTick,
   kAppend,         ///< the durable log has changed
-  kMessage,        ///< from a leader or a candidate; term 0 means that a stranger has connected
+  kMessage,        ///< from a leader or a candidate; term 0: an unknown member has connected
   kPollResponse,   ///< completes kPollPeers
   kQueryResponse,  ///< completes kHold; carries the postponed message if a leader sent it
   kProbeResponse,  ///< completes kProbe; the message holds the leader's read index
@@ -169,7 +168,7 @@ enum class Action : std::uint8_t {
   kReportUncommitted,
   kReportCaughtUp,
   kReportContest,
-  kReportStranger,
+  kReportUnknownMember,
   kReportDial,
   kAdvise,
   // These actions end the process.

@@ -141,7 +141,7 @@ void OnlineRepair::rebuilt(DatabaseRebuild::Outcome outcome, std::size_t unreach
                            unreadable_pages(pinned.readers().direct.get(), damage)));
     return keep_corrupt_pages(quarantine_, pinned.readers().cached.get(), damage);
   });
-  if (set_aside) return install(outcome.suppliers, *set_aside);
+  if (set_aside) return install(outcome.records_by_source, *set_aside);
   (void)member_.env.files.remove(rebuilt_db_path(member_.dir.snap));
   const Error& error = set_aside.error();
   // A start can roll back to the previous commit and replay the WAL. Further commits would
@@ -154,16 +154,16 @@ void OnlineRepair::rebuilt(DatabaseRebuild::Outcome outcome, std::size_t unreach
   retry(error.message);
 }
 
-void OnlineRepair::install(const std::string& suppliers, const std::string& set_aside) {
+void OnlineRepair::install(const std::string& records_by_source, const std::string& set_aside) {
   // The records of the peers may belong to another history.
   if (member_.stopping || member_.health.holds_lost_commit()) return;
-  p_.store.install(rebuilt_db_path(member_.dir.snap), [this, suppliers, set_aside] {
+  p_.store.install(rebuilt_db_path(member_.dir.snap), [this, records_by_source, set_aside] {
     p_.resume(true);
-    executor_.post([this, suppliers, set_aside] {
+    executor_.post([this, records_by_source, set_aside] {
       p_.peer_rpc.counts().last_unix_seconds = quarantine_.last_repair_seconds();
       ++p_.peer_rpc.counts().database_repairs;
       member_.logger().warn("repaired the database", {{"error", corruption_of(corrupt_).summary},
-                                                      {"records", suppliers},
+                                                      {"records", records_by_source},
                                                       {"set-aside", set_aside}});
       finish();
     });

@@ -44,7 +44,7 @@ class OnlineRepair {
   void pause_and_pin(PeerOffers offers);
   void rebuild(Result<std::shared_ptr<DatabaseView>> view, PeerOffers offers);
   void rebuilt(DatabaseRebuild::Outcome outcome, std::size_t unreachable);
-  void install(const std::string& suppliers, const std::string& kept);
+  void install(const std::string& records_by_source, const std::string& kept);
   void retry(const std::string& why);
   void finish();
   void give_up(const std::string& why) const;

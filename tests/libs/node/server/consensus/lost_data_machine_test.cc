@@ -237,7 +237,8 @@ const char* broken_invariant(const State& s, Event event, const Observations& f,
   // Votes
   if (may.vote && is_catching_up(s) && !has_lost_entries(*s.marker, f))
     return "a candidate has every committed entry that the member has lost";
-  if (may.vote && f.sole_voter && !is_catching_up(s)) return "the only voter elects no stranger";
+  if (may.vote && f.sole_voter && !is_catching_up(s))
+    return "the only voter elects no unknown member";
   if (may.vote && after.phase == Phase::kUnproven &&
       (m.log_term > kBootstrapTerm || s.awaits_quorum))
     return "an unproven member votes only in the first election, after it has asked";
@@ -257,7 +258,7 @@ const char* broken_invariant(const State& s, Event event, const Observations& f,
     if (restores_log(after) && (m.type == MessageType::kSnap || f.awaits_sender))
       return "a leader does not change a log that is still being restored";
     if (f.sole_voter && !is_catching_up(s) && (f.has_own_requests || s.authoritative || s.blank))
-      return "the only voter follows no stranger that has a different history";
+      return "the only voter follows no unknown member that has a different history";
   }
 
   // The marker

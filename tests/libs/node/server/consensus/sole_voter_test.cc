@@ -205,7 +205,7 @@ TEST_CASE_FIXTURE(Grown, "a forced cluster of one ignores a leader that it has n
   CHECK(!marker(cluster, "a"));
 }
 
-TEST_CASE("the only voter ignores a stranger's message that shows no loss") {
+TEST_CASE("the only voter ignores an unknown member's message that shows no loss") {
   PeerCluster cluster(1);
   REQUIRE(cluster["a"].run_until_ready());
   raft::Message message;
@@ -226,7 +226,7 @@ TEST_CASE("the only voter ignores a stranger's message that shows no loss") {
   CHECK(*cluster["a"].put("key", "value"));
 }
 
-TEST_CASE("the only voter does not take a learner that it is promoting for a stranger") {
+TEST_CASE("the only voter does not take a learner that it is promoting for an unknown member") {
   PeerCluster cluster(1);
   REQUIRE(cluster["a"].run_until_ready());
   SUBCASE("in its first run") {}

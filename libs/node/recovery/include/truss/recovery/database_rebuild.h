@@ -24,7 +24,7 @@ class DatabaseRebuild : public std::enable_shared_from_this<DatabaseRebuild> {
     /// may have them has failed; I/O. The file is removed on any error.
     Result<> status;
     schema::BucketId bucket = schema::BucketId::kKey;  ///< where the error occurred
-    std::string suppliers{};                           ///< how many records each source supplied
+    std::string records_by_source{};                   ///< how many records each source supplied
   };
   using Done = absl::AnyInvocable<void(Outcome)>;
 
@@ -37,7 +37,7 @@ class DatabaseRebuild : public std::enable_shared_from_this<DatabaseRebuild> {
       : files_(files), path_(std::move(path)), target_(target), done_(std::move(done)) {}
 
  private:
-  struct Supplier {
+  struct SourceProgress {
     RecordSource source;
     BucketPosition usable_from{};  ///< the source lacks the current bucket's records before this
     int failures = 0;              ///< consecutive failed reads
@@ -51,8 +51,8 @@ class DatabaseRebuild : public std::enable_shared_from_this<DatabaseRebuild> {
   schema::BucketId bucket() const { return static_cast<schema::BucketId>(bucket_); }
   BucketPosition bucket_end() const;
   void advance();
-  void query_next_supplier();
-  Result<> take(Supplier& supplier, const RecordQuery& query, Result<RecordChunk> chunk);
+  void query_next_source();
+  Result<> take(SourceProgress& progress, const RecordQuery& query, Result<RecordChunk> chunk);
   Unexpected missing(const BucketPosition& end) const;
   void finish(Result<> status);
 
@@ -60,7 +60,7 @@ class DatabaseRebuild : public std::enable_shared_from_this<DatabaseRebuild> {
   const std::string path_;
   const DatabaseState target_;
   Done done_;
-  std::vector<Supplier> suppliers_;
+  std::vector<SourceProgress> sources_;
   std::unique_ptr<File> file_;
   std::unique_ptr<bolt::Builder> builder_;
   std::uint64_t written_back_ = 0;
