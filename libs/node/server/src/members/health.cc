@@ -3,17 +3,16 @@
 #include <algorithm>
 #include <utility>
 
-/// Each kind of fault has a Record, whose condition is healthy, degraded or failing. A fault still
-/// counts for some time after its last report, which is called its hold. A fault that returns soon
-/// (a relapse) doubles the hold, so that leadership and clients do not move back and forth. A
-/// handover is a leadership transfer because of a fault.
+/// Each kind of fault has a Record, whose condition is healthy, degraded or failing. A fault that
+/// returns soon (a relapse) doubles its cooldown, so that leadership and clients do not move back
+/// and forth. A handover is a leadership transfer because of a fault.
 namespace truss::server {
 namespace {
 
-/// A hold is at most this many times as long as the first one.
-constexpr int kLongestHoldFactor = 16;
-/// A fault that returns within this many holds counts as the same intermittent fault.
-constexpr int kHoldsOfRelapse = 4;
+/// A cooldown is at most this many times as long as the first one.
+constexpr int kLongestCooldownFactor = 16;
+/// A fault that returns within this many cooldowns counts as the same intermittent fault.
+constexpr int kRelapseWindowCooldowns = 4;
 /// After this many election timeouts, a handover is no longer recent.
 constexpr int kTimeoutsToForget = 600;
 
@@ -26,7 +25,7 @@ Condition Health::Record::held(MonoTime now) const {
 
 Health::Health(const Clock& clock, raft::NodeId self, const Config& config)
     : clock_(clock),
-      min_hold_(kHoldTimeouts * config.election_timeout),
+      min_cooldown_(kCooldownTimeouts * config.election_timeout),
       stored_{.self = self,
               .heartbeat = config.heartbeat_interval,
               .election_timeout = config.election_timeout,
@@ -37,22 +36,23 @@ void Health::report(Fault fault, Condition condition, FaultDetails evidence) {
   const std::lock_guard lock(mutex_);
   const MonoTime now = clock_.now();
   Record& record = records_.at(static_cast<std::size_t>(fault));
-  if (record.reported >= Condition::kDegraded) record.degraded_until = now + record.hold;
+  if (record.reported >= Condition::kDegraded) record.degraded_until = now + record.cooldown;
   if (record.reported == Condition::kFailing) {
-    // The failing condition is held only for a fault that has returned, and so has a longer hold.
-    const Duration hold = record.hold > min_hold_ ? record.hold : Duration{};
-    record.failing_until = std::max(record.failing_until, now + hold);
+    // The failing condition persists only for a fault that has returned, and so has a longer
+    // cooldown.
+    const Duration cooldown = record.cooldown > min_cooldown_ ? record.cooldown : Duration{};
+    record.failing_until = std::max(record.failing_until, now + cooldown);
   }
   const Condition before = record.held(now);
   if (condition > before) begin(record, condition, now);
   // A leader observes only once that its link is broken, when it loses leadership because of it.
   if (fault == Fault::kSlowLink && condition > before && condition == Condition::kFailing &&
       state() != ServingState::kNotServing) {
-    record.failing_until = now + record.hold;
+    record.failing_until = now + record.cooldown;
   }
   record.reported = condition;
   record.latest = evidence.delay;
-  if (evidence.delay >= record.peak || now - record.peak_at > min_hold_) {
+  if (evidence.delay >= record.peak || now - record.peak_at > min_cooldown_) {
     record.peak = evidence.delay;
     record.peak_at = now;
   }
@@ -63,20 +63,21 @@ void Health::report(Fault fault, Condition condition, FaultDetails evidence) {
   if (condition > before && worsened_) worsened_();
 }
 
-/// Sets the hold for a fault that has begun or become worse. A relapse doubles it.
+/// Sets the cooldown for a fault that has begun or become worse. A relapse doubles it.
 void Health::begin(Record& record, Condition condition, MonoTime now) const {
   const MonoTime ended =
       condition == Condition::kFailing ? record.failing_until : record.degraded_until;
-  const bool relapse = ended != MonoTime{} && now - ended < kHoldsOfRelapse * record.hold;
+  const bool relapse =
+      ended != MonoTime{} && now - ended < kRelapseWindowCooldowns * record.cooldown;
   const bool is_new = record.held(now) == Condition::kHealthy;
   if (is_new) record.since = now;
   // While the clients are still away, they do not notice that the fault has returned.
   if (state() == ServingState::kNotServing && relapse) return;
   // A fault that begins as degraded and then gets worse has returned only once.
   if (relapse && (is_new || ended > record.since)) {
-    record.hold = std::min(2 * record.hold, kLongestHoldFactor * min_hold_);
+    record.cooldown = std::min(2 * record.cooldown, kLongestCooldownFactor * min_cooldown_);
   } else if (is_new) {
-    record.hold = min_hold_;
+    record.cooldown = min_cooldown_;
   }
 }
 
@@ -103,7 +104,7 @@ HealthInputs Health::inputs_at(MonoTime now) const {
   if (now - last_handover_ > kTimeoutsToForget * facts.election_timeout) facts.handovers = 0;
   for (std::size_t i = 0; i < kFaults.size(); ++i) {
     const Record& record = records_[i];
-    const Duration recent = now - record.peak_at <= min_hold_ ? record.peak : record.latest;
+    const Duration recent = now - record.peak_at <= min_cooldown_ ? record.peak : record.latest;
     facts.faults[i] = record.held(now);
     facts.delay = std::max(facts.delay, recent);
     facts.present_delay = std::max(facts.present_delay, record.latest);
@@ -137,7 +138,7 @@ void Health::on_worsened(std::function<void()> worsened) {
   worsened_ = std::move(worsened);
 }
 
-/// Also ends the holds that exceed longest_hold(), which depends on the state of the peers.
+/// Also ends the cooldowns that exceed longest_cooldown(), which depends on the state of the peers.
 void Health::set_peers(std::size_t voters, std::vector<PeerHealth> peers) {
   const std::lock_guard lock(mutex_);
   stored_.voters = voters;
@@ -147,8 +148,8 @@ void Health::set_peers(std::size_t voters, std::vector<PeerHealth> peers) {
   for (const Fault fault : kFaults) {
     Record& record = records_.at(static_cast<std::size_t>(fault));
     for (MonoTime* until : {&record.failing_until, &record.degraded_until}) {
-      const MonoTime last_observed = *until - record.hold;
-      if (now < *until && now - last_observed >= longest_hold(facts, fault)) *until = now;
+      const MonoTime last_observed = *until - record.cooldown;
+      if (now < *until && now - last_observed >= longest_cooldown(facts, fault)) *until = now;
     }
   }
 }

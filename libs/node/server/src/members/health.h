@@ -13,9 +13,9 @@ namespace truss::server {
 
 /// Collects the measurements of this member and its peers, and applies the health policy to them.
 ///
-/// This class holds the only hysteresis of faults. A fault counts from its first report until some
-/// time after its last, which is called its hold. The hold doubles whenever the fault returns soon,
-/// so that an intermittent fault does not make leadership flap. A hold keeps clients away only for
+/// This class holds the only hysteresis of faults. A fault counts from its first report until the
+/// cooldown after its last report ends. The cooldown doubles whenever the fault returns soon, so
+/// that an intermittent fault does not make leadership flap. A cooldown keeps clients away only for
 /// a fault that has returned and is not a mere delay.
 ///
 /// Thread: any. No method does I/O, logs, or waits for a thread that does.
@@ -65,14 +65,14 @@ class Health {
     Condition reported = Condition::kHealthy;  ///< the latest report
     MonoTime degraded_until{};                 ///< the fault is held as degraded until this time
     MonoTime failing_until{};                  ///< the fault is held as failing until this time
-    Duration hold{};       ///< how long the fault still counts after its last report
+    Duration cooldown{};   ///< how long the fault still counts after its last report
     MonoTime since{};      ///< when the fault began
     FaultDetails worst{};  ///< the evidence of the worst report since then
     Duration peak{};       ///< the longest delay since `peak_at`
     MonoTime peak_at{};
     Duration latest{};  ///< the delay of the latest report
 
-    /// Returns the condition that counts at `now`, including the holds.
+    /// Returns the condition that counts at `now`, including the cooldowns.
     Condition held(MonoTime now) const;
   };
 
@@ -80,7 +80,7 @@ class Health {
   HealthInputs inputs_at(MonoTime now) const;
 
   const Clock& clock_;
-  const Duration min_hold_;
+  const Duration min_cooldown_;
   std::atomic<ServingState> state_{ServingState::kServing};
   std::atomic<bool> ready_{false};
   std::atomic<bool> disk_alarm_{false};

@@ -6,7 +6,6 @@
 /// Decides from the health of this member and its peers whether the member should hand over
 /// leadership, turn clients away, or raise a NOSPACE alarm. Conditions are ordered: healthy,
 /// degraded, failing. A delay fault, such as a slow disk, is a matter of degree, unlike corruption.
-/// A hold is the time for which a fault still counts after it has ended.
 namespace truss::server {
 namespace {
 
@@ -145,14 +144,14 @@ HealthDecision decide_health(const HealthInputs& facts) {
 }
 
 /// A failing peer can turn its clients away only if a majority can serve them. If that majority
-/// needs this member, a long hold does more harm than flapping would.
-Duration longest_hold(const HealthInputs& facts, Fault fault) {
+/// needs this member, a long cooldown does more harm than flapping would.
+Duration longest_cooldown(const HealthInputs& facts, Fault fault) {
   const bool needed = std::ranges::any_of(facts.peers, cannot_serve) &&
                       !is_majority(facts, can_serve).value_or(true);
   if (!needed) return Duration::max();
   // A full peer rejects every write, so even a member that was slow a moment ago serves better.
   const bool peer_is_full = std::ranges::any_of(facts.peers, &PeerHealth::disk_full);
-  return (peer_is_full && is_delay_fault(fault) ? 1 : kHoldTimeouts) * facts.election_timeout;
+  return (peer_is_full && is_delay_fault(fault) ? 1 : kCooldownTimeouts) * facts.election_timeout;
 }
 
 }  // namespace truss::server

@@ -7,8 +7,7 @@
 #include "truss/server/serving.h"
 
 /// The health policy: one pure function decides from the measurements of a member and its peers
-/// whether the member should lead, serve clients and admit writes. A hold is the time for which a
-/// fault still counts after it has ended (see Health).
+/// whether the member should lead, serve clients and admit writes.
 namespace truss::server {
 
 /// What another voter last said about itself. A member of etcd or of an earlier release counts as
@@ -30,8 +29,9 @@ struct HealthInputs {
   Duration request_timeout{};
   bool may_turn_away = true;
 
-  std::array<Condition, kFaults.size()> faults{};  ///< in the order of `Fault`, with their holds
-  bool disk_full = false;                          ///< at this moment, without a hold
+  std::array<Condition, kFaults.size()>
+      faults{};              ///< in the order of `Fault`, with their cooldowns
+  bool disk_full = false;    ///< at this moment, without a cooldown
   Duration delay{};          ///< the longest recent delay, whether or not it amounted to a fault
   Duration present_delay{};  ///< the longest delay of the latest measurements
   Duration cpu_wait{};       ///< the longest recent wait of the raft thread for the CPU
@@ -78,12 +78,12 @@ struct HealthDecision {
 };
 
 /// After a first occurrence, a fault is held for this many election timeouts. See Health.
-inline constexpr int kHoldTimeouts = 3;
+inline constexpr int kCooldownTimeouts = 3;
 
 /// Whether requests to this member fail, so that its clients lose nothing by being turned away.
 bool fails_requests(const HealthInputs& facts);
 HealthDecision decide_health(const HealthInputs& facts);
 /// For how long after its end `fault` may still be held.
-Duration longest_hold(const HealthInputs& facts, Fault fault);
+Duration longest_cooldown(const HealthInputs& facts, Fault fault);
 
 }  // namespace truss::server

@@ -176,13 +176,13 @@ TEST_CASE("health policy: neither a single voter nor a learner raises an alarm")
         std::vector{raft::NodeId(2), raft::NodeId(3)});
 }
 
-TEST_CASE("health policy: a hold is cut short only for a failing peer that needs this member") {
+TEST_CASE("health policy: a cooldown is cut short only for a failing peer that needs this member") {
   for_each_situation([](const FaultRow& row, const PeerKind& a, const PeerKind& b, auto facts) {
     const bool needed = a.health.known && b.health.known &&
                         std::max(a.health.condition, b.health.condition) == Condition::kFailing;
     const bool full = a.health.disk_full || b.health.disk_full;
     const Duration limit = full && is_delay_fault(row.fault) ? 1s : 3s;
-    CHECK(longest_hold(facts, row.fault) == (needed ? limit : Duration::max()));
+    CHECK(longest_cooldown(facts, row.fault) == (needed ? limit : Duration::max()));
   });
 }
 
