@@ -16,7 +16,7 @@
 namespace truss::proxy {
 
 class UpstreamWatchStream;
-struct Broadcast;
+struct UpstreamWatch;
 
 /// A consumer of watch events. Lives on: the proxy's thread.
 class Watcher {
@@ -45,9 +45,9 @@ class Watcher {
 
  private:
   friend class SharedWatches;
-  std::shared_ptr<Broadcast> source_;  ///< its upstream watch; null if unattached or paused
-  std::uint64_t attached_ = 0;         ///< when it was attached; see SharedWatches::moment_
-  int refusals_ = 0;                   ///< rejections by learners since the watch was last created
+  std::shared_ptr<UpstreamWatch> upstream_watch_;  ///< null if unattached or paused
+  std::uint64_t attached_ = 0;  ///< when it was attached; see SharedWatches::moment_
+  int refusals_ = 0;            ///< rejections by learners since the watch was last created
   bool paused_ = false;
   bool over_ = false;  ///< the watch was removed or canceled
 };
@@ -90,31 +90,33 @@ class SharedWatches {
 
  private:
   friend class UpstreamWatchStream;
-  using Source = std::shared_ptr<Broadcast>;
+  using UpstreamWatchPtr = std::shared_ptr<UpstreamWatch>;
 
-  Source find_joinable(const WatchTerms& terms, std::int64_t next, const Source& before) const;
-  Source begin(const WatchTerms& terms, std::int64_t start, const net::Metadata& metadata);
+  UpstreamWatchPtr find_joinable(const WatchTerms& terms, std::int64_t next,
+                                 const UpstreamWatchPtr& before) const;
+  UpstreamWatchPtr begin(const WatchTerms& terms, std::int64_t start,
+                         const net::Metadata& metadata);
   std::shared_ptr<UpstreamWatchStream> upstream_stream_for(const net::Metadata& metadata);
 
   // Events from an upstream stream.
-  void created(const Source& source, const WatchUpdate& update);
-  void refused(const Source& source, const WatchUpdate& update);
-  void on_update(const Source& source, const WatchUpdate& update);
-  void on_part(const Source& source, const WatchUpdate& update);
-  void canceled(const Source& source, const WatchUpdate& update);
+  void created(const UpstreamWatchPtr& upstream_watch, const WatchUpdate& update);
+  void refused(const UpstreamWatchPtr& upstream_watch, const WatchUpdate& update);
+  void on_update(const UpstreamWatchPtr& upstream_watch, const WatchUpdate& update);
+  void on_part(const UpstreamWatchPtr& upstream_watch, const WatchUpdate& update);
+  void canceled(const UpstreamWatchPtr& upstream_watch, const WatchUpdate& update);
   void broken(const std::shared_ptr<UpstreamWatchStream>& upstream_stream,
-              const std::vector<Source>& sources, const Error& why);
+              const std::vector<UpstreamWatchPtr>& upstream_watches, const Error& why);
 
-  void attach(const std::shared_ptr<Watcher>& watcher, const Source& source);
+  void attach(const std::shared_ptr<Watcher>& watcher, const UpstreamWatchPtr& upstream_watch);
   void deliver(const std::shared_ptr<Watcher>& watcher, const WatchUpdate& update);
-  void resume(const Source& source);
-  void interrupt(const Source& source);
-  void give_up(const Source& source, const Error& why);
+  void resume(const UpstreamWatchPtr& upstream_watch);
+  void interrupt(const UpstreamWatchPtr& upstream_watch);
+  void give_up(const UpstreamWatchPtr& upstream_watch, const Error& why);
   static bool steady(const Watcher& watcher, std::uint64_t since);
-  void merge(const Source& source);
-  void hand_over(const Source& from, Source to);
-  void close(const Source& source);
-  void forget(const Source& source);
+  void merge(const UpstreamWatchPtr& upstream_watch);
+  void hand_over(const UpstreamWatchPtr& from, UpstreamWatchPtr to);
+  void close(const UpstreamWatchPtr& upstream_watch);
+  void forget(const UpstreamWatchPtr& upstream_watch);
 
   Upstream& upstream_;
   const KeySpace& space_;
@@ -122,7 +124,7 @@ class SharedWatches {
   Clock& clock_;
   const std::shared_ptr<mvcc::BurstBudget> backlog_budget_ =
       std::make_shared<mvcc::BurstBudget>([] { return WatchBacklog::kBudgetBytes; });
-  std::map<WatchTerms, std::vector<Source>> sources_;
+  std::map<WatchTerms, std::vector<UpstreamWatchPtr>> upstream_watches_;
   std::map<net::Metadata, std::shared_ptr<UpstreamWatchStream>> upstream_streams_;
   std::uint64_t shared_events_ = 0;
   std::uint64_t moment_ = 0;  ///< advances whenever a watcher is attached to an upstream watch

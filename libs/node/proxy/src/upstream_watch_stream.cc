@@ -15,16 +15,16 @@ constexpr std::size_t kMaxProgressWaiting = 10000;
 /// A member silently drops a progress request while any watch on the stream is catching up.
 constexpr Duration kProgressTimeout = std::chrono::milliseconds(150);
 
-pb::WatchRequest create_request(const Broadcast& source) {
+pb::WatchRequest create_request(const UpstreamWatch& upstream_watch) {
   pb::WatchRequest request;
   pb::WatchCreateRequest& create = *request.mutable_create_request();
-  create.set_key(source.terms.key);
-  create.set_range_end(source.terms.range_end);
-  create.set_start_revision(source.next);
+  create.set_key(upstream_watch.terms.key);
+  create.set_range_end(upstream_watch.terms.range_end);
+  create.set_start_revision(upstream_watch.next);
   create.set_progress_notify(true);
-  create.set_prev_kv(source.terms.prev_kv);
-  create.set_fragment(source.terms.fragment);
-  for (const int filter : source.terms.filters) {
+  create.set_prev_kv(upstream_watch.terms.prev_kv);
+  create.set_fragment(upstream_watch.terms.fragment);
+  for (const int filter : upstream_watch.terms.filters) {
     create.add_filters(static_cast<pb::WatchCreateRequest::FilterType>(filter));
   }
   return request;
@@ -55,17 +55,17 @@ void UpstreamWatchStream::send(const pb::WatchRequest& request) {
   stream_.send(std::move(message));
 }
 
-/// A `source` (Broadcast) is one watch in the cluster, which several clients may share. It waits in
-/// `created_` until the member acknowledges it, and then moves to `sources_` under its watch ID.
-void UpstreamWatchStream::create(const std::shared_ptr<Broadcast>& source) {
-  created_.push_back(source);
-  send(create_request(*source));
+/// The watch waits in `created_` until the member acknowledges it, and then moves to
+/// `upstream_watches_` under its watch ID.
+void UpstreamWatchStream::create(const std::shared_ptr<UpstreamWatch>& upstream_watch) {
+  created_.push_back(upstream_watch);
+  send(create_request(*upstream_watch));
 }
 
-void UpstreamWatchStream::cancel(const std::shared_ptr<Broadcast>& source) {
-  if (!source->open) return;  // acknowledged() cancels it later
-  sources_.erase(source->id);
-  cancel_id(source->id);
+void UpstreamWatchStream::cancel(const std::shared_ptr<UpstreamWatch>& upstream_watch) {
+  if (!upstream_watch->open) return;  // acknowledged() cancels it later
+  upstream_watches_.erase(upstream_watch->id);
+  cancel_id(upstream_watch->id);
   close_if_idle();
 }
 
@@ -105,38 +105,38 @@ void UpstreamWatchStream::on_message(SharedBytes message) {
   if (update.created) return acknowledged(update);
   // The watch ID -1 marks the response to a progress request, which concerns the whole stream.
   if (update.id == -1) return report_progress(update.bytes);
-  const auto it = sources_.find(update.id);
-  if (it == sources_.end()) return;  // the proxy has canceled this watch
-  const std::shared_ptr<Broadcast> source = it->second;
-  if (!update.canceled) return shared_watches_.on_update(source, update);
-  sources_.erase(it);
+  const auto it = upstream_watches_.find(update.id);
+  if (it == upstream_watches_.end()) return;  // the proxy has canceled this watch
+  const std::shared_ptr<UpstreamWatch> upstream_watch = it->second;
+  if (!update.canceled) return shared_watches_.on_update(upstream_watch, update);
+  upstream_watches_.erase(it);
   // A compacted watch must be canceled explicitly. Otherwise the member sends no more progress
   // notifications on this stream.
   if (update.compact_revision > 0) cancel_id(update.id);
-  shared_watches_.canceled(source, update);
+  shared_watches_.canceled(upstream_watch, update);
   close_if_idle();
 }
 
 /// The cluster acknowledges watches in the order in which they were requested.
 void UpstreamWatchStream::acknowledged(const WatchUpdate& update) {
   if (created_.empty()) return;
-  const std::shared_ptr<Broadcast> source = created_.front();
+  const std::shared_ptr<UpstreamWatch> upstream_watch = created_.front();
   created_.pop_front();
   if (update.canceled) {
-    shared_watches_.refused(source, update);
-  } else if (source->closed) {
+    shared_watches_.refused(upstream_watch, update);
+  } else if (upstream_watch->closed) {
     cancel_id(update.id);
   } else {
-    source->id = update.id;
-    source->open = true;
-    sources_.emplace(update.id, source);
-    shared_watches_.created(source, update);
+    upstream_watch->id = update.id;
+    upstream_watch->open = true;
+    upstream_watches_.emplace(update.id, upstream_watch);
+    shared_watches_.created(upstream_watch, update);
   }
   close_if_idle();
 }
 
 void UpstreamWatchStream::close_if_idle() {
-  if (closing_ || !created_.empty() || !sources_.empty()) return;
+  if (closing_ || !created_.empty() || !upstream_watches_.empty()) return;
   close();
   shared_watches_.upstream_streams_.erase(metadata_);
 }
@@ -144,7 +144,7 @@ void UpstreamWatchStream::close_if_idle() {
 void UpstreamWatchStream::close() {
   closing_ = true;
   created_.clear();
-  sources_.clear();
+  upstream_watches_.clear();
   progress_.clear();
   next_progress_.clear();
   if (stream_) std::exchange(stream_, {}).cancel();  // breaks the reference cycle
@@ -155,13 +155,14 @@ void UpstreamWatchStream::on_done(const Error& status, const net::Metadata&) { b
 void UpstreamWatchStream::broke(const Error& why) {
   if (std::exchange(closing_, true)) return;
   const auto self = shared_from_this();
-  std::vector<std::shared_ptr<Broadcast>> sources(created_.begin(), created_.end());
-  for (const auto& [id, source] : sources_) sources.push_back(source);
+  std::vector<std::shared_ptr<UpstreamWatch>> upstream_watches(created_.begin(), created_.end());
+  for (const auto& [id, upstream_watch] : upstream_watches_)
+    upstream_watches.push_back(upstream_watch);
   created_.clear();
-  sources_.clear();
+  upstream_watches_.clear();
   progress_.clear();
   next_progress_.clear();
-  shared_watches_.broken(self, sources, why);
+  shared_watches_.broken(self, upstream_watches, why);
 }
 
 }  // namespace truss::proxy

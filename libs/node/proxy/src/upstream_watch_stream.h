@@ -10,7 +10,7 @@
 namespace truss::proxy {
 
 /// One upstream watch and the watchers that share it.
-struct Broadcast {
+struct UpstreamWatch {
   WatchTerms terms;
   /// The first revision whose events have not arrived. Until the watch is open, 0 means "from now
   /// on".
@@ -36,8 +36,8 @@ class UpstreamWatchStream final : public net::ClientStreamHandler,
       : shared_watches_(shared_watches), metadata_(std::move(metadata)) {}
 
   void open();
-  void create(const std::shared_ptr<Broadcast>& source);
-  void cancel(const std::shared_ptr<Broadcast>& source);
+  void create(const std::shared_ptr<UpstreamWatch>& upstream_watch);
+  void cancel(const std::shared_ptr<UpstreamWatch>& upstream_watch);
   /// `progress` receives the response to a request that is sent after this call.
   void ask_progress(SharedWatches::Progress progress);
   /// Cancels the stream without notifying any watcher.
@@ -61,8 +61,9 @@ class UpstreamWatchStream final : public net::ClientStreamHandler,
   net::ClientStream stream_;
   std::vector<SharedBytes> unsent_;  ///< queued until the stream is open
   /// Requested but not acknowledged yet, in order.
-  std::deque<std::shared_ptr<Broadcast>> created_;
-  std::map<std::int64_t, std::shared_ptr<Broadcast>> sources_;  ///< the open watches, by watch ID
+  std::deque<std::shared_ptr<UpstreamWatch>> created_;
+  std::map<std::int64_t, std::shared_ptr<UpstreamWatch>>
+      upstream_watches_;                               ///< the open watches, by watch ID
   std::vector<SharedWatches::Progress> progress_;      ///< wait for the pending progress request
   std::deque<SharedWatches::Progress> next_progress_;  ///< arrived after that request was sent
   MonoTime progress_requested_{};

@@ -36,7 +36,7 @@ class WatchBacklog {
   WatchBacklog& operator=(const WatchBacklog&) = delete;
   ~WatchBacklog() { clear(); }
 
-  /// Accepts the response even if there is no room. Its source must then pause.
+  /// Accepts the response even if there is no room. Its upstream watch must then pause.
   void push(Response response);
   /// Removes the oldest response. The backlog must not be empty.
   Response pop();
