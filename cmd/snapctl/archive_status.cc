@@ -1,8 +1,7 @@
 // The commands `status` and `verify` for a backup archive. Both print a table of spans and a list
 // of problems. A span is a base backup and the segments of changes that follow it without a gap, so
 // every revision in it can be restored. A timeline is an unbroken run of revisions. `status` uses
-// the catalog, which is built from the objects' headers (Head); `verify` also checks their
-// contents.
+// the catalog, which is built from the objects' headers; `verify` also checks their contents.
 #include <algorithm>
 #include <ostream>
 
@@ -39,7 +38,7 @@ tool::Table span_table(const archive::Catalog& catalog) {
 /// A monitoring check must not hang on an overloaded store.
 constexpr Duration kStatusRetryPeriod = std::chrono::seconds(20);
 
-tool::Record end_record(const Session& session, const archive::Head& end) {
+tool::Record end_record(const Session& session, const archive::ObjectHeader& end) {
   const auto age = archive::time_now(session.clock) - end.time;
   const std::string age_text =
       age > -std::chrono::seconds(1)
@@ -96,7 +95,7 @@ int archive_status(const Session& session, const std::string& address, Duration 
   if (!opened) return report(console, opened.error());
   const archive::Catalog& catalog = opened->catalog;
   // A timeline "withdraws" its last revisions if they may mix two histories.
-  for (const archive::Head& end : catalog.withdrawals())
+  for (const archive::ObjectHeader& end : catalog.withdrawals())
     opened->warn(archive::withdrawal_text(end));
   // Cold storage is a problem only if the latest state needs the object.
   std::vector<archive::Problem> found = catalog.problems;
@@ -113,7 +112,7 @@ int archive_status(const Session& session, const std::string& address, Duration 
     end = end_record(session, catalog.spans.back().end);
     end.add(cold == 0 ? "" : "old objects in cold storage", "coldObjects", std::uint64_t{cold});
     if (const auto kept =
-            archive::recorded_retention(catalog.last_segment.value_or(archive::Head{})))
+            archive::recorded_retention(catalog.last_segment.value_or(archive::ObjectHeader{})))
       add_retention(end, *kept);
     const auto current = archive::check_age(catalog.spans.back().end.time,
                                             archive::time_now(session.clock), max_age);

@@ -1,6 +1,6 @@
 // The commands `prune` and `base-backup`, which let an operator manage an archive's contents. An
-// archive consists of base backups and segments (the changes that follow them). Each has a header
-// (Head), in which a segment records the archiver's retention settings.
+// archive consists of base backups and segments (the changes that follow them). Each has a header,
+// in which a segment records the archiver's retention settings.
 #include <algorithm>
 #include <ostream>
 
@@ -23,7 +23,7 @@ struct RetentionArguments {
 /// Returns nullopt if the period is unknown, because guessing it could delete backups.
 std::optional<archive::Retention> retention_of(const archive::Archive& opened,
                                                const archive::RetentionFlags& flags) {
-  const archive::Head end = opened.catalog.last_segment.value_or(archive::Head{});
+  const archive::ObjectHeader end = opened.catalog.last_segment.value_or(archive::ObjectHeader{});
   // The recorded retention may be outdated if a later object cannot be read.
   const bool is_last =
       std::ranges::none_of(opened.catalog.problems,
@@ -62,7 +62,8 @@ Result<tool::Record> run_prune(const Session& session, const RetentionArguments&
       .add("deleted", "deleted", !args.dry_run);
   if (retention) add_retention(record, *retention);
   if (opened.catalog.spans.empty()) return record;
-  const archive::Head oldest = plan.oldest_kept.value_or(opened.catalog.spans.front().base_backup);
+  const archive::ObjectHeader oldest =
+      plan.oldest_kept.value_or(opened.catalog.spans.front().base_backup);
   record.add("oldest readable base", "oldestBase", oldest.id.name())
       .add("restorable from", "firstTime", archive::time_text(oldest.time))
       .add("restorable from revision", "firstRevision", oldest.revision);
@@ -73,7 +74,7 @@ Result<tool::Record> run_base_backup(const Session& session, const RetentionArgu
                                      tool::Console& console) {
   TRUSS_ASSIGN(const archive::Archive opened,
                ArchiveOptions().open(session, args.address, console));
-  TRUSS_ASSIGN(const archive::Head base_backup,
+  TRUSS_ASSIGN(const archive::ObjectHeader base_backup,
                archive::request_base_backup(opened.host, *opened.store, args.timeout));
   tool::Record record;
   record.add("base", "base", base_backup.id.name())

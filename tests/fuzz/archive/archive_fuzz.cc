@@ -1,5 +1,5 @@
-// Uses the input as an object, a head, a fingerprint, a watch response, an S3 response, a time, an
-// AWS profile, and the records of a base backup and of a segment with correct digests. A restore
+// Uses the input as an object, a header, a fingerprint, a watch response, an S3 response, a time,
+// an AWS profile, and the records of a base backup and of a segment with correct digests. A restore
 // must either fail or produce a structurally valid database.
 #include "format/fingerprint.h"
 #include "format/object.h"
@@ -15,12 +15,12 @@ namespace truss::archive {
 namespace {
 
 std::string object_with(ObjectKind kind, ByteView records) {
-  Head head{.id = {1, 1, kind}, .revision = 1, .revision_before = 1};
+  ObjectHeader header{.id = {1, 1, kind}, .revision = 1, .revision_before = 1};
   for (FieldReader in(records); kind == ObjectKind::kSegment && in.next();) {
-    if (static_cast<Tag>(in.field()) == Tag::kRevision) ++head.revision;
+    if (static_cast<Tag>(in.field()) == Tag::kRevision) ++header.revision;
   }
   ObjectEncoder encoder;
-  std::string bytes = encoder.begin(head, {}).value();
+  std::string bytes = encoder.begin(header, {}).value();
   bytes += encoder.block(compress_block(records).value());
   return bytes + encoder.end();
 }
@@ -74,8 +74,9 @@ void fuzz(ByteView input) {
   (void)revision_digest(input, Detail::kMetadata);
   const BaseBackupTimes times = decode_base_backup_times(input);
   TRUSS_CHECK(decode_base_backup_times(encode_base_backup_times(times)).size() == times.size());
-  if (const auto head = decode_head(input)) {
-    TRUSS_CHECK(encode_head(decode_head(encode_head(*head)).value()) == encode_head(*head));
+  if (const auto header = decode_header(input)) {
+    TRUSS_CHECK(encode_header(decode_header(encode_header(*header)).value()) ==
+                encode_header(*header));
   }
   std::deque<Change> changes;
   (void)ChangeDecoder(2).take(input, {}, changes);

@@ -39,16 +39,17 @@ struct RetentionCase {
             {.number = base_backup.timeline, .segments = {{2, last.number + 1}}});
       out.timelines.back().base_backups.push_back(base_backup.number);
       const Time time = second(10 * (i + 1));
-      const Head head{.id = base_backup,
-                      .time = time,
-                      .steady_time = time,
-                      .epoch = 1,
-                      .earlier_base_backups = dated ? encode_base_backup_times(times) : ""};
-      out.last_segment = Head{.id = {base_backup.timeline, last.number + 1},
-                              .steady_time = second(10 * size() + 5),
-                              .unconfirmed = unconfirmed};
+      const ObjectHeader header{
+          .id = base_backup,
+          .time = time,
+          .steady_time = time,
+          .epoch = 1,
+          .earlier_base_backups = dated ? encode_base_backup_times(times) : ""};
+      out.last_segment = ObjectHeader{.id = {base_backup.timeline, last.number + 1},
+                                      .steady_time = second(10 * size() + 5),
+                                      .unconfirmed = unconfirmed};
       if (state(i) == Readability::kReadable) {
-        out.spans.push_back({head, *out.last_segment});
+        out.spans.push_back({header, *out.last_segment});
       } else {
         out.problems.push_back(
             {base_backup, "",
@@ -165,11 +166,11 @@ TEST_CASE("the recorded times of bases stay few and evenly spread") {
 
 TEST_CASE("an omitted flag never shortens the recorded retention") {
   using std::chrono::days;
-  Head segment;
+  ObjectHeader segment;
   CHECK_FALSE(recorded_retention(segment));
   CHECK(retention_text(archiver_retention({}, segment)) == "--keep 7d0h --keep-bases 2");
   record_retention({days(30), 1}, segment);
-  segment = decode_head(encode_head(segment)).value();
+  segment = decode_header(encode_header(segment)).value();
   CHECK(retention_text(recorded_retention(segment).value()) == "--keep 30d0h --keep-bases 1");
   CHECK(retention_text(archiver_retention({}, segment)) == "--keep 30d0h --keep-bases 2");
   CHECK(retention_text(archiver_retention({days(1), 5}, segment)) == "--keep 1d0h --keep-bases 5");
@@ -220,13 +221,13 @@ TEST_CASE("a base leaves out the changes after its revision") {
   SmallArchive small;
   small.put("a", "1");
   small.close_segment();
-  Head head = small.writer.head();
-  head.id.kind = ObjectKind::kBaseBackup;
+  ObjectHeader header = small.writer.header();
+  header.id.kind = ObjectKind::kBaseBackup;
   small.put("a", "2");
   small.put("b", "1");
   small.close_segment();
   REQUIRE(
-      store_base_backup(*small.store, *small.database(), head, small.key, [] { return false; }));
+      store_base_backup(*small.store, *small.database(), header, small.key, [] { return false; }));
   REQUIRE(small.store->remove(ObjectId{1, 1, ObjectKind::kBaseBackup}.name()));
   CHECK(small.keys_at({.revision = 2}) == "a=1 ");
   CHECK(small.keys_at() == "a=2 b=1 ");

@@ -28,11 +28,11 @@ SmallArchive::SmallArchive(Key encrypt_to)
 }
 
 void SmallArchive::begin_timeline() {
-  const Head start{.id = {writer.head().id.timeline + 1, 0},
-                   .timeline_uid = random_bytes(8),
-                   .revision = writer.head().revision,
-                   .epoch = 1,
-                   .epoch_start = wall_time(writer.head().revision)};
+  const ObjectHeader start{.id = {writer.header().id.timeline + 1, 0},
+                           .timeline_uid = random_bytes(8),
+                           .revision = writer.header().revision,
+                           .epoch = 1,
+                           .epoch_start = wall_time(writer.header().revision)};
   writer = SegmentWriter(key, start, "");
 }
 
@@ -42,13 +42,13 @@ Time SmallArchive::wall_time(std::int64_t revision) const {
 
 void SmallArchive::jump_clock(int seconds) {
   clock_error_ += std::chrono::seconds(seconds);
-  Head& head = writer.head();
-  head.epoch = head.id.number;
-  head.epoch_start = wall_time(head.revision) + std::chrono::seconds(6);
+  ObjectHeader& header = writer.header();
+  header.epoch = header.id.number;
+  header.epoch_start = wall_time(header.revision) + std::chrono::seconds(6);
 }
 
 void SmallArchive::put(const std::string& name, const std::string& value, std::int64_t lease) {
-  auto& [created, version] = live_.try_emplace(name, writer.head().revision + 1, 0).first->second;
+  auto& [created, version] = live_.try_emplace(name, writer.header().revision + 1, 0).first->second;
   change({.key = name,
           .create_revision = created,
           .version = ++version,
@@ -63,7 +63,7 @@ void SmallArchive::remove(const std::string& name) {
 }
 
 void SmallArchive::change(schema::KeyValueView kv, bool deleted) {
-  const std::int64_t revision = writer.head().revision + 1;
+  const std::int64_t revision = writer.header().revision + 1;
   Change next{revision};
   std::string buffer;
   add_record(next.records, deleted ? Tag::kDelete : Tag::kPut,
@@ -74,8 +74,8 @@ void SmallArchive::change(schema::KeyValueView kv, bool deleted) {
 }
 
 void SmallArchive::close_segment() {
-  writer.head().time = wall_time(writer.head().revision) + std::chrono::seconds(5);
-  writer.head().steady_time = time_of(writer.head().revision) + std::chrono::seconds(5);
+  writer.header().time = wall_time(writer.header().revision) + std::chrono::seconds(5);
+  writer.header().steady_time = time_of(writer.header().revision) + std::chrono::seconds(5);
   const std::string bytes = writer.close().value();
   REQUIRE(put_object(*store, writer.last().id.name(), bytes));
 }
@@ -99,13 +99,13 @@ Result<std::uint64_t> SmallArchive::prune_before(int horizon, std::uint64_t keep
 
 void SmallArchive::take_base_backup() {
   const auto db = database();
-  Head head = writer.head();
-  head.id.kind = ObjectKind::kBaseBackup;
-  head.time = wall_time(head.revision);
-  head.steady_time = time_of(head.revision);
-  head.fingerprint =
-      encode_fingerprint(fingerprint_of(*db, head.revision, detail_of(head)).value());
-  REQUIRE(store_base_backup(*store, *db, head, key, [] { return false; }));
+  ObjectHeader header = writer.header();
+  header.id.kind = ObjectKind::kBaseBackup;
+  header.time = wall_time(header.revision);
+  header.steady_time = time_of(header.revision);
+  header.fingerprint =
+      encode_fingerprint(fingerprint_of(*db, header.revision, detail_of(header)).value());
+  REQUIRE(store_base_backup(*store, *db, header, key, [] { return false; }));
 }
 
 Archive SmallArchive::open() {

@@ -53,7 +53,7 @@ TEST_CASE("a time at which the clock was behind does not select a later state") 
   SmallArchive small;
   put_after_jump(small, 2 * kMonth, {"2"});
   small.jump_clock(-kMonth);
-  small.writer.head().clock_step_ms = -1000LL * kMonth;
+  small.writer.header().clock_step_ms = -1000LL * kMonth;
   small.put("a", "3");
   small.close_segment();
   small.take_base_backup();

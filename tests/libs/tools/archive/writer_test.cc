@@ -21,11 +21,11 @@ struct TestWriter {
     options.name = name;
     options.stop = [] { return false; };
     options.log = [this](bool, const std::string& message) { log += message + "\n"; };
-    const Head end = small.open().catalog.last_segment.value();
+    const ObjectHeader end = small.open().catalog.last_segment.value();
     appender.reset(ResumePoint{end, check_object(*small.store, end.id).value()});
   }
   Result<> append(WriterState state = WriterState::kActive) {
-    return appender.append_marker(appender.last_segment()->head.id.number + 1, state, "");
+    return appender.append_marker(appender.last_segment()->header.id.number + 1, state, "");
   }
 
   FakeClock clock;
@@ -66,7 +66,7 @@ TEST_CASE("a writer takes over from one that froze while it held the file lock")
   TestWriter writer(small, "second");
   REQUIRE(writer.append());
   CHECK_FALSE(frozen->commit());
-  CHECK(read_head(*small.store, {1, 2}).value().writer == "second");
+  CHECK(read_header(*small.store, {1, 2}).value().writer == "second");
 }
 
 TEST_CASE("a writer stops when the destination holds another archive") {
@@ -90,13 +90,13 @@ TEST_CASE("a cluster is recognized by its history, not by its ID") {
     for (int i = 0; i < 40; ++i) small.put("counter", std::to_string(i));
     small.close_segment();
     const Catalog catalog = small.open().catalog;
-    const Head& end = *catalog.last_segment;
+    const ObjectHeader& end = *catalog.last_segment;
     const auto verdict = [&](bool diverged, bool known = false,
                              std::optional<RestoreMarker> marker = {}) {
       const auto db = cluster.database();
       return check_lineage(
                  catalog, end,
-                 {*db, end.cluster_id, cluster.writer.head().revision, marker, diverged, known})
+                 {*db, end.cluster_id, cluster.writer.header().revision, marker, diverged, known})
           .value();
     };
     cluster.put("name", "staging");
@@ -129,7 +129,7 @@ TEST_CASE("a cluster that cannot be compared with the archive is rejected") {
   small.close_segment();
   other.put("z", "1");
   Catalog catalog = small.open().catalog;
-  Head& end = *catalog.last_segment;
+  ObjectHeader& end = *catalog.last_segment;
   // As release 0.3 wrote them.
   end.fingerprint = catalog.spans.back().base_backup.fingerprint = "";
   CHECK(
@@ -154,7 +154,7 @@ TEST_CASE("a restored cluster in another place is a copy if the original has new
   small.put("a", "1");
   small.close_segment();
   const Catalog catalog = small.open().catalog;
-  const Head& end = *catalog.last_segment;
+  const ObjectHeader& end = *catalog.last_segment;
   const auto verdict = [&](std::int64_t restored_at, bool in_place) {
     const RestoreMarker marker{end.timeline_uid, end.steady_time, restored_at};
     return check_lineage(catalog, end,
@@ -178,7 +178,7 @@ TEST_CASE("a cluster in another place is a copy if the original outlived its arc
   small.put("a", "1");
   small.close_segment();
   const Catalog catalog = small.open().catalog;
-  Head end = *catalog.last_segment;
+  ObjectHeader end = *catalog.last_segment;
   const auto db = small.database();
   Candidate candidate{.db = *db, .revision = 2, .diverged = true, .site = "elsewhere"};
   SUBCASE("restored from the archive") {
@@ -198,7 +198,7 @@ TEST_CASE("a shared key name identifies a cluster only in its old place") {
   small.close_segment();
   for (const char* name : {"a", "b", "c", "a", "b", "c"}) other.put(name, "2");
   Catalog catalog = small.open().catalog;
-  Head& end = *catalog.last_segment;
+  ObjectHeader& end = *catalog.last_segment;
   // Only the sampled keys remain as evidence, as after a compaction.
   Fingerprint keys{decode_fingerprint(end.fingerprint).value().oldest_keys};
   end.fingerprint = encode_fingerprint(keys);
@@ -223,9 +223,9 @@ TEST_CASE("withdrawn revisions cannot be restored, and the backup before them is
   SystemProcess process;
   testing::MemoryLogger log;
   CHECK(fails(drill(small.open(), process, log, "/bin/false"), Code::kDataLoss, "has withdrawn"));
-  const Head end = small.writer.last();
+  const ObjectHeader end = small.writer.last();
   small.begin_timeline();
-  succeed(small.writer.head(), end, false);
+  succeed(small.writer.header(), end, false);
   small.take_base_backup();
   small.close_segment();
   REQUIRE(small.prune_before(1000));
@@ -239,7 +239,7 @@ TEST_CASE("the bases of a crash loop do not use up the minimum number of bases")
   for (int i = 0; i < 6; ++i) {
     small.put("a", std::to_string(i));
     small.close_segment();
-    small.writer.head().surplus = i >= 2;
+    small.writer.header().surplus = i >= 2;
     small.take_base_backup();
   }
   small.close_segment();
@@ -251,11 +251,11 @@ TEST_CASE("an automatic timeline keeps the earlier history recognizable and rest
   SmallArchive small, snapshot;
   for (SmallArchive* each : {&small, &snapshot}) each->put("a", "1");
   small.close_segment();
-  const Head first_end = small.writer.last();
+  const ObjectHeader first_end = small.writer.last();
   small.put("a", "2");
   small.begin_timeline();
   bool automatic = true;
-  SUBCASE("automatic") { succeed(small.writer.head(), first_end, false); }
+  SUBCASE("automatic") { succeed(small.writer.header(), first_end, false); }
   SUBCASE("requested") { automatic = false; }
   for (const char* value : {"3", "4"}) {
     small.put("a", value);
@@ -273,7 +273,8 @@ TEST_CASE("an automatic timeline keeps the earlier history recognizable and rest
   CHECK((small.keys_at({.timeline = 1}) == "a=1 ") == automatic);
 }
 
-TEST_CASE("a state checkpoint covers every revision since its hash, and is in no encrypted head") {
+TEST_CASE(
+    "a state checkpoint covers every revision since its hash, and is in no encrypted header") {
   const auto checkpoint_for = [](const Key& key, const std::string& value) {
     SmallArchive small(key);
     small.writer.expect_hash();
@@ -319,8 +320,8 @@ TEST_CASE("a drill fails if the only base is lost") {
   CHECK(fails(drill(small.open(), process, log, "/bin/false"), Code::kDataLoss, "has no base"));
 }
 
-TEST_CASE("the heads of an encrypted archive do not depend on keys or values") {
-  const auto heads_for = [](const std::string& name, const std::string& value) {
+TEST_CASE("the headers of an encrypted archive do not depend on keys or values") {
+  const auto headers_for = [](const std::string& name, const std::string& value) {
     SmallArchive small(test_key());
     small.put(name, value);
     small.close_segment();
@@ -329,13 +330,13 @@ TEST_CASE("the heads of an encrypted archive do not depend on keys or values") {
     small.close_segment();
     const Span span = small.open().catalog.spans.back();
     std::string bytes;
-    for (Head head : {span.base_backup, span.end}) {
-      head.timeline_uid = head.sealed_key = head.previous = "";  // These are random.
-      bytes += encode_head(head);
+    for (ObjectHeader header : {span.base_backup, span.end}) {
+      header.timeline_uid = header.sealed_key = header.previous = "";  // These are random.
+      bytes += encode_header(header);
     }
     return bytes;
   };
-  CHECK(heads_for("pin", "1234") == heads_for("key", "9999"));
+  CHECK(headers_for("pin", "1234") == headers_for("key", "9999"));
 }
 
 TEST_CASE("a reader detects a join that an archiver with only the public key could not") {

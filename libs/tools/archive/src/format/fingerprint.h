@@ -11,15 +11,15 @@
 // settings give different clusters the same ID, and a restore can change the ID.
 namespace truss::archive {
 
-/// What a digest covers. Digests are stored in a file's header (Head), which is never encrypted.
+/// What a digest covers. Digests are stored in a file's header, which is never encrypted.
 enum class Detail : bool {
   kContent,  ///< Keys, values and their metadata.
   /// Only sizes, revisions, versions and lease IDs. An encrypted archive uses this, because anyone
   /// could test guesses against a digest that the archiver can compute without a secret.
   kMetadata,
 };
-inline Detail detail_of(const Head& head) {
-  return head.key_id.empty() ? Detail::kContent : Detail::kMetadata;
+inline Detail detail_of(const ObjectHeader& header) {
+  return header.key_id.empty() ? Detail::kContent : Detail::kMetadata;
 }
 
 /// Returns the digest of a revision's encoded kPut and kDelete records.

@@ -17,49 +17,49 @@ std::string padded(std::uint64_t number, std::size_t width) {
 }
 
 /// Format: these field numbers are stored, so their meaning must never change.
-constexpr auto kHeadLayout = [](auto& head, auto& visit) {
-  visit(1, head.id.kind);
-  visit(2, head.id.timeline);
-  visit(3, head.id.number);
-  visit(4, head.timeline_uid);
-  visit(5, head.cluster_id);
-  visit(6, head.revision);
-  visit(7, head.time);
-  visit(8, head.key_id);
-  visit(9, head.sealed_key);
-  visit(10, head.access);
-  visit(11, head.changed_bytes);
-  visit(12, head.revision_before);
-  visit(13, head.previous);
-  visit(14, head.revision_digests);
-  visit(15, head.raft_term);
-  visit(16, head.raft_index);
-  visit(17, head.compact_revision);
-  visit(18, head.db_bytes);
-  visit(19, head.reason);
-  visit(20, head.metadata_digests);
-  visit(21, head.steady_time);
-  visit(22, head.epoch);
-  visit(23, head.epoch_start);
-  visit(24, head.clock_step_ms);
-  visit(25, head.writer);
-  visit(26, head.interval_ms);
-  visit(27, head.writer_state);
-  visit(28, head.unfenced);
-  visit(29, head.alert);
-  visit(30, head.fingerprint);
-  visit(31, head.origin);
-  visit(32, head.site);
-  visit(33, head.state_checkpoint);
-  visit(34, head.first_timeline);
-  visit(35, head.unconfirmed);
-  visit(36, head.held);
-  visit(37, head.withdrawn_after);
-  visit(38, head.surplus);
-  visit(39, head.keep_ms);
-  visit(40, head.keep_base_backups);
-  visit(41, head.earlier_base_backups);
-  visit(42, head.adjoins);
+constexpr auto kObjectHeaderLayout = [](auto& header, auto& visit) {
+  visit(1, header.id.kind);
+  visit(2, header.id.timeline);
+  visit(3, header.id.number);
+  visit(4, header.timeline_uid);
+  visit(5, header.cluster_id);
+  visit(6, header.revision);
+  visit(7, header.time);
+  visit(8, header.key_id);
+  visit(9, header.sealed_key);
+  visit(10, header.access);
+  visit(11, header.changed_bytes);
+  visit(12, header.revision_before);
+  visit(13, header.previous);
+  visit(14, header.revision_digests);
+  visit(15, header.raft_term);
+  visit(16, header.raft_index);
+  visit(17, header.compact_revision);
+  visit(18, header.db_bytes);
+  visit(19, header.reason);
+  visit(20, header.metadata_digests);
+  visit(21, header.steady_time);
+  visit(22, header.epoch);
+  visit(23, header.epoch_start);
+  visit(24, header.clock_step_ms);
+  visit(25, header.writer);
+  visit(26, header.interval_ms);
+  visit(27, header.writer_state);
+  visit(28, header.unfenced);
+  visit(29, header.alert);
+  visit(30, header.fingerprint);
+  visit(31, header.origin);
+  visit(32, header.site);
+  visit(33, header.state_checkpoint);
+  visit(34, header.first_timeline);
+  visit(35, header.unconfirmed);
+  visit(36, header.held);
+  visit(37, header.withdrawn_after);
+  visit(38, header.surplus);
+  visit(39, header.keep_ms);
+  visit(40, header.keep_base_backups);
+  visit(41, header.earlier_base_backups);
+  visit(42, header.adjoins);
 };
 
 constexpr auto kBaseBackupTimeLayout = [](auto& base_backup, auto& field) {
@@ -78,16 +78,16 @@ bool is_valid_time(Time time) {
 /// Checks the ranges of a decoded header. `epoch` is the number of a segment, which for a segment
 /// cannot be later than its own. `revision_digests` and `metadata_digests` are concatenated
 /// digests.
-bool is_plausible(const Head& head) {
+bool is_plausible(const ObjectHeader& header) {
   constexpr std::int64_t kMaxRevision = INT64_MAX / 4 * 3;  // A restore must be able to add to it.
-  return head.revision_before >= 0 && head.revision_before <= head.revision &&
-         head.revision <= kMaxRevision && is_valid_time(head.time) &&
-         is_valid_time(head.steady_time) && is_valid_time(head.epoch_start) &&
-         head.epoch <=
-             head.id.number + (head.id.kind == ObjectKind::kBaseBackup ? UINT32_MAX : 0) &&
-         head.clock_step_ms >= -kMaxMs && head.clock_step_ms <= kMaxMs &&
-         head.revision_digests.size() % kShortDigestBytes == 0 &&
-         head.metadata_digests.size() % kShortDigestBytes == 0;
+  return header.revision_before >= 0 && header.revision_before <= header.revision &&
+         header.revision <= kMaxRevision && is_valid_time(header.time) &&
+         is_valid_time(header.steady_time) && is_valid_time(header.epoch_start) &&
+         header.epoch <=
+             header.id.number + (header.id.kind == ObjectKind::kBaseBackup ? UINT32_MAX : 0) &&
+         header.clock_step_ms >= -kMaxMs && header.clock_step_ms <= kMaxMs &&
+         header.revision_digests.size() % kShortDigestBytes == 0 &&
+         header.metadata_digests.size() % kShortDigestBytes == 0;
 }
 
 }  // namespace
@@ -116,13 +116,15 @@ std::optional<ObjectId> parse_object_name(std::uint64_t timeline, const std::str
   return id;
 }
 
-std::string withdrawal_text(const Head& end) {
+std::string withdrawal_text(const ObjectHeader& end) {
   return "the archiver has withdrawn the revisions after " + std::to_string(end.withdrawn_after) +
          " in timeline " + std::to_string(end.id.timeline) +
          ", because they may mix the histories from before and after a restore of the cluster";
 }
 
-std::string encode_head(const Head& head) { return encode_proto(head, kHeadLayout); }
+std::string encode_header(const ObjectHeader& header) {
+  return encode_proto(header, kObjectHeaderLayout);
+}
 
 std::string encode_base_backup_times(const BaseBackupTimes& times) {
   return encode_proto(times,
@@ -143,11 +145,11 @@ BaseBackupTimes decode_base_backup_times(ByteView bytes) {
   return times;
 }
 
-Result<Head> decode_head(ByteView bytes) {
-  auto head = decode_proto<Head>(bytes, kHeadLayout);
+Result<ObjectHeader> decode_header(ByteView bytes) {
+  auto header = decode_proto<ObjectHeader>(bytes, kObjectHeaderLayout);
   // Release 0.3 had only one clock.
-  if (head && head->steady_time == Time()) head->steady_time = head->time;
-  if (head && is_plausible(*head)) return *std::move(head);
+  if (header && header->steady_time == Time()) header->steady_time = header->time;
+  if (header && is_plausible(*header)) return *std::move(header);
   return fail(Code::kCorruption, "the file header cannot be decoded");
 }
 

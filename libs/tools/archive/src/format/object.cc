@@ -7,7 +7,7 @@
 #include "format/crypto.h"
 #include "truss/common/coding.h"
 
-// An object is a preamble and frames: the header (Head), the compressed blocks, and an empty frame.
+// An object is a preamble and frames: the header, the compressed blocks, and an empty frame.
 // Each frame is a length, the bytes, and a SHA-256 digest that also covers the previous digest.
 namespace truss::archive {
 namespace {
@@ -46,16 +46,16 @@ Result<std::string> compress_block(ByteView records) {
   return buffer.substr(0, size);
 }
 
-Result<std::string> ObjectEncoder::begin(Head head, const Key& key) {
-  head.sealed_key.clear();
+Result<std::string> ObjectEncoder::begin(ObjectHeader header, const Key& key) {
+  header.sealed_key.clear();
   if (!key.public_key.empty()) {
-    head.key_id = key.id();
+    header.key_id = key.id();
     object_key_ = random_bytes(kKeyBytes);
-    TRUSS_ASSIGN(head.sealed_key, seal_object_key(key, object_key_));
+    TRUSS_ASSIGN(header.sealed_key, seal_object_key(key, object_key_));
   }
   const std::string preamble = std::string(kMagic) + le32(kFormatVersion);
   digest_ = sha256({preamble});
-  return preamble + frame(encode_head(head));
+  return preamble + frame(encode_header(header));
 }
 
 std::string ObjectEncoder::block(ByteView compressed) {
@@ -76,11 +76,11 @@ Result<ObjectReader> ObjectReader::open(Store& store, const ObjectId& id,
                                         std::uint64_t chunk_bytes) {
   ObjectReader reader(store, id.name(),
                       store.remote() ? chunk_bytes : std::min(chunk_bytes, kLocalChunkBytes));
-  TRUSS_TRY(reader.read_head(id));
+  TRUSS_TRY(reader.read_header(id));
   return reader;
 }
 
-Result<> ObjectReader::read_head(const ObjectId& id) {
+Result<> ObjectReader::read_header(const ObjectId& id) {
   TRUSS_ASSIGN(const ByteView preamble, peek(kPreambleBytes));
   if (preamble.size() < kPreambleBytes || !preamble.starts_with(kMagic))
     return corrupt("the file does not start with the signature of a backup archive file");
@@ -94,25 +94,26 @@ Result<> ObjectReader::read_head(const ObjectId& id) {
                                                std::to_string(version) +
                                                ", which requires a newer release of snapctl");
   }
-  auto decoded = decode_head(bytes);
+  auto decoded = decode_header(bytes);
   if (!decoded) return corrupt(decoded.error().message);
-  head_ = *std::move(decoded);
-  if (head_.id != id)
+  header_ = *std::move(decoded);
+  if (header_.id != id)
     return corrupt("the file was renamed or copied: its header gives its name as " +
-                   head_.id.name());
+                   header_.id.name());
   return {};
 }
 
 Result<> ObjectReader::unlock(const Keys& keys) {
   if (!object_key_.empty()) return {};
   for (const Key& key : keys) {
-    if (key.private_key.empty() || key.id() != head_.key_id) continue;
-    const auto opened = open_object_key(key, head_.sealed_key);
+    if (key.private_key.empty() || key.id() != header_.key_id) continue;
+    const auto opened = open_object_key(key, header_.sealed_key);
     if (!opened) return corrupt(opened.error().message);
     object_key_ = *opened;
     return {};
   }
-  return fail(Code::kFailedPrecondition, path() + " is encrypted with key " + to_hex(head_.key_id) +
+  return fail(Code::kFailedPrecondition, path() + " is encrypted with key " +
+                                             to_hex(header_.key_id) +
                                              "; pass the private key with --decrypt-with FILE");
 }
 
@@ -121,7 +122,7 @@ Result<bool> ObjectReader::next_block(const Keys& keys, std::string& records) {
   TRUSS_ASSIGN(ByteView bytes, next_frame());
   if (ended_) return false;
   Result<std::string> decrypted;
-  if (!head_.key_id.empty()) {
+  if (!header_.key_id.empty()) {
     TRUSS_TRY(unlock(keys));
     decrypted = decrypt_block(object_key_, digest_before, bytes);
     if (!decrypted) return corrupt(decrypted.error().message);
@@ -176,9 +177,9 @@ Result<ByteView> ObjectReader::next_frame() {
   return frame.substr(kLengthBytes, size);
 }
 
-Result<Head> read_head(Store& store, const ObjectId& id) {
+Result<ObjectHeader> read_header(Store& store, const ObjectId& id) {
   TRUSS_ASSIGN(const ObjectReader reader, ObjectReader::open(store, id, 4096));
-  return reader.head();
+  return reader.header();
 }
 
 Result<std::string> check_object(Store& store, const ObjectId& id) {

@@ -9,8 +9,8 @@
 #include "truss/archive/keys.h"
 #include "truss/archive/store.h"
 
-// Format: an object is "TRUSSARC", a u32le version, and frames: the head, the blocks, and an empty
-// frame. A frame is a u32le length, the bytes, and SHA-256(previous digest, length, bytes).
+// Format: an object is "TRUSSARC", a u32le version, and frames: the header, the blocks, and an
+// empty frame. A frame is a u32le length, the bytes, and SHA-256(previous digest, length, bytes).
 namespace truss::archive {
 
 inline constexpr ByteView kMagic = "TRUSSARC";
@@ -26,9 +26,9 @@ Result<std::string> compress_block(ByteView records);
 /// Encodes an object. Call begin(), then block() for each block, then end(). *Thread:* one.
 class ObjectEncoder {
  public:
-  /// Encodes `head`. If `key` is not empty, it sets the head's key fields and encrypts the blocks.
-  /// *Errors:* those of seal_object_key().
-  Result<std::string> begin(Head head, const Key& key);
+  /// Encodes `header`. If `key` is not empty, it sets the header's key fields and encrypts the
+  /// blocks. *Errors:* those of seal_object_key().
+  Result<std::string> begin(ObjectHeader header, const Key& key);
   std::string block(ByteView compressed);
   std::string end() { return frame({}); }
   /// Returns the last frame's digest, which also covers all earlier frames.
@@ -49,11 +49,11 @@ class ObjectReader {
  public:
   static constexpr std::uint64_t kChunkBytes = 8 << 20;
 
-  /// Reads the head. `store` is borrowed. \param chunk_bytes  the size of a remote store's reads
+  /// Reads the header. `store` is borrowed. \param chunk_bytes  the size of a remote store's reads
   static Result<ObjectReader> open(Store& store, const ObjectId& id,
                                    std::uint64_t chunk_bytes = kChunkBytes);
 
-  const Head& head() const { return head_; }
+  const ObjectHeader& header() const { return header_; }
   /// Puts the next block's records into `records`. Returns: false at the end.
   Result<bool> next_block(const Keys& keys, std::string& records);
   /// Verifies the remaining frames, which needs no key.
@@ -69,7 +69,7 @@ class ObjectReader {
   ObjectReader(Store& store, std::string name, std::uint64_t chunk_bytes)
       : store_(&store), name_(std::move(name)), chunk_bytes_(chunk_bytes) {}
   std::string path() const { return join_path(store_->address(), name_); }
-  Result<> read_head(const ObjectId& id);
+  Result<> read_header(const ObjectId& id);
   Result<> unlock(const Keys& keys);
   /// peek() returns up to `size` bytes at `offset_`. next_frame() verifies the next frame and
   /// returns its payload. Both views are valid until the next call of either function.
@@ -79,7 +79,7 @@ class ObjectReader {
   Store* store_;
   std::string name_;
   std::uint64_t chunk_bytes_;
-  Head head_;
+  ObjectHeader header_;
   std::string object_key_;
   std::string digest_;
   std::string buffer_;
@@ -89,8 +89,8 @@ class ObjectReader {
   bool ended_ = false;        ///< The empty frame that ends the object has been read.
 };
 
-/// Reads only the head, with one small request.
-Result<Head> read_head(Store& store, const ObjectId& id);
+/// Reads only the header, with one small request.
+Result<ObjectHeader> read_header(Store& store, const ObjectId& id);
 /// Reads and verifies a whole object. Returns: its last digest.
 Result<std::string> check_object(Store& store, const ObjectId& id);
 

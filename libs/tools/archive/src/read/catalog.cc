@@ -10,7 +10,7 @@
 
 // A timeline is a gapless history of base backups and numbered segments (later changes). A base
 // backup has the number of the segment to read after it. read_catalog() lists each timeline and
-// reports missing segments. It reads the headers (heads) of each base backup and of the last
+// reports missing segments. It reads the headers of each base backup and of the last
 // segment that the base backup leads to, which form a Span.
 //
 // The rest of this file answers queries, such as which backups are "held": retention keeps the last
@@ -78,7 +78,7 @@ class CatalogReader {
     for (auto timeline = catalog_.timelines.rbegin();
          timeline != catalog_.timelines.rend() && !catalog_.last_segment; ++timeline) {
       if (timeline->segments.empty()) continue;
-      TRUSS_ASSIGN(catalog_.last_segment, last_head(timeline->number, timeline->segments.back()));
+      TRUSS_ASSIGN(catalog_.last_segment, last_header(timeline->number, timeline->segments.back()));
     }
     return std::move(catalog_);
   }
@@ -125,12 +125,12 @@ class CatalogReader {
 
   Result<> read_span(const Timeline& timeline, std::uint64_t number) {
     TRUSS_ASSIGN(const auto base_backup,
-                 readable_head({timeline.number, number, ObjectKind::kBaseBackup}));
+                 readable_header({timeline.number, number, ObjectKind::kBaseBackup}));
     if (!base_backup) return {};
-    std::optional<Head> end;
+    std::optional<ObjectHeader> end;
     for (const Timeline::Run& run : timeline.segments) {
       if (run.first > number || number > run.last) continue;
-      TRUSS_ASSIGN(end, last_head(timeline.number, {number, run.last}));
+      TRUSS_ASSIGN(end, last_header(timeline.number, {number, run.last}));
     }
     Span span{*base_backup, end && end->revision >= base_backup->revision ? *end : *base_backup};
     // Wall times are comparable only within an epoch, a period without a clock jump.
@@ -140,29 +140,30 @@ class CatalogReader {
     return {};
   }
 
-  /// Returns the head of the last readable segment in `run`.
-  Result<std::optional<Head>> last_head(std::uint64_t timeline, const Timeline::Run& run) {
+  /// Returns the header of the last readable segment in `run`.
+  Result<std::optional<ObjectHeader>> last_header(std::uint64_t timeline,
+                                                  const Timeline::Run& run) {
     int slow = 0;
     for (std::uint64_t n = run.last; n >= run.first && run.last - n < kMaxEndAttempts; --n) {
-      TRUSS_ASSIGN(auto head, readable_head({timeline, n}));
-      if (head) return head;
+      TRUSS_ASSIGN(auto header, readable_header({timeline, n}));
+      if (header) return header;
       if (may_be_outage(problem_of({timeline, n})->code) && ++slow == kMaxSlowEndAttempts) break;
     }
     return std::nullopt;
   }
 
-  /// Returns nullopt, and records a Problem once, if the head cannot be read.
-  Result<std::optional<Head>> readable_head(const ObjectId& id) {
+  /// Returns nullopt, and records a Problem once, if the header cannot be read.
+  Result<std::optional<ObjectHeader>> readable_header(const ObjectId& id) {
     if (cached_ && cached_->id == id) return cached_;
     if (problem_of(id)) return std::nullopt;
     if (stop_ && stop_()) return fail(Code::kCanceled, "the archiver was stopped");
-    auto head = read_head(store_, id);
-    if (head && id.kind == ObjectKind::kSegment) cached_ = *head;
-    if (head) return *std::move(head);
-    if (!concerns_one_object(head.error()) &&
-        !(may_be_outage(head.error().code) && is_store_up(id)))
-      return Unexpected(head.error());
-    catalog_.problems.push_back({id, head.error().message, head.error().code});
+    auto header = read_header(store_, id);
+    if (header && id.kind == ObjectKind::kSegment) cached_ = *header;
+    if (header) return *std::move(header);
+    if (!concerns_one_object(header.error()) &&
+        !(may_be_outage(header.error().code) && is_store_up(id)))
+      return Unexpected(header.error());
+    catalog_.problems.push_back({id, header.error().message, header.error().code});
     return std::nullopt;
   }
 
@@ -187,7 +188,8 @@ class CatalogReader {
   Catalog catalog_;
   std::vector<std::uint64_t> numbers_;  ///< The listed timelines, in ascending order.
   std::optional<ObjectId> newest_;      ///< The newest segment, once is_store_up() has needed it.
-  std::optional<Head> cached_;  ///< The segment that was read last. Most spans share their end.
+  std::optional<ObjectHeader>
+      cached_;  ///< The segment that was read last. Most spans share their end.
 };
 
 /// Returns the timelines whose last backup must stay.
@@ -229,7 +231,7 @@ void hold_last_backup(const Catalog& catalog, std::uint64_t timeline, std::vecto
     const Span* span = catalog.span_of(*base_backup);
     if (span || is_last || is_spare) held.push_back(*base_backup);
     if (!span) continue;
-    const Head& end = span->end;
+    const ObjectHeader& end = span->end;
     const bool withdrawn =
         end.withdrawn_after != 0 && span->base_backup.revision > end.withdrawn_after;
     const bool in_doubt = withdrawn || (is_last && !has_known_end(catalog, *span));
@@ -267,7 +269,7 @@ const Span* Catalog::span_of(const ObjectId& base_backup) const {
 BaseBackupTimes Catalog::base_backup_times() const {
   std::map<ObjectId, BaseBackupTime> known;
   for (const Span& span : spans) {
-    const Head& base_backup = span.base_backup;
+    const ObjectHeader& base_backup = span.base_backup;
     known.emplace(base_backup.id,
                   BaseBackupTime{base_backup.id, base_backup.time, base_backup.steady_time});
     for (const BaseBackupTime& earlier :
@@ -289,8 +291,8 @@ std::vector<ObjectId> Catalog::held_base_backups() const {
   return held;
 }
 
-std::vector<Head> Catalog::withdrawals() const {
-  std::vector<Head> out;
+std::vector<ObjectHeader> Catalog::withdrawals() const {
+  std::vector<ObjectHeader> out;
   for (const Span& span : longest_spans()) {
     if (span.end.withdrawn_after != 0) out.push_back(span.end);
   }

@@ -63,7 +63,7 @@ Result<> history(const Archive& archive, const HistoryOptions& options, const Ke
                                        std::to_string(options.timeline) +
                                        "; `snapctl status` lists the timelines");
   for (const Problem& problem : archive.catalog.problems) archive.warn(problem.what);
-  for (const Head& end : archive.catalog.withdrawals()) archive.warn(withdrawal_text(end));
+  for (const ObjectHeader& end : archive.catalog.withdrawals()) archive.warn(withdrawal_text(end));
   for (const Span& span : spans_to_read(archive.catalog, options)) {
     HistoryFilter filter(options, span.base_backup.id.timeline, sink);
     // A base backup after `since` may hold changes that were made during a gap.

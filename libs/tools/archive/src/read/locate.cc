@@ -11,11 +11,11 @@
 namespace truss::archive {
 namespace {
 
-bool is_before(const Head& head, const Point& point) {
-  return point.time ? head.time < *point.time : head.revision < point.revision;
+bool is_before(const ObjectHeader& header, const Point& point) {
+  return point.time ? header.time < *point.time : header.revision < point.revision;
 }
-bool is_after(const Head& head, const Point& point) {
-  return point.time ? head.time > *point.time : head.revision > point.revision;
+bool is_after(const ObjectHeader& header, const Point& point) {
+  return point.time ? header.time > *point.time : header.revision > point.revision;
 }
 bool in_timeline(const ObjectId& id, const Point& point) {
   return point.timeline == 0 || id.timeline == point.timeline;
@@ -24,8 +24,8 @@ bool in_timeline(const ObjectId& id, const Point& point) {
 std::string point_text(const Point& point) {
   return point.time ? time_text(*point.time) : "revision " + std::to_string(point.revision);
 }
-std::string state_text(const Head& head) {
-  return "revision " + std::to_string(head.revision) + " at " + time_text(head.time);
+std::string state_text(const ObjectHeader& header) {
+  return "revision " + std::to_string(header.revision) + " at " + time_text(header.time);
 }
 
 Unexpected not_held(const Catalog& catalog, const std::vector<Span>& spans, const Point& point) {
@@ -47,7 +47,8 @@ Unexpected not_held(const Catalog& catalog, const std::vector<Span>& spans, cons
   return fail(Code::kOutOfRange, text);
 }
 
-Unexpected in_two_timelines(const Head& older, const Head& newer, const Point& point) {
+Unexpected in_two_timelines(const ObjectHeader& older, const ObjectHeader& newer,
+                            const Point& point) {
   return fail(Code::kInvalidArgument, "timelines " + std::to_string(older.id.timeline) + " and " +
                                           std::to_string(newer.id.timeline) +
                                           " (separate histories in this archive) both hold " +
@@ -56,7 +57,7 @@ Unexpected in_two_timelines(const Head& older, const Head& newer, const Point& p
 
 /// Fails if a problem hides newer states, so that an older state is never presented as the latest.
 Result<Location> locate_end(const Catalog& catalog, std::vector<Span> spans, const Point& point) {
-  const Head end = spans.front().end;
+  const ObjectHeader end = spans.front().end;
   for (const Problem& problem : catalog.problems) {
     if (problem.id < end.id || !in_timeline(problem.id, point)) continue;
     return fail(problem.code,
@@ -104,14 +105,14 @@ Result<Location> locate_revision(const Catalog& catalog, const std::vector<Span>
 /// The part of a span that one epoch covers: the wall times [start, last.time].
 struct Epoch {
   Time start;
-  Head last;
+  ObjectHeader last;
   ObjectId span_end;
   /// The nearest start of a later epoch that is after the requested time.
   std::optional<Time> resumed;
 };
 
-/// Finds a time among the epochs (see Head::epoch), because wall times are ordered only within an
-/// epoch. If exactly one epoch holds the time, it is selected. If several do, the time is
+/// Finds a time among the epochs (see ObjectHeader::epoch), because wall times are ordered only
+/// within an epoch. If exactly one epoch holds the time, it is selected. If several do, the time is
 /// ambiguous. If the time is in a gap between epochs, the last state before the gap is selected
 /// with a warning.
 class TimeLocator {
@@ -151,11 +152,11 @@ class TimeLocator {
   }
 
  private:
-  /// Calls visit() for each epoch of the span, newest first. Each head names the first segment of
+  /// Calls visit() for each epoch of the span, newest first. Each header names the first segment of
   /// its epoch, and the segment before that one ends the previous epoch.
   Result<> visit_epochs(const Span& span) {
     std::optional<Time> resumed;
-    for (Head last = span.end;;) {
+    for (ObjectHeader last = span.end;;) {
       const bool oldest =
           last.epoch <= std::max(span.base_backup.epoch, span.base_backup.id.number);
       const bool has_base_backup = last.epoch == 0 || last.epoch == span.base_backup.epoch;
@@ -163,7 +164,7 @@ class TimeLocator {
       if (start != Time()) visit({start, last, span.end.id, resumed});
       if (start > time_) resumed = start;
       if (oldest) return {};
-      auto previous = read_head(store_, {last.id.timeline, last.epoch - 1});
+      auto previous = read_header(store_, {last.id.timeline, last.epoch - 1});
       if (!previous && !concerns_one_object(previous.error())) return Unexpected(previous.error());
       if (!previous) {
         unreadable_ = previous.error();
@@ -201,7 +202,7 @@ class TimeLocator {
   Result<Location> select(const Epoch& epoch, std::vector<std::string> warnings) const {
     Location found{{}, std::move(warnings)};
     for (const Span& span : spans_) {
-      const Head& base_backup = span.base_backup;
+      const ObjectHeader& base_backup = span.base_backup;
       const bool same_clock = epoch.last.epoch == 0 || base_backup.epoch == epoch.last.epoch;
       const bool earlier =
           same_clock ? base_backup.time <= time_ : base_backup.epoch < epoch.last.epoch;

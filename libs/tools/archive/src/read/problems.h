@@ -24,8 +24,8 @@ inline bool may_be_outage(Code code) {
 /// broken object from an outage by reading the archive's newest segment.
 inline bool serves_other_objects(Store& store, const ObjectId& failed, const ObjectId& newest) {
   if (failed == newest) return false;
-  const auto head = read_head(store, newest);
-  return head || concerns_one_object(head.error());
+  const auto header = read_header(store, newest);
+  return header || concerns_one_object(header.error());
 }
 
 }  // namespace truss::archive

@@ -7,7 +7,7 @@ namespace {
 
 /// Reads the segments (files of changes) that follow a base backup, up to `point`, which is a time,
 /// a revision or the end. Times are comparable only within an epoch, the segments that one process
-/// wrote without a clock jump. A head's `epoch` is the number of the first such segment.
+/// wrote without a clock jump. A header's `epoch` is the number of the first such segment.
 class Replay {
  public:
   Replay(Store& store, const Keys& keys, const Span& span, const Point& point,
@@ -44,7 +44,7 @@ class Replay {
   /// Returns whether the point has been reached, so that no further segment needs to be opened.
   bool is_done() const {
     if (passed_ || !point_.time) return passed_ || reached_.revision == point_.revision;
-    // Until an epoch has started, its heads still carry the previous epoch's time.
+    // Until an epoch has started, its headers still carry the previous epoch's time.
     const bool started = before_.epoch == 0 || before_.epoch_start != Time();
     return is_timed() && started && before_.time > *point_.time;
   }
@@ -77,7 +77,7 @@ class Replay {
   Result<> read_segment(const ObjectId& id) {
     TRUSS_ASSIGN(ObjectReader reader, ObjectReader::open(store_, id));
     TRUSS_TRY(check_link(before_, digest_before_, reader));
-    before_ = reader.head();
+    before_ = reader.header();
     visitor_.on_segment(before_);
     event_.revision = {before_.revision_before, 0};
     while (!passed_) {
@@ -155,7 +155,7 @@ class Replay {
   const Span& span_;
   const Point& point_;
   SegmentVisitor& visitor_;
-  Head before_;  ///< The head of the object that was opened last.
+  ObjectHeader before_;  ///< The header of the object that was opened last.
   std::string digest_before_;
   std::string block_;
   Event event_;
@@ -168,18 +168,19 @@ class Replay {
 
 }  // namespace
 
-Result<> check_link(const Head& before, ByteView digest_before, const ObjectReader& reader) {
-  const Head& head = reader.head();
-  if (head.timeline_uid != before.timeline_uid)
+Result<> check_link(const ObjectHeader& before, ByteView digest_before,
+                    const ObjectReader& reader) {
+  const ObjectHeader& header = reader.header();
+  if (header.timeline_uid != before.timeline_uid)
     return reader.corrupt("the file belongs to a different archive than " + before.id.name());
-  if (head.id.kind == ObjectKind::kBaseBackup) return {};
+  if (header.id.kind == ObjectKind::kBaseBackup) return {};
   // A segment must leave no gap after a base backup, and must link to the segment directly before
   // it.
   const bool follows =
       before.id.kind == ObjectKind::kBaseBackup
-          ? head.revision_before <= before.revision
-          : head.id.number != before.id.number + 1 ||
-                (head.previous == digest_before && head.revision_before == before.revision);
+          ? header.revision_before <= before.revision
+          : header.id.number != before.id.number + 1 ||
+                (header.previous == digest_before && header.revision_before == before.revision);
   if (follows) return {};
   return reader.corrupt("the file does not continue the history in " + before.id.name());
 }

@@ -27,7 +27,7 @@ class SegmentVisitor {
   virtual Result<> on_event(const Event& event) = 0;
   /// Receives each record about leases, members and hashes, and each record of an unknown type.
   virtual Result<> on_note(Tag /*tag*/, FieldReader& /*record*/) { return {}; }
-  virtual void on_segment(const Head& /*head*/) {}
+  virtual void on_segment(const ObjectHeader& /*header*/) {}
 };
 
 /// The state at which a replay stopped.
@@ -63,6 +63,6 @@ Result<Event> event_of_pair(ByteView key, ByteView value);
 
 /// Checks that the object of `reader` belongs to the same timeline as `before`, and that it
 /// continues `before` if it directly follows it. *Errors:* kCorruption.
-Result<> check_link(const Head& before, ByteView digest_before, const ObjectReader& reader);
+Result<> check_link(const ObjectHeader& before, ByteView digest_before, const ObjectReader& reader);
 
 }  // namespace truss::archive

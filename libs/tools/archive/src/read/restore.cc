@@ -15,7 +15,7 @@ namespace {
 /// Adds the state's identity to the cluster token, from which the member and cluster IDs derive.
 snaptool::RestoreOptions tied_to_state(snaptool::RestoreOptions member, const RestorePlan& plan,
                                        const DbShape& shape) {
-  const Head& base_backup = plan.span.base_backup;
+  const ObjectHeader& base_backup = plan.span.base_backup;
   member.initial_cluster_token +=
       "/" + to_hex(base_backup.timeline_uid) + "/" + std::to_string(base_backup.id.number) + "/" +
       std::to_string(plan.moment.revision) + "/" + std::to_string(plan.lease_notes) + "/" +

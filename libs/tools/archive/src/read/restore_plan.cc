@@ -15,7 +15,7 @@ class PlanBuilder final : public SegmentVisitor {
   PlanBuilder(RestorePlan& plan, std::int64_t compact_at) : plan_(plan), compact_at_(compact_at) {}
 
   Result<> run(const Point& point) {
-    const Head& base_backup = plan_.span.base_backup;
+    const ObjectHeader& base_backup = plan_.span.base_backup;
     TRUSS_ASSIGN(const Replayed reached,
                  replay(plan_.segments, plan_.archive.keys, plan_.span, point, *this));
     plan_.moment = {base_backup.id.timeline, reached.revision, reached.seen, members_};
@@ -31,8 +31,8 @@ class PlanBuilder final : public SegmentVisitor {
     return {};
   }
 
-  void on_segment(const Head& head) override {
-    access_changed_ = head.access != plan_.span.base_backup.access;
+  void on_segment(const ObjectHeader& header) override {
+    access_changed_ = header.access != plan_.span.base_backup.access;
   }
 
   Result<> on_event(const Event& event) override {
@@ -91,7 +91,7 @@ void warn_of_unconfirmed(const Archive& archive, std::uint64_t timeline) {
 /// Fails if the archiver withdrew the selected revision because it may mix two histories. A base
 /// backup is a copy of one database, so it stays valid even if its revision was withdrawn.
 Result<> check_not_withdrawn(const RestorePlan& plan) {
-  for (const Head& end : plan.archive.catalog.withdrawals()) {
+  for (const ObjectHeader& end : plan.archive.catalog.withdrawals()) {
     const std::int64_t last_valid = std::max(end.withdrawn_after, plan.span.base_backup.revision);
     if (end.id.timeline != plan.moment.timeline || plan.moment.revision <= last_valid) continue;
     return fail(Code::kDataLoss, withdrawal_text(end) +
@@ -110,11 +110,11 @@ void warn_of_catalog(const Archive& archive, const Location& location, const Poi
       archive.warn(problem.what + "; continuing, because this operation does not need that data");
   }
   if (point.timeline != 0) return;
-  for (const Head& end : archive.catalog.withdrawals()) archive.warn(withdrawal_text(end));
+  for (const ObjectHeader& end : archive.catalog.withdrawals()) archive.warn(withdrawal_text(end));
   warn_of_unconfirmed(archive, location.spans.front().base_backup.id.timeline);
   if (point.time || point.revision != 0) return;
   if (const std::string alert = archive.catalog.alert(); !alert.empty()) archive.warn(alert);
-  const Head& end = location.spans.front().end;
+  const ObjectHeader& end = location.spans.front().end;
   const std::uint64_t newest = archive.catalog.timelines.back().number;
   if (newest != end.id.timeline) {
     archive.warn(timeline_directory(newest) +

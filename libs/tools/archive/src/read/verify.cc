@@ -12,7 +12,7 @@ namespace {
 /// recorded as a Problem. An outage of the store ends the verification.
 class Verifier {
  public:
-  Verifier(Store& store, const std::optional<Head>& newest,
+  Verifier(Store& store, const std::optional<ObjectHeader>& newest,
            const std::function<void(std::uint64_t)>& progress, VerifyResult& found)
       : store_(store), newest_(newest), progress_(progress), found_(found) {}
 
@@ -45,16 +45,16 @@ class Verifier {
     found_.bytes += reader.bytes_read();
     if (progress_) progress_(found_.bytes);
     if (last_.id.timeline == id.timeline) TRUSS_TRY(check_link(last_, last_digest_, reader));
-    last_ = reader.head();
+    last_ = reader.header();
     last_digest_ = reader.digest();
     return {};
   }
 
   Store& store_;
-  const std::optional<Head>& newest_;
+  const std::optional<ObjectHeader>& newest_;
   const std::function<void(std::uint64_t)>& progress_;
   VerifyResult& found_;
-  Head last_;  ///< The last intact object.
+  ObjectHeader last_;  ///< The last intact object.
   std::string last_digest_;
 };
 

@@ -193,7 +193,7 @@ class DbWriter final : public BaseBackupVisitor, public SegmentVisitor {
     }
     if (in(BucketId::kMeta)) {
       // The marker lets an archiver recognize that the cluster was restored from this archive.
-      const Head& end = plan_.archive.catalog.spans.back().end;
+      const ObjectHeader& end = plan_.archive.catalog.spans.back().end;
       pairs_[std::string(kRestoreMarkerKey)] =
           encode_restore_marker({end.timeline_uid, end.steady_time, end.revision});
     }

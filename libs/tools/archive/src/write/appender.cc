@@ -9,7 +9,7 @@
 namespace truss::archive {
 namespace {
 
-bool same_segment(const Head& a, const Head& b) {
+bool same_segment(const ObjectHeader& a, const ObjectHeader& b) {
   return a.timeline_uid == b.timeline_uid && a.revision == b.revision && a.previous == b.previous &&
          a.writer == b.writer && a.time == b.time;
 }
@@ -35,7 +35,7 @@ void Appender::set_writer(bool writer) {
 }
 
 Result<> Appender::append(ResumePoint next, ByteView bytes, const std::function<void()>& on_retry) {
-  const std::string name = next.head.id.name();
+  const std::string name = next.header.id.name();
   const MonoTime start = context_.now();
   for (bool retried = false;; retried = true) {
     const auto stored =
@@ -55,7 +55,7 @@ Result<> Appender::append(ResumePoint next, ByteView bytes, const std::function<
     if (error.code == Code::kUnavailable &&
         context_.now() - start > silence_timeout(context_.options.every))
       (void)context_.store.remove(name + std::string(kUnfinishedSuffix));
-    if (retried && last_segment_) pruner_.after_failed_write(last_segment_->head, error);
+    if (retried && last_segment_) pruner_.after_failed_write(last_segment_->header, error);
     context_.pause_before_retry();
   }
   last_segment_ = std::move(next);
@@ -71,31 +71,31 @@ Result<> Appender::append(ResumePoint next, ByteView bytes, const std::function<
 /// Appends a marker, which is a segment without records that only updates the header.
 Result<> Appender::append_marker(std::uint64_t number, WriterState state,
                                  const std::string& alert) {
-  Head head = last_segment_->head;
-  head.id.number = number;
-  head.revision_before = head.revision;
-  head.previous = last_segment_->digest;
-  head.writer = context_.options.name;
-  head.interval_ms =
+  ObjectHeader header = last_segment_->header;
+  header.id.number = number;
+  header.revision_before = header.revision;
+  header.previous = last_segment_->digest;
+  header.writer = context_.options.name;
+  header.interval_ms =
       static_cast<std::uint64_t>(context_.options.every / std::chrono::milliseconds(1));
-  head.writer_state = state;
-  head.alert = alert;
+  header.writer_state = state;
+  header.alert = alert;
   // The marker has no blocks, so it needs no key and keeps the last segment's key ID.
   ObjectEncoder encoder;
-  TRUSS_ASSIGN(std::string bytes, encoder.begin(head, {}));
+  TRUSS_ASSIGN(std::string bytes, encoder.begin(header, {}));
   bytes += encoder.end();
   return append(
-      {head, encoder.digest(), last_segment_->revision_digests, last_segment_->state_checkpoint},
+      {header, encoder.digest(), last_segment_->revision_digests, last_segment_->state_checkpoint},
       bytes);
 }
 
 /// Records that the revisions after `revision` must not be restored.
 Result<> Appender::withdraw(std::int64_t revision) {
-  last_segment_->head.withdrawn_after = revision;
-  const std::string reason = withdrawal_text(last_segment_->head);
+  last_segment_->header.withdrawn_after = revision;
+  const std::string reason = withdrawal_text(last_segment_->header);
   context_.warn(reason);
-  TRUSS_TRY(append_marker(last_segment_->head.id.number + 1, WriterState::kReleased, reason));
-  context_.monitor.on_segment(last_segment_->head, std::nullopt);
+  TRUSS_TRY(append_marker(last_segment_->header.id.number + 1, WriterState::kReleased, reason));
+  context_.monitor.on_segment(last_segment_->header, std::nullopt);
   return {};
 }
 
@@ -104,7 +104,8 @@ Result<> Appender::confirm_writer() {
   const auto unchanged = check_last_segment();
   if (!unchanged && unchanged.error().code != Code::kAlreadyExists) return unchanged;
   const auto next = context_.store.read(
-      ObjectId{last_segment_->head.id.timeline, last_segment_->head.id.number + 1}.name(), 0, 1);
+      ObjectId{last_segment_->header.id.timeline, last_segment_->header.id.number + 1}.name(), 0,
+      1);
   if (!next && next.error().code != Code::kNotFound) return Unexpected(next.error());
   set_writer(unchanged && !next);
   return {};
@@ -112,11 +113,11 @@ Result<> Appender::confirm_writer() {
 
 Result<> Appender::check_last_segment() {
   if (!last_segment_ || last_segment_->digest.empty()) return {};
-  const auto found = read_head(context_.store, last_segment_->head.id);
-  if (found && same_segment(*found, last_segment_->head)) return {};
+  const auto found = read_header(context_.store, last_segment_->header.id);
+  if (found && same_segment(*found, last_segment_->header)) return {};
   if (!found && found.error().code != Code::kCorruption) return Unexpected(found.error());
   const std::string what =
-      found ? last_segment_->head.id.name() + " was replaced" : found.error().message;
+      found ? last_segment_->header.id.name() + " was replaced" : found.error().message;
   context_.monitor.count(&Monitor::Counters::destination_changes);
   context_.warn("the destination has changed unexpectedly (" + what +
                 "); check that the right volume or bucket is in place");

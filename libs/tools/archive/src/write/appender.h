@@ -10,7 +10,7 @@ namespace truss::archive {
 
 /// A stored segment (file of changes) from which a timeline (gapless history) can be continued.
 struct ResumePoint {
-  Head head;
+  ObjectHeader header;
   std::string digest;  ///< The segment's last digest. Empty if the segment could not be read.
   /// The content digests of the last revisions. Only the process that wrote the segment has them.
   std::string revision_digests{};
@@ -43,7 +43,7 @@ class Appender {
   /// destination has changed; the store's error at a stop, or at startup if retrying cannot fix it.
   /// After any error, is_writer() is false.
   Result<> append(ResumePoint next, ByteView bytes, const std::function<void()>& on_retry = {});
-  /// Appends a marker, which is a segment without records that only updates the head.
+  /// Appends a marker, which is a segment without records that only updates the header.
   /// \param number  the segment's number in last_segment()'s timeline
   Result<> append_marker(std::uint64_t number, WriterState state, const std::string& alert);
   /// Records that the revisions after `revision` in last_segment()'s timeline must not be restored.

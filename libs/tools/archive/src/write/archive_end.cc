@@ -21,11 +21,12 @@ Result<> ArchiveEnd::read() {
   new_timeline_reason.clear();
   appender_.reset(std::nullopt);
   const auto& last = catalog.last_segment;
-  if (before && (!last || last->id < before->head.id)) standby_.forget();
+  if (before && (!last || last->id < before->header.id)) standby_.forget();
   if (before && !last && catalog.timelines.empty())
-    new_timeline_reason = "the destination was emptied: " + before->head.id.name() + " is missing";
+    new_timeline_reason =
+        "the destination was emptied: " + before->header.id.name() + " is missing";
   TRUSS_TRY(check_encryption(last                    ? *last
-                             : catalog.spans.empty() ? Head{}
+                             : catalog.spans.empty() ? ObjectHeader{}
                                                      : catalog.spans.back().base_backup));
   if (catalog.timelines.empty()) return {};
   TRUSS_TRY(check_last_timeline());
@@ -44,8 +45,8 @@ Result<> ArchiveEnd::read() {
 
 /// Rejects an encrypted archive if this archiver has no key. Otherwise a forgotten flag would put
 /// unencrypted secrets into the store.
-Result<> ArchiveEnd::check_encryption(const Head& head) const {
-  if (head.key_id.empty() || !context_.options.key.id().empty()) return {};
+Result<> ArchiveEnd::check_encryption(const ObjectHeader& header) const {
+  if (header.key_id.empty() || !context_.options.key.id().empty()) return {};
   return fail(Code::kFailedPrecondition, context_.store.address() +
                                              " is encrypted; pass its public key with "
                                              "--encrypt-to FILE, or use another destination");
@@ -79,12 +80,12 @@ Result<> ArchiveEnd::check_last_timeline() {
 std::uint64_t ArchiveEnd::next_timeline() const {
   const std::uint64_t listed = catalog.timelines.empty() ? 0 : catalog.timelines.back().number;
   return std::max(listed,
-                  appender_.last_segment() ? appender_.last_segment()->head.id.timeline : 0) +
+                  appender_.last_segment() ? appender_.last_segment()->header.id.timeline : 0) +
          1;
 }
 
 std::string ArchiveEnd::timeline_uid() const {
-  return appender_.last_segment() ? appender_.last_segment()->head.timeline_uid : "";
+  return appender_.last_segment() ? appender_.last_segment()->header.timeline_uid : "";
 }
 
 }  // namespace truss::archive

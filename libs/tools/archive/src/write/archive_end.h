@@ -27,7 +27,7 @@ class ArchiveEnd {
   std::string new_timeline_reason;
 
  private:
-  Result<> check_encryption(const Head& head) const;
+  Result<> check_encryption(const ObjectHeader& header) const;
   Result<> check_last_timeline();
 
   Context& context_;

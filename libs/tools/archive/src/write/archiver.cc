@@ -112,7 +112,7 @@ class Archiver {
     }
     if (appender_.is_writer())
       context_.log("stopped at revision " +
-                   std::to_string(appender_.last_segment()->head.revision));
+                   std::to_string(appender_.last_segment()->header.revision));
     return {};
   }
 
@@ -204,14 +204,14 @@ class Archiver {
   /// Records in the archive that it no longer follows the cluster, for status, restore and drill.
   Result<> raise_alert(const std::string& reason) {
     if (!appender_.is_writer() || !end_.new_timeline_reason.empty() ||
-        !appender_.last_segment()->head.alert.empty() ||
-        appender_.last_segment()->head.writer_state == WriterState::kClosed)
+        !appender_.last_segment()->header.alert.empty() ||
+        appender_.last_segment()->header.writer_state == WriterState::kClosed)
       return {};
     context_.warn(reason);
     // The marker releases the archive, in case another archiver can still reach the right cluster.
-    TRUSS_TRY(appender_.append_marker(appender_.last_segment()->head.id.number + 1,
+    TRUSS_TRY(appender_.append_marker(appender_.last_segment()->header.id.number + 1,
                                       WriterState::kReleased, reason));
-    context_.monitor.on_segment(appender_.last_segment()->head, std::nullopt);
+    context_.monitor.on_segment(appender_.last_segment()->header, std::nullopt);
     return {};
   }
 
@@ -237,12 +237,12 @@ class Archiver {
   /// Stands by if another archiver writes. Otherwise continues the timeline, or begins a new one.
   Result<> take_role(Connection& connection) {
     const std::optional<ResumePoint>& last_segment = appender_.last_segment();
-    if (last_segment && !appender_.is_writer() && !standby_.may_write_after(last_segment->head))
+    if (last_segment && !appender_.is_writer() && !standby_.may_write_after(last_segment->header))
       return stand_by(connection);
     if (!connection.stream) return begin_timeline(connection);
     if (!appender_.is_writer()) {
-      const bool has_base_backup =
-          !end_.catalog.spans.empty() && end_.catalog.spans.back().end.id == last_segment->head.id;
+      const bool has_base_backup = !end_.catalog.spans.empty() &&
+                                   end_.catalog.spans.back().end.id == last_segment->header.id;
       state_.base_backups.reset(
           has_base_backup ? std::optional(end_.catalog.spans.back().base_backup) : std::nullopt,
           end_.catalog.base_backup_times());
@@ -262,7 +262,7 @@ class Archiver {
       TRUSS_TRY(succession_.admit(connection, *snapshot));
     }
     started_ |= !connection.diverged;
-    TRUSS_ASSIGN(const auto outcome, standby_.wait(appender_.last_segment()->head,
+    TRUSS_ASSIGN(const auto outcome, standby_.wait(appender_.last_segment()->header,
                                                    *connection.source, connection.diverged));
     if (outcome == Standby::Outcome::kReread) return {};
     outlived_ = true;
@@ -302,17 +302,18 @@ class Archiver {
   }
 
   Result<> follow(Connection& connection, Follower& follower) {
-    const Head& head = connection.stream->writer.head();
+    const ObjectHeader& header = connection.stream->writer.header();
     context_.log("following " + connection.address + " from revision " +
-                 std::to_string(head.revision) + " into " +
-                 join_path(context_.store.address(), timeline_directory(head.id.timeline)));
+                 std::to_string(header.revision) + " into " +
+                 join_path(context_.store.address(), timeline_directory(header.id.timeline)));
     succession_.seen_empty = false;
     auto ended = follower.run();
     const std::optional<ResumePoint>& last_segment = appender_.last_segment();
-    const bool in_timeline = last_segment && last_segment->head.timeline_uid == head.timeline_uid;
+    const bool in_timeline =
+        last_segment && last_segment->header.timeline_uid == header.timeline_uid;
     lost_segment_ = !appender_.is_writer();
     succession_.at_known_endpoints |= in_timeline;
-    if (in_timeline && last_segment->head.alert.empty()) unusable_.erase(connection.address);
+    if (in_timeline && last_segment->header.alert.empty()) unusable_.erase(connection.address);
     // If the new timeline has no segment, the archive is read again.
     if (!in_timeline) appender_.reset(last_segment);
     if (!ended) connector_.record_break(ended.error());

@@ -16,13 +16,13 @@ class BaseBackupWriter {
   BaseBackupWriter(Upload& upload, bolt::Tx& tx, const std::function<bool()>& stop)
       : upload_(upload), tx_(tx), stop_(stop), limit_(tx) {}
 
-  Result<std::uint64_t> write(const Head& head, const Key& key) {
-    TRUSS_ASSIGN(const std::string start, encoder_.begin(head, key));
+  Result<std::uint64_t> write(const ObjectHeader& header, const Key& key) {
+    TRUSS_ASSIGN(const std::string start, encoder_.begin(header, key));
     TRUSS_TRY(send(start));
     bolt::Cursor buckets = tx_.cursor();
     TRUSS_ASSIGN(auto bucket, buckets.first());
     while (bucket) {
-      TRUSS_TRY(write_bucket(bucket->key, head.revision));
+      TRUSS_TRY(write_bucket(bucket->key, header.revision));
       TRUSS_ASSIGN(bucket, buckets.next());
     }
     TRUSS_TRY(close_block());
@@ -81,13 +81,13 @@ class BaseBackupWriter {
 
 }  // namespace
 
-Result<std::uint64_t> store_base_backup(Store& store, bolt::DB& db, const Head& head,
+Result<std::uint64_t> store_base_backup(Store& store, bolt::DB& db, const ObjectHeader& header,
                                         const Key& key, const std::function<bool()>& stop,
                                         const std::function<Result<>()>& before_commit) {
   TRUSS_ASSIGN(bolt::Tx tx, db.begin_read());
-  TRUSS_ASSIGN(const auto upload, store.create(head.id.name()));
+  TRUSS_ASSIGN(const auto upload, store.create(header.id.name()));
   upload->expect_size(tx.size_bytes());
-  TRUSS_ASSIGN(const std::uint64_t size, BaseBackupWriter(*upload, tx, stop).write(head, key));
+  TRUSS_ASSIGN(const std::uint64_t size, BaseBackupWriter(*upload, tx, stop).write(header, key));
   if (before_commit) TRUSS_TRY(before_commit());
   TRUSS_TRY(upload->commit());
   return size;

@@ -24,24 +24,24 @@ constexpr int kLongestRestPeriods = 12;
 
 void BaseBackupFetch::use_snapshot(std::unique_ptr<Snapshot> snapshot, std::string reason,
                                    bool surplus) {
-  prepare_head(writer_.head(), writer_.head().id.number, std::move(reason));
-  head_.surplus = surplus;
-  head_.adjoins = writer_.head().adjoins;
+  prepare_header(writer_.header(), writer_.header().id.number, std::move(reason));
+  header_.surplus = surplus;
+  header_.adjoins = writer_.header().adjoins;
   accept(std::move(snapshot));
 }
 
 void BaseBackupFetch::on_stored() {
   if (download_ || hash_call_ || (audit_ && !snapshot_)) return;
-  const Head& end = writer_.last();
+  const ObjectHeader& end = writer_.last();
   if (snapshot_) {
     // A base backup may omit its snapshot's newest revisions, but has the snapshot's time. The
     // segments must therefore reach the snapshot's revision.
-    if (end.id.number >= head_.id.number &&
+    if (end.id.number >= header_.id.number &&
         end.revision >= std::max(snapshot_->revision(), hashed_revision_))
-      state_.base_backups.upload(std::move(snapshot_), head_, end);
+      state_.base_backups.upload(std::move(snapshot_), header_, end);
   } else if (std::string reason = state_.base_backups.reason_for_base_backup(end);
              !reason.empty()) {
-    prepare_head(end, end.id.number + 1, std::move(reason));
+    prepare_header(end, end.id.number + 1, std::move(reason));
     auto download = SnapshotDownload::begin(context_, source_);
     if (!download) return state_.base_backups.failed(download.error());
     download_ = *std::move(download);
@@ -94,22 +94,23 @@ Result<bool> BaseBackupFetch::step() {
   return received || snapshot_ != nullptr;
 }
 
-void BaseBackupFetch::prepare_head(const Head& end, std::uint64_t number, std::string reason) {
+void BaseBackupFetch::prepare_header(const ObjectHeader& end, std::uint64_t number,
+                                     std::string reason) {
   context_.log("taking a base backup: " + reason);
-  head_ = {.id = {end.id.timeline, number, ObjectKind::kBaseBackup},
-           .timeline_uid = end.timeline_uid,
-           .cluster_id = end.cluster_id,
-           .revision = end.revision,
-           .access = end.access,
-           .changed_bytes = end.changed_bytes,
-           .reason = std::move(reason)};
+  header_ = {.id = {end.id.timeline, number, ObjectKind::kBaseBackup},
+             .timeline_uid = end.timeline_uid,
+             .cluster_id = end.cluster_id,
+             .revision = end.revision,
+             .access = end.access,
+             .changed_bytes = end.changed_bytes,
+             .reason = std::move(reason)};
 }
 
 Result<> BaseBackupFetch::continue_download() {
   TRUSS_ASSIGN(auto snapshot, download_->step());
   if (!snapshot) return {};
   download_.reset();
-  if (snapshot->revision() < head_.revision)
+  if (snapshot->revision() < header_.revision)
     return fail(
         Code::kAborted,
         "the member sent an outdated snapshot: it is older than the changes already received");
@@ -121,10 +122,10 @@ Result<> BaseBackupFetch::continue_download() {
 
 void BaseBackupFetch::accept(std::unique_ptr<Snapshot> snapshot) {
   snapshot_ = std::move(snapshot);
-  snapshot_->describe(head_);
-  head_.time = state_.clock.at(snapshot_->taken);
-  head_.steady_time = context_.steady_now();
-  head_.epoch = writer_.head().epoch;
+  snapshot_->describe(header_);
+  header_.time = state_.clock.at(snapshot_->taken);
+  header_.steady_time = context_.steady_now();
+  header_.epoch = writer_.header().epoch;
   request_hash(true);
 }
 
@@ -132,7 +133,7 @@ void BaseBackupFetch::accept(std::unique_ptr<Snapshot> snapshot) {
 /// compaction, and a long chain of revisions is slow to check.
 bool BaseBackupFetch::state_checkpoint_is_stale() {
   const std::optional<StateCheckpoint>& state_checkpoint = writer_.state_checkpoint();
-  const std::int64_t revision = writer_.head().revision;
+  const std::int64_t revision = writer_.header().revision;
   // A new hash replaces the state checkpoint only when a stored segment has reached its revision.
   if (!state_checkpoint || writer_.last().revision < hashed_revision_) return false;
   const std::int64_t compacted = state_checkpoint->hash.compact_revision;
@@ -145,7 +146,7 @@ bool BaseBackupFetch::state_checkpoint_is_stale() {
 void BaseBackupFetch::begin_audit() {
   if (!writer_.state_checkpoint()) return;
   auto proof = Proof::begin(context_.host.clock, source_, *writer_.state_checkpoint(),
-                            writer_.head().revision);
+                            writer_.header().revision);
   if (proof) audit_ = *std::move(proof);
 }
 

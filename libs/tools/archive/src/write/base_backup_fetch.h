@@ -66,7 +66,7 @@ class BaseBackupFetch {
   void cancel_download() { download_.reset(); }
 
  private:
-  void prepare_head(const Head& end, std::uint64_t number, std::string reason);
+  void prepare_header(const ObjectHeader& end, std::uint64_t number, std::string reason);
   Result<> continue_download();
   void accept(std::unique_ptr<Snapshot> snapshot);
   bool state_checkpoint_is_stale();
@@ -89,7 +89,7 @@ class BaseBackupFetch {
   bool audit_wanted_ = false;  ///< An audit follows the response to hash_call_.
   std::unique_ptr<Proof> audit_;
   std::unique_ptr<Snapshot> snapshot_;
-  Head head_;
+  ObjectHeader header_;
   std::int64_t hashed_revision_ = 0;
 };
 

@@ -19,7 +19,7 @@ constexpr Duration kLongestBackoff = std::chrono::minutes(10);
 
 /// Beyond this many bytes of changes, a new base backup saves enough restore time to justify its
 /// space.
-std::uint64_t max_changed_bytes(const Head& base_backup) {
+std::uint64_t max_changed_bytes(const ObjectHeader& base_backup) {
   return std::max<std::uint64_t>(8 * base_backup.db_bytes, 1 << 30);
 }
 
@@ -38,7 +38,7 @@ void BaseBackupUploader::cancel() {
   canceled_ = false;
 }
 
-void BaseBackupUploader::reset(std::optional<Head> newest, BaseBackupTimes earlier) {
+void BaseBackupUploader::reset(std::optional<ObjectHeader> newest, BaseBackupTimes earlier) {
   cancel();
   earlier_ = std::move(earlier);
   missing_reason_ = "the timeline had no base";
@@ -47,7 +47,7 @@ void BaseBackupUploader::reset(std::optional<Head> newest, BaseBackupTimes earli
   set_newest(std::move(newest));
 }
 
-void BaseBackupUploader::set_newest(std::optional<Head> base_backup) {
+void BaseBackupUploader::set_newest(std::optional<ObjectHeader> base_backup) {
   newest_ = std::move(base_backup);
   constexpr Time::duration kLongestAge = std::chrono::hours(24 * 3650);
   context_.monitor.on_base_backup(
@@ -56,7 +56,7 @@ void BaseBackupUploader::set_newest(std::optional<Head> base_backup) {
               : std::nullopt);
 }
 
-std::string BaseBackupUploader::reason_for_base_backup(const Head& end) {
+std::string BaseBackupUploader::reason_for_base_backup(const ObjectHeader& end) {
   if (busy_ || context_.now() < not_before_) return "";
   if (!newest_) return missing_reason_;
   if (newest_->access != end.access) return "users or roles changed";
@@ -97,11 +97,11 @@ void BaseBackupUploader::check_if_due(const ObjectId& end) {
 /// Returns: why the newest base backup no longer leads to `end`, or "" if it does.
 Result<std::string> BaseBackupUploader::find_loss(const ObjectId& end) const {
   const ObjectId& base_backup = newest_->id;
-  if (const auto head = read_head(context_.store, base_backup); !head) {
-    const Code code = head.error().code;
-    if (code == Code::kCorruption || code == Code::kUnavailable || head.error().sys_errno == EIO)
-      return head.error().message;
-    return Unexpected(head.error());
+  if (const auto header = read_header(context_.store, base_backup); !header) {
+    const Code code = header.error().code;
+    if (code == Code::kCorruption || code == Code::kUnavailable || header.error().sys_errno == EIO)
+      return header.error().message;
+    return Unexpected(header.error());
   }
   std::uint64_t present = 0;
   TRUSS_TRY(context_.store.list_after(
@@ -126,14 +126,15 @@ void BaseBackupUploader::failed(const Error& error) {
   context_.warn("failed to take a base backup: " + error.message + "; retrying");
 }
 
-void BaseBackupUploader::upload(std::unique_ptr<Snapshot> snapshot, Head head, const Head& end) {
+void BaseBackupUploader::upload(std::unique_ptr<Snapshot> snapshot, ObjectHeader header,
+                                const ObjectHeader& end) {
   thread_.join();
   const Duration keep = archiver_retention(context_.options.retention, end).keep;
-  thin_base_backup_times(earlier_, head.steady_time - std::chrono::ceil<Time::duration>(keep));
-  head.earlier_base_backups = encode_base_backup_times(earlier_);
+  thin_base_backup_times(earlier_, header.steady_time - std::chrono::ceil<Time::duration>(keep));
+  header.earlier_base_backups = encode_base_backup_times(earlier_);
   snapshot_ = std::move(snapshot);
   busy_ = true;
-  thread_ = Thread("base", [this, base_backup = std::move(head)]() mutable {
+  thread_ = Thread("base", [this, base_backup = std::move(header)]() mutable {
     const auto stored = store_with_retries(base_backup);
     snapshot_.reset();
     if (stored) {
@@ -148,9 +149,9 @@ void BaseBackupUploader::upload(std::unique_ptr<Snapshot> snapshot, Head head, c
 
 /// Fails if the destination was replaced during the upload, so that the base backup is not stored
 /// there.
-Result<> BaseBackupUploader::check_timeline_present(const Head& base_backup) const {
-  TRUSS_ASSIGN(const Head first,
-               read_head(context_.store, {base_backup.id.timeline, base_backup.id.number}));
+Result<> BaseBackupUploader::check_timeline_present(const ObjectHeader& base_backup) const {
+  TRUSS_ASSIGN(const ObjectHeader first,
+               read_header(context_.store, {base_backup.id.timeline, base_backup.id.number}));
   if (first.timeline_uid == base_backup.timeline_uid) return {};
   return fail(
       Code::kCorruption,
@@ -158,33 +159,33 @@ Result<> BaseBackupUploader::check_timeline_present(const Head& base_backup) con
           " now holds a different archive: its files were replaced while snapctl was running");
 }
 
-Result<> BaseBackupUploader::store_with_retries(Head& head) {
+Result<> BaseBackupUploader::store_with_retries(ObjectHeader& header) {
   const ArchiverOptions& options = context_.options;
-  head.key_id = options.key.id();
+  header.key_id = options.key.id();
   TRUSS_ASSIGN(const Fingerprint fingerprint,
-               fingerprint_of(snapshot_->db(), head.revision, detail_of(head)));
-  head.fingerprint = encode_fingerprint(fingerprint);
+               fingerprint_of(snapshot_->db(), header.revision, detail_of(header)));
+  header.fingerprint = encode_fingerprint(fingerprint);
   for (Duration pause = options.every;; pause = std::min(2 * pause, kLongestBackoff)) {
     const auto size = store_base_backup(
-        context_.store, snapshot_->db(), head, options.key, [&] { return canceled(); },
-        [&] { return check_timeline_present(head); });
+        context_.store, snapshot_->db(), header, options.key, [&] { return canceled(); },
+        [&] { return check_timeline_present(header); });
     // An earlier attempt may have succeeded although its response was lost.
     const bool present = !size && size.error().code == Code::kAlreadyExists;
-    if (present) TRUSS_TRY(check_object(context_.store, head.id));
+    if (present) TRUSS_TRY(check_object(context_.store, header.id));
     if (size || present) {
-      // Reading the head back catches a server that acknowledges an upload without storing it.
-      const auto stored = read_head(context_.store, head.id);
+      // Reading the header back catches a server that acknowledges an upload without storing it.
+      const auto stored = read_header(context_.store, header.id);
       if (!stored && stored.error().code == Code::kCorruption) return Unexpected(stored.error());
-      set_newest(head);
-      earlier_.push_back({head.id, head.time, head.steady_time});
+      set_newest(header);
+      earlier_.push_back({header.id, header.time, header.steady_time});
       context_.monitor.count(&Monitor::Counters::base_backups);
-      context_.log("stored " + head.id.name() + " at revision " + std::to_string(head.revision) +
-                   (size ? ", " + binary_size_text(*size) : ""));
+      context_.log("stored " + header.id.name() + " at revision " +
+                   std::to_string(header.revision) + (size ? ", " + binary_size_text(*size) : ""));
       return {};
     }
     if (size.error().code == Code::kCorruption || canceled()) return Unexpected(size.error());
     context_.warn(size.error().message + "; retrying");
-    pruner_.after_failed_write(head, size.error());
+    pruner_.after_failed_write(header, size.error());
     for (const MonoTime until = context_.now() + pause; context_.now() < until && !canceled();)
       context_.pause(std::chrono::milliseconds(50));
   }

@@ -23,26 +23,26 @@ class BaseBackupUploader {
 
   /// Cancels any upload, and sets the base backup that leads to the archive's end, if there is one.
   /// \param earlier  the times of the archive's base backups, which each new base backup passes on
-  void reset(std::optional<Head> newest, BaseBackupTimes earlier);
+  void reset(std::optional<ObjectHeader> newest, BaseBackupTimes earlier);
   /// Returns why a base backup should be taken after the segment `end`, or "" if none is due.
-  std::string reason_for_base_backup(const Head& end);
+  std::string reason_for_base_backup(const ObjectHeader& end);
   /// Checks in the background, at most 30 seconds after the last check, that the newest base backup
   /// and the segments up to the stored segment `end` still exist. If not, a base backup becomes
   /// due.
   void check_if_due(const ObjectId& end);
   /// Starts the upload of a base backup. \param end  the last stored segment
-  void upload(std::unique_ptr<Snapshot> snapshot, Head head, const Head& end);
+  void upload(std::unique_ptr<Snapshot> snapshot, ObjectHeader header, const ObjectHeader& end);
   /// Reports a failed attempt. Each failure doubles the delay, because snapshots load the cluster.
   void failed(const Error& error);
 
  private:
   void cancel();
   bool canceled() const { return canceled_ || context_.options.stop(); }
-  Result<> store_with_retries(Head& head);
-  Result<> check_timeline_present(const Head& base_backup) const;
+  Result<> store_with_retries(ObjectHeader& header);
+  Result<> check_timeline_present(const ObjectHeader& base_backup) const;
   Result<std::string> find_loss(const ObjectId& end) const;
   bool is_requested() const;
-  void set_newest(std::optional<Head> base_backup);
+  void set_newest(std::optional<ObjectHeader> base_backup);
 
   Context& context_;
   Pruner& pruner_;
@@ -52,7 +52,7 @@ class BaseBackupUploader {
   // While busy_ is true, only the upload thread uses these members.
   std::unique_ptr<Snapshot> snapshot_;
   std::string missing_reason_;
-  std::optional<Head> newest_;
+  std::optional<ObjectHeader> newest_;
   BaseBackupTimes earlier_;
   Duration backoff_{};
   MonoTime not_before_;

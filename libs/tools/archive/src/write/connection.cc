@@ -44,12 +44,12 @@ Result<Connection> Connector::connect(const std::string& address) {
 
 Result<> Connector::resume(Connection& connection) {
   const ResumePoint& last_segment = *appender_.last_segment();
-  TRUSS_TRY(check_not_behind(last_segment.head, connection.position));
-  if (last_segment.head.withdrawn_after != 0)
-    return fail(Code::kDataLoss, withdrawal_text(last_segment.head));
+  TRUSS_TRY(check_not_behind(last_segment.header, connection.position));
+  if (last_segment.header.withdrawn_after != 0)
+    return fail(Code::kDataLoss, withdrawal_text(last_segment.header));
   if (repeated_break_) return Unexpected(*std::exchange(repeated_break_, std::nullopt));
   auto stream = std::make_unique<Stream>(
-      Stream{SegmentWriter(context_.options.key, last_segment.head, last_segment.digest)});
+      Stream{SegmentWriter(context_.options.key, last_segment.header, last_segment.digest)});
   auto feed = Feed::resume(context_.host.clock, *connection.source, last_segment,
                            context_.options.key, [&](const Change& change) {
                              stream->writer.add_revision_digest(change.records);
@@ -58,10 +58,10 @@ Result<> Connector::resume(Connection& connection) {
                            });
   // The proof makes the member read its whole database, so a standby waits until it takes over.
   const bool proves = end_.new_timeline_reason.empty() &&
-                      (appender_.is_writer() || standby_.may_write_after(last_segment.head));
+                      (appender_.is_writer() || standby_.may_write_after(last_segment.header));
   if (feed) {
     stream->feed = *std::move(feed);
-    if (!last_segment.head.key_id.empty())
+    if (!last_segment.header.key_id.empty())
       stream->writer.note(Tag::kOverlap, ByteView(stream->writer.revision_digests()));
     connection.reproduces_end = true;
     if (proves) TRUSS_TRY(prove(connection, *stream));
@@ -69,13 +69,13 @@ Result<> Connector::resume(Connection& connection) {
     // An idle cluster may be compacted at the last archived revision. No revision can then be
     // fetched again, but a hash of that revision covers the whole state.
     if (!proves || feed.error().code != Code::kOutOfRange || !last_segment.state_checkpoint ||
-        last_segment.state_checkpoint->hash.compact_revision != last_segment.head.revision)
+        last_segment.state_checkpoint->hash.compact_revision != last_segment.header.revision)
       return Unexpected(feed.error());
     const auto proven = prove(connection, *stream);
     if (!proven)
       return Unexpected(proven.error().code == Code::kOutOfRange ? feed.error() : proven.error());
-    stream->writer.keep_revision_digests(last_segment.head.key_id.empty()
-                                             ? last_segment.head.revision_digests
+    stream->writer.keep_revision_digests(last_segment.header.key_id.empty()
+                                             ? last_segment.header.revision_digests
                                              : last_segment.revision_digests);
   }
   connection.stream = std::move(stream);

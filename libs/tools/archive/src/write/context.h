@@ -35,7 +35,7 @@ class Context {
   /// Reads the catalog, which takes minutes in a large bucket. *Errors:* also kCanceled at a stop.
   Result<Catalog> read_catalog() const { return archive::read_catalog(store, options.stop); }
 
-  /// Returns a digest that identifies where the archived cluster is, for Head::site.
+  /// Returns a digest that identifies where the archived cluster is, for ObjectHeader::site.
   std::string site() const {
     return short_digest({}, options.host_name + " " + options.from.address);
   }

@@ -22,7 +22,7 @@ std::int64_t digest_count(ByteView revision_digests) {
 
 /// Returns the digests whose revisions the cluster has not compacted. The last n digests belong to
 /// the revisions (end.revision - n, end.revision], so end.revision - n must be readable.
-Result<ByteView> usable_digests(Source& source, const Head& end, ByteView all) {
+Result<ByteView> usable_digests(Source& source, const ObjectHeader& end, ByteView all) {
   for (ByteView left = all; !left.empty(); left.remove_prefix(kShortDigestBytes)) {
     if (digest_count(left) >= end.revision) continue;
     TRUSS_ASSIGN(const bool retained, source.has(end.revision - digest_count(left)));
@@ -60,7 +60,7 @@ Result<std::unique_ptr<Feed>> Feed::begin(const Clock& clock, Source& source,
 Result<std::unique_ptr<Feed>> Feed::resume(const Clock& clock, Source& source,
                                            const ResumePoint& last_segment, const Key& key,
                                            const OverlapSink& sink) {
-  const Head& end = last_segment.head;
+  const ObjectHeader& end = last_segment.header;
   // `end` is the header of the last archived file. The strongest digests are used:
   // 1. `last_segment.revision_digests`: content digests, in memory if this process wrote the file.
   // 2. `end.revision_digests`: content digests, which an encrypted archive omits from its headers.

@@ -4,7 +4,7 @@
 #include "write/schedule.h"
 
 // The main loop, follow(), adds the watch's revisions to the open segment (the next file of
-// the archive, whose header is `head`) and runs two timers:
+// the archive) and runs two timers:
 // - A *probe*, at least once a second, reads the cluster's revision and queues it as a Barrier.
 //   When the watch reaches that revision, the archive is complete up to the time of the probe.
 // - A *tick*, slightly more often than --every, probes, records the leases, verifies that the
@@ -46,31 +46,31 @@ Follower::Follower(Context& context, ArchiverState& state, Source& source, Strea
       fetch_(context, state, source, feed_, writer_),
       last_request_(context.now()),
       last_probe_(last_request_) {
-  Head& head = writer_.head();
-  head.writer = context.options.name;
-  head.site = context.site();
-  head.interval_ms =
+  ObjectHeader& header = writer_.header();
+  header.writer = context.options.name;
+  header.site = context.site();
+  header.interval_ms =
       static_cast<std::uint64_t>(context.options.every / std::chrono::milliseconds(1));
-  head.writer_state = WriterState::kActive;
-  head.alert.clear();
+  header.writer_state = WriterState::kActive;
+  header.alert.clear();
   update_retention();
-  if (context.options.new_timeline == head.id.timeline) {
-    head.unconfirmed = false;
-    head.held.clear();
+  if (context.options.new_timeline == header.id.timeline) {
+    header.unconfirmed = false;
+    header.held.clear();
   }
   const bool jumped = state.clock.has_jumped();
-  if (jumped || head.id.number == 1 || !state.appender.is_writer()) begin_epoch();
+  if (jumped || header.id.number == 1 || !state.appender.is_writer()) begin_epoch();
 }
 
 void Follower::update_retention() {
-  const Head before =
-      state_.appender.last_segment() ? state_.appender.last_segment()->head : Head{};
+  const ObjectHeader before =
+      state_.appender.last_segment() ? state_.appender.last_segment()->header : ObjectHeader{};
   const Retention retention = archiver_retention(context_.options.retention, before);
-  Head& head = writer_.head();
-  record_retention(retention, head);
+  ObjectHeader& header = writer_.header();
+  record_retention(retention, header);
   const auto recorded = recorded_retention(before);
   if (recorded &&
-      (head.keep_ms < before.keep_ms || head.keep_base_backups < before.keep_base_backups))
+      (header.keep_ms < before.keep_ms || header.keep_base_backups < before.keep_base_backups))
     context_.warn("this archiver shortens the archive's retention from " +
                   retention_text(*recorded) + " to " + retention_text(retention));
 }
@@ -96,7 +96,7 @@ Result<> Follower::run() {
     if (followed.error().code != Code::kOutOfRange)
       (void)take_changes(context_.now() + kTimeoutAtStop, last_request_ + kPromptResponse);
   }
-  if (!store_failed_ && writer_.head().revision > writer_.last().revision)
+  if (!store_failed_ && writer_.header().revision > writer_.last().revision)
     TRUSS_TRY(store_segment());
   return followed;
 }
@@ -132,7 +132,7 @@ Result<> Follower::tick(bool last) {
   TRUSS_TRY(probe(true, last ? kTimeoutAtStop : every / 20));
   // While the watch lags, current leases would be recorded among much older revisions.
   if (complete_at_ != complete_before) TRUSS_TRY(poll_leases(last ? kTimeoutAtStop : every / 4));
-  if (last) writer_.head().writer_state = WriterState::kReleased;
+  if (last) writer_.header().writer_state = WriterState::kReleased;
   if (last || !writer_.empty() || context_.now() - last_stored_ >= heartbeat_interval(every))
     TRUSS_TRY(verify_and_store());
   if (last) return {};
@@ -146,13 +146,13 @@ Result<> Follower::probe(bool with_raft_state, Duration timeout) {
   TRUSS_ASSIGN(const Position now, with_raft_state ? source_.position() : source_.revision());
   TRUSS_TRY(check_observed());
   last_probe_ = asked;
-  Head& head = writer_.head();
+  ObjectHeader& header = writer_.header();
   // The raft index is not compared here, because a proxy may ask a different member each time.
   TRUSS_TRY(check_not_behind(
-      {.cluster_id = head.cluster_id, .revision = head.revision, .raft_term = head.raft_term},
+      {.cluster_id = header.cluster_id, .revision = header.revision, .raft_term = header.raft_term},
       now));
-  head.raft_term = now.raft_term;
-  if (with_raft_state) head.raft_index = now.applied_index;
+  header.raft_term = now.raft_term;
+  if (with_raft_state) header.raft_index = now.applied_index;
   if (barriers_.size() == kMaxBarriers) barriers_.pop_back();
   barriers_.push_back({now.revision, asked, context_.now()});
   pass_barriers();
@@ -175,12 +175,13 @@ Result<> Follower::check_observed() {
 }
 
 void Follower::pass_barriers() {
-  Head& head = writer_.head();
-  for (; !barriers_.empty() && barriers_.front().revision <= head.revision; barriers_.pop_front()) {
+  ObjectHeader& header = writer_.header();
+  for (; !barriers_.empty() && barriers_.front().revision <= header.revision;
+       barriers_.pop_front()) {
     complete_at_ = barriers_.front().asked;
     const Time time = state_.clock.at(*complete_at_);
-    if (head.epoch_start == Time()) head.epoch_start = head.time = time;
-    head.time = std::max(head.time, time);
+    if (header.epoch_start == Time()) header.epoch_start = header.time = time;
+    header.time = std::max(header.time, time);
   }
 }
 
@@ -227,11 +228,11 @@ Result<> Follower::add_change(const Change& change) {
     seen = std::min(seen, barrier.answered - barrier.asked < kPromptResponse ? barrier.asked
                                                                              : barrier.answered);
   }
-  const Head& head = writer_.head();
+  const ObjectHeader& header = writer_.header();
   const Time stamp = std::max(state_.clock.at(seen), last_stamp_);
   if (late && stamp != last_stamp_) {
-    const Time since = head.epoch_start != Time()
-                           ? head.time
+    const Time since = header.epoch_start != Time()
+                           ? header.time
                            : state_.clock.at(barriers_.empty() ? seen : barriers_.front().asked);
     writer_.note(Tag::kUnobserved, since.time_since_epoch().count());
   }
@@ -261,10 +262,10 @@ void Follower::begin_epoch() {
                   "; retention is not affected, but later changes get timestamps from the new "
                   "clock, which affects `snapctl restore --at`");
   }
-  Head& head = writer_.head();
-  head.epoch = head.id.number;
-  head.epoch_start = {};
-  head.clock_step_ms = state_.clock.total_jump().count();
+  ObjectHeader& header = writer_.header();
+  header.epoch = header.id.number;
+  header.epoch_start = {};
+  header.clock_step_ms = state_.clock.total_jump().count();
   last_stamp_ = {};
   last_stored_ = {};
 }
@@ -273,11 +274,11 @@ Result<> Follower::poll_leases(Duration budget) {
   last_request_ = context_.now();
   TRUSS_ASSIGN(const auto ids, source_.lease_ids());
   TRUSS_TRY(feed_.check_unbroken());
-  leases_.on_listed(ids, writer_.head().time, context_.now() + budget);
+  leases_.on_listed(ids, writer_.header().time, context_.now() + budget);
   return {};
 }
 
-/// Records the member list, and updates Head::access if users or roles have changed.
+/// Records the member list, and updates ObjectHeader::access if users or roles have changed.
 Result<> Follower::poll_settings() {
   last_request_ = context_.now();
   TRUSS_ASSIGN(const Source::Access access, source_.access());
@@ -286,7 +287,7 @@ Result<> Follower::poll_settings() {
   writer_.note(Tag::kMembers, members);
   const std::string digest = short_digest({}, access.content);
   const std::string before = std::exchange(state_.access, digest);
-  std::string& stored = writer_.head().access;
+  std::string& stored = writer_.header().access;
   // An encrypted archive stores only a digest of sizes, and random bytes that mark each change.
   if (context_.options.key.public_key.empty()) {
     stored = digest;
@@ -303,7 +304,7 @@ Result<> Follower::verify_and_store() {
   // A proxy with --namespace hides keys, which check_key_space() detects. An empty cluster cannot
   // be checked, so its first change triggers the check, even if only a barrier reveals it.
   if (!stream_.key_space_checked &&
-      (writer_.head().revision > writer_.last().revision || !barriers_.empty())) {
+      (writer_.header().revision > writer_.last().revision || !barriers_.empty())) {
     TRUSS_ASSIGN(const auto snapshot, SnapshotDownload::run(context_, source_));
     TRUSS_TRY(snapshot->check_key_space(source_));
     stream_.key_space_checked = true;
@@ -314,12 +315,12 @@ Result<> Follower::verify_and_store() {
 }
 
 Result<> Follower::store_segment() {
-  Head& head = writer_.head();
-  head.steady_time = context_.steady_now();
-  head.unfenced = state_.appender.unfenced();
+  ObjectHeader& header = writer_.header();
+  header.steady_time = context_.steady_now();
+  header.unfenced = state_.appender.unfenced();
   store_failed_ = true;
   TRUSS_ASSIGN(const std::string bytes, writer_.close());
-  TRUSS_TRY(state_.appender.append({writer_.last(), writer_.head().previous,
+  TRUSS_TRY(state_.appender.append({writer_.last(), writer_.header().previous,
                                     writer_.revision_digests(), writer_.state_checkpoint()},
                                    bytes, [&] { fetch_.cancel_download(); }));
   store_failed_ = false;

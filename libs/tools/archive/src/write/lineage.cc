@@ -30,14 +30,14 @@ using Sample = std::pair<std::int64_t, std::string>;
 
 /// The result of comparing a candidate's records with one fingerprint.
 struct Comparison {
-  const Head* head;
+  const ObjectHeader* header;
   Fingerprint fingerprint;
   std::size_t matches = 0;  ///< The number of the candidate's puts that the fingerprint has.
   bool shares_key = false;
   bool contradicted = false;  ///< The fingerprint covers a record's revision, but lacks the record.
 
   void add(const schema::KeyValueView& kv) {
-    const Detail detail = detail_of(*head);
+    const Detail detail = detail_of(*header);
     // Many clusters use the same key names, so an equal key does not count as a match.
     if (fingerprint.oldest_keys.covers(kv.create_revision))
       (fingerprint.oldest_keys.contains(key_digest(kv, detail)) ? shares_key : contradicted) = true;
@@ -56,15 +56,15 @@ struct Comparison {
 
 /// The comparisons with one timeline: with its base backups, oldest first, and then with its end.
 struct Ancestor {
-  const Head* end;
-  const Head* base_backup = nullptr;  ///< The newest one.
+  const ObjectHeader* end;
+  const ObjectHeader* base_backup = nullptr;  ///< The newest one.
   std::vector<Comparison> comparisons{};
   std::size_t digest_matches = 0;  ///< How many of the candidate's puts match a revision digest.
 
-  void compare_with(const Head& head) {
-    if (head.fingerprint.empty()) return;
-    if (auto decoded = decode_fingerprint(head.fingerprint))
-      comparisons.push_back({&head, *std::move(decoded)});
+  void compare_with(const ObjectHeader& header) {
+    if (header.fingerprint.empty()) return;
+    if (auto decoded = decode_fingerprint(header.fingerprint))
+      comparisons.push_back({&header, *std::move(decoded)});
   }
   bool contradicted() const { return std::ranges::any_of(comparisons, &Comparison::contradicted); }
   /// \param by_name  a key with the same name and creation revision is enough
@@ -77,7 +77,7 @@ struct Ancestor {
 };
 
 /// Returns the timelines of the archived cluster, oldest first. The last one is that of `end`.
-std::vector<Ancestor> ancestors_of(const Catalog& catalog, const Head& end) {
+std::vector<Ancestor> ancestors_of(const Catalog& catalog, const ObjectHeader& end) {
   const std::uint64_t first = end.first_timeline != 0 ? end.first_timeline : end.id.timeline;
   std::vector<Ancestor> out;
   for (const Span& span : catalog.spans) {
@@ -97,7 +97,7 @@ std::vector<Ancestor> ancestors_of(const Catalog& catalog, const Head& end) {
 
 /// Returns whether the put `kv` is the only change of one of the last revisions, according to the
 /// content digests in `end`.
-bool matches_revision_digest(const Head& end, const Key& key, schema::KeyValueView kv) {
+bool matches_revision_digest(const ObjectHeader& end, const Key& key, schema::KeyValueView kv) {
   const auto count = static_cast<std::int64_t>(end.revision_digests.size() / kShortDigestBytes);
   const std::int64_t index = kv.mod_revision - (end.revision - count) - 1;
   if (index < 0 || index >= count) return false;
@@ -110,20 +110,21 @@ bool matches_revision_digest(const Head& end, const Key& key, schema::KeyValueVi
 }
 
 /// Returns whether the candidate is at the endpoints of the archived cluster.
-bool is_in_place(const Head& end, const Candidate& candidate) {
+bool is_in_place(const ObjectHeader& end, const Candidate& candidate) {
   return candidate.at_known_endpoints || candidate.site == end.site;
 }
 
 /// Returns whether the archived cluster was healthy when its archiver stopped. It is then probably
 /// still running, so a cluster in another place is a copy unless the operator says otherwise.
-bool may_have_a_rival(const Head& end, const Candidate& candidate) {
+bool may_have_a_rival(const ObjectHeader& end, const Candidate& candidate) {
   return !is_in_place(end, candidate) && end.writer_state == WriterState::kReleased &&
          end.alert.empty();
 }
 
 /// Returns whether a restored candidate has replaced the archived cluster. A cluster that was
 /// restored elsewhere is only a copy if the original accepted writes afterwards.
-bool is_successor(const Head& end, const RestoreMarker& marker, const Candidate& candidate) {
+bool is_successor(const ObjectHeader& end, const RestoreMarker& marker,
+                  const Candidate& candidate) {
   return end.steady_time - marker.steady_time <= kLongestOverlap &&
          (marker.revision == end.revision || is_in_place(end, candidate));
 }
@@ -141,10 +142,10 @@ bool contains_state_of(const Ancestor& ancestor, const Candidate& candidate) {
   // Release 0.3 stored no fingerprints.
   if (ancestor.comparisons.empty()) return ancestor.digest_matches > 0;
   return std::ranges::any_of(ancestor.comparisons, [&](const Comparison& comparison) {
-    const Head& head = *comparison.head;
-    if (comparison.contradicted || detail_of(head) == Detail::kMetadata) return false;
-    if (head.id.kind == ObjectKind::kBaseBackup)
-      return comparison.matches > 0 && candidate.revision >= head.revision;
+    const ObjectHeader& header = *comparison.header;
+    if (comparison.contradicted || detail_of(header) == Detail::kMetadata) return false;
+    if (header.id.kind == ObjectKind::kBaseBackup)
+      return comparison.matches > 0 && candidate.revision >= header.revision;
     return comparison.matches + ancestor.digest_matches > 0 &&
            !ancestor.comparisons.front().contradicted;
   });
@@ -197,7 +198,7 @@ Result<Fingerprint> fingerprint_of(bolt::DB& db, std::int64_t revision, Detail d
   return out;
 }
 
-Result<std::string> check_lineage(const Catalog& catalog, const Head& end,
+Result<std::string> check_lineage(const Catalog& catalog, const ObjectHeader& end,
                                   const Candidate& candidate) {
   std::vector<Ancestor> ancestors = ancestors_of(catalog, end);
   const bool restored =
@@ -238,7 +239,7 @@ Result<std::string> check_lineage(const Catalog& catalog, const Head& end,
 
 /// Marks `first` as the start of a timeline that automatically succeeds `end`. Retention keeps the
 /// last backup of each timeline in `held`.
-void succeed(Head& first, const Head& end, bool reproduces_end) {
+void succeed(ObjectHeader& first, const ObjectHeader& end, bool reproduces_end) {
   first.first_timeline = end.first_timeline != 0 ? end.first_timeline : end.id.timeline;
   first.unconfirmed = true;
   first.held = end.held;

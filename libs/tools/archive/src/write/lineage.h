@@ -9,7 +9,7 @@
 
 namespace truss::archive {
 
-/// Samples a database up to `revision`, for the head of its base backup. *Errors:* kCorruption.
+/// Samples a database up to `revision`, for the header of its base backup. *Errors:* kCorruption.
 Result<Fingerprint> fingerprint_of(bolt::DB& db, std::int64_t revision, Detail detail);
 
 /// A cluster that cannot continue the archive's last timeline (history), and would begin a new one.
@@ -36,13 +36,13 @@ struct Candidate {
 /// Returns: why the candidate is a different cluster, or "" if it is accepted.
 /// \param end  the archive's last readable segment
 /// *Errors:* kCorruption of the snapshot.
-Result<std::string> check_lineage(const Catalog& catalog, const Head& end,
+Result<std::string> check_lineage(const Catalog& catalog, const ObjectHeader& end,
                                   const Candidate& candidate);
 
 /// Marks `first` as the start of a timeline that automatically succeeds the one that ends with
 /// `end`.
 /// \param reproduces_end  see Candidate. If false, retention keeps the last backup of the old
 /// timeline even after further timelines have begun.
-void succeed(Head& first, const Head& end, bool reproduces_end);
+void succeed(ObjectHeader& first, const ObjectHeader& end, bool reproduces_end);
 
 }  // namespace truss::archive

@@ -20,11 +20,11 @@ Monitor::Monitor(const Clock& clock, Duration every, Duration base_backup_every)
       every_(every),
       active_at_(started_) {}
 
-void Monitor::on_segment(const Head& head, std::optional<MonoTime> complete_at) {
+void Monitor::on_segment(const ObjectHeader& header, std::optional<MonoTime> complete_at) {
   const std::lock_guard lock(mutex_);
-  end_ = head;
-  if (head.interval_ms != 0) every_ = writer_interval(head);
-  if (head.alert.empty() && complete_at) complete_at_ = complete_at;
+  end_ = header;
+  if (header.interval_ms != 0) every_ = writer_interval(header);
+  if (header.alert.empty() && complete_at) complete_at_ = complete_at;
 }
 
 void Monitor::on_base_backup(std::optional<Duration> age) {

@@ -34,14 +34,14 @@ Result<std::unique_ptr<Proof>> Proof::begin(const Clock& clock, Source& source,
 
 Result<std::unique_ptr<Feed>> Proof::run(Context& context, Source& source,
                                          const ResumePoint& last_segment) {
-  if (last_segment.head.revision == 1) return Feed::begin(context.host.clock, source, 2);
+  if (last_segment.header.revision == 1) return Feed::begin(context.host.clock, source, 2);
   if (!last_segment.state_checkpoint) {
-    return unproven(last_segment.head.key_id.empty()
+    return unproven(last_segment.header.key_id.empty()
                         ? "the archive's end has no hash"
                         : "the hashes in an encrypted archive need the private key");
   }
   TRUSS_ASSIGN(const auto proof, begin(context.host.clock, source, *last_segment.state_checkpoint,
-                                       last_segment.head.revision));
+                                       last_segment.header.revision));
   while (!context.options.stop()) {
     TRUSS_ASSIGN(const bool complete, proof->step());
     if (complete) return std::move(proof->feed_);

@@ -2,7 +2,7 @@
 
 namespace truss::archive {
 
-void Pruner::run(const Head& own) {
+void Pruner::run(const ObjectHeader& own) {
   const std::unique_lock lock(mutex_, std::try_to_lock);
   if (!lock) return;
   backoff_ = {};
@@ -10,7 +10,7 @@ void Pruner::run(const Head& own) {
     context_.warn("failed to delete expired objects from the archive: " + removed.error().message);
 }
 
-void Pruner::after_failed_write(const Head& own, const Error& error) {
+void Pruner::after_failed_write(const ObjectHeader& own, const Error& error) {
   const std::unique_lock lock(mutex_, std::try_to_lock);
   if (!lock || context_.now() < not_before_) return;
   const auto removed = prune_expired(own);
@@ -26,7 +26,7 @@ void Pruner::after_failed_write(const Head& own, const Error& error) {
                               removed.error().message);
 }
 
-Result<std::uint64_t> Pruner::prune_expired(const Head& own) {
+Result<std::uint64_t> Pruner::prune_expired(const ObjectHeader& own) {
   TRUSS_ASSIGN(const Catalog catalog, context_.read_catalog());
   if (!catalog.last_segment || catalog.last_segment->timeline_uid != own.timeline_uid) return 0;
   const Retention retention = archiver_retention(context_.options.retention, *catalog.last_segment);

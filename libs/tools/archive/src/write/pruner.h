@@ -14,13 +14,13 @@ class Pruner {
 
   /// Deletes the expired objects, provided that the destination still holds the same history as
   /// `own`, which is the header of one of this archiver's files.
-  void run(const Head& own);
+  void run(const ObjectHeader& own);
   /// Like run(), but rate-limited. Servers report a full disk in many ways, so every write that
   /// keeps failing is a reason to free space.
-  void after_failed_write(const Head& own, const Error& error);
+  void after_failed_write(const ObjectHeader& own, const Error& error);
 
  private:
-  Result<std::uint64_t> prune_expired(const Head& own);
+  Result<std::uint64_t> prune_expired(const ObjectHeader& own);
 
   Context& context_;
   std::mutex mutex_;

@@ -79,8 +79,8 @@ std::optional<std::size_t> oldest_needed(const std::vector<BaseBackupInfo>& base
 }
 
 /// Fails if the destination no longer holds the archive that the plan was made for.
-Result<> check_still_present(Store& store, const Head& base_backup) {
-  TRUSS_ASSIGN(const Head found, read_head(store, base_backup.id));
+Result<> check_still_present(Store& store, const ObjectHeader& base_backup) {
+  TRUSS_ASSIGN(const ObjectHeader found, read_header(store, base_backup.id));
   if (found.timeline_uid == base_backup.timeline_uid) return {};
   return fail(
       Code::kCorruption,
@@ -90,20 +90,20 @@ Result<> check_still_present(Store& store, const Head& base_backup) {
 
 }  // namespace
 
-std::optional<Retention> recorded_retention(const Head& segment) {
+std::optional<Retention> recorded_retention(const ObjectHeader& segment) {
   if (segment.keep_ms == 0) return std::nullopt;
   constexpr std::uint64_t kLongestMs = Duration::max() / std::chrono::milliseconds(1);
   return Retention{Time::duration(std::min(segment.keep_ms, kLongestMs)),
                    segment.keep_base_backups};
 }
 
-void record_retention(const Retention& retention, Head& segment) {
+void record_retention(const Retention& retention, ObjectHeader& segment) {
   segment.keep_ms =
       static_cast<std::uint64_t>(std::chrono::ceil<Time::duration>(retention.keep).count());
   segment.keep_base_backups = retention.keep_base_backups;
 }
 
-Retention archiver_retention(const RetentionFlags& flags, const Head& segment) {
+Retention archiver_retention(const RetentionFlags& flags, const ObjectHeader& segment) {
   const Retention standard, recorded = recorded_retention(segment).value_or(standard);
   return flags.over({std::max(recorded.keep, standard.keep),
                      std::max(recorded.keep_base_backups, standard.keep_base_backups)});
@@ -187,7 +187,7 @@ Result<std::uint64_t> prune(Store& store, const PrunePlan& plan,
   return removed;
 }
 
-Result<Head> request_base_backup(const Host& host, Store& store, Duration timeout) {
+Result<ObjectHeader> request_base_backup(const Host& host, Store& store, Duration timeout) {
   const MonoTime deadline = host.clock.now() + timeout;
   TRUSS_ASSIGN(Catalog catalog, read_catalog(store));
   if (!catalog.last_segment) return fail(Code::kNotFound, store.address() + " holds no archive");
@@ -198,7 +198,7 @@ Result<Head> request_base_backup(const Host& host, Store& store, Duration timeou
   for (Duration pause = std::chrono::milliseconds(100);;
        pause = std::min<Duration>(pause * 3 / 2, std::chrono::seconds(10))) {
     if (!catalog.spans.empty()) {
-      const Head& newest = catalog.spans.back().base_backup;
+      const ObjectHeader& newest = catalog.spans.back().base_backup;
       if (newest.id >= first_new) return newest;
       const std::string name = newest.id.name() + std::string(kRequestSuffix);
       if (std::exchange(requested, name) != name)

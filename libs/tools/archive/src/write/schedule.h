@@ -9,10 +9,10 @@
 // not from timing.
 namespace truss::archive {
 
-/// Returns the --every of the archiver that wrote `head`.
-inline Duration writer_interval(const Head& head) {
+/// Returns the --every of the archiver that wrote `header`.
+inline Duration writer_interval(const ObjectHeader& header) {
   constexpr std::uint64_t kYearMs = std::uint64_t{365} * 86'400'000;
-  return std::chrono::milliseconds(std::min(head.interval_ms, kYearMs));
+  return std::chrono::milliseconds(std::min(header.interval_ms, kYearMs));
 }
 
 /// HashKV reads the whole database, so --command-timeout does not apply to it.

@@ -26,7 +26,7 @@ void push_digest(std::string& digests, const std::string& digest) {
 
 }  // namespace
 
-SegmentWriter::SegmentWriter(Key key, Head last, std::string digest)
+SegmentWriter::SegmentWriter(Key key, ObjectHeader last, std::string digest)
     : key_(std::move(key)),
       last_(std::move(last)),
       fingerprint_(decode_fingerprint(last_.fingerprint).value_or(Fingerprint())) {
@@ -38,17 +38,17 @@ SegmentWriter::SegmentWriter(Key key, Head last, std::string digest)
 }
 
 void SegmentWriter::open_next(std::string digest) {
-  head_ = last_;
-  ++head_.id.number;
-  head_.revision_before = last_.revision;
-  head_.previous = std::move(digest);
+  header_ = last_;
+  ++header_.id.number;
+  header_.revision_before = last_.revision;
+  header_.previous = std::move(digest);
   stamped_ = {};
   block_bytes_ = 0;
 }
 
 void SegmentWriter::add_revision_digest(ByteView records) {
   push_digest(revision_digests_, revision_digest(records, Detail::kContent));
-  if (!head_.key_id.empty())
+  if (!header_.key_id.empty())
     push_digest(metadata_digests_, revision_digest(records, Detail::kMetadata));
 }
 
@@ -61,7 +61,7 @@ void SegmentWriter::sample(const Change& change) {
     if (static_cast<Tag>(in.field()) != Tag::kPut) continue;
     schema::KeyValueView kv = schema::decode_key_value(in.bytes()).value_or(schema::KeyValueView{});
     kv.mod_revision = change.revision;
-    const Detail detail = detail_of(head_);
+    const Detail detail = detail_of(header_);
     if (is_open(fingerprint_.oldest_puts))
       fingerprint_.oldest_puts.add(change.revision, put_digest(kv, detail), kSegmentSamples);
     if (kv.version == 1)
@@ -70,12 +70,12 @@ void SegmentWriter::sample(const Change& change) {
 }
 
 Result<> SegmentWriter::add(const Change& change, Time seen) {
-  TRUSS_CHECK(change.revision == head_.revision + 1, "a timeline must not skip a revision");
+  TRUSS_CHECK(change.revision == header_.revision + 1, "a timeline must not skip a revision");
   stamp(seen);
   note(Tag::kRevision, 0);
   records_ += change.records;
-  head_.revision = change.revision;
-  head_.changed_bytes += change.records.size();
+  header_.revision = change.revision;
+  header_.changed_bytes += change.records.size();
   add_revision_digest(change.records);
   const ByteView digest =
       ByteView(revision_digests_).substr(revision_digests_.size() - kShortDigestBytes);
@@ -105,28 +105,28 @@ Result<> SegmentWriter::close_block() {
 }
 
 Result<std::string> SegmentWriter::close() {
-  // A head is never encrypted, so an encrypted archive keeps content digests only in its blocks.
-  const bool encrypted = !head_.key_id.empty();
-  if (encrypted && head_.revision > head_.revision_before)
+  // A header is never encrypted, so an encrypted archive keeps content digests only in its blocks.
+  const bool encrypted = !header_.key_id.empty();
+  if (encrypted && header_.revision > header_.revision_before)
     note(Tag::kRevisionDigests, ByteView(revision_digests_));
-  head_.revision_digests = encrypted ? "" : revision_digests_;
-  head_.metadata_digests = metadata_digests_;
+  header_.revision_digests = encrypted ? "" : revision_digests_;
+  header_.metadata_digests = metadata_digests_;
   // The next state checkpoint takes effect once its hash has arrived and this segment includes its
   // revision.
   if (next_state_checkpoint_ &&
       next_state_checkpoint_->after <= next_state_checkpoint_->hash.revision &&
-      next_state_checkpoint_->hash.revision <= head_.revision)
+      next_state_checkpoint_->hash.revision <= header_.revision)
     state_checkpoint_ = std::exchange(next_state_checkpoint_, std::nullopt);
-  head_.state_checkpoint =
+  header_.state_checkpoint =
       encrypted || !state_checkpoint_ ? "" : encode_state_checkpoint(*state_checkpoint_);
-  head_.fingerprint = encode_fingerprint(fingerprint_);
+  header_.fingerprint = encode_fingerprint(fingerprint_);
   if (!records_.empty()) TRUSS_TRY(close_block());
   ObjectEncoder encoder;
-  TRUSS_ASSIGN(std::string bytes, encoder.begin(head_, key_));
+  TRUSS_ASSIGN(std::string bytes, encoder.begin(header_, key_));
   bytes.reserve(bytes.size() + block_bytes_ + (blocks_.size() + 1) * 2 * kDigestBytes);
   for (const std::string& block : std::exchange(blocks_, {})) bytes += encoder.block(block);
   bytes += encoder.end();
-  last_ = head_;
+  last_ = header_;
   open_next(encoder.digest());
   return bytes;
 }

@@ -17,14 +17,14 @@ namespace truss::archive {
 /// changes). *Thread:* one.
 class SegmentWriter {
  public:
-  /// Continues after the segment that has the head `last` and the final digest `digest`. For a new
-  /// timeline, `last` has number 0 and `digest` is empty.
-  SegmentWriter(Key key, Head last, std::string digest);
+  /// Continues after the segment that has the header `last` and the final digest `digest`. For a
+  /// new timeline, `last` has number 0 and `digest` is empty.
+  SegmentWriter(Key key, ObjectHeader last, std::string digest);
 
-  /// Returns the head of the segment that was closed last.
-  const Head& last() const { return last_; }
-  /// Returns the head of the open segment. The caller sets its times and the writer's fields.
-  Head& head() { return head_; }
+  /// Returns the header of the segment that was closed last.
+  const ObjectHeader& last() const { return last_; }
+  /// Returns the header of the open segment. The caller sets its times and the writer's fields.
+  ObjectHeader& header() { return header_; }
   /// Returns the content digests of the last revisions, oldest first.
   const std::string& revision_digests() const { return revision_digests_; }
 
@@ -36,7 +36,7 @@ class SegmentWriter {
   }
   /// Begins the next state checkpoint. Call it before requesting the hash that note_hash()
   /// receives.
-  void expect_hash() { next_state_checkpoint_ = StateCheckpoint{.after = head_.revision}; }
+  void expect_hash() { next_state_checkpoint_ = StateCheckpoint{.after = header_.revision}; }
   /// Records a HashKV response. It becomes the state checkpoint when a segment has reached its
   /// revision.
   void note_hash(const ClusterHash& hash);
@@ -70,8 +70,8 @@ class SegmentWriter {
   void sample(const Change& change);
 
   Key key_;
-  Head last_;
-  Head head_;
+  ObjectHeader last_;
+  ObjectHeader header_;
   Fingerprint fingerprint_;
   std::string revision_digests_;
   std::string metadata_digests_;

@@ -101,11 +101,11 @@ Result<> Snapshot::finish() {
   return {};
 }
 
-void Snapshot::describe(Head& head) const {
-  head.revision = base_backup_revision();
-  head.compact_revision = compact_revision_;
-  head.db_bytes = size_;
-  head.origin = marker_ ? marker_->timeline_uid : "";
+void Snapshot::describe(ObjectHeader& header) const {
+  header.revision = base_backup_revision();
+  header.compact_revision = compact_revision_;
+  header.db_bytes = size_;
+  header.origin = marker_ ? marker_->timeline_uid : "";
 }
 
 /// Checks that `source` serves the snapshot's keys. Returns false if no key could be compared.

@@ -28,8 +28,8 @@ class Snapshot {
   void rewind(std::int64_t revision) { rewound_to_ = revision; }
   /// Returns the revision of the base backup that is made from this snapshot.
   std::int64_t base_backup_revision() const { return rewound_to_.value_or(revision_); }
-  /// Sets the fields of a base backup's head that describe the database.
-  void describe(Head& head) const;
+  /// Sets the fields of a base backup's header that describe the database.
+  void describe(ObjectHeader& header) const;
   /// Checks that `source` serves the snapshot's keys. A proxy with --namespace does not: it filters
   /// and renames keys, but passes snapshots through. Returns: false if no key could be compared.
   /// *Errors:* kInvalidArgument if the key spaces differ; the member's errors.

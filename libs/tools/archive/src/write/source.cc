@@ -63,7 +63,7 @@ Unexpected differs_at(std::int64_t revision) {
                                    std::to_string(revision) + " differ from the archived ones");
 }
 
-Result<> check_not_behind(const Head& end, const Position& now) {
+Result<> check_not_behind(const ObjectHeader& end, const Position& now) {
   const auto changed = [](const std::string& how) {
     return fail(Code::kDataLoss, "the cluster was restored or replaced: " + how);
   };

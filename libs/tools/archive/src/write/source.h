@@ -91,7 +91,7 @@ class Source {
 
 /// Checks that a cluster has not gone back since the segment `end`. A restore with the same names
 /// and token keeps the cluster ID, but restarts the raft log. *Errors:* kDataLoss.
-Result<> check_not_behind(const Head& end, const Position& now);
+Result<> check_not_behind(const ObjectHeader& end, const Position& now);
 
 /// Returns the kDataLoss error for a revision that differs between the cluster and the archive.
 Unexpected differs_at(std::int64_t revision);

@@ -6,13 +6,13 @@
 #include "write/schedule.h"
 
 // An archive stores a cluster's revisions as numbered segments, in gapless series called timelines.
-// Its "end" is the Head (header) of the last segment. This archiver may try to write after it if
+// Its "end" is the header of the last segment. This archiver may try to write after it if
 // the current writer has released the archive, has stored no segment for silence_timeout(), or has
 // lagged behind the cluster for lag_timeout(). A wrong decision is safe, because Appender admits
 // only one writer.
 namespace truss::archive {
 
-void Standby::observe(const Head& end) {
+void Standby::observe(const ObjectHeader& end) {
   if (seen_ && seen_->id == end.id && seen_->timeline_uid == end.timeline_uid) return;
   // The wall clock only shortens the wait at startup. If that clock is wrong, the only effect is
   // one unnecessary takeover.
@@ -27,15 +27,15 @@ void Standby::observe(const Head& end) {
   context_.set_steady_now(end.steady_time);
 }
 
-bool Standby::may_write_after(const Head& end) {
+bool Standby::may_write_after(const ObjectHeader& end) {
   observe(end);
   return writer_is_gone_;
 }
 
 /// Moves `end` to the last segment of its timeline. Returns: whether it moved.
-Result<bool> Standby::advance(Head& end) {
+Result<bool> Standby::advance(ObjectHeader& end) {
   for (bool moved = false;; moved = true) {
-    auto next = read_head(context_.store, {end.id.timeline, end.id.number + 1});
+    auto next = read_header(context_.store, {end.id.timeline, end.id.number + 1});
     if (!next && next.error().code != Code::kCorruption) return Unexpected(next.error());
     if (!next) return moved;
     end = *std::move(next);
@@ -43,7 +43,7 @@ Result<bool> Standby::advance(Head& end) {
   }
 }
 
-Result<Standby::Outcome> Standby::wait(Head end, Source& source, bool diverged) {
+Result<Standby::Outcome> Standby::wait(ObjectHeader end, Source& source, bool diverged) {
   // Two clusters can share a history at first, so the caller compares them again at intervals.
   const MonoTime recheck_at = context_.now() + 10 * silence_timeout(context_.options.every);
   for (;;) {
@@ -55,7 +55,7 @@ Result<Standby::Outcome> Standby::wait(Head end, Source& source, bool diverged) 
     context_.pause(
         std::clamp<Duration>(every / 4, std::chrono::milliseconds(20), std::chrono::seconds(1)));
     if (context_.options.stop()) return Outcome::kReread;
-    const Head before = end;
+    const ObjectHeader before = end;
     TRUSS_ASSIGN(const bool moved, advance(end));
     observe(end);
     if (writer_is_gone_ || end.timeline_uid != before.timeline_uid) return Outcome::kReread;

@@ -12,7 +12,7 @@ class Standby {
   explicit Standby(Context& context) : context_(context) {}
 
   /// Returns whether this archiver may try to write after `end` without waiting any longer.
-  bool may_write_after(const Head& end);
+  bool may_write_after(const ObjectHeader& end);
   /// Treats the next end like the one at startup: its writer is gone if it is old or this
   /// archiver's own.
   void forget() { seen_.reset(); }
@@ -24,14 +24,14 @@ class Standby {
   /// Waits until there is a reason to read the archive again, or until the archiver is stopped.
   /// \param diverged  the cluster at `source` does not have the history that ends with `end`
   /// *Errors:* the store's and the member's.
-  Result<Outcome> wait(Head end, Source& source, bool diverged);
+  Result<Outcome> wait(ObjectHeader end, Source& source, bool diverged);
 
  private:
-  void observe(const Head& end);
-  Result<bool> advance(Head& end);
+  void observe(const ObjectHeader& end);
+  Result<bool> advance(ObjectHeader& end);
 
   Context& context_;
-  std::optional<Head> seen_;
+  std::optional<ObjectHeader> seen_;
   MonoTime seen_at_;
   std::optional<MonoTime> behind_since_;  ///< Since when the cluster has been ahead of seen_.
   bool writer_is_gone_ = false;           ///< The writer of seen_ is presumed gone.

@@ -8,8 +8,7 @@
 
 // Starts a new timeline, which is a gapless series of archived revisions with its own base backups.
 // admit() checks that the cluster belongs to the archive, open_stream() opens the watch, and
-// close_timeline() ends the old timeline. A Head is a segment's header. A "span" is a restorable
-// range of revisions.
+// close_timeline() ends the old timeline. A "span" is a restorable range of revisions.
 namespace truss::archive {
 
 Unexpected Succession::not_this_cluster(const Connection& connection,
@@ -36,7 +35,7 @@ Result<> Succession::admit(const Connection& connection, Snapshot& snapshot) {
     const bool may_be_rebuilt =
         seen_empty && connection.diverged &&
         std::cmp_greater_equal(connection.position.committed_index, connection.position.revision);
-    TRUSS_ASSIGN(reason, check_lineage(end_.catalog, appender_.last_segment()->head,
+    TRUSS_ASSIGN(reason, check_lineage(end_.catalog, appender_.last_segment()->header,
                                        {snapshot.db(), connection.position.cluster_id,
                                         snapshot.revision(), snapshot.marker(), connection.diverged,
                                         at_known_endpoints, context_.options.key, context_.site(),
@@ -71,16 +70,16 @@ Result<bool> Succession::open_stream(Connection& connection, Snapshot& snapshot)
   // the cluster, before the next change arrives.
   TRUSS_ASSIGN(const bool has_previous, start > 1 ? source.has(start - 1) : Result<bool>(false));
   start -= has_previous ? 1 : 0;
-  Head head{.id = {end_.next_timeline(), 0},
-            .timeline_uid = random_bytes(8),
-            .cluster_id = now.cluster_id,
-            .revision = start,
-            .fingerprint = encode_fingerprint({{.from = start + 1}, {.from = start + 1}}),
-            .adjoins = rewound && connection.reproduces_end};
-  if (appender_.last_segment() && context_.options.new_timeline != head.id.timeline)
-    succeed(head, appender_.last_segment()->head, connection.reproduces_end);
+  ObjectHeader header{.id = {end_.next_timeline(), 0},
+                      .timeline_uid = random_bytes(8),
+                      .cluster_id = now.cluster_id,
+                      .revision = start,
+                      .fingerprint = encode_fingerprint({{.from = start + 1}, {.from = start + 1}}),
+                      .adjoins = rewound && connection.reproduces_end};
+  if (appender_.last_segment() && context_.options.new_timeline != header.id.timeline)
+    succeed(header, appender_.last_segment()->header, connection.reproduces_end);
   connection.stream =
-      std::make_unique<Stream>(Stream{SegmentWriter(context_.options.key, head, "")});
+      std::make_unique<Stream>(Stream{SegmentWriter(context_.options.key, header, "")});
   TRUSS_ASSIGN(connection.stream->feed, Feed::begin(context_.host.clock, source, start + 1));
   // Checking again shows that the watch was opened on the history of the snapshot.
   TRUSS_ASSIGN(connection.stream->key_space_checked, snapshot.check_key_space(source));
@@ -90,7 +89,7 @@ Result<bool> Succession::open_stream(Connection& connection, Snapshot& snapshot)
 
 Result<> Succession::close_timeline(const std::string& reason) {
   if (!appender_.last_segment()) return {};
-  const Head end = appender_.last_segment()->head;
+  const ObjectHeader end = appender_.last_segment()->header;
   context_.warn("timeline " + std::to_string(end.id.timeline) + " ends: " + reason);
   if (end.writer_state == WriterState::kClosed) return {};
   std::uint64_t last = end.id.number;

@@ -12,7 +12,7 @@
 #include "truss/archive/store.h"
 
 // An archive has one directory per timeline, which is a history without a missing revision. Its
-// objects are base backups and segments (later changes). A Head is an object's header.
+// objects are base backups and segments (later changes).
 namespace truss::archive {
 
 /// Returns true for an S3 address, even a mistyped one, and for a directory that holds a timeline.
@@ -25,9 +25,9 @@ Result<std::unique_ptr<Store>> open_store(const Host& host, const std::string& a
 /// A base backup and the segments that follow it without a gap. Every revision in it can be
 /// restored.
 struct Span {
-  Head base_backup;
-  Head end;  ///< The last segment, or the base backup if no segment reaches the base backup's
-             ///< revision.
+  ObjectHeader base_backup;
+  ObjectHeader end;  ///< The last segment, or the base backup if no segment reaches the base
+                     ///< backup's revision.
 };
 
 /// The listing of one timeline's directory.
@@ -57,21 +57,21 @@ struct Problem {
   bool in_cold_storage() const { return code == Code::kUnavailable; }
 };
 
-/// The contents of an archive, according to its listing and a few heads. Lists are oldest first.
+/// The contents of an archive, according to its listing and a few headers. Lists are oldest first.
 struct Catalog {
   std::vector<Timeline> timelines;
   std::vector<Span> spans;
   std::vector<Problem> problems;
-  std::optional<Head> last_segment;  ///< The newest segment whose head is readable.
+  std::optional<ObjectHeader> last_segment;  ///< The newest segment whose header is readable.
 
   /// Returns the spans that are not part of a longer span.
   std::vector<Span> longest_spans() const;
   /// Returns the ID of every listed base backup, readable or not.
   std::vector<ObjectId> base_backups() const;
-  /// Returns the span that begins with `base_backup`, or null if that base backup's head cannot be
-  /// read.
+  /// Returns the span that begins with `base_backup`, or null if that base backup's header cannot
+  /// be read.
   const Span* span_of(const ObjectId& base_backup) const;
-  /// Returns the known times of base backups: those in their own heads, and those that later base
+  /// Returns the known times of base backups: those in their own headers, and those that later base
   /// backups record.
   BaseBackupTimes base_backup_times() const;
   /// Returns the base backups that retention must keep: the last backup of each timeline whose
@@ -79,14 +79,14 @@ struct Catalog {
   /// needed.
   std::vector<ObjectId> held_base_backups() const;
   /// Returns the last segment of each timeline that has withdrawn (declared invalid) revisions.
-  std::vector<Head> withdrawals() const;
+  std::vector<ObjectHeader> withdrawals() const;
   /// Returns a line that says why the archiver cannot continue the archive, or "" if it can.
   std::string alert() const;
 };
-/// Lists the store and reads the heads of the base backups and of the last segments. An object that
-/// cannot be read becomes a Problem, so it blocks only the restores that need it.
-/// *Errors:* those of a store that cannot be listed or reached; kFailedPrecondition for a newer
-/// format; kCanceled once the optional `stop` returns true.
+/// Lists the store and reads the headers of the base backups and of the last segments. An object
+/// that cannot be read becomes a Problem, so it blocks only the restores that need it. *Errors:*
+/// those of a store that cannot be listed or reached; kFailedPrecondition for a newer format;
+/// kCanceled once the optional `stop` returns true.
 Result<Catalog> read_catalog(Store& store, const std::function<bool()>& stop = {});
 
 /// Selects a past state. Without a time or revision, it selects the latest state.

@@ -46,7 +46,7 @@ enum class WriterState : std::uint8_t {
 /// The header of an object. It is never encrypted, because an archiver must be able to resume
 /// without the private key. In an encrypted archive, no field depends on the bytes of a key or
 /// value.
-struct Head {
+struct ObjectHeader {
   ObjectId id{};
   std::string timeline_uid{};  ///< Random. Distinguishes timelines that have the same number.
   std::uint64_t cluster_id = 0;
@@ -121,8 +121,8 @@ struct BaseBackupTime {
   Time steady_time;
 };
 using BaseBackupTimes = std::vector<BaseBackupTime>;
-/// The number of entries in Head::earlier_base_backups is limited, so that one small read fetches a
-/// head.
+/// The number of entries in ObjectHeader::earlier_base_backups is limited, so that one small read
+/// fetches a header.
 inline constexpr std::size_t kMaxBaseBackupTimes = 96;
 
 std::string encode_base_backup_times(const BaseBackupTimes& times);
@@ -130,10 +130,10 @@ std::string encode_base_backup_times(const BaseBackupTimes& times);
 BaseBackupTimes decode_base_backup_times(ByteView bytes);
 
 /// Returns a line that says which revisions the segment `end` withdraws.
-std::string withdrawal_text(const Head& end);
+std::string withdrawal_text(const ObjectHeader& end);
 
-std::string encode_head(const Head& head);
+std::string encode_header(const ObjectHeader& header);
 /// *Errors:* kCorruption.
-Result<Head> decode_head(ByteView bytes);
+Result<ObjectHeader> decode_header(ByteView bytes);
 
 }  // namespace truss::archive

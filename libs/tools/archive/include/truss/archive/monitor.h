@@ -28,7 +28,7 @@ class Monitor {
 
   /// Records the archive's last segment (file of changes), which any archiver may have stored.
   /// \param complete_at  when the segment last covered the cluster; nullopt if that is unknown
-  void on_segment(const Head& head, std::optional<MonoTime> complete_at);
+  void on_segment(const ObjectHeader& header, std::optional<MonoTime> complete_at);
   /// Records the age of the newest base backup; nullopt if the current history has none.
   void on_base_backup(std::optional<Duration> age);
   /// Records that the archiver's thread is running, whether it is working, waiting or retrying.
@@ -59,7 +59,7 @@ class Monitor {
   MonoTime active_at_;
   std::optional<MonoTime> complete_at_;
   std::optional<MonoTime> base_backup_at_;
-  Head end_;
+  ObjectHeader end_;
   bool writer_ = false;
   std::string last_warning_;
 };

@@ -27,18 +27,19 @@ struct RetentionFlags {
 };
 
 /// Returns the retention that the writer of `segment` used. Releases before 0.5 recorded none.
-std::optional<Retention> recorded_retention(const Head& segment);
-void record_retention(const Retention& retention, Head& segment);
+std::optional<Retention> recorded_retention(const ObjectHeader& segment);
+void record_retention(const Retention& retention, ObjectHeader& segment);
 /// Returns the retention of an archiver that continues after `segment`. An omitted flag takes the
 /// recorded value or the default, whichever keeps more.
-Retention archiver_retention(const RetentionFlags& flags, const Head& segment);
+Retention archiver_retention(const RetentionFlags& flags, const ObjectHeader& segment);
 /// Returns the retention in the form `--keep 7d --keep-bases 2`, with a rounded period.
 std::string retention_text(const Retention& retention);
 
 struct PruneOptions {
   Retention retention{};
   Time now{};  ///< The wall time.
-  /// The present on the archive's own clock (Head::steady_time). The default is the archive's end.
+  /// The present on the archive's own clock (ObjectHeader::steady_time). The default is the
+  /// archive's end.
   std::optional<Time> steady_now{};
   /// Measure ages by the wall clock alone. A wrong clock can then delete recent history.
   bool trust_clock = false;
@@ -48,7 +49,7 @@ struct PruneOptions {
 struct PrunePlan {
   /// The oldest readable base backup that stays, apart from those that Catalog::held_base_backups()
   /// exempts from expiry; nullopt if nothing has expired.
-  std::optional<Head> oldest_kept;
+  std::optional<ObjectHeader> oldest_kept;
   std::vector<ObjectId> base_backups;
   std::vector<ObjectId> segments;
   std::vector<std::string> extras;  ///< Unfinished files, and old requests for a base backup.
@@ -74,6 +75,6 @@ Result<std::uint64_t> prune(Store& store, const PrunePlan& plan, const std::func
 /// is stored.
 /// *Errors:* kNotFound if the archive is empty; kDeadlineExceeded after `timeout`; the store's
 /// errors.
-Result<Head> request_base_backup(const Host& host, Store& store, Duration timeout);
+Result<ObjectHeader> request_base_backup(const Host& host, Store& store, Duration timeout);
 
 }  // namespace truss::archive
