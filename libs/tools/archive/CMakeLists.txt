@@ -2,7 +2,7 @@ truss_library(archive
   SOURCES
     src/format/crypto.cc
     src/format/fingerprint.cc
-    src/format/head.cc
+    src/format/object_header.cc
     src/format/keys.cc
     src/format/object.cc
     src/format/records.cc

@@ -4,7 +4,7 @@
 #include <optional>
 #include <string>
 
-#include "truss/archive/head.h"
+#include "truss/archive/object_header.h"
 #include "truss/schema/key_value.h"
 
 // The evidence by which an archiver recognizes its cluster. Cluster IDs do not suffice: default

@@ -5,8 +5,8 @@
 #include <memory>
 #include <string>
 
-#include "truss/archive/head.h"
 #include "truss/archive/keys.h"
+#include "truss/archive/object_header.h"
 #include "truss/archive/store.h"
 
 // Format: an object is "TRUSSARC", a u32le version, and frames: the header, the blocks, and an

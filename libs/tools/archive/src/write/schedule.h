@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "truss/archive/head.h"
+#include "truss/archive/object_header.h"
 
 // The timeouts of writers and standbys, most of which derive from the writer's --every. They decide
 // when a standby takes over and when the health check fails. Safety comes from conditional writes,

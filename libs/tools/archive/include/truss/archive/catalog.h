@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "truss/archive/head.h"
 #include "truss/archive/host.h"
+#include "truss/archive/object_header.h"
 #include "truss/archive/s3.h"
 #include "truss/archive/store.h"
 

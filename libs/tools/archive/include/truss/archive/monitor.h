@@ -5,7 +5,7 @@
 #include <optional>
 #include <string>
 
-#include "truss/archive/head.h"
+#include "truss/archive/object_header.h"
 
 namespace truss::archive {
 

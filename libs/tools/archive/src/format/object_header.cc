@@ -1,4 +1,4 @@
-#include "truss/archive/head.h"
+#include "truss/archive/object_header.h"
 
 #include <algorithm>
 
