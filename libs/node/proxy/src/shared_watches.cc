@@ -133,7 +133,7 @@ void SharedWatches::remove(const std::shared_ptr<Watcher>& watcher) {
   if (upstream_watch->watchers.empty()) close(upstream_watch);
 }
 
-/// Forgets the upstream watch, and cancels its watch in the cluster.
+/// Forgets the upstream watch, and cancels it in the cluster.
 void SharedWatches::close(const UpstreamWatchPtr& upstream_watch) {
   forget(upstream_watch);
   if (upstream_watch->upstream_stream != nullptr)

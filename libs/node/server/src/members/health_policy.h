@@ -77,13 +77,13 @@ struct HealthDecision {
   Writes writes{};
 };
 
-/// After a first occurrence, a fault is held for this many election timeouts. See Health.
+/// The cooldown after a first occurrence of a fault, in election timeouts. See Health.
 inline constexpr int kCooldownTimeouts = 3;
 
 /// Whether requests to this member fail, so that its clients lose nothing by being turned away.
 bool fails_requests(const HealthInputs& facts);
 HealthDecision decide_health(const HealthInputs& facts);
-/// For how long after its end `fault` may still be held.
+/// Returns the longest cooldown that `fault` may have.
 Duration longest_cooldown(const HealthInputs& facts, Fault fault);
 
 }  // namespace truss::server
