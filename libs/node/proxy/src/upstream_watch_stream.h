@@ -62,8 +62,7 @@ class UpstreamWatchStream final : public net::ClientStreamHandler,
   std::vector<SharedBytes> unsent_;  ///< queued until the stream is open
   /// Requested but not acknowledged yet, in order.
   std::deque<std::shared_ptr<UpstreamWatch>> created_;
-  std::map<std::int64_t, std::shared_ptr<UpstreamWatch>>
-      upstream_watches_;                               ///< the open watches, by watch ID
+  std::map<std::int64_t, std::shared_ptr<UpstreamWatch>> upstream_watches_;  ///< open, by watch ID
   std::vector<SharedWatches::Progress> progress_;      ///< wait for the pending progress request
   std::deque<SharedWatches::Progress> next_progress_;  ///< arrived after that request was sent
   MonoTime progress_requested_{};

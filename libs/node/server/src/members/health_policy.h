@@ -29,9 +29,8 @@ struct HealthInputs {
   Duration request_timeout{};
   bool may_turn_away = true;
 
-  std::array<Condition, kFaults.size()>
-      faults{};              ///< in the order of `Fault`, with their cooldowns
-  bool disk_full = false;    ///< at this moment, without a cooldown
+  std::array<Condition, kFaults.size()> faults{};  ///< in `Fault` order, with cooldowns
+  bool disk_full = false;                          ///< at this moment, without a cooldown
   Duration delay{};          ///< the longest recent delay, whether or not it amounted to a fault
   Duration present_delay{};  ///< the longest delay of the latest measurements
   Duration cpu_wait{};       ///< the longest recent wait of the raft thread for the CPU
