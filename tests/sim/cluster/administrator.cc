@@ -257,12 +257,12 @@ void Administrator::restore_older_copy() {
 void Administrator::recover_members() {
   for (Host* host : cluster_.active_hosts()) {
     if (host->failures_in_a_row < 2 || host->serving() || host->disk.is_full()) continue;
-    // A member in the middle of --rejoin has no data to repair. A wipe would only delete the record
-    // that it has removed itself, which the fault model rules out.
-    const bool between_identities = !host->has_file("/data/member/snap/db") &&
-                                    (host->has_file("/data/member/rejoin-as-voter") ||
-                                     host->has_file("/data/member/rejoin-as-learner"));
-    if (host->corrupt && cluster_.configuration.attended && !between_identities) {
+    // A member in the middle of --rejoin has no data to repair, or is catching up. A wipe would
+    // only delete the record of its rejoin, which the fault model rules out.
+    const bool rejoins = (!host->has_file("/data/member/snap/db") || host->server() != nullptr) &&
+                         (host->has_file("/data/member/rejoin-as-voter") ||
+                          host->has_file("/data/member/rejoin-as-learner"));
+    if (host->corrupt && cluster_.configuration.attended && !rejoins) {
       // A member repairs itself at its next start, and I/O errors can delay that a few times.
       if (host->failures_in_a_row < 6) continue;
       host->kill();

@@ -217,3 +217,16 @@ TEST_CASE("only votes and responses that contradict earlier ones break a promise
   CHECK_FALSE(promises.is_broken_by(message(kVoteResp, 2, 1, 4)));
   CHECK(promises.is_broken_by(message(kVoteResp, 2, 4, 4)));
 }
+
+TEST_CASE("a former leader breaks a promise if it campaigns without the entries that it had sent") {
+  using enum raft::MessageType;
+  Promises promises;
+  raft::Message append = message(kApp, 1, 2, 3, 9);
+  append.entries.emplace_back().index = raft::Index(10);
+  promises.record(append);
+  raft::Message request = message(kVote, 1, 3, 4, 9);
+  request.log_term = raft::Term(3);
+  CHECK(promises.is_broken_by(request));
+  request.index = raft::Index(10);
+  CHECK_FALSE(promises.is_broken_by(request));
+}

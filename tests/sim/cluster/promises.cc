@@ -21,11 +21,13 @@ bool is_acknowledgement(const raft::Message& message) {
 
 void Promises::record(const raft::Message& message) {
   const raft::NodeId candidate = chosen_candidate(message);
-  if (candidate == raft::kNoNode && !is_acknowledgement(message)) return;
+  // A leader counts its own copy of the entries that it sends, like an acknowledgement.
+  if (candidate == raft::kNoNode && !is_acknowledgement(message) && message.type != kApp) return;
   Given& given = given_[message.from];
   if (message.term > given.term) given = {message.term, raft::kNoNode, given.acknowledged};
   if (candidate == raft::kNoNode) {
-    given.acknowledged = std::max(given.acknowledged, Position{message.term, message.index});
+    const raft::Index last = message.entries.empty() ? message.index : message.entries.back().index;
+    given.acknowledged = std::max(given.acknowledged, Position{message.term, last});
   } else if (message.term == given.term) {
     given.vote = candidate;
   }

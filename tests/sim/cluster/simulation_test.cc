@@ -75,7 +75,9 @@ TEST_CASE("the seeds that have found a bug pass") {
     check_seeds("default,nearby,wipe,wipe-with-rejoin", seed, 1);
   }
   for (const std::uint64_t seed : {8'000'447, 8'007'936}) check_seeds("default", seed, 1);
-  check_seeds("all,volume-rollback", 98'003'402, 1);
+  for (const std::uint64_t seed : {98'003'402, 98'003'427, 98'008'158}) {
+    check_seeds("all,volume-rollback", seed, 1);
+  }
 }
 
 TEST_CASE("an older copy does no harm in the cases that a member can decide") {
