@@ -89,7 +89,8 @@ Result<std::unique_ptr<File>> lock_source(Session& session, tool::Console& conso
                     ": stop that process first, or write to another file with --to FILE",
                 tool::suggest_stop(path));
   }
-  console.err << "boltctl: " << path << ": the file is being written" << holder << "\n";
+  console.err << "boltctl: " << path << ": the file is being written" << holder
+              << "; reading its last commit, which may lack the latest writes\n";
   return file;
 }
 

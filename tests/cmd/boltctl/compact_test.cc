@@ -140,6 +140,15 @@ TEST_CASE("compact: refuses what it can't do rightly") {
   CHECK(!exists(fs, "/worse.boltctl-tmp"));
 }
 
+TEST_CASE("compact: a copy of a file in use warns that it may lack the latest writes") {
+  SimFileSystem fs;
+  make_file(fs, "/db", 4, {});
+  const auto db = open_db(fs, "/db");
+  const Ran ran = compact_to(fs, {});
+  CHECK(ran.code == 0);
+  CHECK(ran.err.find("may lack the latest writes") != std::string::npos);
+}
+
 TEST_CASE("compact: a power cut at any instant leaves the old file or the new one, whole") {
   SimFileSystem fs;
   must(fs.make_dir("/d"));
