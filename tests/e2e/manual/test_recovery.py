@@ -4,6 +4,7 @@ import shutil
 import pytest
 
 from e2e.manual.machines import await_health, machines, on_each, start_cluster
+from e2e.manual.pages import block
 from harness.plugin import Scenario
 
 pytestmark = pytest.mark.isolated
@@ -85,7 +86,7 @@ class TestRecovery(Scenario):
 class TestSeparateWal(Scenario):
     """Follows the steps for --wal-dir in snapshots.md, membership.md and disaster-recovery.md."""
 
-    SETTING = "echo ETCD_WAL_DIR=/var/lib/wal/member >>/etc/truss/member.conf"
+    SETTING = "echo ETCD_WAL_DIR=/var/lib/wal/member/ >>/etc/truss/member.conf"
 
     def prepare(self):
         self.m1, *self.others = self.members = machines(self.lab, 1, 2, 3)
@@ -122,14 +123,15 @@ class TestSeparateWal(Scenario):
     def test_recover_from_quorum_loss(self):
         self.m1.shell("etcdctl put /app/owner bob; kill -9 $(systemctl show truss-member)")
         for machine in self.others:
-            machine.shell("systemctl stop truss-member; rm -r /var/lib/truss/default; sed -i /^ETCD_WAL_DIR=/d /etc/truss/member.conf")
-        self.m1.follow("recovery-wal", "recovery-copy")
+            machine.shell("systemctl stop truss-member; rm -r /var/lib/truss/default\n" + block("recovery-wal").text.splitlines()[-1])
+        # A later restore in the same shell must not use the old setting.
+        self.m1.shell(block("recovery-wal").text + '\n[ -z "${ETCD_WAL_DIR:-}" ]')
+        self.m1.follow("recovery-copy")
         for machine in self.others:
             self.m1.send(machine, "survivor.tar.gz")
             machine.follow("recovery-unpack")
         on_each(self.members, "remember", "recovery-start")
         await_health(self.m1)
         for machine in self.members:
-            machine.shell("systemctl stop truss-member; mv -T --backup=numbered /var/lib/truss/default/member/wal /var/lib/wal/member\n"
-                          f"{self.SETTING}; systemctl start truss-member")
+            machine.follow("recovery-wal-back")
         self.expect_everywhere("bob")
