@@ -268,7 +268,7 @@ TEST_CASE("checkpoint: it adds at most 5% to the writes, and nothing when the st
   CHECK(f.load().value().read_bytes == 0);
 }
 
-TEST_CASE("checkpoint: only a step that reads from the disk pauses long beside the WAL") {
+TEST_CASE("checkpoint: under writes, only a step that reads from the disk pauses") {
   CheckpointedStore f;
   bool cached = false;
   std::uint64_t* counter = nullptr;
@@ -297,7 +297,7 @@ TEST_CASE("checkpoint: only a step that reads from the disk pauses long beside t
   REQUIRE(written);
   const MonoTime now = f.world.clock().now();
   const Duration pause = budget.charge(IoBudget::Priority::kPrompt, {}, now, now) - now;
-  CHECK((cached ? pause < took : pause > 7 * took));
+  CHECK((cached ? pause == Duration() : pause > 7 * took));
 }
 
 TEST_CASE("checkpoint: it shrinks with the database, and a small database has none") {

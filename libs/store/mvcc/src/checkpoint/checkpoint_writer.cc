@@ -129,10 +129,13 @@ class CheckpointWriter::Impl {
   }
 
   /// Recently written leaves are usually in the page cache, and reading them cannot delay the WAL.
-  /// The I/O budget is therefore charged only with the share of the step that used the disk.
+  /// The I/O budget is therefore charged only with the share of the step that used the disk. The
+  /// work that the writers' credit pays for is proportional to their own, and must keep up with it.
+  /// Only a step that spends the grant is thus charged for its segment and its CPU time.
   Duration pause_after_step(MonoTime start, MonoTime end) {
     const std::uint64_t bytes = std::exchange(step_bytes_, 0);
-    const std::uint64_t disk_bytes = std::min(bytes, std::exchange(step_disk_bytes_, 0));
+    const std::uint64_t granted = std::exchange(step_granted_bytes_, 0);
+    const std::uint64_t disk_bytes = std::min(bytes, std::exchange(step_disk_bytes_, 0) + granted);
     const Duration took = end - start;
     const Duration on_disk =
         disk_bytes == bytes
@@ -141,7 +144,7 @@ class CheckpointWriter::Impl {
                   took * (static_cast<double>(disk_bytes) / static_cast<double>(bytes)));
     const MonoTime next = p_.backend.io_budget().charge(IoBudget::Priority::kPrompt,
                                                         {1, disk_bytes}, end - on_disk, end);
-    return std::max(took, next - end);
+    return std::max(granted > 0 ? took : Duration(), next - end);
   }
 
   bool is_too_small() const { return p_.backend.size_bytes() < p_.min_database_bytes; }
@@ -174,8 +177,7 @@ class CheckpointWriter::Impl {
   /// Otherwise, a member that only serves reads would never get a checkpoint.
   void catch_up(std::uint64_t undescribed_bytes) {
     lag_bytes_ = undescribed_bytes;
-    credit_bytes_ = static_cast<std::int64_t>(undescribed_bytes);
-    catching_up_ = true;
+    credit_bytes_ = grant_bytes_ = static_cast<std::int64_t>(undescribed_bytes);
   }
 
   /// Returns false after a failure.
@@ -188,8 +190,7 @@ class CheckpointWriter::Impl {
     unfinished_ = more.value_or(true);
     if (unfinished_) return more.has_value();
     lag_bytes_ = 0;
-    if (std::exchange(catching_up_, false))
-      credit_bytes_ = std::min<std::int64_t>(credit_bytes_, 0);
+    credit_bytes_ -= std::exchange(grant_bytes_, 0);
     return true;
   }
 
@@ -230,8 +231,9 @@ class CheckpointWriter::Impl {
     last_number_ = std::max(last_number_, numbers.empty() ? 0 : numbers.front()) + 1;
     const std::string path = checkpoint_segment_path(p_.dir, last_number_);
     const std::string bytes = segment.encode(txid);
-    step_disk_bytes_ += bytes.size();
     credit_bytes_ -= static_cast<std::int64_t>(bytes.size() + kFileOverheadBytes);
+    const std::int64_t left = std::clamp<std::int64_t>(credit_bytes_, 0, grant_bytes_);
+    step_granted_bytes_ = static_cast<std::uint64_t>(std::exchange(grant_bytes_, left) - left);
     Result<> written =
         create_anew(p_.fs, path).and_then([&](const auto& file) { return file->pwrite(bytes, 0); });
     if (!written) {
@@ -271,11 +273,13 @@ class CheckpointWriter::Impl {
   SegmentCatalog catalog_;
   std::uint64_t last_number_ = 0;
   bool unfinished_ = false;        ///< The last step has left leaves for the next one.
-  bool catching_up_ = false;       ///< The credit from catch_up() expires when the walk completes.
   std::uint64_t lag_bytes_ = 0;    ///< written to the database since the last complete walk
   std::int64_t credit_bytes_ = 0;  ///< A step may overdraw it by one segment.
-  std::uint64_t step_bytes_ = 0;   ///< of the leaves that the last step has read
-  std::uint64_t step_disk_bytes_ = 0;  ///< that the last step has read from the disk or written
+  /// The part of the credit from catch_up(). It is spent last, and expires when the walk completes.
+  std::int64_t grant_bytes_ = 0;
+  std::uint64_t step_bytes_ = 0;          ///< of the leaves that the last step has read
+  std::uint64_t step_disk_bytes_ = 0;     ///< that the last step has read from the disk
+  std::uint64_t step_granted_bytes_ = 0;  ///< that the last step has spent of the grant
   std::uint64_t pages_written_ = 0;
   std::uint64_t put_bytes_ = 0;
 };
