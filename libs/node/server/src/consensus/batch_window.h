@@ -45,12 +45,20 @@ class BatchWindow {
   /// Whether pacing would save many syncs without lowering the throughput.
   ///
   /// Pacing slows down clients that wait for each response. Such clients never have more entries in
-  /// flight than there are clients, and usually have more than half as many. Independent requests
+  /// flight than there are clients, and usually have about half as many. Independent requests
   /// arrive in bursts instead, so their maximum is far above their average.
   static bool favors_pacing(const Load& load) {
     const std::uint64_t burst = std::max(load.max_in_flight, load.earlier_max);
     return is_heavy(load) && load.max_in_flight >= kMinBurst &&
-           2 * load.sum_in_flight < burst * load.batches;
+           5 * load.sum_in_flight < 2 * burst * load.batches;
+  }
+
+  /// Whether a load that is being paced still favors that. Pacing raises the average: it puts
+  /// nearly all waiting clients into each batch, and independent requests fill about half of the
+  /// largest.
+  static bool favors_further_pacing(const Load& load) {
+    return is_heavy(load) && load.max_in_flight >= kMinBurst &&
+           3 * load.sum_in_flight < 2 * load.max_in_flight * load.batches;
   }
 
   /// Records that an append was passed to the WAL. `replicated` is the number of its entries that
@@ -98,15 +106,17 @@ class BatchWindow {
     return rate >= kMinPacedRate && rate <= kMaxPacedRate;
   }
 
-  /// Pacing starts or ends when two samples in a row call for it. It also ends after an idle time,
-  /// because other clients may follow.
+  /// Pacing starts or ends when two samples in a row call for it. An idle time ends both pacing
+  /// and its pause, because other clients may follow.
   void end_sample(MonoTime now) {
-    const bool favored = favors_pacing(load_) && now >= paused_until_;
+    const bool favored =
+        pacing_ ? favors_further_pacing(load_) : favors_pacing(load_) && now >= paused_until_;
     const bool repeated = std::exchange(favored_, favored) == favored;
     load_since_ = now;
     if (load_.time > 4 * kSampleTime) {
       load_ = {};
       pacing_ = false;
+      paused_until_ = {};
       return;
     }
     if (repeated && pacing_ && !favored && is_heavy(load_)) paused_until_ = now + kPauseAfterPacing;

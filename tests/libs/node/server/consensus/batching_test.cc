@@ -8,6 +8,7 @@
 #include <random>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "consensus/batch_window.h"
 #include "peer_cluster.h"
@@ -75,6 +76,20 @@ struct BatchingCluster : PeerCluster {
   Duration slowest{};
 };
 
+/// Starts a batch every 5 ms, and reports the given numbers of uncommitted entries in turn.
+struct ObservedWindow {
+  void feed(Duration time, const std::vector<std::uint64_t>& in_flight) {
+    for (std::size_t i = 0; time > 0ms; time -= 5ms, ++i) {
+      now += 5ms;
+      window.record_append(now, 5, in_flight[i % in_flight.size()]);
+    }
+  }
+  bool paces() const { return window.ends() == now + BatchWindow::kPacingInterval; }
+
+  BatchWindow window;
+  MonoTime now = MonoTime() + 1h;
+};
+
 }  // namespace
 
 TEST_CASE("at a high write rate, a write takes only its round trips") {
@@ -112,7 +127,7 @@ TEST_CASE("light loads and clients that wait for each response are not paced") {
   CHECK(cluster.slowest < 2100us);
 }
 
-TEST_CASE("pacing needs a heavy load whose bursts are more than twice its average") {
+TEST_CASE("pacing needs a heavy load whose bursts are far above its average") {
   const auto favored = [](std::uint64_t rate, std::uint64_t average, std::uint64_t maximum) {
     return BatchWindow::favors_pacing({.time = 1s,
                                        .entries = rate,
@@ -120,14 +135,37 @@ TEST_CASE("pacing needs a heavy load whose bursts are more than twice its averag
                                        .sum_in_flight = 100 * average,
                                        .max_in_flight = maximum});
   };
-  CHECK(favored(1000, 4, 9));
-  CHECK_FALSE(favored(499, 4, 9));
-  CHECK_FALSE(favored(3001, 4, 9));
+  CHECK(favored(1000, 3, 9));
+  CHECK_FALSE(favored(499, 3, 9));
+  CHECK_FALSE(favored(3001, 3, 9));
   for (std::uint64_t clients = 1; clients <= 64; ++clients) {
     for (std::uint64_t average = clients <= 4 ? 1 : (clients + 1) / 2; average <= clients;
          ++average)
       CHECK_FALSE(favored(1000, average, clients));
   }
+}
+
+TEST_CASE_FIXTURE(ObservedWindow, "pacing continues although it raises the average in flight") {
+  feed(800ms, {1, 1, 2, 1, 2, 1, 7});
+  REQUIRE(paces());
+  feed(4s, {5, 4, 6, 3, 10, 5, 4});
+  CHECK(paces());
+}
+
+TEST_CASE_FIXTURE(ObservedWindow, "waiting clients suspend pacing only until the next idle time") {
+  feed(800ms, {1, 1, 2, 1, 2, 1, 7});
+  feed(800ms, {8, 8, 7});
+  REQUIRE_FALSE(paces());
+  feed(2s, {1, 1, 2, 1, 2, 1, 7});
+  CHECK_FALSE(paces());
+  now += 1s;
+  feed(800ms, {1, 1, 2, 1, 2, 1, 7});
+  CHECK(paces());
+}
+
+TEST_CASE_FIXTURE(ObservedWindow, "eight waiting clients do not start pacing") {
+  feed(500ms, {3, 4, 2, 8, 3, 2, 4});
+  CHECK_FALSE(paces());
 }
 
 TEST_CASE("a burst of large writes to a distant quorum takes no more round trips than one write") {
