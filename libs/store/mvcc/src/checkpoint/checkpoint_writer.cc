@@ -180,6 +180,9 @@ class CheckpointWriter::Impl {
     credit_bytes_ = grant_bytes_ = static_cast<std::int64_t>(undescribed_bytes);
   }
 
+  /// Describing old leaves again need not keep up with any writer, so it pauses like a catch-up.
+  void grant_saved_credit() { grant_bytes_ = std::max<std::int64_t>(credit_bytes_, 0); }
+
   /// Returns false after a failure.
   bool step() {
     const Result<bool> more = update();
@@ -205,7 +208,10 @@ class CheckpointWriter::Impl {
     // prune() drops segments from the catalog. If the tree still uses some of their leaves, the
     // files stay until the next complete walk has described those leaves again.
     TRUSS_TRY(remove_forgotten());
-    if (catalog_.prune()) return true;
+    if (catalog_.prune()) {
+      grant_saved_credit();
+      return true;
+    }
     return remove_forgotten().map([] { return false; });
   }
 
@@ -247,6 +253,7 @@ class CheckpointWriter::Impl {
   /// Begins an empty checkpoint. The marker is created only after all old segments are deleted, so
   /// that every leaf is read and verified again.
   Result<> start_over() {
+    grant_saved_credit();
     TRUSS_TRY(clear());
     if (!exists(p_.fs, p_.dir)) TRUSS_TRY(p_.fs.make_dir(p_.dir));
     return create_anew(p_.fs, checkpoint_marker(p_.dir)).map([](const auto&) {});
