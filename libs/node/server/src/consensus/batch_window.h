@@ -100,28 +100,49 @@ class BatchWindow {
   /// Some waiting clients are recognized only while they are paced, so the next attempt waits.
   static constexpr Duration kPauseAfterPacing = std::chrono::seconds(8);
 
+  /// Clients that wait, but spend most of their time elsewhere, look independent. They are
+  /// recognized if the rate falls below this share in the first kTrialTime of pacing.
+  static constexpr double kMinTrialShare = 0.85;
+  static constexpr Duration kTrialTime = 3 * kSampleTime;
+
+  static double rate_of(const Load& load) {
+    return static_cast<double>(load.entries) / std::chrono::duration<double>(load.time).count();
+  }
   static bool is_heavy(const Load& load) {
-    const double rate =
-        static_cast<double>(load.entries) / std::chrono::duration<double>(load.time).count();
-    return rate >= kMinPacedRate && rate <= kMaxPacedRate;
+    return rate_of(load) >= kMinPacedRate && rate_of(load) <= kMaxPacedRate;
   }
 
   /// Pacing starts or ends when two samples in a row call for it. An idle time ends both pacing
   /// and its pause, because other clients may follow.
   void end_sample(MonoTime now) {
-    const bool favored =
-        pacing_ ? favors_further_pacing(load_) : favors_pacing(load_) && now >= paused_until_;
-    const bool repeated = std::exchange(favored_, favored) == favored;
     load_since_ = now;
     if (load_.time > 4 * kSampleTime) {
       load_ = {};
-      pacing_ = false;
+      pacing_ = favored_ = false;
       paused_until_ = {};
-      return;
+    } else {
+      pacing_ ? judge_paced_sample(now) : judge_unpaced_sample(now);
+      load_ = {.earlier_max = std::max(load_.max_in_flight, load_.earlier_max * 15 / 16)};
     }
-    if (repeated && pacing_ && !favored && is_heavy(load_)) paused_until_ = now + kPauseAfterPacing;
-    if (repeated) pacing_ = favored;
-    load_ = {.earlier_max = std::max(load_.max_in_flight, load_.earlier_max * 15 / 16)};
+  }
+
+  void judge_unpaced_sample(MonoTime now) {
+    const bool favored = favors_pacing(load_) && now >= paused_until_;
+    pacing_ = std::exchange(favored_, favored) && favored;
+    unpaced_rate_ = pacing_ ? (unpaced_rate_ + rate_of(load_)) / 2 : rate_of(load_);
+    trial_ = {};
+  }
+
+  void judge_paced_sample(MonoTime now) {
+    bool slowed = false;
+    if (trial_.time < kTrialTime) {
+      trial_ = {.time = trial_.time + load_.time, .entries = trial_.entries + load_.entries};
+      slowed = trial_.time >= kTrialTime && rate_of(trial_) < kMinTrialShare * unpaced_rate_;
+    }
+    const bool favored = favors_further_pacing(load_);
+    if ((std::exchange(favored_, favored) || favored) && !slowed) return;
+    pacing_ = favored_ = false;
+    if (slowed || is_heavy(load_)) paused_until_ = now + kPauseAfterPacing;
   }
 
   int unsynced_appends_ = 0;
@@ -132,6 +153,8 @@ class BatchWindow {
   Load load_;
   MonoTime load_since_;
   MonoTime paused_until_;
+  double unpaced_rate_ = 0;  ///< of the two samples that started the pacing
+  Load trial_;
   bool favored_ = false;  ///< by the previous sample
   bool pacing_ = false;
 };

@@ -78,10 +78,10 @@ struct BatchingCluster : PeerCluster {
 
 /// Starts a batch every 5 ms, and reports the given numbers of uncommitted entries in turn.
 struct ObservedWindow {
-  void feed(Duration time, const std::vector<std::uint64_t>& in_flight) {
+  void feed(Duration time, const std::vector<std::uint64_t>& in_flight, std::size_t entries = 5) {
     for (std::size_t i = 0; time > 0ms; time -= 5ms, ++i) {
       now += 5ms;
-      window.record_append(now, 5, in_flight[i % in_flight.size()]);
+      window.record_append(now, entries, in_flight[i % in_flight.size()]);
     }
   }
   bool paces() const { return window.ends() == now + BatchWindow::kPacingInterval; }
@@ -161,6 +161,13 @@ TEST_CASE_FIXTURE(ObservedWindow, "waiting clients suspend pacing only until the
   now += 1s;
   feed(800ms, {1, 1, 2, 1, 2, 1, 7});
   CHECK(paces());
+}
+
+TEST_CASE_FIXTURE(ObservedWindow, "pacing stops if it lowers the rate of distant clients") {
+  feed(420ms, {1, 1, 2, 1, 2, 1, 7}, 10);
+  REQUIRE(paces());
+  feed(700ms, {3, 13}, 8);
+  CHECK_FALSE(paces());
 }
 
 TEST_CASE_FIXTURE(ObservedWindow, "eight waiting clients do not start pacing") {
