@@ -19,10 +19,11 @@ from e2e.repair.etcd_starts import wait_for_start  # noqa: E402
 from harness import ETCD, etcd, run  # noqa: E402
 from harness.lab import Lab  # noqa: E402
 
-# These lines are the corrections since release 0.7.0. They are removed before the comparison.
+# These sentences are the corrections since release 0.7.0. They are removed before the comparison.
 CORRECTIONS = {
-    "offers a backup and the WAL": re.compile("if you have a backup of this cluster, run"),
-    "suspects an outdated WAL": re.compile("this may be an outdated copy of the WAL"),
+    "offers a backup and the WAL": re.compile("^if you have a backup of this cluster, run.*"),
+    "suspects an outdated WAL": re.compile("^this may be an outdated copy of the WAL.*"),
+    "reports a corrupt meta page": re.compile(r"^the database has a fault that does not keep a member from starting: bolt \S+ meta page [^;]*(; )?"),
 }
 
 
@@ -85,7 +86,8 @@ class Comparison:
             added = [(name, line) for name in ("fsck.why", "fsck.cannotExclude", "repair.steps") for line in new.get(name, [])
                      if pattern.match(line) and line not in old.get(name, [])]
             for name, line in added:
-                new[name].remove(line)
+                at, rest = new[name].index(line), pattern.sub("", line)
+                new[name][at:at + 1] = [rest] if rest else []
             self.counts.update([label] * bool(added))
 
     def _reference_fails(self, original, seed):
