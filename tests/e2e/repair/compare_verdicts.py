@@ -7,6 +7,7 @@ A repaired directory must be CLEAN, and etcd must start on it. The servers that 
 import argparse
 import collections
 import hashlib
+import json
 import re
 import sys
 from pathlib import Path
@@ -25,6 +26,8 @@ CORRECTIONS = {
     "suspects an outdated WAL": re.compile("^this may be an outdated copy of the WAL.*"),
     "reports a corrupt meta page": re.compile(r"^the database has a fault that does not keep a member from starting: bolt \S+ meta page [^;]*(; )?"),
 }
+# Since 0.7.0, the error for a malformed record also says where the record is.
+RECORD_LOCATION = re.compile(r"bucket key: revision \d+\.\d+: (?=malformed )")
 
 
 def flatten(name, value):
@@ -89,6 +92,9 @@ class Comparison:
                 at, rest = new[name].index(line), pattern.sub("", line)
                 new[name][at:at + 1] = [rest] if rest else []
             self.counts.update([label] * bool(added))
+        located = [name for name in old if old[name] != new.get(name) and RECORD_LOCATION.search(json.dumps(new.get(name)))]
+        new |= {name: json.loads(RECORD_LOCATION.sub("", json.dumps(new[name]))) for name in located}
+        self.counts.update(["locates a malformed record"] * bool(located))
 
     def _reference_fails(self, original, seed):
         original.damage(seed)
