@@ -29,7 +29,7 @@ truss_library(mvcc
     src/store/txn_check.cc
     src/store/txn_flatten.cc
     src/store/write_txn.cc
-    src/watch/watch_broadcast.cc
+    src/watch/coalesced_watch.cc
     src/watch/watch_hub.cc
     src/watch/watch_publish.cc
     src/watch/watch_queue.cc

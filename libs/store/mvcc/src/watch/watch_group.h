@@ -7,8 +7,8 @@
 #include <memory>
 #include <vector>
 
+#include "watch/coalesced_watch.h"
 #include "watch/key_range_map.h"
-#include "watch/watch_broadcast.h"
 
 namespace truss::mvcc {
 

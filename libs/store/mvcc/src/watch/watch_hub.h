@@ -16,7 +16,7 @@
 #include "truss/common/executor.h"
 #include "truss/mvcc/backend.h"
 #include "truss/mvcc/watch.h"
-#include "watch/watch_broadcast.h"
+#include "watch/coalesced_watch.h"
 #include "watch/watch_group.h"
 #include "watch/watch_replay.h"
 

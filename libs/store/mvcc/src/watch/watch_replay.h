@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "truss/mvcc/backend.h"
+#include "watch/coalesced_watch.h"
 #include "watch/key_range_map.h"
-#include "watch/watch_broadcast.h"
 
 namespace truss::mvcc {
 

@@ -1,4 +1,4 @@
-#include "watch/watch_broadcast.h"
+#include "watch/coalesced_watch.h"
 
 #include <tuple>
 #include <utility>
