@@ -3,25 +3,24 @@
 #include <tuple>
 #include <utility>
 
-/// A broadcast is the watches of one stream that get identical responses. One WatchResponse serves
-/// them all: `watch_id` is the first ID, and `others` the rest, which is cached until it is
-/// `stale_`. JoinableBroadcasts keeps, for each kind of watch, the one broadcast that others may
-/// merge into.
+/// One WatchResponse serves all watchers of a CoalescedWatch: `watch_id` is the first ID, and
+/// `others` the rest, which is cached until it is `stale_`. JoinableWatches keeps, for each kind of
+/// watch, the one coalesced watch that others may merge into.
 namespace truss::mvcc {
 
 SizedEvents::SizedEvents(std::vector<Event> events) : list(std::move(events)) {
   for (const Event& event : list) bytes += event.size_bytes();
 }
 
-void WatchBroadcast::add(Watcher& watcher) {
-  watcher.broadcast = this;
+void CoalescedWatch::add(Watcher& watcher) {
+  watcher.coalesced = this;
   watcher.place = watchers_.size();
   watchers_.push_back(&watcher);
   ids_.push_back(watcher.id);
   stale_ = true;
 }
 
-void WatchBroadcast::remove(Watcher& watcher) {
+void CoalescedWatch::remove(Watcher& watcher) {
   watchers_[watcher.place] = watchers_.back();
   ids_[watcher.place] = ids_.back();
   watchers_.back()->place = watcher.place;
@@ -30,13 +29,13 @@ void WatchBroadcast::remove(Watcher& watcher) {
   stale_ = true;
 }
 
-void WatchBroadcast::absorb(WatchBroadcast& other) {
+void CoalescedWatch::absorb(CoalescedWatch& other) {
   for (Watcher* watcher : other.watchers_) add(*watcher);
   other.watchers_.clear();
   other.ids_.clear();
 }
 
-WatchResponse WatchBroadcast::response(std::int64_t revision) {
+WatchResponse CoalescedWatch::response(std::int64_t revision) {
   if (std::exchange(stale_, false)) {
     others_ = {};
     if (size() > 1) others_ = std::vector<std::int64_t>(ids_.begin() + 1, ids_.end());
@@ -51,25 +50,24 @@ WatchResponse WatchBroadcast::response(std::int64_t revision) {
   return out;
 }
 
-bool JoinableBroadcasts::ByKind::operator()(const WatchBroadcast* a,
-                                            const WatchBroadcast* b) const {
+bool JoinableWatches::ByKind::operator()(const CoalescedWatch* a, const CoalescedWatch* b) const {
   return std::tie(a->filter, a->fragment, a->progress_notify) <
          std::tie(b->filter, b->fragment, b->progress_notify);
 }
 
-WatchBroadcast* JoinableBroadcasts::find(WatchBroadcast& like) const {
+CoalescedWatch* JoinableWatches::find(CoalescedWatch& like) const {
   const auto it = entries_.find(&like);
   return it == entries_.end() ? nullptr : *it;
 }
 
-void JoinableBroadcasts::put(WatchBroadcast& broadcast) {
-  const auto [it, is_new] = entries_.insert(&broadcast);
-  if (!is_new && *it != &broadcast) entries_.insert(entries_.erase(it), &broadcast);
+void JoinableWatches::put(CoalescedWatch& coalesced) {
+  const auto [it, is_new] = entries_.insert(&coalesced);
+  if (!is_new && *it != &coalesced) entries_.insert(entries_.erase(it), &coalesced);
 }
 
-void JoinableBroadcasts::erase(WatchBroadcast& broadcast) {
-  const auto it = entries_.find(&broadcast);
-  if (it != entries_.end() && *it == &broadcast) entries_.erase(it);
+void JoinableWatches::erase(CoalescedWatch& coalesced) {
+  const auto it = entries_.find(&coalesced);
+  if (it != entries_.end() && *it == &coalesced) entries_.erase(it);
 }
 
 }  // namespace truss::mvcc

@@ -16,7 +16,7 @@
 /// The watches of one stream. Thread: all of this is guarded by the hub's lock.
 namespace truss::mvcc {
 
-class WatchBroadcast;
+class CoalescedWatch;
 struct WatchGroup;
 struct WatchStreamState;
 
@@ -42,18 +42,20 @@ struct SizedEvents {
   std::size_t bytes = 0;
 };
 
-/// The memory of a watcher: its node in the stream's map, and its places in its broadcast's lists.
+/// The memory of a watcher: its node in the stream's map, and its places in its coalesced watch's
+/// lists.
 inline constexpr std::size_t kWatcherBytes = 112;
-/// Returns the memory of a broadcast with its group and its index entry, which each copy the keys.
-inline std::size_t broadcast_memory(ByteView key, ByteView end) {
+/// Returns the memory of a coalesced watch with its group and its index entry, which each copy the
+/// keys.
+inline std::size_t coalesced_watch_memory(ByteView key, ByteView end) {
   return 560 + 3 * (key.size() + end.size());
 }
 
 struct Watcher {
   std::int64_t id = 0;
   std::int64_t start_revision = 0;
-  WatchBroadcast* broadcast = nullptr;
-  std::size_t place = 0;  ///< its index in the broadcast's lists
+  CoalescedWatch* coalesced = nullptr;
+  std::size_t place = 0;  ///< its index in the coalesced watch's lists
 };
 
 enum class WatchState : std::uint8_t {
@@ -71,18 +73,18 @@ inline constexpr std::size_t kWatchStates = 7;
 
 /// The watches of one stream that get the same responses. They change their state together, so the
 /// cost of a write, of a full queue or of a replay does not depend on how many they are.
-class WatchBroadcast {
+class CoalescedWatch {
  public:
-  /// This bounds the time that it takes to merge two broadcasts or to list their IDs.
+  /// This bounds the time that it takes to merge two coalesced watches or to list their IDs.
   static constexpr std::size_t kMaxWatchers = 4096;
 
-  WatchBroadcast(WatchStreamState& owner, std::uint64_t number, WatchFilter selection)
+  CoalescedWatch(WatchStreamState& owner, std::uint64_t number, WatchFilter selection)
       : stream(owner), serial(number), filter(std::move(selection)) {}
 
   void add(Watcher& watcher);
   void remove(Watcher& watcher);
   /// Moves all watchers of `other` here.
-  void absorb(WatchBroadcast& other);
+  void absorb(CoalescedWatch& other);
   std::size_t size() const { return ids_.size(); }
   /// Returns a response without events for all watchers.
   WatchResponse response(std::int64_t revision);
@@ -92,13 +94,13 @@ class WatchBroadcast {
   const WatchFilter filter;
   bool fragment = false;
   bool progress_notify = false;
-  /// The first revision that the broadcast has not been offered. This is not updated while it is
-  /// live.
+  /// The first revision that the coalesced watch has not been offered. This is not updated while it
+  /// is live.
   std::int64_t next_revision = 0;
 
   WatchState state = WatchState::kEnded;
-  std::list<WatchBroadcast>::iterator position;  ///< in the stream's list for `state`
-  std::shared_ptr<WatchGroup> group;             ///< set while the broadcast is live
+  std::list<CoalescedWatch>::iterator position;  ///< in the stream's list for `state`
+  std::shared_ptr<WatchGroup> group;             ///< set while the coalesced watch is live
   std::size_t place = 0;                         ///< its index in `group`
 
  private:
@@ -108,26 +110,27 @@ class WatchBroadcast {
   bool stale_ = false;
 };
 
-/// For each kind of watch, the broadcast that a new watch or another broadcast may join.
-class JoinableBroadcasts {
+/// For each kind of watch, the coalesced watch that a new watch or another coalesced watch may
+/// join.
+class JoinableWatches {
  public:
   /// Returns the entry that has the filter and the options of `like`, or null.
-  WatchBroadcast* find(WatchBroadcast& like) const;
+  CoalescedWatch* find(CoalescedWatch& like) const;
   /// Replaces the entry of the same kind.
-  void put(WatchBroadcast& broadcast);
-  /// Does nothing unless `broadcast` itself is the entry.
-  void erase(WatchBroadcast& broadcast);
+  void put(CoalescedWatch& coalesced);
+  /// Does nothing unless `coalesced` itself is the entry.
+  void erase(CoalescedWatch& coalesced);
 
  private:
   struct ByKind {
-    bool operator()(const WatchBroadcast* a, const WatchBroadcast* b) const;
+    bool operator()(const CoalescedWatch* a, const CoalescedWatch* b) const;
   };
-  absl::btree_set<WatchBroadcast*, ByKind> entries_;
+  absl::btree_set<CoalescedWatch*, ByKind> entries_;
 };
 
 struct WatchStreamState {
-  std::list<WatchBroadcast>& in(WatchState state) {
-    return broadcasts.at(static_cast<std::size_t>(state));
+  std::list<CoalescedWatch>& in(WatchState state) {
+    return coalesced_watches.at(static_cast<std::size_t>(state));
   }
   /// Whether new live events would overtake postponed ones.
   bool is_postponing() { return replays_postponed || !in(WatchState::kPostponed).empty(); }
@@ -135,16 +138,16 @@ struct WatchStreamState {
   std::uint64_t id = 0;
   std::shared_ptr<WatchQueue> queue;  ///< null once the stream is closed
   std::map<std::int64_t, Watcher> watchers;
-  std::array<std::list<WatchBroadcast>, kWatchStates> broadcasts;
-  /// Candidates for merging. A broadcast may have changed its state since it was put here.
-  JoinableBroadcasts joinable_live;
-  JoinableBroadcasts joinable_behind;
+  std::array<std::list<CoalescedWatch>, kWatchStates> coalesced_watches;
+  /// Candidates for merging. A coalesced watch may have changed its state since it was put here.
+  JoinableWatches joinable_live;
+  JoinableWatches joinable_behind;
   absl::btree_multiset<std::int64_t> start_revisions;  ///< of the watchers that have one
-  std::size_t broadcast_bytes = 0;                     ///< the sum of broadcast_memory()
+  std::size_t coalesced_watch_bytes = 0;               ///< the sum of coalesced_watch_memory()
   std::int64_t next_id = 0;
   std::array<bool, kReplayQueues> waits_in_replay_queue{};
   bool waits_for_retry = false;
-  bool replays_postponed = false;  ///< its postponed broadcasts are being replayed
+  bool replays_postponed = false;  ///< its postponed coalesced watches are being replayed
 };
 
 }  // namespace truss::mvcc

@@ -4,22 +4,23 @@
 
 #include "watch/watch_hub.h"
 
-/// Catches up the broadcasts that are behind. A broadcast is the watches of one stream that get
-/// identical responses. Each waits in one of three queues, by how many revisions it lacks.
-/// A queue runs one replay (a scan of the history) at a time, and the queues take turns slice by
-/// slice, so a watch that starts at a recent revision does not wait for replays of old history.
+/// Catches up the coalesced watches that are behind. Each waits in one of three queues, by how many
+/// revisions it lacks. A queue runs one replay (a scan of the history) at a time, and the queues
+/// take turns slice by slice, so a watch that starts at a recent revision does not wait for replays
+/// of old history.
 ///
-/// A fourth queue serves the postponed broadcasts. Its replays take all of them that a stream has,
-/// and end at the same revision for each, so the stream sends their events as it does live ones.
+/// A fourth queue serves the postponed coalesced watches. Its replays take all of them that a
+/// stream has, and end at the same revision for each, so the stream sends their events as it does
+/// live ones.
 namespace truss::mvcc {
 namespace {
 
-constexpr std::size_t kMaxPicked = 256;  // the most broadcasts in one replay
-/// A stream with more postponed broadcasts is behind. Their replay would block writers for too
-/// long.
+constexpr std::size_t kMaxPicked = 256;  // the most coalesced watches in one replay
+/// A stream with more postponed coalesced watches is behind. Their replay would block writers for
+/// too long.
 constexpr std::size_t kMaxPostponed = 4096;
 constexpr auto kPostponedQueue = static_cast<std::size_t>(WatchState::kPostponed);
-/// A broadcast that lacks more revisions than these limits waits in the next replay queue.
+/// A coalesced watch that lacks more revisions than these limits waits in the next replay queue.
 constexpr std::int64_t kJustBehindRevisions = 32;
 constexpr std::int64_t kBehindRevisions = 1000;
 
@@ -28,31 +29,31 @@ WatchState replay_queue_for(std::int64_t next_revision, std::int64_t current) {
   return next_revision > current - kBehindRevisions ? WatchState::kBehind : WatchState::kFarBehind;
 }
 
-/// Whether a broadcast of the stream waits for a replay, or is in one.
+/// Whether a coalesced watch of the stream waits for a replay, or is in one.
 bool is_behind(const WatchStreamState& stream) {
-  return std::ranges::any_of(std::span(stream.broadcasts).first(kReplayQueues + 1),
+  return std::ranges::any_of(std::span(stream.coalesced_watches).first(kReplayQueues + 1),
                              [](const auto& list) { return !list.empty(); });
 }
 
-/// Whether `stream` has postponed only the events that `broadcast` lacks too.
-bool postpones_the_same(WatchStreamState& stream, const WatchBroadcast& broadcast) {
-  const std::list<WatchBroadcast>& postponed = stream.in(WatchState::kPostponed);
-  return postponed.size() == 1 && postponed.front().next_revision == broadcast.next_revision &&
-         postponed.front().filter == broadcast.filter;
+/// Whether `stream` has postponed only the events that `coalesced` lacks too.
+bool postpones_the_same(WatchStreamState& stream, const CoalescedWatch& coalesced) {
+  const std::list<CoalescedWatch>& postponed = stream.in(WatchState::kPostponed);
+  return postponed.size() == 1 && postponed.front().next_revision == coalesced.next_revision &&
+         postponed.front().filter == coalesced.filter;
 }
 
 }  // namespace
 
 std::int64_t WatchHub::oldest_replayable() const { return source_->compact_revision(); }
 
-void WatchHub::fall_behind(WatchBroadcast& broadcast, std::int64_t current) {
-  set_state(broadcast, replay_queue_for(broadcast.next_revision, current));
-  request_replays(broadcast.stream);
+void WatchHub::fall_behind(CoalescedWatch& coalesced, std::int64_t current) {
+  set_state(coalesced, replay_queue_for(coalesced.next_revision, current));
+  request_replays(coalesced.stream);
 }
 
-void WatchHub::postpone(WatchBroadcast& broadcast) {
-  set_state(broadcast, WatchState::kPostponed);
-  request_replays(broadcast.stream);
+void WatchHub::postpone(CoalescedWatch& coalesced) {
+  set_state(coalesced, WatchState::kPostponed);
+  request_replays(coalesced.stream);
 }
 
 void WatchHub::stop_postponing(WatchStreamState& stream, std::int64_t current) {
@@ -60,11 +61,11 @@ void WatchHub::stop_postponing(WatchStreamState& stream, std::int64_t current) {
     fall_behind(postponed.front(), current);
 }
 
-/// Adds the stream to each replay queue in which it has broadcasts.
+/// Adds the stream to each replay queue in which it has coalesced watches.
 void WatchHub::request_replays(WatchStreamState& stream) {
   if (stream.queue == nullptr) return;
   for (std::size_t number = 0; number < kReplayQueues; ++number) {
-    if (stream.broadcasts[number].empty() ||
+    if (stream.coalesced_watches[number].empty() ||
         std::exchange(stream.waits_in_replay_queue[number], true))
       continue;
     replay_queues_[number].streams.push_back(stream.id);
@@ -121,41 +122,42 @@ WatchStreamState* WatchHub::pop_ready_stream(std::size_t number) {
   WatchStreamState* const stream = pop_stream(replay_queues_[number].streams);
   if (stream == nullptr) return nullptr;
   stream->waits_in_replay_queue[number] = false;
-  if (stream->broadcasts[number].empty()) return nullptr;
+  if (stream->coalesced_watches[number].empty()) return nullptr;
   if (stream->queue->may_replay()) return stream;
   block(*stream);
   return nullptr;
 }
 
-void WatchHub::pick_unless_compacted(WatchBroadcast& broadcast, std::int64_t current,
-                                     std::vector<WatchBroadcast*>& picked) {
+void WatchHub::pick_unless_compacted(CoalescedWatch& coalesced, std::int64_t current,
+                                     std::vector<CoalescedWatch*>& picked) {
   const std::int64_t compacted = oldest_replayable();
   // After a snapshot a watcher may be ahead of the store; it just waits.
-  if (broadcast.next_revision < compacted && broadcast.next_revision <= current) {
-    cancel_compacted(broadcast, compacted);
+  if (coalesced.next_revision < compacted && coalesced.next_revision <= current) {
+    cancel_compacted(coalesced, compacted);
   } else {
-    set_state(broadcast, WatchState::kReplaying);
-    picked.push_back(&broadcast);
+    set_state(coalesced, WatchState::kReplaying);
+    picked.push_back(&coalesced);
   }
 }
 
-/// Takes one broadcast from each waiting stream in turn.
-std::vector<WatchBroadcast*> WatchHub::pick(std::size_t number, std::int64_t current) {
-  std::vector<WatchBroadcast*> picked;
+/// Takes one coalesced watch from each waiting stream in turn.
+std::vector<CoalescedWatch*> WatchHub::pick(std::size_t number, std::int64_t current) {
+  std::vector<CoalescedWatch*> picked;
   for (std::size_t left = kMaxPicked; left > 0 && !replay_queues_[number].streams.empty(); --left) {
     WatchStreamState* const stream = pop_ready_stream(number);
     if (stream == nullptr) continue;
-    pick_unless_compacted(stream->broadcasts[number].front(), current, picked);
+    pick_unless_compacted(stream->coalesced_watches[number].front(), current, picked);
     request_replays(*stream);
   }
   return picked;
 }
 
-/// Takes the postponed broadcasts of one stream, and of the next streams that lack the same events.
-std::vector<WatchBroadcast*> WatchHub::pick_postponed(ReplayQueue& replay_queue,
+/// Takes the postponed coalesced watches of one stream, and of the next streams that lack the same
+/// events.
+std::vector<CoalescedWatch*> WatchHub::pick_postponed(ReplayQueue& replay_queue,
                                                       std::int64_t current) {
   offer_gathered();  // The replay must not overtake these events.
-  std::vector<WatchBroadcast*> picked;
+  std::vector<CoalescedWatch*> picked;
   for (std::size_t left = kMaxPicked; left > 0 && !replay_queue.streams.empty(); --left) {
     const auto next = streams_.find(replay_queue.streams.front());
     if (!picked.empty() && next != streams_.end() &&
@@ -165,10 +167,10 @@ std::vector<WatchBroadcast*> WatchHub::pick_postponed(ReplayQueue& replay_queue,
     }
     WatchStreamState* const stream = pop_ready_stream(kPostponedQueue);
     if (stream == nullptr) continue;
-    std::list<WatchBroadcast>& postponed = stream->in(WatchState::kPostponed);
+    std::list<CoalescedWatch>& postponed = stream->in(WatchState::kPostponed);
     // A long scan for one stream would delay the live events of all other postponed streams.
-    const bool is_far_behind = std::ranges::any_of(postponed, [&](const WatchBroadcast& broadcast) {
-      return broadcast.next_revision <= current - 10 * kBehindRevisions;
+    const bool is_far_behind = std::ranges::any_of(postponed, [&](const CoalescedWatch& coalesced) {
+      return coalesced.next_revision <= current - 10 * kBehindRevisions;
     });
     if (postponed.size() > kMaxPostponed || is_far_behind) stop_postponing(*stream, current);
     const std::size_t before = picked.size();
@@ -179,12 +181,12 @@ std::vector<WatchBroadcast*> WatchHub::pick_postponed(ReplayQueue& replay_queue,
   return picked;
 }
 
-void WatchHub::cancel_compacted(WatchBroadcast& broadcast, std::int64_t compacted) {
-  WatchResponse response = broadcast.response(0);
+void WatchHub::cancel_compacted(CoalescedWatch& coalesced, std::int64_t compacted) {
+  WatchResponse response = coalesced.response(0);
   response.canceled = true;
   response.compact_revision = compacted;
-  broadcast.stream.queue->offer(response, true);
-  set_state(broadcast, WatchState::kEnded);
+  coalesced.stream.queue->offer(response, true);
+  set_state(coalesced, WatchState::kEnded);
 }
 
 void WatchHub::run_slice(std::size_t number) {
@@ -196,7 +198,7 @@ void WatchHub::run_slice(std::size_t number) {
   if (replay_queue.replay == nullptr) {
     const std::int64_t current = source_->current_revision();
     const bool is_ordered = number == kPostponedQueue;
-    std::vector<WatchBroadcast*> picked =
+    std::vector<CoalescedWatch*> picked =
         is_ordered ? pick_postponed(replay_queue, current) : pick(number, current);
     if (!picked.empty()) {
       replay_queue.replay =
@@ -219,10 +221,10 @@ bool WatchHub::advance(ReplayQueue& replay_queue, Lock& lock, bool keeps_lock) {
   WatchReplay& replay = *replay_queue.replay;
   const Result<bool> is_complete = [&]() -> Result<bool> {
     TRUSS_ASSIGN(ReadView view, source_->view(replay.position()));
-    // If a compaction has overtaken the replay, its targets start again from their first revision.
-    // The view was opened before this check, so a later compaction cannot affect it.
+    // If a compaction has overtaken the replay, its replay groups start again from their first
+    // revision. The view was opened before this check, so a later compaction cannot affect it.
     if (replay.is_overtaken_by(oldest_replayable())) {
-      for (WatchReplay::Target& target : replay.targets()) target.next = target.from;
+      for (WatchReplay::ReplayGroup& group : replay.groups()) group.next = group.from;
       return true;
     }
     if (!keeps_lock) lock.unlock();
@@ -241,36 +243,36 @@ bool WatchHub::advance(ReplayQueue& replay_queue, Lock& lock, bool keeps_lock) {
     if (const auto stream = streams_.find(id); stream != streams_.end())
       stream->second->replays_postponed = false;
   }
-  for (const WatchReplay::Target& target : replay.targets()) {
-    for (const std::uint64_t serial : target.serials) {
+  for (const WatchReplay::ReplayGroup& group : replay.groups()) {
+    for (const std::uint64_t serial : group.serials) {
       const auto it = replaying_.find(serial);
       if (it == replaying_.end() || it->second->stream.queue == nullptr) continue;
-      it->second->stream.queue->end_replay(target.result.bytes, replay.time_per_broadcast());
-      is_complete ? deliver(*it->second, target, current)
+      it->second->stream.queue->end_replay(group.result.bytes, replay.time_per_coalesced_watch());
+      is_complete ? deliver(*it->second, group, current)
                   : cancel_corrupt(*it->second, is_complete.error(), current);
     }
   }
   return true;
 }
 
-/// Gives each stream its postponed events as one batch. No broadcast is replaying afterwards.
+/// Gives each stream its postponed events as one batch. No coalesced watch is replaying afterwards.
 void WatchHub::deliver_postponed(ReplayQueue& replay_queue, std::int64_t current) {
   WatchReplay& replay = *replay_queue.replay;
   absl::flat_hash_map<std::uint64_t, std::vector<WatchResponse>> batches;
-  for (const WatchReplay::Target& target : replay.targets()) {
-    for (const std::uint64_t serial : target.serials) {
+  for (const WatchReplay::ReplayGroup& group : replay.groups()) {
+    for (const std::uint64_t serial : group.serials) {
       const auto it = replaying_.find(serial);
       if (it == replaying_.end() || it->second->stream.queue == nullptr) continue;
-      WatchBroadcast& broadcast = *it->second;
-      if (const EventList& events = target.result.list; !events.empty()) {
-        WatchResponse& response = batches[broadcast.stream.id].emplace_back(
-            broadcast.response(events.back().kv->mod_revision));
+      CoalescedWatch& coalesced = *it->second;
+      if (const EventList& events = group.result.list; !events.empty()) {
+        WatchResponse& response = batches[coalesced.stream.id].emplace_back(
+            coalesced.response(events.back().kv->mod_revision));
         response.events = events;
-        response.event_bytes = target.result.bytes;
-        events_total_ += events.size() * broadcast.size();
+        response.event_bytes = group.result.bytes;
+        events_total_ += events.size() * coalesced.size();
       }
-      broadcast.next_revision = std::max(broadcast.next_revision, target.next);
-      broadcast.next_revision <= current ? postpone(broadcast) : resume(broadcast, current);
+      coalesced.next_revision = std::max(coalesced.next_revision, group.next);
+      coalesced.next_revision <= current ? postpone(coalesced) : resume(coalesced, current);
     }
   }
   for (const std::uint64_t id : replay_queue.postponing) {
@@ -286,23 +288,23 @@ void WatchHub::deliver_postponed(ReplayQueue& replay_queue, std::int64_t current
   }
 }
 
-void WatchHub::deliver(WatchBroadcast& broadcast, const WatchReplay::Target& target,
+void WatchHub::deliver(CoalescedWatch& coalesced, const WatchReplay::ReplayGroup& group,
                        std::int64_t current) {
-  broadcast.next_revision = std::max(broadcast.next_revision, target.next);
+  coalesced.next_revision = std::max(coalesced.next_revision, group.next);
   // Some clients resume after the header's revision, so it must not cover events that are still to
   // come.
-  WatchResponse response = broadcast.response(target.next - 1);
-  response.events = target.result.list;
-  response.event_bytes = target.result.bytes;
-  events_total_ += response.events.size() * broadcast.size();
-  if (!response.events.empty()) broadcast.stream.queue->offer(response, true);
-  resume(broadcast, current);
+  WatchResponse response = coalesced.response(group.next - 1);
+  response.events = group.result.list;
+  response.event_bytes = group.result.bytes;
+  events_total_ += response.events.size() * coalesced.size();
+  if (!response.events.empty()) coalesced.stream.queue->offer(response, true);
+  resume(coalesced, current);
 }
 
 /// Tells the watchers that their history cannot be read, and forgets them.
-void WatchHub::cancel_corrupt(WatchBroadcast& broadcast, const Error& error, std::int64_t current) {
-  WatchStreamState& stream = broadcast.stream;
-  WatchResponse response = broadcast.response(current);
+void WatchHub::cancel_corrupt(CoalescedWatch& coalesced, const Error& error, std::int64_t current) {
+  WatchStreamState& stream = coalesced.stream;
+  WatchResponse response = coalesced.response(current);
   response.canceled = true;
   response.cancel_reason = error.message;
   response.corrupt = true;

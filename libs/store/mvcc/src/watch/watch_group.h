@@ -12,12 +12,12 @@
 
 namespace truss::mvcc {
 
-/// The live broadcasts of all streams that have the same filter, so that a change is matched once
-/// for all of them. A broadcast is the identical watches of one stream.
+/// The live coalesced watches of all streams that have the same filter, so that a change is matched
+/// once for all of them.
 struct WatchGroup {
   WatchFilter filter;
   std::uint64_t serial = 0;  ///< in the order of creation
-  std::vector<WatchBroadcast*> broadcasts;
+  std::vector<CoalescedWatch*> coalesced_watches;
   absl::InlinedVector<std::uint32_t, 4>
       gathered;            ///< indexes of its events in the hub's list of unsent events
   bool is_indexed = true;  ///< false once prune() has removed it
@@ -25,24 +25,24 @@ struct WatchGroup {
 
 /// Finds the groups that watch a key.
 ///
-/// A write may suspend thousands of broadcasts, so removing a broadcast takes constant time and
-/// leaves an empty group in the index. prune() removes such groups later.
+/// A write may suspend thousands of coalesced watches, so removing a coalesced watch takes constant
+/// time and leaves an empty group in the index. prune() removes such groups later.
 /// Thread: guarded by the hub's lock.
 class WatchGroups {
  public:
-  void add(WatchBroadcast& broadcast);
-  void remove(WatchBroadcast& broadcast);
+  void add(CoalescedWatch& coalesced);
+  void remove(CoalescedWatch& coalesced);
   /// Removes up to `limit` groups that have become empty.
   void prune(std::size_t limit);
   bool needs_pruning() const { return !emptied_.empty(); }
   bool empty() const { return index_.empty(); }
 
-  /// Calls visit(shared_ptr<WatchGroup>) for each group with broadcasts that wants `event`.
+  /// Calls visit(shared_ptr<WatchGroup>) for each group with coalesced watches that wants `event`.
   template <class Visit>
   void match(const Event& event, Visit&& visit) const {
     index_.match(event.kv->key, [&](const Variants& variants) {
       for (const auto& group : variants) {
-        if (!group->broadcasts.empty() && group->filter.wants(event)) visit(group);
+        if (!group->coalesced_watches.empty() && group->filter.wants(event)) visit(group);
       }
     });
   }

@@ -5,9 +5,9 @@
 #include <thread>
 #include <utility>
 
-/// A broadcast is the watches of one stream that get identical responses. It is live (etcd's
-/// synced), behind and waiting for a replay from history, replaying, or ended. Each stream has one
-/// list of broadcasts per state. `live_` groups the live broadcasts by filter.
+/// A coalesced watch is live (etcd's synced), behind and waiting for a replay from history,
+/// replaying, or ended. Each stream has one list of coalesced watches per state. `live_` groups the
+/// live coalesced watches by filter.
 ///
 /// Published events may be gathered for a while before they are queued. Functions call
 /// offer_gathered() first, so that their own responses do not overtake these events.
@@ -18,26 +18,27 @@ constexpr char kEmptyRange[] = "mvcc: watcher range is empty";
 constexpr char kDuplicateId[] = "mvcc: duplicate watch ID provided on the WatchStream";
 
 constexpr ByteView kZero{"\0", 1};
-/// Background work releases the lock after so many watchers, broadcasts or groups.
+/// Background work releases the lock after so many watchers, coalesced watches or groups.
 constexpr std::size_t kStepsPerLock = 256;
 
 ByteView watched_key(const WatchRequest& request) {
   return request.key.empty() ? kZero : request.key;
 }
 
-std::int64_t watchers_of(const WatchBroadcast& broadcast) {
-  return static_cast<std::int64_t>(broadcast.size());
+std::int64_t watchers_of(const CoalescedWatch& coalesced) {
+  return static_cast<std::int64_t>(coalesced.size());
 }
 
-/// Whether `broadcast` would get the same responses as `other` from now on.
-bool may_join(const WatchBroadcast& broadcast, const WatchBroadcast& other, std::int64_t current) {
-  if (&other == &broadcast || other.size() + broadcast.size() > WatchBroadcast::kMaxWatchers)
+/// Whether `coalesced` would get the same responses as `other` from now on.
+bool may_join(const CoalescedWatch& coalesced, const CoalescedWatch& other, std::int64_t current) {
+  if (&other == &coalesced || other.size() + coalesced.size() > CoalescedWatch::kMaxWatchers)
     return false;
-  // A broadcast that is behind can join one that is behind or replaying from the same revision.
-  if (broadcast.next_revision <= current)
-    return other.state <= WatchState::kReplaying && other.next_revision == broadcast.next_revision;
+  // A coalesced watch that is behind can join one that is behind or replaying from the same
+  // revision.
+  if (coalesced.next_revision <= current)
+    return other.state <= WatchState::kReplaying && other.next_revision == coalesced.next_revision;
   return other.state == WatchState::kLive &&
-         std::max(other.next_revision, current + 1) == broadcast.next_revision;
+         std::max(other.next_revision, current + 1) == coalesced.next_revision;
 }
 
 }  // namespace
@@ -114,81 +115,84 @@ const char* WatchHub::refusal(const WatchStreamState& stream, const WatchRequest
                                                                              : nullptr;
 }
 
-/// Returns a new broadcast of this watcher alone. It is in the state kEnded until resume().
-WatchBroadcast& WatchHub::add_watcher(WatchStreamState& stream, const WatchRequest& request) {
+/// Returns a new coalesced watch of this watcher alone. It is in the state kEnded until resume().
+CoalescedWatch& WatchHub::add_watcher(WatchStreamState& stream, const WatchRequest& request) {
   std::int64_t id = request.watch_id;
   if (id == 0) {
     while (stream.watchers.contains(stream.next_id)) ++stream.next_id;
     id = stream.next_id++;
   }
-  std::list<WatchBroadcast>& list = stream.in(WatchState::kEnded);
-  WatchBroadcast& broadcast = list.emplace_back(
+  std::list<CoalescedWatch>& list = stream.in(WatchState::kEnded);
+  CoalescedWatch& coalesced = list.emplace_back(
       stream, next_serial_++,
       WatchFilter{std::string(watched_key(request)), std::string(request.range_end), request.no_put,
                   request.no_delete, request.prev_kv});
-  broadcast.position = std::prev(list.end());
-  stream.broadcast_bytes += broadcast_memory(broadcast.filter.key, broadcast.filter.end);
-  broadcast.fragment = request.fragment;
-  broadcast.progress_notify = request.progress_notify;
-  broadcast.add(stream.watchers[id] = {.id = id, .start_revision = request.start_revision});
-  count(broadcast, 1);
+  coalesced.position = std::prev(list.end());
+  stream.coalesced_watch_bytes +=
+      coalesced_watch_memory(coalesced.filter.key, coalesced.filter.end);
+  coalesced.fragment = request.fragment;
+  coalesced.progress_notify = request.progress_notify;
+  coalesced.add(stream.watchers[id] = {.id = id, .start_revision = request.start_revision});
+  count(coalesced, 1);
   if (request.start_revision > 0) stream.start_revisions.insert(request.start_revision);
-  return broadcast;
+  return coalesced;
 }
 
 void WatchHub::remove_watcher(WatchStreamState& stream, std::int64_t id) {
   const auto it = stream.watchers.find(id);
   Watcher& watcher = it->second;
-  WatchBroadcast& broadcast = *watcher.broadcast;
+  CoalescedWatch& coalesced = *watcher.coalesced;
   if (watcher.start_revision > 0)
     stream.start_revisions.erase(stream.start_revisions.find(watcher.start_revision));
-  count(broadcast, -1);
-  broadcast.remove(watcher);
+  count(coalesced, -1);
+  coalesced.remove(watcher);
   stream.watchers.erase(it);
-  if (broadcast.size() == 0) destroy(broadcast);
+  if (coalesced.size() == 0) destroy(coalesced);
 }
 
-void WatchHub::count(const WatchBroadcast& broadcast, std::int64_t watchers) {
-  watchers_in_.at(static_cast<std::size_t>(broadcast.state)) += watchers;
+void WatchHub::count(const CoalescedWatch& coalesced, std::int64_t watchers) {
+  watchers_in_.at(static_cast<std::size_t>(coalesced.state)) += watchers;
 }
 
-void WatchHub::set_state(WatchBroadcast& broadcast, WatchState state) {
-  count(broadcast, -watchers_of(broadcast));
-  if (broadcast.state == WatchState::kLive) live_.remove(broadcast);
-  if (broadcast.state == WatchState::kReplaying) replaying_.erase(broadcast.serial);
-  std::list<WatchBroadcast>& list = broadcast.stream.in(state);
-  list.splice(list.end(), broadcast.stream.in(broadcast.state), broadcast.position);
-  broadcast.state = state;
-  if (state == WatchState::kLive) live_.add(broadcast);
-  if (state == WatchState::kReplaying) replaying_.emplace(broadcast.serial, &broadcast);
-  count(broadcast, watchers_of(broadcast));
+void WatchHub::set_state(CoalescedWatch& coalesced, WatchState state) {
+  count(coalesced, -watchers_of(coalesced));
+  if (coalesced.state == WatchState::kLive) live_.remove(coalesced);
+  if (coalesced.state == WatchState::kReplaying) replaying_.erase(coalesced.serial);
+  std::list<CoalescedWatch>& list = coalesced.stream.in(state);
+  list.splice(list.end(), coalesced.stream.in(coalesced.state), coalesced.position);
+  coalesced.state = state;
+  if (state == WatchState::kLive) live_.add(coalesced);
+  if (state == WatchState::kReplaying) replaying_.emplace(coalesced.serial, &coalesced);
+  count(coalesced, watchers_of(coalesced));
 }
 
-/// The broadcast has no watchers.
-void WatchHub::destroy(WatchBroadcast& broadcast) {
-  WatchStreamState& stream = broadcast.stream;
-  set_state(broadcast, WatchState::kEnded);
+/// The coalesced watch has no watchers.
+void WatchHub::destroy(CoalescedWatch& coalesced) {
+  WatchStreamState& stream = coalesced.stream;
+  set_state(coalesced, WatchState::kEnded);
   live_.prune(1);
-  stream.joinable_live.erase(broadcast);
-  stream.joinable_behind.erase(broadcast);
-  stream.broadcast_bytes -= broadcast_memory(broadcast.filter.key, broadcast.filter.end);
-  stream.in(WatchState::kEnded).erase(broadcast.position);
+  stream.joinable_live.erase(coalesced);
+  stream.joinable_behind.erase(coalesced);
+  stream.coalesced_watch_bytes -=
+      coalesced_watch_memory(coalesced.filter.key, coalesced.filter.end);
+  stream.in(WatchState::kEnded).erase(coalesced.position);
 }
 
-/// Makes the broadcast live or queues it for a replay, unless it can merge into an equivalent one.
-void WatchHub::resume(WatchBroadcast& broadcast, std::int64_t current) {
-  const bool is_behind = broadcast.next_revision <= current;
-  WatchStreamState& stream = broadcast.stream;
-  JoinableBroadcasts& joinable = is_behind ? stream.joinable_behind : stream.joinable_live;
-  WatchBroadcast* const other = joinable.find(broadcast);
-  if (other != nullptr && may_join(broadcast, *other, current)) {
-    count(broadcast, -watchers_of(broadcast));
-    count(*other, watchers_of(broadcast));
-    other->absorb(broadcast);
-    return destroy(broadcast);
+/// Makes the coalesced watch live or queues it for a replay, unless it can merge into an equivalent
+/// one.
+void WatchHub::resume(CoalescedWatch& coalesced, std::int64_t current) {
+  const bool is_behind = coalesced.next_revision <= current;
+  WatchStreamState& stream = coalesced.stream;
+  JoinableWatches& joinable = is_behind ? stream.joinable_behind : stream.joinable_live;
+  CoalescedWatch* const other = joinable.find(coalesced);
+  if (other != nullptr && may_join(coalesced, *other, current)) {
+    count(coalesced, -watchers_of(coalesced));
+    count(*other, watchers_of(coalesced));
+    other->absorb(coalesced);
+    return destroy(coalesced);
   }
-  joinable.put(broadcast);
-  is_behind ? fall_behind(broadcast, current) : set_state(broadcast, WatchState::kLive);
+  joinable.put(coalesced);
+  is_behind ? fall_behind(coalesced, current) : set_state(coalesced, WatchState::kLive);
 }
 
 std::int64_t WatchHub::create(std::uint64_t stream_id, const WatchRequest& request) {
@@ -206,12 +210,12 @@ std::int64_t WatchHub::create(std::uint64_t stream_id, const WatchRequest& reque
     stream.queue->offer(response, true);
     return -1;
   }
-  WatchBroadcast& broadcast = add_watcher(stream, request);
-  const std::int64_t id = response.watch_id = broadcast.response(0).watch_id;
+  CoalescedWatch& coalesced = add_watcher(stream, request);
+  const std::int64_t id = response.watch_id = coalesced.response(0).watch_id;
   const std::int64_t current = response.revision;
   stream.queue->offer(response, true);
-  broadcast.next_revision = request.start_revision == 0 ? current + 1 : request.start_revision;
-  resume(broadcast, current);
+  coalesced.next_revision = request.start_revision == 0 ? current + 1 : request.start_revision;
+  resume(coalesced, current);
   return id;
 }
 
@@ -239,7 +243,7 @@ void WatchHub::request_progress(std::uint64_t stream_id) {
   offer_gathered();
   if (down_) return;
   WatchStreamState& stream = *streams_.at(stream_id);
-  const bool all_live = std::ranges::all_of(stream.broadcasts, [](const auto& list) {
+  const bool all_live = std::ranges::all_of(stream.coalesced_watches, [](const auto& list) {
     return list.empty() || list.front().state == WatchState::kLive;
   });
   const auto& starts = stream.start_revisions;
@@ -256,9 +260,9 @@ bool WatchHub::request_progress(std::uint64_t stream_id, std::int64_t watch_id) 
   WatchStreamState& stream = *streams_.at(stream_id);
   const auto it = stream.watchers.find(watch_id);
   if (down_ || it == stream.watchers.end()) return false;
-  WatchBroadcast& broadcast = *it->second.broadcast;
-  if (!has_reached(broadcast.state == WatchState::kLive, it->second.start_revision)) return false;
-  WatchResponse response = broadcast.response(source_->current_revision());
+  CoalescedWatch& coalesced = *it->second.coalesced;
+  if (!has_reached(coalesced.state == WatchState::kLive, it->second.start_revision)) return false;
+  WatchResponse response = coalesced.response(source_->current_revision());
   response.watch_id = watch_id;
   response.others = {};
   return stream.queue->offer(response, false);
@@ -272,7 +276,7 @@ std::size_t WatchHub::stream_size(std::uint64_t stream_id) const {
 std::size_t WatchHub::stream_memory(std::uint64_t stream_id) const {
   const Lock lock = lock_after_writers();
   const WatchStreamState& stream = *streams_.at(stream_id);
-  return stream.watchers.size() * kWatcherBytes + stream.broadcast_bytes;
+  return stream.watchers.size() * kWatcherBytes + stream.coalesced_watch_bytes;
 }
 
 WatchStreamState* WatchHub::pop_stream(std::deque<std::uint64_t>& ids) {

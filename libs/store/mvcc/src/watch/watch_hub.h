@@ -45,13 +45,13 @@ struct Change {
 
 /// Delivers the changes of a store to all of its watches, as etcd's watchableStore does. The hub
 /// offers each response to the WatchQueue of the watch's stream, and the API sends it from there.
-/// The watches of one stream that get identical responses form a WatchBroadcast, and change their
+/// The watches of one stream that get identical responses form a CoalescedWatch, and change their
 /// state together.
 ///
-/// States of a broadcast (see WatchState):
+/// States of a coalesced watch (see WatchState):
 /// - Live: it receives each revision when the write is published. etcd calls this synced.
 /// - Postponed: it has kept up, but its stream had no memory for its events. Later events of the
-///   stream's live broadcasts are postponed too, and one replay reads them for all of these.
+///   stream's live coalesced watches are postponed too, and one replay reads them for all of these.
 /// - Behind: it needs earlier revisions. It waits for a replay in one of three queues,
 ///   depending on how many revisions it lacks. While its stream has no room, the stream is
 ///   blocked, and is retried on a timer.
@@ -108,15 +108,15 @@ class WatchHub : public std::enable_shared_from_this<WatchHub> {
   // watch_hub.cc. These functions require the lock, unless they state that they take it.
   /// Returns the reason for rejecting `request`, or null if it is valid.
   const char* refusal(const WatchStreamState& stream, const WatchRequest& request) const;
-  WatchBroadcast& add_watcher(WatchStreamState& stream, const WatchRequest& request);
+  CoalescedWatch& add_watcher(WatchStreamState& stream, const WatchRequest& request);
   void remove_watcher(WatchStreamState& stream, std::int64_t id);
-  /// Adds `watchers`, which may be negative, to the statistics for the broadcast's state.
-  void count(const WatchBroadcast& broadcast, std::int64_t watchers);
-  void set_state(WatchBroadcast& broadcast, WatchState state);
-  void destroy(WatchBroadcast& broadcast);
-  /// Makes the broadcast live, or queues it for a replay. It may instead be merged into an
-  /// equivalent broadcast, which destroys it.
-  void resume(WatchBroadcast& broadcast, std::int64_t current);
+  /// Adds `watchers`, which may be negative, to the statistics for the coalesced watch's state.
+  void count(const CoalescedWatch& coalesced, std::int64_t watchers);
+  void set_state(CoalescedWatch& coalesced, WatchState state);
+  void destroy(CoalescedWatch& coalesced);
+  /// Makes the coalesced watch live, or queues it for a replay. It may instead be merged into an
+  /// equivalent coalesced watch, which destroys it.
+  void resume(CoalescedWatch& coalesced, std::int64_t current);
   /// Whether a watch may be notified that it has received everything up to the current revision.
   bool has_reached(bool is_live, std::int64_t start_revision) const;
   void schedule_cleanup();
@@ -135,11 +135,11 @@ class WatchHub : public std::enable_shared_from_this<WatchHub> {
   };
   void gather(const Change& change, std::int64_t revision, bool may_read);
   void leave_to_replay(const Event& event);
-  /// Offers the gathered events to their groups. It must be called before a broadcast becomes live
-  /// or receives a response with the current revision.
+  /// Offers the gathered events to their groups. It must be called before a coalesced watch becomes
+  /// live or receives a response with the current revision.
   void offer_gathered();
   struct Delivery {
-    WatchBroadcast* broadcast;
+    CoalescedWatch* coalesced;
     SizedEvents events;
   };
   void list_deliveries(WatchGroup& group, const SizedEvents& events);
@@ -148,15 +148,15 @@ class WatchHub : public std::enable_shared_from_this<WatchHub> {
   // watch_catch_up.cc. These functions require the lock, except for run_slice() and
   // retry_blocked().
   struct ReplayQueue {
-    std::deque<std::uint64_t> streams;  ///< the streams that have broadcasts in this queue
+    std::deque<std::uint64_t> streams;  ///< the streams that have coalesced watches in this queue
     std::unique_ptr<WatchReplay> replay;
     std::vector<std::uint64_t> postponing;  ///< the streams whose postponed events `replay` reads
     bool is_scheduled = false;
   };
   std::int64_t oldest_replayable() const;
-  void fall_behind(WatchBroadcast& broadcast, std::int64_t current);
-  void postpone(WatchBroadcast& broadcast);
-  /// Makes all postponed broadcasts of the stream fall behind.
+  void fall_behind(CoalescedWatch& coalesced, std::int64_t current);
+  void postpone(CoalescedWatch& coalesced);
+  /// Makes all postponed coalesced watches of the stream fall behind.
   void stop_postponing(WatchStreamState& stream, std::int64_t current);
   void request_replays(WatchStreamState& stream);
   /// Sets the stream aside until its queue has room for a replay.
@@ -166,16 +166,17 @@ class WatchHub : public std::enable_shared_from_this<WatchHub> {
   void retry_blocked(std::size_t streams);
   void schedule_slice(std::size_t number);
   void run_slice(std::size_t number);
-  std::vector<WatchBroadcast*> pick(std::size_t number, std::int64_t current);
-  std::vector<WatchBroadcast*> pick_postponed(ReplayQueue& replay_queue, std::int64_t current);
+  std::vector<CoalescedWatch*> pick(std::size_t number, std::int64_t current);
+  std::vector<CoalescedWatch*> pick_postponed(ReplayQueue& replay_queue, std::int64_t current);
   WatchStreamState* pop_ready_stream(std::size_t number);
-  void pick_unless_compacted(WatchBroadcast& broadcast, std::int64_t current,
-                             std::vector<WatchBroadcast*>& picked);
+  void pick_unless_compacted(CoalescedWatch& coalesced, std::int64_t current,
+                             std::vector<CoalescedWatch*>& picked);
   bool advance(ReplayQueue& replay_queue, Lock& lock, bool keeps_lock);
   void deliver_postponed(ReplayQueue& replay_queue, std::int64_t current);
-  void deliver(WatchBroadcast& broadcast, const WatchReplay::Target& target, std::int64_t current);
-  void cancel_compacted(WatchBroadcast& broadcast, std::int64_t compacted);
-  void cancel_corrupt(WatchBroadcast& broadcast, const Error& error, std::int64_t current);
+  void deliver(CoalescedWatch& coalesced, const WatchReplay::ReplayGroup& group,
+               std::int64_t current);
+  void cancel_compacted(CoalescedWatch& coalesced, std::int64_t compacted);
+  void cancel_corrupt(CoalescedWatch& coalesced, const Error& error, std::int64_t current);
 
   WatchSource* source_;
   Executor& executor_;
@@ -193,7 +194,7 @@ class WatchHub : public std::enable_shared_from_this<WatchHub> {
   ReplayedValues replayed_values_;        // used only on `executor_`
   bool gathering_ = false;
   std::array<ReplayQueue, kReplayQueues> replay_queues_;
-  absl::flat_hash_map<std::uint64_t, WatchBroadcast*> replaying_;  // by serial number
+  absl::flat_hash_map<std::uint64_t, CoalescedWatch*> replaying_;  // by serial number
   std::deque<std::uint64_t> blocked_;                              // see block()
   std::uint64_t next_stream_ = 1;
   std::uint64_t next_serial_ = 1;

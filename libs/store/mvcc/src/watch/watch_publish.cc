@@ -4,11 +4,10 @@
 #include "truss/common/check.h"
 #include "watch/watch_hub.h"
 
-/// Delivers writes to the live watchers. A broadcast is the identical watches of one stream, and a
-/// group is the live broadcasts that have the same filter. gather() builds each event once,
-/// including its previous value, and notes which groups want it. offer_gathered() then gives each
-/// group its events. While `gathering_` is set, that step is delayed, so the events of entries that
-/// are applied together reach a stream's queue as one batch, and its client in one write.
+/// Delivers writes to the live watchers. gather() builds each event once, including its previous
+/// value, and notes which groups want it. offer_gathered() then gives each group its events. While
+/// `gathering_` is set, that step is delayed, so the events of entries that are applied together
+/// reach a stream's queue as one batch, and its client in one write.
 namespace truss::mvcc {
 namespace {
 
@@ -90,12 +89,12 @@ void WatchHub::gather(const Change& change, std::int64_t revision, bool may_read
 void WatchHub::leave_to_replay(const Event& event) {
   live_.match(event, [&](const std::shared_ptr<WatchGroup>& group) {
     const std::int64_t first = gathered_.events[group->gathered.front()].kv->mod_revision;
-    while (!group->broadcasts.empty()) {
-      WatchBroadcast& broadcast = *group->broadcasts.back();
-      broadcast.next_revision = std::max(broadcast.next_revision, first);
+    while (!group->coalesced_watches.empty()) {
+      CoalescedWatch& coalesced = *group->coalesced_watches.back();
+      coalesced.next_revision = std::max(coalesced.next_revision, first);
       // Streams without other watches have no order to keep, and share an ordinary replay.
-      const bool is_alone = broadcast.stream.watchers.size() == broadcast.size();
-      is_alone ? fall_behind(broadcast, event.kv->mod_revision) : postpone(broadcast);
+      const bool is_alone = coalesced.stream.watchers.size() == coalesced.size();
+      is_alone ? fall_behind(coalesced, event.kv->mod_revision) : postpone(coalesced);
     }
   });
   live_.prune(SIZE_MAX);  // The revision's other events would visit each empty group.
@@ -110,7 +109,7 @@ void WatchHub::offer_gathered() {
   SizedEvents events;
   const WatchGroup* listed = nullptr;
   for (const auto& group : all.groups) {
-    if (group->broadcasts.empty()) continue;
+    if (group->coalesced_watches.empty()) continue;
     if (listed == nullptr || listed->filter.prev_kv != group->filter.prev_kv ||
         listed->gathered != group->gathered) {
       listed = group.get();
@@ -119,7 +118,7 @@ void WatchHub::offer_gathered() {
     list_deliveries(*group, events);
   }
   // A stream gets all its events in one step, so that it can send them in revision order.
-  const auto stream_of = [](const Delivery& delivery) { return delivery.broadcast->stream.id; };
+  const auto stream_of = [](const Delivery& delivery) { return delivery.coalesced->stream.id; };
   if (!std::ranges::is_sorted(deliveries_, {}, stream_of))
     std::ranges::stable_sort(deliveries_, {}, stream_of);
   for (std::span<const Delivery> rest = deliveries_; !rest.empty();) {
@@ -135,37 +134,37 @@ void WatchHub::offer_gathered() {
 
 void WatchHub::list_deliveries(WatchGroup& group, const SizedEvents& events) {
   const std::int64_t revision = events.list.back().kv->mod_revision;
-  for (WatchBroadcast* broadcast : group.broadcasts) {
+  for (CoalescedWatch* coalesced : group.coalesced_watches) {
     // Skip closed streams, and watches that start at a later revision.
-    if (broadcast->stream.queue == nullptr || broadcast->next_revision > revision) continue;
-    const bool starts_later = broadcast->next_revision > events.list.front().kv->mod_revision;
+    if (coalesced->stream.queue == nullptr || coalesced->next_revision > revision) continue;
+    const bool starts_later = coalesced->next_revision > events.list.front().kv->mod_revision;
     deliveries_.push_back(
-        {broadcast, starts_later ? events_from(events, broadcast->next_revision) : events});
+        {coalesced, starts_later ? events_from(events, coalesced->next_revision) : events});
   }
 }
 
-/// If the events do not fit into the queue, their broadcasts get them from history.
+/// If the events do not fit into the queue, their coalesced watches get them from history.
 void WatchHub::offer_to_stream(std::span<const Delivery> deliveries) {
   for (const Delivery& delivery : deliveries) {
     const EventList& events = delivery.events.list;
     WatchResponse& response =
-        responses_.emplace_back(delivery.broadcast->response(events.back().kv->mod_revision));
+        responses_.emplace_back(delivery.coalesced->response(events.back().kv->mod_revision));
     response.events = events;
     response.event_bytes = delivery.events.bytes;
   }
   using Offer = WatchQueue::Offer;
-  WatchStreamState& stream = deliveries.front().broadcast->stream;
+  WatchStreamState& stream = deliveries.front().coalesced->stream;
   const Offer offer =
       stream.is_postponing() ? Offer::kNoMemory : stream.queue->offer_live(responses_);
   for (std::size_t i = 0; i < deliveries.size(); ++i) {
-    WatchBroadcast& broadcast = *deliveries[i].broadcast;
+    CoalescedWatch& coalesced = *deliveries[i].coalesced;
     if (offer == Offer::kQueued) {
-      events_total_ += deliveries[i].events.list.size() * broadcast.size();
+      events_total_ += deliveries[i].events.list.size() * coalesced.size();
       continue;
     }
-    broadcast.next_revision = responses_[i].events.front().kv->mod_revision;
-    offer == Offer::kNoMemory ? postpone(broadcast)
-                              : fall_behind(broadcast, source_->current_revision());
+    coalesced.next_revision = responses_[i].events.front().kv->mod_revision;
+    offer == Offer::kNoMemory ? postpone(coalesced)
+                              : fall_behind(coalesced, source_->current_revision());
   }
   responses_.clear();
 }

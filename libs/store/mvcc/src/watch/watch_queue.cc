@@ -10,8 +10,8 @@
 /// 3. Further live events are charged, as a "burst", to the BurstBudget that all streams share.
 /// 4. offer_postponed() takes live events for which neither had room, after may_replay().
 ///
-/// A batch is what one offer has added. A live batch has one entry for each broadcast, which may
-/// hold several revisions. take() moves such a batch into the heap `merging_`, and returns one
+/// A batch is what one offer has added. A live batch has one entry for each coalesced watch, which
+/// may hold several revisions. take() moves such a batch into the heap `merging_`, and returns one
 /// revision at a time. The work per revision is thus done by the stream, and not by the writer.
 namespace truss::mvcc {
 namespace {

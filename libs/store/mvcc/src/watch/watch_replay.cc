@@ -5,24 +5,26 @@
 #include <utility>
 
 /// A replay is one pass over the history, in revision order, that collects one response for each
-/// target. A target is the broadcasts (sets of identical watches) with the same filter and start
-/// revision. The pass is divided into slices of limited work, and each slice continues the scan.
+/// replay group. The pass is divided into slices of limited work, and each slice continues the
+/// scan.
 ///
-/// A target becomes full when its response reaches a limit, and a later replay continues it. An
-/// ordered pass has no limits for its targets, and instead ends early for all of them.
+/// A replay group becomes full when its response reaches a limit, and a later replay continues it.
+/// An ordered pass has no limits for its replay groups, and instead ends early for all of them.
 namespace truss::mvcc {
 namespace {
 
 constexpr std::size_t kMaxRevisionsBatch = 1000;  // distinct revisions of one response
-/// A record, a matching target and kBytesPerWork bytes of an event each count as one unit of work.
+/// A record, a matching replay group and kBytesPerWork bytes of an event each count as one unit of
+/// work.
 constexpr std::size_t kWorkPerSlice = 2000;
 constexpr std::size_t kBytesPerWork = 256;
-/// A pass holds as much as this many responses, whatever the number of its targets. It also holds
-/// one event for each record of its last revision.
+/// A pass holds as much as this many responses, whatever the number of its replay groups. It also
+/// holds one event for each record of its last revision.
 constexpr std::size_t kResponsesPerPass = 4;
 constexpr std::size_t kMinPassBytes = 256 << 10;
 constexpr std::size_t kPassBytesPerEvent = 256;
-/// An ordered pass may read this much, and kPassBytesPerEvent for each target to pay for its setup.
+/// An ordered pass may read this much, and kPassBytesPerEvent for each replay group to pay for its
+/// setup.
 constexpr std::size_t kMinOrderedBytes = 32 << 10;
 /// A smaller record is cheaper to copy than to look up.
 constexpr std::size_t kMinSharedRecordBytes = 4 << 10;
@@ -68,31 +70,31 @@ void ReplayedValues::add(const EventList& events) {
   prune_at_ = std::max<std::size_t>(64, 2 * events_.size());
 }
 
-WatchReplay::WatchReplay(std::vector<WatchBroadcast*> picked, std::int64_t current,
+WatchReplay::WatchReplay(std::vector<CoalescedWatch*> picked, std::int64_t current,
                          ReplayedValues& values, bool is_ordered)
-    : values_(values), last_(current), broadcasts_(std::ssize(picked)) {
-  std::ranges::sort(picked, [](const WatchBroadcast* a, const WatchBroadcast* b) {
+    : values_(values), last_(current), coalesced_watches_(std::ssize(picked)) {
+  std::ranges::sort(picked, [](const CoalescedWatch* a, const CoalescedWatch* b) {
     return std::tie(a->next_revision, a->filter, a->serial) <
            std::tie(b->next_revision, b->filter, b->serial);
   });
-  for (const WatchBroadcast* broadcast : picked) {
-    if (targets_.empty() || targets_.back().from != broadcast->next_revision ||
-        targets_.back().filter != broadcast->filter) {
-      Target& added = targets_.emplace_back();
-      added.filter = broadcast->filter;
-      added.from = starts_.emplace_back(broadcast->next_revision);
+  for (const CoalescedWatch* coalesced : picked) {
+    if (groups_.empty() || groups_.back().from != coalesced->next_revision ||
+        groups_.back().filter != coalesced->filter) {
+      ReplayGroup& added = groups_.emplace_back();
+      added.filter = coalesced->filter;
+      added.from = starts_.emplace_back(coalesced->next_revision);
       added.next = current + 1;
     }
-    Target& target = targets_.back();
-    target.serials.push_back(broadcast->serial);
-    target.max_bytes = std::min(target.max_bytes, broadcast->stream.queue->batch_bytes());
+    ReplayGroup& group = groups_.back();
+    group.serials.push_back(coalesced->serial);
+    group.max_bytes = std::min(group.max_bytes, coalesced->stream.queue->batch_bytes());
   }
-  for (Target& target : targets_) {
-    by_key_.at(target.filter.key, target.filter.end).push_back(&target);
-    max_bytes_ = std::max({max_bytes_, kMinPassBytes, kResponsesPerPass * target.max_bytes});
+  for (ReplayGroup& group : groups_) {
+    by_key_.at(group.filter.key, group.filter.end).push_back(&group);
+    max_bytes_ = std::max({max_bytes_, kMinPassBytes, kResponsesPerPass * group.max_bytes});
     if (!is_ordered) continue;
-    ordered_bytes_ = std::max({std::exchange(target.max_bytes, SIZE_MAX), kMinOrderedBytes,
-                               targets_.size() * kPassBytesPerEvent});
+    ordered_bytes_ = std::max({std::exchange(group.max_bytes, SIZE_MAX), kMinOrderedBytes,
+                               groups_.size() * kPassBytesPerEvent});
   }
   max_events_ = max_bytes_ / kPassBytesPerEvent;
   position_ = {std::clamp<std::int64_t>(starts_.front(), 0, current + 1), 0};
@@ -104,37 +106,37 @@ Result<bool> WatchReplay::run_slice(ReadView& view) {
   work_ = 0;
   TRUSS_ASSIGN(const bool is_complete, scan(view));
   if (!is_complete) return false;
-  for (Target& target : targets_) {
-    target.result = SizedEvents(std::move(target.events));
-    values_.add(target.result.list);
+  for (ReplayGroup& group : groups_) {
+    group.result = SizedEvents(std::move(group.events));
+    values_.add(group.result.list);
   }
   return true;
 }
 
-/// Returns false if the slice's work is used up. When all begun targets are full, the scan skips to
-/// the start of the next target. Each of the full targets' later passes would otherwise read those
-/// records again.
+/// Returns false if the slice's work is used up. When all begun replay groups are full, the scan
+/// skips to the start of the next replay group. Each of the full replay groups' later passes would
+/// otherwise read those records again.
 Result<bool> WatchReplay::scan(ReadView& view) {
   bool out_of_work = false;
-  bool begun_targets_full = false;
+  bool begun_groups_full = false;
   const auto see_one = [&](const ReadView::Record& record) -> Result<bool> {
     if (record.revision.main > last_) return false;
     out_of_work = work_ >= kWorkPerSlice;
     if (out_of_work) return false;
     position_ = {record.revision.main, record.revision.sub + 1};
     TRUSS_TRY(see(record));
-    begun_targets_full = are_begun_targets_full(record.revision.main);
-    return !begun_targets_full;
+    begun_groups_full = are_begun_groups_full(record.revision.main);
+    return !begun_groups_full;
   };
   for (;;) {
     TRUSS_TRY(view.scan(position_, {last_ + 1, 0}, see_one));
-    if (!std::exchange(begun_targets_full, false) || full_ == targets_.size()) return !out_of_work;
+    if (!std::exchange(begun_groups_full, false) || full_ == groups_.size()) return !out_of_work;
     position_ = {starts_[begun_], 0};
   }
 }
 
-/// Whether every target that begins at or before the revision is full.
-bool WatchReplay::are_begun_targets_full(std::int64_t revision) {
+/// Whether every replay group that begins at or before the revision is full.
+bool WatchReplay::are_begun_groups_full(std::int64_t revision) {
   while (begun_ < starts_.size() && starts_[begun_] <= revision) ++begun_;
   return full_ == begun_;
 }
@@ -144,12 +146,12 @@ Result<> WatchReplay::see(const ReadView::Record& record) {
   ++work_;
   TRUSS_ASSIGN(const auto kv, schema::decode_key_value(record.value));
   std::optional<Result<Event>> event;
-  by_key_.match(kv.key, [&](const std::vector<Target*>& matches) {
+  by_key_.match(kv.key, [&](const std::vector<ReplayGroup*>& matches) {
     work_ += matches.size();
-    for (Target* target : matches) {
-      if (target->full || record.revision.main < target->from) continue;
+    for (ReplayGroup* group : matches) {
+      if (group->full || record.revision.main < group->from) continue;
       if (!event) event = values_.event_of(record);
-      if (*event) take(*target, **event);
+      if (*event) take(*group, **event);
     }
   });
   if (!event) return {};
@@ -163,40 +165,40 @@ Result<> WatchReplay::see(const ReadView::Record& record) {
   return event->map([](const Event&) {});  // Keeps only an error.
 }
 
-/// Adds an event to the target, or ends its response if the event's revision does not fit.
-void WatchReplay::take(Target& target, const Event& event) {
-  if (!target.filter.wants(event)) return;
+/// Adds an event to the replay group, or ends its response if the event's revision does not fit.
+void WatchReplay::take(ReplayGroup& group, const Event& event) {
+  if (!group.filter.wants(event)) return;
   const std::int64_t revision = event.kv->mod_revision;
-  if (target.events.empty() || revision != target.events.back().kv->mod_revision) {
-    if (target.revisions == kMaxRevisionsBatch ||
-        (target.revisions > 0 && target.bytes >= target.max_bytes)) {
-      return stop_at(target, revision);
+  if (group.events.empty() || revision != group.events.back().kv->mod_revision) {
+    if (group.revisions == kMaxRevisionsBatch ||
+        (group.revisions > 0 && group.bytes >= group.max_bytes)) {
+      return stop_at(group, revision);
     }
-    ++target.revisions;
+    ++group.revisions;
   }
-  target.bytes += event.size_bytes();
-  if (target.bytes > target.max_bytes && target.revisions > 1) return stop_at(target, revision);
-  target.events.push_back(event);
+  group.bytes += event.size_bytes();
+  if (group.bytes > group.max_bytes && group.revisions > 1) return stop_at(group, revision);
+  group.events.push_back(event);
   const bool is_large = ++events_ > max_events_ || bytes_ > max_bytes_;
-  if (is_large && targets_.size() > 1) limit_memory(revision);
+  if (is_large && groups_.size() > 1) limit_memory(revision);
 }
 
-/// Ends the target's response before `revision`.
-void WatchReplay::stop_at(Target& target, std::int64_t revision) {
-  while (!target.events.empty() && target.events.back().kv->mod_revision == revision) {
-    target.events.pop_back();
+/// Ends the replay group's response before `revision`.
+void WatchReplay::stop_at(ReplayGroup& group, std::int64_t revision) {
+  while (!group.events.empty() && group.events.back().kv->mod_revision == revision) {
+    group.events.pop_back();
     --events_;
   }
-  target.full = true;
-  target.next = revision;
+  group.full = true;
+  group.next = revision;
   ++full_;
 }
 
 /// Makes `revision` the last one of the pass. A revision is never split between responses.
 void WatchReplay::end_with(std::int64_t revision) {
   if (std::exchange(last_, revision) == revision) return;
-  for (Target& target : targets_) {
-    if (!target.full) target.next = revision + 1;
+  for (ReplayGroup& group : groups_) {
+    if (!group.full) group.next = revision + 1;
   }
 }
 
@@ -204,11 +206,11 @@ void WatchReplay::end_with(std::int64_t revision) {
 void WatchReplay::limit_memory(std::int64_t revision) {
   end_with(revision);
   // `position_.sub` counts the records read of this revision, and each may add one event beyond the
-  // limit. More events mean that overlapping targets hold copies of them. The largest target then
-  // leaves this revision to a later pass.
+  // limit. More events mean that overlapping replay groups hold copies of them. The largest replay
+  // group then leaves this revision to a later pass.
   if (events_ <= max_events_ + static_cast<std::size_t>(position_.sub)) return;
-  const auto size = [](const Target& target) { return target.full ? 0 : target.events.size(); };
-  Target& largest = *std::ranges::max_element(targets_, {}, size);
+  const auto size = [](const ReplayGroup& group) { return group.full ? 0 : group.events.size(); };
+  ReplayGroup& largest = *std::ranges::max_element(groups_, {}, size);
   stop_at(largest, revision);
   largest.events.shrink_to_fit();
 }

@@ -30,18 +30,18 @@ class ReplayedValues {
   std::size_t prune_at_ = 64;
 };
 
-/// One pass over the history, which collects one response for each of some broadcasts. A broadcast
-/// is the identical watches of one stream. The pass runs in slices, and keeps copies of what it
-/// needs, so that it can run without the hub's lock.
+/// One pass over the history, which collects one response for each of some coalesced watches. The
+/// pass runs in slices, and keeps copies of what it needs, so that it can run without the hub's
+/// lock.
 ///
 /// Thread: the hub's executor.
 class WatchReplay {
  public:
-  /// Broadcasts that get the same events.
-  struct Target {
+  /// Coalesced watches with the same filter and start revision, which get the same events.
+  struct ReplayGroup {
     WatchFilter filter;
     std::int64_t from = 0;
-    std::vector<std::uint64_t> serials;  ///< the broadcasts' serial numbers
+    std::vector<std::uint64_t> serials;  ///< the coalesced watches' serial numbers
     std::vector<Event> events;
     SizedEvents result;     ///< `events`, once the pass is complete
     std::int64_t next = 0;  ///< the first revision that the result does not cover
@@ -52,8 +52,9 @@ class WatchReplay {
   };
 
   /// The pass ends with the revision `current`, or earlier if it has collected many events. If
-  /// it `is_ordered`, no target receives a later revision than another target lacks afterwards.
-  WatchReplay(std::vector<WatchBroadcast*> picked, std::int64_t current, ReplayedValues& values,
+  /// it `is_ordered`, no replay group receives a later revision than another replay group lacks
+  /// afterwards.
+  WatchReplay(std::vector<CoalescedWatch*> picked, std::int64_t current, ReplayedValues& values,
               bool is_ordered);
 
   /// Continues for well under a millisecond. `view` must hold the records from position() on.
@@ -65,41 +66,41 @@ class WatchReplay {
   bool is_overtaken_by(std::int64_t compacted) const {
     return position_.main < compacted && position_.main <= last_;
   }
-  std::span<Target> targets() { return targets_; }
+  std::span<ReplayGroup> groups() { return groups_; }
   std::uint64_t records_read() const { return records_read_; }
   std::size_t bytes_read() const { return bytes_; }
   /// Whether an ordered pass has found as many revisions as one response may hold.
   bool has_most_revisions() const;
   void add_time(Duration time) { time_ += time; }
   Duration time() const { return time_; }
-  /// Returns each broadcast's share of the time that the slices have taken.
-  Duration time_per_broadcast() const { return time_ / broadcasts_; }
+  /// Returns each coalesced watch's share of the time that the slices have taken.
+  Duration time_per_coalesced_watch() const { return time_ / coalesced_watches_; }
 
  private:
   Result<bool> scan(ReadView& view);
   Result<> see(const ReadView::Record& record);
-  void take(Target& target, const Event& event);
-  void stop_at(Target& target, std::int64_t revision);
+  void take(ReplayGroup& group, const Event& event);
+  void stop_at(ReplayGroup& group, std::int64_t revision);
   void end_with(std::int64_t revision);
   void limit_memory(std::int64_t revision);
-  bool are_begun_targets_full(std::int64_t revision);
+  bool are_begun_groups_full(std::int64_t revision);
 
   ReplayedValues& values_;
   std::int64_t last_;  ///< the revision with which the pass ends
-  const std::int64_t broadcasts_;
+  const std::int64_t coalesced_watches_;
   Duration time_{0};
-  std::vector<Target> targets_;
-  KeyRangeMap<std::vector<Target*>> by_key_;
-  std::vector<std::int64_t> starts_;  ///< the first revision of each target, ascending
+  std::vector<ReplayGroup> groups_;
+  KeyRangeMap<std::vector<ReplayGroup*>> by_key_;
+  std::vector<std::int64_t> starts_;  ///< the first revision of each replay group, ascending
   std::size_t begun_ = 0;             ///< the number of `starts_` that the scan has reached
-  std::size_t full_ = 0;              ///< the number of full targets
+  std::size_t full_ = 0;              ///< the number of full replay groups
   Revision position_;
   std::size_t max_bytes_ = 0;      ///< of `bytes_`
   std::size_t ordered_bytes_ = 0;  ///< the `bytes_` that end an ordered pass; otherwise 0
   std::size_t revisions_ = 0;      ///< with events, counted only in an ordered pass
   std::int64_t counted_revision_ = 0;
   std::size_t max_events_ = 0;  ///< of `events_`
-  std::size_t events_ = 0;      ///< the events that all targets hold
+  std::size_t events_ = 0;      ///< the events that all replay groups hold
   std::size_t bytes_ = 0;       ///< the size of the records of those events
   std::size_t work_ = 0;        ///< the work done in the current slice
   std::uint64_t records_read_ = 0;

@@ -60,7 +60,7 @@ bool WatchStream::resume_replays() { return hub_->resume_replays(id_); }
 std::size_t WatchStream::size() const { return hub_->stream_size(id_); }
 std::size_t WatchStream::memory_bytes() const { return hub_->stream_memory(id_); }
 std::size_t WatchStream::memory_bytes_of(const WatchRequest& request) {
-  return kWatcherBytes + broadcast_memory(request.key, request.range_end);
+  return kWatcherBytes + coalesced_watch_memory(request.key, request.range_end);
 }
 
 /// Adds missing previous values. If `response` exceeds `max_bytes`, splits off and returns its
