@@ -1,8 +1,8 @@
-// A runner is one of the pool's executors, and takes reads from `queue_`. One runner suffices until
-// the queue is long (its first read has waited for `patience`) or a runner is stalled (its wake-up
-// or its read has taken `patience`). attend_to_queue() then wakes more runners. A read that takes
-// `patience` longer than its `allowance` has probably waited for the disk. record_duration() then
-// makes expects_stalls() true for the next kReadsAfterStall reads.
+// The workers take reads from `queue_`. One worker suffices until the queue is long (its first read
+// has waited for `patience`) or a worker is stalled (its wake-up or its read has taken `patience`).
+// attend_to_queue() then wakes more workers. A read that takes `patience` longer than its
+// `allowance` has probably waited for the disk. record_duration() then makes expects_stalls() true
+// for the next kReadsAfterStall reads.
 
 #include "admission/read_pool.h"
 
@@ -12,10 +12,10 @@
 namespace truss::api {
 
 ReadPool::ReadPool(Runtime& runtime, const std::string& name, Options options)
-    : clock_(runtime.clock()), options_(options), runners_(options.threads) {
-  for (std::size_t i = 0; i < runners_.size(); ++i) {
-    const std::string own = i + 1 == runners_.size() ? name : name + "-" + std::to_string(i);
-    runners_[i].executor = options.patience > Duration::zero() ? runtime.make_relay(own, Lent::kNo)
+    : clock_(runtime.clock()), options_(options), workers_(options.threads) {
+  for (std::size_t i = 0; i < workers_.size(); ++i) {
+    const std::string own = i + 1 == workers_.size() ? name : name + "-" + std::to_string(i);
+    workers_[i].executor = options.patience > Duration::zero() ? runtime.make_relay(own, Lent::kNo)
                                                                : runtime.make_executor(own);
   }
 }
@@ -28,41 +28,41 @@ void ReadPool::add(Task read, Duration cost) {
   queue_.push_back({std::move(read), now, detects_stalls ? 2 * cost : Duration{}});
   queued_.store(queue_.size(), std::memory_order_relaxed);
   if (active_ > 0) return attend_to_queue(now);
-  activate(runners_.front(), now);
+  activate(workers_.front(), now);
   lock.unlock();
-  dispatch(runners_.front());
+  dispatch(workers_.front());
 }
 
-void ReadPool::activate(Runner& runner, MonoTime now) {
-  runner.state = Runner::State::kWoken;
-  runner.since = now;
+void ReadPool::activate(Worker& worker, MonoTime now) {
+  worker.state = Worker::State::kWoken;
+  worker.since = now;
   ++active_;
 }
 
-void ReadPool::dispatch(Runner& runner) {
-  runner.executor->dispatch([this, &runner] { run(runner); });
+void ReadPool::dispatch(Worker& worker) {
+  worker.executor->dispatch([this, &worker] { run(worker); });
 }
 
-/// Wakes idle runners. In addition to the stalled runners, the pool wants one that makes progress,
-/// or one per CPU if the queue is long. It also wants at least one for each stalled runner, so the
-/// number of runners doubles while the disk is the bottleneck.
+/// Wakes idle workers. In addition to the stalled workers, the pool wants one that makes progress,
+/// or one per CPU if the queue is long. It also wants at least one for each stalled worker, so the
+/// number of workers doubles while the disk is the bottleneck.
 void ReadPool::attend_to_queue(MonoTime now) {
   std::size_t stalled = 0;
-  for (const Runner& runner : runners_) {
-    if (runner.state == Runner::State::kIdle || now - runner.since < options_.patience) continue;
+  for (const Worker& worker : workers_) {
+    if (worker.state == Worker::State::kIdle || now - worker.since < options_.patience) continue;
     ++stalled;
-    if (runner.state == Runner::State::kReading)
-      record_duration(now - runner.since - runner.allowance);
+    if (worker.state == Worker::State::kReading)
+      record_duration(now - worker.since - worker.allowance);
   }
   const bool is_long = now - queue_.front().since >= options_.patience;
   const std::size_t progressing = std::max(stalled, is_long ? options_.cpus : 1);
   const std::size_t wanted = stalled + std::min(progressing, queue_.size());
-  for (auto runner = runners_.begin(); active_ < wanted && runner != runners_.end(); ++runner) {
-    if (runner->state != Runner::State::kIdle) continue;
-    activate(*runner, now);
-    dispatch(*runner);
+  for (auto worker = workers_.begin(); active_ < wanted && worker != workers_.end(); ++worker) {
+    if (worker->state != Worker::State::kIdle) continue;
+    activate(*worker, now);
+    dispatch(*worker);
   }
-  if (options_.timers != nullptr && active_ < runners_.size()) schedule_check(now);
+  if (options_.timers != nullptr && active_ < workers_.size()) schedule_check(now);
 }
 
 void ReadPool::schedule_check(MonoTime now) {
@@ -82,25 +82,25 @@ void ReadPool::check() {
 /// Runs the reads that are queued when this task starts. Their responses may be sent only when the
 /// task ends, so it leaves later arrivals to another task, and runs a single read while stalls are
 /// expected.
-void ReadPool::run(Runner& runner) {
+void ReadPool::run(Worker& worker) {
   std::unique_lock lock(mutex_);
   MonoTime now = clock_.now();
   for (std::size_t left = queue_.size(); !queue_.empty();) {
     Task read = std::move(queue_.front().read);
-    runner.allowance = queue_.front().allowance;
+    worker.allowance = queue_.front().allowance;
     queue_.pop_front();
     queued_.store(queue_.size(), std::memory_order_relaxed);
-    runner.state = Runner::State::kReading;
-    runner.since = now;
+    worker.state = Worker::State::kReading;
+    worker.since = now;
     lock.unlock();
     std::exchange(read, nullptr)();
     lock.lock();
     now = clock_.now();
     if (expects_stalls()) stalls_expected_.fetch_sub(1, std::memory_order_relaxed);
-    record_duration(now - runner.since - runner.allowance);
+    record_duration(now - worker.since - worker.allowance);
     if (!stopping_ && (--left == 0 || expects_stalls())) break;
   }
-  runner.state = Runner::State::kIdle;
+  worker.state = Worker::State::kIdle;
   --active_;
   if (!queue_.empty()) attend_to_queue(now);
 }
@@ -110,7 +110,7 @@ void ReadPool::stop() {
     const std::lock_guard lock(mutex_);
     stopping_ = true;
   }
-  for (const Runner& runner : runners_) runner.executor->stop();
+  for (const Worker& worker : workers_) worker.executor->stop();
   // An executor that stopped before its task arrived leaves reads behind. They may hold parts of
   // the caller, so they must not wait for the destructor.
   std::deque<Waiting> dropped;

@@ -17,19 +17,19 @@ namespace truss::api {
 /// their responses reach a connection in one write. Further executors join when a read stalls,
 /// which usually means that it waits for the disk, or when reads queue up.
 ///
-/// States of a runner, which is one of the pool's executors:
+/// States of a worker:
 /// - kIdle: it has no task of the pool.
 /// - kWoken: its task has been dispatched, but has not started.
 /// - kReading: it takes reads from the queue and runs them.
 ///
-/// A runner is stalled if its wake-up or its current read has taken Options::patience or longer.
+/// A worker is stalled if its wake-up or its current read has taken Options::patience or longer.
 /// A read is presumed to wait for the disk only if it also takes that much longer than twice its
 /// estimated cost.
 ///
 /// Invariants:
 /// - Reads leave the queue in arrival order, and may finish in any order.
 /// - At most Options::threads reads run at a time.
-/// - Until stop(), at least one runner is not idle while the queue holds a read.
+/// - Until stop(), at least one worker is not idle while the queue holds a read.
 ///
 /// The pool never rejects a read. ReadAdmission bounds the queue, by holding reads back.
 ///
@@ -38,9 +38,9 @@ class ReadPool {
  public:
   struct Options {
     std::size_t threads = 1;  ///< the most reads that run concurrently, including stalled ones
-    std::size_t cpus = 1;     ///< the runners that work on a long queue if no read stalls
+    std::size_t cpus = 1;     ///< the workers that work on a long queue if no read stalls
     /// A read that has run for this long is stalled, and the queue is long if a read has waited for
-    /// this long. With zero, each read gets an idle runner immediately, and no read runs inline.
+    /// this long. With zero, each read gets an idle worker immediately, and no read runs inline.
     /// Otherwise, the pool's executors take part in inline execution.
     Duration patience{0};
     /// Runs the checks for stalls. It is required unless `patience` is zero. Its tasks must never
@@ -63,9 +63,9 @@ class ReadPool {
   void add(Task read, Duration cost = {});
   /// Returns the number of reads that have not started, without taking the lock.
   std::size_t queued() const { return queued_.load(std::memory_order_relaxed); }
-  /// Returns the executor of the last runner, which the pool needs least often. It serves similar
+  /// Returns the executor of the last worker, which the pool needs least often. It serves similar
   /// work that must run in order.
-  Executor& serial_executor() const { return *runners_.back().executor; }
+  Executor& serial_executor() const { return *workers_.back().executor; }
 
   /// Records the duration of a read that ran outside the pool.
   void record_duration(Duration took) {
@@ -82,7 +82,7 @@ class ReadPool {
     MonoTime since;
     Duration allowance;  ///< the running time that is no sign of a wait for the disk
   };
-  struct Runner {
+  struct Worker {
     enum class State { kIdle, kWoken, kReading };
     std::unique_ptr<Executor> executor;
     State state = State::kIdle;
@@ -91,12 +91,12 @@ class ReadPool {
   };
 
   void expect_stalls() { stalls_expected_.store(kReadsAfterStall, std::memory_order_relaxed); }
-  void dispatch(Runner& runner);
-  void run(Runner& runner);
+  void dispatch(Worker& worker);
+  void run(Worker& worker);
   void check();
   // These functions require `mutex_`.
-  void activate(Runner& runner, MonoTime now);
-  /// Wakes as many idle runners as the queue and the stalled runners call for.
+  void activate(Worker& worker, MonoTime now);
+  /// Wakes as many idle workers as the queue and the stalled workers call for.
   void attend_to_queue(MonoTime now);
   void schedule_check(MonoTime now);
 
@@ -105,9 +105,9 @@ class ReadPool {
   std::atomic<int> stalls_expected_{0};
   std::atomic<std::size_t> queued_{0};  ///< the size of `queue_`
 
-  std::mutex mutex_;  // guards the fields below, except the runners' executors
-  std::vector<Runner> runners_;
-  std::size_t active_ = 0;  ///< the number of runners that are not idle
+  std::mutex mutex_;  // guards the fields below, except the workers' executors
+  std::vector<Worker> workers_;
+  std::size_t active_ = 0;  ///< the number of workers that are not idle
   std::deque<Waiting> queue_;
   MonoTime check_at_ = MonoTime::max();
   bool stopping_ = false;
