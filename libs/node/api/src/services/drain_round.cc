@@ -1,8 +1,8 @@
-// A DrainRound shares one executor among watch streams. A slice is one short call of a stream's
-// drain(). Streams with little and with much ("heavy") output get equal shares of the executor.
-// add() collects slices in `added_` and schedules run(). Each run() moves them into a round-robin
-// queue, executes slices up to a budget, and posts itself again while any are left. The cache of
-// encoded responses is cleared whenever no slice is left.
+// A DrainRound shares one executor among watch streams. Streams with little and with much ("heavy")
+// output get equal shares of the executor. add() collects time slices in `added_` and schedules
+// run(). Each run() moves them into a round-robin queue, executes time slices up to a budget, and
+// posts itself again while any are left. The cache of encoded responses is cleared whenever no time
+// slice is left.
 
 #include "services/drain_round.h"
 
@@ -17,17 +17,17 @@ constexpr std::size_t kHeavyOutputBytes = 16 << 10;
 /// With this much pending output, run() is posted to another thread. Otherwise it may run inline,
 /// after the caller's task has ended.
 constexpr std::size_t kUrgentOutputBytes = 64 << 10;
-/// The fixed cost of a slice, expressed as the number of bytes that take as long to send.
-constexpr std::size_t kSliceOverheadBytes = 1 << 10;
-/// A task ends after slices of this cost, so that streams that were added meanwhile are seen.
-constexpr std::size_t kRoundTaskBytes = 8 * DrainRound::kSliceBytes;
+/// The fixed cost of a time slice, expressed as the number of bytes that take as long to send.
+constexpr std::size_t kTimeSliceOverheadBytes = 1 << 10;
+/// A task ends after time slices of this cost, so that streams that were added meanwhile are seen.
+constexpr std::size_t kRoundTaskBytes = 8 * DrainRound::kTimeSliceBytes;
 /// Up to this many streams run in order of arrival, which saves the allocations of the queue.
 constexpr std::size_t kFewStreams = 4;
 constexpr std::size_t kMaxEncodedFrames = 1024;
 constexpr std::size_t kMaxEncodedBytes = 1 << 20;
 
-std::size_t slice_cost(std::size_t bytes) {
-  return kSliceOverheadBytes + std::min(bytes, DrainRound::kSliceBytes);
+std::size_t time_slice_cost(std::size_t bytes) {
+  return kTimeSliceOverheadBytes + std::min(bytes, DrainRound::kTimeSliceBytes);
 }
 
 }  // namespace
@@ -68,13 +68,13 @@ void DrainRound::run_fairly() {
   for (Turn& turn : arrived_) {
     const std::size_t is_heavy = turn.bytes >= kHeavyOutputBytes ? 1 : 0;
     const decltype(turns_)::Path path = {is_heavy, turn.handle.client, turn.handle.connection};
-    const std::size_t cost = slice_cost(turn.bytes);
+    const std::size_t cost = time_slice_cost(turn.bytes);
     turns_.push(path, std::move(turn), cost);
   }
   for (std::size_t spent = 0; spent < kRoundTaskBytes && !turns_.empty();) {
     const Turn turn = turns_.pop();
     if (const auto stream = turn.handle.stream.lock()) stream->drain(*this);
-    spent += slice_cost(turn.bytes);
+    spent += time_slice_cost(turn.bytes);
   }
 }
 

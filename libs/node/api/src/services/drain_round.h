@@ -16,7 +16,7 @@ namespace truss::api {
 
 /// Gives the watch streams that have work their turns on one executor.
 ///
-/// A turn is one call of Stream::drain(), called a slice. A stream is light or heavy, depending on
+/// Each turn calls Stream::drain() for one time slice. A stream is light or heavy, depending on
 /// how much it has to send. These two classes share the executor equally, and so do the clients
 /// within a class and the connections of a client. A light stream therefore overtakes any number of
 /// heavy ones, even on its own connection. Many streams run in one task, so that output for the
@@ -26,7 +26,7 @@ class DrainRound {
   class Stream {
    public:
     virtual ~Stream() = default;
-    /// Does one short slice of work. A stream with more to do adds itself again.
+    /// Works for one short time slice. A stream with more to do adds itself again.
     /// Lives on: the executor of `round`.
     virtual void drain(DrainRound& round) = 0;
   };
@@ -36,14 +36,14 @@ class DrainRound {
     std::size_t client = 0;
     std::size_t connection = 0;
   };
-  /// A slice sends at most about this many bytes.
-  static constexpr std::size_t kSliceBytes = 128 << 10;
+  /// A time slice sends at most about this many bytes.
+  static constexpr std::size_t kTimeSliceBytes = 128 << 10;
 
   /// The DrainRound must outlive the executor's thread.
   explicit DrainRound(Executor& executor) : executor_(executor) {}
 
-  /// Queues one slice of a stream, which runs if the stream still exists. `bytes` is the size of
-  /// its pending output. The round starts when the caller's current task ends, or immediately if
+  /// Queues one time slice of a stream, which runs if the stream still exists. `bytes` is the size
+  /// of its pending output. The round starts when the caller's current task ends, or immediately if
   /// `bytes` is large. Otherwise that task could overflow the stream's queue, and its watches would
   /// have to catch up from history. Thread: any.
   void add(Handle handle, std::size_t bytes);
@@ -72,7 +72,7 @@ class DrainRound {
   Executor& executor_;
   std::vector<Turn> arrived_;  // taken from `added_` for the current task
   /// By class, client and connection. The quanta are in bytes.
-  RoundRobinQueue<Turn, 3> turns_{{kSliceBytes, 32 << 10, 16 << 10}};
+  RoundRobinQueue<Turn, 3> turns_{{kTimeSliceBytes, 32 << 10, 16 << 10}};
   absl::flat_hash_map<FrameKey, Encoded> encoded_;  // the cache of frame_of()
   std::size_t encoded_bytes_ = 0;
   std::mutex mutex_;  // guards the next two

@@ -62,10 +62,11 @@ class WatchBuffers {
 /// streams are backlogged, history is therefore read ahead only in proportion to what the client
 /// has taken, with or without a limit.
 ///
-/// Thread: any. The hub calls the functions of WatchPacer, and the stream's slices call the others.
+/// Thread: any. The hub calls the functions of WatchPacer, and the stream's time slices call the
+/// others.
 class WatchMemory final : public mvcc::WatchPacer {
  public:
-  /// Makes the stream run a slice. It must not call this object.
+  /// Makes the stream run a time slice. It must not call this object.
   using Wake = std::function<void()>;
 
   /// `owner` must own this object, and destroy it only after the stream's mvcc::WatchStream.
@@ -118,7 +119,7 @@ class WatchMemory final : public mvcc::WatchPacer {
   std::atomic<bool> is_live_{false};  ///< a watch has caught up, and has had an event since
   std::atomic<std::uint64_t> taken_bytes_{0};  ///< by the client
   std::atomic<std::size_t> unsent_bytes_{0};
-  bool is_backlogged_ = false;  ///< used only by slices
+  bool is_backlogged_ = false;  ///< used only by time slices
   std::mutex mutex_;            // guards changes of the rest
   std::atomic<State> state_{State::kNone};
   net::MemoryAccount::Grant grant_;

@@ -2,8 +2,8 @@
 // revisions of a response that is too large (`rest_`), and then sends the response to each of its
 // watches: `watch_id` first, then `others`. There are three ways to send it: as one encoding that
 // many watches share, as fragments, or encoded for a single watch.
-// `sent_` counts the watches that have received `sending_`. One call of send() is a slice: a
-// bounded amount of work, after which other streams get the executor.
+// `sent_` counts the watches that have received `sending_`. Each call of send() does a bounded
+// amount of work, after which other streams get the executor.
 
 #include "services/watch_sender.h"
 
@@ -20,12 +20,12 @@ constexpr std::size_t kMinSharedEventBytes = 1 << 10;
 /// Events of this size stay below 4 MiB as JSON.
 constexpr std::size_t kMaxJsonEventBytes = 2u << 20;
 /// A response with events of this size, or with this many previous values to look up, takes too
-/// long for a slice. It is sent from a separate executor.
+/// long for a time slice. It is sent from a separate executor.
 constexpr std::size_t kLargeWatchResponseBytes = 512 << 10;
 constexpr std::size_t kManyPreviousValues = 64;
 /// The gateway converts each message to JSON, so a byte costs about this many times as much.
 constexpr std::size_t kJsonCostFactor = 32;
-constexpr std::size_t kWatchResponsesPerSlice = 128;
+constexpr std::size_t kWatchResponsesPerTimeSlice = 128;
 
 bool lacks_previous_values(const mvcc::WatchResponse& response) {
   return response.prev_kv && std::ranges::any_of(response.events, [](const mvcc::Event& event) {
@@ -39,7 +39,7 @@ Result<bool> WatchSender::send(mvcc::WatchQueue& queue, mvcc::WatchStream& watch
                                DrainRound& round, bool may_send_large) {
   check_unsent();
   needs_polling_ = false;
-  Result<bool> has_more = send_slice(queue, watches, round, may_send_large);
+  Result<bool> has_more = send_time_slice(queue, watches, round, may_send_large);
   check_unsent();
   return has_more;
 }
@@ -47,7 +47,7 @@ Result<bool> WatchSender::send(mvcc::WatchQueue& queue, mvcc::WatchStream& watch
 /// Releases what the client has taken.
 void WatchSender::check_unsent() {
   const std::size_t unsent = port_.queued_bytes();
-  // Below the mark, no slice may follow that could release the rest.
+  // Below the mark, no time slice may follow that could release the rest.
   std::size_t kept = 0;
   auto oldest = unsent_.end();
   while (unsent >= kUnsentWhenShort && kept < unsent && oldest != unsent_.begin())
@@ -58,10 +58,10 @@ void WatchSender::check_unsent() {
   memory_.update(sent_bytes_, unsent, has_room);
 }
 
-Result<bool> WatchSender::send_slice(mvcc::WatchQueue& queue, mvcc::WatchStream& watches,
-                                     DrainRound& round, bool may_send_large) {
+Result<bool> WatchSender::send_time_slice(mvcc::WatchQueue& queue, mvcc::WatchStream& watches,
+                                          DrainRound& round, bool may_send_large) {
   std::size_t cost = 0;
-  for (std::size_t left = kWatchResponsesPerSlice;; --left) {
+  for (std::size_t left = kWatchResponsesPerTimeSlice;; --left) {
     if (const std::size_t unsent = port_.queued_bytes();
         unsent >= memory_.buffers().unsent_bytes()) {
       needs_polling_ = unsent < kUnsentWhenShort;
@@ -71,7 +71,7 @@ Result<bool> WatchSender::send_slice(mvcc::WatchQueue& queue, mvcc::WatchStream&
       TRUSS_ASSIGN(const bool has_response, take_response(queue));
       if (!has_response) return false;
     }
-    if (left == 0 || cost >= DrainRound::kSliceBytes) return true;
+    if (left == 0 || cost >= DrainRound::kTimeSliceBytes) return true;
     if (has_large_response() && !may_send_large) return true;
     TRUSS_ASSIGN(const bool is_prepared, prepare(watches));
     if (!is_prepared) return false;

@@ -25,10 +25,9 @@ struct WatchProgress {
 };
 
 /// Encodes the queued responses of one watch stream, and passes them to its connection in order. A
-/// response can be for many watches, so sending it may take several slices. A slice is one short
-/// turn of the stream on an executor that a DrainRound shares among streams.
+/// response can be for many watches, so sending it may take several time slices.
 ///
-/// Executor: that of the DrainRound which runs the stream's current slice.
+/// Executor: that of the DrainRound which runs the stream's current time slice.
 class WatchSender {
  public:
   /// All references must outlive this object.
@@ -40,21 +39,21 @@ class WatchSender {
         progress_(progress),
         memory_(memory) {}
 
-  /// Sends one slice of the responses in `queue`. It stops before a large response unless
+  /// Sends the responses in `queue` for one time slice. It stops before a large response unless
   /// `may_send_large` is set. Returns whether more can be sent right away; if the connection is
   /// full, StreamHandler::on_writable() follows, unless needs_polling(). Errors: this member's
   /// history is corrupt.
   Result<bool> send(mvcc::WatchQueue& queue, mvcc::WatchStream& watches, DrainRound& round,
                     bool may_send_large);
 
-  /// Whether sending the current response to its next watch is too much work for a slice.
+  /// Whether sending the current response to its next watch is too much work for a time slice.
   bool has_large_response() const;
   /// Returns the size of the events in the current response.
   std::size_t response_bytes() const { return sending_ ? sending_->event_bytes : 0; }
   /// Whether the connection takes more output of this stream.
   bool has_room() const { return port_.queued_bytes() < memory_.buffers().unsent_bytes(); }
-  /// Whether memory was so short that the last slice found the stream full below the mark at which
-  /// the connection reports progress.
+  /// Whether memory was so short that the last time slice found the stream full below the mark at
+  /// which the connection reports progress.
   bool needs_polling() const { return needs_polling_; }
   std::uint64_t sent_bytes() const { return sent_bytes_; }
   bool is_sending() const { return sending_ || rest_; }
@@ -62,8 +61,8 @@ class WatchSender {
   std::size_t cost_of(std::size_t bytes) const;
 
  private:
-  Result<bool> send_slice(mvcc::WatchQueue& queue, mvcc::WatchStream& watches, DrainRound& round,
-                          bool may_send_large);
+  Result<bool> send_time_slice(mvcc::WatchQueue& queue, mvcc::WatchStream& watches,
+                               DrainRound& round, bool may_send_large);
   void check_unsent();
   Result<bool> take_response(mvcc::WatchQueue& queue);
   Result<bool> prepare(mvcc::WatchStream& watches);

@@ -22,8 +22,7 @@ namespace {
 using etcdserverpb::WatchCreateRequest;
 using etcdserverpb::WatchRequest;
 
-/// A slice is one short turn of a stream on a shared executor; see WatchSession.
-constexpr std::size_t kWatchRequestsPerSlice = 32;
+constexpr std::size_t kWatchRequestsPerTimeSlice = 32;
 /// A stream with this many unhandled requests or bytes is not read.
 constexpr std::size_t kMaxWaitingWatchRequests = 1024;
 constexpr std::size_t kMaxWaitingWatchBytes = 1 << 20;
@@ -52,9 +51,9 @@ std::string status_text(const Error& error) {
 // The path of an event: WatchHub offers it to `queue_`, which calls notify(). A DrainRound then
 // calls drain(), where `sender_` encodes the event and passes it to the connection.
 //
-// The callbacks record what has happened in `inbox_` and queue a slice, which is one call of
-// drain(). It runs in `round_`, or in `large_round_` if the next response is large. Only one slice
-// is queued or running at a time, and it owns the rest of the state.
+// The callbacks record what has happened in `inbox_` and queue a time slice for drain(). It runs in
+// `round_`, or in `large_round_` if the next response is large. Only one time slice is queued or
+// running at a time, and it owns the rest of the state.
 // Progress is reported on request, periodically for quiet watches with `progress_notify`
 // (report_progress()), and as follow-ups for Kubernetes (follow_up_progress()).
 class WatchSession final : public net::StreamHandler,
@@ -93,7 +92,7 @@ class WatchSession final : public net::StreamHandler,
     });
   }
   void on_writable() override {
-    notify(DrainRound::kSliceBytes, [](Inbox&) {});
+    notify(DrainRound::kTimeSliceBytes, [](Inbox&) {});
   }
   void on_done(const Error&) override {
     report_replay_time();
@@ -115,7 +114,7 @@ class WatchSession final : public net::StreamHandler,
     if (more_output && sender_->has_large_response())
       return large_round_.add(handle(), sender_->response_bytes());
     const bool has_room = !closed_ && has_capacity_for_responses();
-    end_slice(more_output || (has_room && (more_requests || more_progress)));
+    end_time_slice(more_output || (has_room && (more_requests || more_progress)));
   }
 
  private:
@@ -123,24 +122,25 @@ class WatchSession final : public net::StreamHandler,
     std::deque<SharedBytes> requests;
     std::size_t request_bytes = 0;
     std::optional<Result<auth::AuthInfo>> identity;  // the user of `identifying_`
-    std::optional<std::size_t> woken;  // set if notified since the slice began; the output size
-    bool is_paused = false;            // reading from the client is paused
+    // The output size, if the stream was notified since the time slice began.
+    std::optional<std::size_t> woken;
+    bool is_paused = false;  // reading from the client is paused
     bool is_progress_due = false;
     bool is_follow_up_due = false;
     bool has_polled = false;
-    bool is_done = false;    // the call has ended
-    bool has_slice = false;  // a slice is queued or running
+    bool is_done = false;         // the call has ended
+    bool has_time_slice = false;  // a time slice is queued or running
   };
 
-  // Applies `change` to the inbox, and queues a slice unless there is one. `bytes` is the size of
-  // the pending output. Thread: any.
+  // Applies `change` to the inbox, and queues a time slice unless there is one. `bytes` is the size
+  // of the pending output. Thread: any.
   template <class Change>
   void notify(std::size_t bytes, Change change) {
     {
       const std::lock_guard lock(mutex_);
       change(inbox_);
       inbox_.woken = std::max(bytes, inbox_.woken.value_or(0));
-      if (std::exchange(inbox_.has_slice, true)) return;
+      if (std::exchange(inbox_.has_time_slice, true)) return;
     }
     round_.add(handle(), sender_->cost_of(bytes));
   }
@@ -166,11 +166,12 @@ class WatchSession final : public net::StreamHandler,
       port_->add_work(time);
   }
 
-  void end_slice(bool has_more) {
+  void end_time_slice(bool has_more) {
     std::unique_lock lock(mutex_);
-    inbox_.has_slice = has_more || inbox_.woken;
-    if (!inbox_.has_slice) return;
-    const std::size_t cost = has_more ? DrainRound::kSliceBytes : sender_->cost_of(*inbox_.woken);
+    inbox_.has_time_slice = has_more || inbox_.woken;
+    if (!inbox_.has_time_slice) return;
+    const std::size_t cost =
+        has_more ? DrainRound::kTimeSliceBytes : sender_->cost_of(*inbox_.woken);
     lock.unlock();
     round_.add(handle(), cost);
   }
@@ -183,7 +184,7 @@ class WatchSession final : public net::StreamHandler,
   // Returns whether requests may be left. Requests wait while the user of a new watch is being
   // identified.
   bool handle_requests() {
-    for (std::size_t left = kWatchRequestsPerSlice; !identifying_; --left) {
+    for (std::size_t left = kWatchRequestsPerTimeSlice; !identifying_; --left) {
       if (left == 0 || !has_capacity_for_responses()) return true;
       const std::optional<SharedBytes> message = next_request();
       if (!message) break;
@@ -367,11 +368,12 @@ class WatchSession final : public net::StreamHandler,
     });
   }
   // Continues the periodic report, if one is due. Returns whether watches are left for the next
-  // slice.
+  // time slice.
   bool report_progress() {
     if (!progress_from_) return false;
     auto it = progress_.is_quiet.lower_bound(*progress_from_);
-    for (std::size_t left = kWatchRequestsPerSlice; it != progress_.is_quiet.end(); ++it, --left) {
+    for (std::size_t left = kWatchRequestsPerTimeSlice; it != progress_.is_quiet.end();
+         ++it, --left) {
       progress_from_ = it->first;
       if (left == 0) return true;
       if (std::exchange(it->second, true)) watches_->request_progress(it->first);
