@@ -20,11 +20,11 @@
 /// 3. Whether the database belongs to this WAL, and where the database is corrupt.
 /// 4. Whether the limit on repairs allows another one.
 ///
-/// The "record" is the sync record `wal/last-sync` (see docs/decisions/0023-wal-repair.md). A
-/// database is "foreign" if another program, such as etcd, has written it last. The sync record
-/// says how far the WAL was synced, and it is "stale" if another program has run since it was
-/// written. The "takeover" is the end of the log at which Truss took over from etcd.
-/// `found.opening` is the plan for opening the files without a repair, or why that fails.
+/// A database is "foreign" if another program, such as etcd, has written it last. The sync record
+/// `wal/last-sync` says how far the WAL was synced (see docs/decisions/0023-wal-repair.md), and it
+/// is "stale" if another program has run since it was written. The "takeover" is the end of the log
+/// at which Truss took over from etcd. `found.opening` is the plan for opening the files without a
+/// repair, or why that fails.
 namespace truss::recovery {
 namespace {
 
@@ -60,20 +60,21 @@ bool is_directory_in_use(const DataDir& dir, FileSystem& files) {
          (segments && locked(join_path(dir.wal, segments->back().file_name()), LockKind::kOfd));
 }
 
-/// Whether `log` can be a backup of the history that `record` describes, on which no program has
-/// run since. Such a backup ends at or before the takeover, and agrees with the record's terms.
-/// etcd begins a new term when it runs again, which breaks one of these conditions unless the
-/// backup is several terms older than the record.
-bool is_unused_backup(const wal::Salvage& log, const wal::SyncRecord& record,
+/// Whether `log` can be a backup of the history that `sync_record` describes, on which no program
+/// has run since. Such a backup ends at or before the takeover, and agrees with the sync record's
+/// terms. etcd begins a new term when it runs again, which breaks one of these conditions unless
+/// the backup is several terms older than the sync record.
+bool is_unused_backup(const wal::Salvage& log, const wal::SyncRecord& sync_record,
                       std::optional<raft::SnapshotMark> takeover) {
-  if (!takeover || wal::is_behind(*takeover, log.last) || log.identity != record.identity)
+  if (!takeover || wal::is_behind(*takeover, log.last) || log.identity != sync_record.identity)
     return false;
   if (log.last.term <= raft::Term(1)) return false;  // A restore has begun another history.
-  const raft::Index committed = std::min({log.state.commit, log.last.index, record.state.commit});
+  const raft::Index committed =
+      std::min({log.state.commit, log.last.index, sync_record.state.commit});
   const auto own = log.term_at(committed);
-  if (!own || record.log.starts.empty()) return true;
-  const auto recorded = record.log.term_at(committed);
-  return recorded ? *own == *recorded : *own <= record.log.starts.front().term;
+  if (!own || sync_record.log.starts.empty()) return true;
+  const auto recorded = sync_record.log.term_at(committed);
+  return recorded ? *own == *recorded : *own <= sync_record.log.starts.front().term;
 }
 
 /// Returns the newest readable snapshot at or below `applied`, or an empty one.
@@ -98,7 +99,7 @@ class Inspector {
         progress_(progress),
         found_(found),
         dir_(config.dir()),
-        record_(wal::read_sync_record(env.files, dir_.wal)) {}
+        sync_record_(wal::read_sync_record(env.files, dir_.wal)) {}
 
   void run() {
     const bool suspect = !found_.opening || found_.opening->wal_in_doubt;
@@ -112,7 +113,7 @@ class Inspector {
     if (db && is_usable(found_.table_inputs(config_))) verify_for_tool(*db);
     if (is_usable(found_.table_inputs(config_))) return;
     ReplayableWal replayable = replayable_wal(env_.files, dir_.wal, summary(),
-                                              found_.stale_record ? std::nullopt : record_);
+                                              found_.stale_record ? std::nullopt : sync_record_);
     // An intact WAL must not be rewritten to fit a database that came from somewhere else.
     if (db && !found_.opening) {
       found_.belongs = check_database_belongs(db->summary, replayable, dir_, env_.files);
@@ -141,12 +142,12 @@ class Inspector {
         (members.empty() || std::ranges::count(members, recorded->node_id, &Member::id) > 0)) {
       remains.recorded_identity = recorded;
     }
-    if (!record_ && remains.recorded_identity && identity_of_deleted_wal(dir_, env_)) {
+    if (!sync_record_ && remains.recorded_identity && identity_of_deleted_wal(dir_, env_)) {
       remains.log.identity = recorded;
       remains.log.end_known = false;
       remains.log.corruption = dir_.wal + ": the WAL is missing";
     } else if (const Result<> read = read_wal(remains.snapshot.metadata.index);
-               read || (record_ && has_no_segments())) {
+               read || (sync_record_ && has_no_segments())) {
       remains.log = salvage(db);
     } else {
       if (found_.opening) found_.opening = Unexpected(read.error());
@@ -182,17 +183,18 @@ class Inspector {
 
   /// Returns what is left of the WAL, and decides whether the sync record is stale. A member adds
   /// checksums to a foreign database before it acknowledges anything, so the sync record is older
-  /// than such a database, and may describe an abandoned history. The record is then used only if:
+  /// than such a database, and may describe an abandoned history. The sync record is then used only
+  /// if:
   /// - the WAL alone does not show its member ID or its end, or
   /// - this member alone may have been restored from a backup (`restored_backup`).
   wal::Salvage salvage(const StartingDb& db) {
-    if (record_ && (db.is_foreign() || found_.stale_record)) {
+    if (sync_record_ && (db.is_foreign() || found_.stale_record)) {
       if (auto log = salvage_without_record(summary())) {
-        const bool ahead = wal::is_behind(log->last, record_->log.last());
+        const bool ahead = wal::is_behind(log->last, sync_record_->log.last());
         found_.restored_backup =
             ahead && !found_.stale_record && !progress_.cluster_rolled_back &&
             !config_.force_new_cluster && db.summary.membership.members.size() > 1 &&
-            is_unused_backup(*log, *record_, wal::read_takeover(env_.files, dir_.wal));
+            is_unused_backup(*log, *sync_record_, wal::read_takeover(env_.files, dir_.wal));
         found_.stale_record = !found_.restored_backup;
         found_.record_is_ahead = found_.stale_record && ahead;
         if (found_.stale_record) return *std::move(log);
@@ -200,7 +202,7 @@ class Inspector {
         found_.stale_record = false;
       }
     }
-    return wal::salvage(summary(), record_);
+    return wal::salvage(summary(), sync_record_);
   }
 
   /// Verifies every page of the state.
@@ -288,7 +290,7 @@ class Inspector {
   const RecoveryProgress progress_;
   Inspection& found_;
   const DataDir dir_;
-  const std::optional<wal::SyncRecord> record_;
+  const std::optional<wal::SyncRecord> sync_record_;
   std::optional<WalSummary> summary_;
 };
 
