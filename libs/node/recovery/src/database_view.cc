@@ -9,33 +9,33 @@
 
 /// A DatabaseView is one committed state of a database file. It supplies records to a repair, which
 /// rebuilds a possibly different state, the "target". read() limits the query to the range in which
-/// both states agree (see usable_from()), and then scans until the chunk is full or a hole begins.
-/// A hole is a range of keys that a corrupt page makes unreadable. Records that the target's
-/// compaction removes are left out. `RecordChunk{true, next}` means "unavailable up to `next`".
+/// both states agree (see usable_from()), and then scans until the chunk is full or a corrupt page
+/// makes a range of keys unreadable. Records that the target's compaction removes are left out.
+/// `RecordChunk{true, next}` means "unavailable up to `next`".
 namespace truss::recovery {
 namespace {
 
 constexpr std::size_t kRecordChunkBytes = 1 << 20;
 constexpr ByteView kKeyBucket = schema::bucket_name(schema::BucketId::kKey);
 
-BucketPosition start_of(const bolt::Corruption& hole) {
-  if (hole.bucket.empty()) return {};
-  // A hole inside a leaf starts at an intact key plus a zero byte. No record can lie between that
-  // position and the next sub-revision, so the hole is narrowed to start there.
-  if (hole.bucket == kKeyBucket && hole.first.ends_with('\0')) {
+BucketPosition start_of(const bolt::Corruption& unreadable) {
+  if (unreadable.bucket.empty()) return {};
+  // An unreadable range inside a leaf starts at an intact key plus a zero byte. No record can lie
+  // between that position and the next sub-revision, so the range is narrowed to start there.
+  if (unreadable.bucket == kKeyBucket && unreadable.first.ends_with('\0')) {
     const auto intact =
-        schema::decode_revision(ByteView(hole.first).substr(0, hole.first.size() - 1));
+        schema::decode_revision(ByteView(unreadable.first).substr(0, unreadable.first.size() - 1));
     if (intact) {
       const schema::RevisionKey next({intact->revision.main, intact->revision.sub + 1});
       return {false, std::string(next.view())};
     }
   }
-  return {false, hole.first};
+  return {false, unreadable.first};
 }
 
-BucketPosition end_of(const bolt::Corruption& hole) {
-  if (hole.bucket.empty() || !hole.end) return BucketPosition::end();
-  return {false, *hole.end};
+BucketPosition end_of(const bolt::Corruption& unreadable) {
+  if (unreadable.bucket.empty() || !unreadable.end) return BucketPosition::end();
+  return {false, *unreadable.end};
 }
 
 bool is_before(ByteView key, const BucketPosition& position) {
@@ -107,12 +107,12 @@ Result<> DatabaseView::load_meta_record(ByteView key, ByteView value) {
 Result<> DatabaseView::load_state() {
   const bool has_live_term = state_.term != 0;
   Result<> loaded;
-  const auto hole = reader_.scan(schema::bucket_name(schema::BucketId::kMeta), "",
-                                 [&](ByteView key, ByteView value) {
-                                   loaded = load_meta_record(key, value);
-                                   return loaded.has_value();
-                                 });
-  if (hole) return fail(Code::kCorruption, hole->message);
+  const auto unreadable = reader_.scan(schema::bucket_name(schema::BucketId::kMeta), "",
+                                       [&](ByteView key, ByteView value) {
+                                         loaded = load_meta_record(key, value);
+                                         return loaded.has_value();
+                                       });
+  if (unreadable) return fail(Code::kCorruption, unreadable->message);
   // A restore writes one entry per member, so the member count shows whether its term is outdated.
   std::uint64_t members = 0;
   std::string cluster_version;
@@ -138,7 +138,7 @@ Result<> DatabaseView::load_state() {
 }
 
 /// Finds the newest revision of each key that changed between the last finished compaction and
-/// `at`. Changes before `complete_from`, the end of the last hole, may be missing.
+/// `at`. Changes before `complete_from`, the end of the last unreadable range, may be missing.
 const DatabaseView::Changes& DatabaseView::changes_until(std::int64_t at) {
   if (changes_ && changes_->at == at) return *changes_;
   Changes& changes = changes_.emplace(Changes{at});
@@ -151,9 +151,9 @@ const DatabaseView::Changes& DatabaseView::changes_until(std::int64_t at) {
     return true;
   };
   for (auto from = BucketPosition::after_revision(finished_compaction_); from < end;) {
-    const auto hole = reader_.scan(kKeyBucket, from.key, note);
-    if (!hole || start_of(*hole) >= end) break;
-    from = end_of(*hole) > from ? end_of(*hole) : end;
+    const auto unreadable = reader_.scan(kKeyBucket, from.key, note);
+    if (!unreadable || start_of(*unreadable) >= end) break;
+    from = end_of(*unreadable) > from ? end_of(*unreadable) : end;
     changes.complete_from = std::min(from, end);
   }
   return changes;
@@ -210,10 +210,11 @@ Result<RecordChunk> DatabaseView::read_range(const RecordQuery& query, const Buc
     if (wanted.value_or(false)) chunk.records.emplace_back(key, value);
     return wanted.has_value();
   };
-  const auto hole = reader_.scan(schema::bucket_name(query.bucket), query.from.key, take);
+  const auto unreadable = reader_.scan(schema::bucket_name(query.bucket), query.from.key, take);
   if (!wanted) return Unexpected(wanted.error());
-  if (hole && start_of(*hole) <= query.from) return RecordChunk{true, end_of(*hole)};
-  if (hole) chunk.next = std::min(end, start_of(*hole));
+  if (unreadable && start_of(*unreadable) <= query.from)
+    return RecordChunk{true, end_of(*unreadable)};
+  if (unreadable) chunk.next = std::min(end, start_of(*unreadable));
   return chunk;
 }
 

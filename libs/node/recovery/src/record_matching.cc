@@ -96,19 +96,19 @@ class PatchedFile final : public File {
 };
 
 /// Recovers corrupt records through their checksums, which a corrupt leaf page still holds. It
-/// serves one query at a time. A hole is a range of keys that a corrupt page makes unreadable. If a
-/// query starts at a hole, the matcher loads the corrupt leaf and collects candidate records: first
-/// from each donor (another source of records), and then from the WAL. A candidate that has the
-/// stored checksum is patched into `file_` in memory, and the scan is repeated. A result of `{true,
-/// next}` means that the records before `next` are unavailable.
+/// serves one query at a time. If a query starts at an unreadable range, the matcher loads the
+/// corrupt leaf and collects candidate records: first from each of the other sources, and then from
+/// the WAL. A candidate that has the stored checksum is patched into `file_` in memory, and the
+/// scan is repeated. A result of `{true, next}` means that the records before `next` are
+/// unavailable.
 class RecordMatcher : public std::enable_shared_from_this<RecordMatcher> {
  public:
   RecordMatcher(std::unique_ptr<File> file, const std::string& path, const bolt::Meta& meta,
-                std::vector<RecordSource> donors, FileSystem& files, std::string wal_dir)
+                std::vector<RecordSource> other_sources, FileSystem& files, std::string wal_dir)
       : file_(std::move(file)),
         meta_(meta),
         reader_(file_, path, meta),
-        donors_(std::move(donors)),
+        other_sources_(std::move(other_sources)),
         files_(files),
         wal_dir_(std::move(wal_dir)) {}
 
@@ -123,8 +123,8 @@ class RecordMatcher : public std::enable_shared_from_this<RecordMatcher> {
       }
       return true;
     };
-    const auto hole = reader_.scan(schema::bucket_name(schema::BucketId::kMeta), "", note);
-    return !hole && index == target.index && finished_ <= target.compacted;
+    const auto unreadable = reader_.scan(schema::bucket_name(schema::BucketId::kMeta), "", note);
+    return !unreadable && index == target.index && finished_ <= target.compacted;
   }
 
   void read(const RecordQuery& query, RecordSource::Done done) {
@@ -139,11 +139,12 @@ class RecordMatcher : public std::enable_shared_from_this<RecordMatcher> {
     RecordChunk chunk = scan();
     if (!chunk.unavailable || !load_leaf()) return done(std::move(chunk));
     done_ = std::move(done);
-    ask(0, {false, hole_->first});
+    ask(0, {false, unreadable_range_->first});
   }
 
  private:
-  /// Reads records up to the next hole. The chunk is `unavailable` if the query starts in a hole.
+  /// Reads records up to the next unreadable range. The chunk is `unavailable` if the query starts
+  /// in an unreadable range.
   RecordChunk scan() {
     RecordChunk chunk{.next = query_.end};
     std::size_t bytes = 0;
@@ -155,23 +156,24 @@ class RecordMatcher : public std::enable_shared_from_this<RecordMatcher> {
       chunk.records.emplace_back(key, value);
       return true;
     };
-    hole_ = reader_.scan(schema::bucket_name(query_.bucket), query_.from.key, take);
-    if (!hole_) return chunk;
-    if (hole_->bucket.empty()) return {true, BucketPosition::end()};
-    if (hole_->first <= query_.from.key) return {true, hole_end()};
-    chunk.next = std::min(chunk.next, BucketPosition{false, hole_->first});
+    unreadable_range_ = reader_.scan(schema::bucket_name(query_.bucket), query_.from.key, take);
+    if (!unreadable_range_) return chunk;
+    if (unreadable_range_->bucket.empty()) return {true, BucketPosition::end()};
+    if (unreadable_range_->first <= query_.from.key) return {true, unreadable_range_end()};
+    chunk.next = std::min(chunk.next, BucketPosition{false, unreadable_range_->first});
     return chunk;
   }
 
-  BucketPosition hole_end() const {
-    return hole_->end ? BucketPosition{false, *hole_->end} : BucketPosition::end();
+  BucketPosition unreadable_range_end() const {
+    return unreadable_range_->end ? BucketPosition{false, *unreadable_range_->end}
+                                  : BucketPosition::end();
   }
 
-  /// Reads the page of the hole. Returns whether it is a leaf with corrupt records.
+  /// Reads the page of the unreadable range. Returns whether it is a leaf with corrupt records.
   bool load_leaf() {
     corrupt_.clear();
-    if (hole_->bucket.empty()) return false;
-    leaf_offset_ = hole_->page * meta_.page_size;
+    if (unreadable_range_->bucket.empty()) return false;
+    leaf_offset_ = unreadable_range_->page * meta_.page_size;
     if (!read_leaf(meta_.page_size)) return false;
     const std::uint64_t bytes = (std::uint64_t{leaf_.overflow()} + 1) * meta_.page_size;
     if (bytes > kMaxMatchedLeafBytes || !read_leaf(bytes) || !leaf_.has_trailer()) return false;
@@ -188,27 +190,29 @@ class RecordMatcher : public std::enable_shared_from_this<RecordMatcher> {
            leaf_.read_header(leaf_bytes_.data(), bytes) && leaf_.leaf;
   }
 
-  /// Completes the query if the hole has been filled. Otherwise passes the next chunk of `donor`,
-  /// in whatever state that donor has, to offer(), and repeats. The WAL is tried last.
-  void ask(std::size_t donor, const BucketPosition& from) {
+  /// Completes the query if the unreadable range has been filled. Otherwise passes the next chunk
+  /// of `source`, in whatever state that source has, to offer(), and repeats. The WAL is tried
+  /// last.
+  void ask(std::size_t source, const BucketPosition& from) {
     RecordChunk chunk = scan();
     if (!chunk.unavailable) return std::exchange(done_, nullptr)(std::move(chunk));
-    if (donor == donors_.size()) {
+    if (source == other_sources_.size()) {
       offer_wal_puts();
       return std::exchange(done_, nullptr)(scan());
     }
-    BucketPosition end = hole_end();
+    BucketPosition end = unreadable_range_end();
     if (query_.bucket == schema::BucketId::kKey) {
       end = std::min(end, BucketPosition::after_revision(query_.target.revision));
     }
-    const BucketPosition first{false, hole_->first};
-    if (from >= end) return ask(donor + 1, first);
-    donors_[donor].read({donors_[donor].state, query_.bucket, from, end},
-                        [self = shared_from_this(), donor, from, first](Result<RecordChunk> got) {
-                          if (!got || got->next <= from) return self->ask(donor + 1, first);
-                          for (const auto& [key, value] : got->records) self->offer(key, value);
-                          self->ask(donor, got->next);
-                        });
+    const BucketPosition first{false, unreadable_range_->first};
+    if (from >= end) return ask(source + 1, first);
+    other_sources_[source].read(
+        {other_sources_[source].state, query_.bucket, from, end},
+        [self = shared_from_this(), source, from, first](Result<RecordChunk> got) {
+          if (!got || got->next <= from) return self->ask(source + 1, first);
+          for (const auto& [key, value] : got->records) self->offer(key, value);
+          self->ask(source, got->next);
+        });
   }
 
   /// Builds candidates from the puts in the WAL. A put has no revisions or version, so those come
@@ -246,14 +250,14 @@ class RecordMatcher : public std::enable_shared_from_this<RecordMatcher> {
   PatchedFile file_;
   const bolt::Meta meta_;
   const bolt::IntactReader reader_;
-  const std::vector<RecordSource> donors_;
+  const std::vector<RecordSource> other_sources_;
   FileSystem& files_;
   const std::string wal_dir_;
   std::int64_t finished_ = 0;  ///< the last compaction that has finished in the file
 
   RecordQuery query_;
   RecordSource::Done done_;
-  std::optional<bolt::Corruption> hole_;  ///< at which the last scan ended
+  std::optional<bolt::Corruption> unreadable_range_;  ///< at which the last scan ended
   std::uint64_t leaf_offset_ = 0;
   std::string leaf_bytes_;
   bolt::PageRef leaf_;
@@ -264,7 +268,7 @@ class RecordMatcher : public std::enable_shared_from_this<RecordMatcher> {
 
 std::optional<RecordSource> matching_source(PeerRpcService& peer_rpc, FileSystem& files,
                                             const std::string& path, const DatabaseState& target,
-                                            const std::vector<RecordSource>& donors,
+                                            const std::vector<RecordSource>& other_sources,
                                             const std::string& wal_dir) {
   const auto choice =
       files.open(path, {})
@@ -274,8 +278,8 @@ std::optional<RecordSource> matching_source(PeerRpcService& peer_rpc, FileSystem
   const auto matcher_of = [&](const bolt::Meta& meta) -> std::shared_ptr<RecordMatcher> {
     auto file = files.open(path, {});
     if (!file || !meta.root_checksum) return nullptr;
-    auto made =
-        std::make_shared<RecordMatcher>(*std::move(file), path, meta, donors, files, wal_dir);
+    auto made = std::make_shared<RecordMatcher>(*std::move(file), path, meta, other_sources, files,
+                                                wal_dir);
     return made->load_state(target) ? made : nullptr;
   };
   auto matcher = matcher_of(choice->meta);
