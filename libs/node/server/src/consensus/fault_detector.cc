@@ -101,16 +101,17 @@ void FaultDetector::check_wal(const UnsyncedAppends& unsynced) {
 /// reports that.
 void FaultDetector::check_database(bool sends_snapshot) {
   probe_database(sends_snapshot);
-  const std::uint64_t run = probes_run_.load(std::memory_order_relaxed);
-  backend_.sample(run < probes_sent_ && !member_.status.applying_snapshot, run, load_ / tick_);
+  const std::uint64_t run = empty_tasks_run_.load(std::memory_order_relaxed);
+  backend_.sample(run < empty_tasks_posted_ && !member_.status.applying_snapshot, run,
+                  load_ / tick_);
   member_.health.report(Fault::kSlowDatabase, condition_of(backend_.is_slow(), false),
                         {.delay = backend_.delay() * tick_});
 }
 
-/// If a commit is overdue, posts a "probe", an empty task, to see whether the backend's thread is
-/// blocked. The overdue commit alone does not prove a slow disk: the batch may be waiting for the
-/// WAL, or the entries may have changed nothing. Sending a snapshot needs that thread too, even
-/// while the cluster cannot commit any entry.
+/// If a commit is overdue, posts an empty task to see whether the backend's thread is blocked. The
+/// overdue commit alone does not prove a slow disk: the batch may be waiting for the WAL, or the
+/// entries may have changed nothing. Sending a snapshot needs that thread too, even while the
+/// cluster cannot commit any entry.
 void FaultDetector::probe_database(bool sends_snapshot) {
   const raft::Index applied = member_.status.applied_index();
   const std::uint64_t commits = count_of(database_.metrics.commits);
@@ -119,10 +120,10 @@ void FaultDetector::probe_database(bool sends_snapshot) {
   const bool has_work = probed_ != applied || sends_snapshot;
   without_commit_ = committed || !has_work ? 0 : without_commit_ + 1;
   const Duration interval = std::max(member_.config.backend_batch_interval, kProbeAfter);
-  if (without_commit_ * tick_ <= interval + tick_ || probes_run_ < probes_sent_) return;
+  if (without_commit_ * tick_ <= interval + tick_ || empty_tasks_run_ < empty_tasks_posted_) return;
   probed_ = applied;
-  ++probes_sent_;
-  database_.executor.post([this] { ++probes_run_; });
+  ++empty_tasks_posted_;
+  database_.executor.post([this] { ++empty_tasks_run_; });
 }
 
 /// `apply_` remembers a commit index (its mark), and its age is the number of ticks for which that

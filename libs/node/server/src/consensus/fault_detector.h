@@ -30,7 +30,7 @@ namespace truss::server {
 /// - Disk delays and backlogs are counted in ticks, so a suspension of the process is not mistaken
 ///   for a slow disk.
 /// - The detector never waits for a disk. It reads counters, and if a database commit is overdue,
-///   it posts an empty task (a probe) to the backend executor.
+///   it posts an empty task to the backend executor.
 ///
 /// Executor: raft.
 class FaultDetector {
@@ -85,10 +85,10 @@ class FaultDetector {
   StallGauge wal_;
   StallGauge backend_;
   std::uint64_t commits_ = 0;
-  raft::Index probed_;  ///< the applied index at the last commit or probe
+  raft::Index probed_;  ///< the applied index at the last commit or empty task
   Ticks without_commit_ = 0;
-  std::uint64_t probes_sent_ = 0;
-  std::atomic<std::uint64_t> probes_run_{0};
+  std::uint64_t empty_tasks_posted_ = 0;
+  std::atomic<std::uint64_t> empty_tasks_run_{0};
 
   LagGauge apply_;                ///< how long the applied index takes to reach the commit index
   LagGauge next_entry_;           ///< how long the next entry takes to be applied

@@ -7,17 +7,17 @@
 
 #include "consensus/heartbeat_mark.h"
 
-/// Detects links that carry heartbeats but not entries. A "probe" is a heartbeat with a context of
-/// several packets, which the follower echoes. Each role detects a bad link differently:
-/// - A leader whose commits are slow sends probes. Its link is degraded if the echoes are slow. It
-///   is broken if the probes are lost, or if no voter acknowledges entries for `patience_`.
+/// Detects links that carry heartbeats but not entries. Each role detects a bad link differently:
+/// - A leader whose commits are slow sends padded heartbeats. Its link is degraded if the echoes
+///   are slow. It is broken if the padded heartbeats are lost, or if no voter acknowledges entries
+///   for `patience_`.
 /// - A follower reports a failing link if heartbeats arrive but committed entries do not.
-/// - A former leader reports one if it lost its leadership while a probe was unanswered.
+/// - A former leader reports one if it lost its leadership while a padded heartbeat was unanswered.
 namespace truss::server {
 namespace {
 
 /// Larger than a jumbo frame. It is sent only after a long stall, to spare slow links.
-constexpr std::size_t kJumboProbeBytes = 10 << 10;
+constexpr std::size_t kJumboPaddingBytes = 10 << 10;
 /// The transport replaces a silent connection after five seconds, which loses no request.
 constexpr Duration kTimeToReconnect = std::chrono::seconds(7);
 /// A link that is slower than this counts as broken.
@@ -44,14 +44,14 @@ LinkWatch::LinkWatch(ThisMember& member)
 
 void LinkWatch::tick(const raft::RawNode& node, const FaultDetector& faults) {
   ++now_;
-  if (probe_.bytes > 0) ++probe_.age;
+  if (padded_heartbeat_.bytes > 0) ++padded_heartbeat_.age;
   if (member_.status.is_leader) return watch_commits(node, faults.is_loaded());
-  const Probe last = std::exchange(probe_, {});
+  const PaddedHeartbeat last = std::exchange(padded_heartbeat_, {});
   commit_ = {};
   round_trip_ = stalled_ = 0;
   broken_ = false;
   if (last.bytes > 0 && last.age >= election_ticks_ - 1) {
-    // A peer that stopped just after the probe was sent looks like a link that drops the probe.
+    // A peer that stopped just after the padded heartbeat was sent looks like a link that drops it.
     return report(Condition::kFailing, last.age, *last.silent.begin(),
                   "the member has stopped responding, or its link drops large packets");
   }
@@ -67,18 +67,21 @@ void LinkWatch::watch_commits(const raft::RawNode& node, bool loaded) {
   if (commit_.age() >= slow_) {
     const raft::Status status = node.status();
     watch_progress(status);
-    send_probe(status);
+    send_padded_heartbeat(status);
   } else {
     stalled_ = 0;
-    if (probe_.age >= election_ticks_) probe_ = {};  // Entries get through, so it was merely lost.
+    // Entries get through, so the padded heartbeat was merely lost.
+    if (padded_heartbeat_.age >= election_ticks_) padded_heartbeat_ = {};
   }
-  const bool probes_lost = probe_.age >= 3 * election_ticks_ && stalled_ >= 3 * election_ticks_;
-  broken_ = probes_lost || (stalled_ > 0 && stalled_ >= patience_);
+  const bool padded_heartbeats_lost =
+      padded_heartbeat_.age >= 3 * election_ticks_ && stalled_ >= 3 * election_ticks_;
+  broken_ = padded_heartbeats_lost || (stalled_ > 0 && stalled_ >= patience_);
   if (broken_) {
-    return report(Condition::kFailing, stalled_, slow_peer_,
-                  probes_lost ? "large packets are lost" : "entries are not acknowledged");
+    return report(
+        Condition::kFailing, stalled_, slow_peer_,
+        padded_heartbeats_lost ? "large packets are lost" : "entries are not acknowledged");
   }
-  // Under load, a probe waits behind the entries that were sent before it.
+  // Under load, a padded heartbeat waits behind the entries that were sent before it.
   const bool slow = !loaded && round_trip_ >= slow_ && now_ - echoed_at_ <= 2 * election_ticks_;
   slow ? report(Condition::kDegraded, round_trip_, slow_peer_)
        : member_.health.clear(Fault::kSlowLink);
@@ -113,8 +116,8 @@ void LinkWatch::watch_progress(const raft::Status& status) {
 
 /// Only a quorum that has just responded is probed, so that a partition is not taken for a link
 /// that drops large packets.
-void LinkWatch::send_probe(const raft::Status& status) {
-  if (now_ < next_probe_) return;
+void LinkWatch::send_padded_heartbeat(const raft::Status& status) {
+  if (now_ < next_padded_heartbeat_) return;
   std::set<raft::NodeId> heard;
   for (const raft::PeerStatus& peer : status.peers) {
     if (is_other_voter(peer, member_.id) && peer.progress.silent_ticks <= 1) {
@@ -124,26 +127,28 @@ void LinkWatch::send_probe(const raft::Status& status) {
   const std::size_t needed = status.config.voters.size() / 2;
   if (needed == 0 || heard.size() < needed) return;
   const bool long_stall = stalled_ >= 3 * election_ticks_;
-  if (probe_.bytes == 0) probe_ = {long_stall ? kJumboProbeBytes : kProbeBytes, 0, needed, heard};
-  next_probe_ = now_ + (probe_.bytes == kProbeBytes ? 1 : 2) * election_ticks_;
-  const std::size_t bytes = probe_.bytes;
+  if (padded_heartbeat_.bytes == 0)
+    padded_heartbeat_ = {long_stall ? kJumboPaddingBytes : kPaddingBytes, 0, needed, heard};
+  next_padded_heartbeat_ =
+      now_ + (padded_heartbeat_.bytes == kPaddingBytes ? 1 : 2) * election_ticks_;
+  const std::size_t bytes = padded_heartbeat_.bytes;
   const SharedBytes padding = SharedBytes::build(bytes, [&](char* p) { std::memset(p, 0, bytes); });
-  std::vector<raft::Message> probes;
+  std::vector<raft::Message> heartbeats;
   for (const raft::NodeId peer : heard) {
-    raft::Message& probe = probes.emplace_back();
-    probe.type = raft::MessageType::kHeartbeat;
-    probe.from = member_.id;
-    probe.to = peer;
-    probe.term = status.hard_state.term;
-    probe.context = padding;
-    mark_heartbeat(probe);
+    raft::Message& heartbeat = heartbeats.emplace_back();
+    heartbeat.type = raft::MessageType::kHeartbeat;
+    heartbeat.from = member_.id;
+    heartbeat.to = peer;
+    heartbeat.term = status.hard_state.term;
+    heartbeat.context = padding;
+    mark_heartbeat(heartbeat);
   }
-  member_.env.transport.send(std::move(probes));
+  member_.env.transport.send(std::move(heartbeats));
 }
 
 void LinkWatch::count_echo(raft::NodeId peer) {
-  if (probe_.silent.erase(peer) == 0 || --probe_.echoes_needed > 0) return;
-  round_trip_ = std::exchange(probe_, {}).age;
+  if (padded_heartbeat_.silent.erase(peer) == 0 || --padded_heartbeat_.echoes_needed > 0) return;
+  round_trip_ = std::exchange(padded_heartbeat_, {}).age;
   echoed_at_ = now_;
   if (round_trip_ >= slow_) slow_peer_ = peer;
 }

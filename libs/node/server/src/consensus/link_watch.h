@@ -12,30 +12,31 @@ namespace truss::server {
 /// Finds out whether this member's links carry entries as well as heartbeats, and reports the
 /// result to Health.
 ///
-/// When commits are slow, a leader sends a probe: a heartbeat with a context of several packets,
-/// which every raft implementation echoes. A slow link, a slow follower and a large entry all let
-/// the probe through. A link that drops large packets does not. On TCP, the probe then also blocks
-/// the heartbeats behind it, so the followers elect another leader.
+/// When commits are slow, a leader pads a heartbeat with a context of several packets, which every
+/// raft implementation echoes. A slow link, a slow follower and a large entry all let the padded
+/// heartbeat through. A link that drops large packets does not. On TCP, the padded heartbeat then
+/// also blocks the heartbeats behind it, so the followers elect another leader.
 ///
 /// Executor: raft.
 class LinkWatch {
  public:
-  /// A context of at least this size belongs to a probe.
-  static constexpr std::size_t kProbeBytes = 2 << 10;
+  /// A context of at least this size belongs to a padded heartbeat.
+  static constexpr std::size_t kPaddingBytes = 2 << 10;
 
   explicit LinkWatch(ThisMember& member);
 
   void tick(const raft::RawNode& node, const FaultDetector& faults);
   /// Call this with each response to a heartbeat.
   void on_response(const raft::Message& response) {
-    if (response.context.size() == probe_.bytes && probe_.bytes > 0) count_echo(response.from);
+    if (response.context.size() == padded_heartbeat_.bytes && padded_heartbeat_.bytes > 0)
+      count_echo(response.from);
   }
   /// Whether this leader cannot replicate, although a quorum responds to its heartbeats.
   bool is_broken() const { return broken_; }
 
  private:
-  struct Probe {
-    std::size_t bytes = 0;  ///< 0: no probe awaits its echoes
+  struct PaddedHeartbeat {
+    std::size_t bytes = 0;  ///< 0: no padded heartbeat awaits its echoes
     Ticks age = 0;
     std::size_t echoes_needed = 0;
     std::set<raft::NodeId> silent{};  ///< the voters that have not echoed it
@@ -43,7 +44,7 @@ class LinkWatch {
 
   void watch_commits(const raft::RawNode& node, bool loaded);
   void watch_progress(const raft::Status& status);
-  void send_probe(const raft::Status& status);
+  void send_padded_heartbeat(const raft::Status& status);
   void count_echo(raft::NodeId peer);
   void report(Condition condition, Ticks delay, raft::NodeId peer, const char* detail = "");
 
@@ -53,9 +54,9 @@ class LinkWatch {
   Ticks now_ = 0;
 
   LagGauge commit_;
-  Probe probe_;
-  Ticks next_probe_ = 0;
-  Ticks round_trip_ = 0;  ///< the time that the last probe needed to reach a quorum
+  PaddedHeartbeat padded_heartbeat_;
+  Ticks next_padded_heartbeat_ = 0;
+  Ticks round_trip_ = 0;  ///< the time that the last padded heartbeat needed to reach a quorum
   Ticks echoed_at_ = 0;
   raft::NodeId slow_peer_;
 
