@@ -15,9 +15,9 @@
 /// The state machine lost_data::step() makes all decisions. This file does its I/O: observe()
 /// gathers the facts for an event, handle() runs one step, and perform() carries out the actions.
 ///
-/// The "marker" is the file that records a loss across restarts. `gap_` tracks the entries that a
-/// corrupt WAL has lost, up to the last entry that it had. "Stranded" entries are the intact ones
-/// after the gap. A "blank" log bootstraps a cluster of one, and has no client request.
+/// `gap_` tracks the entries that a corrupt WAL has lost, up to the last entry that it had.
+/// "Stranded" entries are the intact ones after the gap. A "blank" log bootstraps a cluster of one,
+/// and has no client request.
 namespace truss::server {
 namespace {
 
@@ -101,14 +101,14 @@ LostDataGuard::LostDataGuard(RaftContext& raft, Removal& removal, History histor
   state.restored = starts_at_restore(log_);
   state.authoritative = update_authoritative_marker(member_, history.fresh, state.restored);
   state.bootstraps_single_member = config.new_cluster && config.initial_cluster.size() <= 1;
-  state.marker = history.loss;
+  state.loss_marker = history.loss;
   state.blank = history.blank;
   // A blank member listens for unknown members before it leads, unless it has the default peer URL
   // and so has never had peers.
   state.listening = state.blank && !state.authoritative && config.advertise_peer_urls_given;
   adopt(lost_data::start(state, holds_only_bootstrap_entries(log_)));
   if (restores_log(state_)) {
-    gap_.emplace(member_.id, last_entry_of(log_), state_.marker->required_end,
+    gap_.emplace(member_.id, last_entry_of(log_), state_.loss_marker->required_end,
                  std::move(history.stranded));
   }
   if (!is_catching_up(state_)) return;
@@ -198,17 +198,17 @@ void LostDataGuard::perform(lost_data::Action action, const lost_data::Observati
   Logger& logger = member_.logger();
   Process& process = member_.env.process;
   switch (action) {
-    case kSaveMarker:
+    case kSaveLossMarker:
       // A restart finds the evidence for the other kinds of marker again, but not that of a loss.
-      if (const auto saved = save_lost_data(member_.env.files, config, *state_.marker);
+      if (const auto saved = save_lost_data(member_.env.files, config, *state_.loss_marker);
           !saved && is_catching_up(state_)) {
         process.fatal("this member has lost data, and failed to record the loss on disk: " +
                       saved.error().message);
       }
       return;
-    case kRemoveMarker:
+    case kRemoveLossMarker:
       if (clear_lost_data(member_.env.files, config))
-        handle(lost_data::Event::kMarkerRemoved, observe());
+        handle(lost_data::Event::kLossMarkerRemoved, observe());
       return;
     case kStepDown:
       raft_.node->allow_campaigns(false);
@@ -480,7 +480,7 @@ Result<std::string> LostDataGuard::respond(ByteView body) const {
     end = {own.last_index, own.hard_state.term};
   }
   return EntryResponse{
-      gap_ ? entries_for(request, log_, gap_->stranded(), state_.marker->required_end)
+      gap_ ? entries_for(request, log_, gap_->stranded(), state_.loss_marker->required_end)
            : entries_for(request, log_, {}, {}),
       latest_entry_ever(state_, end), /*has_lost=*/!may_.serve}
       .encode();

@@ -14,8 +14,8 @@
 ///    from a leader's term (kBoundedLoss), or the member's own former last entry (kExactLoss).
 /// 3. An unknown member with this cluster's ID contacts the only voter (kContested).
 ///
-/// The marker is the file that records a loss across restarts. A blank member has bootstrapped a
-/// cluster of one, and has stored no request since. See lost_data_machine.h for each field.
+/// A blank member has bootstrapped a cluster of one, and has stored no request since. See
+/// lost_data_machine.h for each field.
 namespace truss::server::lost_data {
 namespace {
 
@@ -84,7 +84,7 @@ struct Rules {
       case Event::kFetchProgress: if (restores_log(s)) on_fetch_progress(); break;
       case Event::kReadSucceeded: on_read(true); break;
       case Event::kReadFailed: on_read(false); break;
-      case Event::kMarkerRemoved: on_marker_removed(); break;
+      case Event::kLossMarkerRemoved: on_loss_marker_removed(); break;
       case Event::kRestoredPeer: if (f.only_bootstrap) exit_as_wiped(kExitNotRestored); break;
       case Event::kRemoved: on_removed(); break;
     }
@@ -108,7 +108,7 @@ struct Rules {
   void on_tick() {
     if (f.conf.voters.size() > 1) s.blank = false;
     if (f.uptime >= kListeningTime) s.listening = false;
-    if (s.phase == kContested && f.uptime - s.last_contested >= patience()) act(kRemoveMarker);
+    if (s.phase == kContested && f.uptime - s.last_contested >= patience()) act(kRemoveLossMarker);
     if (!has_replayed()) return;
     if (is_catching_up(s)) return tick_catching_up();
     if (s.awaits_quorum && !std::exchange(s.polling, true)) act(kPollPeers);
@@ -118,18 +118,18 @@ struct Rules {
 
   /// Evidence is on disk before anything depends on it, so that a restart cannot forget it.
   void record(const LostData& marker) {
-    s.marker = marker;
+    s.loss_marker = marker;
     s.phase = phase_of(marker);
     s.read_is_outdated = true;
-    act(kSaveMarker);
+    act(kSaveLossMarker);
   }
 
   /// This is the only way out of a phase that has a marker. If the removal fails, the member stays
   /// restricted, as it would after a restart, and a later tick tries again.
-  void on_marker_removed() {
+  void on_loss_marker_removed() {
     if (is_catching_up(s)) act(kReportCaughtUp);
     s.phase = kTrusted;
-    s.marker.reset();
+    s.loss_marker.reset();
     s.ignored_term = {};
   }
 
@@ -224,7 +224,7 @@ struct Rules {
   /// A candidate must have every committed entry that this member has lost, because this member
   /// may be the only one in the candidate's quorum that had such an entry.
   bool may_vote() const {
-    const LostData& loss = *s.marker;
+    const LostData& loss = *s.loss_marker;
     const bool reaches_required_end = !wal::is_behind({m.index, m.log_term}, loss.required_end);
     if (s.phase == kExactLoss) return reaches_required_end;
     if (s.phase == kUnknownLoss) return m.index >= loss.index && is_only_other_voter();
@@ -245,7 +245,7 @@ struct Rules {
       act(kProbe);
       return false;
     }
-    if (s.phase == kBoundedLoss && m.term + 1 < s.marker->required_end.term) return false;
+    if (s.phase == kBoundedLoss && m.term + 1 < s.loss_marker->required_end.term) return false;
     if (restores_log(s) && f.awaits_sender) return false;
     if (lacks_acknowledged()) {
       // A leader never resends entries that a follower has acknowledged, but its successor does.
@@ -257,7 +257,7 @@ struct Rules {
     // Once a leader has changed the log, the entries of the former log may no longer fit.
     const bool appends = !m.entries.empty() && m.index <= f.restored_end;
     if (restores_log(s) && (appends || m.type == raft::MessageType::kSnap)) {
-      record({LostData::Kind::kBehind, m.from, s.marker->index, s.marker->required_end});
+      record({LostData::Kind::kBehind, m.from, s.loss_marker->index, s.loss_marker->required_end});
     }
     return true;
   }
@@ -265,8 +265,8 @@ struct Rules {
   /// Whether the heartbeat shows that the member had acknowledged entries beyond the recorded
   /// required end.
   bool exceeds_required_end() const {
-    if (s.phase == kExactLoss) return m.commit > s.marker->required_end.index;
-    return s.phase == kBoundedLoss && m.term >= s.marker->required_end.term;
+    if (s.phase == kExactLoss) return m.commit > s.loss_marker->required_end.index;
+    return s.phase == kBoundedLoss && m.term >= s.loss_marker->required_end.term;
   }
 
   /// In a cluster of two, the other voter is part of every quorum.
@@ -274,7 +274,7 @@ struct Rules {
     const std::vector<raft::NodeId>& voters = f.conf.voters;
     return has_replayed() && voters.size() == 2 && std::ranges::count(voters, m.from) == 1 &&
            std::ranges::count(voters, f.self) == 1 &&
-           (s.marker->leader == raft::kNoNode || s.marker->leader == m.from);
+           (s.loss_marker->leader == raft::kNoNode || s.loss_marker->leader == m.from);
   }
 
   /// Sets the required end to the term after the sender's. Everything that this member has
@@ -282,16 +282,17 @@ struct Rules {
   /// that is committed.
   void bound_loss(raft::Index commit) {
     const raft::SnapshotMark required_end{raft::Index(), m.term + 1};
-    record({LostData::Kind::kBehind, m.from, std::max(commit, s.marker->index), required_end});
+    record({LostData::Kind::kBehind, m.from, std::max(commit, s.loss_marker->index), required_end});
   }
 
   void tick_catching_up() {
     // An offline tool or etcd has made this member the only voter since the marker was written. A
     // learner may still have the entries of an exact loss.
     const bool alone = f.sole_voter && f.applied == s.initial.commit;
-    if (alone && (s.phase != kExactLoss || f.conf.learners.empty())) return act(kRemoveMarker);
+    if (alone && (s.phase != kExactLoss || f.conf.learners.empty())) return act(kRemoveLossMarker);
     if (s.phase == kExactLoss) {
-      if (!wal::is_behind(f.durable_end, s.marker->required_end)) return act(kRemoveMarker);
+      if (!wal::is_behind(f.durable_end, s.loss_marker->required_end))
+        return act(kRemoveLossMarker);
       if (restores_log(s)) act(kFetchEntries);
       return;
     }
@@ -302,7 +303,7 @@ struct Rules {
       act(kAdvise);
     }
     if (s.phase != kBoundedLoss || s.reading || f.leader == raft::kNoNode) return;
-    if (f.term <= s.ignored_term || f.term + 1 < s.marker->required_end.term) return;
+    if (f.term <= s.ignored_term || f.term + 1 < s.loss_marker->required_end.term) return;
     s.reading = true;
     s.read_is_outdated = false;
     act(kRead);
@@ -312,14 +313,14 @@ struct Rules {
   /// that a leader with a quorum had committed when the read began.
   void on_read(bool succeeded) {
     s.reading = false;
-    if (succeeded && s.phase == kBoundedLoss && !s.read_is_outdated) act(kRemoveMarker);
+    if (succeeded && s.phase == kBoundedLoss && !s.read_is_outdated) act(kRemoveLossMarker);
   }
 
   void on_fetch_progress() {
     // With a pending membership change, the known voters may not be the ones that could commit.
     if (f.gap_is_uncommitted && !f.conf_change_pending) {
       act(kReportUncommitted);
-      return act(kRemoveMarker);
+      return act(kRemoveLossMarker);
     }
     if (has_lasted(f.leader == raft::kNoNode && f.gap_has_no_copy)) act(kExitNoCopy);
   }
@@ -348,7 +349,7 @@ struct Rules {
     if (!f.sole_voter || !has_replayed() || m.term <= kBootstrapTerm) return false;
     const bool contested = s.phase == kContested;
     // The member has stored requests that another leader cannot have, so it must follow none.
-    const bool forked = f.has_own_requests || (contested && s.marker->index != raft::Index());
+    const bool forked = f.has_own_requests || (contested && s.loss_marker->index != raft::Index());
     if (!asks_vote(m) && !s.authoritative && !s.blank && !forked) return follow_unknown_member();
     // An entry that is not applied yet may add or promote the sender. A learner can apply its
     // promotion before the leader does.
@@ -375,7 +376,7 @@ struct Rules {
       act(kExitUnknownLeader);
       return false;
     }
-    if (s.phase == kContested) act(kRemoveMarker);
+    if (s.phase == kContested) act(kRemoveLossMarker);
     return true;
   }
 
@@ -410,8 +411,8 @@ struct Rules {
 }  // namespace
 
 Step start(State state, bool only_bootstrap) {
-  if (state.marker) {
-    state.phase = phase_of(*state.marker);
+  if (state.loss_marker) {
+    state.phase = phase_of(*state.loss_marker);
   } else if (only_bootstrap) {
     state.phase = kUnproven;
     state.awaits_first_entry = state.awaits_quorum = state.initial_end > raft::Index{1};
@@ -432,15 +433,16 @@ bool is_catching_up(const State& state) {
 }
 
 bool restores_log(const State& state) {
-  return state.phase == kExactLoss && state.marker->leader == raft::kNoNode;
+  return state.phase == kExactLoss && state.loss_marker->leader == raft::kNoNode;
 }
 
 raft::SnapshotMark latest_entry_ever(const State& state, raft::SnapshotMark end) {
   if (state.phase == kUnknownLoss || state.phase == kWiped) {
     return {end.index, raft::Term(UINT64_MAX)};
   }
-  const bool falls_short = is_catching_up(state) && wal::is_behind(end, state.marker->required_end);
-  return falls_short ? state.marker->required_end : end;
+  const bool falls_short =
+      is_catching_up(state) && wal::is_behind(end, state.loss_marker->required_end);
+  return falls_short ? state.loss_marker->required_end : end;
 }
 
 }  // namespace truss::server::lost_data

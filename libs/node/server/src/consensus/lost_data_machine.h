@@ -24,7 +24,6 @@ inline bool asks_vote(const raft::Message& message) {
 /// step() is a pure function. LostDataGuard supplies the events and carries out the actions.
 ///
 /// Terms:
-/// - The marker is the file that records a loss across restarts (see LostData).
 /// - The bootstrap entries are the membership changes with which a new cluster's log begins.
 /// - A member "has run" once it has published its client URLs (see has_run()).
 /// - A member is blank if it has bootstrapped a cluster of one, and its log holds no later
@@ -75,18 +74,19 @@ struct State {
   bool bootstraps_single_member = false;  ///< the flags describe a new cluster of one
 
   Phase phase = Phase::kTrusted;
-  std::optional<LostData> marker{};  ///< the marker file; absent in kTrusted and kUnproven
-  bool awaits_first_entry = false;   ///< the log holds only the bootstrap of several members
-  bool awaits_quorum = false;        ///< no quorum has confirmed yet that this member is new
-  bool blank = false;                ///< the member is blank and has no second voter yet
-  bool listening = false;            ///< a blank member listens for peers before it leads
-  bool polling = false;              ///< a kPollPeers is in flight
-  bool reading = false;              ///< a kRead is in flight
-  bool read_is_outdated = false;     ///< new evidence of a loss arrived during that kRead
-  int failed_polls = 0;              ///< consecutive polls while a quorum has raft connections
-  int failed_queries = 0;            ///< kHold queries that no peer has confirmed
-  raft::Term ignored_term{};         ///< the leader of this term expects entries that the log lacks
-  Duration last_contested{};         ///< the uptime when an unknown member last contested this one
+  /// The contents of the marker file, which survives restarts. Absent in kTrusted and kUnproven.
+  std::optional<LostData> loss_marker{};
+  bool awaits_first_entry = false;  ///< the log holds only the bootstrap of several members
+  bool awaits_quorum = false;       ///< no quorum has confirmed yet that this member is new
+  bool blank = false;               ///< the member is blank and has no second voter yet
+  bool listening = false;           ///< a blank member listens for peers before it leads
+  bool polling = false;             ///< a kPollPeers is in flight
+  bool reading = false;             ///< a kRead is in flight
+  bool read_is_outdated = false;    ///< new evidence of a loss arrived during that kRead
+  int failed_polls = 0;             ///< consecutive polls while a quorum has raft connections
+  int failed_queries = 0;           ///< kHold queries that no peer has confirmed
+  raft::Term ignored_term{};        ///< the leader of this term expects entries that the log lacks
+  Duration last_contested{};        ///< the uptime when an unknown member last contested this one
   std::optional<Duration> deadline{};  ///< the uptime of the next kAdvise, or of kExitNoCopy
 };
 
@@ -100,9 +100,9 @@ enum class Event : std::uint8_t {
   kFetchProgress,  ///< follows kFetchEntries, if all entries that were fetched are durable
   kReadSucceeded,  ///< completes kRead
   kReadFailed,
-  kMarkerRemoved,  ///< completes kRemoveMarker
-  kRestoredPeer,   ///< a peer has keys from a restore (see restored_data.h)
-  kRemoved,        ///< a peer reports that this member's ID has been removed
+  kLossMarkerRemoved,  ///< completes kRemoveLossMarker
+  kRestoredPeer,       ///< a peer has keys from a restore (see restored_data.h)
+  kRemoved,            ///< a peer reports that this member's ID has been removed
 };
 
 /// What the member observes at the time of an event.
@@ -153,8 +153,8 @@ struct Permissions {
 };
 
 enum class Action : std::uint8_t {
-  kSaveMarker,
-  kRemoveMarker,
+  kSaveLossMarker,
+  kRemoveLossMarker,
   kStepDown,
   kPollPeers,        ///< ask all peers for their member lists
   kHold,             ///< postpone the message, and ask its sender or all peers for member lists
@@ -186,7 +186,8 @@ struct Step {
   std::vector<Action> actions{};  ///< to be carried out in order, before `may` takes effect
 };
 
-/// Returns the first step. `state` holds the constant fields, `marker`, `blank` and `listening`.
+/// Returns the first step. `state` holds the constant fields, `loss_marker`, `blank` and
+/// `listening`.
 Step start(State state, bool only_bootstrap);
 Step step(const State& state, Event event, const Observations& facts);
 

@@ -38,7 +38,7 @@ raft::ConfState voters(std::uint64_t count) {
 }
 
 State started_with(std::optional<LostData> marker, Term term = kOwnTerm) {
-  return {.initial = {term, raft::kNoNode, kCommit}, .initial_end = kEnd, .marker = marker};
+  return {.initial = {term, raft::kNoNode, kCommit}, .initial_end = kEnd, .loss_marker = marker};
 }
 
 std::vector<State> all_states() {
@@ -162,8 +162,9 @@ void for_each_event(const State& state, const raft::ConfState& conf,
   }
   for (int i = 0; i <= static_cast<int>(Event::kRemoved); ++i) {
     const auto event = static_cast<Event>(i);
-    // The guard reports this event only after the action kRemoveMarker.
-    if (event == Event::kMessage || (event == Event::kMarkerRemoved && !state.marker)) continue;
+    // The guard reports this event only after the action kRemoveLossMarker.
+    if (event == Event::kMessage || (event == Event::kLossMarkerRemoved && !state.loss_marker))
+      continue;
     for (const raft::Message& message :
          {raft::Message(), message_of(MessageType::kApp, kPeer, Term(4), kExactEnd)}) {
       for (const auto& response : kResponses) {
@@ -197,7 +198,7 @@ bool has_lost_entries(const LostData& loss, const Observations& f) {
 /// Whether the step proves that the marker is no longer needed.
 bool may_remove_marker(const State& s, Event event, const Observations& f) {
   if (s.phase == Phase::kContested) {
-    const bool forked = f.has_own_requests || s.marker->index != Index();
+    const bool forked = f.has_own_requests || s.loss_marker->index != Index();
     return event == Event::kTick ? f.uptime >= seconds(10) : !asks_vote(f.message) && !forked;
   }
   if (!is_catching_up(s)) return false;
@@ -206,7 +207,7 @@ bool may_remove_marker(const State& s, Event event, const Observations& f) {
     return restores_log(s) && f.gap_is_uncommitted && !f.conf_change_pending;
   }
   const bool at_required_end =
-      s.phase == Phase::kExactLoss && f.durable_end == s.marker->required_end;
+      s.phase == Phase::kExactLoss && f.durable_end == s.loss_marker->required_end;
   return event == Event::kTick && f.applied >= kCommit && (f.sole_voter || at_required_end);
 }
 
@@ -219,13 +220,13 @@ const char* broken_invariant(const State& s, Event event, const Observations& f,
   const bool current = m.term >= f.term;
 
   // Permissions
-  if (after.marker.has_value() ==
+  if (after.loss_marker.has_value() ==
       (after.phase == Phase::kTrusted || after.phase == Phase::kUnproven))
     return "exactly the restricted phases have a marker";
-  if ((after.marker || after.awaits_quorum || after.listening) &&
+  if ((after.loss_marker || after.awaits_quorum || after.listening) &&
       (may.campaign || may.apply_early || may.state_term))
     return "a member that may have lost data relies neither on its log nor on its term";
-  if (may.serve != (!after.marker || after.marker->kind == Kind::kContested))
+  if (may.serve != (!after.loss_marker || after.loss_marker->kind == Kind::kContested))
     return "a member serves unless it has lost data";
   if (s.awaits_first_entry && f.only_bootstrap && may.propose)
     return "a member is not published before its log has grown";
@@ -235,7 +236,7 @@ const char* broken_invariant(const State& s, Event event, const Observations& f,
     return "a wiped member does nothing";
 
   // Votes
-  if (may.vote && is_catching_up(s) && !has_lost_entries(*s.marker, f))
+  if (may.vote && is_catching_up(s) && !has_lost_entries(*s.loss_marker, f))
     return "a candidate has every committed entry that the member has lost";
   if (may.vote && f.sole_voter && !is_catching_up(s))
     return "the only voter elects no unknown member";
@@ -249,7 +250,7 @@ const char* broken_invariant(const State& s, Event event, const Observations& f,
     return "an unproven log does not grow";
   if (may.follow && current) {
     if (after.phase == Phase::kUnknownLoss) return "a leader first proves its quorum";
-    if (after.phase == Phase::kBoundedLoss && m.term + 1 < after.marker->required_end.term)
+    if (after.phase == Phase::kBoundedLoss && m.term + 1 < after.loss_marker->required_end.term)
       return "a deposed leader is not followed";
     if (m.type == MessageType::kHeartbeat && m.commit > f.last_index)
       return "a leader that counts on lost entries gets no response";
@@ -262,14 +263,14 @@ const char* broken_invariant(const State& s, Event event, const Observations& f,
   }
 
   // The marker
-  if (!same_marker(s.marker, after.marker) && event != Event::kMarkerRemoved &&
-      !has(next, Action::kSaveMarker))
+  if (!same_marker(s.loss_marker, after.loss_marker) && event != Event::kLossMarkerRemoved &&
+      !has(next, Action::kSaveLossMarker))
     return "every change of the marker is saved";
-  if (s.marker && !after.marker && event != Event::kMarkerRemoved)
+  if (s.loss_marker && !after.loss_marker && event != Event::kLossMarkerRemoved)
     return "the marker leaves the disk before it leaves the state";
-  if (has(next, Action::kRemoveMarker) && !may_remove_marker(s, event, f))
+  if (has(next, Action::kRemoveLossMarker) && !may_remove_marker(s, event, f))
     return "the marker is removed only with a proof";
-  if (!s.marker && is_catching_up(after) && !has(next, Action::kStepDown))
+  if (!s.loss_marker && is_catching_up(after) && !has(next, Action::kStepDown))
     return "a member steps down when it finds a loss";
   if (after.phase == Phase::kWiped && s.phase != Phase::kWiped && !f.only_bootstrap && !s.blank &&
       !f.is_removed)
@@ -316,9 +317,9 @@ TEST_CASE("a read does not end a loss if a leader has revealed missing entries s
   facts.leader = kPeer;
   const Step reading = step(state, Event::kTick, facts);
   REQUIRE(has(reading, Action::kRead));
-  CHECK(has(step(reading.state, Event::kReadSucceeded, facts), Action::kRemoveMarker));
+  CHECK(has(step(reading.state, Event::kReadSucceeded, facts), Action::kRemoveLossMarker));
   state = step(reading.state, Event::kMessage, facts).state;
-  CHECK_FALSE(has(step(state, Event::kReadSucceeded, facts), Action::kRemoveMarker));
+  CHECK_FALSE(has(step(state, Event::kReadSucceeded, facts), Action::kRemoveLossMarker));
 }
 
 TEST_CASE("the end of a contest does not remove the marker of a later loss") {
@@ -329,7 +330,7 @@ TEST_CASE("the end of a contest does not remove the marker of a later loss") {
   state = step(state, Event::kMessage, facts).state;
   REQUIRE(state.phase == Phase::kUnknownLoss);
   facts.uptime = seconds(100);
-  CHECK_FALSE(has(step(state, Event::kTick, facts), Action::kRemoveMarker));
+  CHECK_FALSE(has(step(state, Event::kTick, facts), Action::kRemoveLossMarker));
 }
 
 TEST_CASE("requests for lost entries keep the wire format of release 0.4.0") {
