@@ -6,9 +6,9 @@ namespace truss::server {
 namespace {
 
 constexpr Duration kAdmissionCheckInterval = std::chrono::milliseconds(100);
-/// The budget limits the writes in flight, measured as their estimated processing time. It "opens",
-/// which means that it returns to its maximum, when no write has waited for this long.
-constexpr Duration kOpenAfter = std::chrono::milliseconds(500);
+/// The budget limits the writes in flight, measured as their estimated processing time. It is reset
+/// to its maximum when no write has waited for this long.
+constexpr Duration kResetAfter = std::chrono::milliseconds(500);
 /// A forwarded write can be lost, and then holds its budget until it times out. When nothing has
 /// started for this long, the writes in flight no longer count.
 constexpr Duration kPresumeLostAfter = std::chrono::milliseconds(300);
@@ -27,7 +27,7 @@ void WriteAdmission::Permit::finish(bool succeeded) {
 WriteAdmission::WriteAdmission(ThisMember& member, Executor& executor)
     : member_(member),
       executor_(executor),
-      queue_(member.clock(), WriteBudget::kOpen),
+      queue_(member.clock(), WriteBudget::kMost),
       budget_(write_cost(member.config.max_unapplied_bytes() / 2)) {
   queue_.set_budget(budget_.limit());
 }
@@ -38,11 +38,11 @@ void WriteAdmission::observe(const WriteBudget::Sample& sample) {
   const Duration before = budget_.limit();
   budget_.observe(sample);
   const Duration limit = budget_.limit();
-  const bool is_open = budget_.is_open();
+  const bool is_at_maximum = budget_.is_at_maximum();
   lock.unlock();
   if (limit == before) return;
   queue_.set_budget(limit);
-  if (!is_open) begin_checks();
+  if (!is_at_maximum) begin_checks();
 }
 
 WriteBudget WriteAdmission::budget() const {
@@ -59,8 +59,8 @@ void WriteAdmission::begin_checks() {
   });
 }
 
-/// Fails the writes that have timed out, recovers from lost writes, and opens the budget again once
-/// no write has waited for kOpenAfter.
+/// Fails the writes that have timed out, recovers from lost writes, and resets the budget once no
+/// write has waited for kResetAfter.
 void WriteAdmission::check() {
   const MonoTime now = member_.clock().now();
   const bool has_waiting = queue_.load().has_waiting;
@@ -78,11 +78,11 @@ void WriteAdmission::check() {
       std::max({kPresumeLostAfter, 2 * current.target(), 4 * current.limit()});
   if (now - moved_at_ >= patience) queue_.forget_running();
 
-  if (now - busy_at_ < kOpenAfter) {
+  if (now - busy_at_ < kResetAfter) {
     executor_.post_at(now + kAdmissionCheckInterval, [this] { check(); });
   } else {
     const std::lock_guard lock(mutex_);
-    budget_.open();
+    budget_.reset();
     checking_ = false;
   }
   queue_.set_budget(budget().limit());

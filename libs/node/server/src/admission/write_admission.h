@@ -15,9 +15,9 @@ namespace truss::server {
 /// An AdmissionQueue decides the order, and a WriteBudget derives the limit from the latency of
 /// finished writes. See docs/decisions/0033-fair-admission.md.
 ///
-/// States: a write is waiting, or it is in flight and holds a Permit. The budget is open (at its
-/// maximum), or reduced because writes have queued up in the log. It opens again when no write has
-/// waited for half a second.
+/// States: a write is waiting, or it is in flight and holds a Permit. The budget is at its maximum,
+/// or reduced because writes have queued up in the log. It is reset when no write has waited for
+/// half a second.
 ///
 /// Invariants:
 /// - While a write waits or the budget is reduced, a periodic check is scheduled.
@@ -73,7 +73,7 @@ class WriteAdmission {
  private:
   void observe(const WriteBudget::Sample& sample);
   WriteBudget budget() const;
-  /// Runs check() on the executor for as long as writes wait or the budget is not open.
+  /// Runs check() on the executor for as long as writes wait or the budget is reduced.
   void begin_checks();
   void check();
 

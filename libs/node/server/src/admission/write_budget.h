@@ -11,17 +11,17 @@ namespace truss::server {
 /// Decides how much write work, measured as estimated processing time, may be proposed but not yet
 /// applied.
 ///
-/// The budget starts open (at its maximum), and shrinks only for a standing queue: a round of
-/// writes (kRound) of which even the fastest took several times the unloaded latency. A burst or a
-/// disk stall does not shrink it, because some writes stay fast. The reduced budget still holds
-/// several unloaded latencies of work, so the log is never idle.
+/// The budget starts at its maximum, and shrinks only for a standing queue: a round of writes
+/// (kRound) of which even the fastest took several times the unloaded latency. A burst or a disk
+/// stall does not shrink it, because some writes stay fast. The reduced budget still holds several
+/// unloaded latencies of work, so the log is never idle.
 ///
 /// If the latency stays high although little is in flight, the queue was not its cause. That
 /// latency then becomes the unloaded latency.
 class WriteBudget {
  public:
   /// About 50 MB or 30,000 small writes, which fits into the transport's queue to the leader.
-  static constexpr Duration kOpen = std::chrono::milliseconds(750);
+  static constexpr Duration kMost = std::chrono::milliseconds(750);
   /// The smallest budget: about 1 MB or 600 small writes.
   static constexpr Duration kLeast = std::chrono::milliseconds(15);
   static constexpr Duration kRound = std::chrono::milliseconds(50);
@@ -34,8 +34,8 @@ class WriteBudget {
   };
 
   WriteBudget() = default;
-  /// `most` lowers kOpen for a member with little memory.
-  explicit WriteBudget(Duration most) : most_(std::clamp(most, kLeast, kOpen)) {}
+  /// `most` lowers kMost for a member with little memory.
+  explicit WriteBudget(Duration most) : most_(std::clamp(most, kLeast, kMost)) {}
 
   void observe(const Sample& sample) {
     // An earlier write says nothing about the present budget.
@@ -51,8 +51,8 @@ class WriteBudget {
   }
 
   /// Ends the limit, so that the next burst is not slowed by what an earlier load has caused.
-  void open() { limit_ = widest(); }
-  bool is_open() const { return limit_ == widest(); }
+  void reset() { limit_ = widest(); }
+  bool is_at_maximum() const { return limit_ == widest(); }
   Duration limit() const { return limit_; }
   /// The latency beyond which a queue counts as harmful.
   Duration target() const {
@@ -69,8 +69,9 @@ class WriteBudget {
     Duration in_flight;
   };
 
-  /// Returns the open budget: 32 unloaded latencies, but at least about 8 MB or 5,000 small writes.
-  /// More would gain nothing, and would let a flood fill the log before its harm can be measured.
+  /// Returns the maximum budget: 32 unloaded latencies, but at least about 8 MB or 5,000 small
+  /// writes. More would gain nothing, and would let a flood fill the log before its harm can be
+  /// measured.
   Duration widest() const {
     constexpr int kWindowLatencies = 32;
     constexpr Duration kNarrowest = std::chrono::milliseconds(125);
@@ -90,7 +91,7 @@ class WriteBudget {
     limit_ = std::clamp(std::chrono::duration_cast<Duration>(next), kLeast, widest());
   }
 
-  Duration most_ = kOpen;
+  Duration most_ = kMost;
   Duration limit_ = most_;
   std::optional<Duration> unloaded_latency_;  ///< includes the network and the sync
   std::optional<Round> round_;

@@ -199,8 +199,8 @@ TEST_CASE("admission: the write budget keeps the log busy and short at any dista
       CAPTURE(slowness);
       LogModel log{fixed, slowness};
       log.run(25us, 1s);
-      CHECK(log.budget.is_open());
-      CHECK(log.run(WriteBudget::kOpen, 1min) > 0.75);
+      CHECK(log.budget.is_at_maximum());
+      CHECK(log.run(WriteBudget::kMost, 1min) > 0.75);
       CHECK(log.latency(log.budget.limit()) < 5 * log.latency(WriteBudget::kLeast) + 60ms);
     }
   }
@@ -209,7 +209,7 @@ TEST_CASE("admission: the write budget keeps the log busy and short at any dista
 TEST_CASE("admission: the write budget stays within the member's memory") {
   LogModel log{300ms, 0.1, WriteBudget(200ms)};
   CHECK(log.budget.limit() == 200ms);
-  log.run(WriteBudget::kOpen, 1min);
+  log.run(WriteBudget::kMost, 1min);
   CHECK(log.budget.limit() == 200ms);
 }
 
@@ -223,7 +223,7 @@ TEST_CASE("admission: the write budget does not mistake distance or slow syncs f
     log.run(50ms, 2s);
   }
   CHECK(log.run(50ms, 10s) == doctest::Approx(1));
-  CHECK(log.budget.limit() == WriteBudget::kOpen);
+  CHECK(log.budget.limit() == WriteBudget::kMost);
 }
 
 }  // namespace
