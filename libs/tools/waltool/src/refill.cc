@@ -148,7 +148,8 @@ Result<Refill> restore_keys(FileSystem& fs, const DataDir& dir, const Evidence& 
   std::optional<std::set<std::string>> named;
   if (!lost.empty()) named = keys_affected_by(fs, dir, evidence, lost).value_or(std::nullopt);
 
-  TRUSS_ASSIGN(Refill out, replay_runs(fs, dir, evidence, target, foreign, corrupt, losses));
+  TRUSS_ASSIGN(Refill out,
+               replay_readable_ranges(fs, dir, evidence, target, foreign, corrupt, losses));
   if (!finding.empty()) out.damage.push_back(finding);
   out.all_values_checked = values.unchecked == 0;
   TRUSS_ASSIGN(lost, incomplete_revisions(fs, dir.db, losses));

@@ -12,8 +12,8 @@
 #include "truss/waltool/operation.h"
 
 // Chooses the entry after which WAL entries are replayed into a salvaged database. The WAL has no
-// revision numbers, so a put that appears in both files "links" an entry to its revision. A "run"
-// is a sequence of consecutive readable entries. In a link, the index 0 means an ambiguous put.
+// revision numbers, so a put that appears in both files "links" an entry to its revision. In a
+// link, the index 0 means an ambiguous put.
 namespace truss::waltool {
 namespace {
 
@@ -39,7 +39,7 @@ std::vector<RevisionLink> in_order(const std::vector<RevisionLink>& found) {
 
 }  // namespace
 
-void WalRun::add(const LogEntry& entry) {
+void ReadableRange::add(const LogEntry& entry) {
   if (first == Index(0)) first = entry.index;
   last = entry.index;
   if (entry.type != raft::EntryType::kNormal) return;
@@ -58,7 +58,7 @@ void WalRun::add(const LogEntry& entry) {
   }
 }
 
-bool WalRun::puts_within(Index from, Index to) const {
+bool ReadableRange::puts_within(Index from, Index to) const {
   const auto next = std::ranges::upper_bound(plain_puts, from);
   return next != plain_puts.end() && *next <= to;
 }
@@ -76,20 +76,22 @@ Result<> each_record(bolt::Tx& tx, std::int64_t from, const RecordVisit& visit) 
   return {};
 }
 
-Result<std::vector<WalRun>> find_wal_runs(FileSystem& fs, const DataDir& dir, Index limit) {
-  constexpr std::size_t kMaxRuns = 8;  // Each run can cost a copy of the database.
-  std::vector<WalRun> runs(1);
+Result<std::vector<ReadableRange>> find_readable_ranges(FileSystem& fs, const DataDir& dir,
+                                                        Index limit) {
+  constexpr std::size_t kMaxRanges = 8;  // Each range can cost a copy of the database.
+  std::vector<ReadableRange> readable(1);
   TRUSS_TRY(each_entry(fs, dir, [&](const LogEntry& entry) {
     if (entry.index > limit) return false;
-    if (runs.back().last > Index(0) && entry.index != runs.back().last + 1) runs.emplace_back();
-    if (runs.size() > kMaxRuns) runs.erase(runs.begin());
-    runs.back().add(entry);
+    if (readable.back().last > Index(0) && entry.index != readable.back().last + 1)
+      readable.emplace_back();
+    if (readable.size() > kMaxRanges) readable.erase(readable.begin());
+    readable.back().add(entry);
     return true;
   }));
-  return runs;
+  return readable;
 }
 
-Result<DbScan> scan_db(FileSystem& fs, const std::string& path, const WalRun& log,
+Result<DbScan> scan_db(FileSystem& fs, const std::string& path, const ReadableRange& log,
                        const SalvageLosses& losses) {
   TRUSS_ASSIGN(const auto db, bolt::DB::open(fs, path, {.read_only = true}));
   TRUSS_ASSIGN(bolt::Tx tx, db->begin_read());
@@ -132,9 +134,9 @@ Result<DbScan> scan_db(FileSystem& fs, const std::string& path, const WalRun& lo
   return out;
 }
 
-std::optional<RevisionLink> choose_replay_start(const WalRun& log, const DbScan& db) {
+std::optional<RevisionLink> choose_replay_start(const ReadableRange& log, const DbScan& db) {
   // In order of preference: the end of a complete database, an empty database, or the newest link
-  // before the gap that is neither compacted nor older than the run.
+  // before the gap that is neither compacted nor older than the readable range.
   if (!db.first_missing && db.consistent_index > 0)
     return RevisionLink{Index(db.consistent_index), db.newest};
   if (log.starts_history()) return RevisionLink{Index(0), 1};
@@ -145,7 +147,7 @@ std::optional<RevisionLink> choose_replay_start(const WalRun& log, const DbScan&
   return std::nullopt;
 }
 
-std::string why_no_replay_start(const WalRun& log, const DbScan& db) {
+std::string why_no_replay_start(const ReadableRange& log, const DbScan& db) {
   const std::string gap = "revision " + std::to_string(db.first_missing.value_or(db.newest + 1));
   if (db.first_missing && *db.first_missing <= db.compacted)
     return gap + " is missing and predates the last compaction";
@@ -161,7 +163,7 @@ Index last_applied(const DbScan& db) {
 /// Whether a replay after `replay_start` makes the original permission decisions. That holds if
 /// authentication was never used, or if the stored users are trusted and unchanged since
 /// `replay_start`.
-bool knows_permissions(const WalRun& log, const DbScan& db, const RevisionLink& replay_start,
+bool knows_permissions(const ReadableRange& log, const DbScan& db, const RevisionLink& replay_start,
                        bool trusts_users) {
   const Index applied(db.consistent_index);
   const auto change = std::ranges::upper_bound(log.auth_changes, replay_start.index);

@@ -18,8 +18,8 @@
 /// database had after the gap then verify the result.
 namespace truss::waltool {
 
-/// A summary of one run of consecutive, readable WAL entries.
-struct WalRun {
+/// A summary of one range of consecutive, readable WAL entries.
+struct ReadableRange {
   raft::Index first{};
   raft::Index last{};
   bool founded = false;    ///< the cluster began with a snapshot, whose keys are not in the WAL
@@ -32,7 +32,7 @@ struct WalRun {
   void add(const LogEntry& entry);
   /// Returns true if an entry in (from, to] is a plain put.
   bool puts_within(raft::Index from, raft::Index to) const;
-  /// Whether the run can be applied to an empty database.
+  /// Whether the range can be applied to an empty database.
   bool starts_history() const { return first == raft::Index(1) && !founded; }
 };
 
@@ -42,7 +42,7 @@ struct RevisionLink {
   std::int64_t revision = 0;
 };
 
-/// A summary of the database, with the points at which it matches one run of the WAL.
+/// A summary of the database, with the points at which it matches one readable range of the WAL.
 struct DbScan {
   std::uint64_t consistent_index = 0;  ///< 0 if it is lost, or if a replay must replace it
   std::int64_t newest = 0;
@@ -57,17 +57,19 @@ using RecordVisit = std::function<Result<>(const schema::DecodedRevision&, const
 /// Calls `visit` for each record whose revision is `from` or later.
 Result<> each_record(bolt::Tx& tx, std::int64_t from, const RecordVisit& visit);
 
-/// Returns the newest runs of the entries up to `limit`, in log order. There is at least one.
-Result<std::vector<WalRun>> find_wal_runs(FileSystem& fs, const DataDir& dir, raft::Index limit);
+/// Returns the newest readable ranges of the entries up to `limit`, in log order. There is at least
+/// one.
+Result<std::vector<ReadableRange>> find_readable_ranges(FileSystem& fs, const DataDir& dir,
+                                                        raft::Index limit);
 
-Result<DbScan> scan_db(FileSystem& fs, const std::string& path, const WalRun& log,
+Result<DbScan> scan_db(FileSystem& fs, const std::string& path, const ReadableRange& log,
                        const SalvageLosses& losses);
 
 /// Chooses where replay starts: the database is complete up to and including the returned link.
-std::optional<RevisionLink> choose_replay_start(const WalRun& log, const DbScan& db);
+std::optional<RevisionLink> choose_replay_start(const ReadableRange& log, const DbScan& db);
 
 /// Explains why choose_replay_start() has returned nullopt.
-std::string why_no_replay_start(const WalRun& log, const DbScan& db);
+std::string why_no_replay_start(const ReadableRange& log, const DbScan& db);
 
 /// Returns the last entry that the database has applied, or the maximum if it has lost its index.
 /// The consistent index can come from an outdated page. If a replay will verify the records, the
@@ -77,7 +79,7 @@ raft::Index last_applied(const DbScan& db);
 /// Whether the users and roles in the database permit and reject the requests after `replay_start`
 /// as the original ones did. `trusts_users` means that their buckets are intact and belong to this
 /// WAL.
-bool knows_permissions(const WalRun& log, const DbScan& db, const RevisionLink& replay_start,
+bool knows_permissions(const ReadableRange& log, const DbScan& db, const RevisionLink& replay_start,
                        bool trusts_users);
 
 }  // namespace truss::waltool

@@ -19,11 +19,11 @@
 #include "truss/waltool/operation.h"
 #include "truss/waltool/repair.h"
 
-// Restores the missing records of a salvaged database by applying WAL entries to it. A "run" is a
-// sequence of consecutive readable entries. replay_runs() has these steps:
-// 1. fill_compacted() and fill_gaps() take missing records from the earlier runs.
-// 2. If the last run holds the whole history, rebuild() replays it on an empty database.
-// 3. Otherwise, replay_last_run() rolls the database back to the result of choose_replay_start(),
+// Restores the missing records of a salvaged database by applying WAL entries to it.
+// replay_readable_ranges() has these steps:
+// 1. fill_compacted() and fill_gaps() take missing records from the earlier readable ranges.
+// 2. If the last readable range holds the whole history, rebuild() replays it on an empty database.
+// 3. Otherwise, replay_last_range() rolls the database back to the result of choose_replay_start(),
 //    and replays from there.
 // 4. If that fails, apply_newer() still applies the entries that the database has not applied.
 namespace truss::waltool {
@@ -150,8 +150,9 @@ Result<> apply_to(FileSystem& fs, const std::string& db, const apply::EntrySourc
 /// Applies the entries of `log` after `replay_start` to the rolled-back database `db`. `applied` is
 /// its former consistent index, or 0 if that is lost. `lacks_leases` means that lease records may
 /// be lost.
-Result<> apply_log(FileSystem& fs, const DataDir& dir, const std::string& db, const WalRun& log,
-                   const RevisionLink& replay_start, Index applied, bool lacks_leases) {
+Result<> apply_log(FileSystem& fs, const DataDir& dir, const std::string& db,
+                   const ReadableRange& log, const RevisionLink& replay_start, Index applied,
+                   bool lacks_leases) {
   // A start other than `applied` is the start of the log or a put that took effect, so no alarm was
   // active at that point.
   apply::Rollback rollback{.from = applied == Index(0) ? log.last : applied,
@@ -253,7 +254,7 @@ class WalReplayer {
 
   /// Restores the keys whose records are lost among the compacted revisions. `log` begins at entry
   /// 1 but ends early, so a later entry may have deleted such a key. Returns the number of keys.
-  Result<std::uint64_t> fill_compacted(const Evidence& evidence, const WalRun& log) {
+  Result<std::uint64_t> fill_compacted(const Evidence& evidence, const ReadableRange& log) {
     TRUSS_ASSIGN(const DbScan found, scan_db(fs_, db_, log, losses_));
     if (found.links.empty() || losses_.revisions.empty() ||
         losses_.revisions.front().first > found.compacted)
@@ -278,9 +279,9 @@ class WalReplayer {
     return puts.size();
   }
 
-  /// Takes missing records from a run that unreadable entries follow. Only a later record that the
-  /// run reproduces proves that its entries took effect.
-  Result<> fill_gaps(WalRun log) {
+  /// Takes missing records from a range that unreadable entries follow. Only a later record that
+  /// the range reproduces proves that its entries took effect.
+  Result<> fill_gaps(ReadableRange log) {
     TRUSS_ASSIGN(const DbScan found, scan_db(fs_, db_, log, losses_));
     const auto replay_start = choose_replay_start(log, found);
     if (!replay_start || !knows_permissions(log, found, *replay_start, !losses_.beyond_keys) ||
@@ -297,9 +298,10 @@ class WalReplayer {
     return {};
   }
 
-  /// Replaces everything from the oldest gap up to the entry `limit`, if the last run reaches back
-  /// that far.
-  Result<Refill> replay_last_run(WalRun log, const DbScan& found, Index limit, bool foreign) {
+  /// Replaces everything from the oldest gap up to the entry `limit`, if the last readable range
+  /// reaches back that far.
+  Result<Refill> replay_last_range(ReadableRange log, const DbScan& found, Index limit,
+                                   bool foreign) {
     const auto replay_start = choose_replay_start(log, found);
     if (!replay_start) return Refill{.why_not = why_no_replay_start(log, found)};
     if (replay_start->index >= log.last) return Refill();
@@ -355,7 +357,8 @@ class WalReplayer {
   }
 
   /// Returns the first revision of the database that the replay has not reproduced.
-  Result<std::optional<std::int64_t>> replay_into_copy(const WalRun& log, const DbScan& found,
+  Result<std::optional<std::int64_t>> replay_into_copy(const ReadableRange& log,
+                                                       const DbScan& found,
                                                        const RevisionLink& replay_start) {
     TRUSS_TRY(copy_and_sync(fs_, db_, copy_));
     TRUSS_TRY(roll_back(fs_, copy_, replay_start));
@@ -387,38 +390,40 @@ class WalReplayer {
 
 }  // namespace
 
-Result<Refill> replay_runs(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
-                           RefillTarget target, bool foreign, const std::set<std::int64_t>& corrupt,
-                           SalvageLosses& losses) {
+Result<Refill> replay_readable_ranges(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
+                                      RefillTarget target, bool foreign,
+                                      const std::set<std::int64_t>& corrupt,
+                                      SalvageLosses& losses) {
   const Index applied(evidence.db->meta.consistent_index);
   const Index end = target == RefillTarget::kSameMember ? std::max(evidence.state.commit, applied)
                                                         : Index(UINT64_MAX);
-  TRUSS_ASSIGN(std::vector<WalRun> runs, find_wal_runs(fs, dir, end));
+  TRUSS_ASSIGN(std::vector<ReadableRange> readable, find_readable_ranges(fs, dir, end));
   WalReplayer replayer(fs, dir, losses);
   std::uint64_t keys_in_doubt = 0;
-  for (WalRun& run : runs) {
-    run.founded = founded_through(evidence) > Index(0);
-    if (&run == &runs.back() && run.last >= applied) break;
-    if (run.starts_history()) {
-      TRUSS_ASSIGN(keys_in_doubt, replayer.fill_compacted(evidence, run));
+  for (ReadableRange& range : readable) {
+    range.founded = founded_through(evidence) > Index(0);
+    if (&range == &readable.back() && range.last >= applied) break;
+    if (range.starts_history()) {
+      TRUSS_ASSIGN(keys_in_doubt, replayer.fill_compacted(evidence, range));
     }
-    if (&run != &runs.back()) TRUSS_TRY(replayer.fill_gaps(std::move(run)));
+    if (&range != &readable.back()) TRUSS_TRY(replayer.fill_gaps(std::move(range)));
   }
-  TRUSS_ASSIGN(const DbScan found, scan_db(fs, dir.db, runs.back(), losses));
+  TRUSS_ASSIGN(const DbScan found, scan_db(fs, dir.db, readable.back(), losses));
   // If the member has received a snapshot, its entries up to that index may never have been
   // committed.
   const Index superseded = superseded_through(evidence);
-  const bool overtaken = superseded > last_applied(found) && runs.back().first <= superseded;
+  const bool overtaken = superseded > last_applied(found) && readable.back().first <= superseded;
   // A member applies the newer entries itself, and checks first that they belong to its database.
   const bool only_gaps = overtaken || target == RefillTarget::kSameMember;
-  const Index last_entry = runs.back().last;
+  const Index last_entry = readable.back().last;
   const Index limit = only_gaps ? std::min(last_applied(found), last_entry) : last_entry;
-  if (losses.any && runs.back().starts_history() && last_entry >= applied && !foreign &&
+  if (losses.any && readable.back().starts_history() && last_entry >= applied && !foreign &&
       superseded == Index(0)) {
     TRUSS_ASSIGN(const bool rebuilt, replayer.rebuild(evidence, found, limit, corrupt));
     if (rebuilt) return Refill{.first = Index(1), .last = limit, .rebuilt = true};
   }
-  TRUSS_ASSIGN(Refill out, replayer.replay_last_run(std::move(runs.back()), found, limit, foreign));
+  TRUSS_ASSIGN(Refill out,
+               replayer.replay_last_range(std::move(readable.back()), found, limit, foreign));
   out.keys_in_doubt = keys_in_doubt;
   if (overtaken && out.why_not.empty()) {
     out.why_not = "the database ends at entry " + number(applied) +

@@ -5,11 +5,12 @@
 
 namespace truss::waltool {
 
-/// Replays each run of readable entries into the salvaged database `dir.db`, as refill() describes.
+/// Replays each range of readable entries into the salvaged database `dir.db`, as refill()
+/// describes.
 /// \param foreign  the WAL seems to have another history
 /// \param corrupt  revisions with records that are known to be wrong
-Result<Refill> replay_runs(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
-                           RefillTarget target, bool foreign, const std::set<std::int64_t>& corrupt,
-                           SalvageLosses& losses);
+Result<Refill> replay_readable_ranges(FileSystem& fs, const DataDir& dir, const Evidence& evidence,
+                                      RefillTarget target, bool foreign,
+                                      const std::set<std::int64_t>& corrupt, SalvageLosses& losses);
 
 }  // namespace truss::waltool

@@ -2,10 +2,8 @@
 
 #include <algorithm>
 
-// Finds the WAL request that created each database revision. A "position" is an index into
-// History::requests, and an Origin holds the `first` and `last` position that can have created one
-// revision. A record whose key and value no put in the WAL has is either corrupt or older than the
-// WAL. The constructor works in four steps:
+// Finds the WAL request that created each database revision. A record whose key and value no put in
+// the WAL has is either corrupt or older than the WAL. The constructor works in four steps:
 // 1. It counts the puts of each key and value.
 // 2. match_backward() finds the latest possible request for each revision.
 // 3. find_logged_from() finds the oldest revision that certainly comes from the requests.
@@ -90,15 +88,16 @@ bool Matching::fits(const Request& request, bool success, const Origin& origin) 
          (origin.revision <= past_.floor || std::ranges::none_of(request.steps, is_missing));
 }
 
-bool Matching::fits(std::ptrdiff_t position, const Origin& origin) const {
-  const Request& request = at(position);
+bool Matching::fits(std::ptrdiff_t request_position, const Origin& origin) const {
+  const Request& request = at(request_position);
   return !request.futile && (fits(request, true, origin) || fits(request, false, origin));
 }
 
 /// Sets `last`, and also `first` where the request cannot have been without effect.
 void Matching::match_backward() {
-  std::int64_t at_revision = past_.revision;  // This revision's request is at `position` or before.
-  std::ptrdiff_t position = std::ssize(past_.requests) - 1;
+  // This revision's request is at `request_position` or before.
+  std::int64_t at_revision = past_.revision;
+  std::ptrdiff_t request_position = std::ssize(past_.requests) - 1;
   // True while every revision so far is consecutive and matches a request that always writes.
   bool anchored = true;
   for (std::span<const Record> rest(past_.records); !rest.empty();) {
@@ -107,12 +106,12 @@ void Matching::match_backward() {
     Origin origin{revision, {begin, rest.end()}};
     rest = {rest.begin(), begin};
     // Each revision without records has used up at least one request.
-    position -= at_revision - revision;
-    while (position >= 0 && !fits(position, origin)) --position;
-    if (position < 0) break;
-    anchored = anchored && at_revision == revision && at(position).always_writes();
-    origin.first = anchored ? position : 0;
-    origin.last = position--;
+    request_position -= at_revision - revision;
+    while (request_position >= 0 && !fits(request_position, origin)) --request_position;
+    if (request_position < 0) break;
+    anchored = anchored && at_revision == revision && at(request_position).always_writes();
+    origin.first = anchored ? request_position : 0;
+    origin.last = request_position--;
     at_revision = revision - 1;
     origins_.push_back(origin);
   }
@@ -135,9 +134,10 @@ void Matching::find_logged_from() {
   }
   // A put that cannot fail has created a revision, and the newest record of its key is not older.
   std::int64_t revision = origins_.back().revision;
-  for (std::ptrdiff_t position = origins_.back().last; position >= 0; --position) {
-    if (!at(position).always_writes()) continue;
-    const Step& step = at(position).steps.front();
+  for (std::ptrdiff_t request_position = origins_.back().last; request_position >= 0;
+       --request_position) {
+    if (!at(request_position).always_writes()) continue;
+    const Step& step = at(request_position).steps.front();
     const Record* newest =
         step.kind == Step::Kind::kPut ? past_.live(*step.key, past_.revision) : nullptr;
     if (newest != nullptr && newest->digest == step.digest)

@@ -46,14 +46,14 @@ class Matching {
   bool fits(const Request& request, bool success, const Origin& origin) const;
 
  private:
-  const Request& at(std::ptrdiff_t position) const {
-    return past_.requests[static_cast<std::size_t>(position)];
+  const Request& at(std::ptrdiff_t request_position) const {
+    return past_.requests[static_cast<std::size_t>(request_position)];
   }
   /// Whether no put in the WAL can have written the record's value to its key.
   bool is_absent_from_wal(const Record& record) const;
   bool has_record_absent_from_wal(const Origin& origin) const;
   bool creates(const Step& step, const Record& record) const;
-  bool fits(std::ptrdiff_t position, const Origin& origin) const;
+  bool fits(std::ptrdiff_t request_position, const Origin& origin) const;
   void match_backward();
   void find_logged_from();
   void match_forward();
