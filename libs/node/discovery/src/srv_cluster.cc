@@ -1,7 +1,9 @@
 #include "truss/discovery/srv_cluster.h"
 
+#include <algorithm>
 #include <map>
 
+#include "truss/common/join.h"
 #include "truss/common/url.h"
 #include "truss/net/resolver.h"
 
@@ -101,16 +103,11 @@ Result<std::string> initial_cluster_by_srv(SrvLookup& lookup, const std::string&
   if (!secure && !plain) {
     return fail(Code::kNotFound, lookup_error_text(secure.error(), plain.error()));
   }
-  std::string out;
-  bool found = false;
-  for (const auto* some : {&secure, &plain}) {
-    if (!*some) continue;
-    for (const std::string& member : **some) {
-      out += (out.empty() ? "" : ",") + member;
-      found |= member.starts_with(own_name + "=");
-    }
-  }
-  if (found) return out;
+  auto members = secure.value_or(std::vector<std::string>());
+  if (plain) members.insert(members.end(), plain->begin(), plain->end());
+  std::string out = join_words(members, ",");
+  const auto is_own = [&](const std::string& member) { return member.starts_with(own_name + "="); };
+  if (std::ranges::any_of(members, is_own)) return out;
   return fail(Code::kNotFound, "cannot find local etcd member \"" + own_name +
                                    "\" in SRV records: no record resolves to the address of "
                                    "--initial-advertise-peer-urls; found " +

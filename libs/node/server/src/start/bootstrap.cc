@@ -9,6 +9,7 @@
 #include "truss/cluster/member_json.h"
 #include "truss/cluster/membership.h"
 #include "truss/common/check.h"
+#include "truss/common/join.h"
 #include "truss/raft/codec.h"
 #include "truss/recovery/lost_commit.h"
 #include "truss/recovery/lost_data.h"
@@ -143,14 +144,10 @@ void write_founding_entries(const std::vector<Member>& members, Opened& opened) 
 }
 
 /// Returns the URLs in `list` that `others` lacks, each with `prefix`, separated by commas.
-std::string missing(const std::vector<std::string>& list, const std::vector<std::string>& others,
+std::string missing(std::vector<std::string> list, const std::vector<std::string>& others,
                     const std::string& prefix) {
-  std::string out;
-  for (const std::string& url : list) {
-    if (std::find(others.begin(), others.end(), url) != others.end()) continue;
-    out += (out.empty() ? "" : ",") + prefix + url;
-  }
-  return out;
+  std::erase_if(list, [&](const std::string& url) { return std::ranges::count(others, url) > 0; });
+  return join_words(list, ",", [&](const std::string& url) { return prefix + url; });
 }
 
 /// Source: config.ServerConfig.advertiseMatchesCluster.

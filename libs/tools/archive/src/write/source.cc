@@ -6,6 +6,7 @@
 
 #include "truss/client/error_kind.h"
 #include "truss/client/server_bugs.h"
+#include "truss/common/join.h"
 #include "write/inbox.h"
 
 namespace truss::archive {
@@ -183,12 +184,10 @@ Result<> Source::lease_ttls(const std::vector<std::int64_t>& ids, MonoTime deadl
 
 Result<std::string> Source::members() {
   TRUSS_ASSIGN(const auto all, member_->members());
-  std::string text;
-  for (const client::Member& one : all) {
-    for (const std::string& url : one.peer_urls)
-      text += (text.empty() ? "" : ",") + one.name + "=" + url;
-  }
-  return text;
+  std::vector<std::string> pairs;
+  for (const client::Member& one : all)
+    for (const std::string& url : one.peer_urls) pairs.push_back(one.name + "=" + url);
+  return join_words(pairs, ",");
 }
 
 Result<> Source::check_serves_polls() {
