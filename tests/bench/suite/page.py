@@ -62,8 +62,7 @@ SUMMARY = {
     "failover": [("Failover after the leader crashes", "kill -9", "gap_seconds", " s"),
                  ("Failover after the leader stops responding", "SIGSTOP", "gap_seconds", " s")],
     "restart": [("Restart after loading {keys:,} small keys", f"Small keys, {AFTER_LOAD}", "seconds", " s"),
-                ("Restart after loading {gigabytes:g} GB of 15 KB values", f"Objects, {AFTER_LOAD}", "seconds", " s"),
-                ("A later restart of that member, after 1,000 writes", "Objects, kill -9, evicted", "seconds", " s")]}
+                ("Restart after loading {gigabytes:g} GB of 15 KB values", f"Objects, {AFTER_LOAD}", "seconds", " s")]}
 SUMMARY_SETUPS = {
     "production": "Three members with mutual TLS serve writes of 1 KB for {seconds:g} s, and as many reads (half as many at the highest rate). "
                   "CPU time, memory and syncs are their totals.",
