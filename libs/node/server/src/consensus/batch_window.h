@@ -134,15 +134,16 @@ class BatchWindow {
   }
 
   void judge_paced_sample(MonoTime now) {
+    const bool on_trial = trial_.time < kTrialTime;
     bool slowed = false;
-    if (trial_.time < kTrialTime) {
+    if (on_trial) {
       trial_ = {.time = trial_.time + load_.time, .entries = trial_.entries + load_.entries};
       slowed = trial_.time >= kTrialTime && rate_of(trial_) < kMinTrialShare * unpaced_rate_;
     }
     const bool favored = favors_further_pacing(load_);
     if ((std::exchange(favored_, favored) || favored) && !slowed) return;
     pacing_ = favored_ = false;
-    if (slowed || is_heavy(load_)) paused_until_ = now + kPauseAfterPacing;
+    if (on_trial || is_heavy(load_)) paused_until_ = now + kPauseAfterPacing;
   }
 
   int unsynced_appends_ = 0;

@@ -170,6 +170,15 @@ TEST_CASE_FIXTURE(ObservedWindow, "pacing stops if it lowers the rate of distant
   CHECK_FALSE(paces());
 }
 
+TEST_CASE_FIXTURE(ObservedWindow, "pacing that makes the load light is not retried at once") {
+  feed(420ms, {1, 1, 2, 1, 2, 1, 7}, 3);
+  REQUIRE(paces());
+  feed(420ms, {3, 13}, 2);
+  REQUIRE_FALSE(paces());
+  feed(800ms, {1, 1, 2, 1, 2, 1, 7}, 3);
+  CHECK_FALSE(paces());
+}
+
 TEST_CASE_FIXTURE(ObservedWindow, "eight waiting clients do not start pacing") {
   feed(500ms, {3, 4, 2, 8, 3, 2, 4});
   CHECK_FALSE(paces());
