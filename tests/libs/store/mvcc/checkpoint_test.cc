@@ -110,6 +110,15 @@ void change_randomly(CheckpointedStore& f, std::mt19937& random) {
   }
 }
 
+/// Long random keys without values make the largest segments.
+void put_long_keys(CheckpointedStore& f, std::mt19937& random, int count) {
+  for (int i = 0; i < count; ++i) {
+    std::string key(500, 'k');
+    for (char& c : key) c = static_cast<char>(random());
+    f.put(key, "");
+  }
+}
+
 TEST_CASE("checkpoint: a start reads no leaf that the checkpoint describes") {
   CheckpointedStore f;
   const auto before = f.pairs({.key = kAll, .range_end = kAll});
@@ -244,14 +253,9 @@ TEST_CASE("checkpoint: it gives up its space if a segment cannot be created or w
 
 TEST_CASE("checkpoint: it adds at most 5% to the writes, and nothing when the store is idle") {
   CheckpointedStore f;
-  f.checkpoint_bytes = f.database_bytes = 0;
   std::mt19937 random(1);
   for (int round = 0; round < 60; ++round) {
-    for (int i = 0; i < 10; ++i) {
-      std::string key(500, 'k');  // Random keys without values are the worst case.
-      for (char& c : key) c = static_cast<char>(random());
-      f.put(key, "");
-    }
+    put_long_keys(f, random, 10);
     f.world.run_for(std::chrono::milliseconds(300));
   }
   f.settle();
@@ -300,6 +304,51 @@ TEST_CASE("checkpoint: under writes, only a step that reads from the disk pauses
   CHECK((cached ? pause == Duration() : pause > 7 * took));
 }
 
+TEST_CASE("checkpoint: a step pauses after old leaves, but not after cached new ones") {
+  CheckpointedStore f;
+  bool old_leaves = false;
+  SUBCASE("new") {}
+  SUBCASE("old") {
+    old_leaves = true;
+    REQUIRE(f.disk.remove(checkpoint_marker(kCheckpointDir)));
+  }
+  bool written = false;
+  f.disk.inject([&](const testing::SimOp& op) -> std::optional<testing::SimFault> {
+    if (op.kind != testing::OpKind::kWrite || !op.path.ends_with(".index")) return std::nullopt;
+    f.world.clock().advance(std::chrono::seconds(2));
+    written = true;
+    return std::nullopt;
+  });
+  const auto is_described_within = [&](int milliseconds) {
+    written = false;
+    for (int i = 0; i < 100; ++i) f.put("new", std::string(3000, 'v'));
+    f.backend->force_commit();
+    for (int i = 0; i < milliseconds && !written; ++i)
+      f.world.run_for(std::chrono::milliseconds(1));
+    return written;
+  };
+  REQUIRE(is_described_within(3000));
+  CHECK(is_described_within(500) == !old_leaves);
+  f.disk.inject([](const testing::SimOp&) -> std::optional<testing::SimFault> { return {}; });
+}
+
+TEST_CASE("checkpoint: the credit that large values have earned outlasts a pruned segment") {
+  CheckpointedStore f;
+  for (int i = 0; i < 30; ++i) f.put("large", std::string(100'000, 'l'));
+  f.settle();
+  const std::uint64_t segment = f.segments().front();
+  for (int i = 0; i < 5; ++i) f.put("large", std::string(100'000, 'l'));
+  f.compact(f.store->current_revision() - 10);
+  f.settle();
+  REQUIRE_FALSE(exists(f.disk, checkpoint_segment_path(kCheckpointDir, segment)));
+  std::mt19937 random(1);
+  for (int round = 0; round < 4; ++round) {
+    put_long_keys(f, random, 100);
+    f.settle();
+  }
+  CHECK(f.load().value().read_bytes == 0);
+}
+
 TEST_CASE("checkpoint: it shrinks with the database, and a small database has none") {
   CheckpointedStore f;
   f.del(kAll, kAll);
@@ -324,12 +373,12 @@ TEST_CASE("checkpoint: the catalog forgets segments that are mostly unused, or s
   CHECK(catalog.use({2, 0, 1}) == nullptr);
   CHECK(catalog.use({2})->pages == 50'000);
   CHECK(catalog.use({4})->segment == 2);
-  CHECK(catalog.prune());
+  CHECK(catalog.prune() == 4000);
   CHECK(catalog.use({4}) == nullptr);
   for (std::uint64_t segment = 3; segment < 18; ++segment) add(segment, 1, 1);
-  CHECK_FALSE(catalog.prune());
+  CHECK(catalog.prune() == 0);
   add(18, 1, 1);
-  CHECK(catalog.prune());
+  CHECK(catalog.prune() == 32);
   CHECK(catalog.contains(1));
   CHECK_FALSE(catalog.contains(18));
 }

@@ -62,10 +62,10 @@ const SegmentCatalog::Place* SegmentCatalog::use(const bolt::LeafName& name) {
   return &found->second;
 }
 
-/// Forgets the segments that are less than half used, and the small ones if there are many. Returns
-/// whether the tree still uses a forgotten leaf, which must then be read again for a new segment.
+/// Forgets the segments that are less than half used, and the small ones if there are many. A
+/// forgotten leaf that the tree still uses must be read again for a new segment.
 /// Because of that cost, a segment is small only if both its file and its share of the pages are.
-bool SegmentCatalog::prune() {
+std::uint64_t SegmentCatalog::prune() {
   constexpr std::uint64_t kSmallFileBytes = 512 << 10;
   constexpr std::uint64_t kSmallShare = 512;  // A small segment has under 1/512 of the used pages.
   constexpr std::ptrdiff_t kManySmall = 16;
@@ -76,16 +76,16 @@ bool SegmentCatalog::prune() {
            segment.second.used_pages < total / kSmallShare;
   };
   const bool merges = std::ranges::count_if(segments_, is_small) >= kManySmall;
-  bool lost_leaves = false;
+  std::uint64_t lost_pages = 0;
   const std::size_t forgotten = std::erase_if(segments_, [&](const auto& segment) {
     const Usage& usage = segment.second;
     const bool forgets = 2 * usage.used_pages < usage.pages || (merges && is_small(segment));
-    lost_leaves = lost_leaves || (forgets && usage.used_pages > 0);
+    if (forgets) lost_pages += usage.used_pages;
     return forgets;
   });
   if (forgotten > 0)
     absl::erase_if(leaves_, [this](const auto& leaf) { return !contains(leaf.second.segment); });
-  return lost_leaves;
+  return lost_pages;
 }
 
 }  // namespace truss::mvcc

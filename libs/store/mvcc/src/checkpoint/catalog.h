@@ -40,8 +40,8 @@ class SegmentCatalog {
   /// Counts the leaf as used, and returns its place, or null if no segment describes it.
   const Place* use(const bolt::LeafName& name);
   /// After a complete walk, forgets the segments that are mostly unused, and the small ones if
-  /// there are many. Returns whether the tree uses any of the forgotten leaves.
-  bool prune();
+  /// there are many. Returns how many pages of the forgotten leaves the tree still uses.
+  std::uint64_t prune();
 
  private:
   struct Usage {

@@ -79,6 +79,23 @@ class NewLeaves final : public bolt::LeafVisitor {
   std::uint64_t bytes_ = 0;
 };
 
+struct StepCost {
+  std::uint64_t leaf_bytes = 0;
+  std::uint64_t uncached_bytes = 0;  ///< the part of `leaf_bytes` that came from the disk
+  std::uint64_t old_bytes = 0;       ///< the part of `leaf_bytes` that no recent commit has written
+  std::uint64_t segment_bytes = 0;
+
+  /// Returns the share of `whole` that corresponds to `bytes` of the leaves.
+  std::uint64_t share(std::uint64_t whole, std::uint64_t bytes) const {
+    if (leaf_bytes == 0) return 0;
+    return static_cast<std::uint64_t>(static_cast<double>(whole) * static_cast<double>(bytes) /
+                                      static_cast<double>(leaf_bytes));
+  }
+  Duration share(Duration whole, std::uint64_t bytes) const {
+    return Duration(share(static_cast<std::uint64_t>(whole.count()), bytes));
+  }
+};
+
 }  // namespace
 
 class CheckpointWriter::Impl {
@@ -130,21 +147,17 @@ class CheckpointWriter::Impl {
 
   /// Recently written leaves are usually in the page cache, and reading them cannot delay the WAL.
   /// The I/O budget is therefore charged only with the share of the step that used the disk. The
-  /// work that the writers' credit pays for is proportional to their own, and must keep up with it.
-  /// Only a step that spends the grant is thus charged for its segment and its CPU time.
+  /// work for new leaves is proportional to the writers' own, and must keep up with it. Only the
+  /// old leaves are thus charged for their share of the segment and of the CPU time.
   Duration pause_after_step(MonoTime start, MonoTime end) {
-    const std::uint64_t bytes = std::exchange(step_bytes_, 0);
-    const std::uint64_t granted = std::exchange(step_granted_bytes_, 0);
-    const std::uint64_t disk_bytes = std::min(bytes, std::exchange(step_disk_bytes_, 0) + granted);
+    const StepCost cost = std::exchange(step_cost_, {});
+    const std::uint64_t disk_bytes = std::min(
+        cost.leaf_bytes, cost.uncached_bytes + cost.share(cost.segment_bytes, cost.old_bytes));
     const Duration took = end - start;
-    const Duration on_disk =
-        disk_bytes == bytes
-            ? took
-            : std::chrono::duration_cast<Duration>(
-                  took * (static_cast<double>(disk_bytes) / static_cast<double>(bytes)));
+    const Duration on_disk = disk_bytes == cost.leaf_bytes ? took : cost.share(took, disk_bytes);
     const MonoTime next = p_.backend.io_budget().charge(IoBudget::Priority::kPrompt,
                                                         {1, disk_bytes}, end - on_disk, end);
-    return std::max(granted > 0 ? took : Duration(), next - end);
+    return std::max(cost.share(took, cost.old_bytes), next - end);
   }
 
   bool is_too_small() const { return p_.backend.size_bytes() < p_.min_database_bytes; }
@@ -162,8 +175,8 @@ class CheckpointWriter::Impl {
       unfinished_ = true;
     }
     const std::uint64_t pages = p_.backend.stats().pages_written;
-    const std::uint64_t written =
-        (pages - std::min(pages, pages_written_)) * pinned->tx().meta().page_size;
+    page_size_ = pinned->tx().meta().page_size;
+    const std::uint64_t written = (pages - std::min(pages, pages_written_)) * page_size_;
     const std::uint64_t put_bytes = p_.store.counters().put_bytes;
     lag_bytes_ += written;
     credit_bytes_ +=
@@ -176,12 +189,9 @@ class CheckpointWriter::Impl {
   /// Grants enough credit to describe the leaves that a new or newly opened database already has.
   /// Otherwise, a member that only serves reads would never get a checkpoint.
   void catch_up(std::uint64_t undescribed_bytes) {
-    lag_bytes_ = undescribed_bytes;
+    lag_bytes_ = old_leaf_bytes_ = undescribed_bytes;
     credit_bytes_ = grant_bytes_ = static_cast<std::int64_t>(undescribed_bytes);
   }
-
-  /// Describing old leaves again need not keep up with any writer, so it pauses like a catch-up.
-  void grant_saved_credit() { grant_bytes_ = std::max<std::int64_t>(credit_bytes_, 0); }
 
   /// Returns false after a failure.
   bool step() {
@@ -208,10 +218,8 @@ class CheckpointWriter::Impl {
     // prune() drops segments from the catalog. If the tree still uses some of their leaves, the
     // files stay until the next complete walk has described those leaves again.
     TRUSS_TRY(remove_forgotten());
-    if (catalog_.prune()) {
-      grant_saved_credit();
-      return true;
-    }
+    old_leaf_bytes_ = catalog_.prune() * page_size_;
+    if (old_leaf_bytes_ > 0) return true;
     return remove_forgotten().map([] { return false; });
   }
 
@@ -226,8 +234,10 @@ class CheckpointWriter::Impl {
     if (!walked && walked.error().code != Code::kCanceled) return Unexpected(walked.error());
     const std::uint64_t txid = pinned.tx().meta().txid;
     pinned.tx().rollback();
-    step_bytes_ = leaves.bytes();
-    step_disk_bytes_ = leaves.uncached_bytes();
+    step_cost_ = {.leaf_bytes = leaves.bytes(),
+                  .uncached_bytes = leaves.uncached_bytes(),
+                  .old_bytes = std::min(old_leaf_bytes_, leaves.bytes())};
+    old_leaf_bytes_ -= step_cost_.old_bytes;
     if (!leaves.segment().leaves().empty()) TRUSS_TRY(write(leaves.segment(), txid));
     return walked.has_value();
   }
@@ -238,8 +248,8 @@ class CheckpointWriter::Impl {
     const std::string path = checkpoint_segment_path(p_.dir, last_number_);
     const std::string bytes = segment.encode(txid);
     credit_bytes_ -= static_cast<std::int64_t>(bytes.size() + kFileOverheadBytes);
-    const std::int64_t left = std::clamp<std::int64_t>(credit_bytes_, 0, grant_bytes_);
-    step_granted_bytes_ = static_cast<std::uint64_t>(std::exchange(grant_bytes_, left) - left);
+    grant_bytes_ = std::clamp<std::int64_t>(credit_bytes_, 0, grant_bytes_);
+    step_cost_.segment_bytes = bytes.size();
     Result<> written =
         create_anew(p_.fs, path).and_then([&](const auto& file) { return file->pwrite(bytes, 0); });
     if (!written) {
@@ -253,7 +263,7 @@ class CheckpointWriter::Impl {
   /// Begins an empty checkpoint. The marker is created only after all old segments are deleted, so
   /// that every leaf is read and verified again.
   Result<> start_over() {
-    grant_saved_credit();
+    old_leaf_bytes_ = p_.backend.size_bytes();
     TRUSS_TRY(clear());
     if (!exists(p_.fs, p_.dir)) TRUSS_TRY(p_.fs.make_dir(p_.dir));
     return create_anew(p_.fs, checkpoint_marker(p_.dir)).map([](const auto&) {});
@@ -284,9 +294,10 @@ class CheckpointWriter::Impl {
   std::int64_t credit_bytes_ = 0;  ///< A step may overdraw it by one segment.
   /// The part of the credit from catch_up(). It is spent last, and expires when the walk completes.
   std::int64_t grant_bytes_ = 0;
-  std::uint64_t step_bytes_ = 0;          ///< of the leaves that the last step has read
-  std::uint64_t step_disk_bytes_ = 0;     ///< that the last step has read from the disk
-  std::uint64_t step_granted_bytes_ = 0;  ///< that the last step has spent of the grant
+  /// The leaves that remain to be described although no recent commit has written them.
+  std::uint64_t old_leaf_bytes_ = 0;
+  StepCost step_cost_;  ///< of the last step
+  std::uint64_t page_size_ = 0;
   std::uint64_t pages_written_ = 0;
   std::uint64_t put_bytes_ = 0;
 };
