@@ -104,6 +104,10 @@ class BatchWindow {
   /// recognized if the rate falls below this share in the first kTrialTime of pacing.
   static constexpr double kMinTrialShare = 0.85;
   static constexpr Duration kTrialTime = 3 * kSampleTime;
+  /// Waiting clients can join a paced load or replace it. Pacing therefore ends after this time, or
+  /// when the rate rises by this factor, and starts again only with a new trial.
+  static constexpr Duration kMaxPacingTime = std::chrono::seconds(4);
+  static constexpr double kMaxRise = 1.3;
 
   static double rate_of(const Load& load) {
     return static_cast<double>(load.entries) / std::chrono::duration<double>(load.time).count();
@@ -130,20 +134,19 @@ class BatchWindow {
     const bool favored = favors_pacing(load_) && now >= paused_until_;
     pacing_ = std::exchange(favored_, favored) && favored;
     unpaced_rate_ = pacing_ ? (unpaced_rate_ + rate_of(load_)) / 2 : rate_of(load_);
-    trial_ = {};
+    paced_ = {};
   }
 
   void judge_paced_sample(MonoTime now) {
-    const bool on_trial = trial_.time < kTrialTime;
-    bool slowed = false;
-    if (on_trial) {
-      trial_ = {.time = trial_.time + load_.time, .entries = trial_.entries + load_.entries};
-      slowed = trial_.time >= kTrialTime && rate_of(trial_) < kMinTrialShare * unpaced_rate_;
-    }
+    const bool on_trial = paced_.time < kTrialTime;
+    paced_ = {.time = paced_.time + load_.time, .entries = paced_.entries + load_.entries};
+    const bool slowed =
+        on_trial && paced_.time >= kTrialTime && rate_of(paced_) < kMinTrialShare * unpaced_rate_;
     const bool favored = favors_further_pacing(load_);
-    if ((std::exchange(favored_, favored) || favored) && !slowed) return;
-    pacing_ = favored_ = false;
-    if (on_trial || is_heavy(load_)) paused_until_ = now + kPauseAfterPacing;
+    const bool harmful = !(std::exchange(favored_, favored) || favored) || slowed;
+    if (harmful && (on_trial || is_heavy(load_))) paused_until_ = now + kPauseAfterPacing;
+    if (harmful || paced_.time >= kMaxPacingTime || rate_of(load_) > kMaxRise * unpaced_rate_)
+      pacing_ = favored_ = false;
   }
 
   int unsynced_appends_ = 0;
@@ -155,8 +158,8 @@ class BatchWindow {
   MonoTime load_since_;
   MonoTime paused_until_;
   double unpaced_rate_ = 0;  ///< of the two samples that started the pacing
-  Load trial_;
-  bool favored_ = false;  ///< by the previous sample
+  Load paced_;               ///< since the pacing started
+  bool favored_ = false;     ///< by the previous sample
   bool pacing_ = false;
 };
 

@@ -84,6 +84,16 @@ struct ObservedWindow {
       window.record_append(now, entries, in_flight[i % in_flight.size()]);
     }
   }
+  /// Feeds a load that looks independent, but whose rate depends on whether it is paced. Returns
+  /// the share of the time in which it was paced.
+  double feed_reacting(Duration time, std::size_t paced_entries, std::size_t unpaced_entries) {
+    Duration paced{};
+    for (Duration fed{}; fed < time; fed += 20ms) {
+      if (paces()) paced += 20ms;
+      feed(20ms, {1, 2, 1, 9}, paces() ? paced_entries : unpaced_entries);
+    }
+    return std::chrono::duration<double>(paced) / time;
+  }
   bool paces() const { return window.ends() == now + BatchWindow::kPacingInterval; }
 
   BatchWindow window;
@@ -148,7 +158,7 @@ TEST_CASE("pacing needs a heavy load whose bursts are far above its average") {
 TEST_CASE_FIXTURE(ObservedWindow, "pacing continues although it raises the average in flight") {
   feed(800ms, {1, 1, 2, 1, 2, 1, 7});
   REQUIRE(paces());
-  feed(4s, {5, 4, 6, 3, 10, 5, 4});
+  feed(3s, {5, 4, 6, 3, 10, 5, 4});
   CHECK(paces());
 }
 
@@ -177,6 +187,17 @@ TEST_CASE_FIXTURE(ObservedWindow, "pacing that makes the load light is not retri
   REQUIRE_FALSE(paces());
   feed(800ms, {1, 1, 2, 1, 2, 1, 7}, 3);
   CHECK_FALSE(paces());
+}
+
+TEST_CASE_FIXTURE(ObservedWindow, "the leader notices waiting clients that arrive during pacing") {
+  feed_reacting(1500ms, 5, 5);
+  REQUIRE(paces());
+  SUBCASE("they join the load") { CHECK(feed_reacting(5s, 8, 12) < 0.25); }
+  SUBCASE("they replace the load at the same rate") {
+    feed_reacting(4500ms, 5, 7);
+    CHECK(feed_reacting(30s, 5, 7) < 0.1);
+  }
+  SUBCASE("none arrive") { CHECK(feed_reacting(30s, 5, 5) > 0.88); }
 }
 
 TEST_CASE_FIXTURE(ObservedWindow, "eight waiting clients do not start pacing") {
