@@ -16,7 +16,8 @@ using enum StartForecast::Outcome;
 template <class Steps>
 Result<> follow_table(Inspection& found, const Settings& config, Steps& steps) {
   for (;;) {
-    const Row& row = decide_recovery(found.table_inputs(config));
+    const TableInputs inputs = found.table_inputs(config);
+    const Row& row = decide_recovery(inputs);
     steps.enter(row);
     switch (row.action) {
       case Action::kRefuse:
