@@ -47,5 +47,6 @@ def test_denied_writes_are_logged_and_denied_reads_are_not(member):
         member.http("/v3/kv/put", put, headers=headers)
     logged = lines(member, "failed to apply request")
     assert {(line["user"], line["error"]) for line in logged} == {("billing", "etcdserver: permission denied")}
-    assert "/txn" in logged[0]["request"] and "/lock" in logged[1]["request"] and "/put" in logged[3]["request"]
+    assert "/txn" in logged[0]["request"] and "/lock" in logged[1]["request"]
+    assert logged[3]["request"] == f'key: "/put" value_size:{len(SECRET)}'
     assert logged[2]["method"].endswith("UserAdd") and len(logged) < 50

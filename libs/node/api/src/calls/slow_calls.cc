@@ -1,5 +1,7 @@
 #include "calls/slow_calls.h"
 
+#include <google/protobuf/text_format.h>
+
 #include "codec/proto_bytes.h"
 #include "codec/wire_peek.h"
 #include "truss/common/format.h"
@@ -47,6 +49,16 @@ std::pair<std::int64_t, std::int64_t> counts_of(const FinishedCall& call) {
   }
 }
 
+/// ShortDebugString() would start with a random marker in newer releases of protobuf.
+std::string single_line_text(const google::protobuf::Message& message) {
+  google::protobuf::TextFormat::Printer printer;
+  printer.SetSingleLineMode(true);
+  std::string text;
+  if (!printer.PrintToString(message, &text)) return {};
+  if (text.ends_with(' ')) text.pop_back();
+  return text;
+}
+
 std::string_view remote_of(const Caller& caller) {
   return caller.address.empty() ? "No remote client info." : caller.address;
 }
@@ -59,15 +71,15 @@ std::string request_content(const Method& method, ByteView request) {
     auto put = parse<pb::PutRequest>(request);
     const std::string size = std::to_string(put.value().size());
     put.clear_value();
-    return put.ShortDebugString() + " value_size:" + size;
+    return single_line_text(put) + " value_size:" + size;
   }
   if (method.name == "Txn") {
     auto txn = parse<pb::TxnRequest>(request);
     hide_values(txn);
-    return txn.ShortDebugString();
+    return single_line_text(txn);
   }
   const auto message = new_message(*method.request);
-  return parse_into(*message, request) ? message->ShortDebugString() : "";
+  return parse_into(*message, request) ? single_line_text(*message) : "";
 }
 
 void SlowCalls::note(const FinishedCall& call) {

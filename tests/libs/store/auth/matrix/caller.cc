@@ -1,5 +1,6 @@
 #include "caller.h"
 
+#include <google/protobuf/text_format.h>
 #include <google/protobuf/util/json_util.h>
 
 #include <algorithm>
@@ -222,7 +223,13 @@ std::string comparable(const Message& message) {
   copy->CopyFrom(message);
   drop_variable(*copy);
   sort_leases(*copy);
-  return copy->ShortDebugString();
+  // ShortDebugString() would start with a random marker in newer releases of protobuf.
+  google::protobuf::TextFormat::Printer printer;
+  printer.SetSingleLineMode(true);
+  std::string text;
+  if (!printer.PrintToString(*copy, &text)) return "unprintable";
+  if (text.ends_with(' ')) text.pop_back();
+  return text;
 }
 
 Caller::Caller(net::IoThread& thread, Clock& clock, const std::string& endpoint)
