@@ -46,9 +46,9 @@ function(truss_optimization out target)
 endfunction()
 
 # Returns the target of a precompiled header, and creates it on first use. `kind` is product or test.
-# Since GCC 13, a header is valid only at the optimization level with which it was compiled.
+# Only GCC 12 accepts a header that was compiled at another optimization level.
 function(truss_precompiled_header out kind flag)
-  if(NOT CMAKE_CXX_COMPILER_ID STREQUAL "GNU" OR CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)
+  if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)
     set(flag "")
   endif()
   set(target truss_pch_${kind}${flag})
