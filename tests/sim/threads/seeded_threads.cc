@@ -274,7 +274,9 @@ int epoll_wait(int epoll, epoll_event* events, int capacity, int timeout_ms) {
   }
 }
 
-int ppoll(pollfd* descriptors, nfds_t count, const timespec*, const sigset_t*) {
+// With _FORTIFY_SOURCE, <poll.h> has an inline ppoll(), which Clang does not let us define again.
+int seeded_ppoll(pollfd*, nfds_t, const timespec*, const sigset_t*) __asm__("ppoll");
+int seeded_ppoll(pollfd* descriptors, nfds_t count, const timespec*, const sigset_t*) {
   seeded::block([=] { return ::poll(descriptors, count, 0) > 0; });
   return 1;
 }
