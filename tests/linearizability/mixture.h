@@ -61,7 +61,6 @@ class Mixture {
   net::IoThread thread_;
   std::vector<std::unique_ptr<net::Channel>> channels_;
   std::vector<std::int64_t> leases_;  // granted
-  std::int64_t last_lease_ = 0;
   std::int64_t revision_ = 0;
   std::uint64_t left_ = 0;
   MixtureResult result_;
