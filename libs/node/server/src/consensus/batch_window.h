@@ -116,8 +116,8 @@ class BatchWindow {
     return rate_of(load) >= kMinPacedRate && rate_of(load) <= kMaxPacedRate;
   }
 
-  /// Pacing starts or ends when two samples in a row call for it. An idle time ends both pacing
-  /// and its pause, because other clients may follow.
+  /// Pacing starts when two samples in a row favor it. An idle time ends both pacing and its pause,
+  /// because other clients may follow.
   void end_sample(MonoTime now) {
     load_since_ = now;
     if (load_.time > 4 * kSampleTime) {
