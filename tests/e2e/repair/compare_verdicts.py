@@ -24,7 +24,7 @@ from harness.lab import Lab  # noqa: E402
 CORRECTIONS = {
     "offers a backup and the WAL": re.compile("^if you have a backup of this cluster, run.*"),
     "suspects an outdated WAL": re.compile("^this may be an outdated copy of the WAL.*"),
-    "reports a corrupt meta page": re.compile(r"^the database has a fault that does not keep a member from starting: bolt \S+ meta page [^;]*(; )?"),
+    "reports a tolerated fault": re.compile("^the database has a fault that does not keep a member from starting: [^;]*(; )?"),
 }
 # Since 0.7.0, the error for a malformed record also says where the record is.
 RECORD_LOCATION = re.compile(r"bucket key: revision \d+\.\d+: (?=malformed )")
