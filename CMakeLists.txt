@@ -15,6 +15,7 @@ if(NOT PROJECT_IS_TOP_LEVEL)
 endif()
 
 enable_testing()
+include(TrussEditLoop)
 
 # The directories below libs/, in dependency order. A library may link only the libraries listed before it.
 set(TRUSS_LIBS

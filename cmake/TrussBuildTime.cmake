@@ -74,6 +74,7 @@ if(TRUSS_STATIC OR TRUSS_LTO)
 endif()
 
 truss_compiled_targets(targets ${PROJECT_SOURCE_DIR})
+truss_compile_alone(${targets})
 foreach(target IN LISTS targets)
   truss_optimization(flag ${target})
   target_compile_options(${target} PRIVATE ${flag})

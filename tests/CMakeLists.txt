@@ -25,11 +25,21 @@ if(TRUSS_SANITIZE)
   list(APPEND TRUSS_PROCESS_LABELS long)
 endif()
 
+# The programs that the end-to-end tests run. The tests that are marked tsan run only two of them.
+add_custom_target(e2e-programs)
+if(TRUSS_SANITIZE MATCHES "thread")
+  add_dependencies(e2e-programs member peerbench)
+else()
+  add_dependencies(e2e-programs ${TRUSS_COMMANDS})
+endif()
+
 # Programs that only tests of real processes run.
 function(truss_for_processes)
   if(TRUSS_SANITIZE)
     set_target_properties(${ARGN} PROPERTIES EXCLUDE_FROM_ALL ON)
     set_property(GLOBAL APPEND PROPERTY TRUSS_LONG_TESTS ${ARGN})
+  else()
+    add_dependencies(e2e-programs ${ARGN})
   endif()
 endfunction()
 
@@ -44,7 +54,7 @@ add_subdirectory(bench EXCLUDE_FROM_ALL)  # The benchmark scripts build what the
 # The test programs labelled threads, which scripts/check builds under TSan.
 get_property(threaded GLOBAL PROPERTY TRUSS_THREADED_TESTS)
 add_custom_target(tests-threads)
-add_dependencies(tests-threads member peerbench)  # for the end-to-end tests marked tsan
+add_dependencies(tests-threads e2e-programs)
 if(threaded)
   add_dependencies(tests-threads ${threaded})
 endif()

@@ -36,10 +36,10 @@ check_archs() {
 source scripts/lib/dependencies.sh
 use_environments
 
-# configure PRESET: runs CMake, and shows its output only if it fails
+# configure PRESET [CMAKE ARGUMENTS...]: runs CMake, and shows its output only if it fails
 configure() {
   mkdir -p "build/$1"
-  cmake --preset "$1" >"build/$1/build.log" 2>&1 || { cat "build/$1/build.log" >&2; return 1; }
+  cmake --preset "$@" >"build/$1/build.log" 2>&1 || { cat "build/$1/build.log" >&2; return 1; }
 }
 
 # build PRESET [TARGET...]: configures once, then builds what changed, and says how far it is; all that the

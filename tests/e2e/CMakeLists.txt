@@ -12,6 +12,7 @@ function(e2e_test name files markers labels timeout)
     return()
   endif()
   add_test(NAME ${name} COMMAND ${PROJECT_SOURCE_DIR}/scripts/e2e -m ${markers} --allow-empty ${files})
+  truss_test_needs(${name} e2e-programs)
   # These tests wait more than they compute, so they start first and overlap with the CPU-bound tests.
   set(slots 1)
   set(cost 100)

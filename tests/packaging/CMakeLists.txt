@@ -13,3 +13,4 @@ set_tests_properties(examples PROPERTIES LABELS long TIMEOUT 3600 RUN_SERIAL ON
 
 # The files that `cmake --install` installs are complete, and the installed member runs.
 add_test(NAME packages-install COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/install.sh ${CMAKE_BINARY_DIR})
+truss_test_needs(packages-install programs)

@@ -43,3 +43,5 @@ truss_test(sim_cluster SANITIZED
 add_test(NAME sim_planted_bugs_apply COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/planted_bugs.py --check)
 add_test(NAME sim_output_error
   COMMAND sh -c "\"$0\" --seed 1 --trace > /dev/full; test $? = 2" $<TARGET_FILE:simulate>)
+truss_test_needs(sim_planted_bugs_apply)
+truss_test_needs(sim_output_error simulate)

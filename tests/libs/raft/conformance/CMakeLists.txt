@@ -12,5 +12,7 @@ set_tests_properties(raft_conformance PROPERTIES SKIP_REGULAR_EXPRESSION "SKIPPE
 # Traces of our own, of every command; where the peers' corpus is absent they are what is left.
 add_test(NAME raft_traces
   COMMAND raft_conformance --testdata ${CMAKE_CURRENT_SOURCE_DIR}/traces)
+truss_test_needs(raft_conformance raft_conformance)
+truss_test_needs(raft_traces raft_conformance)
 truss_test(conformance SOURCES conformance_test.cc LINK conformance truss_test_support)
 add_dependencies(tests-conformance raft_conformance)
