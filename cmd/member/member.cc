@@ -202,11 +202,19 @@ Result<std::unique_ptr<rejoin::MembershipClient>> Member::connect_to_rejoin(
 }
 
 Result<> Member::start_server() {
-  const auto download = [this](const std::string& url, cluster::ClusterId id,
-                               const std::string& path) {
+  const auto connect = [this](const std::string& url, cluster::ClusterId id) {
     return rejoin::connect_to_cluster(inputs, runtime.clock(), options.rejoin_credentials, {url},
-                                      id)
-        .and_then([&](const auto& peer) { return rejoin::download_snapshot(*peer, files, path); });
+                                      id);
+  };
+  const auto download = [this, connect](const std::string& url, cluster::ClusterId id,
+                                        const std::string& path) {
+    return connect(url, id).and_then(
+        [&](const auto& peer) { return rejoin::download_snapshot(*peer, files, path); });
+  };
+  const auto has_quorum = [connect](const std::string& url, cluster::ClusterId id) {
+    return connect(url, id)
+        .and_then([](const auto& peer) { return peer->get("health"); })
+        .has_value();
   };
   const auto restart = [this](std::string_view why) {
     if (!options.restart_command.empty())
@@ -218,11 +226,11 @@ Result<> Member::start_server() {
   };
   const datadir::DataDir paths = options.server.dir();
   for (const std::string& dir : {paths.snap, paths.wal}) TRUSS_TRY(check_writable(dir));
-  TRUSS_ASSIGN(server,
-               server::Server::start(
-                   options.server, {runtime, data_files, random, logger, process, peers, queries,
-                                    *tokens, &data_files, free_bytes_in, &early_peer_port, download,
-                                    discard_database, identify_file, restart, &logger}));
+  TRUSS_ASSIGN(
+      server, server::Server::start(
+                  options.server, {runtime, data_files, random, logger, process, peers, queries,
+                                   *tokens, &data_files, free_bytes_in, &early_peer_port, download,
+                                   discard_database, identify_file, restart, &logger, has_quorum}));
   for (const std::string& dir : {paths.member, paths.snap, paths.wal}) pinned_directories.pin(dir);
   warn_if_open(files, options.server.data_dir, logger);
   warn_if_open(files, options.server.wal_dir, logger);

@@ -46,6 +46,8 @@ truss_library(server
     src/consensus/lease_handover.cc
     src/consensus/link_watch.cc
     src/consensus/lost_commit_guard.cc
+    src/consensus/lost_commit_holders.cc
+    src/consensus/lost_commit_machine.cc
     src/consensus/lost_data_machine.cc
     src/consensus/lost_data_guard.cc
     src/consensus/lost_data_peers.cc

@@ -75,6 +75,16 @@ class TestRecovery(Scenario):
                  "for i in $(seq 300); do [ -e /var/lib/truss/default/member/lost-commit ] && exit; sleep 0.1; done; exit 1")
         assert "- /app/order" in m3.follow("lost-writes-compare")
 
+    def test_a_stopped_majority(self):
+        *majority, m3 = self.members
+        for machine in majority:
+            machine.shell("systemctl stop truss-member")
+            marker = "/var/lib/truss/default/member/lost-commit"
+            machine.shell(f"echo {m3.shell(f'base64 -w0 {marker}').strip()} | base64 -d >{marker}")
+        on_each(majority, "lost-writes-unmark")
+        self.m1.shell("for i in $(seq 30); do etcdctl endpoint health && exit; sleep 1; done; exit 1")
+        assert self.m1.value("/app/owner") == "alice"
+
     def test_force_new_cluster(self):
         self.lose_the_quorum()
         assert len(self.m1.follow("force-start").splitlines()) == 1

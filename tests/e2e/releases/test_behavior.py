@@ -1,7 +1,6 @@
 """Today's programs behave as earlier releases did, apart from the accepted differences. See behavior/README.md."""
 import os
 import sys
-from pathlib import Path
 
 import pytest
 
@@ -36,15 +35,6 @@ def test_every_recording_has_a_scenario():
 def test_every_accepted_difference_is_checked():
     cases = {(version, case) for version in VERSIONS for scenario in SCENARIOS for case in recorded(version, scenario)}
     assert [one for one in ACCEPTED if (one.release, one.case) not in cases or one.needs_values and one.release != PREVIOUS] == []
-
-
-@pytest.fixture(scope="module")
-def previous_programs():
-    directory = os.environ.get("TRUSS_PREVIOUS_BIN")
-    if not directory:
-        directory = run(SOURCE / "tests/scripts/build-release.sh", PREVIOUS, env=dict(os.environ), timeout=None).lines[-1]
-    assert f"Truss Version: {PREVIOUS}" in run(Path(directory, "member"), "--version").lines
-    return Path(directory).resolve()
 
 
 @pytest.mark.long

@@ -22,6 +22,8 @@ SERVER = "libs/node/server/src/"
 MVCC = "libs/store/mvcc/src/"
 PROXY = "libs/node/proxy/src/"
 SERVICES = "libs/node/api/src/services/"
+LOST_COMMIT = SERVER + "consensus/lost_commit_machine.cc"
+STALE_MEMBER = ("tests-server_histories", "stale member:*")
 PROXY_MODEL = ("tests-proxy_model", "*")
 CRASH_SWEEP = ("tests-sim_server", "*")
 ONE_HOLDER = ("tests-api_locks", "*")
@@ -159,6 +161,12 @@ BUGS = [
     Bug("lock-withdrawal-deletes-granted-key", SERVICES + "recipe_keys.cc", "*unless_oldest.add_failure() = remove(key);",
         "*unless_oldest.add_failure() = remove(key);\nif (BUG) *unless_oldest.add_success() = remove(key);", test=ONE_HOLDER),
     Bug("proclaim-succeeds-without-key", SERVICES + "election_service.cc", "leader.rev() == 0 ?", "!BUG && leader.rev() == 0 ?", test=ONE_HOLDER),
+    Bug("member-stops-for-leader-without-quorum", LOST_COMMIT, "} else if (s.has_quorum) {", "} else if (BUG || s.has_quorum) {", faults="volume-rollback"),
+    Bug("member-follows-conflicting-leader", LOST_COMMIT, "    s.phase = phase;", "    s.phase = BUG && !s.has_quorum ? kFollowing : phase;", faults="volume-rollback"),
+    Bug("outvoted-member-keeps-running", LOST_COMMIT, "cause == Cause::kFormerCluster", "BUG || cause == Cause::kFormerCluster", faults="volume-rollback"),
+    Bug("rejected-leader-is-elected-again", LOST_COMMIT, "if (!rejects_leader(state))", "if (BUG || !rejects_leader(state))", test=STALE_MEMBER),
+    Bug("append-overtakes-commit-check", LOST_COMMIT, "if (catches_up &&", "if (!BUG && catches_up &&", test=STALE_MEMBER),
+    Bug("old-leader-undoes-restore", LOST_COMMIT, "if (s.only_restore && f.response", "if (!BUG && s.only_restore && f.response", test=STALE_MEMBER),
 ]
 
 SWITCH = """#pragma once

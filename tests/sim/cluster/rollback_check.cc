@@ -8,6 +8,9 @@ namespace {
 
 constexpr const char* kRollbackCheck = "rollback";
 constexpr Duration kRollbackPatience = 60s;
+/// The returning member can cost the majority two elections and the transfer of a snapshot.
+constexpr int kLongestOutageTimeouts = 12;
+constexpr const char* kMajorityKey = "k97";
 
 bool has_proof(Host* host) { return host->has_file(host->config.dir().lost_commit()); }
 
@@ -22,28 +25,54 @@ void RollbackCheck::run() {
   }
   std::erase(others, holder);
   Scheduler& scheduler = cluster_.scheduler;
-  Trace& trace = cluster_.trace;
-  trace.note("phase", "rollback");
+  cluster_.trace.note("phase", "rollback");
   if (!lose_writes(*holder, others)) return;
-  if (!scheduler.poll([this] { return write(1) == 1; }, kRollbackPatience)) return;
-  Host* const leader = cluster_.leader();
-  if (leader == nullptr || leader->server()->term() <= holder_term_) return;
-  const raft::Term term = leader->server()->term();
+  if (!scheduler.poll([this] { return write(1, kMajorityKey) == 1; }, kRollbackPatience)) return;
   // Depending on the seed, the leader's log stays shorter, becomes longer or is compacted.
   write(dice_.one_of({0, 10, 60}));
-  --holder->held_down;
-  if (scheduler.poll([&] { return is_reported(*holder, others); }, kRollbackPatience)) {
-    trace.reach("lost writes reported");
-  } else if (leader->server() != nullptr && leader->server()->term() == term) {
-    // A later leader may know the time of the loss only from a snapshot.
-    return trace.fail(kRollbackCheck,
-                      "the writes that only " + holder->name + " has are lost, but not reported");
-  }
+  // A member sees the conflict only if it has committed a write of its own side.
+  const auto all_have_key = [&] {
+    return std::ranges::all_of(others, [this](Host* host) { return has_majority_key(*host); });
+  };
+  if (!scheduler.poll(all_have_key, kRollbackPatience)) return;
+  scheduler.sleep(2s);
+  const bool serves = serves_during_return(*holder, others);
+  Trace& trace = cluster_.trace;
   if (std::ranges::any_of(others, has_proof)) {
     trace.fail(kRollbackCheck, "a member of the majority has stopped");
-  } else if (!scheduler.poll([this] { return write(1) == 1; }, kRollbackPatience)) {
+  } else if (!serves) {
     trace.fail(kRollbackCheck, "the majority does not serve");
+  } else if (!scheduler.poll(all_have_key, kRollbackPatience)) {
+    trace.fail(kRollbackCheck, "the majority has lost its own writes");
+  } else if (!scheduler.poll([&] { return is_reported(*holder, others); }, kRollbackPatience)) {
+    trace.fail(kRollbackCheck,
+               "the writes that only " + holder->name + " has are lost, but not reported");
+  } else {
+    trace.reach("lost writes reported");
   }
+}
+
+/// Starts `holder`, and returns whether the others keep accepting writes, apart from short outages.
+bool RollbackCheck::serves_during_return(Host& holder, const std::vector<Host*>& others) {
+  Scheduler& scheduler = cluster_.scheduler;
+  const Duration timeout = cluster_.configuration.election_timeout();
+  // If the others have no leader, the returning member usually wins the election.
+  if (dice_.one_in(2)) std::ranges::for_each(others, &Host::kill);
+  returned_ = &holder;
+  --holder.held_down;
+  const auto restarts = scheduler.spawn([&] {
+    for (int left = dice_.one_of({0, 0, 3, 10}); left > 0; --left) {
+      scheduler.sleep(dice_.between(timeout / 2, 2 * timeout));
+      holder.kill();
+    }
+  });
+  for (int round = 0; round < 5; ++round) {
+    scheduler.sleep(timeout);
+    if (!scheduler.poll([this] { return write(1) == 1; }, kLongestOutageTimeouts * timeout)) {
+      return false;
+    }
+  }
+  return true;
 }
 
 /// `holder` commits writes with the smallest possible quorum, whose other members are rolled back.
@@ -58,12 +87,19 @@ bool RollbackCheck::lose_writes(Host& holder, const std::vector<Host*>& others) 
       host->kill();
     }
   }
-  const int written = write(dice_.between(1, 20));
+  // Depending on the seed, the holder's log is compacted, and ends in a higher term than the others
+  // will reach.
+  int written = write(dice_.one_of({0, 5}));
+  for (int left = dice_.one_of({0, 1, 3}); left > 0; --left) {
+    move_leader(**std::ranges::find(others, 0, &Host::held_down));
+    written += write(dice_.one_of({0, 0, 30}));
+    move_leader(holder);
+  }
+  written += write(dice_.between(1, 20));
   // A commit index that is not on disk proves nothing after a restart.
   cluster_.scheduler.sleep(2s);
   const bool loses = written > 0 && cluster_.leader() == &holder;
   if (!loses) return false;
-  holder_term_ = holder.server()->term();
   cluster_.trace.count_fault(Fault::kVolumeRollback, holder.name, "keeps the only copy");
   ++holder.held_down;
   holder.kill();
@@ -79,13 +115,31 @@ bool RollbackCheck::lose_writes(Host& holder, const std::vector<Host*>& others) 
   return true;
 }
 
-int RollbackCheck::write(int count) {
+void RollbackCheck::move_leader(Host& target) {
+  Host* const leader = cluster_.leader();
+  const auto member = cluster_.member_on(target);
+  if (leader == nullptr || !member) return;
+  const Duration timeout = cluster_.configuration.election_timeout();
+  (void)cluster_.call<void>(Connection(*leader), 3 * timeout,
+                            [&](server::Server& server, auto done) {
+                              server.cluster().move_leader(member->id, std::move(done));
+                            });
+}
+
+bool RollbackCheck::has_majority_key(Host& host) {
+  if (!host.serving()) return false;
+  const Request get{.success = {{.key = kMajorityKey}}, .serializable = true};
+  const auto response = client_.send(host, get, cluster_.configuration.election_timeout());
+  return response && !response->results.front().empty();
+}
+
+int RollbackCheck::write(int count, const std::string& key) {
   const Duration timeout = 3 * cluster_.configuration.election_timeout();
   int written = 0;
   for (int i = 0; i < count; ++i) {
     Host* const leader = cluster_.leader();
-    if (leader == nullptr) break;
-    if (client_.send(*leader, {.success = {client_.new_put("k98", 100)}}, timeout)) ++written;
+    if (leader == nullptr || leader == returned_) break;
+    if (client_.send(*leader, {.success = {client_.new_put(key, 100)}}, timeout)) ++written;
   }
   return written;
 }

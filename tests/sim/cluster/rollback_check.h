@@ -1,6 +1,7 @@
 #pragma once
 
 #include <functional>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -9,9 +10,10 @@
 
 namespace truss::simulator {
 
-/// Rolls volumes back so that the cluster loses acknowledged writes, and checks that the loss is
-/// reported when the only member with those writes returns. The loss breaks the other guarantees,
-/// so this check comes last and turns the other checks off. run() blocks the calling fiber.
+/// Rolls volumes back so that the cluster loses acknowledged writes, and lets the only member with
+/// those writes return. The majority must keep its data and its service, and the loss must be
+/// reported. The loss breaks the other guarantees, so this check comes last and turns the other
+/// checks off. run() blocks the calling fiber.
 class RollbackCheck {
  public:
   /// `check_history` runs just before the rollback, while all members are down.
@@ -26,15 +28,18 @@ class RollbackCheck {
  private:
   /// Returns whether writes were lost that only `holder` still has. `holder` then stays down.
   bool lose_writes(Host& holder, const std::vector<Host*>& others);
+  bool serves_during_return(Host& holder, const std::vector<Host*>& others);
+  void move_leader(Host& target);
+  bool has_majority_key(Host& host);
   /// Returns the number of acknowledged puts.
-  int write(int count);
+  int write(int count, const std::string& key = "k98");
   bool is_reported(Host& holder, const std::vector<Host*>& others);
 
   Cluster& cluster_;
   const std::function<void()> check_history_;
   Dice dice_;
   KvClient client_{cluster_, "rollback"};
-  raft::Term holder_term_;
+  const Host* returned_ = nullptr;  ///< this member gets no more writes
 };
 
 }  // namespace truss::simulator

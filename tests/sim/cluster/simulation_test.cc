@@ -80,6 +80,12 @@ TEST_CASE("the seeds that have found a bug pass") {
   }
 }
 
+TEST_CASE("a returning member with a higher term does not stop the majority") {
+  const std::uint64_t seeds = test_support::usual_share(kRegressionSeeds / 4);
+  const Statistics total = check_seeds("volume-rollback", 1, seeds);
+  if (seeds >= 25) CHECK(times_reached(total, "conflicting leader ignored") > 0);
+}
+
 TEST_CASE("an older copy does no harm in the cases that a member can decide") {
   check_seeds("default,older-copy", 1, test_support::usual_share(kRegressionSeeds / 5));
 }

@@ -28,6 +28,7 @@ constexpr RareState kRareStates[] = {
     {"lost data detected", "has lost data"},
     {"caught up after losing data", "has caught up after losing data"},
     {"lost writes reported"},
+    {"conflicting leader ignored", "ignoring a leader"},
     {"rejoin completed", "rejoined:"},
     {"rejoin without a learner slot"},
     {"wipe during a membership change"},
@@ -111,7 +112,8 @@ void TraceLogger::write(LogLevel level, std::string_view message, std::span<cons
       trace_.reach(state.name);
     }
   }
-  if (message.starts_with("the cluster has lost writes")) {
+  if (message.starts_with("the cluster has lost writes") ||
+      message.starts_with("ignoring a leader")) {
     trace_.fail("false alarm", member_ + " reports lost writes");
   }
   const bool retries = message == "cannot repair the database yet; retrying";

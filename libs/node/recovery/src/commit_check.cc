@@ -116,6 +116,19 @@ std::optional<Conflict> find_conflict(raft::SnapshotMark last,
   return Conflict{last.index, last.index <= response.commit.index};
 }
 
+bool shows_quorum(const raft::Message& message) {
+  if (message.type == raft::MessageType::kSnap)
+    return message.snapshot.metadata.term == message.term;
+  if (message.type != raft::MessageType::kApp) return false;
+  if (message.log_term == message.term) return message.index <= message.commit;
+  const auto own = std::ranges::find(message.entries, message.term, &raft::Entry::term);
+  return own != message.entries.end() && own->index <= message.commit;
+}
+
+bool shows_quorum(const Response& response) {
+  return response.leader != raft::kNoNode && response.commit.term == response.leader_term;
+}
+
 Cause cause_of_conflict(Origin own, Origin leader, bool leader_is_member) {
   if (own == Origin::kBootstrapped && leader == Origin::kChosen) return Cause::kNotRestored;
   const bool leader_was_replaced = leader == Origin::kBootstrapped || !leader_is_member;

@@ -82,8 +82,10 @@ std::string lost_commit_advice(const LostCommit& proof, const DataDir& dir) {
                                          std::to_string(proof.conflict.value()) + ")";
   return dir.lost_commit() + ": the cluster has lost writes that this member had committed" +
          evidence +
-         "; this directory may be their only copy, so the member neither serves nor repairs it; "
-         "save both this directory and a snapshot of the cluster, and compare them (see "
+         ", or one side has the data of an earlier cluster; this directory may be the only copy of "
+         "those writes, so the member neither serves nor repairs it; if most voters have stopped "
+         "with this error, stop the other members, delete this file on the stopped ones, and start "
+         "them; otherwise compare this directory with the cluster's data (see "
          "docs/guides/lost-writes.md)";
 }
 

@@ -15,7 +15,10 @@ Result<RecordSource> download_from(const Member& peer, const std::string& url,
                                    const std::string& path) {
   TRUSS_TRY(env.download_database(url, peers.cluster, path));
   peers.peer_rpc.counts().fetched_bytes += env.files.stat(path).value_or(FileInfo()).size;
-  return open_downloaded_database(peers.peer_rpc, env.files, path, "member " + id_text(peer.id));
+  auto source =
+      open_downloaded_database(peers.peer_rpc, env.files, path, "member " + id_text(peer.id));
+  if (source) source->peer.client_urls = {url};
+  return source;
 }
 
 /// The peers' own list has the client URLs, which the damaged data directory may lack.

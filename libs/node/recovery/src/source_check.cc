@@ -31,6 +31,9 @@ Result<bool> SourceCheck::accepts_download(const RecordSource& source) {
   found_fork_ = true;
   const bool is_chosen = config_.force_new_cluster || log_.last.term <= kBootstrapTerm;
   if (is_chosen || (difference && equal_at_leader_ >= *difference)) return false;
+  const ClusterId cluster(fault_.wal.identity->cluster_id);
+  const auto has_quorum = [&](const std::string& url) { return env_.has_quorum(url, cluster); };
+  if (!env_.has_quorum || std::ranges::none_of(source.peer.client_urls, has_quorum)) return false;
   return stop({.conflict = log_.last.index});
 }
 
@@ -47,7 +50,7 @@ Result<> SourceCheck::filter(PeerOffers& offers) {
   std::vector<Finding> proofs;
   // The operator of a forced member has already chosen its data.
   bool is_former_cluster = config_.force_new_cluster;
-  std::vector<RecordSource> leaderless;
+  std::vector<RecordSource> without_quorum;
   std::map<raft::NodeId, BucketPosition> newest_equal;
   for (RecordSource& source : std::exchange(offers.sources, {})) {
     const Result<Finding> finding = examine(source);
@@ -55,17 +58,17 @@ Result<> SourceCheck::filter(PeerOffers& offers) {
       ++offers.unreachable;
       continue;
     }
-    const bool has_leader = finding->response.leader != raft::kNoNode;
+    const bool has_quorum = shows_quorum(finding->response);
     if (!finding->conflict && !contradicts(source.state)) {
       newest_equal[source.peer.id] = finding->records.newest_equal;
       if (finding->response.leader == source.peer.id)
         equal_at_leader_ = finding->records.newest_equal;
-      (has_leader ? offers.sources : leaderless).push_back(std::move(source));
+      (has_quorum ? offers.sources : without_quorum).push_back(std::move(source));
       continue;
     }
     found_fork_ = true;
-    // A peer without a leader may itself be the member that holds lost writes.
-    if (!finding->conflict || !has_leader) continue;
+    // A peer whose leader has committed nothing may itself be the outdated member.
+    if (!finding->conflict || !has_quorum) continue;
     const auto cause = commit_check::cause_of_conflict(origin, finding->response.origin, true);
     if (cause == kNotRestored && !config_.force_new_cluster) {
       return fail(Code::kFailedPrecondition, not_restored_advice(source.name, config_));
@@ -86,7 +89,7 @@ Result<> SourceCheck::filter(PeerOffers& offers) {
     offers.sources.clear();
     offers.unsupported = 0;
   }
-  if (!found_fork_) std::ranges::move(leaderless, std::back_inserter(offers.sources));
+  if (!found_fork_) std::ranges::move(without_quorum, std::back_inserter(offers.sources));
   std::ranges::stable_sort(offers.sources, std::greater<>(),
                            [](const RecordSource& source) { return source.state.index; });
   return {};

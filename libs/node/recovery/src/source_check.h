@@ -38,12 +38,13 @@ class SourceCheck {
   /// Whether this member's files show that `source` belongs to another history. Asks no peer about
   /// its log.
   bool rejects(const RecordSource& source);
-  /// Whether the download from a serving peer may be used. Errors: kFailedPrecondition if it shows
-  /// lost writes. The marker file is then written, because the peer may soon compact the evidence.
+  /// Whether a download may be used. Errors: kFailedPrecondition if it shows lost writes, and its
+  /// peer has a quorum. The marker file is then written, because the peer may soon compact the
+  /// evidence.
   Result<bool> accepts_download(const RecordSource& source);
 
   /// Removes the offers that belong to another history, and those whose peers do not respond now.
-  /// Errors: kFailedPrecondition if the peer of such a history has a leader, so that this member
+  /// Errors: kFailedPrecondition if the peer of such a history has a quorum, so that this member
   /// must not start. If the cluster has lost writes, the marker file is then written, and the peers
   /// are notified.
   Result<> filter(PeerOffers& offers);

@@ -18,7 +18,6 @@ truss_test(server
     start/join_test.cc
     serve/lease_forward_test.cc
     upkeep/lease_stall_test.cc
-    consensus/lost_commit_test.cc
     consensus/lost_data_test.cc
     members/newcomer_test.cc
     repair/online_repair_test.cc
@@ -54,11 +53,19 @@ truss_test(server
     members/leader_log_test.cc
     members/membership_log_test.cc
     space/quota_compaction_test.cc
+  LINK server_fixtures server wal snap schema bolt mvcc lease common_testing test_support absl::flat_hash_map)
+target_include_directories(tests-server PRIVATE ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_SOURCE_DIR}/libs/node/server/src)
+
+truss_test(server_histories
+  SOURCES
     consensus/commit_check_test.cc
+    consensus/lost_commit_machine_test.cc
+    consensus/lost_commit_test.cc
+    consensus/stale_member_test.cc
     repair/history_comparison_test.cc
     repair/lost_commit_repair_test.cc
   LINK server_fixtures server wal snap schema bolt mvcc lease common_testing test_support absl::flat_hash_map)
-target_include_directories(tests-server PRIVATE ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_SOURCE_DIR}/libs/node/server/src)
+target_include_directories(tests-server_histories PRIVATE ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_SOURCE_DIR}/libs/node/server/src)
 
 truss_test(server_threads
   SOURCES threads_test.cc

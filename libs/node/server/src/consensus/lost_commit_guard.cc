@@ -3,26 +3,28 @@
 #include <algorithm>
 #include <utility>
 
-#include "consensus/lost_data_peers.h"
 #include "truss/common/crc32c.h"
-#include "truss/recovery/peer_poll.h"
+#include "truss/recovery/received_snapshot.h"
 #include "truss/snap/snap_file.h"
 
 namespace truss::server {
 namespace {
 
-constexpr int kCommitCheckAttempts = 3;
+constexpr std::size_t kMaxCheckedLeaders = 16;
 constexpr std::size_t kMaxHeldAppends = 64;
+/// The search for the last request of a client skips at most this many startup entries.
+constexpr int kMaxSkippedEntries = 16;
 
 bool is_snapshot_message(const raft::Message& message) {
   return message.type == raft::MessageType::kSnap;
 }
 
-/// Returns the response if it comes from the leader of `term`, or from one of its followers.
-std::optional<commit_check::Response> response_for(raft::NodeId leader, raft::Term term,
+/// Returns the response if it comes from this leader, or from one of its followers.
+std::optional<commit_check::Response> response_for(lost_commit::Leadership with,
                                                    const Result<std::string>& body) {
   auto response = body ? commit_check::Response::decode(*body) : std::nullopt;
-  const bool follows = response && response->leader == leader && response->leader_term == term;
+  const bool follows =
+      response && response->leader == with.leader && response->leader_term == with.term;
   return follows || (response && response->leads) ? response : std::nullopt;
 }
 
@@ -35,262 +37,274 @@ LostCommitGuard::LostCommitGuard(RaftContext& raft, const LostDataGuard& lost_da
       lost_data_(lost_data),
       commit_is_inferred_(commit_is_inferred),
       origin_(commit_check::origin_of(member_.config, member_.id, lost_data.state().authoritative)),
-      compare_databases_(std::move(compare_databases)) {}
+      compare_databases_(std::move(compare_databases)),
+      log_{{},
+           [this](raft::Index index) { return raft_.node->term_at(index); },
+           [this](const raft::Entry& entry) {
+             const auto stored = stored_entry({entry.index, entry.term});
+             return stored && stored->data != entry.data && is_client_request(*stored);
+           }},
+      holders_(raft, [this](const auto& response) { return has_returned(response); }) {}
 
-// --- Messages --------------------------------------------------------------------------------
+// --- Events ----------------------------------------------------------------------------------
 
 bool LostCommitGuard::intercepts(const raft::Message& message) {
   using enum raft::MessageType;
   if (message.from == member_.id || raft::is_storage_thread(message.from)) return false;
-  if (check_.conflict) return true;
-  if (message.type == kAppResp) examine_acknowledgment(message);
   const bool from_leader =
       message.type == kApp || message.type == kHeartbeat || message.type == kSnap;
+  for (const auto& [with, check] : checks_) {
+    if (!rejects_leader(check.state)) continue;
+    const bool is_sender = with == lost_commit::Leadership{message.from, message.term};
+    if (is_outvoted(check.state) && !(is_sender && from_leader)) return true;
+    if (is_sender && message.type == kReadIndexResp) return true;
+    if (asks_vote(message) && rejects_candidate(check.state, observe(message))) return true;
+  }
+  // The log of a restored leader is shorter than that of a member which was not restored.
+  if (message.type == kAppResp && !lost_data_.state().restored) {
+    holders_.examine_acknowledgment(message);
+  }
   // LostDataGuard decides what the only voter does about another leader.
   return from_leader && message.to == member_.id && !raft_.is_sole_voter() &&
-         intercepts_leader(message);
+         !admit_from_leader(message);
 }
 
-bool LostCommitGuard::intercepts_leader(const raft::Message& message) {
-  const commit_check::CommittedLog log = committed_log();
-  const raft::SnapshotMark last = log.last;
-  const Leadership sender{message.from, message.term};
-  if (message.term < std::max(raft_.term(), last.term)) return delays_deposition(sender, last);
-  if (sender == ignored_) return true;
-  if (last.term <= kBootstrapTerm) {  // No write can have been lost.
-    check_.with = sender;
-    return false;
-  }
-  if (const auto conflict = commit_check::find_conflict(log, message)) {
-    if (conflict->committed || knows_commit_term(last.index)) begin_check(sender, last, conflict);
-    return true;
-  }
-  if (sender.term > check_.with.term || (sender != check_.with && !check_.is_open())) {
-    begin_check(sender, last, std::nullopt);
-  }
-  // The leader may have been unreachable when the check began.
-  if (is_snapshot_message(message) && !std::exchange(check_.saw_snapshot, true) &&
-      !check_.responded && check_.last.term > kBootstrapTerm) {
-    check_.attempts_left = kCommitCheckAttempts;
-  }
-  if (check_.is_open()) return hold(message);
-  if (!is_snapshot_message(message)) return !held_.empty() && hold(message);
-  const raft::Index snapshot = message.snapshot.metadata.index;
-  if (snapshot <= last.index || snapshot == check_.compared) return false;
-  compare_databases(snapshot);
-  return hold(message);
-}
-
-/// A leader of an earlier term need not have what its successors have committed, and raft's
-/// response deposes it. If it leads the other side of a fork, though, this member could win the
-/// next election and stop the whole majority. A member without a leader therefore first asks what
-/// it has committed.
-bool LostCommitGuard::delays_deposition(Leadership sender, raft::SnapshotMark last) {
-  if (raft_.soft.leader != raft::kNoNode || last.term <= kBootstrapTerm) return false;
-  if (sender != check_.with && sender != ignored_ && !check_.is_open()) {
-    begin_check(sender, last, std::nullopt);
-  }
-  return sender == check_.with && check_.is_open() && raft_.now() < check_.delays_until;
-}
-
-/// A snapshot would replace the proof, so it waits for the check and the comparison. Appends wait
-/// with it, because rejecting them would make the leader send the snapshot again.
-bool LostCommitGuard::hold(const raft::Message& message) {
-  if (message.type == raft::MessageType::kHeartbeat) return false;
-  if (is_snapshot_message(message)) {
-    std::erase_if(held_, is_snapshot_message);
-  } else if (held_.empty() && raft_.now() >= check_.delays_until) {
-    return false;
-  }
-  if (is_snapshot_message(message) || held_.size() < kMaxHeldAppends) held_.push_back(message);
-  return true;
-}
-
-void LostCommitGuard::release() {
-  for (raft::Message& message : std::exchange(held_, {})) raft_.step(std::move(message));
+bool LostCommitGuard::admit_from_leader(const raft::Message& message) {
+  const lost_commit::Observations facts = observe(message);
+  const auto found = checks_.find({message.from, message.term});
+  if (found != checks_.end()) return handle(found->second, lost_commit::Event::kMessage, facts);
+  // Only a member without a leader could win the election after an outdated leader's deposition.
+  if (is_outdated(facts) && raft_.soft.leader != raft::kNoNode) return true;
+  return handle(begin_check(facts), lost_commit::Event::kMessage, facts);
 }
 
 void LostCommitGuard::tick() {
-  if (check_.attempts_left > 0 && !check_.asking && raft_.now() >= check_.next_attempt) ask();
-  const bool snapshot_waits =
-      (check_.is_open() || comparing_) && std::ranges::any_of(held_, is_snapshot_message);
-  if (raft_.now() >= check_.delays_until && !snapshot_waits) release();
-  std::erase_if(holders_, [this](const auto& holder) {
-    return holder.first != member_.id && !is_member(holder.first);
-  });
-  member_.status.lost_commit_holders = holders_.size();
-  if (holders_.empty() || raft_.now() < next_holder_poll_) return;
-  next_holder_poll_ = raft_.now() + member_.poll_timeout();
-  for (const Member& peer : member_.other_members()) {
-    const auto holder = holders_.find(peer.id);
-    if (holder != holders_.end() && holder->second != 0) ask_holder(peer, holder->second);
+  const lost_commit::Observations facts = observe(no_message_);
+  std::erase_if(checks_, [&](const auto& entry) { return has_expired(entry.second.state, facts); });
+  bool has_conflict = false;
+  for (auto& [with, check] : checks_) {
+    if (with.term < facts.term) check.held.clear();
+    handle(check, lost_commit::Event::kTick, facts);
+    has_conflict |= check.state.phase == lost_commit::Phase::kConflicting;
   }
+  member_.status.has_conflicting_leader = has_conflict;
+  holders_.tick();
 }
 
-// --- The check of a leader -------------------------------------------------------------------
-
-/// A member usually meets a leader of another history right after its start. The first check
-/// therefore delays appends for a moment. Later ones do not, because that would slow down failover.
-void LostCommitGuard::begin_check(Leadership with, raft::SnapshotMark last,
-                                  std::optional<commit_check::Conflict> conflict) {
-  const bool first = check_.with == Leadership();
-  const bool is_current = with.term >= std::max(raft_.term(), last.term);
-  ++checks_;
-  held_.clear();
-  check_ = {.with = with,
-            .last = last,
-            .must_have_last = is_current && knows_commit_term(last.index),
-            .conflict = conflict,
-            .attempts_left = kCommitCheckAttempts};
-  // Only the cause of the conflict is open now, and only a restored or forced member can outlast
-  // it.
-  if (conflict && origin_ != commit_check::Origin::kChosen) member_.health.record_lost_commit();
-  if (first || !is_current) check_.delays_until = raft_.now() + member_.config.heartbeat_interval;
-  if (const auto entry = stored_entry(last); entry && is_client_request(*entry)) {
-    check_.checksum = crc32c(entry->data.view());
+LostCommitGuard::Check& LostCommitGuard::begin_check(const lost_commit::Observations& facts) {
+  if (checks_.size() == kMaxCheckedLeaders) {
+    checks_.erase(std::ranges::min_element(
+        checks_, {}, [](const auto& entry) { return entry.second.state.last_heard; }));
   }
-  ask();
+  lost_commit::State state{.with = {facts.message.from, facts.message.term},
+                           .began = facts.now,
+                           .entry = log_.last,
+                           .must_have_entry = !is_outdated(facts) && facts.knows_commit_term,
+                           .only_restore = !is_outdated(facts) && has_only_restore(),
+                           .is_first = !std::exchange(has_met_leader_, true)};
+  if (const auto request = last_request()) {
+    state.entry.index = request->index;
+    state.checksum = crc32c(request->data.view());
+  }
+  return checks_[state.with] = Check{lost_commit::start(state)};
+}
+
+/// Returns the check that was once in the state `earlier`, or null if it has expired since.
+LostCommitGuard::Check* LostCommitGuard::find_check(const lost_commit::State& earlier) {
+  const auto found = checks_.find(earlier.with);
+  const bool is_same = found != checks_.end() && found->second.state.began == earlier.began;
+  return is_same ? &found->second : nullptr;
+}
+
+lost_commit::Observations LostCommitGuard::observe(const raft::Message& message) {
+  const raft::BasicStatus own = raft_.node->basic_status();
+  log_.last = {own.hard_state.commit, raft_.node->term_at(own.hard_state.commit)};
+  // The member may have forgotten a term, or have taken its commit index from a peer's database.
+  const bool is_inferred = commit_is_inferred_ && log_.last.index == raft_.commit_at_start;
+  return {.message = message,
+          .log = log_,
+          .now = raft_.now(),
+          .heartbeat_interval = member_.config.heartbeat_interval,
+          .election_timeout = member_.config.election_timeout,
+          .term = own.hard_state.term,
+          .last_index = own.last_index,
+          .origin = origin_,
+          .restored = lost_data_.state().restored,
+          .knows_commit_term = !is_catching_up(lost_data_.state()) && !is_inferred};
+}
+
+/// An action may cause a further event, so the new state is adopted first.
+bool LostCommitGuard::handle(Check& check, lost_commit::Event event,
+                             lost_commit::Observations facts) {
+  const bool has_replayed = raft_.applied >= raft_.commit_at_start;
+  facts.holds_messages = !check.held.empty();
+  facts.can_compare = has_replayed && !comparing_;
+  facts.can_ask = has_replayed || std::ranges::count(peers_after_loss(member_),
+                                                     check.state.with.leader, &Member::id) > 0;
+  const lost_commit::Step next = step(check.state, event, facts);
+  check.state = next.state;
+  for (const lost_commit::Action action : next.actions) perform(check, action, facts.message);
+  return next.admit && !rejects_leader(check.state);
+}
+
+// --- Actions ---------------------------------------------------------------------------------
+
+void LostCommitGuard::perform(Check& check, lost_commit::Action action,
+                              const raft::Message& message) {
+  using enum lost_commit::Action;
+  const lost_commit::Leadership with = check.state.with;
+  switch (action) {
+    case kAsk:
+      return ask(check.state);
+    case kCompare:
+      return compare_databases(check.state, message.snapshot.metadata.index);
+    case kHold:
+      if (is_snapshot_message(message)) {
+        std::erase_if(check.held, is_snapshot_message);
+        check.held.insert(check.held.begin(), message);
+      } else if (check.held.size() < kMaxHeldAppends) {
+        check.held.push_back(message);
+      }
+      return;
+    case kRelease:
+      for (raft::Message& held : std::exchange(check.held, {})) raft_.step(std::move(held));
+      return;
+    case kDropHeld:
+      return check.held.clear();
+    case kReject:
+      member_.status.has_conflicting_leader = true;
+      for (const raft::Message& held : std::exchange(check.held, {})) discard_database_of(held);
+      discard_database_of(message);
+      if (raft_.term() == with.term &&
+          raft_.node->basic_status().soft_state.leader == with.leader) {
+        raft_.node->forget_leader();
+      }
+      return;
+    case kInvite: {
+      std::vector<raft::Message> response(1);
+      response[0].type = raft::MessageType::kHeartbeatResp;
+      response[0].from = member_.id;
+      response[0].to = with.leader;
+      response[0].term = with.term;
+      return member_.env.transport.send(std::move(response));
+    }
+    case kReport:
+      return report(check.state);
+    case kTurnClientsAway:
+      return member_.health.record_lost_commit();
+    case kStop:
+      return stop(check.state);
+    case kExitNotRestored:
+      discard_received_databases();
+      return member_.env.process.fatal(
+          not_restored_advice("leader " + id_text(with.leader), member_.config));
+  }
 }
 
 /// A member that was added during this member's absence has no known URL. Its followers answer for
 /// it, because its log contains their committed entries.
-void LostCommitGuard::ask() {
-  const Leadership with = check_.with;
+void LostCommitGuard::ask(const lost_commit::State& state) {
+  const lost_commit::Leadership with = state.with;
   std::vector<Member> asked = peers_after_loss(member_);
   const bool knows_leader = std::ranges::count(asked, with.leader, &Member::id) > 0;
-  if (knows_leader) {
-    std::erase_if(asked, [&](const Member& peer) { return peer.id != with.leader; });
-  } else if (raft_.applied < raft_.commit_at_start) {
-    return;  // The replay of the log may yet add the leader.
-  }
-  --check_.attempts_left;
-  check_.asking = true;
-  check_.next_attempt = raft_.now() + member_.config.election_timeout;
-  const commit_check::Request request{member_.id, with.leader, with.term, check_.last.index};
-  using Poll = PeerPoll<std::string>;
-  Poll::begin(
-      std::move(asked),
-      [this, body = request.encode()](const std::string& url, Poll::Answer answer) {
-        member_.env.queries.call_extension(url, {member_.cluster, commit_check::kExtension, body},
-                                           member_.poll_timeout(), std::move(answer));
+  std::erase_if(asked, [&](const Member& peer) { return knows_leader && peer.id != with.leader; });
+  const commit_check::Request request{member_.id, with.leader, with.term, state.entry.index};
+  call_peers(
+      raft_, std::move(asked), {member_.cluster, commit_check::kExtension, request.encode()},
+      [this, state, knows_leader](const PeerBodies& bodies) {
+        if (Check* check = find_check(state)) on_responses(*check, bodies, knows_leader);
       },
-      [this, knows_leader, check = checks_](std::vector<Result<std::string>> all) {
-        raft_.mailbox.run([this, knows_leader, check, bodies = std::move(all)] {
-          if (check == checks_ && !member_.stopping) on_responses(bodies, knows_leader);
-        });
-      },
-      [with](const auto& body) { return response_for(with.leader, with.term, body).has_value(); });
+      [with](const auto& body) { return response_for(with, body).has_value(); });
 }
 
-void LostCommitGuard::on_responses(const std::vector<Result<std::string>>& bodies,
-                                   bool from_leader) {
-  check_.asking = false;
-  for (const Result<std::string>& body : bodies) {
-    if (const auto response = response_for(check_.with.leader, check_.with.term, body)) {
-      check_.responded = true;
-      return conclude(*response);
-    }
-  }
-  if (from_leader && bodies.front()) {
-    // The sender no longer leads, so nobody can vouch for its snapshot.
-    std::erase_if(held_, is_snapshot_message);
-    check_.responded = check_.saw_snapshot = false;
-    const auto response = commit_check::Response::decode(*bodies.front());
-    return conclude({response.value_or(commit_check::Response()).origin});
-  }
-  check_.responded = std::ranges::all_of(bodies, [](const Result<std::string>& body) {
+void LostCommitGuard::on_responses(Check& check, const PeerBodies& bodies, bool from_leader) {
+  using enum lost_commit::Event;
+  const lost_commit::Leadership with = check.state.with;
+  lost_commit::Observations facts = observe(no_message_);
+  facts.leader_is_member = lists_member(member_, with.leader);
+  facts.leader_is_removed = member_.membership.is_removed(with.leader);
+  const auto vouches = [&](const auto& body) { return response_for(with, body).has_value(); };
+  const auto rejects = [](const auto& body) {
     return !body && commit_check::is_rejection(body.error());
-  });
-  if (check_.responded || check_.attempts_left == 0) conclude({});
+  };
+  if (const auto found = std::ranges::find_if(bodies, vouches); found != bodies.end()) {
+    facts.response = *response_for(with, *found);
+    handle(check, kResponse, facts);
+  } else if (from_leader && bodies.front()) {
+    if (const auto response = commit_check::Response::decode(*bodies.front())) {
+      facts.response.origin = response->origin;
+    }
+    handle(check, kNotLeading, facts);
+  } else {
+    handle(check, std::ranges::all_of(bodies, rejects) ? kResponse : kNoResponse, facts);
+  }
 }
 
-/// The database lacks committed entries until the log has been replayed. A tick then tries again.
-void LostCommitGuard::compare_databases(raft::Index snapshot) {
-  if (raft_.applied < raft_.commit_at_start || std::exchange(comparing_, true)) return;
-  compare_databases_(snapshot, [this, snapshot, check = checks_](bool forked) {
-    raft_.mailbox.run([this, snapshot, check, forked] {
+void LostCommitGuard::compare_databases(const lost_commit::State& state, raft::Index snapshot) {
+  comparing_ = true;
+  compare_databases_(snapshot, [this, state, snapshot](bool forked) {
+    raft_.mailbox.run([this, state, snapshot, forked] {
       comparing_ = false;
-      if (check != checks_ || check_.conflict || member_.stopping) return;
-      const raft::SnapshotMark last = committed_log().last;
-      if (forked && last.index < snapshot) {
-        return begin_check(check_.with, last, commit_check::Conflict{last.index, true});
-      }
-      check_.compared = snapshot;
-      release();
+      Check* const check = find_check(state);
+      if (check == nullptr || member_.stopping) return;
+      lost_commit::Observations facts = observe(no_message_);
+      facts.snapshot = snapshot;
+      handle(*check, forked ? lost_commit::Event::kForked : lost_commit::Event::kSameHistory,
+             facts);
     });
   });
 }
 
-void LostCommitGuard::conclude(const commit_check::Response& response) {
-  check_.attempts_left = 0;
-  const auto found = commit_check::find_conflict(check_.last, check_.checksum, response);
-  if (!check_.conflict && found && (found->committed || check_.must_have_last))
-    check_.conflict = found;
-  if (!check_.conflict) check_.conflict = find_conflict(committed_log(), response.commit);
-  if (!check_.conflict) return release();
-  held_.clear();
-  const raft::NodeId leader = check_.with.leader;
-  const bool is_confirmed = response.leads || response.leader == leader;
-  // A newly restored member may meet a former peer that cannot state its origin, such as etcd. The
-  // former peers of a forced member are removed, so LostDataGuard drops their messages.
-  const bool may_be_former = lost_data_.state().restored && !is_confirmed &&
-                             response.origin == commit_check::Origin::kOther;
-  const bool is_current = (is_member(leader) || is_confirmed) && !may_be_former &&
-                          !member_.membership.is_removed(leader);
-  switch (commit_check::cause_of_conflict(origin_, response.origin, is_current)) {
-    case commit_check::Cause::kLostCommit:
-      return stop();
-    case commit_check::Cause::kNotRestored:
-      discard_received_databases();
-      return member_.env.process.fatal(
-          not_restored_advice("leader " + id_text(leader), member_.config));
-    case commit_check::Cause::kFormerCluster:
-      check_.conflict.reset();
-      ignored_ = check_.with;
-      return member_.logger().warn(
-          "ignoring a leader that lacks this member's committed entries; if it has the data from "
-          "before this member was restored or started with --force-new-cluster, stop it; otherwise "
-          "see docs/guides/lost-writes.md",
-          {{"from", id_text(leader)}});
-  }
+void LostCommitGuard::report(const lost_commit::State& state) const {
+  const bool guards_restore = state.phase == lost_commit::Phase::kGuardingRestore;
+  member_.logger().log(
+      origin_ == commit_check::Origin::kChosen ? LogLevel::kWarn : LogLevel::kError,
+      guards_restore
+          ? "ignoring a leader that may not have been restored, until it has a quorum without this "
+            "member; if it has the data from before the restore, stop it; otherwise start the "
+            "other "
+            "members (see docs/guides/lost-writes.md)"
+          : "ignoring a leader that lacks this member's committed entries; if it has the data from "
+            "before this cluster was restored, recreated or forced, stop it; otherwise keep the "
+            "directories of both members (see docs/guides/lost-writes.md)",
+      {{"from", id_text(state.with.leader)}, {"term", state.with.term.value()}});
 }
 
-/// `check_.conflict` stays set, so raft gets no further message while the peers are notified.
-void LostCommitGuard::stop() {
+/// Raft gets no further message while the peers are notified.
+void LostCommitGuard::stop(const lost_commit::State& state) {
   member_.health.record_lost_commit();
   const LostCommit proof{.member = member_.id,
                          .cluster = member_.cluster,
-                         .commit = check_.last.index,
-                         .leader = check_.with.leader,
-                         .leader_term = check_.with.term,
-                         .conflict = check_.conflict->index,
+                         .commit = last_committed().index,
+                         .leader = state.with.leader,
+                         .leader_term = state.with.term,
+                         .conflict = state.conflict,
                          .peers = peers_after_loss(member_)};
   // On a full disk, this makes room for the marker.
   discard_received_databases();
   record_lost_commit(member_.env.for_recovery(), member_.dir, proof);
-  record_holder(member_.id, proof.commit);
+  holders_.record(member_.id, proof.commit);
   raft_.node->step_down();
   raft_.node->forget_leader();
-  using Poll = PeerPoll<std::string>;
-  Poll::begin(
-      proof.peers,
-      [this, report = proof.report()](const std::string& url, Poll::Answer answer) {
-        member_.env.queries.call_extension(url, report, member_.poll_timeout(), std::move(answer));
-      },
-      [this, advice = lost_commit_advice(proof, member_.dir)](const auto&) {
-        raft_.mailbox.run([this, advice] {
-          if (member_.stopping) return;
-          discard_received_databases();
-          member_.env.process.fatal(advice);
-        });
-      });
+  call_peers(raft_, proof.peers, proof.report(), [this, proof](const PeerBodies&) {
+    discard_received_databases();
+    member_.env.process.fatal(lost_commit_advice(proof, member_.dir));
+  });
+}
+
+/// Removes the database of one rejected snapshot. The others may come from this member's own side.
+void LostCommitGuard::discard_database_of(const raft::Message& message) const {
+  const raft::Index index = message.snapshot.metadata.index;
+  if (!is_snapshot_message(message) || index <= last_committed().index) return;
+  (void)member_.env.files.remove(received_db_path(member_.dir.snap, index));
+  (void)member_.env.files.sync_dir(member_.dir.snap);
 }
 
 /// Removes the databases of the snapshots that raft has not accepted. They belong to the other
 /// history, and an operator or a repair could take them for this member's data.
 void LostCommitGuard::discard_received_databases() const {
   FileSystem& files = member_.env.files;
-  const raft::Index commit = committed_log().last.index;
+  const raft::Index commit = last_committed().index;
   for (const std::string& name :
        files.list(member_.dir.snap).value_or(std::vector<std::string>())) {
     if (snap::parse_snap_db_file_name(name) > commit)
@@ -308,10 +322,10 @@ Result<std::string> LostCommitGuard::respond(ByteView body,
   const raft::BasicStatus own = raft_.node->basic_status();
   commit_check::Response response{origin_};
   // A member that has bootstrapped again after a wipe can lead in an old term, but has no peers.
-  if (!is_member(request->from)) return response.encode();
+  if (!lists_member(member_, request->from)) return response.encode();
   response.leads = request->leader == member_.id && request->term == own.hard_state.term &&
                    own.soft_state.role == raft::Role::kLeader;
-  const raft::SnapshotMark commit = committed_log().last;
+  const raft::SnapshotMark commit = last_committed();
   // The bootstrap entries of a wiped member need not be those of its cluster.
   if (!response.leads && commit.term <= kBootstrapTerm) return response.encode();
   response.commit = commit;
@@ -334,99 +348,50 @@ Result<std::string> LostCommitGuard::respond(ByteView body,
   return response.encode();
 }
 
-Result<std::string> LostCommitGuard::receive_report(ByteView body) {
-  const auto proof = LostCommit::decode(body);
-  if (!proof) return fail(Code::kInvalidArgument, "the report of lost writes is malformed");
-  if (proof->member != member_.id && is_member(proof->member)) {
-    record_holder(proof->member, proof->commit);
-    holders_[proof->member] = ++reports_;
-  }
-  return std::string();
-}
-
-/// etcd and earlier releases do not examine their leader, but they respond to an old append with
-/// their commit index. A leader's log only grows, so a delayed response never exceeds it. The log
-/// of a restored leader is shorter than that of a member which was not restored.
-void LostCommitGuard::examine_acknowledgment(const raft::Message& ack) {
-  if (ack.reject || !raft_.is_leader() || lost_data_.state().restored) return;
-  const raft::BasicStatus own = raft_.node->basic_status();
-  if (ack.index > own.last_index && ack.term == own.hard_state.term && ack.to == member_.id &&
-      own.soft_state.role == raft::Role::kLeader && is_member(ack.from)) {
-    record_holder(ack.from, ack.index);
-  }
-}
-
-void LostCommitGuard::record_holder(raft::NodeId holder, raft::Index commit) {
-  if (!holders_.try_emplace(holder).second) return;
-  member_.status.lost_commit_holders = holders_.size();
-  member_.logger().error(
-      "the cluster has lost writes that a member had committed; save both that member's data "
-      "directory and a snapshot of the cluster, and compare them (see docs/guides/lost-writes.md)",
-      {{"member-id", id_text(holder)}, {"member-commit-index", commit.value()}});
-}
-
-/// A restore gives a member new data under its old ID. A raft message would not show that, because
-/// it may be older than the report. The response counts only if no later report has arrived.
-void LostCommitGuard::ask_holder(const Member& holder, std::uint64_t report) {
-  const commit_check::Request request{.from = member_.id, .index = committed_log().last.index};
-  using Poll = PeerPoll<std::string>;
-  Poll::begin(
-      {holder},
-      [this, body = request.encode()](const std::string& url, Poll::Answer answer) {
-        member_.env.queries.call_extension(url, {member_.cluster, commit_check::kExtension, body},
-                                           member_.poll_timeout(), std::move(answer));
-      },
-      [this, id = holder.id, report](const std::vector<Result<std::string>>& bodies) {
-        if (!bodies.front()) return;
-        raft_.mailbox.run([this, id, report, body = *bodies.front()] {
-          const auto response = commit_check::Response::decode(body);
-          const auto found = holders_.find(id);
-          if (member_.stopping || found == holders_.end() || found->second != report) return;
-          if (!response || !has_returned(*response)) return;
-          holders_.erase(found);
-          member_.logger().info("the member that held lost writes now has the cluster's data",
-                                {{"member-id", id_text(id)}});
-        });
-      });
-}
-
 /// Whether the holder has checked this member's leader, and has committed an entry of its term.
-bool LostCommitGuard::has_returned(const commit_check::Response& holder) const {
+bool LostCommitGuard::has_returned(const commit_check::Response& holder) {
   return holder.leader != raft::kNoNode && holder.leader == checked_leader() &&
          holder.leader_term == raft_.term() && holder.commit.term == raft_.term() &&
-         !find_conflict(committed_log(), holder.commit);
+         !find_conflict(observe(no_message_).log, holder.commit);
 }
 
 // --- Helpers ---------------------------------------------------------------------------------
 
-commit_check::CommittedLog LostCommitGuard::committed_log() const {
-  const raft::Index commit = raft_.node->basic_status().hard_state.commit;
-  return {{commit, raft_.node->term_at(commit)},
-          [this](raft::Index index) { return raft_.node->term_at(index); },
-          [this](const raft::Entry& entry) {
-            const auto stored = stored_entry({entry.index, entry.term});
-            return stored && stored->data != entry.data && is_client_request(*stored);
-          }};
-}
-
 /// Returns the current leader, unless this member may yet find, or has found, a conflict with it.
 raft::NodeId LostCommitGuard::checked_leader() const {
   const raft::BasicStatus own = raft_.node->basic_status();
-  const Leadership current{own.soft_state.leader, own.hard_state.term};
-  const bool in_doubt =
-      check_.conflict || current == ignored_ || (current == check_.with && check_.is_open());
-  return in_doubt ? raft::kNoNode : current.leader;
+  const lost_commit::Leadership current{own.soft_state.leader, own.hard_state.term};
+  for (const auto& [with, check] : checks_) {
+    const bool in_doubt = with == current && check.state.phase != lost_commit::Phase::kFollowing;
+    if (in_doubt || is_outvoted(check.state)) return raft::kNoNode;
+  }
+  return current.leader;
 }
 
-/// Whether the entry at `commit` was committed in this member's term or an earlier one. That may be
-/// false if the member has forgotten a term, or has taken its commit index from a peer's database.
-bool LostCommitGuard::knows_commit_term(raft::Index commit) const {
-  return !is_catching_up(lost_data_.state()) &&
-         !(commit_is_inferred_ && commit == raft_.commit_at_start);
+raft::SnapshotMark LostCommitGuard::last_committed() const {
+  const raft::Index commit = raft_.node->basic_status().hard_state.commit;
+  return {commit, raft_.node->term_at(commit)};
 }
 
-bool LostCommitGuard::is_member(raft::NodeId id) const {
-  return std::ranges::count(*member_.members(), id, &Member::id) > 0;
+/// Returns the last committed request of a client, if only startup entries of its term follow it.
+std::optional<raft::Entry> LostCommitGuard::last_request() const {
+  auto entry = stored_entry(last_committed());
+  for (int i = 0; i < kMaxSkippedEntries && entry && is_startup_entry(*entry); ++i) {
+    entry = stored_entry({entry->index - 1, entry->term});
+  }
+  return entry && is_client_request(*entry) ? entry : std::nullopt;
+}
+
+/// Whether the committed log consists of a restore and startup entries.
+bool LostCommitGuard::has_only_restore() const {
+  const raft::Index first = raft_.log->first_index();
+  if (!lost_data_.state().restored || raft_.node->term_at(first - 1) != kBootstrapTerm)
+    return false;
+  for (raft::Index index = first; index <= last_committed().index; ++index) {
+    const auto entry = stored_entry({index, raft_.node->term_at(index)});
+    if (entry && !is_startup_entry(*entry)) return false;
+  }
+  return true;
 }
 
 /// Returns nullopt if the entry is compacted or is not synced yet.

@@ -6,27 +6,27 @@
 #include <string>
 #include <vector>
 
+#include "consensus/lost_commit_holders.h"
+#include "consensus/lost_commit_machine.h"
 #include "consensus/lost_data_guard.h"
+#include "consensus/lost_data_peers.h"
 #include "truss/recovery/commit_check.h"
 #include "truss/recovery/lost_commit.h"
 #include "truss/wal/sync_record.h"
 
 namespace truss::server {
 
-/// Stops this member if the cluster has lost entries that this member has committed, which can
-/// happen if other members start on outdated directories. commit_check.h decides what proves that.
+/// Protects this member's committed entries from a leader of another history, which exists if some
+/// members have started on outdated directories. commit_check.h finds conflicts, the state machine
+/// in lost_commit_machine.h makes all decisions, and this class does its I/O.
 ///
-/// The guard examines each append and snapshot before raft does. It also asks each new leader about
-/// the last committed entry, because a heartbeat describes no entry, and a snapshot only its last
-/// one. If it does not know the leader yet, it asks the leader's followers. The terms of two
-/// histories can agree, so it also compares the database of a snapshot with this member's own. On a
-/// proof, it writes the marker file, notifies the peers and ends the process. The peers log the
-/// report and export it as a metric, until the member is removed, or follows their leader again
-/// because an operator has replaced its data.
+/// The guard runs one machine for each recent leader. It examines each append and snapshot before
+/// raft does. It also asks the leader about a committed entry, because a heartbeat describes no
+/// entry, and a snapshot only its last one. The terms of two histories can agree, so it compares
+/// the database of a snapshot with this member's own too.
 ///
 /// Invariants:
-/// - Raft never sees a message that conflicts with the committed log, and sees no message from any
-///   peer once a conflict is proved.
+/// - Raft never sees a message that conflicts with the committed log.
 /// - Raft sees a leader's snapshot only after that leader has responded, or cannot respond, and
 ///   after the databases have been compared.
 ///
@@ -50,54 +50,34 @@ class LostCommitGuard {
   /// entries. Errors: the body is malformed.
   Result<std::string> respond(ByteView body, const std::optional<wal::SyncRecord>& record) const;
   /// Handles a request to kLostCommitExtension. Errors: the body is malformed.
-  Result<std::string> receive_report(ByteView body);
+  Result<std::string> receive_report(ByteView body) { return holders_.receive_report(body); }
 
  private:
-  struct Leadership {
-    raft::NodeId leader{};
-    raft::Term term{};
-
-    friend bool operator==(const Leadership&, const Leadership&) = default;
-  };
-  /// The comparison with one leader. It describes this member at the time when it began.
   struct Check {
-    Leadership with{};
-    raft::SnapshotMark last{};                ///< the last committed entry
-    std::optional<std::uint32_t> checksum{};  ///< of that entry, if it is a client's request
-    bool must_have_last = false;  ///< the leader is wrong even if it merely lacks that entry
-    std::optional<commit_check::Conflict> conflict{};  ///< a proof, whose cause is not known yet
-    MonoTime delays_until{};
-    int attempts_left = 0;
-    MonoTime next_attempt{};
-    raft::Index compared{};  ///< the snapshot whose database has shown no fork
-    bool asking = false;
-    bool responded = false;     ///< the leader has responded, or has rejected the request
-    bool saw_snapshot = false;  ///< the leader has sent a snapshot
-
-    bool is_open() const { return asking || attempts_left > 0; }
+    lost_commit::State state;
+    std::vector<raft::Message> held{};  ///< a snapshot, if there is one, and then appends
   };
 
-  bool intercepts_leader(const raft::Message& message);
-  bool delays_deposition(Leadership sender, raft::SnapshotMark last);
-  bool hold(const raft::Message& message);
-  void release();
-  void begin_check(Leadership with, raft::SnapshotMark last,
-                   std::optional<commit_check::Conflict> conflict);
-  void ask();
-  void on_responses(const std::vector<Result<std::string>>& bodies, bool from_leader);
-  void compare_databases(raft::Index snapshot);
-  void conclude(const commit_check::Response& response);
-  void stop();
-  void discard_received_databases() const;
-  void examine_acknowledgment(const raft::Message& ack);
-  void record_holder(raft::NodeId holder, raft::Index commit);
-  void ask_holder(const Member& holder, std::uint64_t report);
-  bool has_returned(const commit_check::Response& holder) const;
+  bool admit_from_leader(const raft::Message& message);
+  Check& begin_check(const lost_commit::Observations& facts);
+  Check* find_check(const lost_commit::State& earlier);
+  lost_commit::Observations observe(const raft::Message& message);
+  bool handle(Check& check, lost_commit::Event event, lost_commit::Observations facts);
 
-  commit_check::CommittedLog committed_log() const;
+  void perform(Check& check, lost_commit::Action action, const raft::Message& message);
+  void ask(const lost_commit::State& state);
+  void on_responses(Check& check, const PeerBodies& bodies, bool from_leader);
+  void compare_databases(const lost_commit::State& state, raft::Index snapshot);
+  void report(const lost_commit::State& state) const;
+  void stop(const lost_commit::State& state);
+  void discard_database_of(const raft::Message& message) const;
+  void discard_received_databases() const;
+
+  bool has_returned(const commit_check::Response& holder);
   raft::NodeId checked_leader() const;
-  bool knows_commit_term(raft::Index commit) const;
-  bool is_member(raft::NodeId id) const;
+  raft::SnapshotMark last_committed() const;
+  std::optional<raft::Entry> last_request() const;
+  bool has_only_restore() const;
   std::optional<raft::Entry> stored_entry(raft::SnapshotMark mark) const;
 
   ThisMember& member_;
@@ -106,17 +86,13 @@ class LostCommitGuard {
   const bool commit_is_inferred_;
   const commit_check::Origin origin_;
   const CompareDatabases compare_databases_;
+  const raft::Message no_message_{};
 
-  Check check_;
-  std::uint64_t checks_ = 0;         ///< counts the checks, to recognize outdated responses
-  bool comparing_ = false;           ///< `compare_databases_` is running
-  std::vector<raft::Message> held_;  ///< messages that wait for the end of `check_`
-  Leadership ignored_;               ///< a leader of the cluster before a restore or a forced start
-  /// The members that are known to hold lost commits, each with the number of its last report. The
-  /// number is 0 for a member that sends no report, and thus keeps running on its own history.
-  std::map<raft::NodeId, std::uint64_t> holders_;
-  std::uint64_t reports_ = 0;
-  MonoTime next_holder_poll_{};
+  commit_check::CommittedLog log_;  ///< as of the last observe()
+  std::map<lost_commit::Leadership, Check> checks_;
+  bool has_met_leader_ = false;
+  bool comparing_ = false;  ///< `compare_databases_` is running
+  LostCommitHolders holders_;
 };
 
 }  // namespace truss::server

@@ -435,20 +435,12 @@ void LostDataGuard::fetch_entries() {
 void LostDataGuard::fetch_from(const Member& peer) {
   if (gap_->is_closed()) return;
   next_fetch_[peer.id] = MonoTime::max();
-  using Poll = PeerPoll<std::string>;
-  Poll::begin(
-      {peer},
-      [this, body = gap_->request().encode()](const std::string& url, Poll::Answer answer) {
-        member_.env.queries.call_extension(url, {member_.cluster, kLostEntriesExtension, body},
-                                           member_.poll_timeout(), std::move(answer));
-      },
-      [this, peer](std::vector<Result<std::string>> all) {
-        raft_.mailbox.run([this, peer, body = std::move(all.front())] { on_entries(peer, body); });
-      });
+  call_peers(raft_, {peer}, {member_.cluster, kLostEntriesExtension, gap_->request().encode()},
+             [this, peer](const PeerBodies& bodies) { on_entries(peer, bodies.front()); });
 }
 
 void LostDataGuard::on_entries(const Member& peer, const Result<std::string>& body) {
-  if (member_.stopping || !gap_) return;
+  if (!gap_) return;
   const auto response = body ? EntryResponse::decode(*body) : Unexpected(body.error());
   gap_->note_response(peer.id, response);
   const bool exhausted = gap_->is_exhausted(peer.id);

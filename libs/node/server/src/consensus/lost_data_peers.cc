@@ -80,4 +80,26 @@ void find_forgotten_voters(const ThisMember& member,
       });
 }
 
+bool lists_member(const ThisMember& member, raft::NodeId id) {
+  return std::ranges::count(*member.members(), id, &Member::id) > 0;
+}
+
+void call_peers(RaftContext& raft, std::vector<Member> peers, cluster::ExtensionRequest request,
+                std::function<void(const PeerBodies&)> done,
+                PeerPoll<std::string>::Decisive decisive) {
+  using Poll = PeerPoll<std::string>;
+  Poll::begin(
+      std::move(peers),
+      [&member = raft.member, sent = std::move(request)](const std::string& url,
+                                                         Poll::Answer answer) {
+        member.env.queries.call_extension(url, sent, member.poll_timeout(), std::move(answer));
+      },
+      [&raft, receive = std::move(done)](PeerBodies all) {
+        raft.mailbox.run([&raft, receive, bodies = std::move(all)] {
+          if (!raft.member.stopping) receive(bodies);
+        });
+      },
+      std::move(decisive));
+}
+
 }  // namespace truss::server

@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "consensus/raft_context.h"
 #include "members/this_member.h"
 #include "truss/recovery/peer_poll.h"
 
@@ -28,5 +29,16 @@ void request_list_and_origin(const ThisMember& member, const std::string& url, T
 /// Asks the peers for the voters that this member does not know as voters, because it has lost the
 /// entries that added or promoted them. `done` must only post.
 void find_forgotten_voters(const ThisMember& member, std::function<void(std::vector<Member>)> done);
+
+/// Whether the applied member list contains `id`.
+bool lists_member(const ThisMember& member, raft::NodeId id);
+
+using PeerBodies = std::vector<Result<std::string>>;
+
+/// Sends `request` to `peers`, as PeerPoll::begin() does. `done` runs later on the raft executor,
+/// unless the member is stopping.
+void call_peers(RaftContext& raft, std::vector<Member> peers, cluster::ExtensionRequest request,
+                std::function<void(const PeerBodies&)> done,
+                PeerPoll<std::string>::Decisive decisive = nullptr);
 
 }  // namespace truss::server

@@ -47,6 +47,8 @@ struct LiveStatus {
   std::atomic<MonoTime> transfer_until{};
   std::atomic<std::uint64_t> raft_queued_bytes{0};    ///< see Counters
   std::atomic<std::uint64_t> lost_commit_holders{0};  ///< see Counters
+  /// The member drops the messages of a leader that conflicts with its committed entries.
+  std::atomic<bool> has_conflicting_leader{false};
   StallRecord stalls;
   PendingRevocations revocations;
 

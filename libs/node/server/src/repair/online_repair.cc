@@ -132,6 +132,9 @@ void OnlineRepair::rebuild(Result<std::shared_ptr<DatabaseView>> view, PeerOffer
 void OnlineRepair::rebuilt(DatabaseRebuild::Outcome outcome, std::size_t unreachable) {
   TRUSS_CHECK(executor_.is_current());
   release_peers(peers());
+  if (member_.status.has_conflicting_leader) {
+    outcome.status = fail(Code::kUnavailable, "the peers' records may belong to another history");
+  }
   // Keep the new file's records off the unreadable disk blocks, and set the corrupt pages aside.
   const auto set_aside = outcome.status.and_then([this]() -> Result<std::string> {
     TRUSS_ASSIGN(const auto pinned, p_.backend.committed());

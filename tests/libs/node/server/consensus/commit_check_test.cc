@@ -46,6 +46,37 @@ TEST_CASE("lost commit: a log has a conflict with a message exactly if no log ca
   }
 }
 
+TEST_CASE("lost commit: only a committed entry of the leader's own term shows its quorum") {
+  // The leader of term 3 has four entries, and its own begin at index 3.
+  const auto term_at = [](std::uint64_t index) { return raft::Term(index < 3 ? 2 : 3); };
+  for (std::uint64_t commit = 1; commit <= 4; ++commit) {
+    raft::Message m;
+    m.term = raft::Term(3);
+    m.commit = m.snapshot.metadata.index = raft::Index(commit);
+    m.snapshot.metadata.term = term_at(commit);
+    m.type = kSnap;
+    CHECK(commit_check::shows_quorum(m) == (commit >= 3));
+    for (std::uint64_t previous = 4; previous >= 1; --previous) {
+      m.index = raft::Index(previous);
+      m.log_term = term_at(previous);
+      m.entries.clear();
+      for (std::uint64_t index = previous + 1; index <= 4; ++index) {
+        raft::Entry& entry = m.entries.emplace_back();
+        entry.index = raft::Index(index);
+        entry.term = term_at(index);
+      }
+      m.type = kApp;
+      CHECK(commit_check::shows_quorum(m) == (commit >= 3 && commit >= previous));
+      m.type = kHeartbeat;
+      CHECK_FALSE(commit_check::shows_quorum(m));
+    }
+    commit_check::Response response{.commit = {m.commit, term_at(commit)}, .leader_term = m.term};
+    CHECK_FALSE(shows_quorum(response));
+    response.leader = raft::NodeId(1);
+    CHECK(shows_quorum(response) == (commit >= 3));
+  }
+}
+
 TEST_CASE("lost commit: only a restore or a forced start explains a conflict") {
   using enum commit_check::Origin;
   using commit_check::Cause;

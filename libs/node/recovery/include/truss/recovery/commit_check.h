@@ -109,6 +109,12 @@ std::optional<Conflict> find_conflict(raft::SnapshotMark last,
                                       std::optional<std::uint32_t> checksum,
                                       const Response& response);
 
+/// Whether an append or a snapshot shows that its sender has committed an entry of its own term,
+/// and therefore has a quorum that accepts its log. A heartbeat describes no entry.
+bool shows_quorum(const raft::Message& message);
+/// The same for the responder's leader.
+bool shows_quorum(const Response& response);
+
 enum class Cause : std::uint8_t {
   kLostCommit,
   kNotRestored,    ///< the cluster was restored with the same IDs, but without this member

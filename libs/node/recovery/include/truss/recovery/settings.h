@@ -74,6 +74,7 @@ struct Services {
   std::function<Result<>(const std::string& client_url, ClusterId cluster, const std::string& path)>
       download_database{};
   IdentifyFile identify_file = nullptr;
+  std::function<bool(const std::string& client_url, ClusterId cluster)> has_quorum{};
 };
 
 /// Returns the members of `--initial-cluster`, sorted by ID. Errors: a URL occurs twice.

@@ -53,10 +53,13 @@ struct Environment {
   std::function<void(std::string_view why)> restart = nullptr;
   /// Is told the members' names. It is usually the same object as `logger`. May be null.
   NamingLogger* names = nullptr;
+  /// Whether another member's client API serves a linearizable read. It blocks, and may be null.
+  std::function<bool(const std::string& client_url, ClusterId cluster)> has_quorum{};
 
   recovery::Services for_recovery() const {
-    return {runtime,           files,        logger, process, queries, free_bytes, extension_port,
-            download_database, identify_file};
+    return {runtime,       files,      logger,         process,
+            queries,       free_bytes, extension_port, download_database,
+            identify_file, has_quorum};
   }
 };
 
