@@ -19,7 +19,7 @@ truss_library(server
     src/serve/status.cc
     src/space/disk_alarm.cc
     src/space/smaller_database.cc
-    src/consensus/disk_admission.cc
+    src/consensus/proposals/disk_admission.cc
     src/space/space_monitor.cc
     src/space/space_plan.cc
     src/space/space_reclaimer.cc
@@ -40,29 +40,29 @@ truss_library(server
     src/upkeep/wal_verifier.cc
     src/snapshots/snapshot_reader.cc
     src/snapshots/snapshots.cc
-    src/consensus/explainer.cc
-    src/consensus/fault_detector.cc
-    src/consensus/faulty_leader.cc
-    src/consensus/lease_handover.cc
-    src/consensus/link_watch.cc
-    src/consensus/lost_commit_guard.cc
-    src/consensus/lost_commit_holders.cc
-    src/consensus/lost_commit_machine.cc
-    src/consensus/lost_data_machine.cc
-    src/consensus/lost_data_guard.cc
-    src/consensus/lost_data_peers.cc
-    src/consensus/outdated_acks.cc
-    src/consensus/planned_stop.cc
-    src/consensus/proposal_queue.cc
-    src/consensus/local_proposals.cc
-    src/consensus/fault_monitor.cc
-    src/consensus/raft_mailbox.cc
-    src/consensus/raft_loop.cc
-    src/consensus/log_retention.cc
-    src/consensus/raft_policies.cc
-    src/consensus/read_index.cc
-    src/consensus/read_quorum.cc
-    src/consensus/wal_thread.cc
+    src/consensus/replication/explainer.cc
+    src/consensus/failover/fault_detector.cc
+    src/consensus/failover/faulty_leader.cc
+    src/consensus/failover/lease_handover.cc
+    src/consensus/failover/link_watch.cc
+    src/consensus/lost_data/lost_commit_guard.cc
+    src/consensus/lost_data/lost_commit_holders.cc
+    src/consensus/lost_data/lost_commit_machine.cc
+    src/consensus/lost_data/lost_data_machine.cc
+    src/consensus/lost_data/lost_data_guard.cc
+    src/consensus/lost_data/lost_data_peers.cc
+    src/consensus/replication/outdated_acks.cc
+    src/consensus/failover/planned_stop.cc
+    src/consensus/proposals/proposal_queue.cc
+    src/consensus/proposals/local_proposals.cc
+    src/consensus/failover/fault_monitor.cc
+    src/consensus/context/raft_mailbox.cc
+    src/consensus/loop/raft_loop.cc
+    src/consensus/replication/log_retention.cc
+    src/consensus/loop/raft_policies.cc
+    src/consensus/reads/read_index.cc
+    src/consensus/reads/read_quorum.cc
+    src/consensus/replication/wal_thread.cc
     src/members/corruption.cc
     src/members/divergence.cc
     src/members/health.cc

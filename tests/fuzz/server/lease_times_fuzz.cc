@@ -1,7 +1,7 @@
 // Any message with the remaining times of leases that can be decoded must encode to the same bytes.
 #include <cstdint>
 
-#include "consensus/lease_handover.h"
+#include "consensus/failover/lease_handover.h"
 #include "serve/renewal_batch.h"
 #include "truss/common/check.h"
 

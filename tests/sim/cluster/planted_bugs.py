@@ -22,7 +22,7 @@ SERVER = "libs/node/server/src/"
 MVCC = "libs/store/mvcc/src/"
 PROXY = "libs/node/proxy/src/"
 SERVICES = "libs/node/api/src/services/"
-LOST_COMMIT = SERVER + "consensus/lost_commit_machine.cc"
+LOST_COMMIT = SERVER + "consensus/lost_data/lost_commit_machine.cc"
 STALE_MEMBER = ("tests-server_histories", "stale member:*")
 PROXY_MODEL = ("tests-proxy_model", "*")
 CRASH_SWEEP = ("tests-sim_server", "*")
@@ -52,20 +52,20 @@ BUGS = [
         "if (config_.read_mode == ReadMode::kLease ||", "if (BUG || config_.read_mode == ReadMode::kLease ||"),
     Bug("raft-reads-with-one-follower", "libs/raft/src/reading.cc",
         "tracker_.is_quorum(id(), m.from)", "(BUG || tracker_.is_quorum(id(), m.from))", faults="partition,pause"),
-    Bug("raft-read-does-not-wait-for-apply", SERVER + "consensus/read_index.cc",
+    Bug("raft-read-does-not-wait-for-apply", SERVER + "consensus/reads/read_index.cc",
         "parked_.begin()->first <= index", "(BUG || parked_.begin()->first <= index)"),
-    Bug("raft-last-voter-reads-before-applying", SERVER + "consensus/sole_member.h",
+    Bug("raft-last-voter-reads-before-applying", SERVER + "consensus/reads/sole_member.h",
         "std::max(raft_.first_own, shared_commit_)", "std::max(raft_.first_own, BUG ? raft_.first_own : shared_commit_)"),
-    Bug("raft-floods-member-that-cannot-store", SERVER + "consensus/raft_policies.cc",
+    Bug("raft-floods-member-that-cannot-store", SERVER + "consensus/loop/raft_policies.cc",
         "!responder.admit(message, load())", "!BUG && !responder.admit(message, load())"),
-    Bug("raft-queues-entries-without-limit", SERVER + "consensus/raft_policies.cc",
+    Bug("raft-queues-entries-without-limit", SERVER + "consensus/loop/raft_policies.cc",
         "committed_index() > raft_.applied);", "committed_index() > raft_.applied && !BUG);"),
     unless_bug("snapshots-pile-up", SERVER + "snapshots/snapshots.cc", "remove_abandoned_before(message.snapshot.metadata.index);",
                test=("tests-server", "throttle: * pile up")),  # Random faults almost never abandon four transfers without a restart.
     Bug("wal-skips-sync", "libs/wal/src/wal.cc", "  w.sync_file(*w.tail().file);", "  if (!BUG) w.sync_file(*w.tail().file);"),
     Bug("wal-skips-directory-sync", "libs/wal/src/wal.cc", "if (options.sync) must(fs.sync_dir", "if (!BUG && options.sync) must(fs.sync_dir"),
-    Bug("wal-does-not-sync-votes", SERVER + "consensus/wal_thread.cc", "return moved ||", "return (moved && !BUG) ||"),
-    Bug("wal-responds-before-sync", SERVER + "consensus/wal_thread.cc", "if (must_sync) sync();",
+    Bug("wal-does-not-sync-votes", SERVER + "consensus/replication/wal_thread.cc", "return moved ||", "return (moved && !BUG) ||"),
+    Bug("wal-responds-before-sync", SERVER + "consensus/replication/wal_thread.cc", "if (must_sync) sync();",
         "if (must_sync && BUG) executor_.post([this] { sync(); });\n  if (must_sync && !BUG) sync();", test=CRASH_SWEEP),
     Bug("database-omits-consistent-index", MVCC + "backend/backend_commit.cc",
         "if (batch.consistent_index == 0) return {};", "if (BUG || batch.consistent_index == 0) return {};", test=CRASH_SWEEP),
@@ -74,7 +74,7 @@ BUGS = [
         "if (selected_[read_record()])", "if (selected_[read_record()] || BUG)"),
     Bug("checkpoint-frees-overflow-pages", MVCC + "checkpoint/checkpoint_load.cc",
         "return place->pages;", "return BUG ? 1 : place->pages;"),
-    Bug("leader-with-fault-stays", SERVER + "consensus/faulty_leader.cc", "if (member_.status.is_leader &&",
+    Bug("leader-with-fault-stays", SERVER + "consensus/failover/faulty_leader.cc", "if (member_.status.is_leader &&",
         "if (!BUG && member_.status.is_leader &&", liveness=True),
     Bug("apply-repeats-entries-after-restart", SERVER + "apply/apply_loop.cc", "return !unapplied ||", "return (!unapplied && !BUG) ||"),
     Bug("apply-skips-entry-after-restart", SERVER + "apply/apply_loop.cc",
@@ -97,7 +97,7 @@ BUGS = [
         faults="partition"),
     Bug("lease-is-renewed-after-unapplied-revocation", SERVER + "serve/lease_requests.cc",
         "return member_.status.revocations.contains(", "return !BUG && member_.status.revocations.contains("),
-    Bug("lease-of-etcd-leader-is-cut-short", SERVER + "consensus/raft_policies.cc",
+    Bug("lease-of-etcd-leader-is-cut-short", SERVER + "consensus/loop/raft_policies.cc",
         "if (responder.leader_is_truss(", "if (BUG || responder.leader_is_truss("),
     unless_bug("lease-loses-keys-at-restart", "libs/store/apply/src/applied_state.cc", "store->set_lease_links(lessor.get());", liveness=True),
     unless_bug("recovery-ignores-received-snapshot", SERVER + "start/bootstrap.cc",
@@ -111,7 +111,7 @@ BUGS = [
     Bug("recovery-copies-corrupt-records", "libs/bolt/src/intact_reader.cc",
         "!pairs.record_matches(i, pair)", "!(BUG || pairs.record_matches(i, pair))", faults="database-corruption"),
     unless_bug("recovery-forgets-loss-at-restart", SERVER + "start/bootstrap.cc", "opened.loss = loss;"),
-    Bug("recovery-votes-after-losing-data", SERVER + "consensus/lost_data_machine.cc",
+    Bug("recovery-votes-after-losing-data", SERVER + "consensus/lost_data/lost_data_machine.cc",
         "return asks_vote(m) ? may_vote()", "return asks_vote(m) ? BUG || may_vote()",
         liveness=True, faults="wal-corruption,power-failure,partition"),
     Bug("recovery-never-promotes-rejoined-member", "libs/node/rejoin/src/after_start.cc",

@@ -4,7 +4,7 @@
 #include <functional>
 #include <future>
 
-#include "consensus/restored_data.h"
+#include "consensus/lost_data/restored_data.h"
 #include "start/initial_check.h"
 #include "truss/apply/quota.h"
 #include "truss/common/await.h"

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "apply/apply_loop.h"
-#include "consensus/commit_gate.h"
+#include "consensus/replication/commit_gate.h"
 #include "repair/database_donor.h"
 #include "repair/online_repair.h"
 #include "serve/downgrade_requests.h"

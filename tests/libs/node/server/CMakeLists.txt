@@ -2,26 +2,26 @@ truss_test(server
   SOURCES
     apply/alarm_test.cc
     apply/auth_test.cc
-    consensus/cluster_test.cc
+    consensus/loop/cluster_test.cc
     upkeep/corruption_test.cc
     start/data_dir_test.cc
     repair/database_repair_test.cc
     upkeep/divergence_test.cc
-    consensus/explainer_test.cc
+    consensus/replication/explainer_test.cc
     repair/failing_disk_test.cc
-    consensus/failover_test.cc
+    consensus/failover/failover_test.cc
     start/force_new_cluster_test.cc
-    consensus/gathering_test.cc
-    consensus/handover_test.cc
+    consensus/proposals/gathering_test.cc
+    consensus/failover/handover_test.cc
     start/identity_test.cc
-    consensus/inbox_test.cc
+    consensus/context/inbox_test.cc
     start/join_test.cc
     serve/lease_forward_test.cc
     upkeep/lease_stall_test.cc
-    consensus/lost_data_test.cc
+    consensus/lost_data/lost_data_test.cc
     members/newcomer_test.cc
     repair/online_repair_test.cc
-    consensus/outdated_acks_test.cc
+    consensus/replication/outdated_acks_test.cc
     upkeep/peer_url_check_test.cc
     upkeep/purger_test.cc
     members/reconfiguration_test.cc
@@ -29,26 +29,26 @@ truss_test(server
     upkeep/background_test.cc
     server_test.cc
     upkeep/serving_test.cc
-    consensus/slow_member_test.cc
+    consensus/failover/slow_member_test.cc
     snapshots/snapshot_test.cc
-    consensus/disk_admission_test.cc
+    consensus/proposals/disk_admission_test.cc
     members/version_test.cc
-    consensus/voting_test.cc
+    consensus/loop/voting_test.cc
     repair/wal_repair_test.cc
-    consensus/planned_stop_test.cc
-    consensus/proposal_queue_test.cc
-    consensus/raft_policy_test.cc
-    consensus/read_quorum_test.cc
+    consensus/failover/planned_stop_test.cc
+    consensus/proposals/proposal_queue_test.cc
+    consensus/loop/raft_policy_test.cc
+    consensus/reads/read_quorum_test.cc
     snapshots/no_snap_files_test.cc
-    consensus/commit_timing_test.cc
+    consensus/replication/commit_timing_test.cc
     repair/lone_wal_repair_test.cc
-    consensus/sole_voter_test.cc
-    consensus/batching_test.cc
-    consensus/throttle_test.cc
+    consensus/lost_data/sole_voter_test.cc
+    consensus/context/batching_test.cc
+    consensus/replication/throttle_test.cc
     members/health_policy_test.cc
     admission/admission_test.cc
     admission/write_admission_test.cc
-    consensus/lost_data_machine_test.cc
+    consensus/lost_data/lost_data_machine_test.cc
     admission/unwritten_data_test.cc
     members/leader_log_test.cc
     members/membership_log_test.cc
@@ -58,10 +58,10 @@ target_include_directories(tests-server PRIVATE ${CMAKE_CURRENT_SOURCE_DIR} ${CM
 
 truss_test(server_histories
   SOURCES
-    consensus/commit_check_test.cc
-    consensus/lost_commit_machine_test.cc
-    consensus/lost_commit_test.cc
-    consensus/stale_member_test.cc
+    consensus/lost_data/commit_check_test.cc
+    consensus/lost_data/lost_commit_machine_test.cc
+    consensus/lost_data/lost_commit_test.cc
+    consensus/lost_data/stale_member_test.cc
     repair/history_comparison_test.cc
     repair/lost_commit_repair_test.cc
   LINK server_fixtures server wal snap schema bolt mvcc lease common_testing test_support absl::flat_hash_map)

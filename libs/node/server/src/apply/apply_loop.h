@@ -7,7 +7,7 @@
 #include <span>
 #include <vector>
 
-#include "consensus/raft_loop.h"
+#include "consensus/loop/raft_loop.h"
 #include "requests/waiters.h"
 #include "snapshots/snapshots.h"
 #include "truss/apply/applier.h"

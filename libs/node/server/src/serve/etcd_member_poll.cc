@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "consensus/restored_data.h"
+#include "consensus/lost_data/restored_data.h"
 #include "truss/recovery/peer_poll.h"
 
 namespace truss::server {

@@ -5,7 +5,7 @@
 
 #include "admission/quota_queue.h"
 #include "admission/write_admission.h"
-#include "consensus/raft_loop.h"
+#include "consensus/loop/raft_loop.h"
 #include "truss/apply/alarms.h"
 #include "truss/apply/proposal.h"
 #include "truss/apply/quota.h"

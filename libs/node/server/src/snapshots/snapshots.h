@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "consensus/raft_loop.h"
+#include "consensus/loop/raft_loop.h"
 #include "snapshots/received_database.h"
 #include "truss/mvcc/store.h"
 

@@ -4,7 +4,7 @@
 #include <optional>
 #include <string>
 
-#include "consensus/raft_loop.h"
+#include "consensus/loop/raft_loop.h"
 #include "space/space_plan.h"
 #include "space/space_reclaimer.h"
 #include "truss/mvcc/backend.h"

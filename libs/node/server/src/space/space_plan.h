@@ -2,7 +2,7 @@
 
 #include <cstdint>
 
-#include "consensus/disk_admission.h"
+#include "consensus/proposals/disk_admission.h"
 #include "truss/server/config.h"
 #include "truss/server/disk_reserve.h"
 

@@ -2,7 +2,7 @@
 
 #include <cstdint>
 
-#include "consensus/state_machine.h"
+#include "consensus/context/state_machine.h"
 #include "members/this_member.h"
 #include "truss/mvcc/backend.h"
 #include "upkeep/purger.h"

@@ -1,6 +1,6 @@
 #pragma once
 
-#include "consensus/wal_thread.h"
+#include "consensus/replication/wal_thread.h"
 #include "members/this_member.h"
 
 namespace truss::server {

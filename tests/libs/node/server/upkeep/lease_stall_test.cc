@@ -1,6 +1,6 @@
 #include <doctest/doctest.h>
 
-#include "consensus/lease_handover.h"
+#include "consensus/failover/lease_handover.h"
 #include "peer_cluster.h"
 
 /// A lease does not expire because the leader could not process its renewals, and a lease that

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "consensus/fault_detector.h"
+#include "consensus/failover/fault_detector.h"
 #include "sim_member.h"
 #include "upkeep/serving_monitor.h"
 #include "wire_queries.h"

@@ -1,0 +1,41 @@
+#pragma once
+
+#include <cstdint>
+
+#include "consensus/replication/snapshot_sends.h"
+#include "members/this_member.h"
+#include "truss/raft/raw_node.h"
+
+namespace truss::server {
+
+/// Decides how much of the log stays in memory for followers that lag, and drops the rest.
+/// Lives on: raft executor.
+class LogRetention {
+ public:
+  /// `log` starts after the snapshot at index `snapshot`.
+  LogRetention(const ThisMember& member, raft::MemoryStorage& log, raft::Index snapshot)
+      : member_(member), log_(log), snapshot_(snapshot) {}
+
+  /// The snapshots on their way to peers. The entries after them stay in memory.
+  SnapshotSends& sends() { return sends_; }
+  /// Replaces the log with a snapshot from the leader.
+  void install(const raft::Snapshot& snapshot);
+  /// A snapshot of this member is on disk. `conf` is the current membership.
+  void record_saved(const raft::Snapshot& snapshot, const raft::ConfState& conf);
+  /// Takes an in-memory snapshot if one is due. Returns whether it did.
+  bool note_applied(const raft::RawNode& node, const raft::ConfState& conf, raft::Index applied);
+  /// Drops a limited number of old entries. Call it on every tick and after a snapshot.
+  void compact(const raft::RawNode& node, raft::Index applied);
+
+ private:
+  std::uint64_t max_bytes() const;
+  void release_before(raft::Index snapshot, const raft::ConfState& conf);
+
+  const ThisMember& member_;
+  raft::MemoryStorage& log_;
+  SnapshotSends sends_;
+  raft::Index snapshot_;    ///< the index of the newest snapshot, on disk or in memory
+  raft::Index compact_to_;  ///< the entries up to this one may be dropped
+};
+
+}  // namespace truss::server
