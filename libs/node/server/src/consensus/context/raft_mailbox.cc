@@ -49,7 +49,7 @@ bool RaftMailbox::holds_batch() const {
                        batch_.own_bytes + batch_.forwarded.bytes);
 }
 
-bool RaftMailbox::propose(ProposalQueue::Proposal proposal) {
+bool RaftMailbox::propose(LocalProposal proposal) {
   bool fits = true;
   put(Schedule::kAfterBatch, [&] {
     fits = batch_.own_bytes + proposal.data.size() <= kMaxQueuedBytes;

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "consensus/context/batch_window.h"
-#include "consensus/proposals/proposal_queue.h"
+#include "consensus/context/local_proposal.h"
 #include "truss/common/executor.h"
 #include "truss/server/callbacks.h"
 
@@ -34,7 +34,7 @@ class RaftMailbox {
   };
   /// The proposals of the next batch.
   struct Batch {
-    std::vector<ProposalQueue::Proposal> own;
+    std::vector<LocalProposal> own;
     std::size_t own_bytes = 0;
     Messages forwarded;
 
@@ -54,7 +54,7 @@ class RaftMailbox {
       : self_(self), clock_(clock), executor_(executor), iterate_(std::move(iterate)) {}
 
   /// Queues a proposal. Returns false, and queues nothing, if the mailbox is full.
-  bool propose(ProposalQueue::Proposal proposal);
+  bool propose(LocalProposal proposal);
   /// Calls `done` when this member has applied every entry that was committed before the call. A
   /// linearizable read may then proceed. Errors: timeout, stopped.
   void read(DoneCallback done);

@@ -6,6 +6,7 @@
 #include <span>
 #include <vector>
 
+#include "consensus/context/local_proposal.h"
 #include "requests/waiters.h"
 #include "truss/raft/raw_node.h"
 
@@ -32,11 +33,8 @@ namespace truss::server {
 /// Executor: raft.
 class ProposalQueue {
  public:
-  struct Proposal {
-    std::uint64_t id;  ///< the request ID under which the client waits
-    SharedBytes data;
-    Requester requester = {};
-  };
+  using Proposal = LocalProposal;
+
   ProposalQueue(Waiters& waiters, const Clock& clock) : waiters_(waiters), clock_(clock) {}
 
   void add(std::vector<Proposal> fresh);

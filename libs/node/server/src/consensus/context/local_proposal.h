@@ -1,0 +1,16 @@
+#pragma once
+
+#include <cstdint>
+
+#include "requests/waiters.h"
+
+namespace truss::server {
+
+/// The data of an entry that this member wants to add to the log.
+struct LocalProposal {
+  std::uint64_t id;  ///< the request ID under which the client waits
+  SharedBytes data;
+  Requester requester = {};
+};
+
+}  // namespace truss::server
