@@ -15,6 +15,7 @@ truss_library(server
     src/serve/member_requests.cc
     src/serve/peer_requests.cc
     src/serve/proposer.cc
+    src/serve/space_gate.cc
     src/serve/slot_requests.cc
     src/serve/status.cc
     src/space/disk_alarm.cc

@@ -1,14 +1,10 @@
 #pragma once
 
-#include <atomic>
 #include <string>
 
-#include "admission/quota_queue.h"
 #include "admission/write_admission.h"
 #include "consensus/loop/raft_loop.h"
-#include "truss/apply/alarms.h"
-#include "truss/apply/proposal.h"
-#include "truss/apply/quota.h"
+#include "serve/space_gate.h"
 
 namespace truss::server {
 
@@ -17,14 +13,11 @@ namespace truss::server {
 /// member has applied all previously acknowledged writes.
 ///
 /// A write passes through these stages, and any of them may fail it:
-/// 1. A large put or transaction waits in the QuotaQueue if the writes in flight may use up the
-///    quota.
-/// 2. The write is rejected if the member is stopping, or if it needs space that the disk or the
-///    quota lacks. Exceeding the quota also raises the NOSPACE alarm.
-/// 3. The write gets a request ID and is encoded. An entry above the maximum request size is
-///    rejected.
-/// 4. A client's write waits in WriteAdmission for the client's fair share.
-/// 5. The callback is registered with Waiters, and the entry goes to RaftLoop. From then on,
+/// 1. SpaceGate checks the disk space and the quota.
+/// 2. The write gets a request ID and is encoded. SpaceGate then checks the NOSPACE alarm.
+/// 3. An entry above the maximum request size is rejected. A client's write waits in WriteAdmission
+///    for the client's fair share.
+/// 4. The callback is registered with Waiters, and the entry goes to RaftLoop. From then on,
 ///    ApplyLoop delivers the result, or Upkeep reports a timeout.
 ///
 /// Invariants:
@@ -46,20 +39,16 @@ class Proposer final : public Kv {
     const Quota& quota;
     Executor& timers;  ///< runs WriteAdmission's periodic check
   };
-  explicit Proposer(Dependencies dependencies)
-      : p_(dependencies),
-        member_(dependencies.member),
-        admission_(dependencies.member, dependencies.timers) {}
+  explicit Proposer(Dependencies dependencies);
 
   using Kv::propose;
   void propose(Op op, ByteView body, const auth::AuthInfo& by, ApplyCallback&& done,
                const Requester& requester = {}) override;
   /// Proposes a membership change.
   void propose(raft::ConfChange change, ApplyCallback&& done, const Requester& requester = {});
-  /// Proposes an encoded entry that already contains the request ID `id`. If `limited` is true, an
-  /// entry larger than the maximum request size is rejected.
-  void submit(std::uint64_t id, SharedBytes data, ApplyCallback&& done, bool limited = true,
-              const Requester& requester = {});
+  /// Proposes an encoded entry of the member itself, which contains the request ID `id`. If
+  /// `limited` is true, an entry larger than the maximum request size is rejected.
+  void submit(std::uint64_t id, SharedBytes data, ApplyCallback&& done, bool limited = true);
   void linearizable_read_notify(DoneCallback done) override;
   std::shared_ptr<const KeySharing> observe_sharing(const std::string& key) override {
     return p_.waiters.shared_keys().observe(key);
@@ -77,37 +66,20 @@ class Proposer final : public Kv {
   /// Errors: timeout, stopped.
   void confirm_leader(DoneCallback done) { p_.raft.mailbox().confirm_leader(std::move(done)); }
 
-  /// Raises NOSPACE for this member because an applied write has exceeded the quota, and then runs
-  /// `done`. A member that shrinks its file automatically does so only if it is still full after
-  /// catching up.
-  void raise_no_space(Task done);
-  /// Raises the CORRUPT alarm for `member`. Up to level 3.5, the alarm names no member.
-  void raise_corrupt(raft::NodeId member);
+  SpaceGate& space() { return space_; }
   /// Returns the error for a request that was made at `since` and has timed out.
   Error timeout_error(MonoTime since) const;
 
  private:
-  void propose_large(Op op, ByteView body, const auth::AuthInfo& by, ApplyCallback&& done,
-                     const Requester& requester);
-  void propose_now(Op op, ByteView body, const auth::AuthInfo& by, ApplyCallback&& done,
-                   const Requester& requester);
-  bool has_space(Op op, ByteView body) const;
-  void reject_unless_outdated(Op op, ByteView body, const auth::AuthInfo& by, ApplyCallback&& done,
-                              const Requester& requester);
-  void reject_over_quota(ApplyCallback&& done);
-  void activate_no_space(Task done);
-  void submit_unless_alarmed(std::uint64_t id, SharedBytes data, ApplyCallback&& done,
-                             const Requester& requester);
-  void hand_to_raft(ProposalQueue::Proposal proposal, MonoTime since, ApplyCallback&& done);
+  void encode_entry(WriteRequest& write);
+  void await_turn(WriteRequest& write);
+  void hand_to_raft(LocalProposal&& proposal, MonoTime since, ApplyCallback&& done);
   bool stayed_connected(raft::NodeId leader, MonoTime since) const;
 
   const Dependencies p_;
   ThisMember& member_;
   WriteAdmission admission_;
-  std::atomic<bool> confirming_no_space_{false};
-  std::atomic<bool> raising_no_space_{false};
-  const std::shared_ptr<QuotaQueue> quota_queue_ = std::make_shared<QuotaQueue>(
-      [this] { return p_.quota.headroom(); }, member_.config.max_unapplied_bytes());
+  SpaceGate space_;
 };
 
 }  // namespace truss::server

@@ -3,6 +3,8 @@
 #include <functional>
 #include <utility>
 
+#include "truss/apply/log_request.h"
+
 /// There are two independent checks:
 /// - check_data() hashes this member's data, asks the peers for their hashes at that revision,
 ///   hashes again after a linearizable read (look_again()), and compares the results.
@@ -56,7 +58,7 @@ void CorruptionMonitor::compare_data(const mvcc::HashKv& before, const mvcc::Has
       "members have different data; raising the CORRUPT alarm (see docs/guides/repair.md)",
       {{"member-id", id_text(verdict->member)}, {"reason", verdict->why}});
   divergence_.compare_at(before.hash_revision);
-  proposer_.raise_corrupt(verdict->member);
+  raise_alarm(verdict->member);
 }
 
 /// Ends a failed data check. retry() repeats it, but only twice before the next regular check.
@@ -99,7 +101,7 @@ void CorruptionMonitor::compare_compaction(const mvcc::HashKv& own,
                            {{"member-id", id_text(member)},
                             {"revision", own.hash_revision},
                             {"leader-hash", std::uint64_t{own.hash}}});
-    proposer_.raise_corrupt(member);
+    raise_alarm(member);
   }
   if (!verdict.differing.empty()) return;
   if (verdict.compared == others.size()) {
@@ -108,6 +110,14 @@ void CorruptionMonitor::compare_compaction(const mvcc::HashKv& own,
     left_.clear();
   }
   request_next_compaction();
+}
+
+/// Up to level 3.5, the alarm names no member.
+void CorruptionMonitor::raise_alarm(raft::NodeId member) {
+  const raft::NodeId blamed = member_.level < CompatLevel::k36 ? raft::kNoNode : member;
+  const std::string body =
+      encode_body(AlarmRequest{AlarmAction::kActivate, {blamed, AlarmType::kCorrupt}});
+  proposer_.propose(Op::kAlarm, body, [](const Result<ApplyResponse>&) {});
 }
 
 }  // namespace truss::server

@@ -43,6 +43,7 @@ class CorruptionMonitor {
   void look_again(const mvcc::HashKv& before, const std::vector<PeerHash>& others);
   void compare_data(const mvcc::HashKv& before, const mvcc::HashKv& after,
                     const std::vector<PeerHash>& others);
+  void raise_alarm(raft::NodeId member);
   void give_up(const Error& why);
   void request_next_compaction();
   void compare_compaction(const mvcc::HashKv& own, const std::vector<PeerHash>& others);

@@ -107,9 +107,7 @@ void Upkeep::leads() {
   });
 }
 
-void Upkeep::out_of_space() {
-  p_.proposer.raise_no_space([] {});
-}
+void Upkeep::out_of_space() { p_.proposer.space().on_quota_exceeded(); }
 
 void Upkeep::snapshot_installed() {
   executor_.post([this] { publisher_.log_replaced(); });

@@ -2,7 +2,7 @@
 
 #include <cstdint>
 
-#include "requests/waiters.h"
+#include "truss/server/server.h"
 
 namespace truss::server {
 
