@@ -23,7 +23,7 @@ set(TRUSS_LIBS
   rpc/proto rpc/net rpc/client
   store/snap store/schema store/auth store/mvcc store/apply
   peer replica
-  node/recovery node/server node/api node/status/top node/status/ui node/proxy node/discovery node/disk node/rejoin
+  node/extensions node/recovery node/server node/api node/status/top node/status/ui node/proxy node/discovery node/disk node/rejoin
   tools/display tools/waltool tools/snaptool tools/archive tools/measure tools/bolttool tools/peertool)
 set(TRUSS_COMMANDS member walctl snapctl boltctl peerbench)
 

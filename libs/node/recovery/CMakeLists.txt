@@ -3,7 +3,6 @@ truss_library(recovery
     src/commit_check.cc
     src/corrupt_pages.cc
     src/database_end.cc
-    src/database_protocol.cc
     src/database_rebuild.cc
     src/database_view.cc
     src/entry_search.cc
@@ -34,4 +33,4 @@ truss_library(recovery
     src/replayable_wal.cc
     src/etcd_start.cc
     src/wal_summary.cc
-  PUBLIC common raft cluster wal bolt schema snap mvcc apply datadir)
+  PUBLIC common raft cluster wal bolt schema snap mvcc apply datadir extensions)

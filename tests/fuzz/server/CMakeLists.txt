@@ -4,8 +4,7 @@ truss_fuzz(database_repair
   CORPUS ${CMAKE_CURRENT_SOURCE_DIR}/corpus)
 target_include_directories(fuzz-database_repair PRIVATE ${CMAKE_SOURCE_DIR}/libs/node/server/src)
 
-truss_fuzz(lease_times
-  SOURCES lease_times_fuzz.cc
-  LINK server schema snap
-  CORPUS ${CMAKE_CURRENT_SOURCE_DIR}/lease_times_corpus)
-target_include_directories(fuzz-lease_times PRIVATE ${CMAKE_SOURCE_DIR}/libs/node/server/src)
+truss_fuzz(extensions
+  SOURCES extensions_fuzz.cc
+  LINK extensions
+  CORPUS ${CMAKE_CURRENT_SOURCE_DIR}/extensions_corpus)

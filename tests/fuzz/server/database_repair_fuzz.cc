@@ -5,7 +5,7 @@
 #include "truss/common/check.h"
 #include "truss/common/coding.h"
 #include "truss/common/crc32c.h"
-#include "truss/recovery/database_protocol.h"
+#include "truss/recovery/peer_messages.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace truss;

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "truss/apply/log_request.h"
-#include "truss/common/message.h"
 
 namespace truss::recovery {
 
@@ -25,25 +24,6 @@ bool is_client_request(const raft::Entry& entry) {
 namespace truss::recovery::commit_check {
 namespace {
 
-constexpr auto kRequestLayout = [](auto& request, auto& field) {
-  field(1, request.from);
-  field(2, request.leader);
-  field(3, request.term);
-  field(4, request.index);
-};
-
-constexpr auto kResponseLayout = [](auto& response, auto& field) {
-  field(1, response.origin);
-  field(2, response.leads);
-  field(3, response.last_index);
-  field(4, response.commit.index);
-  field(5, response.commit.term);
-  field(6, response.term);
-  field(7, response.checksum);
-  field(8, response.leader);
-  field(9, response.leader_term);
-};
-
 /// Whether no log can hold both the committed entries and the leader's `entry`.
 bool contradicts(const CommittedLog& log, raft::SnapshotMark entry) {
   // etcd states the term 0 for an entry that it has compacted.
@@ -64,18 +44,6 @@ Origin origin_of(const Settings& config, raft::NodeId id, bool chosen) {
 
 bool is_rejection(const Error& error) {
   return error.code == Code::kNotFound || error.code == Code::kInternal;
-}
-
-std::string Request::encode() const { return encode_proto(*this, kRequestLayout); }
-
-std::optional<Request> Request::decode(ByteView bytes) {
-  return decode_proto<Request>(bytes, kRequestLayout);
-}
-
-std::string Response::encode() const { return encode_proto(*this, kResponseLayout); }
-
-std::optional<Response> Response::decode(ByteView bytes) {
-  return decode_proto<Response>(bytes, kResponseLayout);
 }
 
 std::optional<Conflict> find_conflict(const CommittedLog& log, raft::SnapshotMark committed) {

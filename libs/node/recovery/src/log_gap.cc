@@ -8,8 +8,7 @@
 
 /// A member that has lost entries sends each peer an EntryRequest, and the peer responds with the
 /// entries that it can prove to belong to the same log (see entries_for()). LogGap collects the
-/// responses. Stranded entries are the intact ones after the gap. Both messages reuse the fields of
-/// a raft message as their encoding.
+/// responses. Stranded entries are the intact ones after the gap.
 namespace truss::recovery {
 namespace {
 
@@ -25,34 +24,6 @@ raft::Index last_of_term(const raft::MemoryStorage& log, raft::Term term, raft::
 }
 
 }  // namespace
-
-std::string EntryRequest::encode() const {
-  raft::Message message;
-  message.commit = after;
-  message.index = later.index;
-  message.log_term = later.term;
-  return raft::encoded(message, raft::MessageForm::k36);
-}
-
-Result<EntryRequest> EntryRequest::decode(ByteView bytes) {
-  TRUSS_ASSIGN(const raft::Message message, raft::decode_message(bytes));
-  return EntryRequest{message.commit, {message.index, message.log_term}};
-}
-
-std::string EntryResponse::encode() const {
-  raft::Message message;
-  message.entries = entries;
-  message.index = last.index;
-  message.log_term = last.term;
-  message.reject = has_lost;
-  return raft::encoded(message, raft::MessageForm::k36);
-}
-
-Result<EntryResponse> EntryResponse::decode(ByteView bytes) {
-  TRUSS_ASSIGN(raft::Message message, raft::decode_message(bytes));
-  return EntryResponse{
-      std::move(message.entries), {message.index, message.log_term}, message.reject};
-}
 
 /// Runs on the peer: `log`, `stranded` and `former_end` are its own. The requester wants the
 /// entries after `request.after`, and once had the entry `request.later`. Two logs that both had an

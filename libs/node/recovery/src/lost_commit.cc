@@ -1,44 +1,13 @@
 #include "truss/recovery/lost_commit.h"
 
 #include "truss/common/file_writes.h"
-#include "truss/common/message.h"
 
 namespace truss::recovery {
 namespace {
 
 constexpr std::uint64_t kMaxLostCommitBytes = 1 << 20;
-constexpr std::size_t kMaxNotifiedPeers = 256;
-
-constexpr auto kNotifiedPeerLayout = [](auto& peer, auto& field) {
-  field(1, peer.id);
-  field(2, peer.peer_urls);
-};
-
-constexpr auto kLostCommitLayout = [](auto& proof, auto& field) {
-  field(1, proof.member);
-  field(2, proof.cluster);
-  field(3, proof.commit);
-  field(4, proof.leader);
-  field(5, proof.leader_term);
-  field(6, proof.conflict);
-  field(7, proof.peers, kNotifiedPeerLayout, kMaxNotifiedPeers);
-};
 
 }  // namespace
-
-std::string LostCommit::encode() const { return encode_proto(*this, kLostCommitLayout); }
-
-std::optional<LostCommit> LostCommit::decode(ByteView bytes) {
-  auto proof = decode_proto<LostCommit>(bytes, kLostCommitLayout);
-  if (!proof || proof->member == raft::kNoNode) return std::nullopt;
-  return proof;
-}
-
-cluster::ExtensionRequest LostCommit::report() const {
-  LostCommit sent = *this;
-  sent.peers.clear();
-  return {cluster, kLostCommitExtension, sent.encode()};
-}
 
 void record_lost_commit(const Services& env, const DataDir& dir, const LostCommit& proof) {
   if (const Result<> saved = replace_file(env.files, dir.lost_commit(), proof.encode()); !saved) {

@@ -58,7 +58,7 @@ Result<> SourceCheck::filter(PeerOffers& offers) {
       ++offers.unreachable;
       continue;
     }
-    const bool has_quorum = shows_quorum(finding->response);
+    const bool has_quorum = commit_check::shows_quorum(finding->response);
     if (!finding->conflict && !contradicts(source.state)) {
       newest_equal[source.peer.id] = finding->records.newest_equal;
       if (finding->response.leader == source.peer.id)
@@ -129,7 +129,7 @@ Result<commit_check::Response> SourceCheck::ask(const Member& peer, raft::Index 
   const wal::Identity& own = *fault_.wal.identity;
   const commit_check::Request request{.from = own.node_id, .index = index};
   const Result<std::string> body =
-      peer_rpc_.ask(peer, {ClusterId(own.cluster_id), commit_check::kExtension, request.encode()},
+      peer_rpc_.ask(peer, {ClusterId(own.cluster_id), kCommitCheckExtension, request.encode()},
                     std::chrono::seconds(1) + config_.election_timeout);
   if (!body && !commit_check::is_rejection(body.error())) return Unexpected(body.error());
   return commit_check::Response::decode(body.value_or("")).value_or(commit_check::Response());

@@ -4,11 +4,11 @@
 #include <functional>
 #include <future>
 
-#include "consensus/lost_data/restored_data.h"
 #include "start/initial_check.h"
 #include "truss/apply/quota.h"
 #include "truss/common/await.h"
 #include "truss/common/own_files.h"
+#include "truss/extensions/origin.h"
 #include "truss/raft/codec.h"
 #include "truss/recovery/history_comparison.h"
 #include "truss/recovery/quarantine.h"
@@ -197,7 +197,7 @@ Result<> Node::open() {
   (void)remove_own_files(env_.files, member_->dir.snap, OwnFile::kRepairProgress);
   const bool restored = has_restored_keys(opened, state_.store->current_revision());
   peer_rpc_.handle(kOriginExtension, [restored](const std::string&, PeerRpcService::Reply reply) {
-    reply(std::string(restored ? kRestoredOrigin : ""));
+    reply(OriginResponse{restored}.encode());
   });
   if (config().initial_corrupt_check && !opened.fresh) {
     TRUSS_TRY(compare_with_peers(*member_, *state_.backend, *state_.store, inquiry));
@@ -331,13 +331,12 @@ void Node::serve_raft_extensions() {
       done(raft_->policies().lost_commit.receive_report(body));
     });
   });
-  peer_rpc_.handle(
-      commit_check::kExtension, [this](std::string request, PeerRpcService::Reply reply) {
-        raft_->mailbox().run([this, record = current_sync_record(*member_),
-                              body = std::move(request), done = std::move(reply)]() mutable {
-          done(raft_->policies().lost_commit.respond(body, record));
-        });
-      });
+  peer_rpc_.handle(kCommitCheckExtension, [this](std::string request, PeerRpcService::Reply reply) {
+    raft_->mailbox().run([this, record = current_sync_record(*member_), body = std::move(request),
+                          done = std::move(reply)]() mutable {
+      done(raft_->policies().lost_commit.respond(body, record));
+    });
+  });
 }
 
 void Node::make_requests() {

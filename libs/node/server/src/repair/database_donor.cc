@@ -2,7 +2,7 @@
 
 /// Serves this member's records to a peer that repairs its database. The requester first pins a
 /// state of the database, which keeps that state readable. It then reads chunks of records, and
-/// finally releases the pin (see database_protocol.h). Each request takes the requester's pin out
+/// finally releases the pin (see extensions/database.h). Each request takes the requester's pin out
 /// of `pins_`, and respond() puts it back with a new expiry time.
 namespace truss::server {
 namespace {

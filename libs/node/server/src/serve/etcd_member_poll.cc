@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "consensus/lost_data/restored_data.h"
+#include "truss/extensions/origin.h"
 #include "truss/recovery/peer_poll.h"
 
 namespace truss::server {

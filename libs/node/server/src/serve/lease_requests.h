@@ -45,7 +45,8 @@ class LeaseRequests final : public Leases {
  private:
   /// Renews one lease at whichever member leads.
   void renew_at_leader(std::int64_t id, TtlCallback done);
-  /// Renews leases as the leader, and returns what renewal_batch.h describes. Thread: the executor.
+  /// Renews leases as the leader, and returns what lease_renewals.h describes. Thread: the
+  /// executor.
   void renew_batch_here(const RenewalBatch& ids, RenewalForwarder::BatchCallback done);
   /// Renews a lease as the leader. Errors include mvcc's lease_not_found and not_primary_lessor.
   void renew_here(std::int64_t id, TtlCallback done);

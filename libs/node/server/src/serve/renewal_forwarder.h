@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "members/leader_request.h"
-#include "serve/renewal_batch.h"
+#include "truss/extensions/lease_renewals.h"
 
 namespace truss::server {
 

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "truss/apply/log_request.h"
+#include "truss/extensions/slow_watchers.h"
 
 /// With --auto-disarm, frees space during a quota alarm. Each review() takes the step that
 /// next_quota_step() chooses: measure the history, defragment if needed, wait until no member has a
@@ -14,10 +15,6 @@
 namespace truss::server {
 namespace {
 
-/// The response is the number of slow watchers in decimal. If the request is kEndsAlarmText, a
-/// member that can end its alarm appends that text. Release 0.7.0 neither sends nor appends it.
-constexpr const char* kSlowWatchersExtension = "slow-watchers";
-constexpr std::string_view kEndsAlarmText = " ends-alarm";
 /// The key that Kubernetes' API server writes before each compaction.
 constexpr const char* kKubernetesCompactionKey = "compact_rev_key";
 /// While deletions continue, the history is measured again at this interval.
@@ -62,9 +59,8 @@ QuotaCompactor::QuotaCompactor(Dependencies dependencies)
 }
 
 std::string QuotaCompactor::answer_peer(const std::string& request) const {
-  std::string response = std::to_string(p_.store.watch_stats().slow_watchers);
-  if (request == kEndsAlarmText && can_end_alarm_) response += kEndsAlarmText;
-  return response;
+  const bool ends_alarm = SlowWatchersRequest::decode(request).asks_about_alarm && can_end_alarm_;
+  return SlowWatchersResponse{p_.store.watch_stats().slow_watchers, ends_alarm}.encode();
 }
 
 void QuotaCompactor::review() {
@@ -196,11 +192,11 @@ void QuotaCompactor::report(QuotaStep step, const QuotaState& state) {
 }
 
 void QuotaCompactor::query_peers() {
-  const auto decode = [](const Result<std::string>& response) {
-    if (!response) return PeerReport{};
-    return PeerReport{response->starts_with('0'), response->ends_with(kEndsAlarmText)};
+  const auto decode = [](const Result<std::string>& body) {
+    const auto response = body ? SlowWatchersResponse::decode(*body) : std::nullopt;
+    return response ? PeerReport{response->slow_watchers == 0, response->ends_alarm} : PeerReport{};
   };
-  const std::string request(kEndsAlarmText);
+  const std::string request = SlowWatchersRequest{.asks_about_alarm = true}.encode();
   for (const Member& peer : member_.other_members()) {
     if (!asked_peers_.insert(peer.id).second) continue;
     p_.peer_rpc.ask(peer, {member_.cluster, kSlowWatchersExtension, request},

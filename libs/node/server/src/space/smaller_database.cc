@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "truss/common/coding.h"
+#include "truss/extensions/space.h"
 
 /// A member is stuck if its disk is too full for the leader's entries, and the quorum does not need
 /// it. pursue() then asks the leader once a second for a snapshot that fits next to the current
@@ -13,28 +13,11 @@
 namespace truss::server {
 namespace {
 
-/// A request holds the member's ID and the size of the largest snapshot that it can receive. The
-/// response holds the size of the leader's database, and 1 if the leader sends a snapshot.
-constexpr const char* kSpaceExtension = "space";
-using NumberPair = std::pair<std::uint64_t, std::uint64_t>;
-
 constexpr Duration kBetweenRequests = std::chrono::seconds(1);
 /// After the leader has agreed to send a snapshot, the next request waits for this long, plus the
 /// time that the transfer takes at the following rate.
 constexpr Duration kSnapshotTimeout = std::chrono::seconds(10);
 constexpr std::uint64_t kSlowestTransferBytesPerSecond = 4 << 20;
-
-std::string encode_pair(const NumberPair& pair) {
-  std::string bytes(16, '\0');
-  store_le(bytes.data(), pair.first);
-  store_le(bytes.data() + 8, pair.second);
-  return bytes;
-}
-
-Result<NumberPair> decode_pair(const std::string& bytes) {
-  if (bytes.size() != 16) return fail(Code::kInvalidArgument, "the body must have 16 bytes");
-  return NumberPair{load_le<std::uint64_t>(bytes.data()), load_le<std::uint64_t>(bytes.data() + 8)};
-}
 
 }  // namespace
 
@@ -47,21 +30,21 @@ SmallerDatabase::SmallerDatabase(Dependencies dependencies)
 }
 
 void SmallerDatabase::respond(const std::string& request, PeerRpcService::Reply reply) {
-  const auto asked = decode_pair(request);
+  const auto asked = SpaceRequest::decode(request);
   if (!asked) return reply(Unexpected(asked.error()));
-  const raft::NodeId peer(asked->first);
+  const raft::NodeId peer = asked->member;
   if (!member_.status.is_leader ||
       !std::ranges::count(member_.other_members(), peer, &Member::id)) {
     return reply(fail(Code::kFailedPrecondition, "this member is not the requester's leader"));
   }
   const std::uint64_t size = p_.backend.size_bytes();
-  const bool fits = size <= asked->second;
+  const bool fits = size <= asked->max_snapshot_bytes;
   if (fits) {
     p_.raft.offer_snapshot(peer);
   } else {  // A snapshot includes the free pages.
     p_.executor.post([this] { p_.reclaimer.shrink_database(); });
   }
-  reply(encode_pair({size, fits ? 1 : 0}));
+  reply(SpaceResponse{size, fits}.encode());
 }
 
 void SmallerDatabase::pursue(const SpacePlan& plan, bool stuck) {
@@ -86,11 +69,11 @@ void SmallerDatabase::ask(const SpacePlan& plan, const Member& leader) {
   next_request_ = MonoTime::max();
   p_.peer_rpc.ask(
       leader,
-      {member_.cluster, kSpaceExtension, encode_pair({member_.id.value(), max_snapshot_bytes})},
+      {member_.cluster, kSpaceExtension, SpaceRequest{member_.id, max_snapshot_bytes}.encode()},
       member_.poll_timeout(), [this, plan](Result<std::string> response) {
-        p_.executor.post([this, plan, pair = response.and_then(decode_pair)] {
+        p_.executor.post([this, plan, space = response.and_then(SpaceResponse::decode)] {
           next_request_ = member_.clock().now() + kBetweenRequests;
-          if (pair && stuck_) decide(plan, pair->first, pair->second != 0);
+          if (space && stuck_) decide(plan, space->database_bytes, space->sends_snapshot);
         });
       });
 }

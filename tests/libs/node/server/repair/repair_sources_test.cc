@@ -3,7 +3,7 @@
 #include "database_repair_lab.h"
 #include "truss/bolt/intact_reader.h"
 #include "truss/bolt/meta_pages.h"
-#include "truss/recovery/database_protocol.h"
+#include "truss/recovery/peer_messages.h"
 #include "truss/recovery/received_snapshot.h"
 #include "truss/recovery/wal_coverage.h"
 #include "truss/snap/v2_store.h"

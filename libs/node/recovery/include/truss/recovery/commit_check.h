@@ -36,15 +36,9 @@ bool is_client_request(const raft::Entry& entry);
 /// Only a response to a request that was sent after the member's commit shows a missing entry.
 namespace truss::recovery::commit_check {
 
-/// The request is a Request, and the response is a Response.
-inline constexpr const char* kExtension = "commit-check";
-
-/// How a member's log began.
-enum class Origin : std::uint8_t {
-  kOther,         ///< the member has joined its cluster, or the origin is unknown
-  kBootstrapped,  ///< the member is one of the initial members, and was never restored
-  kChosen,        ///< a restore or --force-new-cluster has chosen the member's data
-};
+using Origin = LogOrigin;
+using Request = CommitCheckRequest;
+using Response = CommitCheckResponse;
 
 /// Returns the origin of the member `id`. `chosen` says whether its data was ever restored or
 /// forced.
@@ -53,34 +47,6 @@ Origin origin_of(const Settings& config, raft::NodeId id, bool chosen);
 /// Whether the peer has received a request, but does not serve it. etcd, earlier releases and
 /// members that have not started do that. After other errors, the request should be repeated.
 bool is_rejection(const Error& error);
-
-/// Asks a member about the entry at `index`. The leader of `term` describes its whole log, and
-/// every other member describes only its committed entries.
-struct Request {
-  raft::NodeId from{};
-  raft::NodeId leader{};  ///< may be absent
-  raft::Term term{};
-  raft::Index index{};
-
-  std::string encode() const;
-  static std::optional<Request> decode(ByteView bytes);
-};
-
-/// A responder that does not list the requester as a member states only its origin.
-struct Response {
-  Origin origin = Origin::kOther;
-  bool leads = false;                       ///< the responder is still the requested leader
-  raft::Index last_index{};                 ///< set if `leads`
-  raft::SnapshotMark commit{};              ///< the responder's last committed entry
-  raft::Term term{};                        ///< of the requested entry; 0 if unknown
-  std::optional<std::uint32_t> checksum{};  ///< of that entry's data, if it is still in memory
-  /// The responder's leader, once the responder has checked it. Its log contains `commit`.
-  raft::NodeId leader{};
-  raft::Term leader_term{};
-
-  std::string encode() const;
-  static std::optional<Response> decode(ByteView bytes);
-};
 
 /// The committed part of a member's log.
 struct CommittedLog {

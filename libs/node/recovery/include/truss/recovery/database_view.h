@@ -9,7 +9,7 @@
 
 #include "truss/bolt/intact_reader.h"
 #include "truss/mvcc/store.h"
-#include "truss/recovery/database_protocol.h"
+#include "truss/recovery/peer_messages.h"
 
 namespace truss::recovery {
 

@@ -8,28 +8,9 @@
 #include "truss/common/error.h"
 #include "truss/raft/snapshot_mark.h"
 #include "truss/raft/storage.h"
+#include "truss/recovery/peer_messages.h"
 
 namespace truss::recovery {
-
-/// The extension that fetches lost entries. Both messages are encoded as raft messages.
-inline constexpr const char* kLostEntriesExtension = "wal";
-
-struct EntryRequest {
-  raft::Index after;         ///< the entry before the wanted ones
-  raft::SnapshotMark later;  ///< a later entry that the sender had
-
-  std::string encode() const;
-  static Result<EntryRequest> decode(ByteView bytes);
-};
-
-struct EntryResponse {
-  std::vector<raft::Entry> entries;  ///< consecutive wanted entries
-  raft::SnapshotMark last;           ///< the most recent entry that the peer can ever have had
-  bool has_lost = false;             ///< the peer has lost data too
-
-  std::string encode() const;
-  static Result<EntryResponse> decode(ByteView bytes);
-};
 
 /// Returns the entries that a member with `log` and the `stranded` entries can prove to be part of
 /// the requester's log. Two logs that both had an entry of one term agree up to the earlier of the

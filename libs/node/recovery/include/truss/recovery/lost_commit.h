@@ -13,25 +13,6 @@
 /// no repair changes it until an operator has chosen one side. Thread: any.
 namespace truss::recovery {
 
-/// The request is an encoded LostCommit without its peers, and the response is empty.
-inline constexpr const char* kLostCommitExtension = "lost-commit";
-
-struct LostCommit {
-  raft::NodeId member{};  ///< the member that holds the entries
-  ClusterId cluster{};
-  raft::Index commit{};  ///< that member's commit index
-  raft::NodeId leader{};
-  raft::Term leader_term{};
-  raft::Index conflict{};       ///< a committed entry that the leader lacks or contradicts
-  std::vector<Member> peers{};  ///< the IDs and peer URLs of the members to notify
-
-  std::string encode() const;
-  /// Returns nullopt if the bytes are malformed or name no member.
-  static std::optional<LostCommit> decode(ByteView bytes);
-  /// Returns the request that notifies a peer.
-  cluster::ExtensionRequest report() const;
-};
-
 /// Replaces the marker file atomically. The file is durable on return. A failure is only logged,
 /// because the next start then finds the same proof again.
 void record_lost_commit(const Services& env, const DataDir& dir, const LostCommit& proof);

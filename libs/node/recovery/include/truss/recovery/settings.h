@@ -16,6 +16,7 @@
 #include "truss/common/log.h"
 #include "truss/common/process.h"
 #include "truss/datadir/data_dir.h"
+#include "truss/recovery/peer_messages.h"
 
 /// The configuration and the services that recovery needs from the member or tool that uses it.
 namespace truss::recovery {

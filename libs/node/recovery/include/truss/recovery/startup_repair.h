@@ -3,7 +3,7 @@
 #include <vector>
 
 #include "truss/recovery/corrupt_pages.h"
-#include "truss/recovery/database_protocol.h"
+#include "truss/recovery/peer_messages.h"
 #include "truss/recovery/peer_rpc_service.h"
 #include "truss/recovery/replayable_wal.h"
 

@@ -4,7 +4,7 @@
 
 #include "truss/apply/db_summary.h"
 #include "truss/recovery/commit_check.h"
-#include "truss/recovery/database_protocol.h"
+#include "truss/recovery/peer_messages.h"
 #include "truss/recovery/replayable_wal.h"
 #include "truss/recovery/settings.h"
 

@@ -3,42 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "truss/common/coding.h"
 #include "truss/recovery/peer_poll.h"
 
 namespace truss::server {
-namespace {
-
-/// A message is the term, followed by the ID and the nanoseconds of each lease.
-constexpr std::size_t kLeaseTermBytes = 8;
-constexpr std::size_t kLeaseTimeBytes = 16;
-constexpr std::size_t kLeasesPerMessage =
-    (cluster::kMaxExtensionRequestBytes - kLeaseTermBytes) / kLeaseTimeBytes;
-
-}  // namespace
-
-std::string encode_lease_times(raft::Term term, std::span<const lease::TimeLeft> leases) {
-  std::string message(kLeaseTermBytes + leases.size() * kLeaseTimeBytes, '\0');
-  store_le<std::uint64_t>(message.data(), term.value());
-  char* next = message.data() + kLeaseTermBytes;
-  for (const lease::TimeLeft& left : leases) {
-    store_le<std::int64_t>(next, static_cast<std::int64_t>(left.id));
-    store_le<std::int64_t>(next + sizeof(std::int64_t), left.time.count());
-    next += kLeaseTimeBytes;
-  }
-  return message;
-}
-
-std::optional<LeaseTimes> decode_lease_times(ByteView message) {
-  if (message.size() % kLeaseTimeBytes != kLeaseTermBytes) return std::nullopt;
-  LeaseTimes times{raft::Term(load_le<std::uint64_t>(message.data())), {}};
-  for (std::size_t at = kLeaseTermBytes; at < message.size(); at += kLeaseTimeBytes) {
-    const Duration time(load_le<std::int64_t>(message.data() + at + sizeof(std::int64_t)));
-    if (time < Duration{}) return std::nullopt;
-    times.leases.push_back({lease::LeaseId{load_le<std::int64_t>(message.data() + at)}, time});
-  }
-  return times;
-}
 
 LeaseHandover::LeaseHandover(RaftContext& raft, lease::Lessor& lessor, std::function<void()> sent)
     : member_(raft.member), raft_(raft), lessor_(lessor), sent_(std::move(sent)) {}

@@ -1,28 +1,12 @@
 #pragma once
 
 #include <functional>
-#include <optional>
-#include <span>
-#include <string>
-#include <vector>
 
 #include "consensus/context/raft_context.h"
+#include "truss/extensions/lease_times.h"
 #include "truss/lease/lessor.h"
 
 namespace truss::server {
-
-/// The extension that carries a LeaseTimes message.
-inline constexpr const char* kLeaseTimesExtension = "leases";
-
-/// The time that some leases had left when the leader before `term` stopped renewing them.
-struct LeaseTimes {
-  raft::Term term;
-  std::vector<lease::TimeLeft> leases;
-};
-
-std::string encode_lease_times(raft::Term term, std::span<const lease::TimeLeft> leases);
-/// Returns nullopt if the message is malformed.
-std::optional<LeaseTimes> decode_lease_times(ByteView message);
 
 /// A new leader restarts every lease, because it does not know what its predecessor has promised.
 /// After a leadership transfer, the predecessor tells it, so that the transfer does not extend the

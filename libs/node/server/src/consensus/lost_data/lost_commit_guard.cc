@@ -210,7 +210,7 @@ void LostCommitGuard::ask(const lost_commit::State& state) {
   std::erase_if(asked, [&](const Member& peer) { return knows_leader && peer.id != with.leader; });
   const commit_check::Request request{member_.id, with.leader, with.term, state.entry.index};
   call_peers(
-      raft_, std::move(asked), {member_.cluster, commit_check::kExtension, request.encode()},
+      raft_, std::move(asked), {member_.cluster, kCommitCheckExtension, request.encode()},
       [this, state, knows_leader](const PeerBodies& bodies) {
         if (Check* check = find_check(state)) on_responses(*check, bodies, knows_leader);
       },

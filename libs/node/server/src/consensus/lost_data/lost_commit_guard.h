@@ -46,7 +46,7 @@ class LostCommitGuard {
   bool intercepts(const raft::Message& message);
   void tick();
 
-  /// Responds to a request to commit_check::kExtension. `record` supplies the terms of compacted
+  /// Responds to a request to kCommitCheckExtension. `record` supplies the terms of compacted
   /// entries. Errors: the body is malformed.
   Result<std::string> respond(ByteView body, const std::optional<wal::SyncRecord>& record) const;
   /// Handles a request to kLostCommitExtension. Errors: the body is malformed.

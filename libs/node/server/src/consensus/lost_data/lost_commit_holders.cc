@@ -63,8 +63,7 @@ void LostCommitHolders::ask(const Member& holder, std::uint64_t report) {
     member_.logger().info("the member that held lost writes now has the cluster's data",
                           {{"member-id", id_text(id)}});
   };
-  call_peers(raft_, {holder}, {member_.cluster, commit_check::kExtension, request.encode()},
-             on_body);
+  call_peers(raft_, {holder}, {member_.cluster, kCommitCheckExtension, request.encode()}, on_body);
 }
 
 }  // namespace truss::server

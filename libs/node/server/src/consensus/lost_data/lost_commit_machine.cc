@@ -180,7 +180,7 @@ struct Rules {
     const bool may_be_former = f.restored && !is_confirmed && f.response.origin == Origin::kOther;
     const bool is_current =
         (f.leader_is_member || is_confirmed) && !may_be_former && !f.leader_is_removed;
-    const Cause cause = cause_of_conflict(f.origin, f.response.origin, is_current);
+    const Cause cause = commit_check::cause_of_conflict(f.origin, f.response.origin, is_current);
     if (cause == Cause::kFormerCluster) {
       s.phase = kFormerCluster;
     } else if (s.has_quorum) {

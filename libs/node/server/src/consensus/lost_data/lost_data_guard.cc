@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "consensus/lost_data/lost_data_peers.h"
-#include "consensus/lost_data/restored_data.h"
 #include "truss/apply/log_request.h"
 #include "truss/cluster/revision_bump.h"
 #include "truss/common/coding.h"

@@ -101,7 +101,7 @@ enum class Event : std::uint8_t {
   kReadSucceeded,  ///< completes kRead
   kReadFailed,
   kLossMarkerRemoved,  ///< completes kRemoveLossMarker
-  kRestoredPeer,       ///< a peer has keys from a restore (see restored_data.h)
+  kRestoredPeer,       ///< a peer has keys from a restore (see extensions/origin.h)
   kRemoved,            ///< a peer reports that this member's ID has been removed
 };
 

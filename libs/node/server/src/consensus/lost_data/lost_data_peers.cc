@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "consensus/lost_data/lost_data_machine.h"
-#include "consensus/lost_data/restored_data.h"
+#include "truss/extensions/origin.h"
 
 namespace truss::server {
 
@@ -44,7 +44,7 @@ void request_list_and_origin(const ThisMember& member, const std::string& url, T
     if (!list || list->cluster != member.cluster) return answer(std::move(list));
     auto on_origin = [known = std::move(list), notify = std::move(on_restored),
                       done = std::move(answer)](Result<std::string> origin) mutable {
-      if (origin && *origin == kRestoredOrigin) notify();
+      if (origin && OriginResponse::decode(*origin).restored) notify();
       const bool silent = !origin && origin.error().code == Code::kDeadlineExceeded;
       if (silent) known = Unexpected(origin.error());
       done(std::move(known));

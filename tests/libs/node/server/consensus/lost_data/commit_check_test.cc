@@ -10,6 +10,8 @@
 namespace truss::recovery::commit_check_test {
 
 using enum raft::MessageType;
+using commit_check::cause_of_conflict;
+using commit_check::shows_quorum;
 
 TEST_CASE("lost commit: a log has a conflict with a message exactly if no log can hold both") {
   // Every log of four entries with ascending terms from 2 to 4.
@@ -55,7 +57,7 @@ TEST_CASE("lost commit: only a committed entry of the leader's own term shows it
     m.commit = m.snapshot.metadata.index = raft::Index(commit);
     m.snapshot.metadata.term = term_at(commit);
     m.type = kSnap;
-    CHECK(commit_check::shows_quorum(m) == (commit >= 3));
+    CHECK(shows_quorum(m) == (commit >= 3));
     for (std::uint64_t previous = 4; previous >= 1; --previous) {
       m.index = raft::Index(previous);
       m.log_term = term_at(previous);
@@ -66,9 +68,9 @@ TEST_CASE("lost commit: only a committed entry of the leader's own term shows it
         entry.term = term_at(index);
       }
       m.type = kApp;
-      CHECK(commit_check::shows_quorum(m) == (commit >= 3 && commit >= previous));
+      CHECK(shows_quorum(m) == (commit >= 3 && commit >= previous));
       m.type = kHeartbeat;
-      CHECK_FALSE(commit_check::shows_quorum(m));
+      CHECK_FALSE(shows_quorum(m));
     }
     commit_check::Response response{.commit = {m.commit, term_at(commit)}, .leader_term = m.term};
     CHECK_FALSE(shows_quorum(response));

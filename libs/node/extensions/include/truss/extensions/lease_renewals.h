@@ -12,7 +12,7 @@
 /// The messages with which a follower has a Truss leader renew many leases at once. Both are lists
 /// of big-endian 64-bit integers. The request holds lease IDs, and the response holds a TTL in
 /// seconds for each, or 0 if the lease does not exist. An empty response asks for another attempt.
-namespace truss::server {
+namespace truss::extensions {
 
 inline constexpr const char* kRenewalsExtension = "lease-renewals";
 inline constexpr std::size_t kMaxRenewalsPerBatch = 4096;
@@ -40,4 +40,4 @@ inline std::optional<RenewalBatch> decode_renewal_batch(ByteView body) {
   return numbers;
 }
 
-}  // namespace truss::server
+}  // namespace truss::extensions

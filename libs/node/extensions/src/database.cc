@@ -1,10 +1,10 @@
-#include "truss/recovery/database_protocol.h"
+#include "truss/extensions/database.h"
 
 #include "truss/common/crc32c.h"
 #include "truss/common/message.h"
 #include "truss/schema/revision.h"
 
-namespace truss::recovery {
+namespace truss::extensions {
 namespace {
 
 constexpr std::size_t kMessageCrcBytes = 4;
@@ -161,4 +161,4 @@ Result<DatabaseResponse> decode_database_response(ByteView bytes) {
   return response;
 }
 
-}  // namespace truss::recovery
+}  // namespace truss::extensions

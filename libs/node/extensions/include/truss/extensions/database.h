@@ -11,7 +11,7 @@
 #include "truss/schema/buckets.h"
 
 /// The messages with which a member reads verified records from the database of a peer.
-namespace truss::recovery {
+namespace truss::extensions {
 
 inline constexpr const char* kDatabaseExtension = "database";
 
@@ -90,4 +90,4 @@ std::string encode(const DatabaseResponse& response);
 Result<DatabaseRequest> decode_database_request(ByteView bytes);
 Result<DatabaseResponse> decode_database_response(ByteView bytes);
 
-}  // namespace truss::recovery
+}  // namespace truss::extensions

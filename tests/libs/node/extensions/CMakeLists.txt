@@ -1,0 +1,3 @@
+truss_test(extensions
+  SOURCES pinned_bytes_test.cc
+  LINK extensions)
