@@ -67,7 +67,7 @@ if(long)
 endif()
 
 # No test runs these programs, so only `scripts/soak builds` compiles them.
-foreach(program IN ITEMS raft_bench raft_elections net-http-speed net-echo-server)
+foreach(program IN ITEMS codec_bench raft_bench raft_elections net-http-speed net-echo-server)
   if(TARGET ${program})
     set_target_properties(${program} PROPERTIES EXCLUDE_FROM_ALL ON)
     add_dependencies(benches ${program})
