@@ -1,3 +1,9 @@
+include(${PROJECT_SOURCE_DIR}/libs/rpc/proto/private_messages.cmake)
+truss_private_messages(archive_messages archive STRINGS_AS_BYTES
+  MESSAGES ResponseHeader RangeRequest HashKVResponse LeaseStatus LeaseLeasesResponse LeaseTimeToLiveRequest LeaseTimeToLiveResponse
+    AuthStatusResponse AuthUserListResponse AuthUserGetRequest AuthUserGetResponse AuthRoleListResponse AuthRoleGetRequest
+    AuthRoleGetResponse Permission)
+
 truss_library(archive
   SOURCES
     src/format/crypto.cc
@@ -58,9 +64,11 @@ truss_library(archive
     src/write/source.cc
     src/write/standby.cc
     src/write/succession.cc
+    ${archive_messages}
   PUBLIC common schema snaptool
   PRIVATE json bolt client cluster snap tool absl::btree absl::flat_hash_map absl::flat_hash_set absl::strings absl::time
-    PkgConfig::nettle PkgConfig::zstd PkgConfig::sodium PkgConfig::pugixml)
+    PkgConfig::nettle PkgConfig::zstd PkgConfig::sodium PkgConfig::pugixml protobuf::libprotobuf)
+target_include_directories(truss_archive SYSTEM PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/generated)
 # src/store/curl_http.cc loads libcurl at run time, so the build needs only its header.
 target_include_directories(truss_archive SYSTEM PRIVATE ${curl_INCLUDE_DIRS})
 target_link_libraries(truss_archive PRIVATE ${CMAKE_DL_LIBS} $<TARGET_NAME_IF_EXISTS:truss_static_curl>)

@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <cstdio>
 #include <deque>
+#include <set>
 
+#include "truss/archive/messages.pb.h"
 #include "truss/client/error_kind.h"
 #include "truss/client/server_bugs.h"
 #include "truss/common/join.h"
@@ -19,38 +21,59 @@ constexpr ByteView kProbeKey("\0", 1);
 
 constexpr std::size_t kLeaseRequestsInFlight = 128;
 
-/// The responses that list leases, users, roles or permissions have their list in the same field.
-constexpr auto kListResponseLayout = [](auto& items, auto& field) { field(2, items); };
-constexpr auto kTimeToLiveLayout = [](auto& ttl, auto& field) { field(4, ttl); };
-
-struct HashKvResponse {
-  std::optional<std::int64_t> current_revision;
-  std::uint32_t hash = 0;
-  std::int64_t compact_revision = 0;
-  std::int64_t hash_revision = 0;  ///< etcd 3.6 and later send it.
-};
-constexpr auto kHashKvLayout = [](auto& response, auto& field) {
-  field(1, response.current_revision, kHeaderRevisionLayout);
-  field(2, response.hash);
-  field(3, response.compact_revision);
-  field(4, response.hash_revision);
-};
-
-struct AuthStatusResponse {
-  std::int64_t enabled = 0;
-  std::int64_t revision = 0;
-};
-constexpr auto kAuthStatusLayout = [](auto& response, auto& field) {
-  field(2, response.enabled);
-  field(3, response.revision);
-};
-
-Result<std::vector<ByteView>> items_in(ByteView response) {
-  return decode_response<std::vector<ByteView>>(response, kListResponseLayout);
+template <class Response>
+Result<Response> parse_response(ByteView bytes) {
+  Response response;
+  if (!response.ParseFromArray(bytes.data(), static_cast<int>(bytes.size())))
+    return undecodable_response();
+  return response;
 }
 
-std::string request_naming(ByteView name) {
-  return encode_proto(std::optional(name), kSingleField);
+template <class Response>
+Result<Response> call_for(client::Client& member, std::string_view path, ByteView request = {}) {
+  TRUSS_ASSIGN(const SharedBytes response, member.call(path, request));
+  return parse_response<Response>(response.view());
+}
+
+/// Appends the name and the grants of one user or role to `out`.
+template <class Response, class Request>
+Result<> describe_grants(client::Client& member, std::string_view path, const Request& request,
+                         std::string& out) {
+  const std::string name = request.SerializeAsString();
+  out += name;
+  Result<Response> grants = call_for<Response>(member, path, name);
+  if (client::failed_with(grants, ErrorKind::kUserOrRoleNotFound))
+    return {};  // It was just deleted.
+  if (!grants) return Unexpected(grants.error());
+  grants->clear_header();
+  out += grants->SerializeAsString();
+  return {};
+}
+
+Result<> describe_users(client::Client& member, std::string& out) {
+  constexpr std::string_view kListPath = "/etcdserverpb.Auth/UserList";
+  out += kListPath;
+  TRUSS_ASSIGN(const auto list, call_for<pb::AuthUserListResponse>(member, kListPath));
+  for (const std::string& name : std::set(list.users().begin(), list.users().end())) {
+    pb::AuthUserGetRequest request;
+    request.set_name(name);
+    TRUSS_TRY(describe_grants<pb::AuthUserGetResponse>(member, "/etcdserverpb.Auth/UserGet",
+                                                       request, out));
+  }
+  return {};
+}
+
+Result<> describe_roles(client::Client& member, std::string& out) {
+  constexpr std::string_view kListPath = "/etcdserverpb.Auth/RoleList";
+  out += kListPath;
+  TRUSS_ASSIGN(const auto list, call_for<pb::AuthRoleListResponse>(member, kListPath));
+  for (const std::string& name : std::set(list.roles().begin(), list.roles().end())) {
+    pb::AuthRoleGetRequest request;
+    request.set_role(name);
+    TRUSS_TRY(describe_grants<pb::AuthRoleGetResponse>(member, "/etcdserverpb.Auth/RoleGet",
+                                                       request, out));
+  }
+  return {};
 }
 
 }  // namespace
@@ -81,10 +104,11 @@ Result<> check_not_behind(const ObjectHeader& end, const Position& now) {
 }
 
 Result<ClusterHash> hash_in(ByteView response) {
-  TRUSS_ASSIGN(const auto in, decode_response<HashKvResponse>(response, kHashKvLayout));
-  if (!in.current_revision) return undecodable_response();
-  return ClusterHash{in.hash_revision > 0 ? in.hash_revision : *in.current_revision,
-                     std::max<std::int64_t>(in.compact_revision, 0), in.hash};
+  TRUSS_ASSIGN(const auto in, parse_response<pb::HashKVResponse>(response));
+  if (!in.has_header()) return undecodable_response();
+  // Only etcd 3.6 and later state the revision of the hash.
+  return ClusterHash{in.hash_revision() > 0 ? in.hash_revision() : in.header().revision(),
+                     std::max<std::int64_t>(in.compact_revision(), 0), in.hash()};
 }
 
 Result<Position> Source::position() {
@@ -152,12 +176,10 @@ bool Source::compaction_loses_deletions() const {
 }
 
 Result<std::vector<std::int64_t>> Source::lease_ids() {
-  TRUSS_ASSIGN(const SharedBytes response, member_->call("/etcdserverpb.Lease/LeaseLeases", {}));
-  TRUSS_ASSIGN(const auto leases, items_in(response.view()));
+  TRUSS_ASSIGN(const auto list,
+               call_for<pb::LeaseLeasesResponse>(*member_, "/etcdserverpb.Lease/LeaseLeases"));
   std::vector<std::int64_t> ids;
-  for (const ByteView lease : leases) {
-    TRUSS_ASSIGN(ids.emplace_back(), decode_response<std::int64_t>(lease, kSingleField));
-  }
+  for (const pb::LeaseStatus& lease : list.leases()) ids.push_back(lease.id());
   std::sort(ids.begin(), ids.end());
   return ids;
 }
@@ -168,8 +190,10 @@ Result<> Source::lease_ttls(const std::vector<std::int64_t>& ids, MonoTime deadl
   for (std::size_t sent = 0, received = 0;; ++received, calls.pop_front()) {
     for (; sent < ids.size() && calls.size() < kLeaseRequestsInFlight && clock_.now() < deadline;
          ++sent) {
-      const std::string request = encode_proto(ids[sent], kSingleField);
-      calls.emplace_back(clock_, *member_, "/etcdserverpb.Lease/LeaseTimeToLive", request);
+      pb::LeaseTimeToLiveRequest request;
+      request.set_id(ids[sent]);
+      calls.emplace_back(clock_, *member_, "/etcdserverpb.Lease/LeaseTimeToLive",
+                         request.SerializeAsString());
     }
     if (calls.empty()) return {};
     calls.front().wait(timeout_);
@@ -177,8 +201,9 @@ Result<> Source::lease_ttls(const std::vector<std::int64_t>& ids, MonoTime deadl
     if (!response)
       return fail(Code::kDeadlineExceeded,
                   "the member did not respond to a LeaseTimeToLive request");
-    TRUSS_ASSIGN(out[ids[received]],
-                 decode_response<std::int64_t>(response->bytes.view(), kTimeToLiveLayout));
+    TRUSS_ASSIGN(const auto lease,
+                 parse_response<pb::LeaseTimeToLiveResponse>(response->bytes.view()));
+    out[ids[received]] = lease.grantedttl();
   }
 }
 
@@ -202,48 +227,30 @@ Result<Source::Access> Source::access() {
   // AuthStatus goes through the raft log, and crashes an etcd 3.4 member that applies it. Only a
   // member of 3.6 or later proves that the cluster has no such member.
   if (release_ >= Release{3, 6, 0}) {
-    auto called = member_->call("/etcdserverpb.Auth/AuthStatus", {});
+    auto called = call_for<pb::AuthStatusResponse>(*member_, "/etcdserverpb.Auth/AuthStatus");
     if (!called && called.error().code == Code::kUnimplemented) {
       return fail(Code::kUnimplemented,
                   member_->endpoint() +
                       " does not serve AuthStatus, so it may be a proxy that is older than the "
                       "cluster; set --endpoints to the members' own addresses");
     }
-    TRUSS_ASSIGN(const SharedBytes response, std::move(called));
-    TRUSS_ASSIGN(const auto status,
-                 decode_response<AuthStatusResponse>(response.view(), kAuthStatusLayout));
+    TRUSS_ASSIGN(const auto status, std::move(called));
     const std::string counters =
-        std::to_string(status.enabled) + " " + std::to_string(status.revision);
+        (status.enabled() ? "1 " : "0 ") + std::to_string(status.authrevision());
     return Access{counters, counters};
   }
   // On older releases, a read without a token shows whether authentication is enabled.
-  const auto anonymous = member_->call("/etcdserverpb.KV/Range", request_naming(kProbeKey),
+  pb::RangeRequest probe;
+  probe.set_key(std::string(kProbeKey));
+  const auto anonymous = member_->call("/etcdserverpb.KV/Range", probe.SerializeAsString(),
                                        client::Client::Token::kLeftOut);
   const bool rejected = !anonymous && (anonymous.error().code == Code::kPermissionDenied ||
                                        client::kind_of(anonymous.error()) == ErrorKind::kNoUser);
   if (!anonymous && !rejected) return Unexpected(anonymous.error());
   std::string out = rejected ? "on" : "off";
-  TRUSS_TRY(describe_each("/etcdserverpb.Auth/UserList", "/etcdserverpb.Auth/UserGet", out));
-  TRUSS_TRY(describe_each("/etcdserverpb.Auth/RoleList", "/etcdserverpb.Auth/RoleGet", out));
+  TRUSS_TRY(describe_users(*member_, out));
+  TRUSS_TRY(describe_roles(*member_, out));
   return Access{out, (rejected ? "on, " : "off, ") + std::to_string(out.size())};
-}
-
-Result<> Source::describe_each(std::string_view list_path, std::string_view get_path,
-                               std::string& out) {
-  out += list_path;
-  TRUSS_ASSIGN(const SharedBytes list, member_->call(list_path, {}));
-  TRUSS_ASSIGN(auto names, items_in(list.view()));
-  std::sort(names.begin(), names.end());
-  for (const ByteView name : names) {
-    out += request_naming(name);
-    const auto response = member_->call(get_path, request_naming(name));
-    if (client::failed_with(response, ErrorKind::kUserOrRoleNotFound))
-      continue;  // It was just deleted.
-    if (!response) return Unexpected(response.error());
-    TRUSS_ASSIGN(const auto grants, items_in(response->view()));
-    out += encode_proto(grants, kListResponseLayout);
-  }
-  return {};
 }
 
 }  // namespace truss::archive

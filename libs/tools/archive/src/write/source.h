@@ -80,7 +80,6 @@ class Source {
  private:
   using Release = std::array<int, 3>;
   Result<> open_sentinel();
-  Result<> describe_each(std::string_view list_path, std::string_view get_path, std::string& out);
 
   const Clock& clock_;
   const std::unique_ptr<client::Client> member_;
