@@ -78,6 +78,7 @@ endif()
 if(TRUSS_SANITIZE)
   target_compile_options(truss_flags INTERFACE
     -fsanitize=${TRUSS_SANITIZE} -fno-omit-frame-pointer -fno-sanitize-recover=all)
+  target_compile_definitions(truss_flags INTERFACE TRUSS_DEBUG_CHECKS)  # See truss/common/debug_check.h.
   if(TRUSS_SANITIZE MATCHES "undefined")
     # A null pointer that is used ends the program anyway; to look for it first is a fifth of the build. Tests
     # and generated code (TRUSS_SPARED) are looked at by ASan alone: that is half of their share.

@@ -7,6 +7,7 @@
 #include "truss/bolt/freelist_page.h"
 #include "truss/common/check.h"
 #include "truss/common/crc32c.h"
+#include "truss/common/debug_check.h"
 #include "truss/common/space_claims.h"
 
 // Order of a commit: lay out all pages in memory; data pages -> sync -> one meta page -> sync;
@@ -290,6 +291,8 @@ Result<std::uint64_t> Database::write_pages(std::vector<DirtyPage>& pages) {
   PageEncoder encoder(writer_->objects, page_size_);
   for (const DirtyPage& page : pages) {
     const std::uint64_t offset = page.id * page_size_;
+    TRUSS_DCHECK(page.id >= 2, "a data page would overwrite a meta page");
+    TRUSS_DCHECK(offset >= end, "a commit would write a page twice");
     if (&page != &pages.back())
       prefetch_bytes((&page)[1].items.data(), (&page)[1].items.size_bytes());
     if (offset != end || encoder.full()) {
@@ -325,6 +328,9 @@ Result<> Database::write_meta(const Meta& next) {
 Result<> Database::write(std::vector<DirtyPage>& pages, const Meta& next, bool repeats) {
   TRUSS_TRY(grow(next.high_water * page_size_));
   TRUSS_ASSIGN(const std::uint64_t last_step, write_pages(pages));
+  TRUSS_DCHECK(
+      pages.empty() || pages.back().id + pages.back().bytes / page_size_ <= next.high_water,
+      "a commit has written a page above its high-water mark");
   const MonoTime written = now();
   sync_commit("sync data pages");
   const MonoTime synced = now();
@@ -343,6 +349,9 @@ Result<> Database::write(std::vector<DirtyPage>& pages, const Meta& next, bool r
 void Database::publish(const Meta& next, std::shared_ptr<Mapping> map) {
   commits_.fetch_add(1, std::memory_order_relaxed);
   std::lock_guard lock(mutex_);
+  TRUSS_DCHECK(next.txid == state_.meta.txid + 1, "a commit does not follow the previous one");
+  TRUSS_DCHECK(next.high_water * page_size_ <= std::min<std::uint64_t>(map->size(), file_bytes_),
+               "a reader could reach a page outside the file or its mapping");
   state_ = {next, static_cast<int>(next.txid % 2), std::move(map), file_bytes_ / page_size_};
   damaged_meta_ = false;
 }

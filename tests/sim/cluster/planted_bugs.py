@@ -37,6 +37,7 @@ class Bug(NamedTuple):
     liveness: bool = False  # Whether a lack of progress counts as finding the bug.
     faults: str = "default"  # The value of --faults, for a bug that the default mix finds too rarely.
     test: tuple[str, str] | None = None  # A doctest program and a pattern of its test cases, which replace the simulator.
+    check: str = ""  # The message of the TRUSS_DCHECK that must end the test. Only such a bug runs with those checks.
 
 
 def unless_bug(name, path, statement, **fields):
@@ -167,6 +168,18 @@ BUGS = [
     Bug("rejected-leader-is-elected-again", LOST_COMMIT, "if (!rejects_leader(state))", "if (BUG || !rejects_leader(state))", test=STALE_MEMBER),
     Bug("append-overtakes-commit-check", LOST_COMMIT, "if (catches_up &&", "if (!BUG && catches_up &&", test=STALE_MEMBER),
     Bug("old-leader-undoes-restore", LOST_COMMIT, "if (s.only_restore && f.response", "if (!BUG && s.only_restore && f.response", test=STALE_MEMBER),
+    Bug("watch-skips-current-revision", MVCC + "watch/watch_hub.cc", "is_behind = coalesced.next_revision <= current",
+        "is_behind = coalesced.next_revision + BUG <= current", test=("tests-mvcc", "*watch*"), check="although it lacks a revision"),
+    Bug("revision-is-visible-too-early", MVCC + "store/write_txn.cc", "  changes.push_back(", "  if (BUG) store->current = begin + 1;\n  changes.push_back(",
+        test=("tests-mvcc", "*watch*"), check="changed during a write transaction"),
+    Bug("quota-prevents-put", "libs/store/apply/src/applier.cc", "Answer answer = change();", "Answer answer = BUG && !fits ? bare_answer() : change();",
+        test=("tests-server", "*quota*"), check="the quota has changed the effect"),
+    unless_bug("commit-keeps-high-water-mark", "libs/bolt/src/commit.cc", "next.high_water = writer->freelist.high_water();",
+               test=("tests-bolt_property", "*"), check="above its high-water mark"),
+    unless_bug("ended-grant-stays-counted", "libs/rpc/net/src/memory/memory_claims.cc", "held->second -= share.bytes;",
+               test=("tests-net", "memory:*"), check="the grants do not balance"),
+    Bug("checkpoint-writes-too-much", MVCC + "checkpoint/checkpoint_writer.cc", "/ kWriteBudgetDivisor", "/ (BUG ? 13 : kWriteBudgetDivisor)",
+        test=("tests-mvcc", "checkpoint: it adds at most 5%*")),
 ]
 
 SWITCH = """#pragma once
@@ -178,11 +191,13 @@ inline bool is_planted(std::string_view name) {
 }
 """
 SWITCH_PATH = "libs/common/include/truss/common/planted_bug.h"
+CHECKS_PATH = "libs/common/include/truss/common/debug_check.h"
 
 
 def patched_files(bugs):
     """Returns the contents of the files with the bugs planted, by path. Exits if a bug no longer applies."""
-    files = {SWITCH_PATH: SWITCH}
+    checks = (ROOT / CHECKS_PATH).read_text().replace("constexpr bool kDebugChecks = false", 'const bool kDebugChecks = std::getenv("TRUSS_PLANTED_CHECKS")')
+    files = {SWITCH_PATH: SWITCH, CHECKS_PATH: "#include <cstdlib>\n" + checks}
     for bug in bugs:
         text = files.get(bug.path) or '#include "truss/common/planted_bug.h"\n' + (ROOT / bug.path).read_text()
         if text.count(bug.original) != 1:
@@ -236,20 +251,22 @@ def hunt(program, bug, options):
 
 
 @functools.cache
-def test_result(directory, test, bug_name):
+def test_result(directory, test, bug_name, with_checks):
     """The cache runs a test without a bug only once for all the bugs that name it."""
     program, cases = test
-    return subprocess.run([directory / program, f"--test-case={cases}", "--abort-after=1"], env=os.environ | {"TRUSS_PLANTED_BUG": bug_name},
+    environment = os.environ | {"TRUSS_PLANTED_BUG": bug_name} | ({"TRUSS_PLANTED_CHECKS": "1"} if with_checks else {})
+    # An assertion of the test must not end the run before a check can.
+    return subprocess.run([directory / program, f"--test-case={cases}", f"--abort-after={0 if with_checks else 1}"], env=environment,
                           capture_output=True, text=True, errors="replace")
 
 
 def run_test(directory, bug):
     """Prints whether the bug's test found it, which means that the test fails with the bug and passes without it."""
     program = bug.test[0]
-    with_bug, without_bug = (test_result(directory, bug.test, name) for name in (bug.name, ""))
+    with_bug, without_bug = (test_result(directory, bug.test, name, bool(bug.check)) for name in (bug.name, ""))
     if without_bug.returncode != 0:
         sys.exit(f"{program} fails without a planted bug:\n{without_bug.stdout[-4000:]}")
-    found = with_bug.returncode != 0
+    found = with_bug.returncode != 0 and bug.check in with_bug.stderr
     print(f"{bug.name}: {'found' if found else 'NOT FOUND'} by {program}", flush=True)
     return found
 

@@ -3,8 +3,10 @@
 #include <absl/container/inlined_vector.h>
 
 #include <algorithm>
+#include <optional>
 
 #include "truss/apply/rejections.h"
+#include "truss/common/debug_check.h"
 #include "truss/mvcc/txn.h"
 
 namespace truss::apply {
@@ -51,6 +53,31 @@ ByteView first_key(const LogRequest& request) {
   return txn != nullptr && !txn->compare.empty() ? txn->compare.front().key : ByteView();
 }
 
+/// The state before a request, against which the sanitizer builds check the request's effect.
+struct EffectCheck {
+  explicit EffectCheck(const Applier::Dependencies& state)
+      : revision(state.store.current_revision()),
+        corrupt(state.alarms.active(AlarmType::kCorrupt)),
+        no_space(state.alarms.active(AlarmType::kNoSpace)) {}
+
+  void verify(const LogRequest& request, const Applier::Answer& answer, std::int64_t now) const {
+    const bool has_written = now != revision;
+    TRUSS_DCHECK(!has_written || now == revision + 1, "a request has made several revisions");
+    TRUSS_DCHECK(!has_written || !corrupt, "a request has written despite the CORRUPT alarm");
+    TRUSS_DCHECK(!has_written || !answer || answer->revision == now,
+                 "a response does not have the revision of its write");
+    if (!std::holds_alternative<mvcc::PutRequest>(request.op)) return;
+    TRUSS_DCHECK(!has_written || !no_space, "a put has written despite the NOSPACE alarm");
+    const bool over_quota =
+        !no_space && !answer && answer.error().message == rejections::no_space().message;
+    TRUSS_DCHECK(has_written || !over_quota, "the quota has changed the effect of a put");
+  }
+
+  std::int64_t revision;
+  bool corrupt;
+  bool no_space;
+};
+
 }  // namespace
 
 /// Prefetches the keys of the requests that will be applied next.
@@ -79,9 +106,10 @@ Applier::Answer Applier::guarded(std::int64_t cost, Change change) {
 Applier::Answer Applier::apply(const LogRequest& request, raft::Index index,
                                mvcc::ResponseReads* reads) {
   reads_ = reads;
+  const auto check = kDebugChecks ? std::optional(EffectCheck(p_)) : std::nullopt;
   // Call the overload of execute() that fits the request. A request without one changes nothing
   // here.
-  return std::visit(
+  Answer answer = std::visit(
       [&]<class Request>(const Request& op) -> Answer {
         if constexpr (std::is_same_v<Request, auth::Request>) {
           return execute(request.by, op, index);
@@ -94,6 +122,8 @@ Applier::Answer Applier::apply(const LogRequest& request, raft::Index index,
         }
       },
       request.op);
+  if (check) check->verify(request, answer, p_.store.current_revision());
+  return answer;
 }
 
 Applier::Answer Applier::execute(const auth::AuthInfo& by, const mvcc::PutRequest& request) {

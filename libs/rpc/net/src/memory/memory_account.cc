@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "memory/crowding.h"
+#include "truss/common/debug_check.h"
 
 /// jemalloc defines this function. It is null in a program that uses another allocator.
 extern "C" [[gnu::weak]] int mallctl(const char*, void*, std::size_t*, void*, std::size_t);
@@ -39,6 +40,13 @@ std::string_view plural_of(MemoryAccount::Kind kind) {
 
 std::string host_of_address(const std::string& address) {
   return address.substr(0, address.rfind(':'));
+}
+
+template <class Map>
+std::uint64_t sum_of_values(const Map& totals) {
+  std::uint64_t sum = 0;
+  for (const auto& total : totals) sum += total.second;
+  return sum;
 }
 
 }  // namespace
@@ -99,6 +107,14 @@ void MemoryAccount::sample(MonoTime now) {
     if (has_ended) remove_share(kept.second);
     return has_ended;
   });
+  TRUSS_DCHECK(sum_of_values(granted_by_connection_) == granted_[0] + granted_[1] &&
+                   reserved_bytes_ <= granted_[0] + granted_[1],
+               "the grants do not balance");
+  for (const Ledger* ledger : {&open_, &calls_}) {
+    TRUSS_DCHECK(sum_of_values(ledger->by_host) == ledger->all &&
+                     sum_of_values(ledger->by_connection) <= ledger->all,
+                 "the charges do not balance");
+  }
   unsampled_bytes_ = 0;
   sampled_bytes_ = p_.used();
   next_sample_ = now + kSampleInterval;

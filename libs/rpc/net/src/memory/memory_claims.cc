@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "memory/peak_bytes.h"
+#include "truss/common/debug_check.h"
 #include "truss/net/memory_account.h"
 
 namespace truss::net {
@@ -100,6 +101,8 @@ void MemoryAccount::remove_share(const Share& share) {
   if (!share.is_allocated) reserved_bytes_ -= share.bytes;
   granted_[static_cast<std::size_t>(share.priority)] -= share.bytes;
   const auto held = granted_by_connection_.find(share.connection);
+  TRUSS_DCHECK(held != granted_by_connection_.end() && held->second >= share.bytes,
+               "a grant would end twice");
   held->second -= share.bytes;
   if (held->second == 0) granted_by_connection_.erase(held);
 }

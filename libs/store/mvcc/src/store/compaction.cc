@@ -1,6 +1,7 @@
 #include <algorithm>
 
 #include "store/store_impl.h"
+#include "truss/common/debug_check.h"
 #include "truss/common/log_text.h"
 #include "truss/common/space_claims.h"
 
@@ -59,6 +60,8 @@ Result<> Store::Impl::compact(std::int64_t revision, CompactionCallback done) {
   const std::int64_t previous = compacted;
   const Result<> allowed = check_compaction(revision);
   if (allowed) compacted = revision;
+  TRUSS_DCHECK(previous <= compacted && compacted <= current,
+               "the compaction would move back, or pass the current revision");
   lock.unlock();
   if (!allowed) {
     reject_compaction(revision <= previous, allowed, std::move(done));

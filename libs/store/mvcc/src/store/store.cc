@@ -4,6 +4,7 @@
 
 #include "index/received_index_impl.h"
 #include "store/store_impl.h"
+#include "truss/common/debug_check.h"
 
 namespace truss::mvcc {
 
@@ -109,6 +110,7 @@ void Store::Impl::add_reader_locked(std::int64_t revision) {
 
 void Store::Impl::drop_reader(std::int64_t revision) {
   std::lock_guard lock(readers_mutex);
+  TRUSS_DCHECK(readers.contains(revision), "a revision would be unpinned twice");
   readers.erase(readers.find(revision));
 }
 

@@ -2,6 +2,7 @@
 
 #include "store/store_impl.h"
 #include "truss/common/check.h"
+#include "truss/common/debug_check.h"
 #include "truss/mvcc/compare.h"
 
 /// A write transaction. Each change updates the key index and the backend immediately, at the
@@ -222,6 +223,8 @@ void WriteTxn::end() {
 
 void WriteTxn::Impl::publish() {
   std::unique_lock lock(store->mutex);
+  TRUSS_DCHECK(store->current == begin, "the revision has changed during a write transaction");
+  TRUSS_DCHECK(std::ssize(changes) == next_sub, "the watchers would not get every change");
   store->current = begin + 1;
 }
 

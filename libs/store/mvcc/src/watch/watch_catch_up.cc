@@ -2,6 +2,7 @@
 #include <thread>
 #include <utility>
 
+#include "truss/common/debug_check.h"
 #include "watch/watch_hub.h"
 
 /// Catches up the coalesced watches that are behind. Each waits in one of three queues, by how many
@@ -290,6 +291,7 @@ void WatchHub::deliver_postponed(ReplayQueue& replay_queue, std::int64_t current
 
 void WatchHub::deliver(CoalescedWatch& coalesced, const WatchReplay::ReplayGroup& group,
                        std::int64_t current) {
+  TRUSS_DCHECK(coalesced.state == WatchState::kReplaying, "a replay would be delivered twice");
   coalesced.next_revision = std::max(coalesced.next_revision, group.next);
   // Some clients resume after the header's revision, so it must not cover events that are still to
   // come.

@@ -5,6 +5,8 @@
 #include <thread>
 #include <utility>
 
+#include "truss/common/debug_check.h"
+
 /// A coalesced watch is live (etcd's synced), behind and waiting for a replay from history,
 /// replaying, or ended. Each stream has one list of coalesced watches per state. `live_` groups the
 /// live coalesced watches by filter.
@@ -152,9 +154,15 @@ void WatchHub::remove_watcher(WatchStreamState& stream, std::int64_t id) {
 
 void WatchHub::count(const CoalescedWatch& coalesced, std::int64_t watchers) {
   watchers_in_.at(static_cast<std::size_t>(coalesced.state)) += watchers;
+  TRUSS_DCHECK(std::ranges::min(watchers_in_) >= 0, "a watcher has left a state twice");
 }
 
 void WatchHub::set_state(CoalescedWatch& coalesced, WatchState state) {
+  if (state == WatchState::kLive) {
+    TRUSS_DCHECK(coalesced.next_revision > source_->current_revision(),
+                 "a watch would become live although it lacks a revision");
+    TRUSS_DCHECK(gathered_.groups.empty(), "a watch would become live while events are gathered");
+  }
   count(coalesced, -watchers_of(coalesced));
   if (coalesced.state == WatchState::kLive) live_.remove(coalesced);
   if (coalesced.state == WatchState::kReplaying) replaying_.erase(coalesced.serial);
@@ -168,6 +176,7 @@ void WatchHub::set_state(CoalescedWatch& coalesced, WatchState state) {
 
 /// The coalesced watch has no watchers.
 void WatchHub::destroy(CoalescedWatch& coalesced) {
+  TRUSS_DCHECK(coalesced.size() == 0, "a coalesced watch would be destroyed with its watchers");
   WatchStreamState& stream = coalesced.stream;
   set_state(coalesced, WatchState::kEnded);
   live_.prune(1);

@@ -2,6 +2,7 @@
 #include <utility>
 
 #include "truss/common/check.h"
+#include "truss/common/debug_check.h"
 #include "watch/watch_hub.h"
 
 /// Delivers writes to the live watchers. gather() builds each event once, including its previous
@@ -48,6 +49,9 @@ void WatchHub::publish(const std::function<void()>& make_visible, std::span<cons
   const Lock lock = lock_for_writer();
   make_visible();
   if (live_.empty() || down_) return;
+  TRUSS_DCHECK(source_->current_revision() == revision, "an invisible revision would be sent");
+  TRUSS_DCHECK(gathered_.events.empty() || gathered_.events.back().kv->mod_revision < revision,
+               "revisions would be sent out of order");
   for (const Change& change : changes) gather(change, revision, gathered_.bytes < kMaxReadBytes);
   if (!gathering_ || gathered_.bytes >= kMaxGatheredBytes ||
       gathered_.matches >= kMaxGatheredMatches)
@@ -147,6 +151,10 @@ void WatchHub::list_deliveries(WatchGroup& group, const SizedEvents& events) {
 void WatchHub::offer_to_stream(std::span<const Delivery> deliveries) {
   for (const Delivery& delivery : deliveries) {
     const EventList& events = delivery.events.list;
+    TRUSS_DCHECK(delivery.coalesced->state == WatchState::kLive,
+                 "a live event would overtake a replay");
+    TRUSS_DCHECK(events.front().kv->mod_revision >= delivery.coalesced->next_revision,
+                 "a watch would get an event from before its next revision");
     WatchResponse& response =
         responses_.emplace_back(delivery.coalesced->response(events.back().kv->mod_revision));
     response.events = events;
