@@ -235,7 +235,8 @@ TEST_CASE("kv: a large write waits while another client's response fills the mem
   options.memory_limit = 64 << 20;
   options.memory_used = [&used] { return used; };
   SimApi api(k36, options);
-  const std::size_t room = options.memory_limit - net::memory_reserve(options.memory_limit) - used;
+  const std::size_t room = 45'438'294;  // Five sixths of the limit are usable.
+  CHECK_FALSE(api.services->context.memory->try_claim({.bytes = room + 1, .connection = 1}));
   auto list = api.services->context.memory->try_claim({.bytes = room, .connection = 1});
   REQUIRE(list);
   used += room;

@@ -252,7 +252,9 @@ TEST_CASE("checkpoint: it gives up its space if a segment cannot be created or w
 }
 
 TEST_CASE("checkpoint: it adds at most 5% to the writes, and nothing when the store is idle") {
-  CheckpointedStore f;
+  CheckpointedStore f(0);  // Earlier writes would have earned credit.
+  f.checkpoint_bytes = f.database_bytes = 0;
+  const std::uint64_t earlier_puts = f.store->counters().put_bytes;
   std::mt19937 random(1);
   for (int round = 0; round < 60; ++round) {
     put_long_keys(f, random, 10);
@@ -263,7 +265,7 @@ TEST_CASE("checkpoint: it adds at most 5% to the writes, and nothing when the st
       f.disk.stat(checkpoint_segment_path(kCheckpointDir, f.segments().front()))->size;
   CHECK(f.segments().size() > 2);
   CHECK(f.checkpoint_bytes - last_segment <=
-        (f.database_bytes + f.store->counters().put_bytes) / 20);
+        (f.database_bytes + f.store->counters().put_bytes - earlier_puts) / 20);
   const std::uint64_t written = f.checkpoint_bytes;
   f.world.run_for(std::chrono::minutes(5));
   CHECK(f.checkpoint_bytes == written);
