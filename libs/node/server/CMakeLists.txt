@@ -49,6 +49,7 @@ truss_library(server
     src/consensus/lost_data/lost_commit_guard.cc
     src/consensus/lost_data/lost_commit_holders.cc
     src/consensus/lost_data/lost_commit_machine.cc
+    src/consensus/lost_data/restore_point.cc
     src/consensus/lost_data/lost_data_machine.cc
     src/consensus/lost_data/lost_data_guard.cc
     src/consensus/lost_data/lost_data_peers.cc

@@ -32,6 +32,7 @@ def test_the_restored_members_keep_their_data(lab, writes):
     restore_without_last_member(lab, cluster)
     for number in range(writes):
         first.put(f"new{number}", "value")
+    first.ctl("alarm", "list")  # Health checks add such entries to the log.
     assert second.count() == 1 + writes
     # Only the stale member can win an election while the second member is down.
     for member in first, second:

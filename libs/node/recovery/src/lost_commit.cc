@@ -52,9 +52,9 @@ std::string lost_commit_advice(const LostCommit& proof, const DataDir& dir) {
   return dir.lost_commit() + ": the cluster has lost writes that this member had committed" +
          evidence +
          ", or one side has the data of an earlier cluster; this directory may be the only copy of "
-         "those writes, so the member neither serves nor repairs it; if most voters have stopped "
-         "with this error, stop the other members, delete this file on the stopped ones, and start "
-         "them; otherwise compare this directory with the cluster's data (see "
+         "those writes, so the member neither serves nor repairs it; if the cluster now has no "
+         "quorum, stop the member with the outdated data, delete this file, and start this member "
+         "again; otherwise compare this directory with the cluster's data (see "
          "docs/guides/lost-writes.md)";
 }
 

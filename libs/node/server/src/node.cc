@@ -296,9 +296,10 @@ Result<> Node::make_loops(Opened opened) {
                         reply(own && have_forked(**own, env_.files, path));
                       });
   };
-  RaftPolicies::Dependencies policies{waiters_,           *state_.lessor, *removal_,
-                                      history_of(opened), database,       opened.commit_is_inferred,
-                                      compare_databases};
+  const auto revision = [this] { return state_.store->current_revision(); };
+  RaftPolicies::Dependencies policies{
+      waiters_,           *state_.lessor, *removal_,
+      history_of(opened), database,       {opened.commit_is_inferred, revision, compare_databases}};
   TRUSS_ASSIGN(raft_, RaftLoop::create({*member_, *raft_executor_, *wal_, std::move(log),
                                         snapshot.index, std::move(policies)}));
   snapshots_.reset(new Snapshots(

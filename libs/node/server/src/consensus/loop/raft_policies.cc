@@ -10,8 +10,7 @@ namespace truss::server {
 
 RaftPolicies::RaftPolicies(RaftContext& raft, Dependencies dependencies)
     : lost_data(raft, dependencies.removal, std::move(dependencies.history)),
-      lost_commit(raft, lost_data, dependencies.commit_is_inferred,
-                  std::move(dependencies.compare_databases)),
+      lost_commit(raft, lost_data, std::move(dependencies.committed_data)),
       early_transfer([&raft](raft::Message transfer) {
         raft.mailbox.run([&raft, message = std::move(transfer)] { raft.step(message); });
       }),

@@ -48,8 +48,7 @@ class RaftPolicies {
     Removal& removal;
     LostDataGuard::History history;
     FaultDetector::Database database;
-    bool commit_is_inferred = false;  ///< see LostCommitGuard
-    LostCommitGuard::CompareDatabases compare_databases;
+    LostCommitGuard::Database committed_data;
   };
   RaftPolicies(RaftContext& raft, Dependencies dependencies);
 

@@ -31,13 +31,13 @@ std::optional<commit_check::Response> response_for(lost_commit::Leadership with,
 }  // namespace
 
 LostCommitGuard::LostCommitGuard(RaftContext& raft, const LostDataGuard& lost_data,
-                                 bool commit_is_inferred, CompareDatabases compare_databases)
+                                 Database database)
     : member_(raft.member),
       raft_(raft),
       lost_data_(lost_data),
-      commit_is_inferred_(commit_is_inferred),
+      database_(std::move(database)),
       origin_(commit_check::origin_of(member_.config, member_.id, lost_data.state().authoritative)),
-      compare_databases_(std::move(compare_databases)),
+      restore_(member_, *raft.log, lost_data.state().restored, database_.revision),
       log_{{},
            [this](raft::Index index) { return raft_.node->term_at(index); },
            [this](const raft::Entry& entry) {
@@ -100,7 +100,7 @@ LostCommitGuard::Check& LostCommitGuard::begin_check(const lost_commit::Observat
                            .began = facts.now,
                            .entry = log_.last,
                            .must_have_entry = !is_outdated(facts) && facts.knows_commit_term,
-                           .only_restore = !is_outdated(facts) && has_only_restore(),
+                           .only_restore = !is_outdated(facts) && restore_.is_current(),
                            .is_first = !std::exchange(has_met_leader_, true)};
   if (const auto request = last_request()) {
     state.entry.index = request->index;
@@ -120,7 +120,7 @@ lost_commit::Observations LostCommitGuard::observe(const raft::Message& message)
   const raft::BasicStatus own = raft_.node->basic_status();
   log_.last = {own.hard_state.commit, raft_.node->term_at(own.hard_state.commit)};
   // The member may have forgotten a term, or have taken its commit index from a peer's database.
-  const bool is_inferred = commit_is_inferred_ && log_.last.index == raft_.commit_at_start;
+  const bool is_inferred = database_.commit_is_inferred && log_.last.index == raft_.commit_at_start;
   return {.message = message,
           .log = log_,
           .now = raft_.now(),
@@ -242,7 +242,7 @@ void LostCommitGuard::on_responses(Check& check, const PeerBodies& bodies, bool 
 
 void LostCommitGuard::compare_databases(const lost_commit::State& state, raft::Index snapshot) {
   comparing_ = true;
-  compare_databases_(snapshot, [this, state, snapshot](bool forked) {
+  database_.compare(snapshot, [this, state, snapshot](bool forked) {
     raft_.mailbox.run([this, state, snapshot, forked] {
       comparing_ = false;
       Check* const check = find_check(state);
@@ -380,18 +380,6 @@ std::optional<raft::Entry> LostCommitGuard::last_request() const {
     entry = stored_entry({entry->index - 1, entry->term});
   }
   return entry && is_client_request(*entry) ? entry : std::nullopt;
-}
-
-/// Whether the committed log consists of a restore and startup entries.
-bool LostCommitGuard::has_only_restore() const {
-  const raft::Index first = raft_.log->first_index();
-  if (!lost_data_.state().restored || raft_.node->term_at(first - 1) != kBootstrapTerm)
-    return false;
-  for (raft::Index index = first; index <= last_committed().index; ++index) {
-    const auto entry = stored_entry({index, raft_.node->term_at(index)});
-    if (entry && !is_startup_entry(*entry)) return false;
-  }
-  return true;
 }
 
 /// Returns nullopt if the entry is compacted or is not synced yet.

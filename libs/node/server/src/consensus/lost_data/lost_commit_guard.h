@@ -10,6 +10,7 @@
 #include "consensus/lost_data/lost_commit_machine.h"
 #include "consensus/lost_data/lost_data_guard.h"
 #include "consensus/lost_data/lost_data_peers.h"
+#include "consensus/lost_data/restore_point.h"
 #include "truss/recovery/commit_check.h"
 #include "truss/recovery/lost_commit.h"
 #include "truss/wal/sync_record.h"
@@ -38,9 +39,13 @@ class LostCommitGuard {
   using CompareDatabases =
       std::function<void(raft::Index snapshot, std::function<void(bool)> done)>;
 
-  /// \param commit_is_inferred  the commit index at the start may stem from the database
-  LostCommitGuard(RaftContext& raft, const LostDataGuard& lost_data, bool commit_is_inferred,
-                  CompareDatabases compare_databases);
+  struct Database {
+    bool commit_is_inferred = false;  ///< the commit index at the start may stem from the database
+    RestorePoint::CurrentRevision revision;
+    CompareDatabases compare;
+  };
+
+  LostCommitGuard(RaftContext& raft, const LostDataGuard& lost_data, Database database);
 
   /// Returns true if raft must not process `message` now. Call it for every message.
   bool intercepts(const raft::Message& message);
@@ -77,21 +82,20 @@ class LostCommitGuard {
   raft::NodeId checked_leader() const;
   raft::SnapshotMark last_committed() const;
   std::optional<raft::Entry> last_request() const;
-  bool has_only_restore() const;
   std::optional<raft::Entry> stored_entry(raft::SnapshotMark mark) const;
 
   ThisMember& member_;
   RaftContext& raft_;
   const LostDataGuard& lost_data_;
-  const bool commit_is_inferred_;
+  const Database database_;
   const commit_check::Origin origin_;
-  const CompareDatabases compare_databases_;
   const raft::Message no_message_{};
 
+  RestorePoint restore_;
   commit_check::CommittedLog log_;  ///< as of the last observe()
   std::map<lost_commit::Leadership, Check> checks_;
   bool has_met_leader_ = false;
-  bool comparing_ = false;  ///< `compare_databases_` is running
+  bool comparing_ = false;  ///< `database_.compare` is running
   LostCommitHolders holders_;
 };
 

@@ -56,7 +56,7 @@ struct State {
   raft::SnapshotMark entry{};               ///< the committed entry that the member asks about
   std::optional<std::uint32_t> checksum{};  ///< of that entry, if it is a client's request
   bool must_have_entry = false;  ///< the leader is wrong even if it merely lacks that entry
-  bool only_restore = false;     ///< the member has committed only a restore and startup entries
+  bool only_restore = false;     ///< the member was restored, and no key has been written since
   bool is_first = false;         ///< this is the first leader since the member's start
 
   Phase phase = Phase::kAsking;

@@ -179,9 +179,26 @@ TEST_CASE_FIXTURE(Replaced, "stale member: it does not stop a member that repair
   CHECK_FALSE(cluster["b"].get("old39"));
 }
 
-TEST_CASE_FIXTURE(Replaced, "stale member: it does not undo a restore before the first write") {
+struct ReplacedAndCompacted : Replaced {
+  ReplacedAndCompacted()
+      : Replaced([](Config& config) {
+          config.snapshot_count = 20;
+          config.snapshot_catchup_entries = 1;
+        }) {}
+};
+
+TEST_CASE_FIXTURE(ReplacedAndCompacted,
+                  "stale member: it does not undo a restore before the first write") {
   restore_majority();
   SUBCASE("the restored members have had a leader") { start_majority(); }
+  SUBCASE("they have served health checks, saved raft snapshots and restarted") {
+    for (const std::string& name : majority) cluster.config(name).snapshot_count = 1;
+    start_majority();
+    for (int i = 0; i < 3; ++i) REQUIRE(*cluster["a"].ask(Op::kAlarm, ""));
+    cluster.settle();
+    for (const std::string& name : majority) cluster.kill(name);
+    for (const std::string& name : majority) REQUIRE(cluster.start(name));
+  }
   SUBCASE("they have never had a leader") {
     for (const std::string& name : majority) REQUIRE(cluster.start(name));
   }
@@ -210,6 +227,19 @@ TEST_CASE("a restored member follows a leader of another origin that has a quoru
   REQUIRE(cluster["c"].run_until_ready());
   CHECK(cluster["c"].get("k29") == "v");
   check_no_alarm(cluster, {"a", "b", "c"});
+}
+
+TEST_CASE("a member whose log only looks restored does not ignore its leader") {
+  PeerCluster cluster;
+  cluster.settle();
+  cluster.wire.route = [](const auto&...) { return std::optional<Duration>(); };
+  restore(cluster, {"c"});  // A WAL repair can leave such a log before the cluster's first write.
+  for (const std::string name : {"a", "b"}) cluster.kill(name);
+  cluster.wire.route = nullptr;
+  for (const std::string name : {"a", "c"}) REQUIRE(cluster.start(name));
+  REQUIRE(cluster.leader() == "a");
+  cluster.settle();
+  CHECK_FALSE(has_logged(cluster, "c", kIgnoring));
 }
 
 TEST_CASE_FIXTURE(Forked, "lost commit: the holder learns later that its leader has a quorum") {
