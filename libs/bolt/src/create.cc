@@ -64,6 +64,20 @@ Result<> lock_file(File& file, const std::string& path, bool exclusive) {
               std::move(locked).error());
 }
 
+Result<std::unique_ptr<File>> open_existing(FileSystem& fs, const std::string& path,
+                                            const Options& options) {
+  TRUSS_ASSIGN(auto file, fs.open(path, {}));
+  // This check precedes the lock, which would make a concurrent creation fail.
+  TRUSS_ASSIGN(const bool unfinished, needs_creation(*file));
+  // A caller that names a transaction inspects the meta pages as they are.
+  if (unfinished && options.txid == 0) {
+    return fail(Code::kNotFound,
+                "bolt " + path + ": the file is empty, or its creation has not finished", ENODATA);
+  }
+  TRUSS_TRY(lock_file(*file, path, false));
+  return file;
+}
+
 Result<std::unique_ptr<File>> open_or_create(FileSystem& fs, const std::string& path,
                                              const Options& options) {
   const bool existed = exists(fs, path);

@@ -4,7 +4,6 @@
 #include <condition_variable>
 #include <mutex>
 #include <optional>
-#include <thread>
 #include <vector>
 
 #include "tx_impl.h"
@@ -34,10 +33,6 @@ class Database final : public std::enable_shared_from_this<Database> {
   /// Rejects further commits. The file is closed as soon as no transaction is open.
   void close();
   bool closed() const { return closed_.load(); }
-  /// Notes that the calling thread uses the write transaction.
-  void note_writer() {
-    writer_thread_.store(std::this_thread::get_id(), std::memory_order_relaxed);
-  }
   /// Makes the pages that the last commit freed reusable, if no other writer is active.
   void reclaim_pending_pages();
   Result<Tx> begin_read();
@@ -150,7 +145,6 @@ class Database final : public std::enable_shared_from_this<Database> {
   bool cutting_ = false;  ///< the next commit cuts off more of it
 
   std::atomic<bool> closed_{false};
-  std::atomic<std::thread::id> writer_thread_{};
   std::atomic<std::uint64_t> free_pages_{0}, pending_pages_{0};
   std::atomic<bool> to_defragment_{false}, defragmenting_{false};
   std::atomic<std::uint64_t> commits_{0}, syncs_{0}, pages_written_{0};
@@ -160,6 +154,11 @@ class Database final : public std::enable_shared_from_this<Database> {
 /// Durability: a new database and its directory entry are on disk when it returns.
 Result<std::unique_ptr<File>> open_or_create(FileSystem& fs, const std::string& path,
                                              const Options& options);
+
+/// Opens and locks the file for reading. Errors: kNotFound, with ENODATA if its creation is
+/// unfinished.
+Result<std::unique_ptr<File>> open_existing(FileSystem& fs, const std::string& path,
+                                            const Options& options);
 
 /// `open PATH: locked by another process` for a failed try_lock.
 Result<> lock_file(File& file, const std::string& path, bool exclusive);

@@ -11,13 +11,14 @@
 namespace truss::bolt {
 namespace {
 
-/// A thread that waits for a transaction that it used last is either deadlocked, or has just passed
-/// the transaction to another thread. Returns how long that thread may take to use it.
-Duration handover_timeout() {
+/// A transaction can move to another thread unnoticed, so a wait for it is certain to be a deadlock
+/// only if no other thread exists.
+bool is_only_thread() {
 #if __has_include(<sys/single_threaded.h>)
-  if (__libc_single_threaded != 0) return {};
+  return __libc_single_threaded != 0;
+#else
+  return false;
 #endif
-  return std::chrono::seconds(5);
 }
 
 }  // namespace
@@ -103,8 +104,7 @@ Result<> Database::take_turn() {
   }
   std::unique_lock lock(mutex_);
   const auto ready = [&] { return !writing_ || dead_; };
-  const auto own = [&] { return writer_thread_.load() == std::this_thread::get_id(); };
-  if (!ready() && own() && !writer_left_.wait_for(lock, handover_timeout(), ready) && own()) {
+  if (!ready() && is_only_thread()) {
     return fail(
         Code::kFailedPrecondition,
         "bolt " + path_ +
@@ -115,7 +115,6 @@ Result<> Database::take_turn() {
     return fail(Code::kFailedPrecondition,
                 "bolt " + path_ + ": cannot write because an earlier write failed");
   writing_ = true;
-  note_writer();
   return {};
 }
 
@@ -158,7 +157,6 @@ void Database::reclaim_pending_pages() {
     std::lock_guard lock(mutex_);
     if (writing_ || dead_ || closed_ || pending_pages_ == 0) return;
     writing_ = true;
-    note_writer();
   }
   const auto tx = new_writer();
   tx->force = tx->reclaims = true;

@@ -33,12 +33,9 @@ unsigned Database::walk_threads(const Meta& meta) const {
 }
 
 Result<> Database::open_file() {
-  if (!options_.read_only) {
-    TRUSS_ASSIGN(file_, open_or_create(fs_, path_, options_));
-    return {};
-  }
-  TRUSS_ASSIGN(file_, fs_.open(path_, {}));
-  return lock_file(*file_, path_, false);
+  TRUSS_ASSIGN(file_, options_.read_only ? open_existing(fs_, path_, options_)
+                                         : open_or_create(fs_, path_, options_));
+  return {};
 }
 
 /// Opens the file as soon as its lock is free. By its name each time: it may have been replaced.

@@ -67,7 +67,6 @@ void Tx::Impl::release() {
 Result<> Tx::Impl::check_open() const {
   if (done)
     return fail(Code::kFailedPrecondition, "bolt " + *view.path + ": the transaction has ended");
-  if (writer) db->note_writer();
   return {};
 }
 

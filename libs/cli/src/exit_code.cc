@@ -1,8 +1,12 @@
 #include "truss/tool/exit_code.h"
 
+#include <cerrno>
+
 namespace truss::tool {
 
 ExitCode exit_code_of(const Error& error) {
+  // bolt finds no database in an empty or unfinished file.
+  if (error.code == Code::kNotFound && error.sys_errno == ENODATA) return kCorruptInput;
   switch (error.code) {
     case Code::kOk:
       return kFine;

@@ -216,6 +216,7 @@ std::optional<OtherFile> other_file(FileSystem& fs, const std::string& path) {
 
 Error with_file_kind(FileSystem& fs, const std::string& path, Error error) {
   if (exit_code_of(error) != kCorruptInput) return error;
+  if (error.code == Code::kNotFound) error = {Code::kCorruption, error.message};
   if (const auto other = other_file(fs, path)) {
     error.message = path + ": " + other->what;
     error.suggestion = Suggestion(other->next);

@@ -3,13 +3,20 @@
 
 namespace storage_bench {
 
+/// This is a template because `--before` can name a release that lacks the option.
+template <class Options = truss::bolt::Options>
+Options reusing_memory(Options options) {
+  if constexpr (requires { options.reuse_memory; }) options.reuse_memory = true;
+  return options;
+}
+
 class TrussStore {
  public:
   explicit TrussStore(const Settings& settings)
       : db_(truss::bolt::DB::open(files_, settings.path,
-                                  {.no_freelist_sync = !settings.stores_freelist,
-                                   .no_sync = !settings.sync,
-                                   .page_checksums = settings.checksums})
+                                  reusing_memory({.no_freelist_sync = !settings.stores_freelist,
+                                                  .no_sync = !settings.sync,
+                                                  .page_checksums = settings.checksums}))
                 .value()) {}
 
   void begin(bool write) {

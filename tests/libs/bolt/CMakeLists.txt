@@ -35,6 +35,10 @@ bolt_test(bolt_crash
   SOURCES crash_test.cc defragmentation_crash_test.cc
   LINK bolt common_testing truss_test_support)
 
+bolt_test(bolt_single_thread
+  SOURCES single_thread_test.cc
+  LINK bolt)
+
 bolt_test(bolt_threads
   SOURCES threads_test.cc
   LINK bolt

@@ -68,14 +68,6 @@ TEST_CASE_FIXTURE(SmallDatabase, "bolt misuse: transactions can outlive their da
   CHECK(must(must(open_db(fs, "/db")->begin_read()).bucket("b")));
 }
 
-TEST_CASE_FIXTURE(SmallDatabase, "bolt misuse: a writer does not wait for itself") {
-  Tx tx = must(db->begin_write());
-  CHECK(rejected(db->begin_write()));
-  must(tx.remove_bucket("b"));
-  must(tx.commit());
-  check_sound(*db);
-}
-
 TEST_CASE_FIXTURE(SmallDatabase, "bolt misuse: a sink can destroy the transaction that it copies") {
   std::optional<Tx> tx = must(db->begin_read());
   const auto copy = must(fs.open("/copy", {.write = true, .create = true}));
@@ -137,7 +129,7 @@ TEST_CASE_FIXTURE(SmallDatabase, "bolt options: each one works alone") {
                          {.clock = &clock},
                          {.times = &times},
                          {.defragment_in_commits = false},
-                         {.reuse_memory = false}};
+                         {.reuse_memory = true}};
   for (const Options& options : all) {
     fill(*open_db(fs, "/alone", options), "b", 0, 200, "v");
     check_sound(*open_db(fs, "/alone", options));

@@ -227,6 +227,19 @@ TEST_CASE("bolt open: a creation that is interrupted twice is completed") {
   }
 }
 
+TEST_CASE("bolt open: a reader does not find a database whose creation is unfinished") {
+  SeededRandom random(1);
+  for (int round = 0; round < 100; ++round) {
+    truss::testing::SimFileSystem fs;
+    fs.stop_after(1 + random.below(8));
+    static_cast<void>(DB::open(fs, "/db", {}));
+    fs.crash(random);
+    const bool finished = fs.stat("/db").value_or(FileInfo()).size == 4 * 4096;
+    const auto db = DB::open(fs, "/db", {.read_only = true});
+    CHECK((db ? Code::kOk : db.error().code) == (finished ? Code::kOk : Code::kNotFound));
+  }
+}
+
 TEST_CASE("bolt open: a zeroed database and a foreign file are not overwritten") {
   for (const std::string& bytes : {std::string(16384, '\0'), std::string(16385, 'x')}) {
     truss::testing::SimFileSystem fs;

@@ -174,6 +174,7 @@ TEST_CASE("exit codes of errors") {
   CHECK(exit_code_of({Code::kInvalidArgument, ""}) == 2);
   CHECK(exit_code_of({Code::kUnknown, ""}) == 3);
   CHECK(exit_code_of({Code::kNotFound, ""}) == 3);
+  CHECK(exit_code_of({Code::kNotFound, "", ENODATA}) == 4);
   CHECK(exit_code_of({Code::kCorruption, ""}) == 4);
   CHECK(exit_code_of({Code::kUnavailable, ""}) == 5);
   CHECK(exit_code_of({Code::kCanceled, ""}) == 130);

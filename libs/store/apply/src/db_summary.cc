@@ -1,5 +1,7 @@
 #include "truss/apply/db_summary.h"
 
+#include <cerrno>
+
 #include "truss/bolt/bolt.h"
 
 namespace truss::apply {
@@ -15,6 +17,10 @@ Result<DbSummary> read_db_summary(FileSystem& files, const std::string& path, st
   options.read_only = true;
   options.txid = txid;
   auto db = bolt::DB::open(files, path, options);
+  if (!db && db.error().sys_errno == ENODATA && txid == 0) {
+    // An interrupted creation has left either the first transaction or a corrupt file.
+    return read_db_summary(files, path, 1);
+  }
   if (!db) return Unexpected(explain_lock(path, std::move(db).error()));
   TRUSS_ASSIGN(bolt::Tx tx, (*db)->begin_read());
   return schema::read_summary(tx);

@@ -92,7 +92,7 @@ struct Options {
   bool defragment_in_commits = true;
   /// Keep the memory that a write transaction used, up to 32 MiB, for the next one. That avoids
   /// page faults with an allocator that returns memory to the kernel early. low_memory disables it.
-  bool reuse_memory = true;
+  bool reuse_memory = false;
 };
 
 /// Is called when a write or a sync fails, even for lack of space. It should end the process.
@@ -291,8 +291,9 @@ class DB {
   /// Opens the file, or creates a database in place if the file is absent or empty. It follows
   /// symbolic links, and completes a creation that a crash has interrupted.
   /// Errors: kUnavailable if locked (see lock_timeout); kCorruption with file, page and offset;
-  /// kInvalidArgument for a bad page size. Durability: a new file and its directory entry are on
-  /// disk when it returns.
+  /// kInvalidArgument for a bad page size; with read_only, kNotFound for a file that is absent,
+  /// empty or not completely created.
+  /// Durability: a new file and its directory entry are on disk when it returns.
   [[nodiscard]] static Result<std::unique_ptr<DB>> open(FileSystem& fs, const std::string& path,
                                                         const Options& options,
                                                         FatalHandler fatal = {});
@@ -303,8 +304,8 @@ class DB {
   /// Thread: any.
   [[nodiscard]] virtual Result<Tx> begin_read() = 0;
   /// Waits for the present writer to end. Thread: any.
-  /// Errors: kFailedPrecondition if the caller would wait for itself, that is, if it was the last
-  /// thread to use the open write transaction, and no other thread uses that within five seconds.
+  /// Errors: kFailedPrecondition if a write transaction is open and the process has never had a
+  /// second thread. In other programs, a thread that waits for its own transaction deadlocks.
   /// The same applies to check(), sync() and the methods below that commit.
   [[nodiscard]] virtual Result<Tx> begin_write() = 0;
 
