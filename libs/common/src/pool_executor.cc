@@ -205,6 +205,10 @@ class PoolExecutor final : public Executor {
     threads.pool().start();
   }
   ~PoolExecutor() override {
+    if (is_fork_of(owner_)) {
+      abandon(queue_);
+      return;
+    }
     queue_->stop();
     queue_->drop_timers();
   }
@@ -216,17 +220,22 @@ class PoolExecutor final : public Executor {
   }
   void cancel(TimerId id) override { queue_->cancel(id); }
   bool is_current() const override { return queue_->is_current(); }
-  void stop() override { queue_->stop(); }
+  void stop() override {
+    if (!is_fork_of(owner_)) queue_->stop();
+  }
 
  private:
   const std::shared_ptr<SerialQueue> queue_;
+  const pid_t owner_ = ::getpid();
 };
 
 }  // namespace
 
 ThreadRuntime::ThreadRuntime() : turns_(std::make_unique<Turns>(clock_)) {}
 
-ThreadRuntime::~ThreadRuntime() = default;
+ThreadRuntime::~ThreadRuntime() {
+  if (turns_->pool().is_inherited()) abandon(std::move(turns_));
+}
 
 std::unique_ptr<Executor> ThreadRuntime::make_executor(const std::string&) {
   return std::make_unique<PoolExecutor>(*turns_, clock_, std::nullopt);

@@ -24,6 +24,7 @@ ThreadPool::~ThreadPool() {
 
 void ThreadPool::start() {
   const Lock lock(mutex_);
+  if (owner_ == 0) owner_ = ::getpid();
   while (live_workers_ < kMinWorkers) {
     const bool started = add_worker();
     TRUSS_CHECK(started, "cannot start a thread; raise the pids limit or ulimit -u");

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <condition_variable>
 #include <list>
 #include <memory>
@@ -7,6 +8,7 @@
 #include <vector>
 
 #include "truss/common/executor.h"
+#include "truss/common/forks.h"
 #include "truss/common/inline_scope.h"
 
 namespace truss {
@@ -52,6 +54,8 @@ class ThreadPool {
 
   /// Starts workers until there are kMinWorkers. Ends the process if that fails.
   void start();
+  /// Returns whether the workers belong to a process from which this one was forked.
+  bool is_inherited() const { return owner_ != 0 && is_fork_of(owner_); }
   /// Runs `job` at `when`, unless it has been destroyed by then. If the job is already scheduled,
   /// it runs once, at the earlier time.
   void schedule(std::weak_ptr<Job> job, MonoTime when);
@@ -79,6 +83,7 @@ class ThreadPool {
 
   Clock& clock_;
   Turns& threads_;
+  std::atomic<pid_t> owner_ = 0;  ///< the process that has started the workers
 
   std::mutex mutex_;  ///< guards the members below
   std::vector<Entry> entries_;
