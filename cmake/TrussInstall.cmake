@@ -76,6 +76,10 @@ if(BUILD_SHARED_LIBS)
       install(DIRECTORY libs/${lib}/include/ DESTINATION include COMPONENT development)
     endif()
   endforeach()
+  # An application generates the messages for Client::call() from these files.
+  foreach(name auth election kv lock rpc)
+    install(FILES libs/rpc/proto/truss/proto/${name}.proto DESTINATION include/truss/proto COMPONENT development)
+  endforeach()
   install(EXPORT Truss FILE TrussTargets.cmake NAMESPACE truss::
     DESTINATION ${truss_config_dir} COMPONENT development)
   configure_package_config_file(cmake/TrussConfig.cmake.in ${CMAKE_BINARY_DIR}/TrussConfig.cmake

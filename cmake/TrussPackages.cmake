@@ -75,6 +75,8 @@ if(TRUSS_CLIENT)
   endif()
   target_compile_definitions(truss_asio INTERFACE
     ASIO_STANDALONE ASIO_SEPARATE_COMPILATION ASIO_NO_DEPRECATED
+    # Private names keep the linker from mixing these headers' code with an application's own Asio or Beast.
+    asio=truss_asio asio_signal_handler=truss_asio_signal_handler beast=truss_beast
     # Asio finds aligned_alloc only if a standard header comes first; both ways must not mix.
     ASIO_DISABLE_STD_ALIGNED_ALLOC)
   target_link_libraries(truss_asio INTERFACE Threads::Threads)

@@ -24,6 +24,7 @@ done
 grep -E '(^|[ `])(snapctl|boltctl) ' "$prefix"/share/man/man1/* && fail "a man page names a program of snapd or bolt"
 python3 "$(dirname "$0")/check_manual.py" "$prefix/share/doc/truss" || fail "the manual is incomplete"
 [ -s "$prefix/share/doc/truss/docs/guides/alerts.md" ] || fail "the page to which the alerts link is not installed"
+protoc -I "$prefix/include" -o /dev/null truss/proto/{rpc,lock,election}.proto || fail "the .proto files are incomplete"
 # bash offers every flag that --help names
 # shellcheck disable=SC1091
 source "$prefix/share/bash-completion/completions/member"
