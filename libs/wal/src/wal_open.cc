@@ -149,7 +149,11 @@ Result<> Wal::Impl::continue_after(const ReadResult& log) {
   // A predecessor that was killed may have left its last records and the tail's name in the
   // kernel's cache only: what we act on from here must outlive a power failure.
   TRUSS_TRY(sync_unconfirmed(log));
-  sync_directory(dir);
+  const Result<> named = options.sync ? fs.sync_dir(dir) : Result<>();
+  // Without a descriptor, no sync was attempted, so the caller may try again.
+  if (!named && (named.error().sys_errno == EMFILE || named.error().sys_errno == ENFILE))
+    return named;
+  must(named, "directory sync");
   TRUSS_ASSIGN(const std::string begun, begun_block(tail(), log.report.tail_offset));
 
   stray_bytes = log.report.stray_bytes;
