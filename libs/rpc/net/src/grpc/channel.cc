@@ -15,6 +15,7 @@
 #include "io/run_and_wait.h"
 #include "tls/tls_stream.h"
 #include "truss/net/server.h"
+#include "truss/net/tls_renewal.h"
 
 /// Channel, the gRPC client for one address. The first call dials the connection, and so does the
 /// first call after that connection has closed or begun to drain. Calls from other threads wait in
@@ -106,6 +107,8 @@ struct Channel::Impl : std::enable_shared_from_this<Channel::Impl> {
   GrpcClientSession* session = nullptr;               ///< on `connection`
   std::shared_ptr<Dialer> dialer;                     ///< while `connection` has no socket
   std::vector<std::shared_ptr<Connection>> draining;  ///< these end when their calls are done
+  DialPosition position;                              ///< of the last connection
+  bool position_failed = false;  ///< the next dial begins after `position`, and not with it
   bool closed = false;
   std::mutex deferred_mutex;
   absl::flat_hash_set<std::shared_ptr<ClientCall>> deferred;
@@ -138,7 +141,8 @@ std::shared_ptr<ClientCall> Channel::Impl::make_call(std::string_view path,
 std::unique_ptr<ByteStream> Channel::Impl::stream_on(Socket& socket) const {
   std::unique_ptr<ByteStream> stream = std::make_unique<SocketStream>(socket);
   if (options.tls == nullptr) return stream;
-  return std::make_unique<TlsStream>(options.tls, std::move(stream), certified_host(address), "h2");
+  return std::make_unique<TlsStream>(renewed(options.tls).context, std::move(stream),
+                                     certified_host(address), "h2");
 }
 
 void Channel::Impl::dial() {
@@ -150,11 +154,13 @@ void Channel::Impl::dial() {
                                         self->dialed(std::move(socket));
                                     });
   dialer->prefer_ipv4();
+  dialer->begin_at(position.address, position_failed);
   dialer->start(clock.now() + options.connect_timeout);
 }
 
 void Channel::Impl::dialed(Result<SocketPtr> socket) {
-  dialer.reset();
+  position = std::exchange(dialer, nullptr)->position();
+  position_failed = false;
   if (socket) {
     tune_socket(**socket);
     limit_unsent(**socket, kMultiplexedUnsentBytes);
@@ -181,6 +187,7 @@ Result<void> Channel::Impl::connect() {
     std::erase_if(self->draining, [raw](const auto& old) { return old.get() == raw; });
     if (self->connection.get() != raw) return;
     if (const auto pending = std::move(self->dialer)) pending->cancel();
+    if (self->session->unresponsive()) self->position_failed = true;
     self->session = nullptr;
     self->connection.reset();
   };
@@ -253,6 +260,25 @@ ClientStream Channel::open(std::string_view path, std::shared_ptr<ClientStreamHa
   impl_->defer(call, [](Impl& impl, const auto& next) { impl.start(next, false); });
   return ClientStream(std::move(call));
 }
+
+void Channel::replace_connection() {
+  if (impl_->dialer != nullptr) return;  // The dialer is already trying all addresses.
+  impl_->position_failed = true;
+  if (impl_->session != nullptr) impl_->session->retire();
+}
+
+std::unique_ptr<Channel> Channel::duplicate(IoThread& thread) const {
+  auto copy = std::make_unique<Channel>(thread, impl_->clock, impl_->address, impl_->options);
+  copy->impl_->position = impl_->position;
+  copy->impl_->position_failed = impl_->position_failed;
+  return copy;
+}
+
+std::uint32_t Channel::stream_limit() const {
+  return impl_->session != nullptr ? impl_->session->stream_limit() : kAssumedStreamLimit;
+}
+
+std::size_t Channel::other_addresses() const { return impl_->position.alternatives; }
 
 std::size_t ClientStream::send(SharedBytes message) {
   if (call_ == nullptr || call_->over.load()) return 0;

@@ -228,15 +228,31 @@ void GrpcClientSession::on_closed(Http2Stream& stream, Http2Code code) {
   if (!call.status) {
     call.status = Error{code_of_reset(code), "stream terminated by RST_STREAM with error code " +
                                                  std::to_string(static_cast<unsigned>(code))};
-    // The server has not processed a refused stream, so never_sent() holds for it.
-    if (code == Http2Code::kRefusedStream) call.status->sys_errno = ECONNREFUSED;
+    if (code == Http2Code::kRefusedStream && explains_refusal(call.stream_id()))
+      call.status->sys_errno = ECONNREFUSED;
   }
   end(call, *call.status);
 }
 
-void GrpcClientSession::on_goaway(std::int32_t /*last*/, Http2Code code, ByteView debug) {
+/// HAProxy also sends REFUSED_STREAM when it aborts a request that it has forwarded. never_sent()
+/// therefore holds only if the server has announced why it would not process the stream.
+bool GrpcClientSession::explains_refusal(std::int32_t stream_id) const {
+  const auto number = static_cast<std::uint32_t>(stream_id / 2 + 1);
+  const bool exceeded_limit = number > stream_limit() && number <= calls_before_settings_;
+  // The highest ID announces a shutdown, after which a member refuses the streams that cross it.
+  return exceeded_limit ||
+         (draining_ && (stream_id > last_stream_id_ || last_stream_id_ == INT32_MAX));
+}
+
+void GrpcClientSession::on_settings() {
+  if (handshake_deadline_) calls_before_settings_ = std::min(calls_, kAssumedStreamLimit);
+  handshake_deadline_.reset();
+}
+
+void GrpcClientSession::on_goaway(std::int32_t last_stream_id, Http2Code code, ByteView debug) {
   constexpr Duration kLongestDoubledKeepalive = std::chrono::hours(24);
   draining_ = true;
+  last_stream_id_ = last_stream_id;
   // gRFC A8 asks for this, so that the next connection is not closed for the same reason.
   if (code == Http2Code::kEnhanceYourCalm && debug == "too_many_pings" &&
       options_.keepalive < kLongestDoubledKeepalive) {

@@ -19,6 +19,9 @@ namespace truss::net {
 
 class GrpcClientSession;
 
+/// Http2Session opens at most this many streams until it has the server's settings.
+inline constexpr std::uint32_t kAssumedStreamLimit = 100;
+
 /// One call of a client.
 ///
 /// Lives on: the channel's net thread, but for the atomics.
@@ -75,6 +78,14 @@ class GrpcClientSession final : public Session, private Http2Handler {
   void pause_receiving(ClientCall& call, bool paused);
   /// Whether new calls need another connection.
   bool draining() const { return draining_ || is_used_up(); }
+  /// Takes no more calls, and closes the connection after the last one.
+  void retire() {
+    calls_ = options_.max_calls_per_connection;
+    owner_.session_changed();
+  }
+  /// Whether the server has never completed the handshake, or has stopped responding.
+  bool unresponsive() const { return handshake_deadline_ || gave_up_; }
+  std::uint32_t stream_limit() const { return http2_.peer_stream_limit(); }
 
   Result<void> receive(ByteView bytes) override;
   void pull(std::string& out, std::size_t limit_bytes) override { http2_.pull(out, limit_bytes); }
@@ -98,8 +109,9 @@ class GrpcClientSession final : public Session, private Http2Handler {
   void on_sent(Http2Stream& stream, std::size_t bytes) override;
   void on_closed(Http2Stream& stream, Http2Code code) override;
   void on_goaway(std::int32_t last_stream_id, Http2Code code, ByteView debug) override;
-  void on_settings() override { handshake_deadline_.reset(); }
+  void on_settings() override;
 
+  bool explains_refusal(std::int32_t stream_id) const;
   std::string reason_of(const Error& why) const;
   bool keeps_alive() const {
     return options_.keepalive > Duration::zero() && http2_.stream_count() > 0;
@@ -125,7 +137,9 @@ class GrpcClientSession final : public Session, private Http2Handler {
   bool not_http2_ = false;             ///< what came
   bool draining_ = false;
   std::uint32_t calls_ = 0;
-  int http1_status_ = 0;  ///< of an HTTP/1 response that came instead of SETTINGS
+  std::uint32_t calls_before_settings_ = 0;
+  std::int32_t last_stream_id_ = 0;  ///< of the last GOAWAY
+  int http1_status_ = 0;             ///< of an HTTP/1 response that came instead of SETTINGS
 };
 
 }  // namespace truss::net

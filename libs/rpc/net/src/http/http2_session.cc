@@ -511,6 +511,11 @@ bool Http2Session::request(Http2Stream& stream, std::span<const HeaderField> fie
   return true;
 }
 
+std::uint32_t Http2Session::peer_stream_limit() const {
+  return nghttp2_session_get_remote_settings(native_->session,
+                                             NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS);
+}
+
 void Http2Session::resume(Http2Stream& stream) {
   if (!stream.deferred_) return;
   stream.deferred_ = false;

@@ -75,12 +75,19 @@ void Dialer::resolved(const NameRecords& found) {
   for (const NameRecord& record : *found) {
     std::error_code failed;
     const asio::ip::address address = asio::ip::make_address(record.host, failed);
-    if (!failed) addresses_.emplace_back(asio::ip::tcp::endpoint(address, *port));
+    const SocketAddress next(asio::ip::tcp::endpoint(address, *port));
+    if (!failed && std::count(addresses_.begin(), addresses_.end(), next) == 0)
+      addresses_.push_back(next);
   }
   if (ipv4_first_) {
     std::stable_partition(addresses_.begin(), addresses_.end(), [](const SocketAddress& one) {
       return one.protocol().family() == AF_INET;
     });
+  }
+  if (first_) {
+    const auto known = std::find(addresses_.begin(), addresses_.end(), first_->first);
+    if (known != addresses_.end())
+      std::rotate(addresses_.begin(), known + (first_->second ? 1 : 0), addresses_.end());
   }
   try_next();
 }
@@ -115,6 +122,11 @@ void Dialer::connected(std::size_t attempt, std::error_code error) {
   // Asio would otherwise keep watching for writability, which adds an event to every later read.
   SocketPtr socket = move_to_loop(std::move(attempts_[attempt]), thread_->executor(), error);
   if (error) return attempt_failed(attempt, "connect", error);
+  const SocketAddress& reached = addresses_[attempt];
+  const auto others = std::ranges::count_if(addresses_, [&](const SocketAddress& other) {
+    return other != reached && other.protocol().family() == reached.protocol().family();
+  });
+  position_ = {reached, static_cast<std::size_t>(others)};
   finish(std::move(socket));
 }
 

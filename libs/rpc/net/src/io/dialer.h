@@ -13,6 +13,12 @@
 
 namespace truss::net {
 
+/// The address of a name at which a dial has succeeded.
+struct DialPosition {
+  SocketAddress address;
+  std::size_t alternatives = 0;  ///< the name's other addresses of the same family
+};
+
 /// Connects to a host and port: looks a name up beside the loop, then tries its addresses in
 /// order. One that is silent for a moment gets the next beside it, and the first to answer wins
 /// (RFC 8305). A host `unix:PATH` is a socket of this machine.
@@ -30,6 +36,10 @@ class Dialer final : public std::enable_shared_from_this<Dialer> {
   void call_from(const std::string& address);
   /// Tries the addresses of IPv4 first. Before start().
   void prefer_ipv4() { ipv4_first_ = true; }
+  /// Begins with `address`, or with its successor if `skip` is set. Before start().
+  void begin_at(const SocketAddress& address, bool skip) { first_ = {address, skip}; }
+  /// Valid after a success.
+  const DialPosition& position() const { return position_; }
   /// Gives up without calling `done`.
   void cancel();
 
@@ -50,6 +60,8 @@ class Dialer final : public std::enable_shared_from_this<Dialer> {
   Done done_;
   std::optional<asio::ip::address> local_;
   bool ipv4_first_ = false;
+  std::optional<std::pair<SocketAddress, bool>> first_;  ///< see begin_at()
+  DialPosition position_;
   std::vector<SocketAddress> addresses_;
   std::deque<Socket> attempts_;  ///< a socket for each address tried so far
   std::size_t failures_ = 0;

@@ -219,6 +219,19 @@ IoThread::IoThread(const std::string& name, Clock& clock, Turns* turns) {
   }
 }
 
+Result<std::unique_ptr<IoThread>> IoThread::start(const std::string& name, Clock& clock) {
+  try {
+    return std::unique_ptr<IoThread>(new IoThread(std::make_shared<Impl>(name, clock, nullptr)));
+  } catch (const std::system_error& error) {
+    const int number = error.code().value();
+    return fail(
+        Code::kResourceExhausted,
+        "cannot start the " + name + " thread: " + error.code().message() +
+            (number == EAGAIN ? "; raise the pids limit or ulimit -u" : "; raise ulimit -n"),
+        number);
+  }
+}
+
 IoThread::~IoThread() {
   stop();
   impl_->join_threads();

@@ -152,7 +152,9 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::load(FileSystem& files,
                                                            const TlsOptions& options) {
   TRUSS_TRY(check_pair(options));  // report an incomplete pair before reporting a missing file
   TRUSS_ASSIGN(const TlsFiles texts, TlsFiles::read(files, options));
-  return make(texts, options);
+  TRUSS_ASSIGN(auto context, make(texts, options));
+  context->impl_->source = TlsSource::of(files, options, texts);
+  return context;
 }
 
 TlsContext::TlsContext(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}

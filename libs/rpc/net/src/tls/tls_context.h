@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "tls/openssl_ptr.h"
+#include "tls/tls_source.h"
 #include "truss/net/tls.h"
 
 namespace truss::net {
@@ -47,6 +48,7 @@ struct TlsContext::Impl {
   bool http1_only = false;
   /// OpenSSL's default security callback, which decides whether keys and digests are strong enough.
   int (*usual_security)(const SSL*, const SSL_CTX*, int, int, int, void*, void*) = nullptr;
+  std::unique_ptr<TlsSource> source;  ///< null if the context cannot be renewed
 };
 
 }  // namespace truss::net

@@ -119,6 +119,17 @@ class Channel {
   ClientStream open(std::string_view path, std::shared_ptr<ClientStreamHandler> handler,
                     const CallOptions& options = {});
 
+  // Only the net thread may call the following functions.
+  /// Sends later calls to a new connection, which begins with the next address of the host's name.
+  /// Unfinished calls continue on the old connection.
+  void replace_connection();
+  /// Returns a channel with the same options, which begins with the address that this one uses.
+  std::unique_ptr<Channel> duplicate(IoThread& thread) const;
+  /// Returns how many concurrent calls the server accepts, or 100 while that is unknown.
+  std::uint32_t stream_limit() const;
+  /// Returns how many other addresses of the same family the last dial could have used.
+  std::size_t other_addresses() const;
+
  private:
   struct Impl;
   std::shared_ptr<Impl> impl_;

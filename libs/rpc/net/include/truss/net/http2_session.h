@@ -154,6 +154,8 @@ class Http2Session {
   void goaway(Http2Code code, std::string_view debug);
 
   std::size_t stream_count() const { return stream_count_; }
+  /// Returns how many concurrent streams the peer accepts. Further requests wait.
+  std::uint32_t peer_stream_limit() const;
   /// Shows every live stream to `visit`, which must not destroy it.
   template <class Visit>
   void for_each_stream(Visit&& visit) {

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "truss/common/clock.h"
+#include "truss/common/error.h"
 #include "truss/common/executor.h"
 
 namespace truss {
@@ -26,6 +27,10 @@ class IoThread final : public Executor {
   /// `name` shows in the thread list. The thread starts at once. With `turns`, the loop takes
   /// part in the inline execution of that runtime.
   IoThread(const std::string& name, Clock& clock, Turns* turns = nullptr);
+  /// Like the constructor, but a lack of descriptors or threads does not end the process.
+  /// Errors: kResourceExhausted.
+  [[nodiscard]] static Result<std::unique_ptr<IoThread>> start(const std::string& name,
+                                                               Clock& clock);
   ~IoThread() override;
 
   void post(Task task) override;
@@ -39,6 +44,7 @@ class IoThread final : public Executor {
   Impl& impl() { return *impl_; }
 
  private:
+  explicit IoThread(std::shared_ptr<Impl> impl) : impl_(std::move(impl)) {}
   std::shared_ptr<Impl> impl_;
 };
 

@@ -72,7 +72,8 @@ class TlsContext {
   /// without the other.
   [[nodiscard]] static Result<std::shared_ptr<const TlsContext>> make(const TlsFiles& files,
                                                                       const TlsOptions& options);
-  /// Reads and makes.
+  /// Reads the files and calls make(). If `files` is a PosixFileSystem, a client reads them again
+  /// for each new connection, and so uses renewed certificates. `files` need not outlive the call.
   [[nodiscard]] static Result<std::shared_ptr<const TlsContext>> load(FileSystem& files,
                                                                       const TlsOptions& options);
   ~TlsContext();
