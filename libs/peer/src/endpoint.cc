@@ -1,10 +1,16 @@
 #include "truss/peer/endpoint.h"
 
 #include <atomic>
+#include <mutex>
+#include <set>
 #include <utility>
 
+#include "limited_logger.h"
 #include "raft_inbox.h"
+#include "truss/common/forks.h"
 #include "truss/common/url.h"
+#include "truss/net/tls_renewal.h"
+#include "truss/peer/text.h"
 #include "truss/peer/transport.h"
 
 namespace truss::peer {
@@ -27,34 +33,53 @@ Result<> check_node_address(raft::NodeId id, const std::string& url, bool tls) {
                      : "an https:// URL needs TLS options; set EndpointOptions::tls");
 }
 
-Result<net::TlsProvider> load_endpoint_tls(FileSystem& files, net::TlsOptions tls) {
+Result<net::TlsProvider> load_endpoint_tls(FileSystem& files, net::TlsOptions tls, Logger& logger) {
   if (tls.cert_file.empty() || tls.key_file.empty()) {
     return fail(Code::kInvalidArgument, "peer TLS options: set both cert_file and key_file");
   }
   tls.demand_certificate |= !tls.ca_file.empty();
   TRUSS_ASSIGN(auto context, net::TlsContext::load(files, tls));
-  return net::always(std::move(context));
+  return [context, &logger] {
+    const net::RenewedContext current = net::renewed(context);
+    if (!current.status) {
+      logger.warn("failed to reload TLS files; still using the previous certificates",
+                  {{"error", current.status.error().message}});
+    }
+    return current.context;
+  };
 }
 
 }  // namespace
 
 struct Endpoint::Impl {
-  Impl(Runtime& runtime, Logger& logger, raft::NodeId id, const Options& options)
-      : self(id),
-        tls(options.tls != nullptr),
-        thread("peer", runtime.clock()),
-        snapshot_thread("peer-snapshots", runtime.clock()),
-        transport(thread, snapshot_thread, runtime, logger, options),
-        server(port_options({}, options), thread, runtime.clock(), logger) {}
+  Impl(Clock& clock, Logger& output, const EndpointOptions& options)
+      : self(options.id), tls(options.tls.has_value()), logger(output, clock) {}
 
+  /// The transport reaches an unknown node only after that node has connected, and never sends it a
+  /// snapshot.
+  void warn_of_unknown_peers(const std::vector<raft::Message>& messages) {
+    const std::lock_guard lock(peers_mutex);
+    for (const raft::Message& message : messages) {
+      if (message.to == raft::kNoNode || peers.contains(message.to)) continue;
+      logger.warn(
+          "a raft message is for a node without a URL; call add_peer() for every member, also "
+          "after a restart",
+          {{"remote-peer-id", id_text(message.to.value())}});
+    }
+  }
+
+  const pid_t owner = ::getpid();
   const raft::NodeId self;
   const bool tls;
+  LimitedLogger logger;
   std::atomic<bool> started{false};
+  std::mutex peers_mutex;
+  std::set<raft::NodeId> peers;
   std::shared_ptr<RaftInbox> inbox;
-  net::IoThread thread;
-  net::IoThread snapshot_thread;
-  Transport transport;
-  net::Server server;
+  std::unique_ptr<net::IoThread> thread;
+  std::unique_ptr<net::IoThread> snapshot_thread;
+  std::optional<Transport> transport;
+  std::optional<net::Server> server;
 };
 
 Result<std::unique_ptr<Endpoint>> Endpoint::open(FileSystem& files, Runtime& runtime,
@@ -62,26 +87,34 @@ Result<std::unique_ptr<Endpoint>> Endpoint::open(FileSystem& files, Runtime& run
   TRUSS_TRY(check_node_address(options.id, options.url, options.tls.has_value()));
   Options transport{.max_snapshot_envelope_bytes = kMaxSnapshotMessageBytes,
                     .peer_urls = {options.url}};
+  auto impl = std::make_unique<Impl>(runtime.clock(), logger, options);
   if (options.tls) {
-    TRUSS_ASSIGN(transport.tls, load_endpoint_tls(files, *options.tls));
+    TRUSS_ASSIGN(transport.tls, load_endpoint_tls(files, *options.tls, impl->logger));
   }
-  auto impl = std::make_unique<Impl>(runtime, logger, options.id, transport);
-  impl->transport.install(impl->server);
-  impl->transport.identify(cluster::TransportIdentity{options.id, ClusterId(options.cluster_id)});
+  TRUSS_ASSIGN(impl->thread, net::IoThread::start("peer", runtime.clock()));
+  TRUSS_ASSIGN(impl->snapshot_thread, net::IoThread::start("peer-snapshots", runtime.clock()));
+  impl->transport.emplace(*impl->thread, *impl->snapshot_thread, runtime, impl->logger, transport);
+  impl->server.emplace(port_options({}, transport), *impl->thread, runtime.clock(), logger);
+  impl->transport->install(*impl->server);
+  impl->transport->identify(cluster::TransportIdentity{options.id, ClusterId(options.cluster_id)});
   net::ListenAddress port{.address = options.listen_address,
                           .protocols = net::Protocols::kHttpOnly,
                           .tls = transport.tls,
                           .rejection = "rejected connection on peer endpoint"};
   if (port.address.empty()) port.address = split_url(options.url).authority;
-  TRUSS_TRY(impl->server.listen(port));
+  TRUSS_TRY(impl->server->listen(port));
   return std::unique_ptr<Endpoint>(new Endpoint(std::move(impl)));
 }
 
 Endpoint::Endpoint(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 
 Endpoint::~Endpoint() {
+  if (is_fork_of(impl_->owner)) {
+    abandon(std::move(impl_));
+    return;
+  }
   if (impl_->inbox) impl_->inbox->close();
-  impl_->transport.stop();
+  impl_->transport->stop();
 }
 
 Result<> Endpoint::start(Executor& executor, raft::RawNode& node, std::function<void()> on_input) {
@@ -89,29 +122,37 @@ Result<> Endpoint::start(Executor& executor, raft::RawNode& node, std::function<
   if (impl_->started.exchange(true)) {
     return fail(Code::kFailedPrecondition, "peer endpoint: start() may be called only once");
   }
-  impl_->inbox = std::make_shared<RaftInbox>(impl_->self, executor, node, std::move(on_input));
-  impl_->transport.start(*impl_->inbox);
-  impl_->server.start();
+  impl_->inbox =
+      std::make_shared<RaftInbox>(impl_->self, executor, impl_->logger, node, std::move(on_input));
+  impl_->transport->start(*impl_->inbox);
+  impl_->server->start();
   return {};
 }
 
 Result<> Endpoint::add_peer(raft::NodeId id, const std::string& url) {
   TRUSS_TRY(check_node_address(id, url, impl_->tls));
-  impl_->transport.add_peer(id, {url});
+  impl_->transport->add_peer(id, {url});
+  const std::lock_guard lock(impl_->peers_mutex);
+  impl_->peers.insert(id);
   return {};
 }
 
-void Endpoint::remove_peer(raft::NodeId id) { impl_->transport.remove_peer(id); }
+void Endpoint::remove_peer(raft::NodeId id) {
+  impl_->transport->remove_peer(id);
+  const std::lock_guard lock(impl_->peers_mutex);
+  impl_->peers.erase(id);
+}
 
 void Endpoint::send(std::vector<raft::Message> messages) {
+  impl_->warn_of_unknown_peers(messages);
   const auto is_snapshot = [](const raft::Message& m) {
     return m.type == raft::MessageType::kSnap;
   };
   for (const raft::Message& message : messages) {
-    if (is_snapshot(message)) impl_->transport.send_snapshot(message, nullptr);
+    if (is_snapshot(message)) impl_->transport->send_snapshot(message, nullptr);
   }
   std::erase_if(messages, is_snapshot);
-  impl_->transport.send(std::move(messages));
+  impl_->transport->send(std::move(messages));
 }
 
 }  // namespace truss::peer

@@ -17,9 +17,14 @@ namespace truss::peer {
 /// application's code therefore never runs on the network thread. Thread: any.
 class RaftInbox final : public TransportSink, public std::enable_shared_from_this<RaftInbox> {
  public:
-  RaftInbox(raft::NodeId self, Executor& executor, raft::RawNode& node,
+  /// `logger` must bound its rate.
+  RaftInbox(raft::NodeId self, Executor& executor, Logger& logger, raft::RawNode& node,
             std::function<void()> on_input)
-      : self_(self), executor_(executor), on_input_(std::move(on_input)), node_(&node) {}
+      : self_(self),
+        executor_(executor),
+        logger_(logger),
+        on_input_(std::move(on_input)),
+        node_(&node) {}
 
   void receive(raft::Message message) override;
   void report_unreachable(raft::NodeId peer) override;
@@ -36,6 +41,7 @@ class RaftInbox final : public TransportSink, public std::enable_shared_from_thi
     std::set<raft::NodeId> unreachable;
     std::set<raft::NodeId> down;
     std::map<raft::NodeId, bool> snapshots;  ///< whether each was delivered
+    std::uint64_t dropped = 0;
     bool scheduled = false;
   };
 
@@ -43,9 +49,11 @@ class RaftInbox final : public TransportSink, public std::enable_shared_from_thi
   void schedule();
   Batch take();
   void deliver();
+  void step(raft::Message message);
 
   const raft::NodeId self_;
   Executor& executor_;
+  Logger& logger_;
   const std::function<void()> on_input_;
   std::mutex mutex_;  ///< guards `batch_`
   Batch batch_;

@@ -4,6 +4,7 @@
 #include "../rpc/net/tls_support.h"
 #include "loopback.h"
 #include "truss/common/file_writes.h"
+#include "truss/common/testing/memory_logger.h"
 #include "truss/test_support/temp_dir.h"
 #include "truss/tool/child_process.h"
 
@@ -22,7 +23,7 @@ struct EndpointNode {
 
   EndpointOptions options;
   PosixFileSystem files;
-  NullLogger logger;
+  truss::testing::MemoryLogger logger{LogLevel::kWarn};
   SeededRandom random{1};
   raft::MemoryStorage storage;
   std::unique_ptr<raft::RawNode> node =
@@ -75,6 +76,54 @@ TEST_CASE("an endpoint receives a snapshot, and its callback may destroy it") {
   REQUIRE(a.endpoint->add_peer(b.options.id, b.options.url));
   a.endpoint->send({sent});
   CHECK(eventually([&] { return received.load(); }));
+}
+
+TEST_CASE("an endpoint uses renewed certificates, and outlasts unusable ones") {
+  test_support::TempDir dir;
+  PosixFileSystem files;
+  const net::TlsOptions tls{
+      .ca_file = dir / "cert", .cert_file = dir / "cert", .key_file = dir / "key"};
+  const auto issue = [&] {
+    const net::testing::Identity own("IP:127.0.0.1");
+    REQUIRE(replace_file(files, tls.cert_file, own.certificate_pem()));
+    REQUIRE(replace_file(files, tls.key_file, own.key_pem()));
+  };
+  std::atomic<bool> received{false};
+  issue();
+  EndpointNode a(1, tls);
+  bool broken = false;
+  SUBCASE("renewed") { issue(); }
+  SUBCASE("unusable") { broken = true; }
+  EndpointNode b(2, tls);
+  if (broken) REQUIRE(replace_file(files, tls.key_file, "half a key"));
+  REQUIRE(b.endpoint->start(*b.loop, *b.node, [&] { received = b.node->has_ready(); }));
+  REQUIRE(a.endpoint->start(*a.loop, *a.node, [] {}));
+  REQUIRE(a.endpoint->add_peer(b.options.id, b.options.url));
+  a.endpoint->send({snapshot_without_database()});
+  CHECK(eventually([&] { return received.load(); }));
+  CHECK(a.logger.contains("failed to reload TLS files") == broken);
+}
+
+TEST_CASE("an endpoint logs at a bounded rate that it lacks a peer's URL") {
+  EndpointNode a(1);
+  for (int i = 0; i < 1000; ++i) a.endpoint->send({message(raft::MessageType::kSnap, 1, 2)});
+  CHECK(a.logger.contains("call add_peer()"));
+  CHECK(a.logger.lines().size() < 50);
+}
+
+TEST_CASE("an endpoint logs the messages that its node cannot use") {
+  EndpointNode a(1);
+  EndpointNode b(2);
+  REQUIRE(b.node->bootstrap(std::vector{raft::Peer{b.options.id, {}}}));
+  REQUIRE(b.endpoint->start(*b.loop, *b.node, [] {}));
+  REQUIRE(a.endpoint->start(*a.loop, *a.node, [] {}));
+  REQUIRE(a.endpoint->add_peer(b.options.id, b.options.url));
+  raft::Message append = message(raft::MessageType::kApp, 1, 2);
+  append.index = raft::Index(1);
+  append.term = append.log_term = raft::Term(2);
+  a.endpoint->send({append, message(raft::MessageType::kVoteResp, 1, 2)});
+  for (const char* text : {"an unknown node", "contradicts a committed entry", "raft rejected"})
+    CHECK_MESSAGE(eventually([&] { return b.logger.contains(text); }), b.logger.text());
 }
 
 TEST_CASE("an endpoint rejects what cannot work") {

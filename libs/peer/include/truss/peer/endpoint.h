@@ -25,6 +25,7 @@ struct EndpointOptions {
   std::string listen_address{};
   /// Needs a certificate and a key, and https:// in all URLs. With a `ca_file`, peers must present
   /// a certificate of that CA. Otherwise, any process that can connect can change the raft log.
+  /// With a PosixFileSystem, each new connection uses the current contents of the files.
   std::optional<net::TlsOptions> tls{};
 };
 
@@ -36,11 +37,12 @@ class Endpoint {
  public:
   /// Binds the port and reads the TLS files. `runtime` and `logger` must outlive the endpoint.
   /// Errors: kInvalidArgument for options that cannot work; kUnavailable if the port is in use;
-  /// I/O.
+  /// kResourceExhausted without free descriptors; I/O.
   [[nodiscard]] static Result<std::unique_ptr<Endpoint>> open(FileSystem& files, Runtime& runtime,
                                                               Logger& logger,
                                                               const EndpointOptions& options);
-  /// Closes all connections, and waits for a callback that runs on another thread.
+  /// Closes all connections, and waits for a callback that runs on another thread. In a forked
+  /// child, which must not use the endpoint, the destructor does nothing.
   ~Endpoint();
   Endpoint(const Endpoint&) = delete;
   Endpoint& operator=(const Endpoint&) = delete;
@@ -59,7 +61,7 @@ class Endpoint {
   void remove_peer(raft::NodeId id);
 
   /// Queues messages, including snapshots of up to 256 MiB, and never blocks. A message that cannot
-  /// be delivered is dropped, which raft tolerates.
+  /// be delivered is dropped, which raft tolerates. The reason is logged at a bounded rate.
   void send(std::vector<raft::Message> messages);
 
  private:
