@@ -29,6 +29,7 @@ struct RawNode::Impl {
   SoftState previous_soft;
   HardState previous_hard;
   std::vector<Entry> proposal;  // reused
+  Index lost_index;
 
  private:
   bool async() const { return core.config().async_storage_writes; }

@@ -97,7 +97,13 @@ Result<ConfState> RawNode::apply_conf_change(const ConfChangeV2& change) {
 }
 
 StepResult RawNode::step(Message&& message) {
-  if (const auto refusal = refuse_at_edge(impl_->core, message)) {
+  const auto refusal = refuse_at_edge(impl_->core, message);
+  // A node that has lost its log also has a wrong term and wrong members, so neither matters here.
+  if (message.type == MessageType::kHeartbeat && (!refusal || refusal == Refusal::kLogTooShort) &&
+      message.commit > impl_->core.log().last_index()) {
+    impl_->lost_index = std::max(impl_->lost_index, message.commit);
+  }
+  if (refusal) {
     const bool member = impl_->core.tracker().find(message.from) != nullptr;
     if (*refusal == Refusal::kLogTooShort && member) impl_->core.must_hold(message.commit);
     return tl::unexpected(*refusal);
@@ -164,6 +170,8 @@ void RawNode::read_index(SharedBytes context) {
 }
 
 ConfState RawNode::conf_state() const { return impl_->core.tracker().config(); }
+
+Index RawNode::lost_index() const { return impl_->lost_index; }
 
 BasicStatus RawNode::basic_status() const { return basic_status_of(impl_->core); }
 

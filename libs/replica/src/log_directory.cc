@@ -1,5 +1,6 @@
 #include "log_directory.h"
 
+#include <cerrno>
 #include <utility>
 
 #include "truss/common/check.h"
@@ -11,8 +12,10 @@
 namespace truss::replica {
 namespace {
 
-/// peer::Endpoint could not send a larger snapshot.
-constexpr std::size_t kMaxSnapshotBytes = 256u << 20;
+/// Unlike a failed sync, these errors leave the files in a known state.
+bool is_shortage(const Error& error) {
+  return is_out_of_space(error) || error.sys_errno == EMFILE || error.sys_errno == ENFILE;
+}
 
 }  // namespace
 
@@ -35,6 +38,12 @@ Result<> LogDirectory::create(const wal::Identity& identity, const Options& opti
   const bool has_run = (snapshots && !snapshots->empty()) || wal::read_sync_record(files_, dir_) ||
                        options.raft.applied > raft::Index();
   if (has_run) return lost("the WAL is missing");
+  if (!options.create_if_missing) {
+    return fail(Code::kNotFound,
+                dir_ +
+                    ": the directory has no raft log; allow its creation only if this node has "
+                    "never run, and otherwise replace the node with one that has a new ID");
+  }
   TRUSS_ASSIGN(
       wal_, wal::Wal::create(files_, process_, dir_, wal::encode_identity(identity), options.wal));
   return {};
@@ -89,17 +98,20 @@ Result<> LogDirectory::save(const raft::Ready& ready) {
   return {};
 }
 
-Result<> LogDirectory::compact(const raft::Snapshot& snapshot, std::uint64_t kept_entries) {
+Result<> LogDirectory::compact(const raft::Snapshot& snapshot, const Options& options) {
   if (snapshot.data.size() > kMaxSnapshotBytes) {
-    return fail(Code::kResourceExhausted, dir_ + ": the snapshot exceeds the limit of 256 MiB");
+    return fail(Code::kResourceExhausted, dir_ +
+                                              ": the snapshot exceeds the limit of 256 MiB, so the "
+                                              "log grows and no node can join; shrink the state");
   }
   TRUSS_TRY(save_snapshot(snapshot));
   purge();
   const raft::SnapshotMetadata& meta = snapshot.metadata;
   TRUSS_CHECK(storage_.create_snapshot(meta.index, meta.conf_state, snapshot.data).has_value());
-  if (meta.index - storage_.first_index() >= kept_entries) {
-    TRUSS_CHECK(storage_.compact(meta.index - kept_entries).has_value());
+  if (meta.index - storage_.first_index() >= options.catch_up_entries) {
+    TRUSS_CHECK(storage_.compact(meta.index - options.catch_up_entries).has_value());
   }
+  storage_.shed(meta.index, options.catch_up_bytes);
   return {};
 }
 
@@ -108,7 +120,7 @@ Result<> LogDirectory::save_snapshot(const raft::Snapshot& snapshot) {
   if (const Result<> saved = snapshots_.save(snapshot); !saved) {
     const Unexpected failure = fail(
         "cannot save the snapshot at index " + std::to_string(meta.index.value()), saved.error());
-    if (!is_out_of_space(saved.error())) process_.fatal(failure.value().message);
+    if (!is_shortage(saved.error())) process_.fatal(failure.value().message);
     return failure;
   }
   wal_->save_snapshot({meta.index, meta.term}, &meta.conf_state);

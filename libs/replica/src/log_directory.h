@@ -8,6 +8,9 @@
 
 namespace truss::replica {
 
+/// peer::Endpoint could not send a larger snapshot.
+inline constexpr std::size_t kMaxSnapshotBytes = 256u << 20;
+
 /// The WAL and the `.snap` files of a node, and the copy in memory that raft reads. The files reach
 /// back to the snapshot before the newest, in case the newest becomes corrupt.
 class LogDirectory {
@@ -25,9 +28,11 @@ class LogDirectory {
 
   /// Stores the snapshot, the entries and the hard state. Errors: a full disk; nothing is changed.
   Result<> save(const raft::Ready& ready);
-  /// Stores a snapshot of this node, and drops all but `kept_entries` of the entries before it.
+  /// Stores a snapshot of this node, and drops the entries beyond the catch-up limits.
   /// Errors: a full disk or an oversized snapshot; nothing is changed.
-  Result<> compact(const raft::Snapshot& snapshot, std::uint64_t kept_entries);
+  Result<> compact(const raft::Snapshot& snapshot, const Options& options);
+  /// Returns the error for a directory that has lost data.
+  Unexpected lost(const std::string& what) const;
 
  private:
   Result<> create(const wal::Identity& identity, const Options& options);
@@ -35,7 +40,6 @@ class LogDirectory {
   Result<raft::Snapshot> load_snapshot();
   Result<> save_snapshot(const raft::Snapshot& snapshot);
   void purge();
-  Unexpected lost(const std::string& what) const;
 
   FileSystem& files_;
   Process& process_;

@@ -1,10 +1,13 @@
 #include "truss/replica/replica.h"
 
 #include <algorithm>
+#include <bit>
 #include <map>
+#include <set>
 #include <utility>
 
 #include "log_directory.h"
+#include "snapshot_schedule.h"
 #include "truss/raft/codec.h"
 #include "truss/raft/membership.h"
 
@@ -24,6 +27,7 @@ Result<> validate(const Options& options) {
     return invalid(
         "wal.limits.max_record_bytes must be 0, or a large entry would prevent the next start");
   if (options.snapshot_entries == 0) return invalid("snapshot_entries must be greater than 0");
+  if (options.snapshot_bytes == 0) return invalid("snapshot_bytes must be greater than 0");
   if (!options.members.empty() &&
       std::ranges::count(options.members, options.raft.id, &raft::Peer::id) != 1) {
     return invalid("members must list this node once, or be empty if it joins a running cluster");
@@ -38,6 +42,15 @@ Result<raft::ConfChangeV2> decode_change(const raft::Entry& entry) {
   return raft::as_v2(change);
 }
 
+bool lists(const raft::Snapshot& snapshot, raft::NodeId id) {
+  const raft::ConfState& members = snapshot.metadata.conf_state;
+  const auto in = [id](const auto& ids) { return std::ranges::count(ids, id) > 0; };
+  return in(members.voters) || in(members.learners) || in(members.voters_outgoing);
+}
+
+/// The library reads no clock, so it logs the 1st, 2nd, 4th, 8th, ... occurrence of a problem.
+bool is_logged(std::uint64_t occurrence) { return std::has_single_bit(occurrence); }
+
 }  // namespace
 
 /// Raft always replays the entries after the snapshot, because it needs their membership changes.
@@ -51,6 +64,7 @@ class Replica::Impl {
     TRUSS_TRY(log_.open(options_));
     raft::Config config = options_.raft;
     config.applied = raft::Index();
+    config.step_down_on_removal = true;  // A removed leader would reject every write.
     TRUSS_ASSIGN(node_, raft::RawNode::create(config, log_.storage(), random, logger_));
     if (options_.members.empty() || !log_.storage().hard_state().empty()) return {};
     std::ranges::sort(options_.members, {}, &raft::Peer::id);
@@ -63,6 +77,10 @@ class Replica::Impl {
     if (application_ != nullptr) {
       return fail(Code::kFailedPrecondition,
                   "replica: process() was called from a callback; the running call does that work");
+    }
+    if (const raft::Index lost = node_->lost_index(); lost != raft::Index()) {
+      return log_.lost("this node has lost its log, because it lacks entry " +
+                       std::to_string(lost.value()) + ", which it had acknowledged to the leader");
     }
     application_ = &application;
     Result<> result = restore_if_behind();
@@ -88,17 +106,36 @@ class Replica::Impl {
     ready_ = nullptr;
     node_->advance();
     take_snapshot_if_due();
+    release_waiting_members();
     return {};
   }
 
   void send(std::size_t begin, std::size_t end) {
     std::vector<raft::Message> messages;
-    for (std::size_t i = begin; i < end; ++i) messages.push_back(std::move(ready_->messages[i]));
-    if (std::ranges::count(messages, raft::MessageType::kSnap, &raft::Message::type) > 0) {
-      // If the snapshot after a membership change was skipped, this makes it due again.
-      last_attempt_.conf_state = log_.storage().snapshot()->metadata.conf_state;
+    for (std::size_t i = begin; i < end; ++i) {
+      raft::Message& message = ready_->messages[i];
+      if (message.type == raft::MessageType::kHeartbeat && waiting_.contains(message.to))
+        schedule_.note_waiting_member();
+      if (message.type == raft::MessageType::kSnap && !lists(message.snapshot, message.to)) {
+        wait_for_snapshot(message.to);
+      } else {
+        messages.push_back(std::move(message));
+      }
     }
     if (!messages.empty()) application_->send(std::move(messages));
+  }
+
+  /// The member would ignore the stored snapshot. Raft sends no other until it gets a report.
+  void wait_for_snapshot(raft::NodeId member) {
+    if (!waiting_.insert(member).second) return;
+    logger_.warn("a new member cannot catch up until this node has saved a snapshot",
+                 {{"node", member.value()}});
+  }
+
+  void release_waiting_members() {
+    if (schedule_.failures() > 0) return;
+    for (const raft::NodeId member : std::exchange(waiting_, {}))
+      node_->report_snapshot(member, false);
   }
 
   /// The log begins after the applied index at a restart, and after a snapshot from the leader.
@@ -106,13 +143,15 @@ class Replica::Impl {
     if (log_.storage().first_index() <= applied_.index + 1) return {};
     const raft::Snapshot snapshot = *log_.storage().snapshot();
     if (snapshot.metadata.index > options_.raft.applied) TRUSS_TRY(application_->restore(snapshot));
-    applied_ = last_attempt_ = snapshot.metadata;
+    applied_ = snapshot.metadata;
+    schedule_.note_attempt(SnapshotSchedule::Outcome::kSaved, snapshot.data.size());
     return {};
   }
 
   void apply(const raft::Entry& entry) {
     applied_.index = entry.index;
     applied_.term = entry.term;
+    schedule_.note_entry(entry.data.size());
     if (entry.type == raft::EntryType::kNormal) {
       if (entry.index > options_.raft.applied && !entry.data.empty()) application_->apply(entry);
     } else if (const Result<> changed = change_members(entry); !changed) {
@@ -123,7 +162,8 @@ class Replica::Impl {
 
   Result<> change_members(const raft::Entry& entry) {
     TRUSS_ASSIGN(const raft::ConfChangeV2 change, decode_change(entry));
-    TRUSS_ASSIGN(applied_.conf_state, node_->apply_conf_change(change));
+    TRUSS_ASSIGN(const raft::ConfState members, node_->apply_conf_change(change));
+    if (std::exchange(applied_.conf_state, members) != members) schedule_.note_new_members();
     // Raft ignores a change without a node ID.
     const auto is_canceled = [](const auto& one) { return one.node_id == raft::kNoNode; };
     if (!change.changes.empty() && std::ranges::all_of(change.changes, is_canceled)) return {};
@@ -133,22 +173,31 @@ class Replica::Impl {
 
   void serve_reads() {
     for (const raft::ReadState& read : ready_->read_states) {
-      if (reads_.size() < kMaxWaitingReads) reads_.emplace(read.index, read.context);
+      if (reads_.size() < kMaxWaitingReads) {
+        reads_.emplace(read.index, read.context);
+      } else if (is_logged(++dropped_reads_)) {
+        logger_.warn("dropped a read because too many reads wait for entries",
+                     {{"dropped-reads", dropped_reads_}});
+      }
     }
     while (!reads_.empty() && reads_.begin()->first <= applied_.index) {
       application_->read(reads_.extract(reads_.begin()).mapped().view());
     }
   }
 
-  /// A new member ignores a snapshot that does not list it, so a membership change needs a new one.
   void take_snapshot_if_due() {
-    const bool due = applied_.index - last_attempt_.index >= options_.snapshot_entries ||
-                     applied_.conf_state != last_attempt_.conf_state;
-    if (!due || applied_.index < options_.raft.applied) return;
-    last_attempt_ = applied_;
-    const Result<> saved =
-        log_.compact({application_->snapshot(), applied_}, options_.catch_up_entries);
-    if (!saved) logger_.warn("skipped a raft snapshot", {{"error", saved.error().message}});
+    using enum SnapshotSchedule::Outcome;
+    if (!schedule_.due() || applied_.index < options_.raft.applied) return;
+    const raft::Snapshot snapshot{application_->snapshot(), applied_};
+    const std::uint64_t bytes = snapshot.data.size();
+    const Result<> saved = log_.compact(snapshot, options_);
+    const bool oversized = bytes > kMaxSnapshotBytes;
+    schedule_.note_attempt(saved ? kSaved : oversized ? kOversized : kNotWritten, bytes);
+    if (oversized || is_logged(schedule_.failures())) {
+      logger_.warn(
+          "skipped a raft snapshot",
+          {{"error", saved.error().message}, {"bytes", bytes}, {"failures", schedule_.failures()}});
+    }
   }
 
   Options options_;
@@ -159,7 +208,9 @@ class Replica::Impl {
   raft::Ready* ready_ = nullptr;        ///< set until advance()
   bool ready_saved_ = false;
   raft::SnapshotMetadata applied_;
-  raft::SnapshotMetadata last_attempt_;  ///< the last snapshot, even if it was skipped
+  SnapshotSchedule schedule_{options_.snapshot_entries, options_.snapshot_bytes};
+  std::set<raft::NodeId> waiting_;  ///< the members that need a snapshot which lists them
+  std::uint64_t dropped_reads_ = 0;
   std::multimap<raft::Index, SharedBytes> reads_;
 };
 

@@ -27,6 +27,13 @@ struct CountedNode : SimCounters {
   void remove(ByteView suffix) {
     for (const std::string& name : files(suffix)) REQUIRE(first.disk.remove("/node/" + name));
   }
+  SimCounter& join(raft::ConfChangeType type) {
+    SimCounter& added = nodes.emplace_back(world, nodes.size() + 1, 0);
+    REQUIRE(first.replica->node().propose_conf_change(
+        raft::ConfChange{0, type, added.options.raft.id, {}}));
+    REQUIRE(run(60));
+    return added;
+  }
   Code restart() {
     const Result<> started = first.start();
     return started ? Code::kOk : started.error().code;
@@ -34,6 +41,12 @@ struct CountedNode : SimCounters {
 
   SimCounter& first = nodes.front();
 };
+
+void wipe(SimCounter& node) {
+  node.replica.reset();
+  const std::vector<std::string> names = node.disk.list("/node").value();
+  for (const std::string& name : names) REQUIRE(node.disk.remove("/node/" + name));
+}
 
 std::optional<testing::SimFault> no_space_for_snapshots(const testing::SimOp& op) {
   if (op.kind != testing::OpKind::kWrite || !op.path.ends_with(".snap")) return std::nullopt;
@@ -72,6 +85,7 @@ TEST_CASE("options that cannot work are rejected") {
   SUBCASE("not a member") { options.raft.id = raft::NodeId(2); }
   SUBCASE("a member without an ID") { options.members.emplace_back(); }
   SUBCASE("async mode") { options.raft.async_storage_writes = true; }
+  SUBCASE("no snapshot size") { options.snapshot_bytes = 0; }
   SUBCASE("no snapshot interval") { options.snapshot_entries = 0; }
   const Result<> started = cluster.nodes[0].start();
   REQUIRE_FALSE(started);
@@ -99,7 +113,14 @@ TEST_CASE_FIXTURE(CountedNode, "a callback may propose, but not process") {
 
 TEST_CASE_FIXTURE(CountedNode, "a full disk postpones the node's own snapshot") {
   const auto before = files(".snap");
-  first.disk.inject(no_space_for_snapshots);
+  SUBCASE("no space") { first.disk.inject(no_space_for_snapshots); }
+  SUBCASE("no descriptors") {
+    first.disk.inject([](const testing::SimOp& op) {
+      const bool opens = op.kind == testing::OpKind::kOpen || op.kind == testing::OpKind::kCreate;
+      return opens && op.path.ends_with(".snap") ? std::optional(testing::SimFault::error(EMFILE))
+                                                 : std::nullopt;
+    });
+  }
   count(20);
   CHECK(files(".snap") == before);
   first.disk.inject({});
@@ -136,6 +157,12 @@ TEST_CASE_FIXTURE(CountedNode, "a voter that was added on a full disk catches up
 }
 
 TEST_CASE_FIXTURE(CountedNode, "a leader that removes itself lets the others continue") {
+  SUBCASE("default options") {}
+  SUBCASE("options in braces") {
+    first.options.raft = {.id = first.options.raft.id, .applied = {}};
+    REQUIRE(restart() == Code::kOk);
+    REQUIRE(run(30));
+  }
   SimCounter& second = nodes.emplace_back(world, 2, 0);
   REQUIRE(first.replica->node().propose_conf_change(
       raft::ConfChange{0, raft::ConfChangeType::kAddNode, raft::NodeId(2), {}}));
@@ -153,4 +180,71 @@ TEST_CASE_FIXTURE(CountedNode, "the application does not receive a change that r
   REQUIRE(first.replica->node().propose_conf_change(raft::ConfChange{}));
   REQUIRE(run(5));
   CHECK(first.member_changes == before);
+}
+
+TEST_CASE_FIXTURE(CountedNode, "a node that has lost its log fails at the leader's heartbeat") {
+  SimCounter& second = join(raft::ConfChangeType::kAddNode);
+  SimCounter* wiped = &join(raft::ConfChangeType::kAddNode);
+  first.replica->node().transfer_leader(second.options.raft.id);
+  REQUIRE(run(30));
+  SUBCASE("a node that has joined") {}
+  SUBCASE("the only initial member") { wiped = &first; }
+  wipe(*wiped);
+  const Result<> status = run(5);
+  REQUIRE_FALSE(status);
+  CHECK(status.error().code == Code::kCorruption);
+  CHECK_FALSE(wiped->replica->process(*wiped));
+}
+
+TEST_CASE_FIXTURE(CountedNode, "a service can forbid the creation of a log") {
+  first.options.create_if_missing = false;
+  CHECK(restart() == Code::kOk);
+  wipe(first);
+  CHECK(restart() == Code::kNotFound);
+  CHECK(files("").empty());
+}
+
+TEST_CASE_FIXTURE(CountedNode, "bytes trigger a snapshot and bound the kept entries") {
+  first.options.snapshot_entries = first.options.catch_up_entries = 10'000;
+  first.options.snapshot_bytes = 100'000;
+  first.options.catch_up_bytes = 25'000;
+  REQUIRE(restart() == Code::kOk);
+  REQUIRE(run(30));
+  first.snapshots = 0;
+  raft::RawNode& node = first.replica->node();
+  for (int i = 0; i < 30; ++i) {
+    REQUIRE(node.propose(SharedBytes::copy(std::string(10'000, 'x'))));
+    REQUIRE(run(1));
+  }
+  CHECK(first.snapshots == 3);
+  const raft::Index last = node.basic_status().last_index;
+  CHECK(node.term_at(last - 2) != raft::Term());
+  CHECK(node.term_at(last - 3) == raft::Term());
+  CHECK(node.propose(SharedBytes::copy(std::string(200'000, 'x'))));
+}
+
+TEST_CASE_FIXTURE(CountedNode, "an oversized snapshot is logged and not rebuilt in a loop") {
+  first.oversized = true;
+  first.snapshots = 0;
+  const SimCounter& learner = join(raft::ConfChangeType::kAddLearnerNode);
+  REQUIRE(run(500));
+  CHECK(first.snapshots == 1);
+  CHECK(snapshots_sent == 0);
+  CHECK(first.logger.contains("exceeds the limit"));
+  CHECK(first.logger.lines().size() == 2);
+  count(47);
+  CHECK(first.snapshots == 2);
+  first.oversized = false;
+  count(1);
+  REQUIRE(run(30));
+  CHECK(learner.value == first.value);
+}
+
+TEST_CASE_FIXTURE(CountedNode, "snapshots for a new member become rarer on a full disk") {
+  first.disk.inject(no_space_for_snapshots);
+  first.snapshots = 0;
+  join(raft::ConfChangeType::kAddLearnerNode);
+  REQUIRE(run(300));
+  CHECK(first.snapshots < 20);
+  CHECK(first.logger.lines().size() < 8);
 }

@@ -6,6 +6,7 @@
 #include <functional>
 #include <map>
 
+#include "truss/common/testing/memory_logger.h"
 #include "truss/common/testing/sim_file_system.h"
 #include "truss/common/testing/sim_runtime.h"
 #include "truss/replica/replica.h"
@@ -59,7 +60,11 @@ struct SimCounter final : Application {
     ++world.reads;
   }
   void change_members(const raft::ConfChangeV2&) override { ++member_changes; }
-  SharedBytes snapshot() override { return SharedBytes::copy(std::to_string(value)); }
+  SharedBytes snapshot() override {
+    ++snapshots;
+    if (oversized) return SharedBytes::build(257 << 20, [](char*) {});
+    return SharedBytes::copy(std::to_string(value));
+  }
   Result<> restore(const raft::Snapshot& from) override {
     if (restore_fails) return fail(Code::kUnavailable, "not now");
     value = std::stoull(std::string(from.data.view()));
@@ -74,10 +79,12 @@ struct SimCounter final : Application {
   std::uint64_t value = 0;
   std::function<void(const raft::Entry&)> on_apply;
   int member_changes = 0;
+  int snapshots = 0;
+  bool oversized = false;
   bool restore_fails = false;
   testing::SimFileSystem disk{{.max_file_bytes = 1 << 20}};
   testing::SimProcess process;
-  NullLogger logger;
+  testing::MemoryLogger logger{LogLevel::kWarn};
   std::unique_ptr<Replica> replica;
 };
 

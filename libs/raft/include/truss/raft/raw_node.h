@@ -123,6 +123,10 @@ class RawNode {
   /// (no leader, message loss): ask again, with a context that is unique for ever.
   void read_index(SharedBytes context);
 
+  /// Returns the highest committed index that this node had acknowledged, according to a leader's
+  /// heartbeat, but did not have. It is zero unless the node has lost its storage, and never falls.
+  Index lost_index() const;
+
   BasicStatus basic_status() const;
   Status status() const;
   /// The members by id, from the configuration applied.

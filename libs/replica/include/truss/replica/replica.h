@@ -29,12 +29,15 @@ class Application {
   /// The state is now recent enough for the read that RawNode::read_index(context) has requested.
   virtual void read(ByteView /*context*/) {}
   /// Raft has applied a membership change. Each initial member is also added by one.
+  /// An application that sets `raft.applied` must store the URLs, and add the peers at each start.
   virtual void change_members(const raft::ConfChangeV2& /*change*/) {}
 };
 
 struct Options {
   /// `id` is required, and `async_storage_writes` is rejected. Set `applied` only if the
   /// application stores its state durably: it then receives only what follows that index.
+  /// `step_down_on_removal` is always on. Assign single fields, because `.raft = {.id = id}` turns
+  /// the other defaults below off.
   raft::Config raft{.id = {},
                     .applied = {},
                     .max_size_per_message = 1 << 20,
@@ -51,6 +54,14 @@ struct Options {
   /// snapshot.
   std::uint64_t catch_up_entries = 5'000;
   wal::Options wal{};
+  /// If false, open() rejects a directory without a log. Make this true only for a node's first
+  /// start. Otherwise, a node that has lost its volume can bootstrap a second cluster.
+  bool create_if_missing = true;
+  /// The replica also takes a snapshot when the entries after the last one have this many bytes,
+  /// and at least as many as that snapshot. Not 0.
+  std::uint64_t snapshot_bytes = 64 << 20;
+  /// The limit on the bytes of the `catch_up_entries`.
+  std::uint64_t catch_up_bytes = 64 << 20;
 };
 
 /// A raft node that stores its log and snapshots in a directory, and recovers from them.
@@ -60,7 +71,8 @@ class Replica {
   /// Recovers the node from `dir`, or creates it there. The parent of `dir` must exist. The objects
   /// that are passed by mutable reference must outlive the replica.
   /// Errors: kInvalidArgument for options that cannot work; kFailedPrecondition for the directory
-  /// of another node; kUnavailable if it is in use; kCorruption if it has lost data; I/O.
+  /// of another node; kUnavailable if it is in use; kCorruption if it has lost data; kNotFound
+  /// if it has no log and `create_if_missing` is false; I/O.
   [[nodiscard]] static Result<std::unique_ptr<Replica>> open(FileSystem& files, Process& process,
                                                              Random& random, Logger& logger,
                                                              const std::string& dir,
@@ -78,6 +90,7 @@ class Replica {
   /// Errors: those of Application::restore(), and a disk that is too full for a leader's snapshot.
   /// The next call then tries again. kFailedPrecondition for a call from `application`. Any other
   /// failed write or sync goes to Process::fatal().
+  /// kCorruption is final if a leader has shown that this node has lost its log: replace the node.
   /// Durability: a quorum has an entry on disk before it is applied.
   [[nodiscard]] Result<> process(Application& application);
 
