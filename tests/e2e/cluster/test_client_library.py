@@ -10,8 +10,9 @@ import time
 
 import pytest
 
+from e2e.proxy.balancers import start_haproxy, start_nginx
 from e2e.proxy.proxies import start_proxy
-from harness import BIN, ETCD, TRUSS, etcd, etcd_program, unb64, wait_for
+from harness import BIN, ETCD, TRUSS, etcd, etcd_program, run, unb64, wait_for
 from harness.faults import Network
 
 DRIVER = BIN / "client_driver"
@@ -38,21 +39,34 @@ def spawn_etcdctl(lab, member, *words):
     return lab.spawn(etcd_program("etcdctl"), f"--endpoints={member.client_url}", "--dial-timeout=60s", *words)
 
 
+def directly(lab, cluster):
+    return [member.client_url for member in cluster]
+
+
+def through_haproxy(lab, cluster):
+    return [f"127.0.0.1:{start_haproxy(lab, list(cluster))}"]
+
+
+def through_nginx(lab, cluster):
+    """nginx has no active health checks, so each member gets its own."""
+    return [f"127.0.0.1:{start_nginx(lab, member.client_port, host=member.host)}" for member in cluster]
+
+
 class Campaign:
     """Each member is the first endpoint of one watcher, so that every fault hits a watch."""
 
-    def __init__(self, lab, kind):
+    def __init__(self, lab, kind, route):
         self.lab, self.cluster = lab, lab.cluster(kind, kind, kind, start=False, flags=[
             f"--auth-token=jwt,priv-key={lab.certificates.ca('signer').key},sign-method=ES256,ttl=3s"])
         self.network = Network(lab, self.cluster)
         self.cluster.start()[0].enable_auth()
-        urls = [member.client_url for member in self.cluster]
+        urls = route(lab, self.cluster)
         orders = [urls[first:] + urls[:first] for first in range(3)]
         self.watchers = [lab.spawn(DRIVER, "watch", *order) for order in orders]
         self.holders = [lab.spawn(DRIVER, "lock", *order) for order in orders]
-        self.writer = lab.spawn(DRIVER, "write", self.leader().client_url, *urls)
+        self.writer = lab.spawn(DRIVER, "write", *orders[list(self.cluster).index(self.leader())])
         self.etcdctl = lab.spawn(sys.executable, "-c", ETCDCTL_LOOP, etcd_program("etcdctl"),
-                                 env={"ETCDCTL_ENDPOINTS": ",".join(urls), "ETCDCTL_USER": "root:secret"})
+                                 env={"ETCDCTL_ENDPOINTS": ",".join(directly(lab, self.cluster)), "ETCDCTL_USER": "root:secret"})
 
     def leader(self):
         return wait_for(lambda: next((m for m in self.cluster if m.metrics()["etcd_server_is_leader"]), None), "a leader")
@@ -114,8 +128,8 @@ def check_fenced_writes(history):
             assert value == contenders[:1], f"revision {revision} was written without the lock"
 
 
-def run_campaign(lab, kind, faults, pick_victim):
-    campaign = Campaign(lab, kind)
+def run_campaign(lab, kind, faults, pick_victim, route=directly):
+    campaign = Campaign(lab, kind, route)
     campaign.wait_for_writes("number", "fenced/library", "fenced/etcdctl")
     first = campaign.cluster[0]
     wait_for(lambda: first.http("/v3/kv/range", {"key": b"k"}, headers={"Authorization": first.token}).status == 401, "a token to expire")
@@ -134,8 +148,9 @@ def run_campaign(lab, kind, faults, pick_victim):
         watcher.wait_for_log("PUT end.*\n")
         assert until_end(lines_of(watcher)) == history
     check_fenced_writes(history)
+    print(collections.Counter(" ".join(line[2:]) for line in lines_of(campaign.writer) if line[2:]))
     applied = collections.Counter(event[3] for event in history if event[2] == "number")
-    for outcome, number in lines_of(campaign.writer):
+    for outcome, number, *_ in lines_of(campaign.writer):
         assert applied[number] in {"applied": [1], "unknown": [0, 1], "rejected": [0]}[outcome], (outcome, number)
     holders = collections.Counter(line[0] for holder in campaign.holders for line in lines_of(holder))
     print(kind, json.dumps({"events": len(history), "etcdctl writes": sum(event[2] == "fenced/etcdctl" for event in history),
@@ -144,7 +159,7 @@ def run_campaign(lab, kind, faults, pick_victim):
 
 
 @pytest.mark.isolated
-@BOTH
+@pytest.mark.parametrize("kind", [pytest.param(TRUSS, marks=pytest.mark.tsan), ETCD], ids=str)
 def test_watches_and_locks_survive_a_dead_and_a_silent_leader(lab, kind):
     run_campaign(lab, kind, ["kill", "silence"], Campaign.leader)
 
@@ -152,12 +167,64 @@ def test_watches_and_locks_survive_a_dead_and_a_silent_leader(lab, kind):
 @pytest.mark.long
 @pytest.mark.isolated
 @pytest.mark.parametrize("kind", [TRUSS, ETCD, etcd("3.6")], ids=str)
-def test_watches_and_locks_survive_many_faults(lab, kind):
+@pytest.mark.parametrize("route", [directly, through_haproxy, through_nginx])
+def test_watches_and_locks_survive_many_faults(lab, kind, route):
     chance = random.Random(seed := int(os.environ.get("TRUSS_SEED", time.time())))
     print(f"TRUSS_SEED={seed}")
     faults = FAULTS * max(1, int(os.environ.get("TRUSS_ROUNDS", 60)) // len(FAULTS))
     chance.shuffle(faults)
-    run_campaign(lab, kind, faults, lambda campaign: chance.choice([campaign.leader(), chance.choice(campaign.cluster)]))
+    run_campaign(lab, kind, faults, lambda campaign: chance.choice([campaign.leader(), chance.choice(campaign.cluster)]), route)
+
+
+@pytest.mark.parametrize("start, kind, renewals", [
+    (start_haproxy, ETCD, 300), (start_nginx, TRUSS, 300),
+    *(pytest.param(start, kind, 6500, marks=pytest.mark.long) for start in (start_haproxy, start_nginx) for kind in (TRUSS, etcd("3.6")))],
+    ids=lambda value: getattr(value, "__name__", str(value)))
+def test_many_watches_and_leases_work_through_a_proxy(lab, start, kind, renewals):
+    member = lab.member(kind, "--unsafe-no-fsync")
+    member.enable_auth()
+    driver = lab.spawn(DRIVER, "crowd", f"127.0.0.1:{start(lab, member.client_port)}", stdin=subprocess.PIPE)
+    driver.wait_for_log("ready")
+
+    def handled():
+        return {name: count for name, count in member.metrics().items() if name.startswith("grpc_server_handled_total") and count}
+
+    def wait_for_renewals(goal):
+        wait_for(lambda: time.sleep(0.3) or sum(count for name, count in handled().items() if "LeaseKeepAlive" in name) >= goal, "renewals")
+
+    wait_for_renewals(300)
+    assert [name for name in handled() if 'grpc_code="OK"' not in name] == []
+    for goal in range(300, renewals, 300):  # The long version passes nginx's limits on requests and on idle streams.
+        wait_for_renewals(goal)
+    driver.child.stdin.close()
+    assert (driver.wait(), driver.last_line) == (0, "lock 1 leases 300 ")
+
+
+@pytest.mark.parametrize("start", [start_haproxy, start_nginx])
+def test_an_unread_watch_stalls_no_other_behind_a_proxy(lab, start):
+    member = lab.member(TRUSS, "--unsafe-no-fsync")
+    assert list(map(int, run(DRIVER, "lag", f"127.0.0.1:{start(lab, member.client_port)}").lines)) == list(range(1, 81))
+
+
+@pytest.mark.isolated
+def test_the_client_tries_every_address_of_a_name(lab):
+    cluster = lab.cluster(TRUSS, TRUSS, TRUSS, start=False)
+    network = Network(lab, cluster)
+    for member in cluster:
+        member.client_port = cluster[0].client_port
+    run("mount", "--bind", lab.write("hosts", "".join(f"{member.host} members.test\n" for member in cluster)), "/etc/hosts")
+    lab.defer(run, "umount", "/etc/hosts")
+    by_id = {member.call("maintenance/status")["header"]["member_id"]: member for member in cluster.start()}
+    cluster[0].pause()
+    driver = lab.spawn(DRIVER, "member", f"members.test:{cluster[0].client_port}")
+    driver.wait_for_log("member .*\n")
+    cluster[0].resume()
+    for fault in network.isolate, lambda member: member.pause():
+        used = lines_of(driver)[-1]
+        fault(by_id[used[1]])
+        wait_for(lambda before=used: lines_of(driver)[-1] != before, "another member")
+        assert driver.last_line.startswith("member")
+        network.heal()
 
 
 @BOTH

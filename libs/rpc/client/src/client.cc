@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "codec.h"
+#include "endpoint_list.h"
 #include "router.h"
 
 namespace truss::client {
@@ -29,13 +30,16 @@ Result<> check_arguments(const std::vector<std::string>& endpoints, const Client
 
 }  // namespace
 
-Client::Client(Clock& clock, std::string endpoint, ClientOptions options)
-    : impl_(std::make_shared<Impl>(clock, std::vector{std::move(endpoint)}, options, false, 0)) {}
+Client::Client(Clock& clock, std::string endpoint, ClientOptions options) {
+  const std::vector<std::string> endpoints = split_endpoints({std::move(endpoint)});
+  impl_ = std::make_shared<Impl>(clock, endpoints, options, endpoints.size() > 1, 0);
+}
 
 Result<Client> Client::connect(Clock& clock, const std::vector<std::string>& endpoints,
                                const ClientOptions& options, std::uint64_t cluster_id) {
   TRUSS_TRY(check_arguments(endpoints, options));
-  Client client(std::make_shared<Impl>(clock, endpoints, options, true, cluster_id));
+  Client client(
+      std::make_shared<Impl>(clock, split_endpoints(endpoints), options, true, cluster_id));
   TRUSS_TRY(client.impl_->connect());
   return client;
 }
@@ -217,11 +221,13 @@ net::ClientStream Client::open(std::string_view path,
                                std::shared_ptr<net::ClientStreamHandler> handler) {
   if (handler == nullptr) return {};
   // The handler may destroy this client before the function returns.
-  if (const std::shared_ptr<Router> router = impl_) {
+  const std::shared_ptr<Router> router = impl_;
+  const Result<> usable = router != nullptr ? router->loop().check_has_thread() : moved_from();
+  if (usable) {
     return router->link_for(route_of(path))
         .open(path, std::move(handler), {router->identity().metadata(), std::nullopt});
   }
-  handler->on_done(moved_from().value(), {});
+  handler->on_done(usable.error(), {});
   return {};
 }
 

@@ -68,10 +68,16 @@ Result<Lease> Lease::Impl::grant(Client& client, std::chrono::seconds ttl,
 }
 
 Lease::Impl::~Impl() {
-  if (!released) (void)release();  // The lease expires if this fails.
+  if (router->loop().is_inherited()) {
+    abandon(std::move(keeper));
+    abandon(std::move(router));
+  } else if (!released) {
+    (void)release();  // The lease expires if this fails.
+  }
 }
 
 Result<> Lease::Impl::release() {
+  TRUSS_TRY(router->loop().check_has_thread());
   const bool first = !released.exchange(true);
   keeper->stop();
   pb::LeaseRevokeRequest revocation;
@@ -94,11 +100,12 @@ Result<Lease> Lease::grant(Client& client, std::chrono::seconds ttl) {
 std::int64_t Lease::id() const { return impl_ == nullptr ? -1 : impl_->keeper->id(); }
 
 bool Lease::held() const {
-  return impl_ != nullptr && impl_->keeper->remaining() > Duration::zero();
+  return impl_ != nullptr && !impl_->router->loop().is_inherited() &&
+         impl_->keeper->remaining() > Duration::zero();
 }
 
 bool Lease::wait_until_lost(Duration timeout) const {
-  return impl_ == nullptr || impl_->keeper->wait_until_lost(timeout);
+  return !held() || impl_->keeper->wait_until_lost(timeout);
 }
 
 Result<> Lease::release() {

@@ -8,11 +8,12 @@
 namespace truss::client {
 namespace {
 
-/// Reads one response of a stream. A gRPC proxy may drop the response if the client half-closes.
+/// Reads one response of a stream. A gRPC proxy may drop the response if the client half-closes
+/// earlier, and etcd counts a canceled keep-alive stream as a failed request.
 struct FirstResponse final : net::ClientStreamHandler {
   void on_message(SharedBytes message) override {
     if (done) std::exchange(done, nullptr)(std::move(message));
-    stream.cancel();
+    stream.half_close();
   }
   void on_done(const Error& status, const net::Metadata&) override {
     if (!done) return;
@@ -39,9 +40,11 @@ Link::Link(Loop& loop, Identity& identity, std::string endpoint, const ClientOpt
     : loop_(loop),
       identity_(identity),
       endpoint_(std::move(endpoint)),
-      timeout_(bounded(options.timeout)),
-      channel_(std::make_unique<net::Channel>(loop.thread(), loop, dial_address(endpoint_),
-                                              with_default_tls(endpoint_, options.channel))) {}
+      timeout_(bounded(options.timeout)) {
+  if (!loop.check_has_thread()) return;
+  channel_ = std::make_unique<net::Channel>(loop.thread(), loop, dial_address(endpoint_),
+                                            with_default_tls(endpoint_, options.channel));
+}
 
 void Link::send(const Request& request, Duration timeout, Done done) {
   const auto path = std::make_shared<const std::string>(request.path);  // The channel borrows it.
@@ -93,7 +96,14 @@ net::ClientStream Link::open(std::string_view path,
   return {};
 }
 
+void Link::replace_connection() {
+  ++generation_;
+  channel_->replace_connection();
+  watch_channels_.retire();
+}
+
 void Link::close() {
+  watch_channels_.close();
   std::unique_lock lock(channel_mutex_);
   const auto channel = std::move(channel_);
   lock.unlock();  // The channel's destructor calls handlers, which may call open().

@@ -10,6 +10,7 @@
 #include "loop.h"
 #include "retry_policy.h"
 #include "truss/client/client.h"
+#include "watch_channels.h"
 
 namespace truss::client {
 
@@ -21,6 +22,8 @@ struct Request {
   bool needs_leader = false;
   bool streaming = false;  ///< The method is a stream, of which one response is read.
   MonoTime deadline = MonoTime::max();
+  /// The request fails with kDataLoss once every endpoint belongs to another cluster.
+  bool ends_with_cluster = false;
 };
 
 /// The connection to one endpoint. It renews the token, but never repeats a request otherwise.
@@ -39,6 +42,14 @@ class Link {
   /// After close(), the handler's on_done() runs inside this call. Thread: any.
   net::ClientStream open(std::string_view path, std::shared_ptr<net::ClientStreamHandler> handler,
                          const net::CallOptions& options);
+  /// Returns the channel for a watch's stream. Release it when the stream has ended.
+  net::Channel& acquire_watch_channel() { return watch_channels_.acquire(*channel_); }
+  void release_watch_channel(const net::Channel* channel) { watch_channels_.release(channel); }
+  /// Sends later requests over a new connection, beginning with the next address of the name.
+  void replace_connection();
+  /// Returns the number of calls of replace_connection().
+  std::uint64_t generation() const { return generation_; }
+  std::size_t other_addresses() const { return channel_->other_addresses(); }
   void close();
 
  private:
@@ -52,6 +63,8 @@ class Link {
   std::vector<std::function<void(const Result<>&)>> login_waiters_;
   std::mutex channel_mutex_;  ///< Keeps close() from overlapping an open() of another thread.
   std::unique_ptr<net::Channel> channel_;
+  WatchChannels watch_channels_{loop_};
+  std::uint64_t generation_ = 0;
 };
 
 }  // namespace truss::client

@@ -76,9 +76,11 @@ struct Contender {
     if (router.loop().closed()) return client_closed();
     if (options.canceled && options.canceled())
       return fail(Code::kCanceled, "the wait for " + truss::quoted(name) + " was canceled");
-    if (keeper.remaining() == Duration::zero()) return lock_lost(keeper.lock_key());
+    if (keeper.remaining() == Duration::zero())
+      return router.explain(lock_lost(keeper.lock_key()).value());
     if (router.loop().now() < deadline) return {};
-    return fail(Code::kDeadlineExceeded, "timed out waiting for " + truss::quoted(name));
+    return router.explain(
+        {Code::kDeadlineExceeded, "timed out waiting for " + truss::quoted(name)});
   }
 
   Router& router;

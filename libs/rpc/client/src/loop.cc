@@ -1,5 +1,7 @@
 #include "loop.h"
 
+#include "retry_policy.h"
+
 namespace truss::client {
 
 Unexpected client_closed() { return fail(Code::kCanceled, "the client was destroyed"); }
@@ -19,7 +21,7 @@ WallTime Loop::wall() const {
 }
 
 TimerId Loop::after(Duration delay, Task task) {
-  return thread_.post_at(now() + delay, unless_closed(std::move(task)));
+  return thread().post_at(now() + delay, unless_closed(std::move(task)));
 }
 
 Task Loop::unless_closed(Task task) {
@@ -34,9 +36,17 @@ void Loop::close() {
   clock_ = &system_clock_;
 }
 
+Result<> Loop::check_has_thread() const {
+  if (!thread_) return unsent(thread_.error());
+  if (!is_inherited()) return {};
+  return fail(Code::kFailedPrecondition,
+              "the client belongs to the parent process; create a new client after fork()");
+}
+
 Result<> Loop::check_may_block() const {
+  TRUSS_TRY(check_has_thread());
   if (closed()) return client_closed();
-  if (!thread_.is_current()) return {};
+  if (!thread().is_current()) return {};
   return fail(Code::kFailedPrecondition,
               "a callback of the client cannot make a blocking call; call from another thread");
 }

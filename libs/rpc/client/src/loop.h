@@ -6,6 +6,7 @@
 #include <stop_token>
 
 #include "truss/common/error.h"
+#include "truss/common/forks.h"
 #include "truss/net/io_thread.h"
 
 namespace truss::client {
@@ -22,19 +23,23 @@ Unexpected moved_from();
 /// application's clock, so a closed loop no longer reads that clock. Thread: any.
 class Loop final : public Clock {
  public:
-  explicit Loop(Clock& clock) : clock_(&clock), thread_("client", *this) {}
+  explicit Loop(Clock& clock) : clock_(&clock), thread_(net::IoThread::start("client", *this)) {}
 
   MonoTime now() const override;
   WallTime wall() const override;
-  net::IoThread& thread() { return thread_; }
+  /// Fails if the thread could not start, or is in the parent of this process. The caller must then
+  /// use no other function, and take no lock of the client.
+  Result<> check_has_thread() const;
+  bool is_inherited() const { return is_fork_of(owner_); }
+  net::IoThread& thread() const { return **thread_; }
   /// Tasks do not run after close().
-  void post(Task task) { thread_.post(unless_closed(std::move(task))); }
+  void post(Task task) { thread().post(unless_closed(std::move(task))); }
   TimerId after(Duration delay, Task task);
 
   /// Interrupts every wait().
   void close();
   bool closed() const { return closed_.stop_requested(); }
-  /// Fails if the loop is closed, or if the caller runs on it and would wait for itself.
+  /// Fails if the loop has no thread or is closed, or if the caller would wait for itself.
   Result<> check_may_block() const;
 
   /// Waits until `ready()` holds, `timeout` has passed or the loop is closed. Returns `ready()`.
@@ -51,7 +56,8 @@ class Loop final : public Clock {
   mutable std::mutex clock_mutex_;
   Clock* clock_;
   std::stop_source closed_;
-  net::IoThread thread_;
+  const pid_t owner_ = ::getpid();
+  const Result<std::unique_ptr<net::IoThread>> thread_;
 };
 
 }  // namespace truss::client

@@ -10,6 +10,9 @@ namespace truss::client {
 namespace {
 
 constexpr Duration kProbeInterval = std::chrono::seconds(1);
+constexpr Duration kLongestFirstSilence = std::chrono::seconds(2);
+/// A load balancer may still have members of the right cluster, so one response proves nothing.
+constexpr std::uint64_t kForeignProbes = 8;
 
 /// An empty transaction needs no permission, disk or quorum, and a proxy forwards it.
 Request probe_request(bool needs_leader) {
@@ -53,7 +56,8 @@ void Monitor::tick() {
   ticking_ = std::exchange(demanded_, false) || probing_ || !holds_.empty();
   if (!ticking_) {
     health_ = Health::kUnknown;
-    return drop_sentinel();
+    failures_ = foreign_ = 0;
+    return;  // The sentinel stays, because etcd 3.4 counts a canceled stream as a failed request.
   }
   loop_.after(kProbeInterval, [this] { tick(); });
   probe();
@@ -61,6 +65,10 @@ void Monitor::tick() {
 
 void Monitor::probe(bool may_repeat) {
   if (std::exchange(probing_, true)) return;
+  if (needs_replacement()) {
+    if (health_ != Health::kFailed) ++replacements_;
+    replace_connection();
+  }
   Duration timeout = times_.failed;
   if (sentinel_ == nullptr) {
     timeout += times_.connect;
@@ -69,23 +77,71 @@ void Monitor::probe(bool may_repeat) {
     options.ends_on_goaway = true;
     sentinel_->stream = link_.open(kWatchPath, sentinel_, options);
   }
+  time_probe();
+  link_.send(probe_request(true), timeout,
+             [this, may_repeat, number = ended_probes_](const Result<SharedBytes>& response) {
+               if (number != ended_probes_) {
+                 if (!response) cancel_holds(last_replaced_hold_);
+                 return;
+               }
+               // The last response of a connection says nothing about the next connection.
+               if (response && sentinel_ == nullptr && may_repeat) {
+                 end_probe();
+                 return probe(false);
+               }
+               const bool rejected = !response && !is_transport_error(response.error()) &&
+                                     response.error().code != Code::kDeadlineExceeded;
+               if (rejected) return identify(response.error());
+               finish_probe(response, Health::kReady, {});
+             });
+}
+
+/// If the name has other addresses, a silent member is left before its probe fails, which could
+/// take longer than a lease lasts. The member may only be slow, so its streams stay until then.
+void Monitor::time_probe() {
   late_timer_ = loop_.after(times_.late, [this] {
     late_ = probing_;
     changed_();
   });
-  link_.send(probe_request(true), timeout, [=, this](const Result<SharedBytes>& response) {
-    // The last response of a connection says nothing about the next connection.
-    if (response && sentinel_ == nullptr && may_repeat) {
-      loop_.thread().cancel(late_timer_);
-      probing_ = false;
-      return probe(false);
-    }
-    const bool rejected = !response && !is_transport_error(response.error()) &&
-                          response.error().code != Code::kDeadlineExceeded;
-    if (rejected) return identify(response.error());
-    finish_probe(response, Health::kReady, {});
+  const Duration silence = std::min(times_.failed / 2, kLongestFirstSilence) *
+                           (1 << std::min<std::uint64_t>(replacements_, 8));
+  silence_timer_ = loop_.after(silence, [this, number = ended_probes_] {
+    if (number != ended_probes_ || link_.other_addresses() == 0) return;
+    end_probe();
+    ++replacements_;
+    replace_connection();
+    probe();
   });
 }
+
+void Monitor::end_probe() {
+  loop_.thread().cancel(late_timer_);
+  loop_.thread().cancel(silence_timer_);
+  probing_ = false;
+  ++ended_probes_;
+}
+
+bool Monitor::needs_replacement() const {
+  if (!unready_since_) return false;
+  return health_ == Health::kFailed ||
+         loop_.now() >= *unready_since_ + replacement_delay(replacements_);
+}
+
+void Monitor::replace_connection() {
+  drop_sentinel();
+  link_.replace_connection();
+  last_replaced_hold_ = last_hold_;
+  unready_since_.reset();
+  if (is_verified()) health_ = Health::kUnknown;
+}
+
+void Monitor::cancel_holds(std::uint64_t last) {
+  for (auto& [number, stream] : holds_) {
+    if (number <= last) stream.cancel();
+  }
+}
+
+bool Monitor::is_foreign() const { return foreign_ >= kForeignProbes + link_.other_addresses(); }
 
 /// Gets the cluster ID of a member that has rejected the probe. A learner rejects every
 /// transaction, and so does etcd 3.4 when its database exceeds the quota.
@@ -94,17 +150,20 @@ void Monitor::identify(const Error& rejection) {
                         ? probe_request(false)
                         : Request{"/etcdserverpb.Maintenance/Status"};
   request.deadline = loop_.now() + times_.failed;
-  link_.call(request, [this, rejection](const Result<SharedBytes>& response) {
+  link_.call(request, [this, rejection,
+                       number = ended_probes_](const Result<SharedBytes>& response) {
+    if (number != ended_probes_) return;
     finish_probe(response, is_transient(rejection) ? Health::kLimited : Health::kReady, rejection);
   });
 }
 
 void Monitor::finish_probe(const Result<SharedBytes>& response, Health health, Error reason) {
-  loop_.thread().cancel(late_timer_);
-  probing_ = late_ = false;
+  end_probe();
+  late_ = false;
   if (!response)
     return report(Health::kFailed, health == Health::kLimited ? reason : response.error());
   const Result<> same = identity_.check_cluster(link_.endpoint(), response->view());
+  foreign_ = same ? 0 : foreign_ + 1;
   if (!same) return report(Health::kFailed, same.error());
   report(health, std::move(reason));
 }
@@ -114,11 +173,16 @@ void Monitor::report(Health health, Error reason) {
   reason_ = std::move(reason);
   reported_at_ = loop_.now();
   failures_ = health == Health::kReady ? 0 : failures_ + 1;
-  if (health != Health::kReady) loop_.after(retry_pause(failures_), changed_);
+  if (health == Health::kReady) {
+    replacements_ = 0;
+    unready_since_.reset();
+  } else {
+    unready_since_ = unready_since_.value_or(reported_at_);
+    loop_.after(retry_pause(failures_), changed_);
+  }
   if (health == Health::kFailed) {
-    for (auto& held : holds_) held.second.cancel();
-    // The channel pings and closes a silent connection only while a stream is open on it.
-    if (reason_.code != Code::kDeadlineExceeded) drop_sentinel();
+    cancel_holds(last_hold_);
+    drop_sentinel();
   }
   changed_();
 }
@@ -128,7 +192,7 @@ void Monitor::drop_sentinel() {
 }
 
 Error Monitor::reason() const {
-  if (health_ == Health::kUnknown || health_ == Health::kReady)
+  if (!has_failures())
     return {Code::kUnavailable, link_.endpoint() + ": timed out waiting for a response"};
   if (reason_.message.find(dial_address(link_.endpoint())) != std::string::npos) return reason_;
   return fail(link_.endpoint(), reason_).value();

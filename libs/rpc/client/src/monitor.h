@@ -2,6 +2,7 @@
 
 #include <functional>
 #include <map>
+#include <optional>
 
 #include "link.h"
 
@@ -10,6 +11,7 @@ namespace truss::client {
 /// Finds out whether the member behind a link belongs to the cluster, has a leader and still
 /// responds. It probes the member once per second while the link is in use, and is silent
 /// otherwise. The result applies to one connection, because the next may reach another server.
+/// For the same reason, the monitor replaces a connection that has failed or stays leaderless.
 /// Thread: the loop.
 class Monitor {
  public:
@@ -38,8 +40,13 @@ class Monitor {
   Health health() const { return health_; }
   bool is_verified() const { return health_ == Health::kReady || health_ == Health::kLimited; }
   bool is_late() const { return late_; }
+  bool has_failures() const { return failures_ > 0; }
+  /// Returns whether several new connections in a row have reached another cluster.
+  bool is_foreign() const;
+  /// Returns whether the endpoint has failed at each of its addresses, and last at or after `time`.
   bool failed_since(MonoTime time) const {
-    return health_ == Health::kFailed && reported_at_ >= time;
+    return health_ == Health::kFailed && reported_at_ >= time &&
+           failures_ > link_.other_addresses();
   }
   /// Returns why the member is not ready. The message names the endpoint.
   Error reason() const;
@@ -48,6 +55,11 @@ class Monitor {
   struct Sentinel;
   void tick();
   void probe(bool may_repeat = true);
+  void time_probe();
+  void end_probe();
+  bool needs_replacement() const;
+  void replace_connection();
+  void cancel_holds(std::uint64_t last);
   void identify(const Error& rejection);
   void finish_probe(const Result<SharedBytes>& response, Health health, Error reason);
   void drop_sentinel();
@@ -60,15 +72,21 @@ class Monitor {
   Health health_ = Health::kUnknown;
   Error reason_;
   MonoTime reported_at_;
-  std::uint64_t failures_ = 0;  ///< The number of consecutive reports other than kReady.
-  bool demanded_ = false;       ///< A request has wanted the member since the last tick.
+  std::uint64_t failures_ = 0;      ///< The number of consecutive reports other than kReady.
+  std::uint64_t foreign_ = 0;       ///< The number of consecutive responses from another cluster.
+  std::uint64_t replacements_ = 0;  ///< The silent or leaderless connections since the last kReady.
+  std::optional<MonoTime> unready_since_;  ///< This connection's first report other than kReady.
+  std::uint64_t ended_probes_ = 0;  ///< A timer or a response of an ended probe has no effect.
+  bool demanded_ = false;           ///< A request has wanted the member since the last tick.
   bool ticking_ = false;
   bool probing_ = false;
   bool late_ = false;
   TimerId late_timer_ = TimerId::kNone;
+  TimerId silence_timer_ = TimerId::kNone;
   std::shared_ptr<Sentinel> sentinel_;
   std::map<std::uint64_t, net::ClientStream> holds_;
   std::uint64_t last_hold_ = 0;
+  std::uint64_t last_replaced_hold_ = 0;  ///< The holds up to this one use replaced connections.
 };
 
 }  // namespace truss::client

@@ -74,6 +74,17 @@ Unexpected unsent(Error error) {
   return Unexpected(std::move(error));
 }
 
+Unexpected with_cause(Error error, const std::string& cause) {
+  // kind_of() reads the end of a message, and must not take the cause for the request's outcome.
+  if (error.message.find(cause) == std::string::npos)
+    error.message += " (last connection error: " + cause + ")";
+  return Unexpected(std::move(error));
+}
+
+Duration replacement_delay(std::uint64_t replacements) {
+  return std::chrono::seconds(1 << std::min<std::uint64_t>(replacements, 2));
+}
+
 Duration retry_pause(std::uint64_t failures) {
   return std::chrono::milliseconds(25 << (std::clamp<std::uint64_t>(failures, 1, 5) - 1));
 }

@@ -28,6 +28,11 @@ bool may_retry(Route route, const Error& error);
 bool needs_login(const Error& error);
 /// Marks an error for net::never_sent().
 Unexpected unsent(Error error);
+/// Appends the last connection error, if there is one. The error's classification does not change.
+Unexpected with_cause(Error error, const std::string& cause);
+/// Returns how long a connection may lack a leader, after a number of consecutive replacements that
+/// have not helped: 1, 2 or 4 seconds.
+Duration replacement_delay(std::uint64_t replacements);
 /// Returns the pause after a number of consecutive failures: 25 ms, doubling up to 400 ms.
 Duration retry_pause(std::uint64_t failures);
 

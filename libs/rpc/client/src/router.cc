@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "truss/client/endpoint.h"
+#include "truss/client/error_kind.h"
 
 namespace truss::client {
 namespace {
@@ -39,10 +40,11 @@ struct Router::Call {
   Done done;  ///< Null once the call has finished.
   MonoTime started;
   TimerId timer = TimerId::kNone;
-  std::set<Target*> in_flight;
+  std::set<std::pair<Target*, std::uint64_t>> in_flight;  ///< with the link's generation
   bool pausing = false;
   std::uint64_t failures = 0;
   std::optional<Error> last_error;
+  std::string cause;  ///< The last error other than a timeout.
 };
 
 Router::Target::Target(Router& router, const std::string& endpoint, const ClientOptions& options,
@@ -55,6 +57,7 @@ Router::Router(Clock& clock, const std::vector<std::string>& endpoints,
     : loop_(clock),
       identity_(options.token, cluster_id),
       timeout_(bounded(options.timeout)),
+      stream_window_bytes_(options.channel.stream_window_bytes),
       fails_over_(fails_over) {
   for (const std::string& endpoint : endpoints) {
     targets_.emplace_back(*this, endpoint,
@@ -71,6 +74,8 @@ Result<std::shared_ptr<Router>> Router::of(const Client& client) {
 
 void Router::close(std::shared_ptr<Router> router) {
   if (router == nullptr) return;
+  if (router->loop_.is_inherited()) return abandon(std::move(router));
+  if (!router->loop_.check_has_thread()) return;
   router->loop_.close();
   net::IoThread& thread = router->loop_.thread();
   thread.post([&targets = router->targets_] {
@@ -153,7 +158,21 @@ void Router::start(Request request, Done done) {
   advance(call);
 }
 
+Unexpected Router::explain(Error error, const std::string& otherwise) const {
+  const std::lock_guard lock(outage_mutex_);
+  return with_cause(std::move(error), outage_.empty() ? otherwise : outage_);
+}
+
+void Router::note_outage() {
+  const bool outage = std::ranges::all_of(targets_, [](const Target& one) {
+    return one.monitor.has_failures() || one.monitor.is_late();
+  });
+  const std::lock_guard lock(outage_mutex_);
+  outage_ = outage ? no_member().value().message : std::string();
+}
+
 void Router::advance_all() {
+  note_outage();
   for (auto next = calls_.begin(); next != calls_.end();) advance(CallPtr((next++)->second));
 }
 
@@ -165,14 +184,20 @@ void Router::advance(const CallPtr& call) {
   const bool only_selects = call->request.path.empty();
   if (Target* const target = choose(route)) {
     if (only_selects) return finish(call, {SharedBytes(), target});
-    if (call->in_flight.insert(target).second) send(call, *target);
+    if (call->in_flight.emplace(target, target->link.generation()).second) send(call, *target);
     return;
   }
   const auto failed = [&](const Target& one) { return one.monitor.failed_since(call->started); };
   if (route == Route::kPinned && failed(targets_[home_]))
     return finish(call, {unsent(targets_[home_].monitor.reason())});
   if (only_selects && std::all_of(targets_.begin(), targets_.end(), failed))
-    finish(call, {no_member()});
+    return finish(call, {no_member()});
+  const auto foreign = [&](const Target& one) { return failed(one) && one.monitor.is_foreign(); };
+  if (call->request.ends_with_cluster && std::ranges::all_of(targets_, foreign)) {
+    finish(call,
+           {fail(Code::kDataLoss, no_member().value().message +
+                                      "; if the cluster was recovered, create a new client")});
+  }
 }
 
 /// Returns null if the request must wait for a probe.
@@ -200,7 +225,9 @@ Router::Target* Router::choose(Route route) {
 
 void Router::send(const CallPtr& call, Target& target) {
   const std::uint64_t hold = target.monitor.hold();
-  target.link.call(call->request, [this, call, &target, hold](Result<SharedBytes> response) {
+  target.link.call(call->request, [this, call, &target, hold,
+                                   generation =
+                                       target.link.generation()](Result<SharedBytes> response) {
     target.monitor.release(hold);
     if (response && call->request.path.starts_with("/etcdserverpb.")) {
       if (auto same = identity_.check_cluster(target.link.endpoint(), response->view()); !same) {
@@ -208,7 +235,7 @@ void Router::send(const CallPtr& call, Target& target) {
         response = Unexpected(same.error());
       }
     }
-    call->in_flight.erase(&target);
+    call->in_flight.erase({&target, generation});
     if (call->done) handle(call, target, std::move(response));
   });
 }
@@ -221,6 +248,7 @@ void Router::handle(const CallPtr& call, Target& target, Result<SharedBytes> res
   const bool stale = needs_login(error) && call->request.with_token && identity_.has_user();
   if (!stale && !may_retry(call->request.route, error)) return finish(call, {Unexpected(error)});
   call->last_error = error;
+  if (error.code != Code::kDeadlineExceeded) call->cause = error.message;
   call->pausing = true;
   loop_.after(retry_pause(++call->failures), [this, call] {
     call->pausing = false;
@@ -233,14 +261,19 @@ void Router::expire(const CallPtr& call) {
   if (call->in_flight.empty()) {
     if (call->request.route == Route::kPinned && !call->last_error)
       call->last_error = targets_[home_].monitor.reason();
-    return finish(call, {call->last_error ? Unexpected(*call->last_error) : no_member()});
+    if (!call->last_error) return finish(call, {no_member()});
+    const Error& error = *call->last_error;
+    return finish(call, {is_transport_error(error) ? explain(error) : Unexpected(error)});
   }
-  if (Target* const current = &targets_[current_]; call->in_flight.contains(current))
+  if (Target* const current = &targets_[current_];
+      call->in_flight.contains({current, current->link.generation()}))
     avoid(current);
   finish(call, {fail(Code::kDeadlineExceeded, "context deadline exceeded")});
 }
 
 void Router::finish(const CallPtr& call, Reply reply) {
+  if (!reply.response && reply.response.error().code == Code::kDeadlineExceeded)
+    reply.response = explain(reply.response.error(), call->cause);
   loop_.post(std::bind_front(std::exchange(call->done, nullptr), std::move(reply)));
   loop_.thread().cancel(call->timer);
   calls_.erase(call->id);

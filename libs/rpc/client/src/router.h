@@ -40,9 +40,12 @@ class Router {
   Loop& loop() { return loop_; }
   Identity& identity() { return identity_; }
   Duration timeout() const { return timeout_; }
+  std::size_t stream_window_bytes() const { return stream_window_bytes_; }
   std::size_t size() const { return targets_.size(); }
   /// Returns the link that was last chosen for such a request.
   Link& link_for(Route route) { return targets_[route == Route::kPinned ? home_ : current_].link; }
+  /// Adds to a timeout why no member is usable. If one is usable, it adds `otherwise`.
+  Unexpected explain(Error error, const std::string& otherwise = {}) const;
 
   // These functions block, so they fail on the loop.
   /// Finds the first usable member, and makes it the target of Route::kPinned.
@@ -63,6 +66,7 @@ class Router {
   struct Call;
   using CallPtr = std::shared_ptr<Call>;
   Reply run(Request request, bool retries);
+  void note_outage();
   void advance_all();
   void advance(const CallPtr& call);
   Target* choose(Route route);
@@ -76,12 +80,15 @@ class Router {
   Loop loop_;
   Identity identity_;
   const Duration timeout_;
+  const std::size_t stream_window_bytes_;
   const bool fails_over_;
   std::deque<Target> targets_;
   std::atomic<std::size_t> home_ = 0;
   std::atomic<std::size_t> current_ = 0;
   std::map<std::uint64_t, CallPtr> calls_;
   std::uint64_t last_call_ = 0;
+  mutable std::mutex outage_mutex_;
+  std::string outage_;  ///< Why no member is usable, or empty.
 };
 
 struct Client::Impl : Router {

@@ -26,7 +26,12 @@ struct Watch::Impl {
     TRUSS_TRY(impl->watcher->wait_until_created());
     return Watch(std::move(impl));
   }
-  ~Impl() { watcher->cancel(); }
+  ~Impl() {
+    watcher->cancel();
+    if (!router->loop().is_inherited()) return;
+    abandon(std::move(watcher));
+    abandon(std::move(router));
+  }
 
   std::shared_ptr<Router> router;
   std::shared_ptr<Watcher> watcher;
@@ -84,6 +89,7 @@ Result<std::vector<KeyValue>> Mirror::next(Duration timeout) {
   constexpr int kMaxMergedBatches = 100'000;
   if (copy_ == nullptr) return moved_from();
   const Loop& loop = watch_.impl_->router->loop();
+  TRUSS_TRY(loop.check_has_thread());
   Watcher& watcher = *watch_.impl_->watcher;
   for (const MonoTime deadline = loop.now() + bounded(timeout);;) {
     TRUSS_ASSIGN(const Watcher::Batch first, watcher.take(deadline - loop.now()));

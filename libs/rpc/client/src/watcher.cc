@@ -9,7 +9,7 @@
 namespace truss::client {
 namespace {
 
-constexpr std::size_t kMaxQueuedEventBytes = 1u << 20;
+constexpr std::size_t kQueueBytesBeyondWindow = 1u << 20;
 /// A token can expire between the read and the stream, which etcd 3.4 reports as a denied
 /// permission. Only consecutive rejections are therefore final.
 constexpr int kMaxWatchRejections = 3;
@@ -56,7 +56,9 @@ Result<> Watcher::wait_until_created() {
   if (created_) return {};
   if (end_) return Unexpected(*end_);
   if (router_.loop().closed()) return client_closed();
-  return fail(Code::kDeadlineExceeded, "no member with a leader accepted the watch in time");
+  return router_.explain(
+      {Code::kDeadlineExceeded, "no member with a leader accepted the watch in time"},
+      interruption_);
 }
 
 Result<Watcher::Batch> Watcher::take(Duration timeout) {
@@ -67,22 +69,27 @@ Result<Watcher::Batch> Watcher::take(Duration timeout) {
   if (queue_.empty()) {
     if (end_) return Unexpected(*end_);
     if (loop.closed()) return client_closed();
-    return fail(Code::kDeadlineExceeded, "no change arrived before the timeout");
+    return router_.explain({Code::kDeadlineExceeded, "no change arrived before the timeout"},
+                           interruption_);
   }
   Batch batch = std::move(queue_.front());
   queue_.pop_front();
   queued_bytes_ -= batch.bytes;
-  if (queued_bytes_ < kMaxQueuedEventBytes / 2 && std::exchange(full_, false))
-    loop.post([self = shared_from_this()] { self->resume(); });
+  if (queued_bytes_ < queue_limit() / 2 && std::exchange(full_, false))
+    loop.post([self = shared_from_this()] {
+      if (self->read_deferred_) self->read();
+    });
   return batch;
 }
 
 std::int64_t Watcher::compact_revision() {
+  if (router_.loop().is_inherited()) return 0;
   const std::lock_guard lock(mutex_);
   return compact_revision_;
 }
 
 void Watcher::cancel() {
+  if (router_.loop().is_inherited()) return;
   const std::lock_guard lock(mutex_);
   end_ = Error{Code::kCanceled, "the watch was canceled"};
   queue_.clear();
@@ -101,7 +108,10 @@ void Watcher::read() {
   request.set_key(keys_.key);
   if (listing) request.set_range_end(keys_.range_end);
   request.set_count_only(!listing);
-  router_.start({kRangePath, encode(request), Route::kRepeatable},
+  router_.start({.path = kRangePath,
+                 .body = encode(request),
+                 .route = Route::kRepeatable,
+                 .ends_with_cluster = true},
                 [self = shared_from_this()](const Router::Reply& reply) { self->on_read(reply); });
 }
 
@@ -155,11 +165,11 @@ void Watcher::open(Router::Target& target) {
   create.set_progress_notify(true);
   net::Metadata metadata = router_.identity().metadata();
   metadata.emplace_back("hasleader", "true");
-  stream_ = target.link.open(kWatchPath, shared_from_this(), {std::move(metadata), std::nullopt});
+  channel_ = &target.link.acquire_watch_channel();
+  stream_ = channel_->open(kWatchPath, shared_from_this(), {std::move(metadata), std::nullopt});
   stream_.send(encode(request));
   target_ = &target;
   hold_ = target.monitor.hold(stream_);
-  resume();
 }
 
 void Watcher::on_message(SharedBytes message) {
@@ -173,6 +183,7 @@ void Watcher::on_message(SharedBytes message) {
     rejections_ = 0;
     const std::lock_guard lock(mutex_);
     created_ = true;
+    interruption_.clear();
     changed_.notify_all();
   }
   if (!response->created() || response->events_size() > 0) on_events(*response, message.size());
@@ -207,6 +218,7 @@ void Watcher::on_canceled(const pb::WatchResponse& response) {
 
 void Watcher::on_done(const Error& status, const net::Metadata&) {
   target_->monitor.release(hold_);
+  target_->link.release_watch_channel(channel_);
   stream_ = {};
   // The cluster may be restored before the next stream, and then pass the same revision again.
   if (lists_) lose_history(status, 0);
@@ -224,6 +236,8 @@ void Watcher::lose_history(Error why, std::int64_t compacted_at) {
 void Watcher::retry_after(const Error& error) {
   const bool renewable = needs_login(error) && router_.identity().has_user();
   if (!renewable && ends_watch(error)) return end(error);
+  if (const std::lock_guard lock(mutex_); error.code != Code::kCanceled)
+    interruption_ = error.message;
   router_.loop().after(retry_pause(++failures_), [self = shared_from_this()] { self->read(); });
 }
 
@@ -235,16 +249,14 @@ void Watcher::push(Batch batch) {
   if (end_) return;
   queued_bytes_ += batch.bytes;
   queue_.push_back(std::move(batch));
-  if (queued_bytes_ >= kMaxQueuedEventBytes && !std::exchange(full_, true))
-    stream_.pause_receiving(true);
+  if (queued_bytes_ >= queue_limit()) full_ = true;
+  // One large response or listing does not show that the application has stopped reading.
+  if (queued_bytes_ - queue_.front().bytes >= queue_limit()) drop_stream();
   changed_.notify_all();
 }
 
-/// Continues to receive, unless the queue is full.
-void Watcher::resume() {
-  if (read_deferred_) return read();
-  const std::lock_guard lock(mutex_);
-  stream_.pause_receiving(full_);
+std::size_t Watcher::queue_limit() const {
+  return kQueueBytesBeyondWindow + router_.stream_window_bytes();
 }
 
 void Watcher::end(Error why) {

@@ -14,6 +14,9 @@ namespace truss::client {
 /// Every stream begins with a linearizable read. That read finds a member with a quorum, renews the
 /// token, and shows whether the cluster's revision has gone back.
 ///
+/// A full queue ends the stream, and the next one starts when the application has caught up.
+/// Pausing the stream instead would stall every stream that shares a proxy's connection with it.
+///
 /// Thread: any for the public functions, and the loop for the private ones.
 class Watcher final : public net::ClientStreamHandler,
                       public std::enable_shared_from_this<Watcher> {
@@ -45,7 +48,7 @@ class Watcher final : public net::ClientStreamHandler,
   void retry_after(const Error& error);
   void drop_stream();
   void push(Batch batch);
-  void resume();
+  std::size_t queue_limit() const;
   void end(Error why);
 
   Router& router_;
@@ -59,6 +62,7 @@ class Watcher final : public net::ClientStreamHandler,
   bool resuming_ = false;     ///< An earlier stream has covered the preceding revisions.
   net::ClientStream stream_;  ///< Null once the stream's messages no longer matter.
   Router::Target* target_ = nullptr;
+  net::Channel* channel_ = nullptr;
   std::uint64_t hold_ = 0;
   std::uint64_t failures_ = 0;
   int rejections_ = 0;
@@ -70,6 +74,7 @@ class Watcher final : public net::ClientStreamHandler,
   std::size_t queued_bytes_ = 0;
   bool full_ = false;
   bool created_ = false;
+  std::string interruption_;  ///< Why the watch has no stream, or empty.
   std::optional<Error> end_;
   std::int64_t compact_revision_ = 0;
 };

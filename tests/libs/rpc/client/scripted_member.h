@@ -48,8 +48,9 @@ class ScriptedMember {
  public:
   using Script = std::function<void(ByteView request, net::ServerStream& stream)>;
 
-  explicit ScriptedMember(std::uint64_t cluster = 1, net::ListenAddress at = {"127.0.0.1:0"})
-      : cluster_(cluster) {
+  explicit ScriptedMember(std::uint64_t cluster = 1, net::ListenAddress at = {"127.0.0.1:0"},
+                          const net::ServerOptions& options = {})
+      : cluster_(cluster), server_(options, clock, logger_) {
     for (const std::string method :
          {"KV/Range", "KV/Put", "KV/Txn", "Watch/Watch", "Lease/LeaseGrant", "Lease/LeaseRevoke",
           "Lease/LeaseKeepAlive", "Maintenance/Status", "Maintenance/HashKV",
@@ -119,7 +120,7 @@ class ScriptedMember {
   std::map<std::string, Script> scripts_;
   std::map<std::string, int> calls_;
   NullLogger logger_;
-  net::Server server_{{}, clock, logger_};
+  net::Server server_;
 };
 
 }  // namespace truss::client

@@ -79,20 +79,24 @@ struct Member {
 /// when the member can't be reached or isn't trusted (`channel.tls`); kDeadlineExceeded; kInternal
 /// for an answer that doesn't decode. Thread: any; a method blocks its caller until the answer is
 /// there. Inside a callback of open() or snapshot(), blocking methods fail with
-/// kFailedPrecondition.
+/// kFailedPrecondition. So they do in a forked child, where destructors leave the parent's
+/// connections, leases and locks alone.
 class Client {
  public:
   /// Makes a client of one member, whose methods never retry. It connects on first use.
   /// `endpoint` is `127.0.0.1:2379`, `http://…`, `https://…`, `unix:/path` or `unixs:/path`.
   /// `options.channel.tls` enables TLS for any endpoint. Without it, `https` and `unixs` trust the
-  /// system's CAs.
+  /// system's CAs. With a comma-separated list, the client fails over as one from connect() does.
+  /// If the process has no free descriptors now, all calls fail with kResourceExhausted.
   Client(Clock& clock, std::string endpoint, ClientOptions options = {});
 
   /// Makes a client that fails over between `endpoints`, and waits until one of them responds.
   /// Its calls retry until `options.timeout`, but a write is sent again only if it certainly had no
   /// effect. It uses only members of the cluster `cluster_id`; 0 stands for the first cluster that
-  /// responds. `http` endpoints never use TLS, and a `channel.keepalive` of zero means 10 seconds.
-  /// Errors: kInvalidArgument; kUnavailable, with the reason for each endpoint.
+  /// responds. `http` endpoints never use TLS, and a `channel.keepalive` of zero means 6 seconds.
+  /// Each string may be a comma-separated list.
+  /// Errors: kInvalidArgument; kUnavailable, with the reason for each endpoint;
+  /// kResourceExhausted without free descriptors.
   [[nodiscard]] static Result<Client> connect(Clock& clock,
                                               const std::vector<std::string>& endpoints,
                                               const ClientOptions& options = {},

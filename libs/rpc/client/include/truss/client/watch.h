@@ -30,8 +30,9 @@ class Watch {
   [[nodiscard]] static Result<Watch> start(Client& client, Keys keys, WatchOptions options = {});
 
   /// Waits for the events of one or more complete revisions. Errors: kDeadlineExceeded after
-  /// `timeout`, which leaves the watch usable. All other errors are final: kOutOfRange if a
-  /// compaction may have removed the next events; kDataLoss if the cluster's revision went back;
+  /// `timeout`, which leaves the watch usable and names the last connection error. All other errors
+  /// are final: kOutOfRange if a compaction may have removed the next events; kDataLoss if the
+  /// cluster's revision went back, or if every endpoint belongs to another cluster;
   /// kCanceled after cancel() or the client's destruction; the member's rejection of the watch.
   [[nodiscard]] Result<std::vector<Event>> next(Duration timeout = Duration::max());
   /// Returns the revision of the compaction that ended the watch, or 0.
@@ -58,7 +59,8 @@ class Mirror {
   [[nodiscard]] static Result<Mirror> start(Client& client, Keys keys);
 
   /// Returns all keys as of one revision, in key order. The first call returns immediately, and
-  /// later calls wait for a change. Errors: as for Watch::next(), except kOutOfRange and kDataLoss.
+  /// later calls wait for a change. Errors: as for Watch::next(), but neither a compaction nor an
+  /// older revision ends a mirror.
   [[nodiscard]] Result<std::vector<KeyValue>> next(Duration timeout = Duration::max());
   /// Ends the mirror and interrupts next(). The destructor also ends the mirror.
   void cancel() { watch_.cancel(); }
