@@ -23,6 +23,8 @@ endforeach()
 if(TARGET truss::peer)  # truss::peer needs RapidJSON and the client's dependencies.
   add_executable(example-counter counter.cc)
   target_link_libraries(example-counter PRIVATE truss::replica truss::peer)
+  add_executable(example-durable-counter durable_counter.cc)
+  target_link_libraries(example-durable-counter PRIVATE truss::replica truss::peer truss::bolt)
 endif()
 
 if(TARGET truss::client)

@@ -1,11 +1,14 @@
 // A counter that three processes replicate. docs/guides/replicated-service.md explains it.
-// Usage: example-counter ID DIRECTORY URL1 URL2 URL3
+// Usage: example-counter [--new] ID DIRECTORY URL1 URL2 URL3
+// Pass --new only at the first start of each process. Without it, an empty directory is an error.
 // Each line of the standard input is a request, `add` or `get`, with an optional label after it.
 // The response repeats the request and appends the value. A request can get lost while the cluster
 // has no leader, and an `add` without a response may or may not have taken effect.
 #include <charconv>
+#include <cstdlib>
 #include <iostream>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "truss/peer/endpoint.h"
@@ -25,14 +28,18 @@ class Counter final : public replica::Application {
  public:
   ~Counter() override { loop_->stop(); }
 
-  Result<> start(raft::NodeId id, const std::string& dir, const std::vector<std::string>& urls) {
+  Result<> start(raft::NodeId id, const std::string& dir, const std::vector<std::string>& urls,
+                 bool is_new) {
     replica::Options options;
     options.raft.id = id;
+    options.create_if_missing = is_new;
     for (std::size_t i = 1; i <= urls.size(); ++i) options.members.push_back({raft::NodeId(i), {}});
-    // These limits are small, so that you can watch snapshots and new WAL segments appear.
-    options.snapshot_entries = 50;
-    options.catch_up_entries = 10;
-    options.wal.segment_bytes = 64 << 10;
+    // Set this variable to watch snapshots and new WAL segments appear.
+    if (std::getenv("COUNTER_SMALL_LIMITS") != nullptr) {
+      options.snapshot_entries = 50;
+      options.catch_up_entries = 10;
+      options.wal.segment_bytes = 64 << 10;
+    }
     TRUSS_ASSIGN(replica_, replica::Replica::open(files_, process_, random_, *log_, dir, options));
 
     const peer::EndpointOptions address{.id = id, .url = urls[id.value() - 1]};
@@ -40,7 +47,7 @@ class Counter final : public replica::Application {
     for (const raft::Peer& member : options.members) {
       TRUSS_TRY(peers_->add_peer(member.id, urls[member.id.value() - 1]));
     }
-    TRUSS_TRY(peers_->start(*loop_, replica_->node(), [this] { process(); }));
+    TRUSS_TRY(peers_->start(*loop_, replica_->node(), [this] { process_soon(); }));
     loop_->post([this] { tick(); });
     return {};
   }
@@ -48,7 +55,7 @@ class Counter final : public replica::Application {
   void submit(const std::string& request) {
     loop_->post([this, request] {
       handle(request);
-      process();
+      process_soon();
     });
   }
 
@@ -67,18 +74,25 @@ class Counter final : public replica::Application {
 
   void respond(ByteView tagged) const {
     if (!tagged.starts_with(run_)) return;
-    std::cout << tagged.substr(tagged.find(' ') + 1) << ": " << value_ << std::endl;
+    std::cout << tagged.substr(tagged.find(' ') + 1) << ": " << value_ << '\n';
   }
 
   // The leader sends a heartbeat at each tick. An election starts after 10 to 20 silent ticks.
   void tick() {
     replica_->node().tick();
-    process();
+    process_soon();
     loop_->post_at(runtime_.clock().now() + std::chrono::milliseconds(50), [this] { tick(); });
   }
 
+  // All inputs that are already queued share one call of process(), and therefore one sync.
+  void process_soon() {
+    if (!std::exchange(process_queued_, true)) loop_->post([this] { process(); });
+  }
+
   void process() {
+    process_queued_ = false;
     if (const Result<> done = replica_->process(*this); !done) process_.fatal(done.error().message);
+    std::cout.flush();
   }
 
   // Replica::process() calls the following methods.
@@ -102,6 +116,7 @@ class Counter final : public replica::Application {
   std::uint64_t value_ = 0;
   const std::string run_ = std::to_string(entropy64()) + "-";
   std::uint64_t requests_ = 0;
+  bool process_queued_ = false;
 
   // Each of these objects outlives those below it, which use it.
   PosixFileSystem files_;
@@ -114,14 +129,16 @@ class Counter final : public replica::Application {
   std::unique_ptr<peer::Endpoint> peers_;
 };
 
-Result<> run(const std::vector<std::string>& arguments) {
+Result<> run(std::vector<std::string> arguments) {
+  const bool is_new = std::erase(arguments, "--new") > 0;
   if (arguments.size() != 5) {
-    return fail(Code::kInvalidArgument, "usage: example-counter ID DIRECTORY URL1 URL2 URL3");
+    return fail(Code::kInvalidArgument,
+                "usage: example-counter [--new] ID DIRECTORY URL1 URL2 URL3");
   }
   TRUSS_ASSIGN(const std::uint64_t id, parse_number(arguments[0]));
   const std::vector<std::string> urls(arguments.begin() + 2, arguments.end());
   Counter counter;
-  TRUSS_TRY(counter.start(raft::NodeId(id), arguments[1], urls));
+  TRUSS_TRY(counter.start(raft::NodeId(id), arguments[1], urls, is_new));
   for (std::string line; std::getline(std::cin, line);) counter.submit(line);
   return {};
 }

@@ -23,10 +23,10 @@ check_examples() {
   check "$1: client runs" prints_hello "$2/example-client" "$ENDPOINT"
 }
 
-# check_counter WHAT DIR
+# check_counter WHAT DIR STATE
 check_counter() {
-  check "$1: the counter survives 300 kills" says "1 passed" \
-    env TRUSS_COUNTER="$2/example-counter" "$TRUSS_SOURCE/scripts/e2e" -s -m long "$TRUSS_SOURCE/tests/e2e/cluster/test_counter_example.py"
+  check "$1: the counter in $3 survives 300 kills" says "1 passed" \
+    env TRUSS_EXAMPLES="$2" "$TRUSS_SOURCE/scripts/e2e" -s -m long -k "$3" "$TRUSS_SOURCE/tests/e2e/cluster/test_counter_example.py"
   grep ' kills, ' "$WORK/check.out"
 }
 
@@ -39,13 +39,14 @@ start_server member "$WORK/data" || exit 1
 cp -r "$TRUSS_SOURCE/examples" "$project"
 check "Truss is installed" cmake --install "$1" --prefix "$WORK/prefix"
 check_examples installed "$WORK/installed" -DCMAKE_PREFIX_PATH="$WORK/prefix"
-check_counter installed "$WORK/installed"
+check_counter installed "$WORK/installed" memory
 
 from_git=("$WORK/fetched" -DTRUSS_GIT="file://$TRUSS_SOURCE" -DTRUSS_TAG="$(git -C "$TRUSS_SOURCE" rev-parse HEAD)")
 check_examples fetched "${from_git[@]}"
-check_counter fetched "$WORK/fetched"
+check_counter fetched "$WORK/fetched" bolt
 for release in "${releases[@]}"; do
   check "the history has release $release" check_out "$release"
   check_examples "release $release" "${from_git[@]}"
+  if [ -e "$project/counter.cc" ]; then check_counter "release $release" "$WORK/fetched" memory; fi
 done
 finish

@@ -1,20 +1,37 @@
-"""Kills and partitions the processes of examples/counter.cc. TRUSS_COUNTER names another build of that program."""
+"""Kills and partitions the processes of the counters in examples/. TRUSS_EXAMPLES names the directory of another build."""
 import contextlib
 import itertools
 import os
 import random
+import re
 import select
+import shutil
 import socket
 import subprocess
 import time
+from pathlib import Path
 
 import pytest
 
-from harness.polling import TIMEOUT
+from harness.commands import run
+from harness.polling import TIMEOUT, wait_for
 from harness.programs import BIN
 
 NODES = (1, 2, 3)
 PIPES = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "bufsize": 0}
+EXAMPLES = Path(os.environ.get("TRUSS_EXAMPLES", BIN))
+BOTH = pytest.mark.parametrize("name", ["example-counter", "example-durable-counter"], ids=["memory", "bolt"])
+
+
+def first_start(lab, name, flag, node, urls, **options):
+    """Returns a process whose later launches omit the flag. The counter of release 0.8.0 has no flag."""
+    command = [EXAMPLES / name, node, lab.unique_path("counter"), *urls]
+    flags = [flag] if flag in run(command[0], code=1).err else []
+    process = lab.spawn(*command, *flags, env={"COUNTER_SMALL_LIMITS": "1"}, **options)
+    process.command = command
+    if flag == "--new":
+        wait_for(lambda: list(command[2].glob("*.snap")), "the first snapshot")
+    return process
 
 
 class Links:
@@ -59,10 +76,9 @@ class Links:
 class Counters:
     """Checks each response against the values that had been returned when its request was sent."""
 
-    def __init__(self, lab):
-        program = os.environ.get("TRUSS_COUNTER", BIN / "example-counter")
+    def __init__(self, lab, name):
         self.links = Links(lab)
-        self.nodes = {n: lab.spawn(program, n, lab.unique_path("counter"), *self.links.urls(n), **PIPES) for n in NODES}
+        self.nodes = {n: first_start(lab, name, "--new", n, self.links.urls(n), **PIPES) for n in NODES}
         self.unread = dict.fromkeys(NODES, b"")  # It has the nodes that are up.
         self.acknowledged, self.readers = set(), set()
         self.highest = self.adds = self.kills = 0
@@ -127,8 +143,9 @@ class Counters:
 
 
 @pytest.mark.parametrize("kills", [6, pytest.param(300, marks=pytest.mark.long)])
-def test_no_acknowledged_increment_is_lost(lab, kills):
-    dice, counters, partitions = random.Random(kills), Counters(lab), 0
+@BOTH
+def test_no_acknowledged_increment_is_lost(lab, name, kills):
+    dice, counters, partitions = random.Random(kills), Counters(lab, name), 0
     for fault in itertools.cycle(["partition", "one down", "all down", "one down", "one down"]):
         if counters.kills >= kills:
             break
@@ -154,3 +171,31 @@ def test_no_acknowledged_increment_is_lost(lab, kills):
     for process in counters.nodes.values():
         process.child.communicate(timeout=TIMEOUT)
         assert process.child.returncode == 0, process.last_line
+
+
+@BOTH
+def test_a_wiped_node_does_not_start(lab, name):
+    node = first_start(lab, name, "--new", 1, [f"http://127.0.0.1:{lab.port()}" for _ in NODES], stdin=subprocess.PIPE)
+    node.kill()
+    shutil.rmtree(node.command[2])
+    assert node.launch().wait() == 1 and "has no raft log" in node.log
+
+
+def test_the_urls_of_added_members_survive_a_restart(lab):
+    urls, options = [f"http://127.0.0.1:{lab.port()}" for _ in NODES], {"stdin": subprocess.PIPE, "bufsize": 0}
+
+    def repeat(node, request, pattern):
+        wait_for(lambda: node.child.stdin.write(f"{request}\n".encode()) and re.search(pattern, node.log), pattern)
+
+    nodes = [first_start(lab, "example-durable-counter", "--new", n, urls[:2], **options) for n in (1, 2)]
+    repeat(nodes[0], f"join 3 {urls[2]}", '"voters":3')
+    added = first_start(lab, "example-durable-counter", "--join", 3, urls, **options)
+    for node in added, *nodes:
+        repeat(node, "add", r"add: \d")
+    for node in added, *nodes:
+        node.kill()
+    for node in nodes:
+        node.launch(**options)
+    repeat(nodes[0], "add\n" * 200 + "add last", r"add last: \d{3}")
+    repeat(added.launch(**options), "get", r"get: \d{3}")
+    assert "restored snapshot" in added.log
