@@ -44,7 +44,7 @@ struct Router::Call {
   bool pausing = false;
   std::uint64_t failures = 0;
   std::optional<Error> last_error;
-  std::string cause;  ///< The last error other than a timeout.
+  std::string cause;  ///< The last error other than a timeout or a stale token.
 };
 
 Router::Target::Target(Router& router, const std::string& endpoint, const ClientOptions& options,
@@ -248,7 +248,7 @@ void Router::handle(const CallPtr& call, Target& target, Result<SharedBytes> res
   const bool stale = needs_login(error) && call->request.with_token && identity_.has_user();
   if (!stale && !may_retry(call->request.route, error)) return finish(call, {Unexpected(error)});
   call->last_error = error;
-  if (error.code != Code::kDeadlineExceeded) call->cause = error.message;
+  if (!stale && error.code != Code::kDeadlineExceeded) call->cause = error.message;
   call->pausing = true;
   loop_.after(retry_pause(++call->failures), [this, call] {
     call->pausing = false;
