@@ -4,7 +4,7 @@
 source "$(dirname "$0")/../scripts/lib.sh"
 source "$(dirname "$0")/../scripts/checks.sh"
 need_oracle
-releases=(e107f1c c6f4522d 681ffc1d b16226b2 2a0f5005 440ee313) # The first release had no examples.
+releases=(e107f1c c6f4522d 681ffc1d b16226b2 2a0f5005 440ee313 6c7e138a) # The first release had no examples.
 project=$WORK/examples
 
 prints_hello() { diff <(echo hello) <(cd "$(mktemp -dp "$WORK")" && timeout 60 "$@" 2>&1); }
