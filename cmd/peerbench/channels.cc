@@ -89,23 +89,23 @@ int run_channels(Session& session, tool::Console& console) {
   return finish(session, console, std::move(report), monitor.interrupted());
 }
 
-void add_load(tool::Command& command, Session& session) {
+void add_load(tool::Command& command, Session& session, bool on_loopback) {
   add_rate(command, "--rate",
            "number of messages to send per second on each long-lived peer stream. The pipeline, "
            "which sends one HTTP request per message, uses a tenth of this rate",
            &session.channels.per_second, "1000");
   add_duration(command, "--duration",
                "how long to measure each peer channel (a kind of connection between members)",
-               &session.channels.duration);
+               &session.channels.duration, on_loopback ? "2s, or 5s with --target" : "");
   add_duration(
       command, "--warm-up",
       "how long to generate load on each kind of peer connection before measurement starts",
-      &session.channels.warm_up);
+      &session.channels.warm_up, on_loopback ? "500ms" : "");
   add_duration(
       command, "--saturation",
       "how long to run each kind of peer connection at full load to find its maximum throughput; "
       "peerbench measures for at least 200ms",
-      &session.channels.saturation);
+      &session.channels.saturation, on_loopback ? "1s" : "");
   command.parsed(
       "--append-bytes", "BYTES", "size, in bytes, of each Raft log entry that peerbench sends",
       [to = &session.channels.append_bytes](const std::string& text) -> Result<> {
@@ -118,7 +118,7 @@ void add_load(tool::Command& command, Session& session) {
       "comma-separated message sizes to measure, up to 1MiB each, in addition to the size of a log "
       "entry, which is 256 bytes by default",
       [&session](const std::string& text) { return parse_sizes(text, session.remote.sizes); },
-      "4KiB,128KiB");
+      on_loopback ? "4KiB,128KiB,1MiB" : "4KiB,128KiB");
   command.comma_list("--sizes");
   add_bytes(command, "--snapshot-size",
             "size of each test snapshot, such as 64MiB; between two hosts, the default adapts to "
@@ -139,9 +139,8 @@ void add_channels(tool::Command& root, Session& session) {
           "This command measures the highest rate and the latency of both by message size, and how "
           "long a heartbeat waits behind a large message. It also measures snapshot transfers.")
       .describe(
-          "The test runs on loopback, and takes about half a minute. Except with --target, the "
-          "defaults are therefore --duration 2s, --warm-up 500ms, --saturation 1s and --sizes "
-          "4KiB,128KiB,1MiB. With --against, the two channels are compared only for heartbeats.")
+          "The test runs on loopback, and takes about half a minute. With --against, the two "
+          "channels are compared only for heartbeats.")
       .describe(
           "Latency is measured from each message's scheduled send time, which avoids coordinated "
           "omission. With -o table, the report also shows queue waits, head-of-line blocking, and "
@@ -155,7 +154,7 @@ void add_channels(tool::Command& root, Session& session) {
   add_url(command, "--target",
           "measure the running member at this peer or client URL, using read-only requests",
           &session.target.url);
-  add_load(command, session);
+  add_load(command, session, true);
   command.flag("--limits",
                "instead of testing the peer connections, measure how fast this machine can encode "
                "and decode messages and transfer a snapshot over loopback",

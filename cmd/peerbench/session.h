@@ -87,7 +87,8 @@ class RunMonitor {
 /// temporary member or a listener on another host.
 void add_rig(tool::Command& command, Session& session);
 /// Adds the options of `link` and `channels` that set the rates, sizes and durations.
-void add_load(tool::Command& command, Session& session);
+/// With `on_loopback`, the help shows the defaults of a local test.
+void add_load(tool::Command& command, Session& session, bool on_loopback = false);
 void add_snapshot_rate(tool::Command& command, Session& session);
 void add_plot(tool::Command& command, Session& session);
 /// Adds the TLS client options for https URLs. They have the same names as in etcdctl.

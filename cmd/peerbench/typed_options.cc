@@ -6,7 +6,7 @@
 namespace truss::peerbench {
 
 void add_duration(tool::Command& command, const std::string& names, const std::string& help,
-                  Duration* to) {
+                  Duration* to, const std::string& shown_default) {
   command.parsed(
       names, "TIME", help,
       [to, names](const std::string& text) -> Result<> {
@@ -16,7 +16,7 @@ void add_duration(tool::Command& command, const std::string& names, const std::s
         TRUSS_ASSIGN(*to, parse_duration(seconds ? text + "s" : text));
         return {};
       },
-      duration_text(*to));
+      shown_default.empty() ? duration_text(*to) : shown_default);
 }
 
 void add_bytes(tool::Command& command, const std::string& names, const std::string& help,

@@ -8,7 +8,7 @@
 namespace truss::peerbench {
 
 void add_duration(tool::Command& command, const std::string& names, const std::string& help,
-                  Duration* to);
+                  Duration* to, const std::string& shown_default = "");
 void add_bytes(tool::Command& command, const std::string& names, const std::string& help,
                std::uint64_t* to);
 /// Adds an option for listener_url(). `to` receives the text as it was typed, because the scheme

@@ -51,13 +51,16 @@ std::string rate_conclusion(const std::vector<RowPair>& pairs) {
   return out + ".";
 }
 
+/// A leader sends entries on `msgapp` and heartbeats on `message`, so the row of one shared stream
+/// describes no real cluster.
 std::string wait_conclusion(const std::vector<HeartbeatWait>& waits) {
-  const auto stream = std::ranges::find(waits, "message", &HeartbeatWait::channel);
+  const auto stream = std::ranges::find(waits, "msgapp", &HeartbeatWait::channel);
   const auto pipeline = std::ranges::find(waits, "pipeline", &HeartbeatWait::channel);
   if (stream == waits.end() || pipeline == waits.end()) return {};
   return " Behind a message of " + binary_size_text(stream->payload_bytes) +
-         ", a heartbeat takes " + time_text(stream->behind.p50_us) + " on the stream and " +
-         time_text(pipeline->behind.p50_us) + " on the pipeline.";
+         ", a heartbeat takes " + time_text(stream->behind.p50_us) +
+         " on its own stream, as a leader sends it, and " + time_text(pipeline->behind.p50_us) +
+         " on the pipeline.";
 }
 
 std::string size_table(const std::vector<RowPair>& pairs, tool::Format format) {

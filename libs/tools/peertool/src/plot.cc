@@ -87,7 +87,11 @@ void add_latency_charts(const Report& report, std::vector<Chart>& out) {
   const bool together = report.kind == "heartbeat" && !report.is_remote();
   std::vector<std::vector<const Series*>> groups;
   for (const Series& series : report.series) {
-    if (series.latency.count == 0) continue;
+    // The heartbeat chart takes the place of the few snapshot transfers, which form no
+    // distribution.
+    if (series.latency.count == 0 ||
+        (!report.heartbeat_waits.empty() && series.name.starts_with("snapshot")))
+      continue;
     if (groups.empty() || groups.back().size() == measure::kMaxChartCurves ||
         (!together && series.what != groups.back().front()->what))
       groups.emplace_back();
@@ -114,11 +118,15 @@ constexpr SizeFigure kMedianLatency{
 void add_size_chart(const std::vector<ChannelReport>& rows, const std::string& direction,
                     const SizeFigure& figure, std::vector<Chart>& out) {
   Chart chart{.title = figure.title + (direction.empty() ? "" : ", " + direction)};
+  const bool has_one_stream =
+      direction.empty() && std::ranges::count(rows, "message", &ChannelReport::channel) == 0;
   std::map<std::uint64_t, std::string> sizes;
   std::vector<double> values;
   for (const ChannelColor& each : kChannelColors) {
     const std::string channel = each.channel;
-    ChartCurve curve{.name = channel == "pipeline" ? channel : channel + " stream",
+    ChartCurve curve{.name = channel == "pipeline" ? channel
+                             : has_one_stream      ? "stream"
+                                                   : channel + " stream",
                      .color = each.color};
     for (const ChannelReport& row : rows) {
       if (row.direction != direction || row.channel != channel || !(figure.of(row) > 0)) continue;
@@ -143,6 +151,29 @@ void add_size_chart(const std::vector<ChannelReport>& rows, const std::string& d
   out.push_back(std::move(chart));
 }
 
+/// Shows how a large message delays a heartbeat. A leader sends that message on `msgapp`, so the
+/// chart leaves out the row in which both share the stream `message`.
+void add_heartbeat_chart(const std::vector<HeartbeatWait>& waits, std::vector<Chart>& out) {
+  Chart chart{.title = "Median heartbeat latency"};
+  std::vector<double> values;
+  for (const ChannelColor& each : kChannelColors) {
+    const auto wait = std::ranges::find(waits, each.channel, &HeartbeatWait::channel);
+    if (wait == waits.end() || wait->channel == "message") continue;
+    const double alone = 1e3 * wait->alone.p50_us, behind = 1e3 * wait->behind.p50_us;
+    if (!(alone > 0 && behind > 0)) continue;
+    values.insert(values.end(), {alone, behind});
+    chart.curves.push_back({wait->channel == "pipeline" ? "pipeline" : "separate stream",
+                            {{1, alone}, {2, behind}},
+                            each.color});
+  }
+  if (values.empty()) return;
+  const std::string size = binary_size_text(waits.front().payload_bytes);
+  chart.x = {"heartbeat", 0.5, 2.5, {{1, "alone"}, {2, "behind " + size}}, false};
+  const auto [least, most] = std::ranges::minmax(values);
+  chart.y = logarithmic_axis("time", 0.8 * least, 1.05 * most, time_label);
+  out.push_back(std::move(chart));
+}
+
 }  // namespace
 
 std::string svg(const Report& report) {
@@ -151,6 +182,7 @@ std::string svg(const Report& report) {
     add_size_chart(report.sizes.empty() ? report.channels : report.sizes, direction, kThroughput,
                    charts);
   add_size_chart(report.sizes, "", kMedianLatency, charts);
+  add_heartbeat_chart(report.heartbeat_waits, charts);
   add_latency_charts(report, charts);
   const std::string verdict =
       report.kind == "heartbeat" ? ": " + verdict_name(report.heartbeat.verdict) : "";

@@ -52,7 +52,7 @@ Report local_report() {
   }
   const Figures alone = figures(samples_of(50us));
   out.heartbeat_waits = {{"message", 1U << 20, alone, figures(samples_of(900us))},
-                         {"msgapp", 1U << 20, alone, alone},
+                         {"msgapp", 1U << 20, alone, figures(samples_of(100us))},
                          {"pipeline", 1U << 20, alone, figures(samples_of(300us))}};
   return out;
 }
@@ -94,10 +94,11 @@ TEST_CASE("screen: channels begins with its conclusion, and charts both channels
   check_fits_screen(text);
   CHECK(text.starts_with(
       "The stream carries 24 times as many 256 B messages as the pipeline, and 1.5\n"
-      "times as many of 1.0 MiB. Behind a message of 1.0 MiB, a heartbeat takes 900 us\n"
-      "on the stream and 300 us on the pipeline.\n"));
+      "times as many of 1.0 MiB. Behind a message of 1.0 MiB, a heartbeat takes 100 us\n"
+      "on its own stream, as a leader sends it, and 300 us on the pipeline.\n"));
   const std::string picture = svg(report);
-  for (const char* label : {">msgapp stream<", ">pipeline<", ">128.0 KiB<", ">Median latency by"})
+  for (const char* label : {">stream<", ">separate stream<", ">behind 1.0 MiB<", ">pipeline<",
+                            ">128.0 KiB<", ">Median latency by"})
     CHECK(picture.find(label) != std::string::npos);
 }
 
