@@ -22,6 +22,18 @@ tool::Option ArchiveOptions::scratch_option() {
           .default_text = ""};
 }
 
+tool::Option ArchiveOptions::wal_dir_option() {
+  return {.names = "--wal-dir",
+          .value_name = "DIR",
+          .help =
+              "if the source is a data directory, apply the WAL in this directory instead of "
+              "member/wal",
+          .to = tool::Target(&wal_dir),
+          .choices = {},
+          .hint = tool::Hint::kFolder,
+          .default_text = ""};
+}
+
 void ArchiveOptions::add_keys_to(tool::Command& command) {
   command.option("--decrypt-with", "FILE",
                  "decrypt the backup archive with the private key in this file; repeat the flag to "

@@ -14,12 +14,14 @@ namespace truss::snapctl {
 /// The options of all commands that read or write an archive, which is a continuous backup.
 struct ArchiveOptions {
   std::string scratch;  ///< the directory for temporary files
+  std::string wal_dir;  ///< the separate WAL of a source that is a data directory
   std::vector<std::string> key_files;
   std::uint64_t timeline = 0;  ///< selects one unbroken run of revisions; 0 if not given
   /// How long a request to an overloaded or interrupted S3 server is retried.
   Duration retry_for = std::chrono::minutes(10);
 
   tool::Option scratch_option();
+  tool::Option wal_dir_option();
   void add_keys_to(tool::Command& command);
   /// Adds --timeline, --decrypt-with, --scratch and --retry-for.
   void add_to(tool::Command& command);

@@ -45,6 +45,9 @@ struct Commands::Impl {
         "another process is writing to a file, snapctl rejects the file and names the process; "
         "only verify and cut --in-use read the database of a running member.");
     root.describe(
+        "A stopped member's data directory means its database plus the WAL entries that cut "
+        "applies. A database file means only that file. verify always checks the file as it is.");
+    root.describe(
         "In place of a snapshot file, - means standard output for the result of save and cut, "
         "and "
         "standard input everywhere else. Piped input is copied to a temporary file (see "

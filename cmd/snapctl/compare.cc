@@ -3,6 +3,7 @@
 #include <ostream>
 
 #include "archive_options.h"
+#include "replayed_source.h"
 #include "session.h"
 #include "sources.h"
 #include "truss/display/display_options.h"
@@ -182,13 +183,15 @@ struct Side {
   std::optional<snaptool::DbFile> file;
   std::optional<Member> member;
   std::unique_ptr<snaptool::KeySource> keys;
+  bool lacks_committed = false;  ///< committed entries of its WAL could not be applied
 };
 
 Result<Side> open_side(Session& session, const CompareArguments& args, const std::string& name,
                        const std::string& at, std::int64_t revision, tool::Console& console,
                        bool while_running = false) {
   Side out;
-  const Source source{name, at, revision, args.skip_hash_check, false, while_running};
+  const Source source{
+      name, at, revision, args.skip_hash_check, false, while_running, &out.lacks_committed};
   if (names_member(session, source)) {
     TRUSS_ASSIGN(const snaptool::KeySet range, args.range.range());
     TRUSS_ASSIGN(out.member, connect_to_read(session, name, range, console));
@@ -248,11 +251,37 @@ Result<> check_confirmed(const Side& side, std::int64_t revision, const Side& ot
                   " has the latest writes; compare with a voter of a cluster that has a quorum");
 }
 
-Result<snaptool::DiffCounts> run_diff(Session& session, const CompareArguments& args,
-                                      DiffPrinter& printer, tool::Console& console) {
+/// Returns the arguments for the side `name`. Of two data directories, --wal-dir belongs to the one
+/// without a WAL. A guess could apply one member's entries to the database of another.
+Result<CompareArguments> arguments_for(const Session& session, CompareArguments args,
+                                       const std::string& name) {
+  if (args.place.wal_dir.empty() || args.a == args.b || !names_data_dir(session, args.a) ||
+      !names_data_dir(session, args.b))
+    return args;
+  const auto has_wal = [&](const std::string& dir) {
+    return waltool::locate(session.files, dir).has_value();
+  };
+  if (has_wal(args.a) == has_wal(args.b)) {
+    return fail(Code::kInvalidArgument,
+                "--wal-dir could belong to either data directory; turn one of them into a snapshot "
+                "with `snapctl cut`, and compare that");
+  }
+  if (has_wal(name)) args.place.wal_dir.clear();
+  return args;
+}
+
+struct Compared {
+  snaptool::DiffCounts counts;
+  std::string incomplete{};  ///< the name of a side that lacks committed entries, if there is one
+};
+
+Result<Compared> run_diff(Session& session, const CompareArguments& args, DiffPrinter& printer,
+                          tool::Console& console) {
   TRUSS_ASSIGN(const snaptool::KeySet range, args.range.range());
-  TRUSS_ASSIGN(Side a, open_side(session, args, args.a, args.at_a, args.revision_a, console));
-  TRUSS_ASSIGN(Side b, open_side(session, args, args.b, args.at_b, args.revision_b, console));
+  TRUSS_ASSIGN(const auto for_a, arguments_for(session, args, args.a));
+  TRUSS_ASSIGN(const auto for_b, arguments_for(session, args, args.b));
+  TRUSS_ASSIGN(Side a, open_side(session, for_a, args.a, args.at_a, args.revision_a, console));
+  TRUSS_ASSIGN(Side b, open_side(session, for_b, args.b, args.at_b, args.revision_b, console));
   if (a.file && b.file)
     tool::warn_of_ignored(console, snaptool::kConnectionOptions, "without an endpoint");
   if (a.member && b.member) tool::warn_of_ignored(console, "--skip-hash-check", "on endpoints");
@@ -278,8 +307,10 @@ Result<snaptool::DiffCounts> run_diff(Session& session, const CompareArguments& 
     TRUSS_TRY(check_confirmed(a, args.revision_a, b, args.revision_b));
     TRUSS_TRY(check_confirmed(b, args.revision_b, a, args.revision_a));
   }
-  if (counts) return counts;
-  return Unexpected(with_advice(session, with_advice(session, counts.error(), a), b));
+  if (!counts) return Unexpected(with_advice(session, with_advice(session, counts.error(), a), b));
+  // Later entries do not change a given revision.
+  if (a.lacks_committed && args.revision_a == 0) return Compared{*counts, args.a};
+  return Compared{*counts, b.lacks_committed && args.revision_b == 0 ? args.b : ""};
 }
 
 int diff(Session& session, CompareArguments args, tool::Console& console) {
@@ -289,10 +320,15 @@ int diff(Session& session, CompareArguments args, tool::Console& console) {
   const auto forms = args.forms.open(session, console, args.redact);
   if (!forms) return report(console, forms.error());
   DiffPrinter printer(session, args.values || forms->objects, *forms, console.out);
-  const auto counts = run_diff(session, args, printer, console);
-  if (!counts) return report(console, counts.error());
-  printer.finish(*counts);
-  return exit_after_search(session, counts->equal());
+  const auto compared = run_diff(session, args, printer, console);
+  if (!compared) return report(console, compared.error());
+  printer.finish(compared->counts);
+  const int code = exit_after_search(session, compared->counts.equal());
+  if (code != tool::kFine || compared->incomplete.empty()) return code;
+  return report(console,
+                {Code::kUnknown, "found no difference, but committed entries in the WAL of " +
+                                     compared->incomplete +
+                                     " could not be applied; the warning above says why"});
 }
 
 /// With --redact, JSON has the length of each value.
@@ -392,7 +428,8 @@ Result<Extracted> print_keys_of_file(Session& session, const CompareArguments& a
 Result<Extracted> run_extract(Session& session, const CompareArguments& args,
                               tool::Console& console) {
   TRUSS_ASSIGN(const snaptool::KeySet range, args.range.range());
-  TRUSS_ASSIGN(const auto shown, args.forms.open(session, console, args.redact));
+  TRUSS_ASSIGN(auto shown, args.forms.open(session, console, args.redact));
+  if (args.keys_only) shown.objects = false;  // A decoded object is a value too.
   if (args.value_only &&
       (args.range.keys.size() + args.range.arguments.size() != 1 || !args.range.prefixes.empty()))
     return fail(Code::kInvalidArgument, "--value-only requires --only KEY, and no other selector");
@@ -408,25 +445,12 @@ Result<Extracted> run_extract(Session& session, const CompareArguments& args,
   return print_keys_of_file(session, args, std::move(source), range, shown, console);
 }
 
-/// Scripts rely on three differences between the names `get` and `extract`: the JSON of `extract
-/// --keys-only` has values, `extract --only ''` prints all keys, and run_extract() rejects a
-/// database that is in use.
-Result<> apply_command_name(const Session& session, CompareArguments& args,
-                            tool::Console& console) {
-  if (tool::given_command() != "extract") {
-    if (tool::was_given("--only") && args.range.keys.empty() && args.range.prefixes.empty() &&
-        args.range.arguments.empty())
-      return fail(Code::kInvalidArgument, "the selected key is empty");
-  } else if (session.json() && !args.unencrypted && !args.redact) {
-    args.keys_only = false;
-    tool::warn_of_ignored(console, "--keys-only", "on `extract -o json`; `get` omits the values");
-  }
-  return {};
-}
-
-int extract(Session& session, CompareArguments args, tool::Console& console) {
-  if (const auto applied = apply_command_name(session, args, console); !applied)
-    return report(console, applied.error());
+/// Scripts rely on two differences between the names `get` and `extract`: `extract --only ''`
+/// prints all keys, and run_extract() rejects a database that is in use.
+int extract(Session& session, const CompareArguments& args, tool::Console& console) {
+  if (tool::given_command() != "extract" && tool::was_given("--only") && args.range.keys.empty() &&
+      args.range.prefixes.empty() && args.range.arguments.empty())
+    return report(console, {Code::kInvalidArgument, "the selected key is empty"});
   prepare_sources(session, args.place, {args.file}, console);
   const auto count = run_extract(session, args, console);
   if (!count) return report(console, count.error());
@@ -453,7 +477,9 @@ void add_diff(tool::Command& root, Session& session,
           "a database file, a data directory, a backup archive or a member's endpoint (host:port "
           "or URL), and is read at a single revision. Two members of one cluster are read at the "
           "same revision. If the sides are equal, but one is a learner or has no quorum, the exit "
-          "code is 3, unless the other side is a voter of the same cluster and has a quorum.")
+          "code is 3, unless the other side is a voter of the same cluster and has a quorum. It is "
+          "also 3 if they are equal, but committed entries in the WAL of a data directory could "
+          "not be applied.")
       .argument("A",
                 "old side: a snapshot, database file, data directory, backup archive or endpoint",
                 &args->a, tool::Hint::kFile)
@@ -485,7 +511,7 @@ void add_diff(tool::Command& root, Session& session,
       .flag("--values", "print the old and new values, not only their sizes", &args->values)
       .flag("--redact", tool::kRedactHelp, &args->redact)
       .flag("--skip-hash-check", kSkipHelp, &args->skip_hash_check);
-  args->place.add_to(command);
+  args->place.add_to(command.add(args->place.wal_dir_option()));
   args->forms.add_with_changes_to(command);
   session.member.add_to(command);
   command.example("Compare two backups:", "snapctl diff monday.db tuesday.db --prefix /registry/")
@@ -526,7 +552,7 @@ Holder add_compare_commands(tool::Command& root, Session& session) {
       .example("Print one value as it was at an earlier revision:",
                "snapctl get backup.db config --rev 4709 --value-only")
       .run([&session, args](tool::Console& c) { return extract(session, *args, c); });
-  args->place.add_to(command);
+  args->place.add_to(command.add(args->place.wal_dir_option()));
   args->forms.add_to(command);
   session.member.add_to(command);
   command.ignores("--pretty,--objects", "with --keys-only or --value-only", [&session, args] {

@@ -3,6 +3,7 @@
 #include <ostream>
 
 #include "archive_options.h"
+#include "replayed_source.h"
 #include "session.h"
 #include "sources.h"
 #include "truss/common/log_text.h"
@@ -17,6 +18,7 @@
 #include "truss/tool/next.h"
 #include "truss/tool/program_names.h"
 #include "truss/tool/report.h"
+#include "truss/waltool/input_kind.h"
 #include "truss/waltool/situation.h"
 
 namespace truss::snapctl {
@@ -140,10 +142,14 @@ int status(Session& session, const InspectArguments& args, tool::Console& consol
   if (args.max_age != Duration())
     return report(console, {Code::kInvalidArgument, "--max-age requires a backup archive, but " +
                                                         args.file + " is not one"});
+  ReplayedSource source(session, args.file, console);
+  if (const auto planned = source.plan(args.place.wal_dir); !planned)
+    return report(console, planned.error());
+  source.copy_to_scratch(args.place);
   Bar bar(session, console, "checking");
   const snaptool::StatusOptions options{
       .check_hash = true, .any_size = args.skip_hash_check, .threads = session.processors};
-  const auto got = snaptool::read_status(session.files, args.file, options, bar.sink());
+  const auto got = snaptool::read_status(source.files(), source.path(), options, bar.sink());
   if (!got)
     return report(console, about_file(session.files, got.error(), db_of(session, args.file)));
   if (!got->has_key_bucket) {
@@ -157,7 +163,7 @@ int status(Session& session, const InspectArguments& args, tool::Console& consol
     tool::warn_of_ignored(
         console, "--check-hash",
         args.skip_hash_check ? "with --skip-hash-check" : "on a file without a SHA-256 checksum");
-  warn_of_missing_writes(session, console, args.file);
+  source.warn();
   for (const std::string& fault : snaptool::meta_page_faults(session.files, args.file)) {
     if (session.damage.empty()) console.err << "snapctl: " << (session.damage = fault) << "\n";
   }
@@ -178,7 +184,8 @@ int status(Session& session, const InspectArguments& args, tool::Console& consol
 Result<snaptool::HashKv> read_hash(Session& session, const InspectArguments& args,
                                    tool::Console& console) {
   // An archive is rejected here, because it does not keep the history that the hash covers.
-  TRUSS_TRY(snaptool::db_path_of(session.files, args.file));
+  if (const auto db = snaptool::db_path_of(session.files, args.file); !db)
+    return Unexpected(about_file(session.files, db.error(), args.file));
   const Source source{
       .name = args.file, .skip_hash_check = args.skip_hash_check, .files_only = true};
   TRUSS_ASSIGN(auto file, open_source(session, args.place, source, console));
@@ -306,7 +313,7 @@ void write_text(std::ostream& out, tool::Format format, const snaptool::Inventor
 /// What the file is if it never was a db of etcd.
 std::optional<tool::OtherFile> other_than_etcds(Session& session, const std::string& path) {
   auto file = snaptool::DbFile::open(session.files, path);
-  if (!file) return tool::other_file(session.files, path);
+  if (!file) return waltool::identify_input(session.files, path);
   if (!snaptool::is_another_programs(*file)) return std::nullopt;
   return tool::OtherFile{"is another program's bolt file, not an etcd database",
                          tool::command_line({"boltctl", "check", path})};
@@ -316,6 +323,8 @@ int verify(Session& session, const InspectArguments& args, tool::Console& consol
   prepare_sources(session, args.place, {args.file}, console);
   if (archive::names_archive(session.files, args.file))
     return archive_verify(session, args.file, console);
+  if (names_data_dir(session, args.file))
+    tool::warn_of_ignored(console, "--scratch", "without a backup archive or piped input");
   constexpr std::size_t kShown = 100;
   std::vector<Fault> faults;
   Bar bar(session, console, "checking");
@@ -355,8 +364,11 @@ int verify(Session& session, const InspectArguments& args, tool::Console& consol
   const bool only_leases = found->has_only({kMissingLease});
   const bool only_gaps = !only_leases && found->trailer == snaptool::Trailer::kVerified &&
                          found->has_only({kMissingRevisions, kMissingVersion, kMissingLease});
+  const bool only_trailer = !other && found->lacks_only_trailer;
   if (other) {
     next = other->next;
+  } else if (only_trailer) {
+    next = tool::command_line(tool::typed_with({"--skip-hash-check"}));
   } else if (only_leases) {
     next = tool::command_line({"etcdctl", "del", "--", found->key_without_lease});
   } else if (only_gaps) {
@@ -367,7 +379,9 @@ int verify(Session& session, const InspectArguments& args, tool::Console& consol
   if (session.json()) {
     write_json(console.out, *found, faults, next);
   } else {
-    const char* verdict = only_gaps || only_leases ? "inconsistent" : "damaged";
+    const char* verdict = only_trailer               ? "unverified"
+                          : only_gaps || only_leases ? "inconsistent"
+                                                     : "damaged";
     write_text(console.out, session.format(), *found, faults, other ? "no snapshot" : verdict);
     if (only_gaps)
       console.out << "Every record is readable, but the history has gaps, as after a salvage that\n"
@@ -422,6 +436,7 @@ Holder add_inspect_commands(tool::Command& root, Session& session) {
       .exit_code(tool::kFoundWrong,
                  "status: the backup archive has a problem or is older than --max-age")
       .add(args->place.scratch_option())
+      .add(args->place.wal_dir_option())
       .example("Print the status as a table:", "snapctl status backup.db -o table")
       .example("Get the revision in a script:", "snapctl status backup.db -o json | jq .revision")
       .run([&session, args](tool::Console& c) { return status(session, *args, c); });
@@ -431,6 +446,7 @@ Holder add_inspect_commands(tool::Command& root, Session& session) {
               &args->revision)
       .flag("--skip-hash-check", kSkipImageHelp, &args->skip_hash_check)
       .add(args->place.scratch_option())
+      .add(args->place.wal_dir_option())
       .example("Compare with `etcdctl endpoint hashkv`:", "snapctl hashkv backup.db --rev 4711")
       .run([&session, args](tool::Console& c) { return hash_kv(session, *args, c); });
   root.command("verify", "check that a snapshot or backup archive is intact and can be restored")

@@ -5,108 +5,119 @@
 
 #include "sources.h"
 #include "truss/common/visible_text.h"
+#include "truss/tool/given.h"
 #include "truss/tool/next.h"
 #include "truss/tool/program_names.h"
 
 namespace truss::snapctl {
-namespace {
 
-constexpr const char* kScratchAdvice = "; give --scratch a directory with more free space";
+bool names_data_dir(const Session& session, const std::string& name) {
+  // Looking at piped input would copy it.
+  return !tool::names_piped_input(name) && !is_stream(name) &&
+         session.files.stat(name).value_or(FileInfo()).directory &&
+         !archive::names_archive(session.files, name);
+}
 
-}  // namespace
-
-ReplayedSource::ReplayedSource(Session& session, const ArchiveOptions& place, std::string name,
-                               tool::Console& console)
+ReplayedSource::ReplayedSource(Session& session, std::string name, tool::Console& console)
     : session_(session),
-      place_(place),
       console_(console),
       name_(std::move(name)),
-      database_(name_) {
-  // Looking at piped input would copy it, before --scratch has been applied.
-  is_directory_ = !tool::names_piped_input(name_) && !is_stream(name_) &&
-                  session.files.stat(name_).value_or(FileInfo()).directory &&
-                  !archive::names_archive(session.files, name_);
-  if (!is_directory_) {
-    prepare_sources(session, place, {name_}, console);
-    return;
-  }
-  // Unlike the other commands, these two need --scratch for a data directory.
-  session.damage.clear();
-  tool::warn_of_ignored(console, "--retry-for,--timeline,--decrypt-with,--keep-revisions",
-                        "without a backup archive");
-}
+      is_directory_(names_data_dir(session, name_)) {}
 
-void ReplayedSource::replay() {
-  if (!is_directory_) return;
-  const Result<waltool::DataDir> dir = waltool::locate(session_.files, name_);
-  holds_lost_writes_ = dir && !waltool::check_no_lost_commit(session_.files, *dir);
-  if (const Result<> replayed = try_replay(); !replayed)
-    skip_replay(tool::message_of(replayed.error()));
-}
-
-Result<> ReplayedSource::try_replay() {
+Result<> ReplayedSource::plan(const std::string& wal_dir) {
+  if (!is_directory_) return {};
   FileSystem& fs = session_.files;
-  TRUSS_ASSIGN(const snaptool::DbFile own, snaptool::DbFile::open(fs, name_));
-  auto tail = waltool::read_tail(fs, name_);
-  if (!tail && tail.error().code == Code::kNotFound) {
-    return fail(Code::kNotFound,
-                "it is not in the data directory; `boltctl salvage --wal-dir` replays a WAL from "
-                "another directory");
+  if (!wal_dir.empty()) {
+    const auto segments = waltool::segments_of(fs, wal_dir);
+    if (!segments) return fail("--wal-dir must name the member's WAL", segments.error());
   }
-  if (!tail) return Unexpected(tail.error());
-  database_ = tail->dir.db;
-  is_leaders_database_ = database_ != own.path();
-  if (tail->plan.entries() > 0) {
-    TRUSS_ASSIGN(snaptool::DbFile original, snaptool::DbFile::open(fs, tail->dir.db));
-    Bar bar(session_, console_, "replaying the WAL");
-    const auto make_copy = [&]() -> Result<> {
-      TRUSS_ASSIGN(copy_, snaptool::ScratchDatabase::copy_of(
-                              fs, original, place_.host(session_).scratch_path(), bar.sink()));
-      return waltool::apply_tail(fs, *tail, *copy_, copy_->path());
-    };
-    Result<> made = make_copy();
-    if (!made && made.error().sys_errno != 0) made.error().message += kScratchAdvice;
-    TRUSS_TRY(own.if_unchanged(made));
+  // The command itself reports a database that is unreadable or in use.
+  const auto own = snaptool::DbFile::open(fs, name_);
+  auto tail =
+      own ? own->if_unchanged(waltool::read_tail(fs, name_, wal_dir)) : Unexpected(own.error());
+  if (!tail) {
+    skip_replay(
+        tail.error().code != Code::kNotFound ? tool::message_of(tail.error())
+        : tool::given_command() == "restore"
+            ? "it is not in the data directory; restore the result of `snapctl cut --wal-dir`"
+            : "it is not in the data directory; pass --wal-dir");
+    return {};
   }
-  plan_ = tail->plan;
-  problem_ = plan_->problem;
-  newer_received_ = std::ranges::any_of(tail->evidence.received_dbs,
-                                        [&](raft::Index index) { return index > plan_->last; });
-  if (newer_received_ && problem_.empty())
+  tail_ = *std::move(tail);
+  follows_plan_ = true;
+  problem_ = tail_->plan.problem;
+  if (problem_.empty() && has_newer_database())
     problem_ = "a newer database from the leader has not been installed yet";
   if (!problem_.empty()) problem_ += "; `walctl fsck` shows the details";
   return {};
 }
 
-void ReplayedSource::skip_replay(const std::string& reason) {
-  if (!is_directory_) return;
-  copy_.reset();
-  plan_.reset();
-  database_ = name_;
-  problem_ = "the WAL was not replayed: " + reason;
+void ReplayedSource::copy_to_scratch(const ArchiveOptions& place) {
+  const snaptool::Replay entries = replay();
+  if (!entries) return;
+  Bar bar(session_, console_, "replaying the WAL");
+  auto made = open().and_then([&](snaptool::DbFile original) {
+    return snaptool::ScratchDatabase::create(
+        session_.files, original, place.host(session_).scratch_path(),
+        snaptool::ScratchDatabase::Use::kTemporary, entries, bar.sink());
+  });
+  if (made) {
+    copy_ = *std::move(made);
+    return;
+  }
+  if (made.error().sys_errno != 0)
+    made.error().message += "; give --scratch a writable directory with enough free space";
+  skip_replay(tool::message_of(made.error()));
 }
 
-bool ReplayedSource::release_space(const Error& error) {
-  if (!copy_ || !is_out_of_space(error)) return false;
-  skip_replay(std::string("the output did not fit next to the temporary copy") + kScratchAdvice);
+snaptool::Replay ReplayedSource::replay() {
+  if (!follows_plan_ || copy_ || tail_->plan.entries() == 0) return nullptr;
+  return [this](FileSystem& files, const std::string& copy) {
+    Result<> applied = waltool::apply_tail(session_.files, *tail_, files, copy);
+    replay_failed_ = !applied;
+    return applied;
+  };
+}
+
+bool ReplayedSource::give_up_after(const Error& error) {
+  if (!replay() || !(replay_failed_ || error.code == Code::kCorruption || is_out_of_space(error)))
+    return false;
+  skip_replay(tool::message_of(error));
   return true;
+}
+
+void ReplayedSource::skip_replay(const std::string& reason) {
+  if (!is_directory_) return;
+  follows_plan_ = false;
+  problem_ = "the WAL was not replayed: " + reason;
 }
 
 FileSystem& ReplayedSource::files() const { return copy_ ? *copy_ : session_.files; }
 
-const std::string& ReplayedSource::path() const {
-  if (copy_) return copy_->path();
-  return is_leaders_database_ ? database_ : name_;
+const std::string& ReplayedSource::path() const { return follows_plan_ ? tail_->dir.db : name_; }
+
+Result<snaptool::DbFile> ReplayedSource::open() const {
+  return copy_ ? snaptool::DbFile::open(copy_, path())
+               : snaptool::DbFile::open(session_.files, path());
 }
 
-const std::string& ReplayedSource::path_to_cut() const {
-  if (newer_received_) return name_;
-  return copy_ ? copy_->path() : database_;
+bool ReplayedSource::is_leaders_database() const {
+  return follows_plan_ && !snaptool::is_members_own(session_.files, path());
+}
+
+bool ReplayedSource::has_newer_database() const {
+  return follows_plan_ && std::ranges::any_of(tail_->evidence.received_dbs, [&](raft::Index index) {
+           return index > tail_->plan.last;
+         });
+}
+
+bool ReplayedSource::lacks_committed() const {
+  return tail_ && tail_->plan.committed > (follows_plan_ ? tail_->plan.last : tail_->plan.applied);
 }
 
 void ReplayedSource::warn() const {
   const std::string start = "snapctl: warning: " + visible_text(name_) + ": ";
-  if (holds_lost_writes_) {
+  if (tail_ && tail_->evidence.holds_lost_writes()) {
     console_.err << start
                  << "this member holds writes that its cluster has lost, and lacks the cluster's "
                     "later writes; compare both sides before you restore either\n";
@@ -115,25 +126,28 @@ void ReplayedSource::warn() const {
     console_.err << start << "acknowledged writes may be missing: "
                  << tool::program_names().in_message(visible_text(problem_)) << "\n";
   }
-  if (!plan_) return warn_of_missing_writes(session_, console_, name_);
-  session_.damage = snaptool::lost_meta_page(session_.files, name_);
-  if (!session_.damage.empty()) console_.err << "snapctl: " << session_.damage << "\n";
-  if (plan_->undecided == 0) return;
-  const std::string first = std::to_string(plan_->last.value() + 1);
-  console_.err << start << "left out " << plan_->undecided
-               << (plan_->undecided == 1 ? " WAL entry" : " WAL entries")
+  if (const std::string lost = snaptool::lost_meta_page(session_.files, name_); !lost.empty()) {
+    console_.err << "snapctl: " << lost << "\n";
+    session_.damage = lost;
+  }
+  if (!tail_) return warn_of_newer_entries(session_, console_, name_);
+  if (!follows_plan_ || tail_->plan.undecided == 0) return;
+  const std::string first = std::to_string(tail_->plan.last.value() + 1);
+  std::vector<std::string> dump = {"walctl", "dump", name_, "--from-index", first};
+  if (tail_->dir.has_separate_wal()) dump.insert(dump.end(), {"--wal-dir", tail_->dir.wal});
+  console_.err << start << "left out " << tail_->plan.undecided
+               << (tail_->plan.undecided == 1 ? " WAL entry" : " WAL entries")
                << " of unknown fate, from index " << first
                << " on, which may be acknowledged writes: only other members know whether they "
                   "were committed; `walctl reset-members` would keep them"
-               << "\nnext: " << tool::command_line({"walctl", "dump", name_, "--from-index", first})
-               << "\n";
+               << "\nnext: " << tool::command_line(dump) << "\n";
 }
 
 void ReplayedSource::add_to(tool::Record& record) const {
-  if (plan_) {
-    record.add("replayed entries", "replayedEntries", plan_->entries())
-        .add(plan_->undecided == 0 ? "" : "entries of unknown fate", "undecidedEntries",
-             plan_->undecided);
+  if (follows_plan_) {
+    record.add("replayed entries", "replayedEntries", tail_->plan.entries())
+        .add(tail_->plan.undecided == 0 ? "" : "entries of unknown fate", "undecidedEntries",
+             tail_->plan.undecided);
   }
   if (!problem_.empty()) record.also("walWarning", problem_);
 }

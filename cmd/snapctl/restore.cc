@@ -91,18 +91,35 @@ Result<std::vector<snaptool::RestoreOptions>> selected_members(const RestoreArgu
   return std::vector{args.options};
 }
 
-Result<snaptool::Restored> restore_member(Session& session, const ReplayedSource& source,
+Result<snaptool::Restored> restore_member(Session& session, ReplayedSource& source,
                                           snaptool::RestoreOptions member, tool::Console& console) {
   SystemProcess process;
   const auto logger = make_json_logger(LogLevel::kError, {"stderr"});
   Bar bar(session, console, "restoring");
   const std::string from = std::exchange(member.snapshot, source.path());
   // Like the member's own database, a file that stands in for it has no SHA-256 trailer.
-  member.skip_hash_check |= member.snapshot != from;
+  member.skip_hash_check |= source.is_leaders_database();
+  member.replay = source.replay();
   auto made = snaptool::restore(source.files(), process, *logger, member, bar.sink());
   if (made) return made;
   return Unexpected(about_file(session.files, made.error(),
                                snaptool::db_path_of(session.files, from).value_or(from)));
+}
+
+/// Explains --wal-dir to a user who has taken it for the source's WAL, as in the other commands.
+Result<snaptool::RestorePlan> plan_member(const Session& session,
+                                          const snaptool::RestoreOptions& member) {
+  auto plan = snaptool::plan_restore(session.files, member);
+  if (plan || plan.error().code != Code::kAlreadyExists || member.wal_dir.empty() ||
+      !names_data_dir(session, member.snapshot) ||
+      !waltool::segments_of(session.files, member.wal_dir))
+    return plan;
+  return fail(Code::kAlreadyExists,
+              member.wal_dir +
+                  " already holds a WAL, but --wal-dir names the WAL to create; if it is the "
+                  "source's WAL, cut a snapshot with it, and restore that",
+              tool::suggest({"snapctl", "cut", member.snapshot,
+                             tool::beside(member.snapshot, ".cut"), "--wal-dir", member.wal_dir}));
 }
 
 Result<> restore_file(Session& session, const RestoreArguments& args, ReplayedSource& source,
@@ -110,17 +127,17 @@ Result<> restore_file(Session& session, const RestoreArguments& args, ReplayedSo
   TRUSS_ASSIGN(const auto members, selected_members(args));
   std::vector<snaptool::Restored> made(members.size());
   for (std::size_t i = 0; i < members.size(); ++i) {
-    TRUSS_ASSIGN(made[i].plan, snaptool::plan_restore(session.files, members[i]));
+    TRUSS_ASSIGN(made[i].plan, plan_member(session, members[i]));
   }
   if (!args.dry_run) {
     TRUSS_TRY(wait_for_file(session, args));
-    source.replay();
+    TRUSS_TRY(source.plan(""));
   }
   for (std::size_t i = 0; i < members.size(); ++i) {
     if (!args.dry_run) {
       auto restored = restore_member(session, source, members[i], console);
       // All members must get the same data, so the source can change only before the first one.
-      if (!restored && i == 0 && source.release_space(restored.error()))
+      if (!restored && i == 0 && source.give_up_after(restored.error()))
         restored = restore_member(session, source, members[i], console);
       TRUSS_ASSIGN(made[i], std::move(restored));
       if (i == 0) source.warn();
@@ -195,7 +212,8 @@ int restore(Session& session, RestoreArguments args, tool::Console& console) {
     return report(console,
                   {Code::kInvalidArgument, "specify exactly one source: FILE or --from ARCHIVE"});
   if (source.empty()) source = args.from;
-  ReplayedSource replayed(session, args.place, source, console);
+  prepare_sources(session, args.place, {source}, console);
+  ReplayedSource replayed(session, source, console);
   const bool absent = !args.from.empty() && !exists(session.files, source);
   if (absent || archive::names_archive(session.files, source))
     return restore_archive(session, args, console);
@@ -259,7 +277,8 @@ Holder add_restore_command(tool::Command& root, Session& session) {
           "it is complete and synced to disk.")
       .describe(
           "If the source is a data directory, the entries of its WAL are applied as by `snapctl "
-          "cut`.")
+          "cut`. As in etcdutl, --wal-dir names the new WAL; if the source has a separate WAL, "
+          "restore the result of `snapctl cut --wal-dir`.")
       .describe(
           "The restored files get the same owner as the data directory or, if that directory does "
           "not exist yet, as its nearest existing parent. The data directory may be the root of a "

@@ -9,11 +9,13 @@
 #include "truss/tool/exit_code.h"
 #include "truss/tool/lock_holder.h"
 #include "truss/tool/next.h"
+#include "truss/waltool/input_kind.h"
 #include "truss/waltool/situation.h"
 
 namespace truss::snapctl {
 
 Error about_file(FileSystem& files, Error error, const std::string& path) {
+  if (!path.empty()) error = waltool::with_input_kind(files, path, std::move(error));
   const bool in_use = error.code == Code::kUnavailable && !path.empty();
   if (in_use) {
     error.message += tool::held_by(path);

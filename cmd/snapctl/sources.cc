@@ -4,6 +4,7 @@
 #include <ostream>
 
 #include "endpoints.h"
+#include "replayed_source.h"
 #include "truss/datadir/data_dir.h"
 #include "truss/schema/meta.h"
 #include "truss/snaptool/save.h"
@@ -18,17 +19,22 @@
 namespace truss::snapctl {
 namespace {
 
-Result<snaptool::DbFile> open_checked(Session& session, const Source& source,
-                                      tool::Console& console) {
-  auto opened = snaptool::DbFile::open(session.files, source.name);
+Result<snaptool::DbFile> open_checked(Session& session, const ArchiveOptions& place,
+                                      const Source& source, tool::Console& console) {
+  ReplayedSource replayed(session, source.name, console);
+  TRUSS_TRY(replayed.plan(place.wal_dir));
+  replayed.copy_to_scratch(place);
+  auto opened = replayed.open();
   if (!opened && opened.error().code == Code::kUnavailable && source.while_running)
     return snaptool::DbFile::open(session.files, source.name, snaptool::DbFile::Lock::kNone);
   TRUSS_ASSIGN(snaptool::DbFile file, std::move(opened));
   Bar bar(session, console, "checking " + source.name);
   if (!source.skip_hash_check)
-    TRUSS_TRY(file.if_unchanged(snaptool::check_size_and_trailer(session.files, file, bar.sink())));
+    TRUSS_TRY(
+        file.if_unchanged(snaptool::check_size_and_trailer(replayed.files(), file, bar.sink())));
   TRUSS_TRY(file.if_unchanged(snaptool::check_has_keys(file)));
-  warn_of_missing_writes(session, console, source.name);
+  replayed.warn();
+  if (source.lacks_committed != nullptr) *source.lacks_committed = replayed.lacks_committed();
   return file;
 }
 
@@ -45,6 +51,10 @@ void prepare_sources(Session& session, const ArchiveOptions& place,
                      const std::vector<std::string>& names, tool::Console& console) {
   session.damage.clear();
   if (session.piped != nullptr) session.piped->use_scratch(place.scratch);
+  const bool has_data_dir = std::ranges::any_of(
+      names, [&](const std::string& name) { return names_data_dir(session, name); });
+  if (!has_data_dir && !place.wal_dir.empty())
+    tool::warn_of_ignored(console, "--wal-dir", "without a data directory");
   const auto archived = [&](const std::string& name) {
     return archive::names_archive(session.files, name);
   };
@@ -56,7 +66,7 @@ void prepare_sources(Session& session, const ArchiveOptions& place,
   if (std::ranges::any_of(names, archived)) return;
   tool::warn_of_ignored(console, "--timeline,--decrypt-with,--keep-revisions",
                         "without a backup archive");
-  if (std::ranges::none_of(names, tool::names_piped_input))
+  if (!has_data_dir && std::ranges::none_of(names, tool::names_piped_input))
     tool::warn_of_ignored(console, "--scratch", "without a backup archive or piped input");
 }
 
@@ -116,7 +126,7 @@ Result<snaptool::DbFile> open_source(Session& session, const ArchiveOptions& pla
                                      const Source& source, tool::Console& console) {
   TRUSS_ASSIGN(const bool archived, is_archive(session, source.name, source.at));
   if (archived) return place.open_db(session, source.name, source.at, source.revision, console);
-  auto file = open_checked(session, source, console);
+  auto file = open_checked(session, place, source, console);
   if (file) return file;
   Error error = about_file(session.files, file.error(),
                            snaptool::db_path_of(session.files, source.name).value_or(source.name));
@@ -142,14 +152,6 @@ void warn_of_newer_entries(Session& session, tool::Console& console, const std::
   if (warning.empty()) return;
   console.err << "snapctl: " << path << ": " << warning
               << "; see \"Create a snapshot from a stopped member\" in docs/guides/snapctl.md\n";
-}
-
-void warn_of_missing_writes(Session& session, tool::Console& console, const std::string& path) {
-  if (const std::string lost = snaptool::lost_meta_page(session.files, path); !lost.empty()) {
-    console.err << "snapctl: " << lost << "\n";
-    session.damage = lost;
-  }
-  warn_of_newer_entries(session, console, path);
 }
 
 void add_damage(const Session& session, tool::Record& record) {

@@ -21,6 +21,7 @@ struct Source {
   bool files_only = false;  ///< the command cannot read from an endpoint
   /// The command also reads the database of a running member, without a lock.
   bool while_running = false;
+  bool* lacks_committed = nullptr;  ///< if set, receives ReplayedSource::lacks_committed()
 };
 
 /// Whether the source is the endpoint of a running member. An existing file of that name takes
@@ -51,7 +52,7 @@ Result<snaptool::DbFile> download_database(Session& session, const ArchiveOption
                                            const Member& member, tool::Console& console);
 
 /// Opens an etcd database and verifies its SHA-256 hash, if it has one. For an archive, builds the
-/// database first.
+/// database first. For a stopped member's directory, applies the WAL; see ReplayedSource.
 Result<snaptool::DbFile> open_source(Session& session, const ArchiveOptions& place,
                                      const Source& source, tool::Console& console);
 
@@ -60,8 +61,6 @@ Result<> check_unchanged(const Session& session, const snaptool::DbFile& file);
 
 /// Warns if `path` is a member's database that lacks entries of that member's WAL.
 void warn_of_newer_entries(Session& session, tool::Console& console, const std::string& path);
-/// Warns about every reason why the file may lack the latest writes, and sets Session::damage.
-void warn_of_missing_writes(Session& session, tool::Console& console, const std::string& path);
 
 /// Adds Session::damage, the known corruption of a source that was read anyway, to a report.
 void add_damage(const Session& session, tool::Record& record);

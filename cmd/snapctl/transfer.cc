@@ -98,22 +98,26 @@ Result<snaptool::Cut> run_cut(Session& session, const TransferArguments& args,
   if (args.in_use) {
     source.skip_replay("--in-use copies only the database");
   } else {
-    source.replay();
+    TRUSS_TRY(source.plan(args.place.wal_dir));
   }
+  // Given the directory, snaptool::cut() asks the user to choose between the two databases.
+  if (source.has_newer_database()) source.skip_replay("the directory has two databases");
+  if (args.to_stdout()) source.copy_to_scratch(args.place);
   const auto attempt = [&] {
     Bar bar(session, console, "copying");
     return snaptool::cut(source.files(),
-                         {source.path_to_cut(), args.path, args.in_use,
-                          args.to_stdout() ? stdout_sink(console) : nullptr},
+                         {source.path(), args.path, args.in_use,
+                          args.to_stdout() ? stdout_sink(console) : nullptr, source.replay()},
                          bar.sink());
   };
   auto made = attempt();
-  if (!made && source.release_space(made.error())) made = attempt();
+  if (!made && source.give_up_after(made.error())) made = attempt();
   return made;
 }
 
 int cut(Session& session, const TransferArguments& args, tool::Console& console) {
-  ReplayedSource source(session, args.place, args.source, console);
+  prepare_sources(session, args.place, {args.source}, console);
+  ReplayedSource source(session, args.source, console);
   const auto allowed = check_destination(session, args, {args.source}, console);
   if (!allowed) return report(console, allowed.error());
   const auto made = run_cut(session, args, source, console);
@@ -189,8 +193,8 @@ Holder add_transfer_commands(tool::Command& root, Session& session) {
           "Checks the database's pages, copies its newest commit and appends a SHA-256 trailer. "
           "For a data directory, the command applies the committed entries of the WAL to the copy, "
           "and reports the entries that may or may not be committed. For the only voter of a "
-          "cluster, it applies every intact entry, as a restart would. This needs space for a "
-          "second copy in --scratch. If that space is missing or the WAL is unreadable, the "
+          "cluster, it applies every intact entry, as a restart would. Only a snapshot for "
+          "standard output needs a temporary copy in --scratch. If the WAL cannot be applied, the "
           "command copies only the database, and warns. A database file is copied without the WAL.")
       .describe(
           "The command fails if another process has locked the database, unless you pass --in-use. "
@@ -206,6 +210,8 @@ Holder add_transfer_commands(tool::Command& root, Session& session) {
             "database changes, and the command fails if no attempt succeeds",
             &args->in_use)
       .add(args->place.scratch_option())
+      .add(args->place.wal_dir_option())
+      .ignores_with("--wal-dir", "--in-use")
       .exit_code(tool::kFoundWrong, "cut wrote the snapshot, but its source may have lost a commit")
       .example("Create a snapshot after the cluster has lost its quorum:",
                "snapctl cut /var/lib/etcd/default backup.db")

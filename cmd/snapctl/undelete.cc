@@ -305,7 +305,7 @@ Holder add_undelete_command(tool::Command& root, Session& session) {
             &args->unguarded)
       .flag("--dry-run", "list the keys that would be restored, without writing them",
             &args->dry_run);
-  selection.place.add_to(command);
+  selection.place.add_to(command.add(selection.place.wal_dir_option()));
   session.member.add_to(command);
   command.example("Restore a key that was just deleted:", "snapctl undelete config")
       .example("Preview the restore of a deleted Kubernetes namespace:",

@@ -127,6 +127,9 @@ void write_json(std::ostream& out, const Evidence& evidence, const Judgement& ju
     json.key("lost");
     write_range(json, {judgement.lost.front().first, judgement.lost.back().last});
     write_ranges(json, "lostRanges", judgement.lost);
+  } else if (judgement.verdict == waltool::Verdict::kLost) {
+    write_ranges(json, "lost", {});
+    write_ranges(json, "lostRanges", {});
   }
   write_ranges(json, "covered", judgement.covered);
   json.field("committed", judgement.committed.value()).field("committedBy", judgement.committed_by);
@@ -271,7 +274,8 @@ void add_fsck(tool::Command& root, Session& session) {
           "stopped member, the command also prints what Truss would do at startup with default "
           "flags. It reports a volume that is too full for etcd, which does not change the "
           "verdict. If DIR is only a WAL directory, the command checks only the WAL, and reports "
-          "UNKNOWN for damage that is not at its end.")
+          "UNKNOWN for damage that is not at its end. The directory of a truss::replica::Replica "
+          "is checked as Replica::open() would check it.")
       .exit_code(0, "CLEAN: none of the checked files is corrupt or missing")
       .exit_code(10,
                  "SAFE-TRIM: a file is corrupt or the member cannot start, but no entry known to "
@@ -280,7 +284,9 @@ void add_fsck(tool::Command& root, Session& session) {
       .exit_code(11,
                  "COVERED: committed entries are missing from the WAL, but the database already "
                  "contains their changes; run walctl repair")
-      .exit_code(12, "LOST: committed or synced entries are lost")
+      .exit_code(
+          12,
+          "LOST: committed or synced entries are lost, or the database that had applied them is")
       .exit_code(13,
                  "UNKNOWN: the files do not show whether data is lost, or the database, WAL and "
                  ".snap files do not belong together")

@@ -37,19 +37,12 @@ void print(Session& session, tool::Console& console, waltool::Verdict verdict, b
   console.out << text << "\n";
 }
 
-/// The member's repair can leave a directory that only Truss opens, so the usual repair follows it.
-Result<std::vector<std::string>> recover(Session& session, const std::string& dir,
-                                         tool::Console& console, const waltool::Evidence& evidence,
-                                         const waltool::Judgement& judgement, bool discard_lost) {
+/// Judges the files again after the first part of a repair, and appends the rest to `steps`.
+Result<std::vector<std::string>> finish_repair(Session& session, const std::string& dir,
+                                               tool::Console& console,
+                                               std::vector<std::string> steps) {
   const auto& env = session.environment;
-  TRUSS_ASSIGN(auto where, session.locate(dir));
-  auto steps = waltool::repair_steps(where, evidence, judgement);
-  const tool::InterruptGuard guard;
-  TRUSS_ASSIGN(const auto kept, waltool::keep_originals(session.files, env.names, where));
-  for (const std::string& path : kept) steps.push_back("kept: " + path);
-  TRUSS_TRY(waltool::repair_as_member(session.files, env.names, env.process, where, evidence,
-                                      discard_lost));
-  TRUSS_ASSIGN(where, session.locate(dir));
+  TRUSS_ASSIGN(const auto where, session.locate(dir));
   TRUSS_ASSIGN(const auto repaired, session.examine_for_edit(dir, console));
   const auto rest = waltool::judge(repaired);
   if (rest.repair.kind == waltool::RepairKind::kNone) return steps;
@@ -57,6 +50,21 @@ Result<std::vector<std::string>> recover(Session& session, const std::string& di
                waltool::repair(session.files, env.names, env.process, where, repaired, rest));
   steps.insert(steps.end(), more.begin(), more.end());
   return steps;
+}
+
+/// The member's repair can leave a directory that only Truss opens, so the usual repair follows it.
+Result<std::vector<std::string>> recover(Session& session, const std::string& dir,
+                                         tool::Console& console, const waltool::Evidence& evidence,
+                                         const waltool::Judgement& judgement, bool discard_lost) {
+  const auto& env = session.environment;
+  TRUSS_ASSIGN(const auto where, session.locate(dir));
+  auto steps = waltool::repair_steps(where, evidence, judgement);
+  const tool::InterruptGuard guard;
+  TRUSS_ASSIGN(const auto kept, waltool::keep_originals(session.files, env.names, where));
+  for (const std::string& path : kept) steps.push_back("kept: " + path);
+  TRUSS_TRY(waltool::repair_as_member(session.files, env.names, env.process, where, evidence,
+                                      discard_lost));
+  return finish_repair(session, dir, console, std::move(steps));
 }
 
 Result<std::vector<std::string>> carry_out(Session& session, const std::string& dir,
@@ -69,18 +77,17 @@ Result<std::vector<std::string>> carry_out(Session& session, const std::string& 
       judgement.repair.kind == waltool::RepairKind::kRecover
           ? recover(session, dir, console, evidence, judgement, discard_lost)
           : waltool::repair(session.files, env.names, env.process, where, evidence, judgement);
+  if (steps && judgement.repair.then_repairs_wal)
+    steps = finish_repair(session, dir, console, *steps);
   if (!steps) return Unexpected(session.with_holder(steps.error(), where));
   return steps;
 }
 
 /// Installs the backup as the database. The usual repair then makes the WAL start early enough.
 Result<int> repair_from_backup(Session& session, const RepairOptions& options,
+                               const datadir::DataDir& where, const waltool::Evidence& damaged,
                                tool::Console& console) {
-  if (options.discard_lost)
-    return fail(Code::kInvalidArgument, "--backup and --discard-lost cannot be combined");
   const auto& env = session.environment;
-  TRUSS_ASSIGN(const auto where, session.locate(options.dir));
-  TRUSS_ASSIGN(const auto damaged, session.forecast(options.dir, console));
   TRUSS_ASSIGN(const auto plan,
                waltool::plan_backup_repair(session.files, env.process, where, damaged,
                                            waltool::judge(damaged), options.backup));
@@ -105,12 +112,23 @@ Result<int> repair_from_backup(Session& session, const RepairOptions& options,
   return tool::kFine;
 }
 
+/// The advice for a missing WAL would replace a directory that holds lost writes.
+Result<datadir::DataDir> locate_for_repair(Session& session, const std::string& dir) {
+  auto where = session.locate(dir);
+  if (where) return where;
+  const auto rest = waltool::gather_without_wal(session.files, datadir::find(session.files, dir));
+  if (rest) TRUSS_TRY(waltool::check_no_lost_commit(*rest));
+  return where;
+}
+
 Result<int> repair(Session& session, const RepairOptions& options, tool::Console& console) {
-  TRUSS_TRY(
-      waltool::check_no_lost_commit(session.files, datadir::find(session.files, options.dir)));
-  if (!options.backup.empty()) return repair_from_backup(session, options, console);
-  TRUSS_ASSIGN(const auto where, session.locate(options.dir));
+  if (!options.backup.empty() && options.discard_lost)
+    return fail(Code::kInvalidArgument, "--backup and --discard-lost cannot be combined");
+  TRUSS_ASSIGN(const auto where, locate_for_repair(session, options.dir));
   TRUSS_ASSIGN(const auto evidence, session.forecast(options.dir, console));
+  TRUSS_TRY(waltool::check_no_lost_commit(evidence));
+  if (!options.backup.empty())
+    return repair_from_backup(session, options, where, evidence, console);
   auto judgement = waltool::judge(evidence);
   const bool discards = options.discard_lost && waltool::may_discard_lost(evidence, judgement);
   if (discards) judgement.repair.kind = waltool::RepairKind::kRecover;

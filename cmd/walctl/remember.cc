@@ -146,7 +146,8 @@ Result<int> remember(Session& session, const RememberOptions& options, tool::Con
   }
   TRUSS_TRY(cluster::check_revision_bump(options.bump_revision, options.mark_compacted));
   TRUSS_ASSIGN(const auto where, session.locate(options.dir));
-  TRUSS_ASSIGN(const auto evidence, session.examine_for_edit(options.dir, console));
+  TRUSS_ASSIGN(auto evidence, session.examine_for_edit(options.dir, console));
+  evidence.lost_commit.clear();  // A new cluster is how an operator keeps the lost writes.
   TRUSS_ASSIGN(const auto plan,
                waltool::plan_remember(evidence, waltool::judge(evidence), options.bump_revision));
   TRUSS_ASSIGN(const NewCluster cluster,

@@ -18,6 +18,7 @@
 #include "truss/tool/next.h"
 #include "truss/tool/progress.h"
 #include "truss/tool/report.h"
+#include "truss/waltool/input_kind.h"
 #include "truss/waltool/member_start.h"
 #include "truss/waltool/start.h"
 #include "truss/waltool/unread_input.h"
@@ -101,6 +102,8 @@ Result<waltool::Evidence> Session::forecast(const std::string& dir, tool::Consol
 Result<waltool::Evidence> Session::examine_for_edit(const std::string& dir,
                                                     tool::Console& console) {
   TRUSS_ASSIGN(waltool::Evidence evidence, forecast(dir, console));
+  if (evidence.replica)
+    TRUSS_TRY(waltool::reject_other_input(files, evidence.dir, Code::kFailedPrecondition));
   if (!evidence.member_would(waltool::Outcome::kStarts)) evidence.member.reset();
   return evidence;
 }

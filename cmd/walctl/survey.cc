@@ -232,6 +232,8 @@ Result<int> survey(Session& session, std::vector<std::string> dirs, tool::Consol
     TRUSS_ASSIGN(const auto evidence, session.forecast(dir, console));
     warn(console, waltool::unreadable_parts(where, evidence));
     for (const waltool::FullVolume& volume : evidence.full_volumes) warn(console, {volume.text()});
+    if (evidence.replica)
+      warn(console, {dir + ": is " + waltool::kReplicaDirectory + ", so it cannot be ranked"});
     const waltool::Survivor survivor = waltool::survivor_of(dir, evidence);
     if (survivor.holds_lost_writes)
       warn(console, {dir + " may hold the only copy of writes that its cluster has lost; keep it"});

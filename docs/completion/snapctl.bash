@@ -36,10 +36,10 @@ _snapctl() {
   --password) return ;;
   --dial-timeout) return ;;
   --command-timeout) return ;;
+  --wal-dir) COMPREPLY=($(compgen -d -- "$word")); return ;;
   --max-age) return ;;
   --rev) return ;;
   --data-dir) COMPREPLY=($(compgen -d -- "$word")); return ;;
-  --wal-dir) COMPREPLY=($(compgen -d -- "$word")); return ;;
   --name) return ;;
   --initial-cluster) return ;;
   --initial-cluster-token) return ;;
@@ -81,20 +81,20 @@ _snapctl() {
   'snapctl save') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
     COMPREPLY=($(compgen -W '--output --write-out --no-progress --retries --keep-free-pages --scratch --endpoints --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help --help-all' -- "$word")) ;;
   'snapctl cut') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --write-out --no-progress --in-use --scratch --help --help-all' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --in-use --scratch --wal-dir --help --help-all' -- "$word")) ;;
   'snapctl status') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --write-out --no-progress --check-hash --skip-hash-check --max-age --scratch --help --help-all' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --check-hash --skip-hash-check --max-age --scratch --wal-dir --help --help-all' -- "$word")) ;;
   'snapctl hashkv') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --write-out --no-progress --rev --skip-hash-check --scratch --help --help-all' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --rev --skip-hash-check --scratch --wal-dir --help --help-all' -- "$word")) ;;
   'snapctl verify') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
     COMPREPLY=($(compgen -W '--output --write-out --no-progress --skip-hash-check --scratch --help --help-all' -- "$word")) ;;
   'snapctl restore') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
     COMPREPLY=($(compgen -W '--output --write-out --no-progress --data-dir --wal-dir --name --initial-cluster --all-members --initial-cluster-token --initial-advertise-peer-urls --skip-hash-check --bump-revision --mark-compacted --initial-memory-map-size --timeout --dry-run --from --at --rev --keep-revisions --timeline --retry-for --decrypt-with --scratch --help --help-all' -- "$word")) ;;
   'snapctl diff') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
-    COMPREPLY=($(compgen -W '--output --write-out --no-progress --prefix --only --rev --rev-a --rev-b --at-a --at-b --touched --values --redact --skip-hash-check --timeline --retry-for --decrypt-with --scratch --changes --pretty --objects --descriptors --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help --help-all' -- "$word")) ;;
-  'snapctl get') COMPREPLY=($(compgen -W '--output --write-out --no-progress --prefix --only --rev --at --keys-only --unencrypted --value-only --redact --skip-hash-check --timeline --retry-for --decrypt-with --scratch --pretty --objects --descriptors --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help --help-all' -- "$word")) ;;
-  'snapctl undelete') COMPREPLY=($(compgen -W '--output --write-out --no-progress --prefix --only --namespace --from --endpoints --rev --at --if-changed --unguarded --dry-run --timeline --retry-for --decrypt-with --scratch --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help --help-all' -- "$word")) ;;
-  'snapctl history') COMPREPLY=($(compgen -W '--output --write-out --no-progress --prefix --only --since --redact --changes --pretty --objects --descriptors --timeline --retry-for --decrypt-with --scratch --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help --help-all' -- "$word")) ;;
+    COMPREPLY=($(compgen -W '--output --write-out --no-progress --prefix --only --rev --rev-a --rev-b --at-a --at-b --touched --values --redact --skip-hash-check --wal-dir --timeline --retry-for --decrypt-with --scratch --changes --pretty --objects --descriptors --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help --help-all' -- "$word")) ;;
+  'snapctl get') COMPREPLY=($(compgen -W '--output --write-out --no-progress --prefix --only --rev --at --keys-only --unencrypted --value-only --redact --skip-hash-check --wal-dir --timeline --retry-for --decrypt-with --scratch --pretty --objects --descriptors --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help --help-all' -- "$word")) ;;
+  'snapctl undelete') COMPREPLY=($(compgen -W '--output --write-out --no-progress --prefix --only --namespace --from --endpoints --rev --at --if-changed --unguarded --dry-run --wal-dir --timeline --retry-for --decrypt-with --scratch --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help --help-all' -- "$word")) ;;
+  'snapctl history') COMPREPLY=($(compgen -W '--output --write-out --no-progress --prefix --only --since --redact --changes --pretty --objects --descriptors --wal-dir --timeline --retry-for --decrypt-with --scratch --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help --help-all' -- "$word")) ;;
   'snapctl archive') COMPREPLY=($(compgen -W '--output --write-out --no-progress --to --encrypt-to --every --keep --keep-bases --base-every --hash-every --new-timeline --listen-metrics --s3-sse --s3-sse-kms-key-id --scratch --endpoints --cacert --cert --key --insecure-skip-tls-verify --insecure-transport --user --password --dial-timeout --command-timeout --help --help-all' -- "$word")) ;;
   'snapctl keygen') [[ $word == -* ]] || { COMPREPLY=($(compgen -f -- "$word")); return; }
     COMPREPLY=($(compgen -W '--output --write-out --no-progress --help --help-all' -- "$word")) ;;

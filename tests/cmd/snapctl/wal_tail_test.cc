@@ -47,6 +47,7 @@ TEST_CASE("tail: the only voter applies every entry, and other members the commi
   for (const std::uint64_t voters : {2U, 3U}) {
     const TailPlan plan = plan_tail(killed_member(voters));
     CHECK(plan.last == Index(15));
+    CHECK(plan.committed == Index(15));
     CHECK(plan.undecided == 5);
     CHECK(plan.problem.empty());
   }
@@ -74,6 +75,7 @@ TEST_CASE("tail: the replay stops before a corrupt entry, and says so") {
   CHECK(plan_tail(e).last == Index(20));
   e.entries.doubt({Index(13), Index(13)});
   CHECK(plan_tail(e).last == Index(12));
+  CHECK(plan_tail(e).committed == Index(15));
   CHECK(plan_tail(e).problem == "the WAL entries after 12 are corrupt or missing");
 }
 

@@ -29,11 +29,11 @@ def killed_member(lab):
     return member, end
 
 
-def check_tools_warn(lab, member, warning):
+def check_tools_warn(lab, member, source, warning):
     snapshot, restored = lab.unique_path("cut"), lab.unique_path("restored")
-    for command in (["cut", member.db, snapshot], ["restore", member.db, "--skip-hash-check", "--data-dir", restored], ["status", member.data],
-                    ["hashkv", member.data], ["verify", member.data, "--skip-hash-check"], ["diff", member.data, snapshot],
-                    ["history", member.data]):
+    for command in (["cut", member.db, snapshot], ["restore", member.db, "--skip-hash-check", "--data-dir", restored], ["status", source],
+                    ["hashkv", source], ["verify", member.data, "--skip-hash-check"], ["diff", source, snapshot],
+                    ["history", source]):
         assert warning in snapctl(*command).err, command
     for command in (["keys", member.data, "key"], ["info", member.db], ["top", member.db],
                     ["compact", member.data, "--to", lab.unique_path("compacted")]):
@@ -43,13 +43,13 @@ def check_tools_warn(lab, member, warning):
 def test_the_tools_warn_if_they_cannot_see_the_wal(lab):
     member, _ = killed_member(lab)
     shutil.move(member.data / "member/wal", lab.unique_path("wal-dir"))
-    check_tools_warn(lab, member, "the database can lack the last five seconds")
+    check_tools_warn(lab, member, member.data, "the database can lack the last five seconds")
     assert "last five seconds" in boltctl("salvage", member.data, "--to", lab.dir / "salvaged").err
 
 
 def test_the_tools_report_the_writes_that_are_only_in_the_wal(lab):
     member, _ = killed_member(lab)
-    check_tools_warn(lab, member, "the database lacks the last")
+    check_tools_warn(lab, member, member.db, "the database lacks the last")
     assert "lacks" not in boltctl("salvage", member.data, "--to", lab.dir / "salvaged").err  # It replays the WAL.
     member.start().stop()
     assert boltctl("keys", lab.dir / "salvaged", "key").out == boltctl("keys", member.data, "key").out

@@ -8,7 +8,7 @@ import shutil
 
 import pytest
 
-from e2e.repair.directories import PAGE, QUICK, DataDir, first_index, make_originals, put_keys
+from e2e.repair.directories import PAGE, QUICK, DataDir, make_originals, put_keys
 from e2e.repair.etcd_starts import start_failure
 from e2e.repair.next_commands import follow, last_resort, type_in
 from harness import ETCD, SOURCE, boltctl, etcd, snapctl, wait_for, walctl
@@ -59,16 +59,16 @@ CASES = {
     "old-wal": Case("full", lambda d, half: shutil.copy(half.wal, d.wal), "COVERED"),
     "old-db": Case("full", lambda d, half: shutil.copy(half.db, d.db), "SAFE-TRIM", "the database has applied",
                    "failed to find database snapshot file"),
-    "old-db-purged": Case("purged", lambda d, half: shutil.copy(half.db, d.db), "LOST {after_half}..{purged}", "lost", keys=75),
+    "old-db-purged": Case("purged", lambda d, half: shutil.copy(half.db, d.db), "LOST", "a snapshot has replaced", keys=75),
     "empty-db": Case("full", lambda d, _: d.db.write_bytes(b""), "SAFE-TRIM", "the database is empty"),
     "no-db": Case("full", lambda d, _: d.db.unlink(), "SAFE-TRIM", "there is no database"),
-    "no-db-purged": Case("purged", lambda d, _: d.db.unlink(), "LOST 1..{purged}", "lost", keys=None),
+    "no-db-purged": Case("purged", lambda d, _: d.db.unlink(), "LOST", "a snapshot has replaced", keys=None),
     "empty-newest-snap": Case("full", lambda d, _: d.snaps[-1].write_bytes(b""), "CLEAN", "is unusable"),
     "empty-snaps-purged": Case("purged", lambda d, _: [snap.write_bytes(b"") for snap in d.snaps], "COVERED", "is unusable"),
     "leftovers-of-a-transfer": Case("full", add_leftovers, "CLEAN"),
     "misplaced-page": Case("full", lambda d, _: surgery(d, "copy-page", "--from", d.leaves()[0], "--onto", d.leaves()[1]), "SAFE-TRIM", CORRUPT,
                            "'put' with an unexpected smaller revision"),
-    "zeroed-page-purged": Case("purged", lambda d, _: d.zero_leaf(of_last_transaction=False), "UNKNOWN 1..{purged}", CORRUPT),
+    "zeroed-page-purged": Case("purged", lambda d, _: d.zero_leaf(of_last_transaction=False), "UNKNOWN", CORRUPT),
     "zeroed-newest-page-purged": Case("purged", lambda d, _: d.zero_leaf(of_last_transaction=True), "SAFE-TRIM", "rolls back automatically"),
     "zeroed-page": Case("full", lambda d, _: d.zero_page(d.leaves()[0]), "SAFE-TRIM", "is corrupt", "failed to get all reachable pages"),
     "zeroed-meta-pages": Case("full", lambda d, _: overwrite(d.db, 0, bytes(2 * PAGE)), "SAFE-TRIM", CORRUPT, "invalid database"),
@@ -85,8 +85,8 @@ COPYING_CASES = {
     # The metadata record is spared, because its random IDs contain a newline only by chance.
     "wal-copied-as-text": Case("full", lambda d, _: edit(d.wal, lambda rest: re.sub(rb"\r*\n", b"\r\n", rest) + b"\r", d.offset_of(1)), "COVERED"),
     "swapped-segments": Case("segmented", swap_segments, "SAFE-TRIM"),
-    "truncated-db-purged": Case("purged", lambda d, _: os.truncate(d.db, d.db.stat().st_size // 2), "UNKNOWN 1..{purged}", CORRUPT),
-    "only-meta-pages-purged": Case("purged", lambda d, _: os.truncate(d.db, 2 * PAGE), "UNKNOWN 1..{purged}", CORRUPT, keys=None),
+    "truncated-db-purged": Case("purged", lambda d, _: os.truncate(d.db, d.db.stat().st_size // 2), "UNKNOWN", CORRUPT),
+    "only-meta-pages-purged": Case("purged", lambda d, _: os.truncate(d.db, 2 * PAGE), "UNKNOWN", CORRUPT, keys=None),
     "compressed-db": Case("full", lambda d, _: edit(d.db, gzip.compress), "SAFE-TRIM", "compressed with gzip"),
     "old-pages-over-db": Case("full", lambda d, half: overwrite(d.db, 0, half.db.read_bytes()[:20000]), "SAFE-TRIM"),
     "hash-after-db": Case("full", lambda d, _: edit(d.db, lambda data: data + bytes(range(32))), "CLEAN"),
@@ -129,10 +129,9 @@ def check_recovery(lab, originals, release, case):
     symptom = release == "3.4" and case.symptom
     if symptom:
         assert symptom in (start_failure(lab, ETCD, directory.path) or "etcd starts")
-    verdict = case.verdict.format(after_half=made["half"].info()["etcd"]["consistentIndex"] + 1, purged=first_index(made["purged"].segments[0]) - 1)
-    steps = follow(lab, assert_fsck_reports(directory, verdict, case.says))
+    steps = follow(lab, assert_fsck_reports(directory, case.verdict, case.says))
     if symptom:
-        assert documented_symptoms().get(symptom) == (verdict, ", ".join(" ".join(command.split()[:2]) for command, _ in steps))
+        assert documented_symptoms().get(symptom) == (case.verdict, ", ".join(" ".join(command.split()[:2]) for command, _ in steps))
     if case.keys is not None:
         restored = [command.rpartition("--data-dir ")[2].split()[0] for command, _ in steps if "--data-dir " in command]
         member = lab.member(etcd(release), *QUICK, data=[directory.path, *restored][-1])

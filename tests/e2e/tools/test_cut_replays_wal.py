@@ -1,4 +1,4 @@
-"""`snapctl cut` and `snapctl restore DIR` keep what a restart of the member would serve."""
+"""Every `snapctl` command reads from a stopped member's directory what a restart of the member would serve."""
 import contextlib
 import itertools
 import os
@@ -106,6 +106,7 @@ def test_a_member_of_three_keeps_committed_entries_and_reports_the_others(lab, k
     cut = snapctl("cut", leader.data, lab.dir / "cut.db", "-o", "json")
     assert cut.json["undecidedEntries"] == 1 and "left out 1 WAL entry of unknown fate" in cut.err
     assert keys_in(lab.dir / "cut.db") == {"last", *(f"key{number}" for number in range(20))}
+    assert "unknown fate" in snapctl("diff", leader.data, lab.dir / "cut.db").err
     assert "unknown fate" in snapctl("restore", leader.data, "--data-dir", lab.dir / "restored").err
 
 
@@ -125,7 +126,7 @@ def test_a_database_from_the_leader_is_used_if_the_wal_records_it(lab):
     follower.db.with_name(f"{index:016x}.snap.db").write_bytes(received)
     assert snapctl("cut", follower.data, lab.dir / "cut.db").err == ""
     snapctl("restore", follower.data, "--data-dir", lab.dir / "restored")
-    assert keys_in(lab.dir / "cut.db") == keys_in(lab.dir / "restored") == set(leader.items())
+    assert keys_in(lab.dir / "cut.db") == keys_in(lab.dir / "restored") == keys_in(follower.data) == set(leader.items())
 
 
 @pytest.fixture(scope="module")
@@ -159,6 +160,7 @@ def test_a_damaged_wal_gives_its_intact_beginning_and_a_warning(lab, killed, nam
         result = snapctl(*words, "-o", "json")
         assert MISSING in result.err and result.json["walWarning"] in result.err
         assert len(keys_in(words[-1])) == keys
+    assert keys_in(data) == keys_in(lab.dir / "cut.db")
 
 
 def test_a_wal_next_to_the_member_directory_is_found(lab, killed):
@@ -170,9 +172,56 @@ def test_a_wal_next_to_the_member_directory_is_found(lab, killed):
 def test_without_a_replay_the_result_is_the_copy_of_the_database_file(lab, killed):
     plain = snapctl("cut", killed.db, lab.dir / "plain.db", "-o", "json").json
     assert "replayedEntries" not in plain and keys_in(lab.dir / "plain.db") == {"early"}
-    for flags in ["--in-use"], ["--scratch", lab.dir / "absent"]:
-        result = snapctl("cut", killed.data, lab.dir / "cut.db", *flags, "-o", "json")
-        assert MISSING in result.err and flags[0] in result.err and result.json["sha256"] == plain["sha256"]
+    result = snapctl("cut", killed.data, lab.dir / "cut.db", "--in-use", "-o", "json")
+    assert MISSING in result.err and "--in-use" in result.err and result.json["sha256"] == plain["sha256"]
+    assert keys_in(killed.db) == {"early"} and snapctl("verify", killed.data, "-o", "json").json["liveKeys"] == 1
+
+
+@pytest.mark.asan
+def test_every_reader_applies_a_separate_wal(lab, killed):
+    data, cut = shutil.copytree(killed.data, lab.dir / "data"), lab.dir / "cut.db"
+    flags = ["--wal-dir", shutil.move(data / "member/wal", lab.dir / "volume")]
+    assert snapctl("cut", data, cut, *flags).err == "" and len(keys_in(cut)) == 22
+    for command in "get", "history", "hashkv":
+        assert snapctl(command, data, *flags).output == snapctl(command, cut).out
+    assert snapctl("status", data, *flags, "-o", "json").json["hash"] == snapctl("status", cut, "-o", "json").json["hash"]
+    for other in cut, killed.data, data:
+        assert snapctl("diff", other, data, "--touched", *flags).err == ""
+    target = lab.member(TRUSS, *QUICK)
+    snapctl("undelete", "last", "--from", data, *flags, "--endpoints", target.endpoint)
+    assert target.get("last") == LAST_VALUE
+    assert "either data directory" in snapctl("diff", data, shutil.copytree(data, lab.dir / "twin"), *flags, code=2).err
+    assert "--wal-dir must name" in snapctl("get", data, "--wal-dir", lab.dir / "mistyped", code=3).err
+    assert "next: snapctl cut" in snapctl("restore", data, "--data-dir", lab.dir / "restored", *flags, code=5).err
+    assert "pass --wal-dir" in snapctl("diff", data, killed.db).err  # It has seen no entry, so it exits with 0.
+
+
+@pytest.mark.asan
+def test_only_a_reader_with_entries_to_apply_needs_a_temporary_directory(lab, killed):
+    env, cut, restored = {"TMPDIR": lab.dir / "absent"}, lab.dir / "cut.db", lab.dir / "restored"
+    assert snapctl("cut", killed.data, cut, env=env).err == "" and len(keys_in(cut)) == 22
+    snapctl("restore", killed.data, "--all-members", "--data-dir", restored, "--initial-cluster=a=http://127.0.0.1:1,b=http://127.0.0.1:2", env=env)
+    for name in "ab":
+        assert snapctl("diff", cut, restored / f"{name}.etcd", "--touched", env=env).err == ""
+    reader = snapctl("get", killed.data, "--keys-only", env=env)
+    assert reader.lines == ["early"] and MISSING in reader.err and "--scratch" in reader.err
+    assert "could not be applied" in snapctl("diff", killed.db, killed.data, env=env, code=3).err
+    snapctl("diff", killed.db, killed.data, "--rev=2", env=env)
+    snapctl("diff", killed.data, cut, env=env, code=1)
+
+
+def test_the_result_holds_no_value_that_the_replay_has_compacted(lab):
+    member = lab.member(TRUSS, *QUICK)
+    member.put("secret", "correct-horse" * 1000)
+    member.stop()
+    before = member.db.read_bytes()
+    member.start().call("kv/compaction", revision=member.put("secret", "changed"))
+    member.kill()
+    member.db.write_bytes(before)
+    snapctl("cut", member.data, lab.dir / "cut.db")
+    snapctl("restore", member.data, "--data-dir", lab.dir / "restored")
+    for made in "cut.db", "restored/member/snap/db":
+        assert b"correct-horse" not in (lab.dir / made).read_bytes()
 
 
 def test_the_wal_of_another_history_is_not_applied(lab, killed):
@@ -185,18 +234,19 @@ def test_the_wal_of_another_history_is_not_applied(lab, killed):
 
 
 @pytest.mark.isolated
-def test_a_scratch_volume_that_fills_up_during_the_replay(lab):
+def test_a_volume_that_fills_up_during_the_replay(lab):
     def write(member):
         for number in range(4):
             revision = member.put(f"large{number}", "x" * 1_000_000)
         member.call("kv/compaction", revision=revision)
     member, disk = killed_after(lab, write), SmallDisk(lab, lab.dir / "small", 2)
-    assert "--scratch" in snapctl("cut", member.data, lab.dir / "cut.db", "--scratch", disk.path).err
-    assert keys_in(lab.dir / "cut.db") == {"early"}
-    # The temporary copy fits this volume, but the output no longer fits next to it.
+    reader = snapctl("get", member.data, "--keys-only", "--scratch", disk.path)
+    assert "--scratch" in reader.err and reader.lines == ["early"]
+    assert MISSING in snapctl("cut", member.data, disk.path / "cut.db").err and keys_in(disk.path / "cut.db") == {"early"}
+    # This volume has space for only one copy.
     disk = SmallDisk(lab, lab.dir / "shared", 6)
-    assert "did not fit" in snapctl("cut", member.data, disk.path / "cut.db", "--scratch", disk.path).err
-    assert boltctl("check", disk.path / "cut.db").lines == ["OK"]
+    assert snapctl("cut", member.data, disk.path / "cut.db", "--scratch", disk.path).err == ""
+    assert boltctl("check", disk.path / "cut.db").lines == ["OK"] and len(keys_in(disk.path / "cut.db")) == 5
 
 
 @pytest.mark.long

@@ -40,9 +40,9 @@ def test_an_empty_value_does_not_take_the_next_flag(data):
     assert snapctl("extract", data, "--prefix=", "--keys-only", "--only=").lines == ["/app/a", "/secrets/b"]
 
 
-def test_only_extract_has_values_in_the_json_of_keys_only(data):
-    for command, has_value in ("extract", True), ("get", False):
-        assert ("value" in snapctl("-o", "json", command, data, "--only", "/app/a", "--keys-only").json) == has_value
+def test_the_json_of_keys_only_has_no_value(data):
+    for command in "extract", "get":
+        assert "value" not in snapctl("-o", "json", command, data, "--only", "/app/a", "--keys-only").json
 
 
 def test_the_last_initial_cluster_replaces_earlier_ones(lab, data):

@@ -1,10 +1,12 @@
 #include "truss/snaptool/cut.h"
 
 #include "truss/bolt/live_check.h"
+#include "truss/common/file_writes.h"
 #include "truss/common/own_files.h"
 #include "truss/schema/meta.h"
 #include "truss/snap/snap_file.h"
 #include "truss/snaptool/records.h"
+#include "truss/snaptool/scratch_database.h"
 #include "truss/tool/next.h"
 #include "truss/tool/unfinished.h"
 
@@ -31,6 +33,12 @@ Result<> check_no_newer_database(FileSystem& fs, const std::string& source, std:
   return {};
 }
 
+Result<Cut> position_of(DbFile& file) {
+  TRUSS_ASSIGN(const schema::Meta meta, schema::read_meta(file.tx()));
+  TRUSS_ASSIGN(const Revisions revisions, read_revisions(file.tx()));
+  return Cut{.consistent_index = meta.consistent_index, .revision = revisions.current};
+}
+
 Result<Cut> check_source(FileSystem& fs, DbFile& file, const std::string& source,
                          DbFile::Lock lock) {
   // This walk ends at the writer's next commit, so a hopeless attempt is short and writes nothing.
@@ -40,10 +48,9 @@ Result<Cut> check_source(FileSystem& fs, DbFile& file, const std::string& source
   }
   TRUSS_TRY(check_size_and_trailer(fs, file));
   TRUSS_TRY(check_pages(file));
-  TRUSS_ASSIGN(const schema::Meta meta, schema::read_meta(file.tx()));
-  TRUSS_TRY(check_no_newer_database(fs, source, meta.consistent_index));
-  TRUSS_ASSIGN(const Revisions revisions, read_revisions(file.tx()));
-  return Cut{.consistent_index = meta.consistent_index, .revision = revisions.current};
+  TRUSS_ASSIGN(const Cut out, position_of(file));
+  TRUSS_TRY(check_no_newer_database(fs, source, out.consistent_index));
+  return out;
 }
 
 Result<snap::ImageInfo> cut_to_stream(DbFile& file, const ByteSink& stream,
@@ -75,9 +82,33 @@ Result<snap::ImageInfo> cut_to_file(FileSystem& fs, DbFile& file, const std::str
   return info;
 }
 
+Result<Cut> cut_with_replay(FileSystem& fs, DbFile& source, const CutOptions& options,
+                            const Progress& progress) {
+  const std::string part = options.path + ".part";
+  TRUSS_ASSIGN(const auto claim, tool::Unfinished::claimed(claim_file, fs, part));
+  const auto write = [&]() -> Result<Cut> {
+    TRUSS_ASSIGN(const auto copy,
+                 ScratchDatabase::create(fs, source, part, ScratchDatabase::Use::kOutput,
+                                         options.replay, progress));
+    TRUSS_ASSIGN(DbFile replayed, DbFile::open(*copy, copy->path()));
+    TRUSS_ASSIGN(Cut out, position_of(replayed));
+    out.image_bytes = replayed.file_bytes();
+    // With the meta pages of a snapshot, the file equals what a stream would have received.
+    TRUSS_ASSIGN(const std::string head, replayed.tx().image_head());
+    TRUSS_TRY(copy->file().pwrite(head, 0));
+    TRUSS_ASSIGN(out.hash, snap::write_image_hash(copy->file(), out.image_bytes));
+    TRUSS_TRY(commit_file(fs, copy->file(), part, options.path));
+    return out;
+  };
+  auto made = write();
+  if (!made) (void)fs.remove(part);
+  return made;
+}
+
 Result<Cut> cut_once(FileSystem& fs, const CutOptions& options, DbFile::Lock lock,
                      const Progress& progress) {
   TRUSS_ASSIGN(DbFile file, DbFile::open(fs, options.source, lock));
+  if (options.replay) return cut_with_replay(fs, file, options, progress);
   TRUSS_ASSIGN(Cut out, file.if_unchanged(check_source(fs, file, options.source, lock)));
   const auto info = options.stream ? cut_to_stream(file, options.stream, progress)
                                    : cut_to_file(fs, file, options.path, progress);

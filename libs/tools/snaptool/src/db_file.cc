@@ -35,6 +35,7 @@ struct MetaPages {
 }  // namespace
 
 struct DbFile::Impl {
+  std::shared_ptr<FileSystem> files;
   std::unique_ptr<tool::UnlockedFiles> unlocked;
   std::unique_ptr<File> watched;
   std::optional<bolt::CommitWatch> watch;
@@ -82,6 +83,12 @@ Result<DbFile> DbFile::open(FileSystem& fs, const std::string& path, Lock lock) 
   return DbFile(std::move(impl));
 }
 
+Result<DbFile> DbFile::open(std::shared_ptr<FileSystem> fs, const std::string& path) {
+  TRUSS_ASSIGN(DbFile file, open(*fs, path));
+  file.impl_->files = std::move(fs);
+  return file;
+}
+
 const std::string& DbFile::path() const { return impl_->db->path(); }
 std::uint64_t DbFile::file_bytes() const { return impl_->file_bytes; }
 DbFile::Lock DbFile::lock() const { return impl_->unlocked ? Lock::kNone : Lock::kShared; }
@@ -105,12 +112,10 @@ Result<> check_trailer(FileSystem& fs, const std::string& path, bool required,
                        const Progress& progress) {
   TRUSS_ASSIGN(const snap::ImageInfo info, snap::verify_image(fs, path, progress));
   if (info.hashed || !required) return {};
-  return fail(
-      Code::kCorruption,
-      path +
-          ": cannot verify the snapshot because it has no SHA-256 trailer: it is either truncated "
-          "or a plain database file; for a plain database file, pass --skip-hash-check",
-      tool::retry_with({"--skip-hash-check"}));
+  return fail(Code::kCorruption,
+              path + ": cannot verify the snapshot because it " + tool::kLacksTrailer +
+                  "; for a plain database file, pass --skip-hash-check",
+              tool::retry_with({"--skip-hash-check"}));
 }
 
 Result<> check_size_and_trailer(FileSystem& fs, DbFile& file, const Progress& progress) {

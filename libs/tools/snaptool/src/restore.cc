@@ -8,6 +8,7 @@
 #include "truss/raft/codec.h"
 #include "truss/snap/snapshotter.h"
 #include "truss/snap/v2_store.h"
+#include "truss/snaptool/scratch_database.h"
 #include "truss/tool/names.h"
 #include "truss/tool/unfinished.h"
 #include "truss/tool/unlocked_files.h"
@@ -135,11 +136,21 @@ Result<> move_into_place(FileSystem& fs, const RestorePlan& plan, const StagingD
   return fs.sync_dir(parent_path(staging.target));
 }
 
+Result<> write_replayed(FileSystem& fs, const RestoreOptions& options, const std::string& path,
+                        const Progress& progress) {
+  TRUSS_ASSIGN(DbFile source, DbFile::open(fs, options.snapshot));
+  TRUSS_ASSIGN(const auto copy,
+               ScratchDatabase::create(fs, source, path, ScratchDatabase::Use::kOutput,
+                                       options.replay, progress));
+  return copy->file().sync();
+}
+
 /// Returns: the pages of its tree, if they were walked.
 Result<bolt::PageSet> make_db(FileSystem& fs, const RestoreOptions& options,
                               const std::string& path, const Progress& progress) {
-  if (!options.write_db) return copy_image(fs, options, path, progress);
-  TRUSS_TRY(options.write_db(path));
+  if (!options.write_db && !options.replay) return copy_image(fs, options, path, progress);
+  TRUSS_TRY(options.write_db ? options.write_db(path)
+                             : write_replayed(fs, options, path, progress));
   return bolt::PageSet(0);
 }
 

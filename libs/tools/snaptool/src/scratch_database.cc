@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "truss/bolt/meta_pages.h"
+#include "truss/bolt/unused_space.h"
 #include "truss/snaptool/cut.h"
 #include "truss/tool/unfinished.h"
 
@@ -47,12 +49,23 @@ Result<std::unique_ptr<File>> create_unlinked(FileSystem& fs, const std::string&
   return file;
 }
 
+/// The replay leaves free pages, which may hold the data that its compactions have deleted.
+Result<> trim_and_erase(File& file, const std::string& path) {
+  TRUSS_ASSIGN(const std::string head, bolt::read_head(file));
+  TRUSS_ASSIGN(const auto choice, bolt::choose_meta(head, path));
+  TRUSS_TRY(file.truncate(choice.meta.high_water * choice.meta.page_size));
+  return bolt::erase_unused_space(file, path).map([](bool) {});
+}
+
 }  // namespace
 
-Result<std::unique_ptr<ScratchDatabase>> ScratchDatabase::copy_of(FileSystem& fs, DbFile& source,
-                                                                  const std::string& path,
-                                                                  const Progress& progress) {
-  TRUSS_ASSIGN(auto file, create_unlinked(fs, path));
+Result<std::unique_ptr<ScratchDatabase>> ScratchDatabase::create(FileSystem& fs, DbFile& source,
+                                                                 const std::string& path, Use use,
+                                                                 const Replay& replay,
+                                                                 const Progress& progress) {
+  TRUSS_ASSIGN(auto file, use == Use::kTemporary
+                              ? create_unlinked(fs, path)
+                              : fs.open(path, {.write = true, .create = true, .truncate = true}));
   TRUSS_TRY(check_size_and_trailer(fs, source));
   TRUSS_TRY(check_pages(source));
   std::uint64_t offset = 0;
@@ -60,7 +73,13 @@ Result<std::unique_ptr<ScratchDatabase>> ScratchDatabase::copy_of(FileSystem& fs
     return file->pwrite(chunk, std::exchange(offset, offset + chunk.size()));
   };
   TRUSS_TRY(send_image(source, append, progress));
-  return std::unique_ptr<ScratchDatabase>(new ScratchDatabase(fs, path, std::move(file)));
+  // A store removes leftovers from the directory of its database, so the replay sees the copy in a
+  // directory that exists only in this file system.
+  std::unique_ptr<ScratchDatabase> copy(new ScratchDatabase(fs, path + ".replay", std::move(file)));
+  TRUSS_TRY(source.if_unchanged(replay(*copy, copy->path_)));
+  if (use == Use::kOutput) TRUSS_TRY(trim_and_erase(*copy->file_, path));
+  copy->path_ = source.path();
+  return copy;
 }
 
 Result<std::unique_ptr<File>> ScratchDatabase::open(const std::string& path, OpenOptions options) {

@@ -78,7 +78,9 @@ class Verifier {
     if (skip_hash_check_ || (!*present && is_members_own(fs_, db))) return {};
     const Result<> right = check_trailer(fs_, db, true, progress_);
     if (*present) out_.trailer = right ? Trailer::kVerified : Trailer::kWrong;
-    return judge("trailer", right);
+    TRUSS_TRY(judge("trailer", right));
+    out_.lacks_only_trailer = !*present;
+    return {};
   }
 
   void check_image_size(const DbFile& file) {
@@ -165,6 +167,7 @@ Result<Inventory> verify_running(FileSystem& fs, const std::string& db, const Fa
 
 void Inventory::count(FaultKind kind) {
   ++faults;
+  if (kind != FaultKind::kMissingLease) lacks_only_trailer = false;
   kinds.insert(kind);
 }
 

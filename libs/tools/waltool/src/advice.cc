@@ -84,6 +84,9 @@ class Adviser {
         return after_loss();
       case Finding::kMissingWal:
         return without_wal();
+      case Finding::kDamagedReplica:
+        note(std::string(kReplicaRemedy) + "; see docs/guides/replicated-service.md");
+        break;
       case Finding::kCorruptFile:
         return salvage();
       case Finding::kCorruptFreelist:

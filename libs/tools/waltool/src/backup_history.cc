@@ -13,6 +13,7 @@
 #include "truss/schema/buckets.h"
 #include "truss/schema/meta.h"
 #include "truss/schema/records.h"
+#include "truss/schema/revision.h"
 #include "truss/tool/unlocked_files.h"
 
 namespace truss::waltool {
@@ -122,7 +123,63 @@ Result<std::string> find_wrong_record(bolt::Tx& tx, const LastMentions& log, raf
   return std::string();
 }
 
+/// Returns the revisions of `range` that have no record.
+Result<std::vector<schema::RevisionRange>> gaps_within(const bolt::Bucket& keys,
+                                                       schema::RevisionRange range) {
+  std::vector<schema::RevisionRange> out;
+  bolt::Cursor cursor = keys.cursor();
+  TRUSS_ASSIGN(auto record, cursor.seek(schema::RevisionKey({range.first, 0}).view()));
+  std::int64_t seen = range.first - 1;
+  while (record) {
+    TRUSS_ASSIGN(const auto at, schema::decode_revision(record->key));
+    if (at.revision.main > range.last) break;
+    if (at.revision.main - 1 > seen) out.push_back({seen + 1, at.revision.main - 1});
+    seen = at.revision.main;
+    TRUSS_ASSIGN(record, cursor.next());
+  }
+  if (seen < range.last) out.push_back({seen + 1, range.last});
+  return out;
+}
+
+/// Returns the highest revision up to `limit` that a WAL entry compacts, or 0.
+Result<std::int64_t> last_logged_compaction(FileSystem& fs, const DataDir& dir,
+                                            std::int64_t limit) {
+  std::int64_t out = 0;
+  TRUSS_TRY(each_entry(fs, dir, [&](const LogEntry& entry) {
+    if (entry.type != raft::EntryType::kNormal) return true;
+    const auto request = decode_request(entry.data);
+    const auto* compaction = std::get_if<apply::CompactionRequest>(&request);
+    if (compaction != nullptr && compaction->revision <= limit)
+      out = std::max(out, compaction->revision);
+    return true;
+  }));
+  return out;
+}
+
 }  // namespace
+
+Result<std::vector<schema::RevisionRange>> find_hidden_gaps(
+    FileSystem& fs, const DataDir& dir, const std::optional<schema::Summary>& replaced) {
+  tool::UnlockedFiles files(fs);
+  TRUSS_ASSIGN(const auto db,
+               bolt::DB::open(files, dir.db, {.read_only = true, .low_memory = true}));
+  TRUSS_ASSIGN(bolt::Tx tx, db->begin_read());
+  TRUSS_ASSIGN(const schema::Meta meta, schema::read_meta(tx));
+  TRUSS_ASSIGN(const auto keys, tx.bucket(schema::bucket_name(schema::BucketId::kKey)));
+  const std::int64_t claimed = meta.compacted().value_or(0);
+  // Revision 1 has no records.
+  const std::int64_t stored =
+      std::max<std::int64_t>(1, replaced ? replaced->meta.compacted().value_or(0) : 0);
+  if (!keys || claimed <= stored) return std::vector<schema::RevisionRange>();
+  // A salvage marks its last missing revision, so a record at that revision rules a salvage out.
+  TRUSS_ASSIGN(auto gaps, gaps_within(*keys, {claimed, claimed}));
+  if (gaps.empty()) return gaps;
+  TRUSS_ASSIGN(const std::int64_t logged, last_logged_compaction(fs, dir, claimed));
+  if (logged == claimed) return std::vector<schema::RevisionRange>();
+  TRUSS_ASSIGN(gaps, gaps_within(*keys, {std::max(stored, logged) + 1, claimed}));
+  if (!replaced && logged == 0) gaps.erase(gaps.begin(), gaps.end() - 1);
+  return gaps;
+}
 
 Result<std::string> find_missing_effect(FileSystem& fs, const DataDir& dir,
                                         const Evidence& evidence, raft::Index after) {

@@ -10,8 +10,10 @@
 #include "truss/common/own_files.h"
 #include "truss/snap/image.h"
 #include "truss/tool/unfinished.h"
+#include "truss/waltool/input_kind.h"
 #include "truss/waltool/known_members.h"
 #include "truss/waltool/member_start.h"
+#include "truss/waltool/refill.h"
 #include "truss/waltool/repair.h"
 #include "truss/waltool/value_check.h"
 
@@ -99,11 +101,21 @@ Unexpected reject_backup(const std::string& backup, const std::string& why) {
                                              why + "; nothing was changed");
 }
 
+Result<> check_kind_of_backup(FileSystem& fs, const std::string& backup) {
+  const auto file = fs.stat(backup);
+  if (!file) return Unexpected(with_input_kind(fs, backup, file.error()));
+  if (!file->directory && file->size > 0) return reject_other_input(fs, backup, Code::kCorruption);
+  if (file->directory) TRUSS_TRY(reject_other_input(fs, backup, Code::kInvalidArgument));
+  return fail(Code::kInvalidArgument,
+              backup + ": --backup needs a snapshot or a database file, but this is " +
+                  (file->directory ? "a directory" : "empty or a pipe"));
+}
+
 }  // namespace
 
 std::optional<Index> oldest_usable_backup(const Evidence& e, const Judgement& judgement) {
   if (!e.identity || e.is_wal_only() || e.lost_data || e.ends_before_sync ||
-      e.member_ends_at(Case::kLostCommit) || e.segments.back().records == 0 ||
+      e.holds_lost_writes() || e.segments.back().records == 0 ||
       std::ranges::any_of(e.faults, &Fault::gave_up)) {
     return std::nullopt;
   }
@@ -123,16 +135,12 @@ std::optional<Index> oldest_usable_backup(const Evidence& e, const Judgement& ju
 Result<BackupPlan> plan_backup_repair(FileSystem& fs, Process& process, const DataDir& dir,
                                       const Evidence& evidence, const Judgement& judgement,
                                       const std::string& backup) {
+  if (evidence.replica) TRUSS_TRY(reject_other_input(fs, dir.wal, Code::kFailedPrecondition));
   if (evidence.is_wal_only()) {
     return fail(Code::kFailedPrecondition,
                 dir.wal + ": --backup needs a data directory: pass one, and this WAL as --wal-dir");
   }
-  TRUSS_ASSIGN(const FileInfo file, fs.stat(backup));
-  if (file.directory || file.size == 0) {
-    return fail(Code::kInvalidArgument,
-                backup + ": --backup needs a snapshot or a database file, but this is " +
-                    (file.directory ? "a directory" : "empty or a pipe"));
-  }
+  TRUSS_TRY(check_kind_of_backup(fs, backup));
   const auto oldest = oldest_usable_backup(evidence, judgement);
   if (!oldest) return reject_backup(backup, "the end of the WAL is lost or unreadable");
   TRUSS_ASSIGN(const snap::ImageInfo image, snap::verify_image(fs, backup));
@@ -154,6 +162,14 @@ Result<BackupPlan> plan_backup_repair(FileSystem& fs, Process& process, const Da
     return reject_backup(backup, why);
   TRUSS_ASSIGN(const std::string missing, find_missing_effect(files, plan.dir, with, *oldest));
   if (!missing.empty()) return reject_backup(backup, "it comes from another history: " + missing);
+  TRUSS_ASSIGN(const auto gaps, find_hidden_gaps(files, plan.dir, evidence.db));
+  if (!gaps.empty()) {
+    plan.warnings.push_back(backup +
+                            ": revisions missing above the member's last known compaction: " +
+                            revision_ranges_text(gaps) +
+                            "; if this file comes from a salvage, the keys that those revisions "
+                            "changed stay missing or outdated");
+  }
   if (!image.hashed && with.examination.lacks_checksums) {
     plan.warnings.push_back(backup +
                             ": this file has neither a hash nor checksums, so a corrupt value "

@@ -1,10 +1,12 @@
 #include "truss/waltool/data_dir.h"
 
 #include "truss/common/file_identity.h"
-#include "truss/tool/file_kind.h"
+#include "truss/snap/image.h"
 #include "truss/tool/member_files.h"
 #include "truss/tool/next.h"
 #include "truss/wal/segment.h"
+#include "truss/waltool/input_kind.h"
+#include "truss/waltool/replica_dir.h"
 #include "truss/waltool/situation.h"
 
 namespace truss::waltool {
@@ -29,6 +31,17 @@ Result<> refuse_folders(FileSystem& fs, const DataDir& dir) {
                              (again.empty() ? "" : " && " + again)));
   }
   return {};
+}
+
+/// Explains why the file at `path` cannot take the place of a directory.
+Unexpected reject_file(FileSystem& fs, const std::string& path, const FileInfo& info) {
+  const std::string start = path + ": expected a data directory or WAL directory, but this ";
+  if (const auto other = identify_input(fs, path))
+    return fail(Code::kNotFound, start + "file " + other->what, Suggestion(other->next));
+  if (snap::has_image_hash(info.size))
+    return fail(Code::kNotFound, start + "is a file", tool::suggest({"snapctl", "verify", path}));
+  return fail(Code::kNotFound, start + "is a file that " + tool::kLacksTrailer,
+              tool::suggest({"snapctl", "verify", path, "--skip-hash-check"}));
 }
 
 }  // namespace
@@ -74,16 +87,13 @@ Result<DataDir> locate(FileSystem& fs, const std::string& dir, const std::string
       !names && names.error().code == Code::kPermissionDenied)
     return Unexpected(names.error());
   const auto there = fs.stat(dir);
-  if (!there) return Unexpected(there.error());
-  const bool is_part = there->directory || dir == out.db;
-  if (const auto other = is_part ? std::nullopt : tool::other_file(fs, dir))
+  if (!there) return Unexpected(with_input_kind(fs, dir, there.error()));
+  if (!there->directory && dir != out.db) return reject_file(fs, dir, *there);
+  if (wal_dir.empty() && is_replica_dir(fs, dir)) {
     return fail(Code::kNotFound,
-                dir + ": expected a data directory or WAL directory, but this file " + other->what,
-                Suggestion(other->next));
-  if (!is_part)
-    return fail(Code::kNotFound,
-                dir + ": expected a data directory or WAL directory, but this is a file",
-                tool::suggest({"snapctl", "verify", dir}));
+                dir + ": is " + kReplicaDirectory + ", but its WAL is missing; " + kReplicaRemedy);
+  }
+  if (there->directory) TRUSS_TRY(reject_other_input(fs, dir, Code::kNotFound));
   std::string what = dir + ": no write-ahead log found in this directory, in member/wal or in wal";
   if (!wal_dir.empty())
     what =

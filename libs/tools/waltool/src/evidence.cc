@@ -118,6 +118,8 @@ Result<> read_snap_folder(FileSystem& fs, const DataDir& dir, Evidence& out) {
   out.has_snap_dir = !dir.snap.empty();
   out.has_data_dir = !dir.data.empty();
   out.lost_data = !dir.member.empty() && exists(fs, dir.lost_data());
+  if (const auto proof = dir.member.empty() ? std::nullopt : recovery::load_lost_commit(fs, dir))
+    out.lost_commit = recovery::lost_commit_advice(*proof, dir);
   if (out.has_snap_dir) {
     TRUSS_ASSIGN(out.snaps, read_snaps(fs, dir.snap));
     TRUSS_ASSIGN(const auto files, fs.list(dir.snap));
@@ -163,7 +165,7 @@ Result<Evidence> with_log(FileSystem& fs, const DataDir& dir,
   }
   if (out.synced) add_sync_record(fs, dir, record_is_stale, out);
   // A member that holds lost writes has not accepted the leader's database, which lacks them.
-  if (!check_no_lost_commit(fs, dir)) {
+  if (out.holds_lost_writes()) {
     std::erase_if(out.received_dbs, [&](raft::Index received) {
       return std::ranges::count(out.marks, received, &raft::SnapshotMark::index) == 0;
     });
@@ -172,6 +174,10 @@ Result<Evidence> with_log(FileSystem& fs, const DataDir& dir,
     const auto other = segment.has_head ? std::nullopt : tool::other_file(fs, segment.path);
     if (other && other->packing == tool::OtherFile::Packing::kCompressed)
       out.packed_segment = segment.path + " " + other->what;
+  }
+  if (!out.has_snap_dir && !out.other_programs && is_replica_dir(fs, dir.wal)) {
+    TRUSS_ASSIGN(out.replica, forecast_replica(fs, dir.wal));
+    out.has_data_dir = false;
   }
   return out;
 }
@@ -212,10 +218,9 @@ std::uint64_t Evidence::bytes() const {
   return sum;
 }
 
-Result<> check_no_lost_commit(FileSystem& fs, const DataDir& dir) {
-  const auto proof = dir.member.empty() ? std::nullopt : recovery::load_lost_commit(fs, dir);
-  if (!proof) return {};
-  return fail(Code::kFailedPrecondition, recovery::lost_commit_advice(*proof, dir));
+Result<> check_no_lost_commit(const Evidence& evidence) {
+  if (!evidence.holds_lost_writes()) return {};
+  return fail(Code::kFailedPrecondition, evidence.lost_commit);
 }
 
 Result<Evidence> gather_without_wal(FileSystem& fs, const DataDir& dir) {
@@ -233,12 +238,16 @@ Result<Evidence> gather(FileSystem& fs, const DataDir& dir,
     TRUSS_ASSIGN(const Evidence beside, gather_without_wal(fs, dir));
     TRUSS_ASSIGN(const auto names, segments_of(fs, dir.wal));
     auto out = with_log(fs, dir, names, progress, beside);
-    // The sync record may describe a segment that a running member has just begun.
-    if (out && out->ends_before_sync && segments_of(fs, dir.wal).value_or(names) != names) continue;
+    // The sync record may describe a segment that a running member has just begun, and a running
+    // replica may have purged the files from which its forecast began.
+    const bool suspect =
+        out && (out->ends_before_sync || (out->replica && !out->replica->refusal.empty()));
+    if (suspect && segments_of(fs, dir.wal).value_or(names) != names) continue;
     const bool moved_on = out ? end_has_healed(fs, dir, *out) || db_has_caught_up(fs, dir, *out)
                               : segments_of(fs, dir.wal).value_or(names) != names;
     if (moved_on) continue;
-    if (out) out->full_volumes = find_full_volumes(fs, dir, out->segments.back().path);
+    if (out && !out->replica)
+      out->full_volumes = find_full_volumes(fs, dir, out->segments.back().path);
     return out;
   }
   return fail(

@@ -196,4 +196,16 @@ Result<Refill> refill(FileSystem& fs, const DataDir& dir, const std::string& db,
   return out;
 }
 
+std::string revision_ranges_text(const std::vector<schema::RevisionRange>& ranges) {
+  constexpr std::size_t kNamed = 10;
+  std::string out;
+  for (std::size_t i = 0; i < std::min(kNamed, ranges.size()); ++i) {
+    const auto& [first, last] = ranges[i];
+    out += (out.empty() ? "" : ", ") + std::to_string(first);
+    if (last > first) out += " to " + std::to_string(last);
+  }
+  if (ranges.size() > kNamed) out += " and more";
+  return out.empty() ? "none" : out;
+}
+
 }  // namespace truss::waltool

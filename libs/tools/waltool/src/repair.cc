@@ -194,6 +194,8 @@ std::vector<std::string> repair_steps(const DataDir& dir, const Evidence& eviden
       break;
     case RepairKind::kGoBack:
       out.push_back("roll back the last transaction of " + dir.db);
+      if (plan.then_repairs_wal)
+        out.push_back("then repair the WAL, up to entry " + number(plan.last));
       break;
     case RepairKind::kAdopt:
       out.push_back("rename " + join_path(dir.snap, snap::snap_db_file_name(plan.base.index)) +

@@ -105,22 +105,22 @@ Situation situation_of(FileSystem& fs, const GivenPaths& given, const Evidence& 
                        const Judgement& judgement) {
   Situation s = with_paths(fs, given);
   s.members = known_members(e, judgement.former_members);
-  s.saw_only_wal = e.is_wal_only();
+  s.saw_only_wal = e.is_wal_only() && !e.replica;
   s.lacks_space = !e.full_volumes.empty();
   if (judgement.repair.kind != RepairKind::kRefused) {
     if (judgement.repair.kind != RepairKind::kNone) s.finding = Finding::kRepairable;
     return s;
   }
   // The operator must first compare both sides, which the member's own message explains.
-  if (e.member_ends_at(Case::kLostCommit)) return s;
-  s.finding = Finding::kLoss;
+  if (e.holds_lost_writes()) return s;
+  s.finding = e.replica ? Finding::kDamagedReplica : Finding::kLoss;
   s.has_wal = true;
   s.ran_truss = e.synced || (s.ran_truss && !(e.db && e.db->foreign));
   s.database = state_of_database(e);
   const auto& usable = e.examination.previous ? e.examination.previous : e.db;
   s.applied = raft::Index(usable ? usable->meta.consistent_index : 0);
   s.only_refused = e.member_ends_at(Case::kUnusable) && e.db && e.faults.empty() &&
-                   judgement.refusal.empty() && judgement.lost.empty() &&
+                   judgement.refusal.empty() && !judgement.lacks_entries() &&
                    judgement.mismatches.empty();
   s.recovers_from_peers = e.member_would(Outcome::kNeedsPeers);
   s.rolls_back = e.member_ends_at(Case::kCorruptTransaction) && judgement.mismatches.empty() &&
@@ -130,7 +130,7 @@ Situation situation_of(FileSystem& fs, const GivenPaths& given, const Evidence& 
   s.unpack = e.unpack_db;
   // A backup helps if the database is unusable, or is too old for an intact WAL.
   if (!e.db || e.db_lost() || !judgement.mismatches.empty() ||
-      (e.faults.empty() && !judgement.lost.empty())) {
+      (e.faults.empty() && judgement.lacks_entries())) {
     s.oldest_backup = oldest_usable_backup(e, judgement);
   }
   if (!e.packed_segment.empty()) {
@@ -165,6 +165,7 @@ Situation situation_of(FileSystem& fs, const GivenPaths& given, Finding finding,
     s.restored = unused_path(fs, tool::beside(s.file, ".restored"));
   Result<Evidence> e = s.has_wal ? gather(fs, own) : gather_without_wal(fs, own);
   if (!e) return s;
+  if (e->replica) s.finding = Finding::kUnjudged;
   if (finding == Finding::kUnsalvageable && s.has_wal && examine_db(fs, own, *e)) {
     const Judgement judgement = judge(*e);
     // If the directory is repairable, the WAL can replace the database.

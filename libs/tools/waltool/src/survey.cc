@@ -130,7 +130,7 @@ Survivor survivor_of(std::string dir, const Evidence& e) {
   out.db_whole = e.db && !e.db_lost();
   out.unusable = !judgement.mismatches.empty() || out.wal_only || (refused && !out.db_whole);
   // A directory that holds lost writes is refused even if it is intact.
-  out.holds_lost_writes = e.member_ends_at(Case::kLostCommit);
+  out.holds_lost_writes = e.holds_lost_writes();
   const bool intact = !refused || (out.holds_lost_writes && e.faults.empty());
   out.complete = intact && !out.unusable && !e.lost_data && !e.member_would(Outcome::kNeedsPeers) &&
                  !e.member_would(Outcome::kStartsIncomplete) && !e.ends_before_sync &&
@@ -154,8 +154,10 @@ Survivor survivor_of(std::string dir, const Evidence& e) {
   // What the db has applied needs no log.
   from = std::max(from, Index(out.consistent_index));
   // Nor is a log of use that begins behind what the db lacks.
-  if (!judgement.lost.empty())
-    from = std::max(std::min(from, judgement.lost.front().first - 1), Index(out.consistent_index));
+  if (judgement.lacks_entries()) {
+    const IndexRange& gap = (judgement.purged.empty() ? judgement.lost : judgement.purged).front();
+    from = std::max(std::min(from, gap.first - 1), Index(out.consistent_index));
+  }
   out.usable_last = std::max(e.entries.good_through(from), from);
   out.last_term = term_of(e, judgement, out.usable_last);
   return out;

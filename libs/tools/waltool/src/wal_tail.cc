@@ -109,11 +109,13 @@ std::string database_problem(const Evidence& e) {
 
 TailPlan plan_tail(const Evidence& evidence) {
   const Index applied(evidence.db->meta.consistent_index);
-  TailPlan plan{applied, applied, 0, obstacle_to_replay(evidence, applied)};
+  TailPlan plan{applied, applied, 0, obstacle_to_replay(evidence, applied), evidence.state.commit};
   if (!plan.problem.empty()) return plan;
   const Index intact = evidence.entries.good_through(applied);
   const Index commit = std::max(applied, proven_commit(evidence, intact));
-  plan.last = commit == intact || is_only_voter(evidence, commit) ? intact : commit;
+  const bool alone = is_only_voter(evidence, commit);
+  plan.last = alone ? intact : commit;
+  plan.committed = std::max({plan.committed, plan.last, alone ? evidence.synced_through : Index()});
   plan.undecided = intact.value() - plan.last.value();
   plan.problem = database_problem(evidence);
   if (const std::string loss = loss_after(evidence, intact); !loss.empty())
@@ -121,9 +123,9 @@ TailPlan plan_tail(const Evidence& evidence) {
   return plan;
 }
 
-Result<WalTail> read_tail(FileSystem& fs, const std::string& path) {
+Result<WalTail> read_tail(FileSystem& fs, const std::string& path, const std::string& wal_dir) {
   WalTail tail;
-  TRUSS_ASSIGN(tail.dir, locate(fs, path));
+  TRUSS_ASSIGN(tail.dir, locate(fs, path, wal_dir));
   TRUSS_ASSIGN(tail.evidence, gather(fs, tail.dir));
   Evidence& e = tail.evidence;
   const recovery::Start start = recovery::start_of(e, recovery::Bootstrap::kRecords);

@@ -89,7 +89,8 @@ TEST_CASE(
   e.db->meta.consistent_index = 40;
   const Judgement purged = judge(e);
   CHECK(purged.verdict == Verdict::kLost);
-  CHECK(purged.lost == std::vector<IndexRange>{{raft::Index(41), raft::Index(60)}});
+  CHECK(purged.lost.empty());
+  CHECK(purged.purged == std::vector<IndexRange>{{raft::Index(41), raft::Index(60)}});
 }
 
 TEST_CASE("start: without a database, the WAL must go back to the first entry") {
@@ -108,7 +109,8 @@ TEST_CASE("start: without a database, the WAL must go back to the first entry") 
     Evidence later = member(61);
     without_db(later);
     CHECK(judge(later).verdict == Verdict::kLost);
-    CHECK(judge(later).lost == std::vector<IndexRange>{{raft::Index(1), raft::Index(60)}});
+    CHECK(judge(later).lost.empty());
+    CHECK(judge(later).purged == std::vector<IndexRange>{{raft::Index(1), raft::Index(60)}});
   }
 }
 

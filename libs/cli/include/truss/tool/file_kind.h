@@ -19,6 +19,10 @@ struct OtherFile {
   Packing packing = Packing::kNone;
 };
 
+/// Describes a bolt file that does not end like a snapshot, such as a copy of `member/snap/db`.
+inline constexpr const char* kLacksTrailer =
+    "has no SHA-256 trailer: it is either truncated or a plain database file";
+
 /// Identifies the format of the file at `path`. Call it only after opening the file as a bolt file
 /// has failed, because it may read the whole file. Returns nullopt if the file cannot be read, or
 /// if it is a corrupt bolt file (at least one page is a bolt page, with a supported page size).

@@ -14,6 +14,7 @@ struct CutOptions {
   bool in_use = false;  ///< also from a db that a running process has locked, if that succeeds
   /// If set, receives the snapshot instead of `path`. After an error, it has received no trailer.
   ByteSink stream{};
+  Replay replay{};  ///< if set, is applied to the unfinished file; not allowed with `stream`
 };
 
 struct Cut {

@@ -19,6 +19,9 @@ using Progress = std::function<void(std::uint64_t done, std::uint64_t total)>;
 /// Receives the bytes of a snapshot in order.
 using ByteSink = std::function<Result<>(ByteView)>;
 
+/// Applies WAL entries to the database at `path` in `files`.
+using Replay = std::function<Result<>(FileSystem& files, const std::string& path)>;
+
 /// The file that PATH means: a snapshot or db file itself, or the db of a data directory.
 /// *Errors:* kNotFound.
 Result<std::string> db_path_of(FileSystem& fs, const std::string& path);
@@ -42,6 +45,8 @@ class DbFile {
   };
   /// *Errors:* kUnavailable if another process writes to it; kCorruption; kNotFound; I/O.
   static Result<DbFile> open(FileSystem& fs, const std::string& path, Lock lock = Lock::kShared);
+  /// Like the other open(), but keeps `fs` alive until the file is closed.
+  static Result<DbFile> open(std::shared_ptr<FileSystem> fs, const std::string& path);
   ~DbFile();
   DbFile(DbFile&&) noexcept;
   DbFile& operator=(DbFile&&) noexcept;

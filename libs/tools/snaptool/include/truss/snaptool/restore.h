@@ -38,6 +38,7 @@ struct RestoreOptions {
   tool::Names* names = nullptr;
   /// Writes the db to the path that it is given, in place of a copy of `snapshot`.
   std::function<Result<>(const std::string& path)> write_db = {};
+  Replay replay = {};  ///< if set, is applied to the copy of `snapshot`, a member's database
 };
 
 /// What a restore is going to make, or has made.

@@ -11,21 +11,25 @@
 
 namespace truss::snaptool {
 
-/// A file system that shows an unlinked temporary file at path(), and passes all other paths on.
-/// Code that opens a database by its path can thus work on a copy that does not outlive even a
-/// SIGKILL. The copy is neither locked nor synced. Its blocks are allocated before each commit, so
-/// that a full volume causes an error instead of ending the process. Thread: any.
+/// A copy of a database to which a WAL has been applied. As a file system, it shows the copy at the
+/// path of the original, and passes all other paths on. The copy is neither locked nor synced. Its
+/// blocks are allocated before each commit, so that a full volume causes an error instead of ending
+/// the process. Thread: any.
 class ScratchDatabase final : public ForwardingFileSystem, public HostPaths, public SpaceClaims {
  public:
-  /// Verifies the pages of `source`, and copies its newest commit. The temporary file is created
-  /// at `path`, which must not exist.
-  /// Errors: kCorruption; kUnavailable if the source changes; I/O.
-  static Result<std::unique_ptr<ScratchDatabase>> copy_of(FileSystem& fs, DbFile& source,
-                                                          const std::string& path,
-                                                          const Progress& progress = {});
-  /// Returns the only name in a directory that exists only in this file system. A store lists the
-  /// directory of its database, and removes leftovers from it.
+  enum class Use : std::uint8_t {
+    kTemporary,  ///< The file must not exist. It is unlinked, so it does not outlive a SIGKILL.
+    kOutput,     ///< The file stays, holds no deleted data, and ends with its last page.
+  };
+
+  /// Verifies the pages of `source`, copies its newest commit to `path`, and runs `replay` on it.
+  /// Errors: kCorruption; kUnavailable if the source changes; those of `replay`; I/O.
+  static Result<std::unique_ptr<ScratchDatabase>> create(FileSystem& fs, DbFile& source,
+                                                         const std::string& path, Use use,
+                                                         const Replay& replay,
+                                                         const Progress& progress);
   const std::string& path() const { return path_; }
+  File& file() const { return *file_; }
 
   /// A file that is opened at path() must not outlive this object.
   Result<std::unique_ptr<File>> open(const std::string& path, OpenOptions options) override;
@@ -40,7 +44,7 @@ class ScratchDatabase final : public ForwardingFileSystem, public HostPaths, pub
   ScratchDatabase(FileSystem& fs, const std::string& directory, std::unique_ptr<File> file)
       : ForwardingFileSystem(fs), path_(join_path(directory, kName)), file_(std::move(file)) {}
 
-  const std::string path_;
+  std::string path_;
   const std::unique_ptr<File> file_;
 };
 

@@ -30,8 +30,10 @@ struct Inventory : schema::Contents {
   std::set<schema::FaultKind> kinds{};
   std::string key_without_lease{};  ///< the key of the first kMissingLease
   bool truncated = false;  ///< the file ends before its last page; no other fault is reported
-  bool running = false;    ///< a member has the database open
-  bool in_parts = false;   ///< only bolt::check_live() completed, so no record was read
+  /// A required trailer is absent, and every other fault is a missing lease, which is no damage.
+  bool lacks_only_trailer = false;
+  bool running = false;   ///< a member has the database open
+  bool in_parts = false;  ///< only bolt::check_live() completed, so no record was read
 
   void count(schema::FaultKind kind);
   /// Whether there are faults, and all of them have one of these kinds.

@@ -23,6 +23,7 @@ enum class Finding : std::uint8_t {
   kForeignDatabase,
   kLoss,  ///< the member's own files are not enough for a repair
   kMissingWal,
+  kDamagedReplica,   ///< Replica::open() rejects the directory, and walctl cannot repair it
   kCorruptFile,      ///< a database or a snapshot that belongs to no member
   kCorruptFreelist,  ///< like kCorruptFile, but only the freelist is corrupt
   kCorruptPipe,      ///< like kCorruptFile, but the input is a pipe and cannot be read again

@@ -19,6 +19,7 @@
 #include "truss/wal/sync_record.h"
 #include "truss/waltool/data_dir.h"
 #include "truss/waltool/free_space.h"
+#include "truss/waltool/replica_dir.h"
 #include "truss/waltool/scan.h"
 
 /// All that a member's files say, as values: what judge() judges.
@@ -75,14 +76,22 @@ struct Evidence : recovery::StoredFiles {
   Examination examination{};
   /// What a Truss member would do. gather() leaves it empty, and so does a running member.
   std::optional<recovery::StartForecast> member{};
-  bool lost_data = false;  ///< the marker `member/lost-data` exists
+  bool lost_data = false;     ///< the marker `member/lost-data` exists
+  std::string lost_commit{};  ///< what the marker `member/lost-commit` says; empty without one
   std::vector<FullVolume> full_volumes{};
+  std::optional<ReplicaStart> replica{};  ///< set if the files belong to a Replica, not to a member
 
   /// Whether this is a member's WAL whose database and `.snap` files were not seen.
   bool is_wal_only() const { return !has_snap_dir && !has_data_dir && !other_programs; }
   std::uint64_t bytes() const;
   bool member_would(Outcome outcome) const { return member && member->outcome == outcome; }
   bool member_ends_at(Case row) const { return member && member->cases.back() == row; }
+  /// Whether the directory may be the only copy of writes that its cluster has lost. The marker
+  /// says so, unless the member would ignore it, as it does after a restore. No repair may change
+  /// such a directory, and gather() ignores a leader's database that its WAL does not record.
+  bool holds_lost_writes() const {
+    return !lost_commit.empty() && (!member || member_ends_at(Case::kLostCommit));
+  }
 };
 
 /// Reads all but the db's keys; never writes, takes no lock. Reads again if what looks
@@ -92,11 +101,8 @@ struct Evidence : recovery::StoredFiles {
 Result<Evidence> gather(FileSystem& fs, const DataDir& dir,
                         const std::function<void(std::uint64_t)>& progress = {});
 
-/// Fails with kFailedPrecondition if `dir` has the marker `member/lost-commit`, and so may be the
-/// only copy of writes that the cluster has lost. No repair may change such a directory, and
-/// gather() ignores any database from the leader that its WAL does not record. Unlike the forecast
-/// of a start, this check also works for a directory that was moved aside.
-Result<> check_no_lost_commit(FileSystem& fs, const DataDir& dir);
+/// Fails with kFailedPrecondition and the member's advice if Evidence::holds_lost_writes().
+Result<> check_no_lost_commit(const Evidence& evidence);
 
 /// Reads only the database and the `.snap` files. judge() cannot use the result. *Errors:* I/O.
 Result<Evidence> gather_without_wal(FileSystem& fs, const DataDir& dir);

@@ -46,15 +46,22 @@ struct RepairPlan {
   std::vector<IndexRange> given_up;  ///< readable entries beyond what is kept, never committed
   std::vector<std::string> aside;    ///< useless files of the snap folder: `.snap` files, the db
   MemberDrift members{};             ///< corrected with any kind of repair
+  bool then_repairs_wal = false;     ///< after kGoBack, the files must be judged and repaired again
 };
 
 struct Judgement {
+  /// Whether a start needs entries that no file has.
+  bool lacks_entries() const { return !lost.empty() || !purged.empty(); }
+
   Verdict verdict{};
   raft::Index committed;     ///< highest index proved committed
   std::string committed_by;  ///< what proves it: `hard state`, `db`, `snapshot record`, `.snap`
   raft::Index needed;        ///< highest index proved committed or synced
   /// Committed or synced entries that no file has any more, ascending.
   std::vector<IndexRange> lost;
+  /// Entries that a snapshot has replaced in the normal course, ascending. They are not lost, but
+  /// they are listed only if the files that should have their effects are missing or unusable.
+  std::vector<IndexRange> purged{};
   /// Those that the log lacks and the db has.
   std::vector<IndexRange> covered;
   std::string refusal;                      ///< why etcd won't start (refusal_of()), or empty

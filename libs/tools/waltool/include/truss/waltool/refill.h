@@ -59,4 +59,7 @@ enum class RefillTarget {
 Result<Refill> refill(FileSystem& fs, const DataDir& dir, const std::string& db,
                       RefillTarget target, SalvageLosses& losses);
 
+/// Lists the first ten ranges, as in `5, 8 to 12`, or returns `none`.
+std::string revision_ranges_text(const std::vector<schema::RevisionRange>& ranges);
+
 }  // namespace truss::waltool

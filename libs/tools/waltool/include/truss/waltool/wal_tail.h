@@ -19,6 +19,8 @@ struct TailPlan {
   /// The number of intact entries after `last`. Only other members know whether they are committed.
   std::uint64_t undecided = 0;
   std::string problem{};  ///< why other acknowledged writes may be missing; empty if none can be
+  /// The last entry that is known to be committed, even if it cannot be applied.
+  raft::Index committed{};
 };
 
 /// Selects the entries that are known to be committed or, for the only voter of a cluster, all
@@ -34,9 +36,10 @@ struct WalTail {
   TailPlan plan;
 };
 
-/// Reads the data directory `path`, without a lock and without changing it.
+/// Reads the data directory `path`, without a lock and without changing it. `wal_dir` is the
+/// member's --wal-dir, and may be empty.
 /// Errors: kNotFound if it has no WAL; kCorruption if its database is unreadable; I/O.
-Result<WalTail> read_tail(FileSystem& fs, const std::string& path);
+Result<WalTail> read_tail(FileSystem& fs, const std::string& path, const std::string& wal_dir);
 
 /// Applies the planned entries to the file `copy` in `copy_files`, a copy of `tail.dir.db`.
 /// Errors: those of apply::apply_offline(); kCorruption if the WAL has changed since read_tail().
