@@ -1,15 +1,17 @@
 #include <algorithm>
-#include <set>
 #include <utility>
 
 #include "session.h"
 #include "truss/bolttool/buckets.h"
 #include "truss/bolttool/etcd.h"
+#include "truss/bolttool/intact_pairs.h"
 #include "truss/bolttool/key_search.h"
 #include "truss/bolttool/typed_names.h"
 #include "truss/common/join.h"
+#include "truss/common/visible_text.h"
 #include "truss/display/display_options.h"
 #include "truss/schema/key_value.h"
+#include "truss/schema/readable.h"
 #include "truss/schema/revision.h"
 
 // The commands `keys`, `get` and `dump`, which print the key-value pairs of a bucket. In an etcd
@@ -52,35 +54,28 @@ class Printer {
         table_(console.out, {{"bucket", "bucket"}, {"key", "key"}, {"value", "value"}},
                tool::Format::kTable) {}
 
-  Result<> bucket(const bolt::Bucket& bucket, std::vector<ByteView>& path) {
+  void bucket(IntactPairs& pairs, const IntactPairs::Bucket& bucket, std::vector<ByteView>& path) {
+    if (path.size() > bolt::kMaxNesting)
+      return pairs.add_fault(
+          image_.view().corrupt(bucket->key.data(), "the buckets are nested too deeply"));
     std::vector<bolt::KeyValue> nested;
-    const char* shared = nullptr;
-    bool first = true;
-    TRUSS_TRY(for_each_pair(image_, bucket, wanted_.reverse, [&](const bolt::KeyValue& kv) {
-      if (std::exchange(first, false) && !first_keys_.insert(kv.key.data()).second) {
-        shared = kv.key.data();
-        return false;
-      }
+    pairs.for_each(bucket, wanted_.reverse, [&](const bolt::KeyValue& kv) {
       if (kv.is_bucket && values_) {
         nested.push_back(kv);
         return true;
       }
       if (filter_.matches(decoding_path(path), kv)) print(path, kv);
       return wanted_.limit == 0 || printed_ < wanted_.limit;
-    }));
-    if (shared != nullptr)
-      return Unexpected(image_.view().corrupt(shared, "the page belongs to two buckets"));
+    });
     for (const bolt::KeyValue& kv : nested) {
       if (wanted_.limit != 0 && printed_ >= wanted_.limit) break;
-      TRUSS_ASSIGN(const bolt::Bucket inside, open_nested(image_, bucket, kv));
       path.push_back(kv.key);
       if (format_ == tool::Format::kText) heading_ = "bucket " + shown_path(path) + "\n";
       // If the bucket's name matches, print its heading now. Otherwise, its first match does that.
       if (filter_.matches(kv.key)) held_ += std::exchange(heading_, {});
-      TRUSS_TRY(this->bucket(inside, path));
+      this->bucket(pairs, kv, path);
       path.pop_back();
     }
-    return {};
   }
 
   void flush() {
@@ -206,20 +201,37 @@ class Printer {
   tool::TableStream table_;
   std::string held_;  ///< output that has not been written yet
   std::uint64_t printed_ = 0;
-  /// The address of the first key of each bucket so far, to detect cycles of buckets.
-  std::set<const char*> first_keys_;
 };
+
+/// Prints the faults but the last, which it returns, so that the advice follows them all.
+Error report_faults(const Image& image, const IntactPairs& pairs, tool::Console& console) {
+  const std::vector<Error>& faults = pairs.faults();
+  // with_image() reports a concurrent write, which looks like corruption.
+  for (std::size_t i = 0; i + 1 < faults.size() && !image.moved_on(); ++i)
+    console.err << "boltctl: " << visible_text(schema::with_revisions(faults[i].message)) << "\n";
+  Error last = faults.back();
+  if (const std::uint64_t more = pairs.fault_count() - faults.size(); more > 0)
+    last.message += " (and " + std::to_string(more) + " more errors)";
+  last.message += "; the output omits what is unreadable";
+  return last;
+}
 
 Result<int> print_pairs(const Image& image, const PairsWanted& wanted, tool::Format format,
                         bool values, tool::Console& console) {
-  TRUSS_ASSIGN(const auto names, resolve_bucket(image, wanted.words));
-  TRUSS_ASSIGN(const bolt::Bucket bucket, find_bucket(image, names));
+  const auto resolved = resolve_bucket(image, wanted.words);
+  if (!resolved && resolved.error().code != Code::kCorruption) return Unexpected(resolved.error());
+  // A corrupt page on the way may still have an intact record for the bucket.
+  const std::vector<std::string> names = resolved.value_or(wanted.words);
+  IntactPairs pairs(image);
+  const auto bucket = pairs.find(names);
+  if (!bucket) return Unexpected(resolved ? bucket.error() : resolved.error());
   std::vector<ByteView> path = views(names);
   Printer printer(image, wanted, format, values, console);
-  const Result<> walked = printer.bucket(bucket, path);
-  printer.flush();  // prints the pairs that precede any corruption
-  TRUSS_TRY(walked);
-  return printer.finish(path);
+  printer.bucket(pairs, *bucket, path);
+  printer.flush();
+  const int code = printer.finish(path);
+  if (pairs.faults().empty()) return code;
+  return Unexpected(report_faults(image, pairs, console));
 }
 
 /// Implements `get`. In etcd's `key` bucket, a word that is not a revision is looked up as an etcd

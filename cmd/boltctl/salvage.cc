@@ -53,18 +53,6 @@ struct SalvageArguments {
   std::uint64_t page_size = 0;
 };
 
-std::string revisions_text(const std::vector<schema::RevisionRange>& ranges) {
-  constexpr std::size_t kNamed = 10;
-  std::string out;
-  for (std::size_t i = 0; i < std::min(kNamed, ranges.size()); ++i) {
-    const auto& [first, last] = ranges[i];
-    out += (out.empty() ? "" : ", ") + std::to_string(first);
-    if (last > first) out += " to " + std::to_string(last);
-  }
-  if (ranges.size() > kNamed) out += " and more";
-  return out.empty() ? "none" : out;
-}
-
 std::string keys_text(const AffectedKeys& keys) {
   constexpr std::size_t kNamed = 100;
   std::string out;
@@ -101,7 +89,7 @@ void add_history(tool::Record& record, const Salvaged& salvaged) {
     record.add(refilled.first.value() > 0 ? "reason other entries were not replayed"
                                           : "reason the WAL was not replayed",
                "notRefilled", refilled.why_not);
-  std::string missing = revisions_text(salvaged.missing->revisions);
+  std::string missing = waltool::revision_ranges_text(salvaged.missing->revisions);
   const std::int64_t last = salvaged.last_known();
   if (salvaged.end_unknown()) {
     if (salvaged.missing->revisions.empty()) missing += " in the recovered range";

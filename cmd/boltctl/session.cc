@@ -6,8 +6,8 @@
 #include "truss/schema/meta.h"
 #include "truss/schema/readable.h"
 #include "truss/tool/checked_output.h"
-#include "truss/tool/file_kind.h"
 #include "truss/tool/next.h"
+#include "truss/waltool/input_kind.h"
 #include "truss/waltool/newer_entries.h"
 #include "truss/waltool/situation.h"
 
@@ -39,7 +39,7 @@ void add_state_option(tool::Command& command, std::int64_t* slot) {
 int failed(Session& session, tool::Console& console, Error error, const std::string& path,
            const std::string& wal_dir, waltool::Finding if_corrupt) {
   if (wal_dir.empty())  // Otherwise the file is a member's database, whatever it contains.
-    error = tool::with_file_kind(session.files, db_path(session.files, path), std::move(error));
+    error = waltool::with_input_kind(session.files, db_path(session.files, path), std::move(error));
   error.message = schema::with_revisions(error.message);
   if (tool::exit_code_of(error) == tool::kCorruptInput && tool::next_after(error).empty())
     waltool::advise(waltool::situation_of(session.files, {path, wal_dir}, if_corrupt))
@@ -74,12 +74,24 @@ Result<bool> verify_hash(Session& session, tool::Console& console, const Image& 
                               [&](std::uint64_t done, std::uint64_t) { progress.update(done); });
 }
 
-Result<> check_hash_before_reading(Session& session, tool::Console& console, const Image& image) {
-  if (image.raw() || image.live() || image.meta().root_checksum) return {};
+Result<int> read_despite_hash(Session& session, tool::Console& console, const Image& image,
+                              const std::function<Result<int>()>& body) {
+  if (image.raw() || image.live()) return body();
   const Result<bool> hashed = recovery::ends_with_hash(session.files, image.path());
   if (!hashed) console.err << "boltctl: " << hashed.error().message << "\n";
-  if (hashed.value_or(false)) TRUSS_TRY(verify_hash(session, console, image));
-  return {};
+  if (!hashed.value_or(false)) return body();
+  const Result<bool> verified = verify_hash(session, console, image);
+  if (verified) return body();
+  if (verified.error().code != Code::kCorruption) return Unexpected(verified.error());
+  const bool has_checksums = image.meta().root_checksum.has_value();
+  console.err << "boltctl: warning: " << image.path()
+              << ": the snapshot does not match its SHA-256 hash"
+              << (has_checksums ? "\n" : ", so any of the following output may be corrupt\n");
+  Result<int> code = body();
+  // Without checksums, the corruption may also explain a missing key or bucket.
+  const bool has_own_finding =
+      has_checksums ? code != tool::kFine : !code && code.error().code != Code::kNotFound;
+  return has_own_finding ? code : Unexpected(verified.error());
 }
 
 int with_image(Session& session, tool::Console& console, const std::string& path,
@@ -94,7 +106,7 @@ int with_image(Session& session, tool::Console& console, const std::string& path
   }
   // A page size of 0 means that neither meta page is valid, which only `pages_only` permits.
   if (image->meta().page_size == 0) {
-    if (const auto other = tool::other_file(session.files, image->path()))
+    if (const auto other = waltool::identify_input(session.files, image->path()))
       console.err << "boltctl: " << image->path() << ": " << other->what << "\n";
   } else if (const std::string doubt = doubt_about_state(*image); !doubt.empty()) {
     console.err << "boltctl: " << image->path() << ": " << doubt << "\n";
@@ -105,8 +117,7 @@ int with_image(Session& session, tool::Console& console, const std::string& path
   // file, the output stops if the file changes.
   std::optional<tool::CheckedOutput> output;
   if (!image->live()) output.emplace(console, [&] { return !image->moved_on(); });
-  auto code =
-      check_hash_before_reading(session, console, *image).and_then([&] { return body(*image); });
+  auto code = read_despite_hash(session, console, *image, [&] { return body(*image); });
   output.reset();
   if (!image->moved_on()) return code ? *code : failed(session, console, code.error(), path);
   console.err << "boltctl: " << image->path()

@@ -69,11 +69,13 @@ void warn_of_newer_entries(FileSystem& fs, tool::Console& console, const Image& 
 /// Runs recovery::verify_end() with a progress bar.
 Result<bool> verify_hash(Session& session, tool::Console& console, const Image& image);
 
-/// Verifies the SHA-256 hash of a snapshot whose pages have no checksums, because nothing else
-/// shows whether its values are right. Errors: kCorruption if the hash is wrong; I/O.
-Result<> check_hash_before_reading(Session& session, tool::Console& console, const Image& image);
+/// Runs `body`, which prints what it reads and returns an exit code. Unless the image is raw, first
+/// verifies the SHA-256 hash of a snapshot, and warns if it is wrong.
+/// Errors: those of `body`; otherwise kCorruption if the hash is wrong; I/O.
+Result<int> read_despite_hash(Session& session, tool::Console& console, const Image& image,
+                              const std::function<Result<int>()>& body);
 
-/// Opens the file and runs `body`, after check_hash_before_reading() unless the image is raw. Warns
+/// Opens the file and runs `body` through read_despite_hash(). Warns
 /// on stderr if another process is writing the file. Returns the exit code of `body`, or
 /// kFoundWrong if the file changed so that the output may mix two states.
 int with_image(Session& session, tool::Console& console, const std::string& path,

@@ -109,7 +109,6 @@ std::string overview_text(const SpaceUsage& usage, const TopWanted& wanted, tool
 
 Result<std::string> top_of(Session& session, const Image& image, TopWanted wanted,
                            tool::Console& console) {
-  TRUSS_TRY(check_hash_before_reading(session, console, image));
   const Census census = census_of(session, console, image);
   if (census.faults > 0) return fail(Code::kCorruption, census.first_fault);
   if (!is_db_of_etcd(image)) {
@@ -151,13 +150,15 @@ Result<int> run_top(Session& session, const TopWanted& wanted, tool::Console& co
     if (const std::string doubt = doubt_about_state(image); look == 1 && !doubt.empty())
       console.err << "boltctl: " << image.path() << ": " << doubt << "\n";
     if (look == 1) warn_of_newer_entries(session.files, console, image);
-    auto seen = top_of(session, image, wanted, console);
-    const bool still = !image.moved_on();
-    if (still && !seen) return Unexpected(seen.error());
-    if (seen) text = *std::move(seen);
-    if (!still) continue;
-    console.out << text;
-    return tool::kFine;
+    std::string seen;
+    auto code = read_despite_hash(session, console, image, [&]() -> Result<int> {
+      TRUSS_ASSIGN(seen, top_of(session, image, wanted, console));
+      return tool::kFine;
+    });
+    if (!seen.empty()) text = seen;
+    if (image.moved_on()) continue;
+    console.out << seen;
+    return code;
   }
   if (text.empty()) {
     return Unexpected(moved_on(db_path(session.files, wanted.file)));

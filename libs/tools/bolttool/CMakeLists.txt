@@ -1,6 +1,7 @@
 truss_library(bolttool
   SOURCES
     src/image.cc
+    src/intact_pairs.cc
     src/auth_records.cc
     src/etcd.cc
     src/buckets.cc

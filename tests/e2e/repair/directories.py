@@ -7,6 +7,8 @@ from harness import BIN, boltctl, run, walctl
 from harness.faults import overwrite
 
 PAGE = 4096
+# The start of a record of 1 KiB. One of its sectors stays zero at any offset, so a member takes it for a torn write.
+TORN_RECORD = bytes.fromhex("000400000000000008021001")
 # A single member has no peer to wait for, so a short election timeout only makes it start sooner.
 QUICK = ("--heartbeat-interval=10", "--election-timeout=100")
 

@@ -134,10 +134,16 @@ Result<> Salvager::gap(std::uint64_t id, const Place& place) {
   if (found.pairs.empty()) {
     ++report_.open_gaps;
     begin_loss(place.first);
+    const std::size_t position = report_.notes.size();
     if (options_.stale)
       note(id,
            "the keys of this page were not recovered, because no unreferenced page could be "
            "matched to it");
+    if (place.kind != LeafKind::kRevisions) return {};
+    const auto first = schema::decode_revision(place.first);
+    report_.revision_gaps.push_back(
+        {first ? first->revision.main : 0, last_revision_before(place.bounds.high)});
+    if (report_.notes.size() > position) report_.revision_gaps.back().note = position;
     return {};
   }
   note(id, "replaced the missing keys with " + std::to_string(found.pairs.size()) +

@@ -157,6 +157,22 @@ Result<> replay_wal(FileSystem& fs, const SalvageFiles& files, waltool::SalvageL
   return {};
 }
 
+/// Corrects what the page-level salvage has reported about the gaps that the WAL has filled since.
+void close_refilled_gaps(Salvaged& s) {
+  if (s.refilled.first == raft::Index()) return;
+  for (const SalvageReport::RevisionGap& gap : s.report.revision_gaps) {
+    const auto overlaps = [&](const schema::RevisionRange& missing) {
+      return missing.first <= gap.last && gap.first <= missing.last;
+    };
+    if (std::ranges::any_of(s.missing->revisions, overlaps) ||
+        (s.end_unknown() && gap.last > s.last_known()))
+      continue;
+    --s.report.open_gaps;
+    if (gap.note)
+      s.report.notes[*gap.note].what = "the keys of this page were restored from the WAL";
+  }
+}
+
 /// The WAL names the keys that the lost records affect. Returns why other keys may be affected too,
 /// or an empty string if none can be. `s.missing` is set only for an etcd database.
 std::string why_keys_are_unknown(const Salvaged& s) {
@@ -210,6 +226,7 @@ Result<> salvage_history(FileSystem& fs, const SalvageFiles& files, Salvaged& sa
   std::vector<schema::RevisionRange>& revisions = salvaged.missing->revisions;
   revisions.insert(revisions.end(), losses.revisions.begin(), losses.revisions.end());
   revisions = merged(revisions, salvaged.missing->last);
+  close_refilled_gaps(salvaged);
   // `key_count` counts the keys that have a version whose predecessor is missing.
   salvaged.has_older_loss = salvaged.intact() && salvaged.missing->key_count > 0;
   if (salvaged.has_older_loss) {

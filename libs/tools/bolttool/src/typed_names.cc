@@ -3,6 +3,7 @@
 #include <span>
 
 #include "truss/bolttool/etcd.h"
+#include "truss/bolttool/intact_pairs.h"
 #include "truss/common/join.h"
 #include "truss/schema/revision.h"
 
@@ -34,7 +35,11 @@ Result<bool> resolve_path(const Image& image, const bolt::Bucket& from, const st
 }  // namespace
 
 bool is_db_of_etcd(const Image& image) {
-  if (find_bucket(image, {"members_removed"}) || find_bucket(image, {"authUsers"})) return true;
+  for (const char* name : {"members_removed", "authUsers"}) {
+    const auto bucket = find_bucket(image, {name});
+    if (bucket || (bucket.error().code == Code::kCorruption && IntactPairs(image).find({name})))
+      return true;
+  }
   const auto keys = find_bucket(image, {"key"});
   bool revisions = false;
   const auto first = [&](const bolt::KeyValue& kv) {

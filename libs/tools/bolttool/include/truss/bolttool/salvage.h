@@ -37,6 +37,13 @@ struct SalvageReport {
   static constexpr std::size_t kMaxNotes = 1000;
   /// Gaps that nothing filled.
   std::uint64_t open_gaps = 0;
+  /// An open gap in the bucket `key`, which a replay of the WAL may still fill.
+  struct RevisionGap {
+    std::int64_t first = 0;
+    std::int64_t last = 0;              ///< INT64_MAX at the end of the bucket
+    std::optional<std::size_t> note{};  ///< the position of the note that reports the loss
+  };
+  std::vector<RevisionGap> revision_gaps{};
   /// Buckets at the top of the result that no meta page vouches for.
   std::vector<std::string> guessed{};
   /// A bucket at the top of the result for pairs of which nothing proves where they belonged.
