@@ -33,14 +33,14 @@ class State:
 class Image:
     """The files of a stopped member. put_back() keeps the inodes by which Truss tells its own directory from a copy."""
 
-    def __init__(self, member):
+    def __init__(self, member, wal="wal"):
         self.data, self.root = member.data, member.data / "member"
         self.files = {}
         for path in sorted(self.root.rglob("*")):
             if path.is_file() and path.suffix != ".tmp" and "reserve" not in str(path.relative_to(self.root)):
                 with open(path, "rb") as file:
                     self.files[path] = file.read(WAL_BYTES if path.suffix == ".wal" else 4 * WAL_BYTES)
-        self.record, self.kept_record = self.root / "wal/last-sync", self.data.with_suffix(".last-sync")
+        self.record, self.kept_record = self.root / wal / "last-sync", self.data.with_suffix(".last-sync")
         if self.record.exists() and not self.kept_record.exists():
             os.link(self.record, self.kept_record)
 
@@ -118,10 +118,10 @@ class Original:
         patterns = rng.choice([["db"], ["db"], ["*.wal"], ["*.wal"], ["db", "*.wal"], ["db", "*.wal"], ["*.snap"], ["*.snap", "db"],
                                ["*.snap", "*.wal"], ["last-sync", "*.wal"]])
         paths = [sorted(self.member.data.rglob(pattern))[-1:] for pattern in patterns]
-        return f"seed {seed}, {self.name}: " + "; ".join(_damage_file(rng, path) for path in itertools.chain(*paths)), states
+        return f"seed {seed}, {self.name}: " + "; ".join(damage_file(rng, path) for path in itertools.chain(*paths)), states
 
 
-def _damage_file(rng, path):
+def damage_file(rng, path):
     contents = path.read_bytes()
     used = list(itertools.compress(itertools.count(), contents.rstrip(b"\0")))  # The offsets of all bytes other than zero.
     at = used[int(rng.random() * len(used))]
