@@ -7,7 +7,6 @@ A repaired directory must be CLEAN, and etcd must start on it. The servers that 
 import argparse
 import collections
 import hashlib
-import json
 import re
 import sys
 from pathlib import Path
@@ -20,14 +19,7 @@ from e2e.repair.etcd_starts import wait_for_start  # noqa: E402
 from harness import ETCD, etcd, run  # noqa: E402
 from harness.lab import Lab  # noqa: E402
 
-# These sentences are the corrections since release 0.7.0. They are removed before the comparison.
-CORRECTIONS = {
-    "offers a backup and the WAL": re.compile("^if you have a backup of this cluster, run.*"),
-    "suspects an outdated WAL": re.compile("^this may be an outdated copy of the WAL.*"),
-    "reports a tolerated fault": re.compile("^the database has a fault that does not keep a member from starting: [^;]*(; )?"),
-}
-# Since 0.7.0, the error for a malformed record also says where the record is.
-RECORD_LOCATION = re.compile(r"bucket key: revision \d+\.\d+: (?=malformed )")
+PURGED = re.compile(r"a snapshot has replaced the entries up to (\d+)")
 
 
 def flatten(name, value):
@@ -85,16 +77,18 @@ class Comparison:
         return not problems
 
     def _remove_corrections(self, old, new):
-        for label, pattern in CORRECTIONS.items():
-            added = [(name, line) for name in ("fsck.why", "fsck.cannotExclude", "repair.steps") for line in new.get(name, [])
-                     if pattern.match(line) and line not in old.get(name, [])]
-            for name, line in added:
-                at, rest = new[name].index(line), pattern.sub("", line)
-                new[name][at:at + 1] = [rest] if rest else []
-            self.counts.update([label] * bool(added))
-        located = [name for name in old if old[name] != new.get(name) and RECORD_LOCATION.search(json.dumps(new.get(name)))]
-        new |= {name: json.loads(RECORD_LOCATION.sub("", json.dumps(new[name]))) for name in located}
-        self.counts.update(["locates a malformed record"] * bool(located))
+        """Removes the two corrections since release 0.8.0 from the results."""
+        if (old.get("fsck.repair.kind"), new.get("fsck.repair.kind"), old.get("fsck.member.outcome")) == ("refused", "go-back", "starts"):
+            self.counts["rolls back as the member does, and then repairs the WAL"] += 1
+            old.clear()
+        elif purged := PURGED.search("\n".join(new.get("fsck.why", []))):
+            self.counts["does not call purged entries lost"] += 1
+            kept = int(purged[1]) + 1
+            old["fsck.lostRanges"] = [[max(first, kept), last] for first, last in old.get("fsck.lostRanges", []) if last >= kept]
+            new.setdefault("fsck.lostRanges", [])
+            old.pop("fsck.lost", None)
+            for fields in old, new:
+                fields["fsck.why"] = [line for line in fields["fsck.why"] if not line.endswith(": lost") and not PURGED.match(line)]
 
     def _reference_fails(self, original, seed):
         original.damage(seed)
