@@ -52,6 +52,6 @@ TEST_CASE("chart: a channel has the same color in every chart") {
     return picture.substr(picture.rfind('#', picture.find(label)), 7);
   };
   CHECK(legend_color(">pipeline<") == legend_color(">pipeline latency<"));
-  CHECK(legend_color(">msgapp stream<") == legend_color(">msgapp latency<"));
-  CHECK(legend_color(">msgapp stream<") != legend_color(">pipeline<"));
+  CHECK(legend_color(">stream<") == legend_color(">msgapp latency<"));
+  CHECK(legend_color(">stream<") != legend_color(">pipeline<"));
 }
