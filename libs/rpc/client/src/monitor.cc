@@ -5,6 +5,7 @@
 #include "codec.h"
 #include "truss/client/endpoint.h"
 #include "truss/client/error_kind.h"
+#include "truss/net/connection_observer.h"
 
 namespace truss::client {
 namespace {
@@ -22,9 +23,13 @@ Request probe_request(bool needs_leader) {
 }  // namespace
 
 /// An idle stream whose end reveals that the probed connection takes no more requests.
-struct Monitor::Sentinel final : net::ClientStreamHandler {
+struct Monitor::Sentinel final : net::ConnectionObserver {
   explicit Sentinel(Monitor& owner) : monitor(owner) {}
   void on_message(SharedBytes) override {}
+  void on_activity() override {
+    if (monitor.probing_ && monitor.sentinel_.get() == this)
+      monitor.quiet_since_ = monitor.loop_.now();
+  }
   void on_done(const Error&, const net::Metadata&) override {
     if (monitor.sentinel_.get() != this) return;
     if (monitor.is_verified()) monitor.health_ = Health::kUnknown;
@@ -105,13 +110,23 @@ void Monitor::time_probe() {
   });
   const Duration silence = std::min(times_.failed / 2, kLongestFirstSilence) *
                            (1 << std::min<std::uint64_t>(replacements_, 8));
-  silence_timer_ = loop_.after(silence, [this, number = ended_probes_] {
-    if (number != ended_probes_ || link_.other_addresses() == 0) return;
-    end_probe();
-    ++replacements_;
-    replace_connection();
-    probe();
-  });
+  probed_at_ = quiet_since_ = loop_.now();
+  leave_after_silence(std::max(silence, 2 * probe_time_));
+}
+
+/// A probe that waits behind a large response is not silence. A second connection would repeat that
+/// read, and both copies would share the bandwidth.
+void Monitor::leave_after_silence(Duration silence) {
+  const Duration delay = quiet_since_ + silence - loop_.now();
+  silence_timer_ =
+      loop_.after(delay, [this, silence, since = quiet_since_, number = ended_probes_] {
+        if (number != ended_probes_ || link_.other_addresses() == 0) return;
+        if (quiet_since_ != since) return leave_after_silence(silence);
+        end_probe();
+        ++replacements_;
+        replace_connection();
+        probe();
+      });
 }
 
 void Monitor::end_probe() {
@@ -160,6 +175,7 @@ void Monitor::identify(const Error& rejection) {
 void Monitor::finish_probe(const Result<SharedBytes>& response, Health health, Error reason) {
   end_probe();
   late_ = false;
+  probe_time_ = response ? loop_.now() - probed_at_ : Duration::zero();
   if (!response)
     return report(Health::kFailed, health == Health::kLimited ? reason : response.error());
   const Result<> same = identity_.check_cluster(link_.endpoint(), response->view());

@@ -56,6 +56,7 @@ class Monitor {
   void tick();
   void probe(bool may_repeat = true);
   void time_probe();
+  void leave_after_silence(Duration silence);
   void end_probe();
   bool needs_replacement() const;
   void replace_connection();
@@ -72,6 +73,9 @@ class Monitor {
   Health health_ = Health::kUnknown;
   Error reason_;
   MonoTime reported_at_;
+  MonoTime probed_at_;
+  MonoTime quiet_since_;            ///< The probe's start, or the connection's later activity.
+  Duration probe_time_{};           ///< How long the last probe took, or zero if it failed.
   std::uint64_t failures_ = 0;      ///< The number of consecutive reports other than kReady.
   std::uint64_t foreign_ = 0;       ///< The number of consecutive responses from another cluster.
   std::uint64_t replacements_ = 0;  ///< The silent or leaderless connections since the last kReady.

@@ -162,6 +162,7 @@ void Channel::Impl::dialed(Result<SocketPtr> socket) {
   position = std::exchange(dialer, nullptr)->position();
   position_failed = false;
   if (socket) {
+    session->report_activity();
     tune_socket(**socket);
     limit_unsent(**socket, kMultiplexedUnsentBytes);
     auto stream = stream_on(**socket);

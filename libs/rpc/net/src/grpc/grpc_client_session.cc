@@ -107,7 +107,11 @@ void GrpcClientSession::start(const std::shared_ptr<ClientCall>& call, bool half
     call->deadline = clock_.now() + *call->options.timeout;
     deadlines_.emplace(std::pair(*call->deadline, call->stream_id()), call.get());
   }
-  if (call->options.ends_on_goaway) ending_on_goaway_.push_back(call.get());
+  if (call->options.ends_on_goaway) {
+    ending_on_goaway_.push_back(call.get());
+    if (const auto observer = std::dynamic_pointer_cast<ConnectionObserver>(call->handler))
+      observer_ = observer;
+  }
   if (half_close) http2_.end_body(*call, false);
   owner_.session_changed();
 }
@@ -141,6 +145,7 @@ void GrpcClientSession::pause_receiving(ClientCall& call, bool paused) {
 
 Result<void> GrpcClientSession::receive(ByteView bytes) {
   note_alive();
+  report_activity();
   if (handshake_deadline_ && bytes.starts_with("HTTP/1.") && bytes.size() >= 12) {
     http1_status_ = parse_number<int>(bytes.substr(9, 3)).value_or(0);
     not_http2_ = true;

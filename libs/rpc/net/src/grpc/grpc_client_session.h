@@ -12,6 +12,7 @@
 #include "io/io_thread_impl.h"
 #include "io/session.h"
 #include "truss/net/channel.h"
+#include "truss/net/connection_observer.h"
 #include "truss/net/grpc_frame.h"
 #include "truss/net/http2_session.h"
 
@@ -86,6 +87,9 @@ class GrpcClientSession final : public Session, private Http2Handler {
   /// Whether the server has never completed the handshake, or has stopped responding.
   bool unresponsive() const { return handshake_deadline_ || gave_up_; }
   std::uint32_t stream_limit() const { return http2_.peer_stream_limit(); }
+  void report_activity() const {
+    if (const auto observer = observer_.lock()) observer->on_activity();
+  }
 
   Result<void> receive(ByteView bytes) override;
   void pull(std::string& out, std::size_t limit_bytes) override { http2_.pull(out, limit_bytes); }
@@ -136,6 +140,7 @@ class GrpcClientSession final : public Session, private Http2Handler {
   bool gave_up_ = false;               ///< no answer in time
   bool not_http2_ = false;             ///< what came
   bool draining_ = false;
+  std::weak_ptr<ConnectionObserver> observer_;
   std::uint32_t calls_ = 0;
   std::uint32_t calls_before_settings_ = 0;
   std::int32_t last_stream_id_ = 0;  ///< of the last GOAWAY
