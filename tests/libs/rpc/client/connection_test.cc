@@ -1,5 +1,6 @@
 // How the client opens and replaces connections, and reports their failures.
 #include <filesystem>
+#include <latch>
 
 #include "scripted_member.h"
 #include "truss/common/file_writes.h"
@@ -82,6 +83,29 @@ TEST_CASE("watches leave streams for other calls") {
     CHECK(client.get("k"));
   }
   CHECK(member.calls("Watch/Watch") == 90);
+}
+
+TEST_CASE("a watch leaves a further connection whose member hangs") {
+  const test_support::TempDir directory;
+  const std::string path = directory / "socket", aside = directory / "aside";
+  net::ServerOptions limits;
+  limits.max_concurrent_streams = 4;
+  ScriptedMember healthy(1, {"unix:" + path}, limits);
+  accept_watches(healthy);
+  ClientOptions options = patient_options();
+  options.channel.keepalive_timeout = 500ms;
+  Client client(healthy.clock, "unix:" + path, options);
+  const Watch on_main = must(Watch::start(client, "k"));
+  std::filesystem::rename(path, aside);
+  std::latch finished(1);
+  ScriptedMember hanging(1, {"unix:" + path});
+  hanging.on("Watch/Watch", [&](ByteView, net::ServerStream&) {
+    std::filesystem::rename(aside, path);
+    finished.wait();
+  });
+  CHECK(Watch::start(client, "k"));
+  finished.count_down();
+  CHECK(hanging.calls("Watch/Watch") == 1);
 }
 
 TEST_CASE("endpoints can be separated by commas") {

@@ -270,6 +270,9 @@ void Channel::replace_connection() {
 
 std::unique_ptr<Channel> Channel::duplicate(IoThread& thread) const {
   auto copy = std::make_unique<Channel>(thread, impl_->clock, impl_->address, impl_->options);
+  // The copy may reach another server, whose silence the calls of this channel would not reveal.
+  if (impl_->options.keepalive == Duration::zero())
+    copy->impl_->options.keepalive = std::chrono::seconds(6);
   copy->impl_->position = impl_->position;
   copy->impl_->position_failed = impl_->position_failed;
   return copy;
