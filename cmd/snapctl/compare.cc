@@ -435,6 +435,8 @@ Result<Extracted> run_extract(Session& session, const CompareArguments& args,
     return fail(Code::kInvalidArgument, "--value-only requires --only KEY, and no other selector");
   if (args.value_only && args.redact)
     return fail(Code::kInvalidArgument, "--value-only and --redact cannot be used together");
+  if (args.value_only && args.keys_only && !session.json())
+    return fail(Code::kInvalidArgument, "--value-only and --keys-only cannot be used together");
   TRUSS_ASSIGN(Side source, open_side(session, args, args.file, args.at, args.revision, console,
                                       tool::given_command() != "extract"));
   if (source.member) {
@@ -546,7 +548,6 @@ Holder add_compare_commands(tool::Command& root, Session& session) {
       .flag("--redact", tool::kRedactHelp, &args->redact)
       .flag("--skip-hash-check", kSkipHelp, &args->skip_hash_check)
       .ignores("--value-only", "with -o json", [&session] { return session.json(); })
-      .ignores_with("--keys-only", "--value-only")
       .example("Print one JSON object per key:",
                "snapctl get backup.db --prefix /registry/pods/ -o json")
       .example("Print one value as it was at an earlier revision:",

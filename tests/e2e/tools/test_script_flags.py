@@ -45,6 +45,13 @@ def test_the_json_of_keys_only_has_no_value(data):
         assert "value" not in snapctl("-o", "json", command, data, "--only", "/app/a", "--keys-only").json
 
 
+def test_value_only_does_not_override_keys_only(data):
+    for command in "extract", "get":
+        words = [command, data, "--only", "/secrets/b", "--keys-only", "--value-only"]
+        assert snapctl(*words, code=2).out == ""
+        assert "value" not in snapctl(*words, "-o", "json").json
+
+
 def test_the_last_initial_cluster_replaces_earlier_ones(lab, data):
     clusters = "--initial-cluster=usual=http://127.0.0.1:1", "--initial-cluster=new=http://127.0.0.1:2", "--name=new"
     urls = "--initial-advertise-peer-urls=http://127.0.0.1:1", "--initial-advertise-peer-urls=http://127.0.0.1:2"
