@@ -77,7 +77,11 @@ class Comparison:
         return not problems
 
     def _remove_corrections(self, old, new):
-        """Removes the two corrections since release 0.8.0 from the results."""
+        """Removes the corrections since release 0.8.0 from the results."""
+        if new.get("fsck.lostRanges") and (old.get("fsck.member.outcome"), new.get("fsck.member.outcome")) == ("repairs", "starts-incomplete"):
+            self.counts["forecasts no lossless repair beside lost entries"] += 1
+            del old["fsck.member.outcome"]
+            old.pop("fsck.member.detail", None)
         if (old.get("fsck.repair.kind"), new.get("fsck.repair.kind"), old.get("fsck.member.outcome")) == ("refused", "go-back", "starts"):
             self.counts["rolls back as the member does, and then repairs the WAL"] += 1
             old.clear()

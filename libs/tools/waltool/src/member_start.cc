@@ -152,6 +152,12 @@ MemberStart in_light_of(const Evidence& evidence, const Judgement& judgement) {
       member->detail = "the findings above do not stop it";
     }
   }
+  // The member ignores some proofs of a commit, such as a .snap file that its WAL does not record.
+  if (member->outcome == Outcome::kRepairs && !judgement.lost.empty() &&
+      member->last_index < judgement.needed) {
+    member->outcome = Outcome::kStartsIncomplete;
+    if (member->detail.empty()) member->detail = "it does not notice the lost entries";
+  }
   // The member's own advice, such as a restore, does not take walctl's repair into account.
   if (member->outcome == Outcome::kRefuses && judgement.repair.kind != RepairKind::kRefused &&
       !evidence.member_ends_at(Case::kUnusable)) {
