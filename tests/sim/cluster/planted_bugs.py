@@ -162,9 +162,12 @@ BUGS = [
     Bug("lock-withdrawal-deletes-granted-key", SERVICES + "recipe_keys.cc", "*unless_oldest.add_failure() = remove(key);",
         "*unless_oldest.add_failure() = remove(key);\nif (BUG) *unless_oldest.add_success() = remove(key);", test=ONE_HOLDER),
     Bug("proclaim-succeeds-without-key", SERVICES + "election_service.cc", "leader.rev() == 0 ?", "!BUG && leader.rev() == 0 ?", test=ONE_HOLDER),
-    Bug("member-stops-for-leader-without-quorum", LOST_COMMIT, "} else if (s.has_quorum) {", "} else if (BUG || s.has_quorum) {", faults="volume-rollback"),
-    Bug("member-follows-conflicting-leader", LOST_COMMIT, "    s.phase = phase;", "    s.phase = BUG && !s.has_quorum ? kFollowing : phase;", faults="volume-rollback"),
-    Bug("outvoted-member-keeps-running", LOST_COMMIT, "cause == Cause::kFormerCluster", "BUG || cause == Cause::kFormerCluster", faults="volume-rollback"),
+    Bug("member-stops-for-leader-without-quorum", LOST_COMMIT, "} else if (s.has_quorum) {", "} else if (BUG || s.has_quorum) {",
+        faults="volume-rollback"),
+    Bug("member-follows-conflicting-leader", LOST_COMMIT, "    s.phase = phase;", "    s.phase = BUG && !s.has_quorum ? kFollowing : phase;",
+        faults="volume-rollback"),
+    Bug("outvoted-member-keeps-running", LOST_COMMIT, "cause == Cause::kFormerCluster", "BUG || cause == Cause::kFormerCluster",
+        faults="volume-rollback"),
     Bug("rejected-leader-is-elected-again", LOST_COMMIT, "if (!rejects_leader(state))", "if (BUG || !rejects_leader(state))", test=STALE_MEMBER),
     Bug("append-overtakes-commit-check", LOST_COMMIT, "if (catches_up &&", "if (!BUG && catches_up &&", test=STALE_MEMBER),
     Bug("old-leader-undoes-restore", LOST_COMMIT, "if (s.only_restore && f.response", "if (!BUG && s.only_restore && f.response", test=STALE_MEMBER),
@@ -173,9 +176,11 @@ BUGS = [
     Bug("restart-forgets-restore", SERVER + "consensus/lost_data/restore_point.cc", "if (exists(", "if (!BUG && exists(", test=STALE_MEMBER),
     Bug("watch-skips-current-revision", MVCC + "watch/watch_hub.cc", "is_behind = coalesced.next_revision <= current",
         "is_behind = coalesced.next_revision + BUG <= current", test=("tests-mvcc", "*watch*"), check="although it lacks a revision"),
-    Bug("revision-is-visible-too-early", MVCC + "store/write_txn.cc", "  changes.push_back(", "  if (BUG) store->current = begin + 1;\n  changes.push_back(",
+    Bug("revision-is-visible-too-early", MVCC + "store/write_txn.cc", "  changes.push_back(",
+        "  if (BUG) store->current = begin + 1;\n  changes.push_back(",
         test=("tests-mvcc", "*watch*"), check="changed during a write transaction"),
-    Bug("quota-prevents-put", "libs/store/apply/src/applier.cc", "Answer answer = change();", "Answer answer = BUG && !fits ? bare_answer() : change();",
+    Bug("quota-prevents-put", "libs/store/apply/src/applier.cc", "Answer answer = change();",
+        "Answer answer = BUG && !fits ? bare_answer() : change();",
         test=("tests-server", "*quota*"), check="the quota has changed the effect"),
     unless_bug("commit-keeps-high-water-mark", "libs/bolt/src/commit.cc", "next.high_water = writer->freelist.high_water();",
                test=("tests-bolt_property", "*"), check="above its high-water mark"),
@@ -199,7 +204,8 @@ CHECKS_PATH = "libs/common/include/truss/common/debug_check.h"
 
 def patched_files(bugs):
     """Returns the contents of the files with the bugs planted, by path. Exits if a bug no longer applies."""
-    checks = (ROOT / CHECKS_PATH).read_text().replace("constexpr bool kDebugChecks = false", 'const bool kDebugChecks = std::getenv("TRUSS_PLANTED_CHECKS")')
+    checks = (ROOT / CHECKS_PATH).read_text().replace(
+        "constexpr bool kDebugChecks = false", 'const bool kDebugChecks = std::getenv("TRUSS_PLANTED_CHECKS")')
     files = {SWITCH_PATH: SWITCH, CHECKS_PATH: "#include <cstdlib>\n" + checks}
     for bug in bugs:
         text = files.get(bug.path) or '#include "truss/common/planted_bug.h"\n' + (ROOT / bug.path).read_text()

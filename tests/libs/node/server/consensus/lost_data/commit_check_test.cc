@@ -80,7 +80,7 @@ TEST_CASE("lost commit: only a committed entry of the leader's own term shows it
 }
 
 TEST_CASE("lost commit: only a restore or a forced start explains a conflict") {
-  using enum commit_check::Origin;
+  using enum extensions::LogOrigin;
   using commit_check::Cause;
   for (const auto own : {kOther, kBootstrapped, kChosen}) {
     CHECK(cause_of_conflict(own, own, true) == Cause::kLostCommit);
