@@ -349,7 +349,8 @@ Result<> Database::write(std::vector<DirtyPage>& pages, const Meta& next, bool r
 void Database::publish(const Meta& next, std::shared_ptr<Mapping> map) {
   commits_.fetch_add(1, std::memory_order_relaxed);
   std::lock_guard lock(mutex_);
-  TRUSS_DCHECK(next.txid == state_.meta.txid + 1, "a commit does not follow the previous one");
+  TRUSS_DCHECK(static_cast<int>(next.txid % 2) != state_.slot,
+               "a commit has overwritten the meta page of the previous one");
   TRUSS_DCHECK(next.high_water * page_size_ <= std::min<std::uint64_t>(map->size(), file_bytes_),
                "a reader could reach a page outside the file or its mapping");
   state_ = {next, static_cast<int>(next.txid % 2), std::move(map), file_bytes_ / page_size_};
