@@ -256,7 +256,7 @@ TEST_CASE("checkpoint: it adds at most 5% to the writes, and nothing when the st
   f.checkpoint_bytes = f.database_bytes = 0;
   const std::uint64_t earlier_puts = f.store->counters().put_bytes;
   std::mt19937 random(1);
-  for (int round = 0; round < 60; ++round) {
+  for (int round = 0; round < 180; ++round) {
     put_long_keys(f, random, 10);
     f.world.run_for(std::chrono::milliseconds(300));
   }
