@@ -14,10 +14,12 @@ namespace {
 
 constexpr std::size_t kPage = 4096;
 
+constexpr const char* kAllRecords = "boltctl dump @ key";
 /// These commands print one line for each item, so they may stop after some correct lines.
 const std::vector<std::string> kListings = {
     "boltctl dump @ -o json",
     "boltctl dump @ key --reverse --limit 30",
+    kAllRecords,
     "boltctl keys @ key",
     "boltctl get @ meta consistent_index",
     "boltctl get @ key KEY",
@@ -264,6 +266,12 @@ class Trial {
         lines_of(right + (warns_of_lost_commit(output) ? subject_.earlier.at(line) : ""));
     auto printed = lines_of(output.out);
     std::erase_if(printed, [](const std::string& text) { return text.starts_with("damage:"); });
+    // A listing that skips corrupt records reaches further intact ones before its limit.
+    if (line.ends_with("--limit 30")) allowed.merge(lines_of(subject_.right.at(kAllRecords)));
+    // A SHA-256 hash cannot locate the damage, so boltctl prints everything after a warning.
+    if (subject_.checksums == Subject::Checksums::kSha256 && output.code == tool::kCorruptInput &&
+        output.says("any of the following output may be corrupt"))
+      return;
     const bool compares_commits =
         line.starts_with("snapctl diff") || line.starts_with("snapctl hashkv");
     if (!warns_of_lost_commit(output) || !compares_commits)
