@@ -257,15 +257,15 @@ TEST_CASE("checkpoint: it adds at most 5% to the writes, and nothing when the st
   const std::uint64_t earlier_puts = f.store->counters().put_bytes;
   std::mt19937 random(1);
   for (int round = 0; round < 180; ++round) {
+    const std::uint64_t before = f.checkpoint_bytes;
     put_long_keys(f, random, 10);
     f.world.run_for(std::chrono::milliseconds(300));
+    // A segment may overdraw the budget, but it begins only when the earlier ones are paid for.
+    const std::uint64_t writes = f.database_bytes + f.store->counters().put_bytes - earlier_puts;
+    if (f.checkpoint_bytes != before) CHECK(before <= writes / 20);
   }
   f.settle();
-  const std::uint64_t last_segment =
-      f.disk.stat(checkpoint_segment_path(kCheckpointDir, f.segments().front()))->size;
   CHECK(f.segments().size() > 2);
-  CHECK(f.checkpoint_bytes - last_segment <=
-        (f.database_bytes + f.store->counters().put_bytes - earlier_puts) / 20);
   const std::uint64_t written = f.checkpoint_bytes;
   f.world.run_for(std::chrono::minutes(5));
   CHECK(f.checkpoint_bytes == written);

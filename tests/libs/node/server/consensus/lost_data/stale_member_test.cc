@@ -229,6 +229,28 @@ TEST_CASE("a restored member follows a leader of another origin that has a quoru
   check_no_alarm(cluster, {"a", "b", "c"});
 }
 
+TEST_CASE("stale member: a restore stays protected when the log no longer shows it") {
+  PeerCluster cluster(3, snapshot_often);
+  const auto check_health = [&] {
+    for (int i = 0; i < 30; ++i) REQUIRE(*cluster[cluster.leader()].ask(Op::kAlarm, ""));
+    cluster.settle();
+  };
+  put_keys(cluster, "shared", 1);
+  cluster.wire.route = [](const auto&...) { return std::optional<Duration>(); };
+  restore(cluster, {"a", "b", "c"});
+  cluster.wire.route = nullptr;
+  for (const std::string name : {"a", "b", "c"}) REQUIRE(cluster.start(name));
+  check_health();
+  cluster.stop("c");
+  cluster.settle();
+  check_health();
+  // The member a has the longer log, and looks as if it had never been restored.
+  for (const std::string name : {"a", "b"}) cluster.stop(name);
+  REQUIRE(cluster.disk("a").remove(cluster.config("a").dir().authoritative()));
+  for (const std::string name : {"a", "c"}) REQUIRE(cluster.start(name));
+  CHECK(cluster.run_until([&] { return has_logged(cluster, "c", "may not have been restored"); }));
+}
+
 TEST_CASE("a member whose log only looks restored does not ignore its leader") {
   PeerCluster cluster;
   cluster.settle();
