@@ -37,7 +37,7 @@ void print(Session& session, tool::Console& console, waltool::Verdict verdict, b
   console.out << text << "\n";
 }
 
-/// Judges the files again after the first part of a repair, and appends the rest to `steps`.
+/// Checks the files again, runs any repair that they still need, and appends it to `steps`.
 Result<std::vector<std::string>> finish_repair(Session& session, const std::string& dir,
                                                tool::Console& console,
                                                std::vector<std::string> steps) {
