@@ -1,6 +1,7 @@
 #include "retry_policy.h"
 
 #include <algorithm>
+#include <array>
 
 #include "truss/client/error_kind.h"
 #include "truss/net/channel.h"
@@ -10,6 +11,19 @@ namespace {
 
 /// A Truss member with a local fault turns requests away with this text (api::kNotServing).
 constexpr std::string_view kDrainedRefusal = "this member is not serving clients";
+
+constexpr auto kRepeatableMethods = std::to_array<std::string_view>({
+    "/etcdserverpb.KV/Range",
+    "/etcdserverpb.Auth/Authenticate",
+    "/etcdserverpb.Auth/AuthStatus",
+    "/etcdserverpb.Auth/RoleGet",
+    "/etcdserverpb.Auth/RoleList",
+    "/etcdserverpb.Auth/UserGet",
+    "/etcdserverpb.Auth/UserList",
+    "/etcdserverpb.Lease/LeaseKeepAlive",
+    "/etcdserverpb.Lease/LeaseLeases",
+    "/etcdserverpb.Lease/LeaseTimeToLive",
+});
 
 /// A member makes these checks before it proposes a request.
 bool is_unfit_member(const Error& error) {
@@ -23,10 +37,7 @@ bool is_unfit_member(const Error& error) {
 Route route_of(std::string_view path) {
   if (path.starts_with("/etcdserverpb.Maintenance/")) return Route::kPinned;
   if (path == "/etcdserverpb.Cluster/MemberList") return Route::kLocal;
-  const bool repeatable =
-      path == "/etcdserverpb.KV/Range" || path == "/etcdserverpb.Auth/Authenticate" ||
-      path == "/etcdserverpb.Lease/LeaseTimeToLive" || path == "/etcdserverpb.Lease/LeaseLeases";
-  return repeatable ? Route::kRepeatable : Route::kOnce;
+  return std::ranges::count(kRepeatableMethods, path) > 0 ? Route::kRepeatable : Route::kOnce;
 }
 
 bool is_transient(const Error& error) {

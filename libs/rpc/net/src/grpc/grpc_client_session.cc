@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "grpc/ping_policy.h"
 #include "truss/common/base64.h"
 #include "truss/common/parse_number.h"
 #include "truss/net/grpc_text.h"
@@ -221,6 +222,7 @@ void GrpcClientSession::on_remote_end(Http2Stream& stream) {
 
 void GrpcClientSession::on_sent(Http2Stream& stream, std::size_t bytes) {
   ClientCall& call = client_call_of(stream);
+  call.sent_data = true;
   const std::size_t left = call.queued.fetch_sub(bytes) - bytes;
   if (left >= options_.stream_low_water || !call.above_high.load()) return;
   if (call.above_high.exchange(false) && call.handler != nullptr) call.handler->on_writable();
@@ -233,20 +235,23 @@ void GrpcClientSession::on_closed(Http2Stream& stream, Http2Code code) {
   if (!call.status) {
     call.status = Error{code_of_reset(code), "stream terminated by RST_STREAM with error code " +
                                                  std::to_string(static_cast<unsigned>(code))};
-    if (code == Http2Code::kRefusedStream && explains_refusal(call.stream_id()))
+    if (code == Http2Code::kRefusedStream && is_unprocessed(call))
       call.status->sys_errno = ECONNREFUSED;
   }
   end(call, *call.status);
 }
 
-/// HAProxy also sends REFUSED_STREAM when it aborts a request that it has forwarded. never_sent()
-/// therefore holds only if the server has announced why it would not process the stream.
-bool GrpcClientSession::explains_refusal(std::int32_t stream_id) const {
-  const auto number = static_cast<std::uint32_t>(stream_id / 2 + 1);
+/// HAProxy also sends REFUSED_STREAM when it aborts a request that it has forwarded, even after the
+/// shutdown notice of a reload. never_sent() therefore needs other evidence than the refusal.
+bool GrpcClientSession::is_unprocessed(const ClientCall& refused) const {
+  const auto number = static_cast<std::uint32_t>(refused.stream_id() / 2 + 1);
   const bool exceeded_limit = number > stream_limit() && number <= calls_before_settings_;
-  // The highest ID announces a shutdown, after which a member refuses the streams that cross it.
-  return exceeded_limit ||
-         (draining_ && (stream_id > last_stream_id_ || last_stream_id_ == INT32_MAX));
+  return !refused.sent_data || exceeded_limit || refused.stream_id() > last_stream_id_ ||
+         truss_drains_;
+}
+
+void GrpcClientSession::on_ping(bool ack, std::uint64_t opaque) {
+  if (!ack && opaque == kShutdownOpaque) truss_drains_ = true;
 }
 
 void GrpcClientSession::on_settings() {

@@ -50,6 +50,7 @@ struct ClientCall final : Http2Stream, std::enable_shared_from_this<ClientCall> 
   std::optional<MonoTime> deadline;
   GrpcDeframer deframer;
   SharedBytes response;
+  bool sent_data = false;
   bool got_response = false;
   bool cancelled = false;
   bool paused = false;
@@ -87,6 +88,7 @@ class GrpcClientSession final : public Session, private Http2Handler {
   /// Whether the server has never completed the handshake, or has stopped responding.
   bool unresponsive() const { return handshake_deadline_ || gave_up_; }
   std::uint32_t stream_limit() const { return http2_.peer_stream_limit(); }
+  bool has_calls() const { return http2_.stream_count() > 0; }
   void report_activity() const {
     if (const auto observer = observer_.lock()) observer->on_activity();
   }
@@ -114,8 +116,9 @@ class GrpcClientSession final : public Session, private Http2Handler {
   void on_closed(Http2Stream& stream, Http2Code code) override;
   void on_goaway(std::int32_t last_stream_id, Http2Code code, ByteView debug) override;
   void on_settings() override;
+  void on_ping(bool ack, std::uint64_t opaque) override;
 
-  bool explains_refusal(std::int32_t stream_id) const;
+  bool is_unprocessed(const ClientCall& refused) const;
   std::string reason_of(const Error& why) const;
   bool keeps_alive() const {
     return options_.keepalive > Duration::zero() && http2_.stream_count() > 0;
@@ -140,11 +143,12 @@ class GrpcClientSession final : public Session, private Http2Handler {
   bool gave_up_ = false;               ///< no answer in time
   bool not_http2_ = false;             ///< what came
   bool draining_ = false;
+  bool truss_drains_ = false;  ///< The server has sent kShutdownOpaque.
   std::weak_ptr<ConnectionObserver> observer_;
   std::uint32_t calls_ = 0;
   std::uint32_t calls_before_settings_ = 0;
-  std::int32_t last_stream_id_ = 0;  ///< of the last GOAWAY
-  int http1_status_ = 0;             ///< of an HTTP/1 response that came instead of SETTINGS
+  std::int32_t last_stream_id_ = INT32_MAX;  ///< of the last GOAWAY
+  int http1_status_ = 0;  ///< of an HTTP/1 response that came instead of SETTINGS
 };
 
 }  // namespace truss::net

@@ -8,7 +8,6 @@ namespace truss::net {
 namespace {
 
 constexpr std::uint64_t kKeepaliveOpaque = 0;
-constexpr std::uint64_t kShutdownOpaque = 0x7472757373627965;  // "trussbye"
 
 }  // namespace
 

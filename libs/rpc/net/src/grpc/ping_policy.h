@@ -1,11 +1,16 @@
 #pragma once
 
+#include <cstdint>
 #include <optional>
 
 #include "truss/common/clock.h"
 #include "truss/net/server.h"
 
 namespace truss::net {
+
+/// The payload of the ping that a Truss server sends with its shutdown notice. It tells clients
+/// that the server refuses only streams that it has not processed.
+inline constexpr std::uint64_t kShutdownOpaque = 0x7472757373627965;  // "trussbye"
 
 /// Counts a client's pings against the policy of ServerOptions, with grpc-go's rule: three strikes
 /// without anything sent by us in between are too many.
