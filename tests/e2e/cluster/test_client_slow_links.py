@@ -1,29 +1,32 @@
-"""The C++ client leaves a silent address of a name after two seconds, but not an address that is only slow."""
-import select
-import socket
-
+"""The C++ client leaves a silent address of a name only for another address that responds first."""
 import pytest
 
-from e2e.cluster.test_client_refusals import DATA, END_HEADERS, END_STREAM, HEADERS, SETTINGS, frame
-from harness import BIN, TIMEOUT
+from e2e.cluster.scripted_http2 import LOGIN, SETTINGS, Connection, listen
+from harness import BIN
 from harness.faults import bind_mount
 
-FIRST_PROBE = 1  # its stream ID
+pytestmark = pytest.mark.isolated
 
 
-@pytest.mark.isolated
-def test_a_slow_connection_is_not_replaced(lab):
-    bind_mount(lab, lab.write("hosts", "127.0.0.2 members.test\n127.0.0.3 members.test\n"), "/etc/hosts")
-    port = lab.port()
-    with socket.create_server(("127.0.0.2", port)) as first, socket.create_server(("127.0.0.3", port)) as second:
-        def dialed(seconds):
-            return select.select([first, second], [], [], seconds)[0]
+def connect_to_silent_members(lab):
+    """Returns the client's connections to the three addresses of a name."""
+    hosts, port = ["127.0.0.2", "127.0.0.3", "127.0.0.4"], lab.port()
+    bind_mount(lab, lab.write("hosts", "".join(f"{host} members.test\n" for host in hosts)), "/etc/hosts")
+    listeners = [listen(lab, host, port) for host in hosts]
+    lab.spawn(BIN / "client_driver", "write", f"members.test:{port}")
+    return [Connection(lab, listener) for listener in listeners]
 
-        lab.spawn(BIN / "client_driver", "write", f"members.test:{port}")
-        with dialed(TIMEOUT)[0].accept()[0] as connection:
-            for _ in range(25):
-                connection.sendall(frame(SETTINGS, 0, 0))
-                assert not dialed(0.1), "the client left a member that was sending"
-            connection.sendall(frame(HEADERS, END_HEADERS, FIRST_PROBE, b"\x88") + frame(DATA, 0, FIRST_PROBE, bytes(5))
-                               + frame(HEADERS, END_HEADERS | END_STREAM, FIRST_PROBE, b"\x00\x0bgrpc-status\x010"))
-            assert not dialed(3), "the client left a member that was about as slow as before"
+
+@pytest.mark.parametrize("fastest", [0, 2], ids=["a slow first member", "two frozen members"])
+def test_the_first_member_that_responds_is_used(lab, fastest):
+    assert connect_to_silent_members(lab)[fastest].greet().serve_until(LOGIN)
+
+
+def test_a_member_that_is_sending_is_not_left(lab):
+    first, second, _ = connect_to_silent_members(lab)
+    first_probe, second_probe = first.serve_until()[0], second.serve_until()[0]
+    first.greet().skip_to(SETTINGS)
+    second.greet().respond(second_probe)
+    assert LOGIN not in second.serve_until()[1]
+    first.respond(first_probe)
+    first.serve_until(LOGIN)

@@ -1,5 +1,6 @@
 #include "link.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "truss/client/endpoint.h"
@@ -46,7 +47,7 @@ Link::Link(Loop& loop, Identity& identity, std::string endpoint, const ClientOpt
                                             with_default_tls(endpoint_, options.channel));
 }
 
-void Link::send(const Request& request, Duration timeout, Done done) {
+void Link::send(net::Channel& channel, const Request& request, Duration timeout, Done done) {
   const auto path = std::make_shared<const std::string>(request.path);  // The channel borrows it.
   Done finish = [this, path, done = std::move(done)](Result<SharedBytes> response) mutable {
     loop_.post(std::bind_front(std::move(done), std::move(response)));
@@ -55,10 +56,10 @@ void Link::send(const Request& request, Duration timeout, Done done) {
     return finish(fail(Code::kDeadlineExceeded, "context deadline exceeded"));
   net::CallOptions options{request.with_token ? identity_.metadata() : net::Metadata(), timeout};
   if (request.needs_leader) options.metadata.emplace_back("hasleader", "true");
-  if (!request.streaming) return channel_->unary(*path, request.body, std::move(finish), options);
+  if (!request.streaming) return channel.unary(*path, request.body, std::move(finish), options);
   const auto handler = std::make_shared<FirstResponse>();
   handler->done = std::move(finish);
-  handler->stream = channel_->open(*path, handler, options);
+  handler->stream = channel.open(*path, handler, options);
   handler->stream.send(request.body);
 }
 
@@ -102,7 +103,24 @@ void Link::replace_connection() {
   watch_channels_.retire();
 }
 
+net::Channel& Link::add_spare(std::size_t skip) {
+  return *spares_.emplace_back(channel_->alternative(loop_.thread(), skip));
+}
+
+void Link::promote(const net::Channel& spare) {
+  ++generation_;
+  watch_channels_.retire();
+  const std::lock_guard lock(channel_mutex_);
+  channel_.swap(
+      *std::ranges::find_if(spares_, [&](const auto& one) { return one.get() == &spare; }));
+}
+
+void Link::drop_spare(const net::Channel& spare) {
+  std::erase_if(spares_, [&](const auto& one) { return one.get() == &spare; });
+}
+
 void Link::close() {
+  spares_.clear();
   watch_channels_.close();
   std::unique_lock lock(channel_mutex_);
   const auto channel = std::move(channel_);

@@ -38,7 +38,10 @@ class Link {
   /// Sends a request, and sends it again after a login if it lacked only a valid token.
   void call(const Request& request, Done done) { call(request, 1, std::move(done)); }
   /// Sends a request once.
-  void send(const Request& request, Duration timeout, Done done);
+  void send(const Request& request, Duration timeout, Done done) {
+    send(*channel_, request, timeout, std::move(done));
+  }
+  void send(net::Channel& channel, const Request& request, Duration timeout, Done done);
   /// After close(), the handler's on_done() runs inside this call. Thread: any.
   net::ClientStream open(std::string_view path, std::shared_ptr<net::ClientStreamHandler> handler,
                          const net::CallOptions& options);
@@ -47,7 +50,14 @@ class Link {
   void release_watch_channel(const net::Channel* channel) { watch_channels_.release(channel); }
   /// Sends later requests over a new connection, beginning with the next address of the name.
   void replace_connection();
-  /// Returns the number of calls of replace_connection().
+  net::Channel& main_channel() const { return *channel_; }
+  /// Adds a spare channel, which begins `skip` addresses after the main channel's.
+  net::Channel& add_spare(std::size_t skip);
+  /// Makes `spare` the main channel. The former main channel becomes a spare, and keeps its calls.
+  void promote(const net::Channel& spare);
+  /// Closes the channel, unless it has been promoted.
+  void drop_spare(const net::Channel& spare);
+  /// Returns the number of calls of replace_connection() and promote().
   std::uint64_t generation() const { return generation_; }
   std::size_t other_addresses() const { return channel_->other_addresses(); }
   void close();
@@ -61,8 +71,9 @@ class Link {
   const std::string endpoint_;
   const Duration timeout_;
   std::vector<std::function<void(const Result<>&)>> login_waiters_;
-  std::mutex channel_mutex_;  ///< Keeps close() from overlapping an open() of another thread.
+  std::mutex channel_mutex_;  ///< Keeps `channel_` from changing during another thread's open().
   std::unique_ptr<net::Channel> channel_;
+  std::vector<std::unique_ptr<net::Channel>> spares_;
   WatchChannels watch_channels_{loop_};
   std::uint64_t generation_ = 0;
 };

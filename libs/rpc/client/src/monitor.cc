@@ -11,7 +11,7 @@ namespace truss::client {
 namespace {
 
 constexpr Duration kProbeInterval = std::chrono::seconds(1);
-constexpr Duration kLongestFirstSilence = std::chrono::seconds(2);
+constexpr std::size_t kMaxCandidates = 6;
 /// A load balancer may still have members of the right cluster, so one response proves nothing.
 constexpr std::uint64_t kForeignProbes = 8;
 
@@ -31,6 +31,7 @@ struct Monitor::Sentinel final : net::ConnectionObserver {
       monitor.quiet_since_ = monitor.loop_.now();
   }
   void on_done(const Error&, const net::Metadata&) override {
+    ended = true;
     if (monitor.sentinel_.get() != this) return;
     if (monitor.is_verified()) monitor.health_ = Health::kUnknown;
     monitor.sentinel_.reset();
@@ -38,6 +39,7 @@ struct Monitor::Sentinel final : net::ConnectionObserver {
 
   Monitor& monitor;
   net::ClientStream stream;
+  bool ended = false;
 };
 
 Monitor::Monitor(Loop& loop, Identity& identity, Link& link, Times times,
@@ -77,18 +79,12 @@ void Monitor::probe(bool may_repeat) {
   Duration timeout = times_.failed;
   if (sentinel_ == nullptr) {
     timeout += times_.connect;
-    sentinel_ = std::make_shared<Sentinel>(*this);
-    net::CallOptions options;
-    options.ends_on_goaway = true;
-    sentinel_->stream = link_.open(kWatchPath, sentinel_, options);
+    sentinel_ = open_sentinel(link_.main_channel());
   }
   time_probe();
   link_.send(probe_request(true), timeout,
              [this, may_repeat, number = ended_probes_](const Result<SharedBytes>& response) {
-               if (number != ended_probes_) {
-                 if (!response) cancel_holds(last_replaced_hold_);
-                 return;
-               }
+               if (number != ended_probes_) return;
                // The last response of a connection says nothing about the next connection.
                if (response && sentinel_ == nullptr && may_repeat) {
                  end_probe();
@@ -101,32 +97,62 @@ void Monitor::probe(bool may_repeat) {
              });
 }
 
-/// If the name has other addresses, a silent member is left before its probe fails, which could
-/// take longer than a lease lasts. The member may only be slow, so its streams stay until then.
 void Monitor::time_probe() {
   late_timer_ = loop_.after(times_.late, [this] {
     late_ = probing_;
     changed_();
   });
-  const Duration silence = std::min(times_.failed / 2, kLongestFirstSilence) *
-                           (1 << std::min<std::uint64_t>(replacements_, 8));
   probed_at_ = quiet_since_ = loop_.now();
-  leave_after_silence(std::max(silence, 2 * probe_time_));
+  // This delay only saves connections. It does not decide which address is used.
+  probe_candidates_after(std::max({times_.late, 2 * probe_time_, retry_pause(1)}), probed_at_);
 }
 
-/// A probe that waits behind a large response is not silence. A second connection would repeat that
-/// read, and both copies would share the bandwidth.
-void Monitor::leave_after_silence(Duration silence) {
-  const Duration delay = quiet_since_ + silence - loop_.now();
-  silence_timer_ =
-      loop_.after(delay, [this, silence, since = quiet_since_, number = ended_probes_] {
-        if (number != ended_probes_ || link_.other_addresses() == 0) return;
-        if (quiet_since_ != since) return leave_after_silence(silence);
-        end_probe();
-        ++replacements_;
-        replace_connection();
-        probe();
-      });
+void Monitor::probe_candidates_after(Duration silence, MonoTime from) {
+  silence_timer_ = loop_.after(from + silence - loop_.now(), [=, this, number = ended_probes_] {
+    if (number != ended_probes_) return;
+    if (quiet_since_ > from) return probe_candidates_after(silence, quiet_since_);
+    while (candidates_.size() < std::min(link_.other_addresses(), kMaxCandidates))
+      candidates_.push_back({&link_.add_spare(candidates_.size() + 1)});
+    for (std::size_t index = 0; index < candidates_.size(); ++index) probe_candidate(index);
+    probe_candidates_after(silence, loop_.now());
+  });
+}
+
+/// A candidate wins if it is ready before the main connection has received another byte. A probe
+/// can wait behind a large response, and a second copy of that read would share the bandwidth.
+void Monitor::probe_candidate(std::size_t index) {
+  Candidate& candidate = candidates_[index];
+  if (std::exchange(candidate.probing, true)) return;
+  if (candidate.sentinel == nullptr || candidate.sentinel->ended)
+    candidate.sentinel = open_sentinel(*candidate.channel);
+  const auto done = [this, index, sent = loop_.now(),
+                     number = ended_probes_](const Result<SharedBytes>& response) {
+    if (number != ended_probes_) return;
+    Candidate& probed = candidates_[index];
+    probed.probing = false;
+    if (!response || probed.sentinel->ended || quiet_since_ > sent) return;
+    if (!identity_.check_cluster(link_.endpoint(), response->view())) return;
+    net::Channel& former = link_.main_channel();
+    drop_sentinel();
+    link_.promote(*probed.channel);
+    sentinel_ = probed.sentinel;
+    probed_at_ = sent;
+    follow_former(former, last_hold_);
+    finish_probe(response, Health::kReady, {});
+  };
+  link_.send(*candidate.channel, probe_request(true), times_.failed + times_.connect, done);
+}
+
+/// The member of a former main channel may only have been slow, so it keeps its calls, and keeps
+/// its watches until it fails a probe. The channel closes after its last call.
+void Monitor::follow_former(net::Channel& channel, std::uint64_t last_hold) {
+  if (!channel.has_calls()) return link_.drop_spare(channel);
+  link_.send(channel, probe_request(false), times_.failed,
+             [=, this, &channel](const Result<SharedBytes>& response) {
+               if (!response && is_transient(response.error())) cancel_holds(last_hold);
+               loop_.after(kProbeInterval,
+                           [=, this, &channel] { follow_former(channel, last_hold); });
+             });
 }
 
 void Monitor::end_probe() {
@@ -134,6 +160,8 @@ void Monitor::end_probe() {
   loop_.thread().cancel(silence_timer_);
   probing_ = false;
   ++ended_probes_;
+  for (const Candidate& candidate : std::exchange(candidates_, {}))
+    link_.drop_spare(*candidate.channel);
 }
 
 bool Monitor::needs_replacement() const {
@@ -145,7 +173,6 @@ bool Monitor::needs_replacement() const {
 void Monitor::replace_connection() {
   drop_sentinel();
   link_.replace_connection();
-  last_replaced_hold_ = last_hold_;
   unready_since_.reset();
   if (is_verified()) health_ = Health::kUnknown;
 }
@@ -201,6 +228,14 @@ void Monitor::report(Health health, Error reason) {
     drop_sentinel();
   }
   changed_();
+}
+
+std::shared_ptr<Monitor::Sentinel> Monitor::open_sentinel(net::Channel& channel) {
+  auto sentinel = std::make_shared<Sentinel>(*this);
+  net::CallOptions options;
+  options.ends_on_goaway = true;
+  sentinel->stream = channel.open(kWatchPath, sentinel, options);
+  return sentinel;
 }
 
 void Monitor::drop_sentinel() {

@@ -3,6 +3,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <vector>
 
 #include "link.h"
 
@@ -12,6 +13,8 @@ namespace truss::client {
 /// responds. It probes the member once per second while the link is in use, and is silent
 /// otherwise. The result applies to one connection, because the next may reach another server.
 /// For the same reason, the monitor replaces a connection that has failed or stays leaderless.
+/// Silence does not tell a slow member from a frozen one, so the monitor leaves a silent address
+/// only for another address of the name that has responded in the meantime.
 /// Thread: the loop.
 class Monitor {
  public:
@@ -53,16 +56,25 @@ class Monitor {
 
  private:
   struct Sentinel;
+  /// A connection to another address of the name. It lasts until the main connection's probe ends.
+  struct Candidate {
+    net::Channel* channel = nullptr;
+    std::shared_ptr<Sentinel> sentinel = nullptr;
+    bool probing = false;
+  };
   void tick();
   void probe(bool may_repeat = true);
   void time_probe();
-  void leave_after_silence(Duration silence);
+  void probe_candidates_after(Duration silence, MonoTime from);
+  void probe_candidate(std::size_t index);
+  void follow_former(net::Channel& channel, std::uint64_t last_hold);
   void end_probe();
   bool needs_replacement() const;
   void replace_connection();
   void cancel_holds(std::uint64_t last);
   void identify(const Error& rejection);
   void finish_probe(const Result<SharedBytes>& response, Health health, Error reason);
+  std::shared_ptr<Sentinel> open_sentinel(net::Channel& channel);
   void drop_sentinel();
 
   Loop& loop_;
@@ -78,7 +90,7 @@ class Monitor {
   Duration probe_time_{};           ///< How long the last probe took, or zero if it failed.
   std::uint64_t failures_ = 0;      ///< The number of consecutive reports other than kReady.
   std::uint64_t foreign_ = 0;       ///< The number of consecutive responses from another cluster.
-  std::uint64_t replacements_ = 0;  ///< The silent or leaderless connections since the last kReady.
+  std::uint64_t replacements_ = 0;  ///< The leaderless connections since the last kReady.
   std::optional<MonoTime> unready_since_;  ///< This connection's first report other than kReady.
   std::uint64_t ended_probes_ = 0;  ///< A timer or a response of an ended probe has no effect.
   bool demanded_ = false;           ///< A request has wanted the member since the last tick.
@@ -90,7 +102,7 @@ class Monitor {
   std::shared_ptr<Sentinel> sentinel_;
   std::map<std::uint64_t, net::ClientStream> holds_;
   std::uint64_t last_hold_ = 0;
-  std::uint64_t last_replaced_hold_ = 0;  ///< The holds up to this one use replaced connections.
+  std::vector<Candidate> candidates_;
 };
 
 }  // namespace truss::client

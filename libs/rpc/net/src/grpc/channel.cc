@@ -108,7 +108,7 @@ struct Channel::Impl : std::enable_shared_from_this<Channel::Impl> {
   std::shared_ptr<Dialer> dialer;                     ///< while `connection` has no socket
   std::vector<std::shared_ptr<Connection>> draining;  ///< these end when their calls are done
   DialPosition position;                              ///< of the last connection
-  bool position_failed = false;  ///< the next dial begins after `position`, and not with it
+  std::size_t skip = 0;  ///< the next dial begins this many addresses after `position`
   bool closed = false;
   std::mutex deferred_mutex;
   absl::flat_hash_set<std::shared_ptr<ClientCall>> deferred;
@@ -154,13 +154,13 @@ void Channel::Impl::dial() {
                                         self->dialed(std::move(socket));
                                     });
   dialer->prefer_ipv4();
-  dialer->begin_at(position.address, position_failed);
+  dialer->begin_at(position.address, skip);
   dialer->start(clock.now() + options.connect_timeout);
 }
 
 void Channel::Impl::dialed(Result<SocketPtr> socket) {
   position = std::exchange(dialer, nullptr)->position();
-  position_failed = false;
+  skip = 0;
   if (socket) {
     session->report_activity();
     tune_socket(**socket);
@@ -188,7 +188,7 @@ Result<void> Channel::Impl::connect() {
     std::erase_if(self->draining, [raw](const auto& old) { return old.get() == raw; });
     if (self->connection.get() != raw) return;
     if (const auto pending = std::move(self->dialer)) pending->cancel();
-    if (self->session->unresponsive()) self->position_failed = true;
+    if (self->session->unresponsive()) self->skip = 1;
     self->session = nullptr;
     self->connection.reset();
   };
@@ -264,18 +264,29 @@ ClientStream Channel::open(std::string_view path, std::shared_ptr<ClientStreamHa
 
 void Channel::replace_connection() {
   if (impl_->dialer != nullptr) return;  // The dialer is already trying all addresses.
-  impl_->position_failed = true;
+  impl_->skip = 1;
   if (impl_->session != nullptr) impl_->session->retire();
 }
 
 std::unique_ptr<Channel> Channel::duplicate(IoThread& thread) const {
-  auto copy = std::make_unique<Channel>(thread, impl_->clock, impl_->address, impl_->options);
+  auto copy = alternative(thread, 0);
   // The copy may reach another server, whose silence the calls of this channel would not reveal.
   if (impl_->options.keepalive == Duration::zero())
     copy->impl_->options.keepalive = std::chrono::seconds(6);
-  copy->impl_->position = impl_->position;
-  copy->impl_->position_failed = impl_->position_failed;
   return copy;
+}
+
+std::unique_ptr<Channel> Channel::alternative(IoThread& thread, std::size_t skip) const {
+  auto copy = std::make_unique<Channel>(thread, impl_->clock, impl_->address, impl_->options);
+  copy->impl_->position = impl_->position;
+  copy->impl_->skip = impl_->skip + skip;
+  return copy;
+}
+
+bool Channel::has_calls() const {
+  const std::lock_guard lock(impl_->deferred_mutex);
+  return (impl_->session != nullptr && impl_->session->has_calls()) || !impl_->draining.empty() ||
+         !impl_->deferred.empty();
 }
 
 std::uint32_t Channel::stream_limit() const {

@@ -86,8 +86,11 @@ void Dialer::resolved(const NameRecords& found) {
   }
   if (first_) {
     const auto known = std::find(addresses_.begin(), addresses_.end(), first_->first);
-    if (known != addresses_.end())
-      std::rotate(addresses_.begin(), known + (first_->second ? 1 : 0), addresses_.end());
+    if (known != addresses_.end()) {
+      std::ranges::rotate(addresses_, known);
+      const auto skip = static_cast<std::ptrdiff_t>(first_->second % addresses_.size());
+      std::ranges::rotate(addresses_, addresses_.begin() + skip);
+    }
   }
   try_next();
 }

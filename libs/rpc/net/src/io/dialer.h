@@ -36,8 +36,8 @@ class Dialer final : public std::enable_shared_from_this<Dialer> {
   void call_from(const std::string& address);
   /// Tries the addresses of IPv4 first. Before start().
   void prefer_ipv4() { ipv4_first_ = true; }
-  /// Begins with `address`, or with its successor if `skip` is set. Before start().
-  void begin_at(const SocketAddress& address, bool skip) { first_ = {address, skip}; }
+  /// Begins `skip` places after `address` in the name's list. Before start().
+  void begin_at(const SocketAddress& address, std::size_t skip) { first_ = {address, skip}; }
   /// Valid after a success.
   const DialPosition& position() const { return position_; }
   /// Gives up without calling `done`.
@@ -60,7 +60,7 @@ class Dialer final : public std::enable_shared_from_this<Dialer> {
   Done done_;
   std::optional<asio::ip::address> local_;
   bool ipv4_first_ = false;
-  std::optional<std::pair<SocketAddress, bool>> first_;  ///< see begin_at()
+  std::optional<std::pair<SocketAddress, std::size_t>> first_;  ///< see begin_at()
   DialPosition position_;
   std::vector<SocketAddress> addresses_;
   std::deque<Socket> attempts_;  ///< a socket for each address tried so far

@@ -125,6 +125,10 @@ class Channel {
   void replace_connection();
   /// Returns a channel with the same options, which begins with the address that this one uses.
   std::unique_ptr<Channel> duplicate(IoThread& thread) const;
+  /// Returns a channel with the same options, which begins `skip` addresses after this one's.
+  std::unique_ptr<Channel> alternative(IoThread& thread, std::size_t skip) const;
+  /// Returns whether any call is unfinished.
+  bool has_calls() const;
   /// Returns how many concurrent calls the server accepts, or 100 while that is unknown.
   std::uint32_t stream_limit() const;
   /// Returns how many other addresses of the same family the last dial could have used.
