@@ -206,6 +206,15 @@ def test_an_unread_watch_stalls_no_other_behind_a_proxy(lab, start):
     assert list(map(int, run(DRIVER, "lag", f"127.0.0.1:{start(lab, member.client_port)}").lines)) == list(range(1, 81))
 
 
+@pytest.mark.parametrize("start", [start_haproxy, start_nginx])
+def test_an_idle_client_keeps_no_stream_behind_a_proxy(lab, start):
+    """An open stream would delay etcd's graceful stop."""
+    member = lab.member(TRUSS)
+    lab.spawn(DRIVER, "idle", f"127.0.0.1:{start(lab, member.client_port)}", stdin=subprocess.PIPE).wait_for_log("ready")
+    wait_for(lambda: any(count for name, count in member.metrics().items() if name.startswith("grpc_server_handled_total") and "Watch" in name),
+             "the end of the stream")
+
+
 @pytest.mark.isolated
 def test_the_client_tries_every_address_of_a_name(lab):
     cluster = lab.cluster(TRUSS, TRUSS, TRUSS, start=False)

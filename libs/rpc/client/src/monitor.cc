@@ -64,7 +64,10 @@ void Monitor::tick() {
   if (!ticking_) {
     health_ = Health::kUnknown;
     failures_ = foreign_ = 0;
-    return;  // The sentinel stays, because etcd 3.4 counts a canceled stream as a failed request.
+    // HAProxy and nginx, which limit streams, do not pass on etcd's GOAWAY, so the sentinel would
+    // delay its graceful stop. Elsewhere it stays, because etcd's metrics count each cancellation.
+    if (link_.main_channel().stream_limit() != UINT32_MAX) drop_sentinel();
+    return;
   }
   loop_.after(kProbeInterval, [this] { tick(); });
   probe();

@@ -1,5 +1,5 @@
 // An application of the client library, which prints what it sees until it is killed.
-// Usage: client_driver watch|write|lock|lead|crowd|lag|member ENDPOINT...
+// Usage: client_driver watch|write|lock|lead|crowd|lag|member|idle ENDPOINT...
 #include <algorithm>
 #include <iostream>
 #include <thread>
@@ -99,6 +99,12 @@ Result<> follow_member(Client& client) {
   return fail(Code::kAborted, "the lock was lost");
 }
 
+Result<> idle() {
+  print("ready");
+  std::cin.get();
+  return {};
+}
+
 Result<> run(const std::string& role, const std::vector<std::string>& endpoints) {
   SystemClock clock;
   auto client = Client::connect(clock, endpoints);
@@ -109,6 +115,7 @@ Result<> run(const std::string& role, const std::vector<std::string>& endpoints)
   if (role == "write") write_numbers(*client);
   if (role == "lock") write_under_lock(*client);
   if (role == "crowd") return crowd(*client);
+  if (role == "idle") return idle();
   if (role == "lag") return lag(*client);
   if (role == "member") return follow_member(*client);
   return role == "lead" ? lead(*client) : watch_everything(*client);
