@@ -5,7 +5,7 @@ from e2e.cluster.scripted_http2 import LOGIN, SETTINGS, Connection, listen
 from harness import BIN
 from harness.faults import bind_mount
 
-pytestmark = pytest.mark.isolated
+pytestmark = [pytest.mark.isolated, pytest.mark.asan, pytest.mark.tsan]
 
 
 def connect_to_silent_members(lab):
