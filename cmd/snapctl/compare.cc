@@ -334,7 +334,7 @@ int diff(Session& session, CompareArguments args, tool::Console& console) {
 /// With --redact, JSON has the length of each value.
 bool reads_values(const Session& session, const CompareArguments& args) {
   if (session.json()) return !args.keys_only || args.unencrypted || args.redact;
-  return !args.keys_only || args.unencrypted || args.value_only;
+  return !args.keys_only || args.unencrypted;
 }
 
 void print_key(const Session& session, const CompareArguments& args, const schema::KeyValueView& kv,
@@ -350,7 +350,7 @@ void print_key(const Session& session, const CompareArguments& args, const schem
       shown.write_decoded(json, kv.key, kv.value);
     });
   } else if (args.value_only) {
-    out << kv.value;
+    if (!args.keys_only) out << kv.value;
   } else if (args.keys_only) {
     out << tool::printable(kv.key) << "\n";
   } else {
@@ -436,7 +436,8 @@ Result<Extracted> run_extract(Session& session, const CompareArguments& args,
   if (args.value_only && args.redact)
     return fail(Code::kInvalidArgument, "--value-only and --redact cannot be used together");
   if (args.value_only && args.keys_only && !session.json())
-    return fail(Code::kInvalidArgument, "--value-only and --keys-only cannot be used together");
+    console.err
+        << "snapctl: warning: --keys-only omits the value, so --value-only prints nothing\n";
   TRUSS_ASSIGN(Side source, open_side(session, args, args.file, args.at, args.revision, console,
                                       tool::given_command() != "extract"));
   if (source.member) {

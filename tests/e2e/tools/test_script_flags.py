@@ -48,7 +48,8 @@ def test_the_json_of_keys_only_has_no_value(data):
 def test_value_only_does_not_override_keys_only(data):
     for command in "extract", "get":
         words = [command, data, "--only", "/secrets/b", "--keys-only", "--value-only"]
-        assert snapctl(*words, code=2).out == ""
+        result = snapctl(*words, code=0)
+        assert result.out == "" and "prints nothing" in result.err
         assert "value" not in snapctl(*words, "-o", "json").json
 
 
