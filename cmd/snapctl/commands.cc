@@ -69,10 +69,10 @@ struct Commands::Impl {
                  "snapctl archive --to /mnt/backup/etcd");
     tool::add_output_options(root, session.output);
     holders = {add_transfer_commands(root, session), add_inspect_commands(root, session),
-               add_restore_command(root, session),   add_compare_commands(root, session),
-               add_undelete_command(root, session),  add_history_command(root, session),
-               add_archive_commands(root, session),  add_drill_command(root, session),
-               add_retention_commands(root, session)};
+               add_restore_command(root, session),   add_diff_command(root, session),
+               add_get_command(root, session),       add_undelete_command(root, session),
+               add_history_command(root, session),   add_archive_commands(root, session),
+               add_drill_command(root, session),     add_retention_commands(root, session)};
     add_first_screen(root);
     root.use_shared_names();
     if (environment.variables) session.member.take(environment.variables);

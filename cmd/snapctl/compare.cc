@@ -1,18 +1,12 @@
-// diff and get: what keys are in snapshots, db files and members.
-#include <optional>
+// Implements `diff`, which prints the keys that differ between two sources.
 #include <ostream>
 
-#include "archive_options.h"
+#include "key_reading.h"
 #include "replayed_source.h"
-#include "session.h"
-#include "sources.h"
-#include "truss/display/display_options.h"
 #include "truss/snaptool/diff.h"
-#include "truss/snaptool/records.h"
 #include "truss/tool/checked_output.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/given.h"
-#include "truss/tool/lock_holder.h"
 #include "truss/tool/report.h"
 
 namespace truss::snapctl {
@@ -20,21 +14,12 @@ namespace {
 
 using snaptool::Difference;
 
-struct CompareArguments {
-  std::string a, b, file;
-  RangeOptions range;
-  std::int64_t revision_a = 0, revision_b = 0, revision = 0;
-  bool touched = false, values = false, value_only = false, keys_only = false;
-  bool skip_hash_check = false;
-  std::string at_a, at_b, at;
-  ArchiveOptions place;
-  bool unencrypted = false;
-  bool redact = false;
-  display::DisplayOptions forms{"snapctl"};
+struct CompareArguments : ReadArguments {
+  std::string a, b;
+  std::int64_t revision_a = 0, revision_b = 0;
+  bool touched = false, values = false;
+  std::string at_a, at_b;
 };
-
-constexpr const char* kSkipHelp =
-    "do not verify the SHA-256 checksum at the end of snapshot files; corruption may go undetected";
 
 const char* kind_name(Difference::Kind kind) {
   switch (kind) {
@@ -48,10 +33,6 @@ const char* kind_name(Difference::Kind kind) {
       return "touched";
   }
   return "";
-}
-
-std::string value_text(const display::ValueDisplay& shown, const schema::KeyValueView& kv) {
-  return shown.text(kv.key, kv.value) + shown.object_text(kv.key, kv.value);
 }
 
 /// Writes one difference after the other, as they are found.
@@ -178,46 +159,6 @@ class DiffPrinter {
   bool first_ = true;
 };
 
-/// One side of a diff: a file or a member.
-struct Side {
-  std::optional<snaptool::DbFile> file;
-  std::optional<Member> member;
-  std::unique_ptr<snaptool::KeySource> keys;
-  bool lacks_committed = false;  ///< committed entries of its WAL could not be applied
-};
-
-Result<Side> open_side(Session& session, const CompareArguments& args, const std::string& name,
-                       const std::string& at, std::int64_t revision, tool::Console& console,
-                       bool while_running = false) {
-  Side out;
-  const Source source{
-      name, at, revision, args.skip_hash_check, false, while_running, &out.lacks_committed};
-  if (names_member(session, source)) {
-    TRUSS_ASSIGN(const snaptool::KeySet range, args.range.range());
-    TRUSS_ASSIGN(out.member, connect_to_read(session, name, range, console));
-  } else {
-    TRUSS_ASSIGN(out.file, open_source(session, args.place, source, console));
-  }
-  return out;
-}
-
-/// Adds the command that examines the side's file, if `error` reports corruption and that file has
-/// an unreadable record.
-Error with_advice(const Session& session, const Error& error, Side& side) {
-  if (error.code != Code::kCorruption || !side.file) return error;
-  const auto readable = snaptool::for_each_record(
-      side.file->tx(), {}, [](const snaptool::Record&) -> Result<bool> { return true; });
-  return readable ? error : about_file(session.files, error, side.file->path());
-}
-
-Result<> open_keys(Side& side, const snaptool::KeySet& range, std::int64_t revision,
-                   snaptool::Fields fields = snaptool::Fields::kAll) {
-  const snaptool::KeyReader reader =
-      side.member ? snaptool::key_reader(side.member->reader()) : snaptool::key_reader(*side.file);
-  TRUSS_ASSIGN(side.keys, reader(range, revision, fields));
-  return {};
-}
-
 Result<snaptool::DiffCounts> compare(const Session& session, const CompareArguments& args,
                                      const snaptool::KeySet& range, Side& a, Side& b,
                                      const snaptool::DiffSink& show,
@@ -331,144 +272,10 @@ int diff(Session& session, CompareArguments args, tool::Console& console) {
                                      " could not be applied; the warning above says why"});
 }
 
-/// With --redact, JSON has the length of each value.
-bool reads_values(const Session& session, const CompareArguments& args) {
-  if (session.json()) return !args.keys_only || args.unencrypted || args.redact;
-  return !args.keys_only || args.unencrypted;
-}
+}  // namespace
 
-void print_key(const Session& session, const CompareArguments& args, const schema::KeyValueView& kv,
-               const display::ValueDisplay& shown, tool::TableStream& table, std::ostream& out) {
-  if (session.format() == tool::Format::kTable && !args.value_only) {
-    table.add({tool::printable(kv.key), args.keys_only ? std::string() : value_text(shown, kv),
-               kv.create_revision, kv.mod_revision, kv.version});
-  } else if (session.json()) {
-    out << json_line([&](tool::JsonWriter& json) {
-      json.bytes("key", kv.key);
-      if (!reads_values(session, args)) return write_revisions(json, kv);
-      write_key_value(json, kv, args.keys_only ? tool::Values::kHidden : shown.values);
-      shown.write_decoded(json, kv.key, kv.value);
-    });
-  } else if (args.value_only) {
-    if (!args.keys_only) out << kv.value;
-  } else if (args.keys_only) {
-    out << tool::printable(kv.key) << "\n";
-  } else {
-    out << tool::printable(kv.key) + "\n" + value_text(shown, kv) << "\n";
-  }
-}
-
-struct Extracted {
-  std::uint64_t matching = 0;
-  std::uint64_t printed = 0;
-};
-
-Result<Extracted> print_keys(const Session& session, const CompareArguments& args, Side& source,
-                             const snaptool::KeySet& range, const display::ValueDisplay& shown,
-                             tool::Console& console) {
-  std::ostream& out = console.out;
-  TRUSS_TRY(open_keys(
-      source, range, args.revision,
-      reads_values(session, args) ? snaptool::Fields::kAll : snaptool::Fields::kNoValues));
-  tool::TableStream table(out,
-                          {{"KEY", "key"},
-                           {"VALUE", "value"},
-                           {"CREATED", "createRevision"},
-                           {"MODIFIED", "modRevision"},
-                           {"VERSION", "version"}},
-                          tool::Format::kTable);
-  Extracted count;
-  UnmatchedSelectors unmatched(args.range);
-  TRUSS_ASSIGN(auto kv, source.keys->next());
-  while (kv) {
-    ++count.matching;
-    unmatched.see(kv->key);
-    if (!args.unencrypted || !display::is_encrypted(kv->value)) {
-      ++count.printed;
-      print_key(session, args, *kv, shown, table, out);
-    }
-    TRUSS_ASSIGN(kv, source.keys->next());
-  }
-  if (count.printed > 0 && session.format() == tool::Format::kTable && !args.value_only)
-    table.finish();
-  if (count.matching > 0) unmatched.warn(console);
-  return count;
-}
-
-/// Prints the keys of a file. If a running member commits before anything is printed, the file is
-/// read again.
-Result<Extracted> print_keys_of_file(Session& session, const CompareArguments& args, Side source,
-                                     const snaptool::KeySet& range,
-                                     const display::ValueDisplay& shown, tool::Console& console) {
-  constexpr int kAttempts = 8;
-  const bool running = source.file->lock() == snaptool::DbFile::Lock::kNone;
-  if (running)
-    console.err << "snapctl: " << source.file->path() << ": the file is being written"
-                << tool::held_by(source.file->path())
-                << "; reading its last commit, which may lack the latest writes\n";
-  for (int attempt = 1;; ++attempt) {
-    bool printed = false;
-    std::optional<tool::CheckedOutput> output(std::in_place, console, [&] {
-      const bool valid = source.file->unchanged().has_value();
-      printed = printed || valid;
-      return valid;
-    });
-    auto count = print_keys(session, args, source, range, shown, console);
-    output.reset();
-    const Result<> unchanged = check_unchanged(session, *source.file);
-    if (unchanged && !count) return Unexpected(with_advice(session, count.error(), source));
-    if (unchanged) return count;
-    if (!running || printed || attempt == kAttempts) return Unexpected(unchanged.error());
-    source.keys.reset();
-    TRUSS_ASSIGN(source,
-                 open_side(session, args, args.file, args.at, args.revision, console, true));
-  }
-}
-
-Result<Extracted> run_extract(Session& session, const CompareArguments& args,
-                              tool::Console& console) {
-  TRUSS_ASSIGN(const snaptool::KeySet range, args.range.range());
-  TRUSS_ASSIGN(auto shown, args.forms.open(session, console, args.redact));
-  if (args.keys_only) shown.objects = false;  // A decoded object is a value too.
-  if (args.value_only &&
-      (args.range.keys.size() + args.range.arguments.size() != 1 || !args.range.prefixes.empty()))
-    return fail(Code::kInvalidArgument, "--value-only requires --only KEY, and no other selector");
-  if (args.value_only && args.redact)
-    return fail(Code::kInvalidArgument, "--value-only and --redact cannot be used together");
-  if (args.value_only && args.keys_only && !session.json())
-    console.err
-        << "snapctl: warning: --keys-only omits the value, so --value-only prints nothing\n";
-  TRUSS_ASSIGN(Side source, open_side(session, args, args.file, args.at, args.revision, console,
-                                      tool::given_command() != "extract"));
-  if (source.member) {
-    tool::warn_of_ignored(console, "--skip-hash-check", "on an endpoint");
-    return print_keys(session, args, source, range, shown, console);
-  }
-  TRUSS_TRY(check_no_connection_options(console));
-  return print_keys_of_file(session, args, std::move(source), range, shown, console);
-}
-
-/// Scripts rely on two differences between the names `get` and `extract`: `extract --only ''`
-/// prints all keys, and run_extract() rejects a database that is in use.
-int extract(Session& session, const CompareArguments& args, tool::Console& console) {
-  if (tool::given_command() != "extract" && tool::was_given("--only") && args.range.keys.empty() &&
-      args.range.prefixes.empty() && args.range.arguments.empty())
-    return report(console, {Code::kInvalidArgument, "the selected key is empty"});
-  prepare_sources(session, args.place, {args.file}, console);
-  const auto count = run_extract(session, args, console);
-  if (!count) return report(console, count.error());
-  // A mistyped prefix must not look like the absence of unencrypted Secrets.
-  if (count->matching == 0 &&
-      (args.unencrypted || console.out_is_tty || !args.range.arguments.empty()))
-    console.err << "snapctl: " << args.file << " holds no matching key"
-                << (args.range.arguments.empty() ? "\n" : "; to select by prefix, use --prefix\n");
-  if (count->matching > 0 && count->printed == 0)
-    console.err << "snapctl: every matching key is encrypted (" << count->matching << " checked)\n";
-  return exit_after_search(session, count->printed > 0);
-}
-
-void add_diff(tool::Command& root, Session& session,
-              const std::shared_ptr<CompareArguments>& args) {
+Holder add_diff_command(tool::Command& root, Session& session) {
+  auto args = std::make_shared<CompareArguments>();
   tool::Command& command =
       root.command("diff", "show the keys that differ between two snapshots or members");
   command
@@ -525,41 +332,6 @@ void add_diff(tool::Command& root, Session& session,
                "snapctl diff backup.db backup.db --rev-a 4000 --rev-b 4711")
       .exit_code(tool::kFoundWrong, "diff found differences, or get found no matching key")
       .run([&session, args](tool::Console& c) { return diff(session, *args, c); });
-}
-
-}  // namespace
-
-Holder add_compare_commands(tool::Command& root, Session& session) {
-  auto args = std::make_shared<CompareArguments>();
-  add_diff(root, session, args);
-  tool::Command& command =
-      root.command("get", "print the keys and values in a snapshot or a running cluster")
-          .alias("extract");
-  command.argument("SOURCE", "snapshot, database file, data directory, backup archive or endpoint",
-                   &args->file, tool::Hint::kFile);
-  args->range.add_with_argument_to(command);
-  command
-      .option("--rev", "REVISION", "read the keys at this revision; 0 means the newest",
-              &args->revision)
-      .option("--at", "TIME", kAtHelp, &args->at)
-      .flag("--keys-only", "print only the keys, without their values", &args->keys_only)
-      .flag("--unencrypted", "print only the keys whose values Kubernetes has not encrypted",
-            &args->unencrypted)
-      .flag("--value-only", "print the raw value of a single key", &args->value_only)
-      .flag("--redact", tool::kRedactHelp, &args->redact)
-      .flag("--skip-hash-check", kSkipHelp, &args->skip_hash_check)
-      .ignores("--value-only", "with -o json", [&session] { return session.json(); })
-      .example("Print one JSON object per key:",
-               "snapctl get backup.db --prefix /registry/pods/ -o json")
-      .example("Print one value as it was at an earlier revision:",
-               "snapctl get backup.db config --rev 4709 --value-only")
-      .run([&session, args](tool::Console& c) { return extract(session, *args, c); });
-  args->place.add_to(command.add(args->place.wal_dir_option()));
-  args->forms.add_to(command);
-  session.member.add_to(command);
-  command.ignores("--pretty,--objects", "with --keys-only or --value-only", [&session, args] {
-    return !session.json() && (args->keys_only || args->value_only);
-  });
   return args;
 }
 
