@@ -56,7 +56,7 @@ Result<> each_good_entry(FileSystem& fs, const DataDir& dir, const Evidence& evi
   std::vector<wal::SegmentName> names;
   for (const SegmentFacts& segment : evidence.segments) names.push_back(segment.name);
   Index next = range.first;
-  TRUSS_TRY(each_entry_of(fs, dir, names, [&](const LogEntry& entry) {
+  const auto take = [&](const LogEntry& entry) {
     const auto* run = evidence.entries.find(entry.index);
     if (entry.index == next && next <= range.last && run != nullptr &&
         run->kind == EntryKind::kGood && run->term == entry.term) {
@@ -64,7 +64,13 @@ Result<> each_good_entry(FileSystem& fs, const DataDir& dir, const Evidence& evi
       ++next;
     }
     return next <= range.last;
-  }));
+  };
+  // The names say in which segment the range begins. If they are wrong, all segments are read.
+  auto first = names.begin();
+  while (evidence.faults.empty() && names.end() - first > 1 && first[1].first_index <= next)
+    ++first;
+  if (first != names.begin()) TRUSS_TRY(each_entry_of(fs, dir, {first, names.end()}, take));
+  if (next <= range.last) TRUSS_TRY(each_entry_of(fs, dir, names, take));
   if (next > range.last) return {};
   return fail(Code::kCorruption, "the WAL changed while it was being read: entry " +
                                      std::to_string(next.value()) + " is now missing");
