@@ -224,6 +224,21 @@ def test_the_result_holds_no_value_that_the_replay_has_compacted(lab):
         assert b"correct-horse" not in (lab.dir / made).read_bytes()
 
 
+@pytest.mark.parametrize("kind", [TRUSS, ETCD], ids=str)
+def test_a_restored_member_needs_no_database_commit(lab, killed, kind):
+    member, again = lab.member(kind, *QUICK, start=False), lab.dir / "again"
+    snapctl("restore", killed.db, *member.identity_flags)
+    shutil.copytree(member.data, again)
+    member.start().put("new", "1")
+    member.put("new", "2")
+    member.kill()
+    shutil.copy(again / "member/snap/db", member.db)
+    assert snapctl("cut", member.data, lab.dir / "cut.db").err == "" and keys_in(member.data) == {"early", "new"}
+    # A second restore has a WAL of its own, so a member rejects that of the first.
+    assert "does not belong" in snapctl("get", again, "new", "--wal-dir", member.data / "member/wal", code=1).err
+    snapctl("diff", lab.dir / "cut.db", member.start().endpoint, "--touched")
+
+
 def test_the_wal_of_another_history_is_not_applied(lab, killed):
     other = lab.member(TRUSS, *QUICK)
     other.put("other", "1")

@@ -6,6 +6,7 @@
 #include "repair_plan.h"
 #include "truss/apply/offline_apply.h"
 #include "truss/cluster/member_json.h"
+#include "truss/recovery/wal_coverage.h"
 #include "truss/snap/snap_file.h"
 #include "truss/waltool/history_match.h"
 #include "truss/waltool/known_members.h"
@@ -105,6 +106,14 @@ std::string database_problem(const Evidence& e) {
   return {};
 }
 
+/// Whether a restored member has stopped before its first database commit. Its database then shares
+/// no write with its WAL, so the member's own check decides whether they belong together.
+bool awaits_first_commit(FileSystem& fs, const DataDir& dir, const Evidence& e) {
+  return e.examination.doubt == Examination::Doubt::kNoCommonWrite &&
+         e.db->meta.consistent_index == founded_through(e).value() &&
+         recovery::check_database_belongs(*e.db, recovery::replayable_wal(fs, dir.wal), dir, fs);
+}
+
 }  // namespace
 
 TailPlan plan_tail(const Evidence& evidence) {
@@ -142,6 +151,10 @@ Result<WalTail> read_tail(FileSystem& fs, const std::string& path, const std::st
   if (tail.plan.entries() == 0 || start.received_db) return tail;
   // Only the revisions reveal a database from another history of a member with the same ID.
   TRUSS_TRY(examine_db(fs, tail.dir, e));
+  if (awaits_first_commit(fs, tail.dir, e)) {
+    e.examination.mismatch.clear();
+    e.examination.doubt = Examination::Doubt::kNone;
+  }
   tail.plan = plan_tail(e);
   return tail;
 }
