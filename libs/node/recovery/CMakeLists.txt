@@ -1,6 +1,7 @@
 truss_library(recovery
   SOURCES
     src/commit_check.cc
+    src/commit_proof.cc
     src/corrupt_pages.cc
     src/database_end.cc
     src/database_rebuild.cc

@@ -19,6 +19,7 @@ from e2e.repair.etcd_starts import wait_for_start  # noqa: E402
 from harness import ETCD, etcd, run  # noqa: E402
 from harness.lab import Lab  # noqa: E402
 
+LATER_COMMIT = re.compile(r"shows that entry \d+ was committed")
 PURGED = re.compile(r"a snapshot has replaced the entries up to (\d+)")
 
 
@@ -78,6 +79,15 @@ class Comparison:
 
     def _remove_corrections(self, old, new):
         """Removes the corrections since release 0.8.0 from the results."""
+        if new["repair.exit"] == 5 and LATER_COMMIT.search(new.get("fsck.member.detail", "")):
+            self.counts["refuses a WAL that ends before a proven commit"] += 1
+            old.clear()
+            return
+        commit_was_torn = new.get("fsck.committed", 0) < old.get("fsck.committed", 0) and new["repair.exit"] == 0
+        if commit_was_torn and old["repair.exit"] == 5 and old.get("fsck.member.outcome") in ("starts", "repairs"):
+            self.counts["discards the hard state of a torn write, as the member does"] += 1
+            old.clear()
+            return
         if new.get("fsck.lostRanges") and (old.get("fsck.member.outcome"), new.get("fsck.member.outcome")) == ("repairs", "starts-incomplete"):
             self.counts["forecasts no lossless repair beside lost entries"] += 1
             del old["fsck.member.outcome"]

@@ -129,18 +129,6 @@ def test_repair_rolls_back_a_torn_transaction_and_trims_a_torn_write(lab, data):
     assert data.verdict() == "CLEAN" and member.start().count() == 121
 
 
-def test_fsck_forecasts_no_lossless_repair_if_committed_entries_are_lost(lab):
-    member = lab.member(ETCD, *QUICK, "--snapshot-count=20")
-    put_numbered(member, range(30))
-    member.stop()
-    data = DataDir(member.data)
-    os.truncate(data.wal, data.offset_of(12) + 20)
-    overwrite(data.db, 0, bytes(2 * PAGE))
-    report = walctl("fsck", data.path, "-o", "json", code=13).json
-    member.kind = TRUSS
-    assert report["lostRanges"] and report["member"]["outcome"] == ("starts-incomplete" if member.launch().try_serving() else "refuses")
-
-
 def test_fsck_and_repair_agree_on_lost_writes_in_a_directory_that_was_moved_aside(data):
     aside = (data.path / "member").rename(data.path / "member.old")
     (aside / "lost-commit").touch()

@@ -5,6 +5,7 @@
 
 #include "truss/bolt/verify.h"
 #include "truss/cluster/revision_bump.h"
+#include "truss/recovery/commit_proof.h"
 #include "truss/recovery/database_view.h"
 #include "truss/recovery/known_peers.h"
 #include "truss/recovery/lost_data.h"
@@ -153,6 +154,9 @@ class Inspector {
       if (found_.opening) found_.opening = Unexpected(read.error());
       return;
     }
+    if (auto proof = proof_of_truncation(db, remains))
+      return refuse_truncated(*std::move(proof), std::move(remains));
+    add_torn_commit(db, remains.log);
     remains.looks_copied =
         (remains.log.record || found_.stale_record) &&
         (db.is_foreign() || wal::is_copy(env_.files, dir_.wal, env_.identify_file)) &&
@@ -162,6 +166,43 @@ class Inspector {
   }
 
  private:
+  /// A sync record is the best evidence, unless etcd has run since, which begins a new term.
+  bool has_current_record(const wal::Salvage& log) const {
+    return sync_record_ && sync_record_->state.term >= log.state.term;
+  }
+
+  /// Marks `log` as corrupt if its apparently torn write has destroyed a committed entry.
+  void add_torn_commit(const StartingDb& db, wal::Salvage& log) {
+    if (!log.corruption.empty() || config_.unsafe_no_fsync || has_current_record(log) ||
+        !commits_torn_entry(summary(), db.summary))
+      return;
+    log.end_known = false;
+    log.corruption = dir_.wal + ": a hard state after unreadable records shows that entry " +
+                     std::to_string(summary().state.commit.value()) + " was committed";
+  }
+
+  /// Returns the proof that a WAL, whose end seems to be known, has lost committed entries.
+  std::optional<std::string> proof_of_truncation(const StartingDb& db,
+                                                 const WalRepair::Remains& remains) {
+    const wal::Salvage& log = remains.log;
+    if (config_.force_new_cluster || !log.end_known || has_current_record(log)) return std::nullopt;
+    // A backup that is copied over a directory leaves later `.snap` files next to intact files.
+    const bool intact_db =
+        db.summary.meta.consistent_index > 0 && !db.older && remains.salvageable == raft::Index();
+    if (intact_db && summary().faults.empty()) return std::nullopt;
+    return find_later_commit(dir_, env_.files, summary(), log, db.summary);
+  }
+
+  /// Plans a repair that is never written, and only says what --force-new-cluster would keep.
+  void refuse_truncated(std::string proof, WalRepair::Remains remains) {
+    remains.log.corruption = std::move(proof);
+    remains.log.end_known = false;
+    // The repair of the database decides whether the WAL can rebuild it despite its snapshots.
+    if (remains.db.meta.consistent_index == 0) remains.log.snapshots.clear();
+    found_.wal_repair = WalRepair::plan(std::move(remains), config_);
+    found_.wal_repair->obstruct(WalRepair::Obstacle::kNoCopy, replace_advice(config_));
+  }
+
   /// A segment that is listed but cannot be opened, such as a dangling link, is not lost.
   bool has_no_segments() const {
     const auto names = wal::inspect::segments_of(env_.files, dir_.wal);

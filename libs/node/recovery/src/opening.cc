@@ -9,6 +9,7 @@
 #include "truss/bolt/bolt.h"
 #include "truss/common/mapping_faults.h"
 #include "truss/common/visible_text.h"
+#include "truss/recovery/commit_proof.h"
 #include "truss/recovery/received_snapshot.h"
 #include "truss/recovery/wal_coverage.h"
 #include "truss/snap/snap_file.h"
@@ -198,6 +199,17 @@ Result<> check_origin(const DataDir& dir, FileSystem& files, const wal::ReadResu
   return check_database_belongs(plan.db, replayable_wal(files, dir.wal), dir, files);
 }
 
+/// Whether a file names an entry after the end of the WAL, while the WAL is torn or the database is
+/// lost or corrupt. The inspection then decides whether entries are lost (see commit_proof.h).
+bool may_be_truncated(const DataDir& dir, FileSystem& files, const wal::ReadResult& log,
+                      const OpenPlan& plan) {
+  const bool damaged = log.report.stray_bytes > 0 || plan.db.meta.consistent_index == 0 ||
+                       (plan.root && plan.root->older);
+  if (damaged && highest_index_outside_wal(dir, files) > log.report.last_index) return true;
+  return log.report.stray_bytes > 0 &&
+         commits_torn_entry(summarize_wal(files, dir.wal).value_or(WalSummary()), plan.db);
+}
+
 Result<> check_log(const DataDir& dir, const Settings& config, FileSystem& files,
                    wal::ReadResult& log, OpenPlan& plan) {
   if (log.metadata.empty()) {
@@ -208,6 +220,8 @@ Result<> check_log(const DataDir& dir, const Settings& config, FileSystem& files
   TRUSS_ASSIGN(plan.identity, wal::decode_identity(log.metadata));
   const auto record = wal::read_sync_record(files, dir.wal);
   plan.wal_in_doubt = !log.report.findings.empty() || (record && wal::may_lack(log, *record));
+  if (!record || record->state.term < log.hard_state.term)
+    plan.wal_in_doubt |= may_be_truncated(dir, files, log, plan);
   TRUSS_TRY(check_unreached(dir, log, plan));
   TRUSS_TRY(check_end(dir, log, plan.start(), plan));
   TRUSS_TRY(check_applied_entry(dir, files, log, plan));

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "renamed_files.h"
+#include "truss/recovery/commit_proof.h"
 #include "truss/recovery/inspection.h"
 
 namespace truss::recovery {
@@ -160,6 +161,11 @@ class Recovery {
     TRUSS_TRY(remove_stale_record(found));
     if (found.wal_repair) warn_of_copy(*found.wal_repair);
     found.wal_repair.reset();  // It holds another copy of the entries.
+    if (config_.force_new_cluster) {
+      // Later snapshots describe the history that the operator has given up.
+      const raft::Index applied(found.opening->db.meta.consistent_index);
+      TRUSS_TRY(set_later_snapshots_aside(config_.dir(), env_.files, applied));
+    }
     Result<> started = steps_.open(*std::move(found.opening));
     const bool loads = started && steps_.load;
     if (loads) started = steps_.load();
@@ -214,7 +220,8 @@ class Recovery {
   /// writes if the WAL has lost them. This function therefore rehearses the repair first, and fails
   /// if the member would refuse to start afterwards, whatever its peers have.
   Result<> check_start_after_repair(const Inspection& found) {
-    if (found.database_fault->wal.intact) return {};
+    const ReplayableWal& wal = found.database_fault->wal;
+    if (wal.intact && highest_index_outside_wal(config_.dir(), env_.files) <= wal.last) return {};
     Rehearsal rehearsal(config_, env_, peer_rpc_, false);
     Result<Inspection> after = rehearsal.after_database_repair(found);
     if (!after) return {};  // The repair then succeeds with the help of peers, or changes nothing.

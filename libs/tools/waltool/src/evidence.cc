@@ -2,10 +2,12 @@
 
 #include <algorithm>
 
+#include "truss/recovery/commit_proof.h"
 #include "truss/recovery/inspection.h"
 #include "truss/recovery/lost_commit.h"
 #include "truss/snap/snap_file.h"
 #include "truss/tool/next.h"
+#include "truss/tool/unlocked_files.h"
 #include "truss/wal/copy.h"
 #include "truss/wal/frame.h"
 #include "truss/wal/sync_record.h"
@@ -147,9 +149,18 @@ Result<> read_snap_folder(FileSystem& fs, const DataDir& dir, Evidence& out) {
   return {};
 }
 
+/// Returns the consistent index of a database whose newest keys are unreadable, or 0.
+raft::Index index_of_corrupt_db(FileSystem& fs, const DataDir& dir, const Evidence& e) {
+  if (!e.db_is(DatabaseCondition::kCorrupt)) return raft::Index();
+  tool::UnlockedFiles files(fs);
+  const auto db = recovery::last_readable_summary(files, dir.db);
+  return raft::Index(db ? db->meta.consistent_index : 0);
+}
+
 Result<Evidence> with_log(FileSystem& fs, const DataDir& dir,
                           const std::vector<wal::SegmentName>& names,
                           const std::function<void(std::uint64_t)>& progress, Evidence out) {
+  const raft::Index applied = index_of_corrupt_db(fs, dir, out);
   out.synced = wal::read_sync_record(fs, dir.wal);
   wal::ScanOptions options{.progress = progress};
   // A member ignores a sync record that is older than the database, if the WAL is enough by itself.
@@ -164,6 +175,8 @@ Result<Evidence> with_log(FileSystem& fs, const DataDir& dir,
                  recovery::summarize_wal(fs, dir.wal, *order, {.progress = progress}, false));
   }
   if (out.synced) add_sync_record(fs, dir, record_is_stale, out);
+  // An entry is synced before it is applied.
+  if (applied > out.entries.last()) out.synced_through = std::max(out.synced_through, applied);
   // A member that holds lost writes has not accepted the leader's database, which lacks them.
   if (out.holds_lost_writes()) {
     std::erase_if(out.received_dbs, [&](raft::Index received) {

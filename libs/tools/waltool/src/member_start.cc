@@ -152,7 +152,7 @@ MemberStart in_light_of(const Evidence& evidence, const Judgement& judgement) {
       member->detail = "the findings above do not stop it";
     }
   }
-  // The member ignores some proofs of a commit, such as a .snap file that its WAL does not record.
+  // A member with peers ignores a .snap file that its WAL does not record.
   if (member->outcome == Outcome::kRepairs && !judgement.lost.empty() &&
       member->last_index < judgement.needed) {
     member->outcome = Outcome::kStartsIncomplete;

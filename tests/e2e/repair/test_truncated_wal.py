@@ -1,0 +1,106 @@
+"""Without a sync record, a sole voter and walctl tell a truncated WAL from a torn write by the same evidence."""
+import os
+
+import pytest
+
+from e2e.repair.damaged import SECTOR, WAL_BYTES
+from e2e.repair.directories import PAGE, QUICK, DataDir, put_keys
+from e2e.tools.test_cut_replays_wal import killed_after
+from harness import ETCD, TRUSS, walctl
+from harness.faults import overwrite
+
+pytestmark = pytest.mark.asan
+
+FORCE = "--force-new-cluster", "--bump-revision=1000000000", "--mark-compacted"
+LOSSES = {"removed": lambda data: data.db.unlink(), "unreadable": lambda data: overwrite(data.db, 0, bytes(2 * PAGE))}
+
+
+@pytest.fixture(scope="module")
+def original(module_lab):
+    """etcd's directory with 31 keys, and with snapshots near the entries 13 and 26. The last entry spans several sectors."""
+    member = module_lab.member(ETCD, *QUICK, "--snapshot-count=12")
+    put_keys(member, "key", 1, 30)
+    member.stop()
+    before = member.db.read_bytes()
+    member.start("--snapshot-count=1000").put("last", "x" * 4 * SECTOR)
+    member.kill()
+    member.db.write_bytes(before)
+    os.truncate(DataDir(member.data).wal, WAL_BYTES)
+    return DataDir(member.data)
+
+
+def refusing_member(lab, data, reason="was committed"):
+    """Checks that neither walctl nor a member, on two starts, accepts or changes the files."""
+    def contents():
+        return [path.read_bytes() for path in [data.db, data.wal, *data.snaps] if path.exists()]
+    before, member = contents(), lab.member(TRUSS, *QUICK, data=data.path, start=False)
+    for _ in range(2):
+        assert not member.launch().try_serving() and reason in member.last_line
+    assert walctl("fsck", data.path, "-o", "json", code=None).json["member"]["outcome"] == "refuses"
+    walctl("repair", data.path, code=5)
+    assert contents() == before
+    return member
+
+
+@pytest.mark.parametrize("entry, extra", [(10, 20), (20, 0)])
+@pytest.mark.parametrize("loss", LOSSES)
+def test_a_later_snapshot_stops_the_member_until_the_operator_accepts_the_loss(lab, original, loss, entry, extra):
+    data = original.copy(lab.dir / "data")
+    os.truncate(data.wal, data.offset_of(entry) + extra)
+    LOSSES[loss](data)
+    kept = data.wal.read_bytes().count(b"value ")
+    member, discarded = refusing_member(lab, data), data.copy(lab.dir / "discarded")
+    walctl("repair", "--discard-lost", discarded.path)
+    assert lab.member(TRUSS, *QUICK, data=discarded.path).count() == kept
+    assert member.start(*FORCE).count() == kept
+    member.stop()
+    assert data.verdict() == "CLEAN" and member.start().count() == kept
+
+
+def test_a_corrupt_database_proves_its_last_entry(lab):
+    member = lab.member(TRUSS, *QUICK)
+    for number in range(20):
+        member.put(f"key{number}", "x" * 1000)
+    member.stop()
+    data = DataDir(member.data)
+    (data.wal.parent / "last-sync").unlink()
+    os.truncate(data.wal, data.offset_of(10) + 20)
+    for page in data.leaves():
+        data.zero_page(page)
+    refusing_member(lab, data)
+
+
+def test_the_previous_transaction_of_a_corrupt_database_proves_its_last_entry(lab):
+    member = lab.member(ETCD, *QUICK)
+    put_keys(member, "key", 1, 20)
+    member.stop()
+    member.start().put("last")
+    member.stop()
+    data = DataDir(member.data)
+    os.truncate(data.wal, data.offset_of(10) + 20)
+    data.zero_page(data.info()["root"])
+    refusing_member(lab, data, reason="not changed")
+
+
+def test_a_hard_state_of_level_3_6_proves_that_entries_were_not_torn(lab):
+    member = killed_after(lab, lambda running: [running.put(key, "x" * SECTOR) for key in "abc"])
+    data = DataDir(member.data)
+    (data.wal.parent / "last-sync").unlink()
+    begin, end = data.offset_of(-1), data.offset_of(0) + SECTOR  # These are the last two entries.
+    overwrite(data.wal, begin, bytes(end - begin))
+    refusing = refusing_member(lab, data)
+    walctl("repair", "--discard-lost", data.path)
+    assert refusing.start().count() == 2
+
+
+@pytest.mark.parametrize("loss", [None, *LOSSES])
+def test_a_torn_write_that_has_kept_its_hard_state_is_discarded(lab, original, loss):
+    """etcd 3.4 commits a sole voter's entry in the write that appends it."""
+    data = original.copy(lab.dir / "data")
+    overwrite(data.wal, (data.used_bytes() // SECTOR - 2) * SECTOR, bytes(SECTOR))
+    if loss:
+        LOSSES[loss](data)
+    repaired = data.copy(lab.dir / "repaired")
+    assert lab.member(TRUSS, *QUICK, data=data.path).count() == 30
+    assert "may have held entries" in walctl("repair", repaired.path).err
+    assert repaired.verdict() == "CLEAN" and lab.member(ETCD, *QUICK, data=repaired.path).count() == 30
