@@ -45,7 +45,8 @@ void RaftMailbox::wake_at(MonoTime when) {
 }
 
 bool RaftMailbox::holds_batch() const {
-  return window_.holds(clock_, batch_.own.size() + batch_.forwarded.messages.size(),
+  return window_.has_uncommitted() &&
+         window_.holds(clock_.now(), batch_.own.size() + batch_.forwarded.messages.size(),
                        batch_.own_bytes + batch_.forwarded.bytes);
 }
 
@@ -146,8 +147,8 @@ bool RaftMailbox::has_unscheduled_input() const {
   return !scheduled_ && !(input_.tasks.empty() && batch_.empty());
 }
 
-void RaftMailbox::record_append(std::size_t replicated, std::uint64_t in_flight) {
-  put(Schedule::kNever, [&] { window_.record_append(clock_.now(), replicated, in_flight); });
+void RaftMailbox::record_append(bool replicates) {
+  put(Schedule::kNever, [&] { window_.record_append(clock_.now(), replicates); });
 }
 
 void RaftMailbox::record_uncommitted(bool uncommitted) {

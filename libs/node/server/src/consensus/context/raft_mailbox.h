@@ -17,7 +17,7 @@ namespace truss::server {
 ///
 /// Invariants:
 /// - At most one iteration is scheduled at a time.
-/// - Proposals may wait for the previous batch, so that they share messages and syncs.
+/// - Proposals may wait for the previous batch to commit, so that they share messages and syncs.
 ///   BatchWindow limits that wait.
 /// - The mailbox rejects local proposals beyond kMaxQueuedBytes. It drops and counts messages
 ///   beyond kMaxQueuedMessages or kMaxQueuedBytes, which raft treats as a loss in the network.
@@ -84,7 +84,7 @@ class RaftMailbox {
   /// Whether tasks or proposals wait for which no iteration is scheduled.
   bool has_unscheduled_input() const;
   /// See BatchWindow::record_append().
-  void record_append(std::size_t replicated, std::uint64_t in_flight);
+  void record_append(bool replicates);
   /// Records whether the log has uncommitted entries. Schedules the next batch if it may start.
   void record_uncommitted(bool uncommitted);
 

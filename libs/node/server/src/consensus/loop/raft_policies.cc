@@ -228,10 +228,7 @@ void RaftPolicies::on_append(const WalThread::Job& job) {
   if (raft_.is_leader()) raft_.member.status.revocations.appended(job.entries, raft_.applied);
   backlog.add(job.entries, !job.snapshot.empty());
   if (!job.entries.empty() || !job.snapshot.empty()) responder.throttle().record_space();
-  const bool replicates = raft_.is_leader() && !raft_.is_sole_voter();
-  const std::uint64_t last = backlog.last_index().value();
-  raft_.mailbox.record_append(replicates ? job.entries.size() : 0,
-                              last - std::min(last, raft_.member.status.committed_index().value()));
+  raft_.mailbox.record_append(raft_.is_leader() && !raft_.is_sole_voter() && !job.entries.empty());
 }
 
 /// The heartbeat responses follow the acknowledgments, which leave the leader nothing to repeat.

@@ -6,11 +6,8 @@
 #include <functional>
 #include <optional>
 #include <random>
-#include <set>
 #include <string>
-#include <vector>
 
-#include "consensus/context/batch_window.h"
 #include "peer_cluster.h"
 
 /// How a leader batches proposals at different write rates. All times are simulated.
@@ -23,9 +20,7 @@ using namespace std::chrono_literals;
 struct BatchingCluster : PeerCluster {
   BatchingCluster() : first(leader()), other(follower()) {
     settle();
-    wire.route = [this](const std::string&, const std::string& to, const raft::Message& message) {
-      if (to == other && message.type == raft::MessageType::kApp && !message.entries.empty())
-        ++batches;
+    wire.route = [](const std::string&, const std::string&, const raft::Message&) {
       return std::optional<Duration>(500us);
     };
   }
@@ -55,49 +50,11 @@ struct BatchingCluster : PeerCluster {
       world.run_for(std::chrono::duration_cast<Duration>(std::chrono::duration<double>(seconds)));
     }
   }
-  /// Runs clients that send their next put `pause` after each response.
-  void waiting_load(int clients, Duration pause, Duration time) {
-    std::multiset<MonoTime> due;
-    for (int i = 0; i < clients; ++i) due.insert(world.clock().now() + i * 100us);
-    for (const MonoTime end = world.clock().now() + time; world.clock().now() < end;) {
-      while (!due.empty() && *due.begin() <= world.clock().now()) {
-        due.erase(due.begin());
-        put(first, [this, &due, pause] { due.insert(world.clock().now() + pause); });
-      }
-      world.run_for(100us);
-    }
-    world.run_for(20ms);
-  }
 
   const std::string first;
   const std::string other;
   int acknowledged = 0;
-  int batches = 0;
   Duration slowest{};
-};
-
-/// Starts a batch every 5 ms, and reports the given numbers of uncommitted entries in turn.
-struct ObservedWindow {
-  void feed(Duration time, const std::vector<std::uint64_t>& in_flight, std::size_t entries = 5) {
-    for (std::size_t i = 0; time > 0ms; time -= 5ms, ++i) {
-      now += 5ms;
-      window.record_append(now, entries, in_flight[i % in_flight.size()]);
-    }
-  }
-  /// Feeds a load that looks independent, but whose rate depends on whether it is paced. Returns
-  /// the share of the time in which it was paced.
-  double feed_reacting(Duration time, std::size_t paced_entries, std::size_t unpaced_entries) {
-    Duration paced{};
-    for (Duration fed{}; fed < time; fed += 20ms) {
-      if (paces()) paced += 20ms;
-      feed(20ms, {1, 2, 1, 9}, paces() ? paced_entries : unpaced_entries);
-    }
-    return std::chrono::duration<double>(paced) / time;
-  }
-  bool paces() const { return window.ends() == now + BatchWindow::kPacingInterval; }
-
-  BatchWindow window;
-  MonoTime now = MonoTime() + 1h;
 };
 
 }  // namespace
@@ -110,99 +67,12 @@ TEST_CASE("at a high write rate, a write takes only its round trips") {
   CHECK(cluster.slowest < 2100us);
 }
 
-TEST_CASE("a thousand independent writes per second share a batch every five milliseconds") {
+TEST_CASE("independent writes take only their round trips") {
   BatchingCluster cluster;
-  cluster.random_load(1000, 1000);
-  cluster.batches = 0;
-  cluster.random_load(1000, 400);
+  cluster.random_load(1000, 1400);
   cluster.world.run_for(10ms);
   CHECK(cluster.acknowledged == 1400);
-  CHECK(cluster.batches < 92);
-  CHECK(cluster.slowest <= BatchWindow::kPacingInterval + 1100us);
-
-  SUBCASE("waiting clients that follow are not paced for long") {
-    cluster.waiting_load(2, 500us, 600ms);
-    cluster.slowest = {};
-    cluster.waiting_load(2, 500us, 100ms);
-    CHECK(cluster.slowest < 2100us);
-  }
-}
-
-TEST_CASE("light loads and clients that wait for each response are not paced") {
-  BatchingCluster cluster;
-  SUBCASE("light") { cluster.random_load(300, 300); }
-  SUBCASE("one client") { cluster.waiting_load(1, 100us, 700ms); }
-  SUBCASE("four clients") { cluster.waiting_load(4, 2ms, 700ms); }
-  CHECK(cluster.acknowledged >= 300);
   CHECK(cluster.slowest < 2100us);
-}
-
-TEST_CASE("pacing needs a heavy load whose bursts are far above its average") {
-  const auto favored = [](std::uint64_t rate, std::uint64_t average, std::uint64_t maximum) {
-    return BatchWindow::favors_pacing({.time = 1s,
-                                       .entries = rate,
-                                       .batches = 100,
-                                       .sum_in_flight = 100 * average,
-                                       .max_in_flight = maximum});
-  };
-  CHECK(favored(1000, 3, 9));
-  CHECK_FALSE(favored(499, 3, 9));
-  CHECK_FALSE(favored(3001, 3, 9));
-  for (std::uint64_t clients = 1; clients <= 64; ++clients) {
-    for (std::uint64_t average = clients <= 4 ? 1 : (clients + 1) / 2; average <= clients;
-         ++average)
-      CHECK_FALSE(favored(1000, average, clients));
-  }
-}
-
-TEST_CASE_FIXTURE(ObservedWindow, "pacing continues although it raises the average in flight") {
-  feed(800ms, {1, 1, 2, 1, 2, 1, 7});
-  REQUIRE(paces());
-  feed(3s, {5, 4, 6, 3, 10, 5, 4});
-  CHECK(paces());
-}
-
-TEST_CASE_FIXTURE(ObservedWindow, "waiting clients suspend pacing only until the next idle time") {
-  feed(800ms, {1, 1, 2, 1, 2, 1, 7});
-  feed(800ms, {8, 8, 7});
-  REQUIRE_FALSE(paces());
-  feed(2s, {1, 1, 2, 1, 2, 1, 7});
-  CHECK_FALSE(paces());
-  now += 1s;
-  feed(800ms, {1, 1, 2, 1, 2, 1, 7});
-  CHECK(paces());
-}
-
-TEST_CASE_FIXTURE(ObservedWindow, "pacing stops if it lowers the rate of distant clients") {
-  feed(420ms, {1, 1, 2, 1, 2, 1, 7}, 10);
-  REQUIRE(paces());
-  feed(700ms, {3, 13}, 8);
-  CHECK_FALSE(paces());
-}
-
-TEST_CASE_FIXTURE(ObservedWindow, "pacing that makes the load light is not retried at once") {
-  feed(420ms, {1, 1, 2, 1, 2, 1, 7}, 3);
-  REQUIRE(paces());
-  feed(420ms, {3, 13}, 2);
-  REQUIRE_FALSE(paces());
-  feed(800ms, {1, 1, 2, 1, 2, 1, 7}, 3);
-  CHECK_FALSE(paces());
-}
-
-TEST_CASE_FIXTURE(ObservedWindow, "the leader notices waiting clients that arrive during pacing") {
-  feed_reacting(1500ms, 5, 5);
-  REQUIRE(paces());
-  SUBCASE("they join the load") { CHECK(feed_reacting(5s, 8, 12) < 0.25); }
-  SUBCASE("they replace the load at the same rate") {
-    feed_reacting(4500ms, 5, 7);
-    CHECK(feed_reacting(30s, 5, 7) < 0.1);
-  }
-  SUBCASE("none arrive") { CHECK(feed_reacting(30s, 5, 5) > 0.88); }
-}
-
-TEST_CASE_FIXTURE(ObservedWindow, "eight waiting clients do not start pacing") {
-  feed(500ms, {3, 4, 2, 8, 3, 2, 4});
-  CHECK_FALSE(paces());
 }
 
 TEST_CASE("a burst of large writes to a distant quorum takes no more round trips than one write") {

@@ -57,7 +57,7 @@ struct Mailbox {
     box.record_uncommitted(uncommitted);
   }
   void append(bool replicates) {
-    box.record_append(replicates ? 1 : 0, 1);
+    box.record_append(replicates);
     box.record_uncommitted(uncommitted = true);
   }
   void propose(Duration then = 100us) {
