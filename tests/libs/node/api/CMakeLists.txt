@@ -29,7 +29,7 @@ truss_test(api
     unread_stream_test.cc
   LINK api server mvcc proto net common common_testing OpenSSL::Crypto)
 truss_test(api_locks
-  SOURCES one_holder_test.cc lock_failure_test.cc
+  SOURCES one_holder_test.cc lock_failure_test.cc withdrawal_scope_test.cc
   LINK server_fixtures api server mvcc proto net common common_testing test_support OpenSSL::Crypto)
 target_include_directories(tests-api_locks PRIVATE
   ${CMAKE_SOURCE_DIR}/libs/node/api/src ${CMAKE_SOURCE_DIR}/tests/libs/node/server)

@@ -1,11 +1,3 @@
-// If the call was waiting and the member has a leader, the first attempt() runs immediately. Any
-// other attempt has these steps, and starts again if one of them fails:
-// 1. prepare() waits for a quorum.
-// 2. poll_members() finds out whether a member runs etcd, if the withdrawal is late.
-// 3. catch_up() applies everything that the leader has logged.
-// 4. attempt() decides what may be deleted, and proposes the transaction.
-// If the transaction that queues the key has timed out, await_outcome() comes before all of that.
-
 #include "services/withdrawal.h"
 
 #include <algorithm>
@@ -25,13 +17,14 @@ constexpr std::size_t kWithdrawalBytes = 2U << 10;
 
 WithdrawalScope withdrawal_scope(const WithdrawalFacts& facts) {
   using enum WithdrawalScope;
-  if (facts.joined_by_other) return kNothing;
+  if (facts.joined_by_other || (!facts.is_permitted && !facts.is_creator)) return kNothing;
   if (!facts.is_late) return facts.is_creator ? kEvenIfOldest : kUnlessOldest;
   const bool knows_all_calls = facts.is_creator && !facts.has_gap;
   if (knows_all_calls) {
     return facts.etcd == server::EtcdPresence::kPresent ? kUnlessOldest : kEvenIfOldest;
   }
   // A member that does not respond may run etcd, and a call may be waiting there with this key.
+  if (facts.etcd == server::EtcdPresence::kUnknown) return kNothingYet;
   return facts.etcd == server::EtcdPresence::kAbsent ? kUnlessOldest : kNothing;
 }
 
@@ -82,8 +75,7 @@ void Withdrawal::queued(std::int64_t create_revision, bool is_creator) {
   if (user_.empty()) user_ = user_of(context_, calls_.info());
   const bool is_news = std::exchange(create_revision_, create_revision) == 0;
   is_creator_ = is_creator;
-  in_doubt_ = false;
-  if (started_ && is_news && reserve_memory()) prepare();
+  if (state_ > State::kTimedOut && is_news) enter(State::kAwaitingQuorum);
 }
 
 bool Withdrawal::may_be_shared() const {
@@ -93,18 +85,81 @@ bool Withdrawal::may_be_shared() const {
 
 /// An etcd member tries to withdraw for one request timeout, and only if its call was waiting.
 void Withdrawal::start(bool was_waiting, Task attempted, Task finished) {
-  started_ = true;
   attempted_ = std::move(attempted);
   finished_ = std::move(finished);
   late_from_ = context_.clock.now();
   if (create_revision_ == 0) {
-    finish();
-    if (in_doubt_ && reserve_memory()) await_outcome();
-    return;
+    release_call();
+    return enter(state_ == State::kTimedOut ? State::kInDoubt : State::kFinished);
   }
   if (was_waiting) late_from_ += context_.server.config().request_timeout();
-  if (was_waiting && context_.server.leader_id() != raft::kNoNode) return attempt();
-  reserve_memory() ? prepare() : finish();
+  const bool is_current = was_waiting && context_.server.leader_id() != raft::kNoNode;
+  enter(is_current ? State::kDeleting : State::kAwaitingQuorum);
+}
+
+/// The task keeps this object alive. It does nothing if queued() has changed the state meanwhile.
+Task Withdrawal::transition_to(State next) {
+  return [self = shared_from_this(), from = state_, next] {
+    if (self->state_ == from) self->enter(next);
+  };
+}
+
+void Withdrawal::enter_after(Duration pause, State next) {
+  context_.watches.post_at(context_.clock.now() + pause, transition_to(next));
+}
+
+/// Returns the callback for a request to the server, which may call it on any thread.
+auto Withdrawal::on_result(State next, State after_error) {
+  return [&context = context_, proceed = transition_to(next),
+          repeat = transition_to(after_error)](const auto& result) mutable {
+    if (result) return context.watches.post(std::move(proceed));
+    context.watches.post_at(context.clock.now() + context.server.config().election_timeout,
+                            std::move(repeat));
+  };
+}
+
+void Withdrawal::enter(State state) {
+  using enum State;
+  auto& node = context_.server;
+  // Unlike a read, an entry also waits for the entries that the leader has not committed yet. A
+  // request for the list of alarms is an entry that changes nothing and needs no permission.
+  constexpr server::Op kBarrier = server::Op::kAlarm;
+  state_ = state;
+  switch (state) {
+    case kNotStarted:
+    case kTimedOut:
+      return;
+    case kInDoubt:
+      if (!reserve_memory()) return enter(kFinished);
+      return node.kv().linearizable_read_notify(on_result(kOutlasting, kInDoubt));
+    case kOutlasting:
+      if (may_be_in_snapshot_) return enter(kLookingForKey);
+      // Members hold a proposal for a request timeout at most. Once a quorum has existed for that
+      // long, the transaction precedes any new entry in the log, or is lost.
+      return enter_after(node.config().request_timeout(), kSettling);
+    case kSettling:
+      return node.kv().propose(kBarrier, {}, on_result(kLookingForKey, kInDoubt));
+    case kLookingForKey:
+      return may_be_in_snapshot_ && is_user_permitted() ? look_for_key() : enter(kFinished);
+    case kAwaitingQuorum:
+      if (!reserve_memory() || node.lessor().key_count(lease::LeaseId{lease_}) == 0)
+        return enter(kFinished);
+      poll_since_.reset();
+      etcd_.reset();
+      return node.kv().linearizable_read_notify(on_result(kPolling, kAwaitingQuorum));
+    case kPolling:
+      if (!is_late()) return enter(kCatchingUp);
+      if (!poll_since_) poll_since_ = context_.clock.now();
+      etcd_ = node.cluster().etcd_presence(*poll_since_);
+      return etcd_ ? enter(kCatchingUp) : enter_after(node.config().heartbeat_interval, kPolling);
+    case kCatchingUp:
+      return node.kv().propose(kBarrier, {}, on_result(kDeleting, kAwaitingQuorum));
+    case kDeleting:
+      // An attempt that has become late after it skipped the poll must start again.
+      return is_late() && !etcd_ ? enter(kAwaitingQuorum) : delete_key();
+    case kFinished:
+      return release_call();
+  }
 }
 
 bool Withdrawal::is_user_permitted() const {
@@ -118,21 +173,17 @@ bool Withdrawal::is_user_permitted() const {
 /// The caller's token may have expired, so the request names the user instead. If that user has
 /// lost the permission, the member uses its own rights, as it does for an expired lease, but only
 /// to undo the call's own write.
-void Withdrawal::attempt() {
-  if (is_late() && !etcd_.has_value()) return prepare();
+void Withdrawal::delete_key() {
+  const bool is_permitted = is_user_permitted();
   const WithdrawalScope scope =
       withdrawal_scope({.is_creator = is_creator_,
+                        .is_permitted = is_permitted,
                         .joined_by_other = sharing_->joined_by_other >= create_revision_,
                         .has_gap = sharing_->unobserved >= create_revision_,
                         .is_late = etcd_.has_value(),
                         .etcd = etcd_.value_or(server::EtcdPresence::kUnknown)});
-  const bool is_permitted = is_user_permitted();
-  // The member that has not responded may return, and show that it does not run etcd.
-  if (scope == WithdrawalScope::kNothing && etcd_ == server::EtcdPresence::kUnknown &&
-      sharing_->joined_by_other < create_revision_ && (is_permitted || is_creator_)) {
-    return retry();
-  }
-  if (scope == WithdrawalScope::kNothing || (!is_permitted && !is_creator_)) return finish();
+  if (scope == WithdrawalScope::kNothing) return enter(State::kFinished);
+  if (scope == WithdrawalScope::kNothingYet) return retry();
   etcdserverpb::TxnRequest txn =
       withdrawal(name_, key_, create_revision_, scope == WithdrawalScope::kEvenIfOldest);
   if (!is_permitted) txn = on_behalf_of(user_, key_, create_revision_, std::move(txn));
@@ -145,59 +196,19 @@ void Withdrawal::attempt() {
   calls.call<etcdserverpb::TxnResponse>(
       "/etcdserverpb.KV/Txn", txn,
       [self = shared_from_this()](const Result<etcdserverpb::TxnResponse>& response) {
-        response ? self->finish() : self->retry();
+        response ? self->enter(State::kFinished) : self->retry();
       });
 }
 
 void Withdrawal::retry() {
   if (attempted_) std::exchange(attempted_, nullptr)();
-  if (!reserve_memory()) return finish();
-  run_after(context_.server.config().election_timeout, &Withdrawal::prepare);
-}
-
-void Withdrawal::prepare() {
-  if (context_.server.lessor().key_count(lease::LeaseId{lease_}) == 0) return finish();
-  poll_since_.reset();
-  etcd_.reset();
-  after_read(&Withdrawal::poll_members, &Withdrawal::prepare);
-}
-
-void Withdrawal::poll_members() {
-  if (!is_late()) return catch_up();
-  if (!poll_since_) poll_since_ = context_.clock.now();
-  etcd_ = context_.server.cluster().etcd_presence(*poll_since_);
-  if (etcd_.has_value()) return catch_up();
-  run_after(context_.server.config().heartbeat_interval, &Withdrawal::poll_members);
-}
-
-void Withdrawal::catch_up() { after_commit(&Withdrawal::attempt, &Withdrawal::prepare); }
-
-/// Keeps this object alive for Origin while the transaction may still be applied. Members hold a
-/// proposal for a request timeout at most. Once a quorum has existed for that long, the transaction
-/// precedes any new entry in the log, or is lost.
-void Withdrawal::await_outcome() {
-  if (in_doubt_) after_read(&Withdrawal::outlast_proposal, &Withdrawal::await_outcome);
-}
-
-void Withdrawal::outlast_proposal() {
-  if (!in_doubt_) return;
-  if (may_be_in_snapshot_) return find_key();
-  context_.watches.post_at(context_.clock.now() + context_.server.config().request_timeout(),
-                           [self = shared_from_this()] {
-                             if (!self->in_doubt_) return;
-                             self->after_commit(&Withdrawal::conclude_doubt,
-                                                &Withdrawal::await_outcome);
-                           });
-}
-
-void Withdrawal::conclude_doubt() {
-  if (in_doubt_ && may_be_in_snapshot_) find_key();
+  if (!reserve_memory()) return enter(State::kFinished);
+  enter_after(context_.server.config().election_timeout, State::kAwaitingQuorum);
 }
 
 /// A snapshot does not show which call has created the key, so this call cannot claim it. Nothing
-/// proves that the transaction was authorized either.
-void Withdrawal::find_key() {
-  if (!is_user_permitted()) return;
+/// proves that the transaction was authorized either, so the user must have the permission now.
+void Withdrawal::look_for_key() {
   calls_.info().verified_user = user_;
   etcdserverpb::RangeRequest request;
   request.set_key(key_);
@@ -206,37 +217,13 @@ void Withdrawal::find_key() {
   calls_.call<etcdserverpb::RangeResponse>(
       "/etcdserverpb.KV/Range", request,
       [self = shared_from_this()](const Result<etcdserverpb::RangeResponse>& found) {
-        if (!self->in_doubt_) return;
+        if (self->state_ != State::kLookingForKey) return;
         if (found && !found->kvs().empty()) {
           return self->queued(found->kvs(0).create_revision(), false);
         }
         self->may_be_in_snapshot_ = !found;
-        self->run_after(self->context_.server.config().election_timeout,
-                        &Withdrawal::await_outcome);
+        self->enter_after(self->context_.server.config().election_timeout, State::kInDoubt);
       });
-}
-
-void Withdrawal::after_read(Step then, Step on_error) {
-  context_.server.kv().linearizable_read_notify(
-      [self = shared_from_this(), then, on_error](const Result<>& read) {
-        self->continue_with(read.has_value(), then, on_error);
-      });
-}
-
-/// Unlike a read, an entry also waits for the entries that the leader has not committed yet. A
-/// request for the list of alarms is an entry that changes nothing and needs no permission.
-void Withdrawal::after_commit(Step then, Step on_error) {
-  context_.server.kv().propose(
-      server::Op::kAlarm, {},
-      [self = shared_from_this(), then, on_error](const Result<server::ApplyResponse>& applied) {
-        self->continue_with(applied.has_value(), then, on_error);
-      });
-}
-
-/// Thread: any.
-void Withdrawal::continue_with(bool succeeded, Step then, Step on_error) {
-  if (!succeeded) return run_after(context_.server.config().election_timeout, on_error);
-  context_.watches.post([self = shared_from_this(), then] { (self.get()->*then)(); });
 }
 
 /// Returns false if the client has too many waiting requests and withdrawals.
@@ -257,12 +244,7 @@ bool Withdrawal::reserve_memory() {
   return false;
 }
 
-void Withdrawal::run_after(Duration pause, Step step) {
-  context_.watches.post_at(context_.clock.now() + pause,
-                           [self = shared_from_this(), step] { (self.get()->*step)(); });
-}
-
-void Withdrawal::finish() {
+void Withdrawal::release_call() {
   if (attempted_) std::exchange(attempted_, nullptr)();
   if (finished_) std::exchange(finished_, nullptr)();
 }

@@ -12,12 +12,18 @@ namespace truss::api {
 /// What a withdrawal knows about the other calls that may use its key.
 struct WithdrawalFacts {
   bool is_creator = false;       ///< the failed call has created the key
+  bool is_permitted = false;     ///< its user may still delete the key
   bool joined_by_other = false;  ///< see server::KeySharing
   bool has_gap = false;          ///< a snapshot may hide that such a call has joined
   bool is_late = false;          ///< an etcd member would have given up by now
   server::EtcdPresence etcd = server::EtcdPresence::kUnknown;  ///< polled only if it is late
 };
-enum class WithdrawalScope : std::uint8_t { kNothing, kUnlessOldest, kEvenIfOldest };
+enum class WithdrawalScope : std::uint8_t {
+  kNothing,
+  kNothingYet,  ///< a later poll may allow more
+  kUnlessOldest,
+  kEvenIfOldest,
+};
 /// Decides when the key may be deleted. The library's README gives the reasons.
 WithdrawalScope withdrawal_scope(const WithdrawalFacts& facts);
 
@@ -40,7 +46,7 @@ class Withdrawal final : public std::enable_shared_from_this<Withdrawal> {
   /// Records that the transaction has created the key, or has found it, with this create revision.
   void queued(std::int64_t create_revision, bool is_creator);
   /// Records that the transaction has failed, but may still be applied.
-  void timed_out() { in_doubt_ = true; }
+  void timed_out() { state_ = State::kTimedOut; }
 
   /// Returns 0 until the call is known to have a key.
   std::int64_t create_revision() const { return create_revision_; }
@@ -56,25 +62,35 @@ class Withdrawal final : public std::enable_shared_from_this<Withdrawal> {
 
  private:
   class Origin;
-  using Step = void (Withdrawal::*)();
+  /// Within each group, a state leads to the next one. After an error, the group starts again.
+  enum class State : std::uint8_t {
+    // The call is still running.
+    kNotStarted,
+    kTimedOut,  ///< the transaction that queues the key has timed out
+    // That transaction may still create the key. queued() ends these states at any time.
+    kInDoubt,        ///< waits for a quorum
+    kOutlasting,     ///< waits until no member can hold the proposal any longer
+    kSettling,       ///< applies everything that the leader has logged
+    kLookingForKey,  ///< reads the key, if a snapshot may have hidden its creation
+    // The key exists.
+    kAwaitingQuorum,
+    kPolling,     ///< finds out whether a member runs etcd, if the withdrawal is late
+    kCatchingUp,  ///< applies everything that the leader has logged
+    kDeleting,    ///< decides what may be deleted, and proposes the transaction
+    kFinished,
+  };
 
+  void enter(State state);
+  Task transition_to(State next);
+  void enter_after(Duration pause, State next);
+  auto on_result(State next, State after_error);
+  void look_for_key();
+  void delete_key();
+  void retry();
   bool is_user_permitted() const;
   bool is_late() const { return context_.clock.now() >= late_from_; }
-  void attempt();
-  void retry();
-  void prepare();
-  void poll_members();
-  void catch_up();
-  void await_outcome();
-  void outlast_proposal();
-  void conclude_doubt();
-  void find_key();
-  void after_read(Step then, Step on_error);
-  void after_commit(Step then, Step on_error);
-  void continue_with(bool succeeded, Step then, Step on_error);
   bool reserve_memory();
-  void run_after(Duration pause, Step step);
-  void finish();
+  void release_call();
 
   const Context& context_;
   LocalCalls calls_;
@@ -90,10 +106,9 @@ class Withdrawal final : public std::enable_shared_from_this<Withdrawal> {
   MonoTime late_from_;
   std::optional<MonoTime> poll_since_;        ///< when this attempt found a quorum
   std::optional<server::EtcdPresence> etcd_;  ///< the result of this attempt's poll
+  State state_ = State::kNotStarted;
   bool is_creator_ = false;
-  bool in_doubt_ = false;
   bool may_be_in_snapshot_ = false;
-  bool started_ = false;
 };
 
 }  // namespace truss::api
