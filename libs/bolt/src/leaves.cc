@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <span>
 #include <utility>
 #include <vector>
@@ -17,7 +18,7 @@ class LeafWalk : public BucketWalk<LeafWalk> {
   Result<> all(std::span<const Subtree> parts) {
     whole_ = true;
     for (const Subtree& part : parts) visit_subtree(part);
-    return status().map([this] { reader_.finish(); });
+    return status();
   }
 
   void visit_subtree(const Subtree& at) {
@@ -48,20 +49,55 @@ class LeafWalk : public BucketWalk<LeafWalk> {
   bool whole_ = false;
 };
 
-/// The first level of at least `wanted` pages, or the last that has no leaf in it.
-Result<std::vector<Subtree>> cut_leaves(const Bucket::Impl& bucket, std::size_t wanted) {
+/// Returns the children of a page. A leaf has none.
+Result<std::vector<Subtree>> children_of(const Bucket::Impl& bucket, const Subtree& page) {
   struct Children : BucketWalk<Children> {
     using BucketWalk::BucketWalk;
     void visit_child(const PageRef&, std::uint32_t, const Subtree& at) { below.push_back(at); }
-    void visit_leaf(const PageRef&, const Subtree&) { stop(); }
+    void visit_leaf(const PageRef&, const Subtree&) {}
     std::vector<Subtree> below;
   } walk(bucket);
-  std::vector level{walk.root()};
-  while (level.size() < wanted && !walk.stopped()) {
-    for (const Subtree& part : level) walk.visit_subtree(part);
-    if (!walk.stopped()) level = std::exchange(walk.below, {});
+  walk.visit_subtree(page);
+  return walk.status().map([&] { return std::move(walk.below); });
+}
+
+/// A branch page whose children have the positions [first, last) in their level of the tree.
+struct LevelParent {
+  Subtree page;
+  std::size_t first = 0;
+  std::size_t last = 0;
+};
+
+/// Returns the parents of the first level that has at least `wanted` pages, or nothing if there is
+/// no such level. A list of the level itself could be a hundred times longer than `wanted`.
+Result<std::vector<LevelParent>> find_wide_level(const Bucket::Impl& bucket, const Subtree& root,
+                                                 std::size_t wanted) {
+  for (std::vector level{root};;) {
+    std::vector<LevelParent> parents;
+    std::size_t width = 0;
+    for (const Subtree& page : std::exchange(level, {})) {
+      TRUSS_ASSIGN(const auto children, children_of(bucket, page));
+      if (children.empty()) return std::vector<LevelParent>();
+      parents.push_back({page, width, width + children.size()});
+      width += children.size();
+      if (width < wanted) level.insert(level.end(), children.begin(), children.end());
+    }
+    if (width >= wanted) return parents;
   }
-  return walk.status().map([&] { return std::move(level); });
+}
+
+/// Reads the subtrees at the positions [first, last) of the level below `parents`.
+Result<> read_level_part(const Bucket::Impl& bucket, std::span<const LevelParent> parents,
+                         std::size_t first, std::size_t last, LeafReader& reader) {
+  LeafWalk walk(bucket, reader);
+  for (const LevelParent& parent : parents) {
+    const std::size_t from = std::max(first, parent.first), to = std::min(last, parent.last);
+    if (from >= to) continue;
+    TRUSS_ASSIGN(const auto children, children_of(bucket, parent.page));
+    TRUSS_TRY(walk.all(std::span(children).subspan(from - parent.first, to - from)));
+  }
+  reader.finish();
+  return {};
 }
 
 Error not_reading(const Bucket::Impl& bucket) {
@@ -88,13 +124,16 @@ Result<> Bucket::read_leaves(std::span<LeafReader* const> readers) const {
     readers[0]->finish();
     return {};
   }
-  TRUSS_ASSIGN(const auto level, cut_leaves(*impl_, readers.size() * kPagesEach));
-  const std::size_t pages = level.size();
-  const std::size_t parts = pages < readers.size() * kPagesEach ? 1 : readers.size();
+  LeafWalk alone(*impl_, *readers[0]);
+  const Subtree root = alone.root();
+  const std::size_t parts = readers.size();
+  TRUSS_ASSIGN(const auto parents, find_wide_level(*impl_, root, parts * kPagesEach));
+  if (parents.empty()) return alone.all({&root, 1}).map([&] { readers[0]->finish(); });
+  const std::size_t pages = parents.back().last;
   std::vector<Result<>> outcomes(parts);
   const auto read = [&](std::size_t i) {
     const std::size_t first = pages * i / parts, last = pages * (i + 1) / parts;
-    outcomes[i] = LeafWalk(*impl_, *readers[i]).all(std::span(level).subspan(first, last - first));
+    outcomes[i] = read_level_part(*impl_, parents, first, last, *readers[i]);
   };
   std::vector<Thread> helpers;
   for (std::size_t i = 1; i < parts; ++i)
