@@ -6,7 +6,7 @@
 /// The checkpoint is a saved copy of the key index. It consists of segment files. Each segment
 /// describes some leaf pages of the bucket `key`, by storing their records without the values.
 /// Loading has three steps:
-/// 1. Read the segments.
+/// 1. Verify the segments, and read their lists of leaves.
 /// 2. Walk the database's tree. recognize() selects each leaf that a segment still describes, so
 /// that the walk skips it. read() gets the other leaves, and builds segments in memory for them.
 /// 3. Merge the sorted records of all selected leaves into the key index.
@@ -107,6 +107,7 @@ class CheckpointLoader final : public bolt::LeafVisitor {
       const std::uint64_t size = bytes->size();
       auto segment = SegmentReader::open(*std::move(bytes));
       if (!segment) continue;
+      (*segment)->stream_from(fs, checkpoint_segment_path(dir, number));
       max_bytes -= std::min(max_bytes, size);
       index_->catalog.add(number, size, (*segment)->leaves());
       by_number_[number] = segment->get();

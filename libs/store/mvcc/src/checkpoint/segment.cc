@@ -16,6 +16,9 @@ namespace {
 constexpr ByteView kSegmentMagic = "TRUSSIX1";
 /// Three varints of at least one byte, and two checksums.
 constexpr std::size_t kMinLeafBytes = 11;
+/// A record has at most nine varints in addition to its key.
+constexpr std::size_t kMaxRecordNumberBytes = 9 * 10;
+constexpr std::uint64_t kSegmentChunkBytes = 64 << 10;
 
 constexpr std::uint64_t kTombstoneFlag = 1;
 constexpr std::uint64_t kLeaseFlag = 2;
@@ -153,9 +156,39 @@ void SegmentReader::read_leaves() {
   malformed_ = malformed_ || leaves_.empty();
 }
 
+void SegmentReader::stream_from(FileSystem& fs, std::string path) {
+  if (bytes_.size() <= kSegmentChunkBytes) return;
+  const std::size_t end = bytes_.size() - sizeof(std::uint32_t);
+  const std::size_t offset = end - rest_.size();
+  stream_ = {.fs = &fs,
+             .path = std::move(path),
+             .offset = offset,
+             .end = end,
+             .checksum = crc32c({bytes_.data(), offset}),
+             .final_checksum = load_le<std::uint32_t>(bytes_.data() + end)};
+  rest_ = {};
+  std::string().swap(bytes_);
+}
+
+/// The file is not kept open, because a large checkpoint has many segments.
+void SegmentReader::read_chunk(std::uint64_t min_size) {
+  const std::size_t size =
+      std::min(std::max(min_size, kSegmentChunkBytes), stream_.end - stream_.offset);
+  std::string bytes(rest_.size() + size, '\0');
+  char* const chunk = std::ranges::copy(rest_, bytes.data()).out;
+  const auto file = stream_.fs->open(stream_.path, {});
+  if (!file || (*file)->pread({chunk, size}, stream_.offset).value_or(0) != size) malformed_ = true;
+  stream_.offset += size;
+  stream_.checksum = crc32c({chunk, size}, stream_.checksum);
+  if (stream_.offset == stream_.end && stream_.checksum != stream_.final_checksum)
+    malformed_ = true;
+  bytes_ = std::move(bytes);
+  rest_ = bytes_;
+}
+
 /// Moves to the next record of a leaf that the caller has selected. Returns false if none is left.
 bool SegmentReader::next() {
-  while (!rest_.empty() && !malformed_) {
+  while ((!rest_.empty() || stream_.offset < stream_.end) && !malformed_) {
     if (selected_[read_record()]) return !malformed_;
   }
   return false;
@@ -163,9 +196,11 @@ bool SegmentReader::next() {
 
 /// Decodes the next record into `record_`, and returns the position of its leaf in `leaves_`.
 std::size_t SegmentReader::read_record() {
+  buffer(kMaxRecordNumberBytes);
   // The key starts with a prefix of the previous key. See segment.h for the fields.
   key_.resize(number(key_.size()));
   const std::uint64_t flags = number();
+  buffer((flags >> kFlagBits) + kMaxRecordNumberBytes);
   key_ += take(flags >> kFlagBits);
   key_bytes_ += key_.size();
   malformed_ = malformed_ || key_bytes_ > kMaxSegmentBytes;

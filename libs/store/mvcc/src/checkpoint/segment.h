@@ -5,6 +5,7 @@
 
 #include "index/received_index_impl.h"
 #include "truss/bolt/survey.h"
+#include "truss/common/file_system.h"
 
 /// A checkpoint saves the key index for the next start. Each of its files (a segment) lists the
 /// records, without values, of some leaf pages. Numbers are varints, except for checksums.
@@ -64,6 +65,11 @@ class SegmentReader {
   /// Verifies the checksum and decodes the leaves. Errors: kCorruption.
   static Result<std::unique_ptr<SegmentReader>> open(std::string bytes);
 
+  /// Releases the bytes of a large segment. next() then reads them again from the segment's file, a
+  /// chunk at a time. If that fails, or the file has changed, the segment counts as malformed. Call
+  /// it before next().
+  void stream_from(FileSystem& fs, std::string path);
+
   std::uint64_t txid() const { return txid_; }
   const std::vector<SegmentLeaf>& leaves() const { return leaves_; }
   /// Makes next() return the records of a leaf. It skips those of all other leaves.
@@ -78,6 +84,11 @@ class SegmentReader {
  private:
   explicit SegmentReader(std::string bytes) : bytes_(std::move(bytes)) {}
   void read_leaves();
+  /// Extends `rest_` to at least `size` bytes, or to the end of the records.
+  void buffer(std::uint64_t size) {
+    if (rest_.size() < size && stream_.offset < stream_.end) read_chunk(size);
+  }
+  void read_chunk(std::uint64_t min_size);
   /// Returns the number of the record's leaf.
   std::size_t read_record();
   // These three return zero or nothing, and set `malformed_`, if the input is invalid.
@@ -85,7 +96,18 @@ class SegmentReader {
   std::uint32_t checksum();
   ByteView take(std::uint64_t size);
 
-  const std::string bytes_;
+  /// The records that follow `rest_` in a file.
+  struct Stream {
+    FileSystem* fs = nullptr;
+    std::string path;
+    std::uint64_t offset = 0;
+    std::uint64_t end = 0;
+    std::uint32_t checksum = 0;  ///< of the bytes before `offset`
+    std::uint32_t final_checksum = 0;
+  };
+
+  Stream stream_;
+  std::string bytes_;
   ByteView rest_;
   bool malformed_ = false;
   std::uint64_t txid_ = 0;
