@@ -12,7 +12,7 @@ truss_library(mvcc
     src/index/generation_log.cc
     src/index/key_entry.cc
     src/index/key_index.cc
-    src/index/key_run.cc
+    src/index/index_builder.cc
     src/index/key_tree.cc
     src/index/key_tree_searches.cc
     src/index/received_index.cc

@@ -45,3 +45,10 @@ truss_test(mvcc_lease_keys
   LINK mvcc schema bolt common test_support)
 target_include_directories(tests-mvcc_lease_keys PRIVATE ${PROJECT_SOURCE_DIR}/libs/store/mvcc/src ${PROJECT_SOURCE_DIR}/libs/store/mvcc/lease)
 target_link_libraries(tests-mvcc_lease_keys PRIVATE absl::btree absl::inlined_vector)
+
+truss_test(mvcc_start_memory
+  SOURCES start_memory_test.cc ../../../support/heap_count.cc
+  LINK mvcc schema bolt common common_testing test_support
+  LABELS threads)
+target_include_directories(tests-mvcc_start_memory PRIVATE ${PROJECT_SOURCE_DIR}/libs/store/mvcc/src)
+target_link_libraries(tests-mvcc_start_memory PRIVATE absl::btree absl::flat_hash_map absl::inlined_vector)

@@ -1,8 +1,7 @@
-#include <iterator>
 #include <map>
 
 #include "fixture.h"
-#include "index/key_run.h"
+#include "index/index_builder.h"
 #include "truss/common/random.h"
 #include "truss/lease/lessor.h"
 
@@ -20,47 +19,55 @@ std::string any_key(SeededRandom& random) {
   return key;
 }
 
-struct History {
-  std::vector<std::int64_t> revisions;
-  std::int64_t lease = 0;
-};
+/// Returns all that an entry knows about its key's history.
+std::vector<std::int64_t> history_of(const KeyEntry& entry) {
+  std::vector<std::int64_t> out{entry.created(), entry.version(),
+                                static_cast<std::int64_t>(entry.largest().bytes())};
+  for (const KeyEntry::Item& item : entry.changes())
+    out.insert(out.end(), {item.main, item.sub, item.tombstone, item.leased});
+  return out;
+}
 
 }  // namespace
 
-TEST_CASE("runs of records, sorted and merged, give each key its whole history in order") {
+TEST_CASE("records in any order give each key its whole history and its newest lease") {
   SeededRandom random(1);
-  for (int round = 0; round < 200; ++round) {
-    std::map<std::string, History> want;
-    KeyRuns runs;
-    std::int64_t revision = 1;
-    for (std::uint64_t run = random.below(7); run > 0; --run) {
-      std::vector<KeyRun::Item> items;
-      for (std::uint64_t i = random.below(300); i > 0; --i) {
-        const std::string key = any_key(random);
-        KeyRun::Item& item = items.emplace_back(KeyRun::Item{KeyEntry::make(key), 0});
-        ++revision;
-        item.entry->restore({revision, 0}, false, 1, revision);
-        item.lease = static_cast<std::int64_t>(random.below(2));
-        want[key].revisions.push_back(revision);
-        want[key].lease = item.lease;
-      }
-      runs.add(KeyRun(std::move(items)));
+  for (int round = 0; round < 60; ++round) {
+    std::vector<std::string> keys(1 + random.below(round % 2 == 0 ? 20 : 1500));
+    for (std::string& key : keys) key = any_key(random);
+    std::map<ByteView, KeyEntry::Ptr> expected;
+    std::map<ByteView, std::int64_t> expected_leases;
+    std::vector<RecordFacts> records;
+    for (std::int64_t i = 0; i < 50 * round; ++i) {
+      const ByteView key = keys[random.below(keys.size())];
+      const Revision revision{2 + i / 3, i % 3};
+      const bool tombstone = random.below(3) == 0;
+      const auto lease = static_cast<std::int64_t>(tombstone ? 0 : random.below(4));
+      const SizeClass size(random.below(5000));
+      records.push_back({revision, tombstone, key, i, i + 1, lease, size});
+      std::swap(records.back(), records[random.below(records.size())]);
+      if (!expected[key]) expected[key] = KeyEntry::make(key);
+      expected[key]->restore(revision, tombstone, i, i + 1, {lease, size});
+      expected_leases[key] = lease;
     }
-    KeyRun merged = runs.take();
-    REQUIRE(merged.size() == want.size());
-    std::vector<KeyRun::Item> got;
-    for (auto& block : merged.take())
-      std::move(block.begin(), block.end(), std::back_inserter(got));
-    REQUIRE(got.size() == want.size());
-    auto expected = want.begin();
-    for (const KeyRun::Item& item : got) {
-      const auto& [key, history] = *expected++;
-      REQUIRE(item.entry->key() == key);
-      CHECK(item.lease == history.lease);
-      CHECK(item.entry->first().main == history.revisions.front());
-      CHECK(item.entry->version() == history.revisions.back());
-      for (const std::int64_t r : history.revisions) CHECK(item.entry->has({r, 0}));
-    }
+    IndexBuilder builder;
+    std::vector<IndexBuilder::Part*> parts(1 + random.below(5));
+    for (auto& part : parts) part = &builder.add_part();
+    for (const RecordFacts& record : records) parts[random.below(parts.size())]->add(record);
+    for (auto* part : parts) part->finish();
+    std::vector<LeasedKey> leased;
+    const KeyTree tree = builder.take(leased);
+
+    auto next = expected.begin();
+    KeyTree::walk(tree.lower_bound(""), tree.end(), [&](const KeyEntry& entry) {
+      REQUIRE((next != expected.end() && entry.key() == next->first));
+      CHECK((history_of(entry) == history_of(*next++->second)));
+      return true;
+    });
+    CHECK((next == expected.end()));
+    std::erase_if(expected_leases, [](const auto& pair) { return pair.second == 0; });
+    CHECK(leased.size() == expected_leases.size());
+    for (const auto& [key, lease] : leased) CHECK(lease == LeaseId{expected_leases[key.view()]});
   }
 }
 

@@ -78,13 +78,27 @@ void KeyEntry::restore(Revision revision, bool tombstone, std::int64_t created,
   version_ = version;
 }
 
-/// Appends the changes of `later`, an entry for the same key whose changes are all newer.
-void KeyEntry::follow_up(const KeyEntry& later) {
-  for (const Item& item : later.items_) append(item);
-  if (std::ranges::all_of(later.items_, &Item::tombstone)) return;
-  created_ = later.created_;
-  version_ = later.version_;
-  store_lease(later.stored_lease());
+/// The history always ends with the newest put and the deletions after it, in order.
+bool KeyEntry::restore_unordered(Revision revision, bool tombstone, std::int64_t created,
+                                 std::int64_t version, RecordTraits traits) {
+  if (tombstone) traits = {};
+  items_.emplace_back() = {revision.main, static_cast<std::uint32_t>(revision.sub), tombstone,
+                           traits.lease != 0, traits.size};
+  largest_ = std::max(largest_, traits.size);
+  for (Item* at = &items_.back(); at != items_.data() && at[-1].revision() > revision; --at) {
+    std::swap(at[-1], *at);
+    if (!at->tombstone) return false;
+  }
+  if (tombstone) return true;
+  created_ = created;
+  version_ = version;
+  store_lease(traits.lease);
+  return true;
+}
+
+void KeyEntry::sort_changes() {
+  std::ranges::sort(items_,
+                    [](const Item& a, const Item& b) { return a.revision() < b.revision(); });
 }
 
 void KeyEntry::compact(std::int64_t at, DroppedRecords* dropped) {

@@ -143,8 +143,11 @@ class KeyEntry {
   void tombstone(Revision revision);
   void restore(Revision revision, bool tombstone, std::int64_t created, std::int64_t version,
                RecordTraits traits = {});
-  /// Appends the changes of `later`, an entry for the same key whose changes are all newer.
-  void follow_up(const KeyEntry& later);
+  /// Like restore(), for changes that arrive in any order. Returns false if a newer put is known.
+  /// sort_changes() must then be called before the history is read.
+  bool restore_unordered(Revision revision, bool tombstone, std::int64_t created,
+                         std::int64_t version, RecordTraits traits);
+  void sort_changes();
   /// Drops the changes that a compaction at `at` makes unreachable. A deletion at `at` itself
   /// stays, as in etcd since 3.4.34 and 3.5.16.
   void compact(std::int64_t at, DroppedRecords* dropped = nullptr);

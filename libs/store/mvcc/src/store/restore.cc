@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "checkpoint/loaded_index.h"
-#include "index/key_run.h"
+#include "index/index_builder.h"
 #include "index/received_index_impl.h"
 #include "store/store_impl.h"
 #include "truss/schema/meta.h"
@@ -27,23 +27,17 @@ Unexpected out_of_order(Revision revision, bool tombstone) {
 /// shares a cache line with the next.
 class alignas(64) PartReader final : public bolt::LeafReader {
  public:
+  explicit PartReader(IndexBuilder::Part& part) : part_(part) {}
   Result<bool> known(std::uint64_t) override { return false; }
   Result<> pair(const bolt::KeyValue& pair) override;
-  void finish() override { runs_.add(KeyRun(std::exchange(items_, {}))); }
+  void finish() override { part_.finish(); }
 
   /// The revisions of its first and last record; none if it saw none.
   const std::optional<Revision>& first() const { return first_; }
   Revision last() const { return last_; }
-  KeyRuns take() { return std::move(runs_); }
 
  private:
-  /// Sorting merges the changes of a key, so doing it in portions bounds the memory for long
-  /// histories.
-  static constexpr std::size_t kMostUnsorted = std::size_t{1} << 20;
-  static constexpr std::size_t kMany = std::size_t{1} << 12;
-
-  std::vector<KeyRun::Item> items_;
-  KeyRuns runs_;
+  IndexBuilder::Part& part_;
   std::optional<Revision> first_;
   Revision last_{-1, 0};
 };
@@ -53,12 +47,7 @@ Result<> PartReader::pair(const bolt::KeyValue& pair) {
   if (record.revision <= last_) return out_of_order(record.revision, record.tombstone);
   last_ = record.revision;
   if (!first_) first_ = last_;
-  KeyEntry::Ptr entry = KeyEntry::make(record.key, record.lease != 0);
-  entry->restore(record.revision, record.tombstone, record.created, record.version,
-                 {record.lease, record.size});
-  if (items_.size() == kMany) items_.reserve(kMostUnsorted);
-  items_.push_back({std::move(entry), record.lease});
-  if (items_.size() == kMostUnsorted) finish();
+  part_.add(record);
   return {};
 }
 
@@ -111,31 +100,22 @@ Store::Impl::Restored take_loaded(LoadedIndex& loaded, const schema::Meta& meta)
 
 /// From the pages themselves, by several threads if they are many.
 Result<Store::Impl::Restored> Store::Impl::read_records(ReadView& records) const {
-  std::vector<PartReader> parts(std::max(1U, options.restore_threads));
+  IndexBuilder builder;
+  std::vector<PartReader> parts;
+  while (parts.size() < std::max(1U, options.restore_threads))
+    parts.emplace_back(builder.add_part());
   std::vector<bolt::LeafReader*> all;
   for (PartReader& part : parts) all.push_back(&part);
   TRUSS_TRY(records.read_leaves(all));
-  KeyRuns runs;
   Revision last{-1, 0};
   for (PartReader& part : parts) {
     if (!part.first()) continue;
     if (*part.first() <= last) return out_of_order(*part.first(), false);
     last = part.last();
-    runs.add(part.take());
   }
   Restored out;
-  constexpr std::size_t kAhead = 8;
-  KeyTree::Builder keys;
-  for (std::vector<KeyRun::Item>& items : runs.take().take()) {
-    for (std::size_t i = 0; i < items.size(); ++i) {
-      if (i + kAhead < items.size()) prefetch_entry(items[i + kAhead].entry.get());
-      const std::int64_t lease = items[i].lease;
-      if (lease != 0) out.leases.push_back({IndexedKey(*items[i].entry), LeaseId{lease}});
-      keys.add(std::move(items[i].entry));
-    }
-  }
   out.newest = std::max<std::int64_t>(last.main, 1);
-  out.index = KeyIndex(keys.take(), out.newest);
+  out.index = KeyIndex(builder.take(out.leases), out.newest);
   return out;
 }
 

@@ -8,6 +8,11 @@ namespace truss::test_support {
 /// its sources. Thread: one, the rest quiet.
 std::size_t heap_allocations();
 
+/// Returns the bytes that `operator new` has allocated, and that have not been deleted.
+std::ptrdiff_t heap_bytes();
+/// Returns the maximum of heap_bytes() since the previous call.
+std::ptrdiff_t take_peak_heap_bytes();
+
 /// Of 200 rounds, after as many to warm up.
 template <class Round>
 std::size_t heap_allocations(Round&& round) {
