@@ -2,6 +2,7 @@
 
 #include "api_fixture.h"
 #include "endpoints/metrics.h"
+#include "truss/mvcc/txn.h"
 
 using namespace truss;
 using namespace truss::api;
@@ -83,6 +84,40 @@ TEST_CASE("watch: created, events live and from the past, cancel") {
   const auto canceled = w.next();
   CHECK(canceled.canceled());
   CHECK(canceled.watch_id() == 0);
+}
+
+TEST_CASE("watch: revisions give the same messages and usage, whether or not they come together") {
+  const auto observe = [](bool together) {
+    SimApi api;
+    std::deque<Watcher> watchers;
+    for (const std::int64_t id : {0, 7, 300}) {
+      etcdpb::WatchRequest request = create("/");
+      request.mutable_create_request()->set_range_end("0");
+      request.mutable_create_request()->set_watch_id(id);
+      request.mutable_create_request()->set_prev_kv(id != 300);
+      watchers.emplace_back(api).send(request);
+    }
+    mvcc::Store& store = api.server->store();
+    store.gather_events(together);
+    for (const ByteView key : {"/a/1", "/a/2", "/b/1", "/a/1"})
+      REQUIRE(mvcc::apply_put(store, {.key = key, .value = key}));
+    REQUIRE(mvcc::apply_delete_range(store, {.key = "/a/", .range_end = "/a0"}));
+    REQUIRE(mvcc::apply_put(store, {.key = "/b/1", .value = "last"}));
+    store.gather_events(false);
+    api.settle();
+    std::vector<std::string> seen;
+    for (const Watcher& watcher : watchers) {
+      CHECK(watcher.port->sent.size() == 7);
+      for (const SharedBytes& message : watcher.port->sent) seen.emplace_back(message.view());
+    }
+    const auto report = api.services->dispatcher.usage().report();
+    for (const auto& prefix : report.last_minute.prefixes)
+      seen.push_back(std::to_string(prefix.usage.events) + " " +
+                     std::to_string(prefix.usage.bytes_out));
+    std::sort(seen.end() - std::ssize(report.last_minute.prefixes), seen.end());
+    return seen;
+  };
+  CHECK((observe(true) == observe(false)));
 }
 
 TEST_CASE("watch: previous values and filters") {

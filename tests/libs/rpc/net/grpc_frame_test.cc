@@ -107,12 +107,22 @@ TEST_CASE("a series is written as its messages would be, in steps of every size"
     marks.add(mark);
     expected += framed("head" + mark + "tail");
   }
+  MessageSeries::Marks one_mark;
+  one_mark.add("-");
+  std::string list;
+  for (const std::string& head : every) {
+    std::string prefix(MessageSeries::kListPrefixBytes, '\0');
+    MessageSeries::write_list_prefix(prefix.data(), head.size(), 2 * head.size());
+    list += prefix + head + head + head;
+    expected += framed(head + "-" + head + head);
+  }
   expected += framed("after");
   for (std::size_t step = 1; step <= expected.size(); ++step) {
     CAPTURE(step);
     GrpcOutBody body;
     body.push(SharedBytes::copy("before"));
     body.push(MessageSeries(SharedBytes::copy("head"), marks, SharedBytes::copy("tail")));
+    body.push(MessageSeries::from_list(SharedBytes::copy(list), every.size(), one_mark));
     body.push(SharedBytes::copy("after"));
     REQUIRE(body.size_bytes() == expected.size());
     std::string out;

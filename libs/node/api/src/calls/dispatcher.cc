@@ -96,7 +96,7 @@ class CountingPort final : public StreamPort {
   }
   std::size_t send_series(const net::MessageSeries& messages) override {
     method_.counters.count_sent(messages.size_bytes(), messages.count());
-    record_.sent(messages.tail(), messages.count(), messages.size_bytes());
+    record_.sent(messages);
     return inner_->send_series(messages);
   }
   std::size_t queued_bytes() const override { return inner_->queued_bytes(); }

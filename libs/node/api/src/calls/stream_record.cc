@@ -81,6 +81,26 @@ void StreamRecord::sent(ByteView fields, std::size_t count, std::size_t bytes) {
   add_response(summarize(method_.profile, request.view()).first_key, usage);
 }
 
+/// Consecutive responses of a list are counted together while their keys have the same prefix.
+void StreamRecord::sent(const net::MessageSeries& messages) {
+  if (!messages.is_list()) return sent(messages.tail(), messages.count(), messages.size_bytes());
+  settle();
+  Usage usage;
+  ByteView key;
+  ByteView prefix;
+  for (std::size_t place = 0; !messages.over(place);) {
+    const net::MessageSeries::Message message = messages.take_message(place);
+    const WatchResponseSummary response = summarize_watch_response(message.tail);
+    const ByteView next_prefix = usage_prefix(response.first_key);
+    if (usage.events > 0 && next_prefix != prefix) add_response(key, std::exchange(usage, {}));
+    key = response.first_key;
+    prefix = next_prefix;
+    usage.events += response.events;
+    usage.bytes_out += message.size();
+  }
+  add_response(key, usage);
+}
+
 void StreamRecord::add_response(ByteView key, Usage usage) {
   if (usage.bytes_out >= kPendingResponseBytes) {
     const std::lock_guard lock(mutex_);

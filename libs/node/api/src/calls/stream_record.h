@@ -6,6 +6,7 @@
 
 #include "calls/context.h"
 #include "calls/finished_call.h"
+#include "truss/net/message_series.h"
 #include "usage/usage_meter.h"
 
 namespace truss::api {
@@ -23,6 +24,8 @@ class StreamRecord {
   /// A large response can wait long for its client, so its bytes are pending until the next call
   /// of sent(), settle() or ended().
   void sent(ByteView fields, std::size_t count, std::size_t bytes);
+  /// Counts a series. A list must consist of watch responses with events.
+  void sent(const net::MessageSeries& messages);
   /// Counts the pending bytes, except for `discarded` bytes that the client will never receive.
   void settle(std::size_t discarded = 0);
   void add_work(Duration time) { add_usage({}, {.work = time}); }

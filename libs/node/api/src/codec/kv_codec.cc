@@ -1,5 +1,7 @@
 #include "codec/kv_codec.h"
 
+#include <absl/container/inlined_vector.h>
+
 #include <array>
 
 #include "codec/wire_write.h"
@@ -114,6 +116,16 @@ void put_watch(Out& out, const Header& header, const mvcc::WatchResponse& r, std
   put_watch_tail(out, r, first, last, fragment);
 }
 
+/// Calls visit(header revision, first, last) for the events [first, last) of each revision.
+template <class Visit>
+void for_each_revision(const mvcc::WatchResponse& r, Visit visit) {
+  for (std::size_t first = 0, last = 0; first < r.events.size(); first = last) {
+    const std::int64_t revision = r.events[first].kv->mod_revision;
+    while (last < r.events.size() && r.events[last].kv->mod_revision == revision) ++last;
+    visit(last < r.events.size() ? revision : r.revision, first, last);
+  }
+}
+
 }  // namespace
 
 Result<mvcc::RangeRequest> decode_range(ByteView bytes) {
@@ -161,6 +173,39 @@ WatchFrame encode_watch_frame(Header header, const mvcc::WatchResponse& response
   return {wire::encode([&](auto& out) { put_header(out, header); }), wire::encode([&](auto& out) {
             put_watch_tail(out, response, 0, response.events.size(), false);
           })};
+}
+
+SharedBytes encode_watch_revisions(Header header, const mvcc::WatchResponse& response) {
+  constexpr std::size_t kListPrefix = net::MessageSeries::kListPrefixBytes;
+  absl::InlinedVector<std::pair<std::size_t, std::size_t>, 32> sizes;
+  std::size_t total = 0;
+  for_each_revision(response, [&](std::int64_t revision, std::size_t first, std::size_t last) {
+    header.revision = revision;
+    wire::SizeSink head;
+    wire::SizeSink tail;
+    put_header(head, header);
+    put_watch_tail(tail, response, first, last, false);
+    sizes.emplace_back(head.size(), tail.size());
+    total += kListPrefix + head.size() + tail.size();
+  });
+  return SharedBytes::build(total, [&](char* out) {
+    auto next_size = sizes.begin();
+    for_each_revision(response, [&](std::int64_t revision, std::size_t first, std::size_t last) {
+      header.revision = revision;
+      const auto [head_bytes, tail_bytes] = *next_size++;
+      net::MessageSeries::write_list_prefix(out, head_bytes, tail_bytes);
+      wire::ByteSink sink(out + kListPrefix);
+      put_header(sink, header);
+      put_watch_tail(sink, response, first, last, false);
+      out += kListPrefix + head_bytes + tail_bytes;
+    });
+  });
+}
+
+std::size_t count_revisions(const mvcc::WatchResponse& response) {
+  std::size_t count = 0;
+  for_each_revision(response, [&count](auto...) { ++count; });
+  return count;
 }
 
 void add_watch_id(net::MessageSeries::Marks& ids, std::int64_t id) {

@@ -61,6 +61,9 @@ struct WatchFrame {
   SharedBytes tail;
 };
 WatchFrame encode_watch_frame(Header header, const mvcc::WatchResponse& response);
+/// Encodes one WatchResponse for each revision of the events, for net::MessageSeries::from_list().
+SharedBytes encode_watch_revisions(Header header, const mvcc::WatchResponse& response);
+std::size_t count_revisions(const mvcc::WatchResponse& response);
 /// Adds the message of the watch `id`.
 void add_watch_id(net::MessageSeries::Marks& ids, std::int64_t id);
 /// Bytes that encode_watch of all events would give.

@@ -78,16 +78,18 @@ void DrainRound::run_fairly() {
   }
 }
 
-WatchFrame DrainRound::frame_of(const Header& header, const mvcc::WatchResponse& response) {
+WatchFrame DrainRound::frame_of(const Header& header, const mvcc::WatchResponse& response,
+                                bool as_list) {
   // The cache tells responses apart by their events, which a cancellation lacks.
   if (response.events.empty()) return encode_watch_frame(header, response);
-  const FrameKey key{response.events.begin(), response.events.size(), response.revision};
+  const FrameKey key{response.events.begin(), response.events.size(), response.revision, as_list};
   if (const auto known = encoded_.find(key); known != encoded_.end()) return known->second.frame;
   if (encoded_.size() >= kMaxEncodedFrames || encoded_bytes_ > kMaxEncodedBytes) {
     encoded_.clear();
     encoded_bytes_ = 0;
   }
-  WatchFrame frame = encode_watch_frame(header, response);
+  WatchFrame frame = as_list ? WatchFrame{{}, encode_watch_revisions(header, response)}
+                             : encode_watch_frame(header, response);
   encoded_.emplace(key, Encoded{response.events, frame});
   encoded_bytes_ += frame.tail.size();
   return frame;

@@ -51,8 +51,10 @@ class DrainRound {
   Executor& executor() const { return executor_; }
 
   /// Returns the encoding of a response. It is computed once for the streams that send the same
-  /// events at about the same time. Lives on: the executor.
-  WatchFrame frame_of(const Header& header, const mvcc::WatchResponse& response);
+  /// events at about the same time. With `as_list`, the tail has one message for each revision.
+  /// Lives on: the executor.
+  WatchFrame frame_of(const Header& header, const mvcc::WatchResponse& response,
+                      bool as_list = false);
 
  private:
   struct Turn {
@@ -63,8 +65,8 @@ class DrainRound {
     mvcc::EventList events;  ///< keeps the address in the key from being reused
     WatchFrame frame;
   };
-  /// The address and the number of the events, and the revision in the header.
-  using FrameKey = std::tuple<const void*, std::size_t, std::int64_t>;
+  /// The address and the number of the events, the revision in the header, and `as_list`.
+  using FrameKey = std::tuple<const void*, std::size_t, std::int64_t, bool>;
 
   void run();
   void run_fairly();

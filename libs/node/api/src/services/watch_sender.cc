@@ -1,7 +1,8 @@
 // send() takes one response at a time from the queue into `sending_`. It splits off the later
 // revisions of a response that is too large (`rest_`), and then sends the response to each of its
 // watches: `watch_id` first, then `others`. There are three ways to send it: as one encoding that
-// many watches share, as fragments, or encoded for a single watch.
+// many watches share, as fragments, or encoded for a single watch. The live revisions of a single
+// watch pass through all layers as one list of messages, if they were applied together.
 // `sent_` counts the watches that have received `sending_`. Each call of send() does a bounded
 // amount of work, after which other streams get the executor.
 
@@ -26,6 +27,10 @@ constexpr std::size_t kManyPreviousValues = 64;
 /// The gateway converts each message to JSON, so a byte costs about this many times as much.
 constexpr std::size_t kJsonCostFactor = 32;
 constexpr std::size_t kWatchResponsesPerTimeSlice = 128;
+/// A list saves a fixed cost for each message, which matters only for small events. Its total size
+/// is below any fragment limit.
+constexpr std::size_t kMaxListedEventBytes = 4 << 10;
+constexpr std::size_t kMaxListBytes = kGrpcOverheadBytes / 2;
 
 bool lacks_previous_values(const mvcc::WatchResponse& response) {
   return response.prev_kv && std::ranges::any_of(response.events, [](const mvcc::Event& event) {
@@ -112,7 +117,7 @@ std::size_t WatchSender::bytes_to_allocate() {
   const std::size_t bytes = sending_->event_bytes;
   // The gateway's JSON is a third larger, and is the stream's own.
   if (from_gateway_) return bytes + bytes / 3;
-  if (needs_fragments()) return bytes;
+  if (is_list_ || needs_fragments()) return bytes;
   if (frame_) return 0;
   WatchBuffers::Encoding known = memory_.buffers().find(WatchBuffers::name_of(*sending_));
   if (known == nullptr) return bytes;
@@ -137,14 +142,16 @@ std::size_t WatchSender::cost_of(std::size_t bytes) const {
 
 /// Makes the oldest response the current one. Returns false if there is none.
 Result<bool> WatchSender::take_response(mvcc::WatchQueue& queue) {
-  sending_ = rest_ ? std::exchange(rest_, std::nullopt) : queue.take();
+  is_list_ = false;
+  const auto as_list = [this](const auto& batch) { return is_list_ = may_send_as_list(batch); };
+  sending_ = rest_ ? std::exchange(rest_, std::nullopt) : queue.take(as_list);
   if (!sending_) return false;
   if (sending_->corrupt) return fail(Code::kCorruption, sending_->cancel_reason);
   if (context_.level() >= server::CompatLevel::k37) taken_at_ = context_.clock.now();
   if (sending_->watch_id == kNoWatch && !sending_->created)
     progress_.reported_revision = sending_->revision;
   sent_ = 0;
-  is_prepared_ = false;
+  is_prepared_ = is_list_;
   return true;
 }
 
@@ -163,6 +170,7 @@ std::int64_t WatchSender::next_watch() {
 
 /// Sends the current response to at least one more of its watches.
 void WatchSender::send_to_next_watches(DrainRound& round) {
+  if (is_list_) return send_list(round);
   mvcc::WatchResponse& response = *sending_;
   const bool is_worth_sharing = !response.others.empty() || response.events.size() > 1 ||
                                 (response.event_bytes >= kMinSharedEventBytes && !from_gateway_);
@@ -172,6 +180,22 @@ void WatchSender::send_to_next_watches(DrainRound& round) {
   response.watch_id = next_watch();
   if (is_fragmented) return send_fragments(response);
   port_.send(encode_watch(context_.header(), response, 0, response.events.size(), false));
+}
+
+bool WatchSender::may_send_as_list(const mvcc::WatchResponse& response) const {
+  const std::size_t bytes = response.event_bytes;
+  return !from_gateway_ && response.others.empty() &&
+         bytes <= std::min(kMaxListBytes, response.events.size() * kMaxListedEventBytes) &&
+         port_.queued_bytes() + bytes <= memory_.buffers().unsent_bytes() &&
+         !lacks_previous_values(response);
+}
+
+void WatchSender::send_list(DrainRound& round) {
+  net::MessageSeries::Marks id;
+  add_watch_id(id, next_watch());
+  WatchFrame frame = round.frame_of(context_.header(), *sending_, true);
+  port_.send_series(
+      net::MessageSeries::from_list(std::move(frame.tail), count_revisions(*sending_), id));
 }
 
 bool WatchSender::needs_fragments() const {
@@ -227,8 +251,11 @@ void WatchSender::record_send_time(const mvcc::WatchResponse& response) {
   Observed::WatchSends& sends = context_.observed.watch_sends;
   if (response.created || response.canceled) return sends.controls.add(took);
   if (response.events.empty()) return sends.progress.add(took);
-  sends.events.add(took);
-  sends.each_event.add(took / static_cast<std::int64_t>(response.events.size()));
+  const auto messages = static_cast<std::int64_t>(is_list_ ? count_revisions(response) : 1);
+  for (std::int64_t i = 0; i < messages; ++i) {
+    sends.events.add(took / messages);
+    sends.each_event.add(took / static_cast<std::int64_t>(response.events.size()));
+  }
 }
 
 std::size_t WatchSender::fragment_limit() const {

@@ -70,6 +70,8 @@ class WatchSender {
   std::size_t bytes_to_allocate();
   std::int64_t next_watch();
   void send_to_next_watches(DrainRound& round);
+  bool may_send_as_list(const mvcc::WatchResponse& response) const;
+  void send_list(DrainRound& round);
   void encode_frame(DrainRound& round);
   void send_shared_encoding();
   void send_fragments(const mvcc::WatchResponse& response);
@@ -86,6 +88,7 @@ class WatchSender {
   std::optional<WatchFrame> frame_;             ///< the shared encoding of `sending_`
   std::size_t sent_ = 0;                        ///< the number of watches that have `sending_`
   bool is_prepared_ = false;  ///< `sending_` has its previous values, and is not too large
+  bool is_list_ = false;      ///< `sending_` needs one message for each of its revisions
   bool needs_polling_ = false;
   std::uint64_t sent_bytes_ = 0;                ///< of all events
   std::vector<WatchBuffers::Encoding> unsent_;  ///< keeps unsent encodings known to other streams

@@ -131,13 +131,13 @@ void GrpcOutBody::write(std::size_t count, std::string& out) {
 std::size_t GrpcOutBody::write_message(std::size_t limit, std::string& out) {
   const MessageSeries& series = queue_[head_];
   std::size_t next_mark = mark_;
-  const ByteView mark = series.take_mark(next_mark);
-  const std::size_t size = series.head().size() + mark.size() + series.tail().size();
+  const MessageSeries::Message message = series.take_message(next_mark);
+  const std::size_t size = message.size();
   const auto prefix = prefix_of(size, compressed_);
   const std::size_t before = out.size();
   std::size_t skip = offset_;
   for (const ByteView part :
-       {ByteView(prefix.data(), prefix_bytes_), series.head(), mark, series.tail()}) {
+       {ByteView(prefix.data(), prefix_bytes_), message.head, message.mark, message.tail}) {
     const std::size_t from = std::min(skip, part.size());
     out.append(part.substr(from, limit - (out.size() - before)));
     skip -= from;
@@ -148,7 +148,8 @@ std::size_t GrpcOutBody::write_message(std::size_t limit, std::string& out) {
   const bool whole = written == offset_;
   offset_ = 0;
   mark_ = next_mark;
-  if (whole && !series.over(mark_)) written += repeat_message(written, limit - written, out);
+  if (whole && !series.is_list() && !series.over(mark_))
+    written += repeat_message(written, limit - written, out);
   if (series.over(mark_)) pop_front();
   return written;
 }

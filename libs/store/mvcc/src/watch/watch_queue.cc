@@ -168,18 +168,19 @@ std::size_t WatchQueue::batch_bytes() const {
   return room < kRoom ? room : kMaxResponseBytes;
 }
 
-std::optional<WatchResponse> WatchQueue::take() {
+std::optional<WatchResponse> WatchQueue::take(const Predicate& caller_splits) {
   const std::lock_guard lock(mutex_);
   if (merging_.empty() && queue_.empty()) return std::nullopt;
-  WatchResponse out = merging_.empty() ? take_from_queue() : take_next_revision();
+  WatchResponse out = merging_.empty() ? take_from_queue(caller_splits) : take_next_revision();
   events_ -= out.events.size() * (1 + out.others.size());
   return out;
 }
 
-WatchResponse WatchQueue::take_from_queue() {
+WatchResponse WatchQueue::take_from_queue(const Predicate& caller_splits) {
   Entry& first = queue_.front();
   const bool is_live = first.source != Source::kReplay && !first.response.events.empty();
-  if (!is_live || (first.ends_batch && has_one_revision(first.response))) {
+  if (!is_live || (first.ends_batch && (has_one_revision(first.response) ||
+                                        (caller_splits && caller_splits(first.response))))) {
     release(first);
     WatchResponse out = std::move(first.response);
     queue_.pop_front();

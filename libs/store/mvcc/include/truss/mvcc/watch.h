@@ -117,6 +117,7 @@ class WatchPacer {
 class WatchQueue {
  public:
   using Wake = std::function<void(std::size_t bytes)>;
+  using Predicate = std::function<bool(const WatchResponse&)>;
   using Room = std::function<std::size_t()>;
   static constexpr std::size_t kLimit = 128;
   static constexpr std::size_t kRoom = 2u << 20;
@@ -166,7 +167,10 @@ class WatchQueue {
   /// Returns the oldest response, or nullopt if there is none. A live response has one revision,
   /// and live responses come in the order of their revisions. What several watches get alike comes
   /// once, with `others`.
-  std::optional<WatchResponse> take();
+  ///
+  /// If a live batch is one response with several revisions, `caller_splits` is asked under the
+  /// queue's lock. If it returns true, the caller gets that whole response.
+  std::optional<WatchResponse> take(const Predicate& caller_splits = nullptr);
   /// Returns the number of entries, each of which is at least one response.
   std::size_t size() const;
   /// Returns the number of forced responses without events.
@@ -195,7 +199,7 @@ class WatchQueue {
   void push_batch(std::unique_lock<std::mutex> lock, std::span<WatchResponse> responses,
                   Source source, std::size_t bursts);
   void release(const Entry& entry);
-  WatchResponse take_from_queue();
+  WatchResponse take_from_queue(const Predicate& caller_splits);
   WatchResponse take_next_revision();
   static bool is_later(const Entry& a, const Entry& b);
 
