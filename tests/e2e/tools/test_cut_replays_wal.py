@@ -233,7 +233,9 @@ def test_a_restored_member_needs_no_database_commit(lab, killed, kind):
     member.put("new", "2")
     member.kill()
     shutil.copy(again / "member/snap/db", member.db)
-    assert snapctl("cut", member.data, lab.dir / "cut.db").err == "" and keys_in(member.data) == {"early", "new"}
+    # The database of another restored backup would look the same.
+    assert "may come from another history" in snapctl("cut", member.data, lab.dir / "cut.db").err
+    assert keys_in(member.data) == {"early", "new"}
     # A second restore has a WAL of its own, so a member rejects that of the first.
     assert "does not belong" in snapctl("get", again, "new", "--wal-dir", member.data / "member/wal", code=1).err
     snapctl("diff", lab.dir / "cut.db", member.start().endpoint, "--touched")

@@ -107,7 +107,7 @@ std::string database_problem(const Evidence& e) {
 }
 
 /// Whether a restored member has stopped before its first database commit. Its database then shares
-/// no write with its WAL, so the member's own check decides whether they belong together.
+/// no write with its WAL, so the member's own check decides whether to apply the WAL.
 bool awaits_first_commit(FileSystem& fs, const DataDir& dir, const Evidence& e) {
   return e.examination.doubt == Examination::Doubt::kNoCommonWrite &&
          e.db->meta.consistent_index == founded_through(e).value() &&
@@ -151,10 +151,8 @@ Result<WalTail> read_tail(FileSystem& fs, const std::string& path, const std::st
   if (tail.plan.entries() == 0 || start.received_db) return tail;
   // Only the revisions reveal a database from another history of a member with the same ID.
   TRUSS_TRY(examine_db(fs, tail.dir, e));
-  if (awaits_first_commit(fs, tail.dir, e)) {
-    e.examination.mismatch.clear();
-    e.examination.doubt = Examination::Doubt::kNone;
-  }
+  // The doubt remains, because the database of another restored backup looks the same.
+  if (awaits_first_commit(fs, tail.dir, e)) e.examination.mismatch.clear();
   tail.plan = plan_tail(e);
   return tail;
 }
