@@ -70,9 +70,13 @@ std::optional<std::string> find_later_commit(const DataDir& dir, FileSystem& fil
     return describe(dir.db, newest->meta.consistent_index);
   }
   for (const raft::SnapshotMark& mark : snap_files_after(end, dir, files)) {
+    // Terms never decrease, so a later snapshot of an earlier term belongs to another history.
+    if (mark.term < log.last.term) continue;
     const auto snapshot = snap::read_snap_file(files, dir.snap, mark);
-    if (snapshot && is_own(snapshot->metadata.conf_state))
-      return describe(join_path(dir.snap, snap::snap_file_name(mark)), mark.index.value());
+    if (!snapshot || !is_own(snapshot->metadata.conf_state)) continue;
+    return describe(join_path(dir.snap, snap::snap_file_name(mark)), mark.index.value()) +
+           " (if that file remained when a backup was copied over this directory, move it aside "
+           "and start again)";
   }
   return std::nullopt;
 }

@@ -186,10 +186,11 @@ class Inspector {
                                                  const WalRepair::Remains& remains) {
     const wal::Salvage& log = remains.log;
     if (config_.force_new_cluster || !log.end_known || has_current_record(log)) return std::nullopt;
-    // A backup that is copied over a directory leaves later `.snap` files next to intact files.
+    // A member commits its database before it takes a snapshot. A `.snap` file that is ahead of an
+    // intact database is therefore a leftover, as when a backup was copied over the directory.
     const bool intact_db =
         db.summary.meta.consistent_index > 0 && !db.older && remains.salvageable == raft::Index();
-    if (intact_db && summary().faults.empty()) return std::nullopt;
+    if (intact_db && (summary().faults.empty() || log.corruption.empty())) return std::nullopt;
     return find_later_commit(dir_, env_.files, summary(), log, db.summary);
   }
 
