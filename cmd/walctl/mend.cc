@@ -9,6 +9,7 @@
 #include "truss/waltool/backup_repair.h"
 #include "truss/waltool/member_start.h"
 #include "truss/waltool/repair.h"
+#include "truss/waltool/torn_write.h"
 
 namespace truss::walctl {
 namespace {
@@ -40,11 +41,12 @@ void print(Session& session, tool::Console& console, waltool::Verdict verdict, b
 /// Checks the files again, runs any repair that they still need, and appends it to `steps`.
 Result<std::vector<std::string>> finish_repair(Session& session, const std::string& dir,
                                                tool::Console& console,
-                                               std::vector<std::string> steps) {
+                                               std::vector<std::string> steps, bool discard_lost) {
   const auto& env = session.environment;
   TRUSS_ASSIGN(const auto where, session.locate(dir));
   TRUSS_ASSIGN(const auto repaired, session.examine_for_edit(dir, console));
-  const auto rest = waltool::judge(repaired);
+  auto rest = waltool::judge(repaired);
+  if (discard_lost) rest = waltool::discard_torn_write(repaired, rest).value_or(rest);
   if (rest.repair.kind == waltool::RepairKind::kNone) return steps;
   TRUSS_ASSIGN(const auto more,
                waltool::repair(session.files, env.names, env.process, where, repaired, rest));
@@ -64,7 +66,7 @@ Result<std::vector<std::string>> recover(Session& session, const std::string& di
   for (const std::string& path : kept) steps.push_back("kept: " + path);
   TRUSS_TRY(waltool::repair_as_member(session.files, env.names, env.process, where, evidence,
                                       discard_lost));
-  return finish_repair(session, dir, console, std::move(steps));
+  return finish_repair(session, dir, console, std::move(steps), discard_lost);
 }
 
 Result<std::vector<std::string>> carry_out(Session& session, const std::string& dir,
@@ -78,9 +80,20 @@ Result<std::vector<std::string>> carry_out(Session& session, const std::string& 
           ? recover(session, dir, console, evidence, judgement, discard_lost)
           : waltool::repair(session.files, env.names, env.process, where, evidence, judgement);
   if (steps && judgement.repair.then_repairs_wal)
-    steps = finish_repair(session, dir, console, *steps);
+    steps = finish_repair(session, dir, console, *steps, discard_lost);
   if (!steps) return Unexpected(session.with_holder(steps.error(), where));
   return steps;
+}
+
+/// Replaces a refusal with a repair that gives up the lost entries. Returns false if there is none.
+bool plan_discard(const waltool::Evidence& evidence, waltool::Judgement& judgement) {
+  if (waltool::may_discard_lost(evidence, judgement)) {
+    judgement.repair.kind = waltool::RepairKind::kRecover;
+    return true;
+  }
+  const auto torn = waltool::discard_torn_write(evidence, judgement);
+  if (torn) judgement = *torn;
+  return torn.has_value();
 }
 
 /// Installs the backup as the database. The usual repair then makes the WAL start early enough.
@@ -130,8 +143,7 @@ Result<int> repair(Session& session, const RepairOptions& options, tool::Console
   if (!options.backup.empty())
     return repair_from_backup(session, options, where, evidence, console);
   auto judgement = waltool::judge(evidence);
-  const bool discards = options.discard_lost && waltool::may_discard_lost(evidence, judgement);
-  if (discards) judgement.repair.kind = waltool::RepairKind::kRecover;
+  const bool discards = options.discard_lost && plan_discard(evidence, judgement);
   const bool refused = judgement.repair.kind == waltool::RepairKind::kRefused;
   // The repaired or restored files no longer show what was in doubt.
   if (!evidence.faults.empty()) warn(console, judgement.cannot_exclude);

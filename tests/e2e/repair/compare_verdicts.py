@@ -83,11 +83,6 @@ class Comparison:
             self.counts["refuses a WAL that ends before a proven commit"] += 1
             old.clear()
             return
-        commit_was_torn = new.get("fsck.committed", 0) < old.get("fsck.committed", 0) and new["repair.exit"] == 0
-        if commit_was_torn and old["repair.exit"] == 5 and old.get("fsck.member.outcome") in ("starts", "repairs"):
-            self.counts["discards the hard state of a torn write, as the member does"] += 1
-            old.clear()
-            return
         if new.get("fsck.lostRanges") and (old.get("fsck.member.outcome"), new.get("fsck.member.outcome")) == ("repairs", "starts-incomplete"):
             self.counts["forecasts no lossless repair beside lost entries"] += 1
             del old["fsck.member.outcome"]

@@ -21,7 +21,7 @@ REPORTS_DAMAGE = re.compile("acknowledged writes may be missing|is corrupt")
 
 
 class SoleVoter(Original):
-    """A member with its files after each of three kills."""
+    """A member with its files and its revision after each of three kills."""
 
     def __init__(self, lab, kind, history, wal):
         self.name, self.purged_through, self._endings = f"{kind}, {history} {wal}", 0, []
@@ -37,8 +37,9 @@ class SoleVoter(Original):
         for turn, writes in enumerate([8, 31, 14], start=1):
             member.start(*["--backend-batch-interval=1h"] * kind.is_truss)
             list(itertools.islice(self._write(random.Random(turn), lease=turn + 1), writes))
+            revision = member.revision()
             member.kill()
-            self._endings.append(([Image(member, wal)], None))
+            self._endings.append(([Image(member, wal)], revision))
         member.kind = TRUSS
 
     def _purge(self, lab):
@@ -56,14 +57,14 @@ class SoleVoter(Original):
         assert self.purged_through > 0
 
     def prepare(self, seed):
-        """Puts the files of the seed in place, and returns whether they are damaged."""
+        """Puts the files of the seed in place, sets `acknowledged` to their revision, and returns whether they are damaged."""
         if seed % 7 > 2:
-            what, _ = self.damage(seed)
+            what, self.acknowledged = self.damage(seed)
             print(what)
             return True
         rng, data = random.Random(seed), DataDir(self.member.data)
         self.member.kill()
-        [image], _ = rng.choice(self._endings)
+        [image], self.acknowledged = rng.choice(self._endings)
         image.put_back()
         if seed % 7 == 0:
             return False
@@ -141,12 +142,16 @@ def check_seed(lab, voters, seed):
     if re.search("does not notice|stay wrong|stay missing", report["member"]["detail"]):
         print("outcome: the member serves corrupt data")
         return
+    outcome = "repaired" if fsck.code else "needs no repair"
+    if repair.code == 5 and read("hashkv", served).json["revision"] < voter.acknowledged:
+        outcome = "the member starts without acknowledged writes, which only --discard-lost gives up"
+        repair = walctl("repair", "--discard-lost", member.data, *voter.flags, code=None)
     assert repair.code == 0, repair.output
     if fsck.code != 0:
         walctl("fsck", member.data, *voter.flags)
         assert restart(member, lab.dir / "repaired.db")
         snapctl("diff", served, lab.dir / "repaired.db", "--touched")
-    print("outcome:", "repaired" if fsck.code else "needs no repair")
+    print("outcome:", outcome)
 
 
 @pytest.mark.parametrize("seed", [seed for seed in range(40) if seed % 8 in (0, 3, 6)])

@@ -1,10 +1,11 @@
-"""Without a sync record, a sole voter and walctl tell a truncated WAL from a torn write by the same evidence."""
+"""Without a sync record, a sole voter and walctl tell a truncated WAL from a torn write. In doubt, only walctl refuses."""
 import os
+import shutil
 
 import pytest
 
 from e2e.repair.damaged import SECTOR, WAL_BYTES
-from e2e.repair.directories import PAGE, QUICK, DataDir, put_keys
+from e2e.repair.directories import PAGE, QUICK, TORN_RECORD, DataDir, put_keys
 from e2e.tools.test_cut_replays_wal import killed_after
 from harness import ETCD, TRUSS, walctl
 from harness.faults import overwrite
@@ -82,25 +83,79 @@ def test_the_previous_transaction_of_a_corrupt_database_proves_its_last_entry(la
     refusing_member(lab, data, reason="not changed")
 
 
-def test_a_hard_state_of_level_3_6_proves_that_entries_were_not_torn(lab):
+def without_last_entries(lab):
     member = killed_after(lab, lambda running: [running.put(key, "x" * SECTOR) for key in "abc"])
     data = DataDir(member.data)
     (data.wal.parent / "last-sync").unlink()
     begin, end = data.offset_of(-1), data.offset_of(0) + SECTOR  # These are the last two entries.
     overwrite(data.wal, begin, bytes(end - begin))
+    return data
+
+
+def test_a_hard_state_of_level_3_6_proves_that_entries_were_not_torn(lab):
+    data = without_last_entries(lab)
     refusing = refusing_member(lab, data)
     walctl("repair", "--discard-lost", data.path)
     assert refusing.start().count() == 2
 
 
+def check_only_walctl_refuses(lab, data, kept, kind=ETCD):
+    repaired = data.copy(lab.dir / "repaired")
+    walctl("repair", repaired.path, code=5)
+    assert repaired.wal.read_bytes() == data.wal.read_bytes()
+    assert lab.member(TRUSS, *QUICK, data=data.path).count() == kept
+    walctl("repair", "--discard-lost", repaired.path)
+    assert repaired.verdict() == "CLEAN" and lab.member(kind, *QUICK, data=repaired.path).count() == kept
+
+
 @pytest.mark.parametrize("loss", [None, *LOSSES])
-def test_a_torn_write_that_has_kept_its_hard_state_is_discarded(lab, original, loss):
+def test_repair_protects_a_commit_that_may_be_part_of_a_torn_write(lab, original, loss):
     """etcd 3.4 commits a sole voter's entry in the write that appends it."""
     data = original.copy(lab.dir / "data")
     overwrite(data.wal, (data.used_bytes() // SECTOR - 2) * SECTOR, bytes(SECTOR))
     if loss:
         LOSSES[loss](data)
+    check_only_walctl_refuses(lab, data, kept=30)
+
+
+@pytest.mark.parametrize("loss", LOSSES)
+def test_repair_protects_a_commit_of_level_3_6_without_the_database(lab, loss):
+    data = without_last_entries(lab)
+    LOSSES[loss](data)
+    check_only_walctl_refuses(lab, data, kept=2, kind=TRUSS)
+
+
+def with_stale_snapshot(lab, starts):
+    """Returns a directory with one key and a torn write, on which etcd has started after a backup was copied over it."""
+    member = lab.member(ETCD, *QUICK, "--snapshot-count=20")
+    member.put("kept")
+    member.stop()
+    data = DataDir(member.data)
+    os.truncate(data.wal, WAL_BYTES)
+    backup = data.copy(lab.dir / "backup")
+    put_keys(member.start(), "key", 1, 25)
+    member.stop()
+    shutil.copytree(backup.path, data.path, dirs_exist_ok=True)
+    for _ in range(starts):
+        member.start().stop()
+    overwrite(data.wal, data.used_bytes(), TORN_RECORD)
+    return data
+
+
+def test_a_snapshot_that_is_ahead_of_an_intact_database_does_not_stop_the_member(lab):
+    data = with_stale_snapshot(lab, starts=1)
+    no_database = data.copy(lab.dir / "no-database")
+    check_only_walctl_refuses(lab, data, kept=1)
+    no_database.db.unlink()
+    member = refusing_member(lab, no_database, reason="move it aside")
+    no_database.snaps[-1].unlink()
+    assert member.start().count() == 1
+
+
+def test_a_later_snapshot_of_an_earlier_term_proves_nothing(lab):
+    data = with_stale_snapshot(lab, starts=2)
+    data.db.unlink()
     repaired = data.copy(lab.dir / "repaired")
-    assert lab.member(TRUSS, *QUICK, data=data.path).count() == 30
-    assert "may have held entries" in walctl("repair", repaired.path).err
-    assert repaired.verdict() == "CLEAN" and lab.member(ETCD, *QUICK, data=repaired.path).count() == 30
+    assert lab.member(TRUSS, *QUICK, data=data.path).count() == 1
+    walctl("repair", repaired.path)
+    assert repaired.verdict() == "CLEAN" and lab.member(ETCD, *QUICK, data=repaired.path).count() == 1

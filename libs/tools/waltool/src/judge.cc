@@ -6,7 +6,6 @@
 
 #include "judgement_text.h"
 #include "repair_plan.h"
-#include "truss/waltool/known_members.h"
 #include "truss/waltool/start.h"
 
 namespace truss::waltool {
@@ -202,6 +201,11 @@ class Judge {
         e_.member && e_.member->outcome <= Outcome::kRepairs &&
         snap.mark.index > std::max({e_.entries.last(), e_.state.commit, from_.applied}) &&
         std::ranges::count(e_.marks, snap.mark) == 0;
+    // Terms never decrease, so a later snapshot of an earlier term belongs to another history.
+    const auto* last = e_.entries.find(e_.entries.last());
+    if (ignored && out_.mismatches.empty() && last != nullptr && last->kind == EntryKind::kGood &&
+        snap.mark.term < last->term)
+      return false;
     const bool record_is_current = e_.synced && e_.synced->state.term >= e_.state.term &&
                                    e_.synced->log.last_index <= e_.entries.last();
     return !ignored || !end_known || (!from_.has_state && !record_is_current) ||
@@ -381,30 +385,6 @@ std::optional<Judgement> judge_before(const Evidence& evidence, const Judgement&
   return out;
 }
 
-Judgement judge_best_transaction(const Evidence& evidence) {
-  const Judgement newest = Judge(evidence).run();
-  return judge_before(evidence, newest).value_or(newest);
-}
-
-/// Returns the evidence without the records after a fault that a sole voter takes for a torn write.
-/// Before 3.6, such a member commits entries in the write that appends them, and a power failure
-/// can keep that hard state without the entries. All other proofs of a commit or of a sync remain.
-std::optional<Evidence> without_torn_write(const Evidence& e) {
-  if (!e.member || e.member->outcome > Outcome::kRepairs || e.faults.empty() ||
-      !e.faults.front().reads_as_end || !e.faults.front().resumed || e.ends_before_sync ||
-      (e.hole && e.hole->synced) || (e.db && e.db->meta.storage_version) ||
-      known_members(e).other_voters() > 0)
-    return std::nullopt;
-  Evidence out = e;
-  out.entries = e.readable.entries;
-  out.conf_changes = e.readable.conf_changes;
-  out.last_state = e.readable.last_state;
-  out.state.commit = e.readable.state.commit;
-  out.faults.resize(1);
-  out.faults.front().resumed = false;
-  return out;
-}
-
 }  // namespace
 
 std::string verdict_name(Verdict verdict) {
@@ -417,14 +397,8 @@ int verdict_exit_code(Verdict verdict) {
 }
 
 Judgement judge(const Evidence& evidence) {
-  Judgement whole = judge_best_transaction(evidence);
-  if (whole.repair.kind != RepairKind::kRefused) return whole;
-  const auto rest = without_torn_write(evidence);
-  if (!rest) return whole;
-  const Judgement torn = judge_best_transaction(*rest);
-  const bool matches_member =
-      torn.repair.kind != RepairKind::kRefused && torn.repair.last >= evidence.member->last_index;
-  return matches_member ? torn : whole;
+  const Judgement newest = Judge(evidence).run();
+  return judge_before(evidence, newest).value_or(newest);
 }
 
 }  // namespace truss::waltool
