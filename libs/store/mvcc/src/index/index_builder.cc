@@ -22,7 +22,7 @@ constexpr std::size_t kKeyShards = 1U << kKeyShardBits;
 /// A thread locks each shard once for this many records.
 constexpr std::size_t kRecordsPerBatch = 16 * kKeyShards;
 
-constexpr std::size_t kPrefetchedEntries = 16;
+constexpr std::size_t kEntriesAhead = 16;
 constexpr std::size_t kHeadBytes = 8;
 /// Fewer keys than this, and keys with a longer common prefix, are compared directly.
 constexpr std::ptrdiff_t kMinKeysToSortByHead = 16;
@@ -57,7 +57,7 @@ void sort_by_key(std::span<SortedEntry> items, std::size_t from) {
   const auto by_head = [](const auto& a, const auto& b) { return a.head < b.head; };
   const auto by_key = [](const auto& a, const auto& b) { return a.entry->key() < b.entry->key(); };
   for (std::size_t i = 0; i < items.size(); ++i) {
-    if (i + kPrefetchedEntries < items.size()) prefetch_entry(items[i + kPrefetchedEntries].entry);
+    if (i + kEntriesAhead < items.size()) prefetch_entry(items[i + kEntriesAhead].entry);
     items[i].head = head_of(items[i].entry->key(), from);
   }
   if (!std::ranges::is_sorted(items, by_head)) std::ranges::sort(items, by_head);
@@ -240,7 +240,7 @@ KeyTree IndexBuilder::take(std::vector<LeasedKey>& leases) {
     Entries& keys = heap.back();
     // Stay with this part for as long as its keys come first.
     do {
-      if (keys.size() > kPrefetchedEntries) prefetch_entry(keys[kPrefetchedEntries].get());
+      if (keys.size() > kEntriesAhead) prefetch_entry(keys[kEntriesAhead].get());
       KeyEntry::Ptr entry = std::move(keys.front());
       keys = keys.subspan(1);
       if (const std::int64_t lease = lease_of(*entry); lease != 0)
