@@ -3,6 +3,7 @@
 
 #include "grpc/grpc_client_session.h"
 #include "grpc_session_support.h"
+#include "truss/net/io_thread.h"
 
 namespace truss::net {
 namespace {
@@ -203,6 +204,26 @@ TEST_CASE("a client doubles its keepalive time when the server complains about i
     REQUIRE(client.receive(bytes));
     CHECK(options.keepalive == (reason == "too_many_pings" ? 20s : 10s));
     client.lost({Code::kCanceled, "over"});
+  }
+}
+
+TEST_CASE("a request that was sent has an unknown outcome, whatever error ends its connection") {
+  for (const bool is_sent : {false, true}) {
+    ChannelOptions options;
+    ManualClock clock;
+    NoOwner owner;
+    IoThread loop("client", clock);
+    GrpcClientSession client(options, clock, "server", owner);
+    std::optional<Error> outcome;
+    const auto call = std::make_shared<ClientCall>(loop.impl(), 1024, 1024);
+    call->path = kEcho;
+    call->done = [&](const Result<SharedBytes>& response) { outcome = response.error(); };
+    client.start(call, false);
+    client.send(*call, SharedBytes::copy("x"));
+    std::string bytes;
+    if (is_sent) client.pull(bytes, 1u << 20);
+    client.lost({Code::kUnavailable, "connection refused", ECONNREFUSED});
+    CHECK(never_sent(outcome.value()) == !is_sent);
   }
 }
 

@@ -355,7 +355,10 @@ void GrpcClientSession::lost(const Error& why) {
   http2_.abandon_streams([&](Http2Stream& stream) {
     ClientCall& call = client_call_of(stream);
     const std::shared_ptr<ClientCall> keep = std::move(call.self);
-    end(call, call.cancelled ? *call.status : status);
+    Error outcome = call.cancelled ? *call.status : status;
+    // An ICMP error can end an established connection with ECONNREFUSED too.
+    if (call.sent_data && never_sent(outcome)) outcome.sys_errno = ECONNRESET;
+    end(call, std::move(outcome));
   });
 }
 
