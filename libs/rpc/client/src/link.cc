@@ -77,14 +77,17 @@ void Link::call(const Request& request, int logins_left, Done done) {
   });
 }
 
-/// Concurrent calls share one login, because the server spends a password hash on each.
+/// Concurrent calls share one login, because the server spends a password hash on each. A new
+/// connection does not wait for the login on an earlier one, whose member may be frozen.
 void Link::log_in(std::function<void(const Result<>&)> done) {
-  login_waiters_.push_back(std::move(done));
-  if (login_waiters_.size() > 1) return;
+  auto& waiters = login_waiters_[generation_];
+  waiters.push_back(std::move(done));
+  if (waiters.size() > 1) return;
   send({.path = kLoginPath, .body = identity_.login_request(), .with_token = false}, timeout_,
-       [this](const Result<SharedBytes>& response) {
+       [this, generation = generation_](const Result<SharedBytes>& response) {
          const Result<> login = identity_.accept_login(response);
-         for (const auto& waiter : std::exchange(login_waiters_, {})) waiter(login);
+         const auto ended = login_waiters_.extract(generation);
+         for (const auto& waiter : ended.mapped()) waiter(login);
        });
 }
 

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -70,7 +71,8 @@ class Link {
   Identity& identity_;
   const std::string endpoint_;
   const Duration timeout_;
-  std::vector<std::function<void(const Result<>&)>> login_waiters_;
+  /// By generation. An entry ends with its login's timeout at the latest.
+  std::map<std::uint64_t, std::vector<std::function<void(const Result<>&)>>> login_waiters_;
   std::mutex channel_mutex_;  ///< Keeps `channel_` from changing during another thread's open().
   std::unique_ptr<net::Channel> channel_;
   std::vector<std::unique_ptr<net::Channel>> spares_;
