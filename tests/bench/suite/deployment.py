@@ -1,10 +1,9 @@
 """A cluster and its clients on hosts with distance between them, with cloud disks and with container limits."""
-import os
 from collections.abc import Sequence
-from pathlib import Path
 from typing import Any, NamedTuple
 
 import harness
+from harness.containers import container
 from harness.distant_network import DistantNetwork
 from harness.faults import SmallDisk
 from harness.limited_disk import LimitedDisk
@@ -33,21 +32,6 @@ class Client:
         """Waits for the client to end, and returns its figures."""
         assert self.process.wait(TIMEOUT) == 0, f"the client failed: {self.process.last_line}"
         return next(iter(self.process.records), {})
-
-
-def container(lab: Lab, name: str, millicores: int, megabytes: int) -> list[str]:
-    """Creates cgroups with these limits below those of this process, and returns the command prefix that runs a program in them."""
-    entries = (line.split(":", 2) for line in Path("/proc/self/cgroup").read_text().splitlines())
-    own, wrapper = {controller: path for _, controllers, path in entries for controller in controllers.split(",")}, []
-    for controller, setting, value in ("cpu", "cfs_quota_us", millicores * 100), ("memory", "limit_in_bytes", megabytes << 20):
-        if controller not in own:
-            raise harness.Unavailable(f"no {controller} controller of cgroup v1 here")
-        group = Path(f"/sys/fs/cgroup/{controller}{own[controller]}/truss-bench-{os.getpid()}-{name}")
-        group.mkdir()
-        lab.defer(group.rmdir)
-        (group / f"{controller}.{setting}").write_text(str(value))
-        wrapper += ["sh", "-c", 'echo $$ > "$0" && exec "$@"', str(group / "cgroup.procs")]
-    return wrapper
 
 
 class Deployment:
