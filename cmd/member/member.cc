@@ -160,14 +160,18 @@ Result<> Member::bind_peers() {
 }
 
 Result<> Member::bind() {
-  const auto make = [this](std::size_t reserved_descriptors, std::size_t threads) {
-    net::ServerOptions limits = options.net;
+  const auto make = [this](net::ServerOptions limits, std::size_t reserved_descriptors,
+                           std::size_t threads) {
     limits.io_threads = threads;
     limits.reserved_descriptors = reserved_descriptors;
     return std::make_unique<net::Server>(limits, runtime.clock(), logger, &runtime.turns());
   };
-  client_listeners = make(descriptor_reserves().clients, options.client_threads);
-  metrics_listeners = make(descriptor_reserves().metrics, 1);
+  // The memory account bounds the requests on the client ports, so these need no fixed share.
+  net::ServerOptions accounted = options.net;
+  accounted.max_unfinished_request_bytes = std::max(
+      accounted.max_unfinished_request_bytes, net::ServerOptions().max_unfinished_request_bytes);
+  client_listeners = make(accounted, descriptor_reserves().clients, options.client_threads);
+  metrics_listeners = make(options.net, descriptor_reserves().metrics, 1);
   const bool http_apart = !options.listen_client_http_urls.empty();
   TRUSS_TRY(bind_peers());
   net::ListenAddress client{.address = {},

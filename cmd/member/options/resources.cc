@@ -8,8 +8,9 @@
 namespace truss::member {
 namespace {
 
-/// Lets the partly received requests of each port use `share` bytes in total. etcd needs at least
-/// two copies of a request, so half of the memory covers any burst that it serves.
+/// Lets the partly received requests of the peer port and of the metrics port each use `share`
+/// bytes. etcd needs at least two copies of a request, so half of the memory covers any burst that
+/// it serves.
 void limit_unfinished_requests(std::uint64_t share, net::ServerOptions& net) {
   // The minimum has room for an incoming snapshot, and for the largest request encoded as JSON.
   const std::size_t least = (8U << 20) + 2 * net.max_receive_message_bytes;

@@ -1,4 +1,4 @@
-"""Unfinished requests on many connections together hold at most half of --memory-limit."""
+"""Unfinished requests on many connections stay within --memory-limit, and within half of it on the peer port."""
 import contextlib
 import select
 import socket
@@ -27,13 +27,14 @@ PEER = {"raft messages": ("/raft", b""), "snapshot envelopes": ("/raft/snapshot"
 
 @pytest.fixture
 def member(lab):
-    return lab.member(TRUSS, f"--memory-limit={2 * FITTING * MIB}", "--raft-read-timeout=10m")
+    return lab.member(TRUSS, f"--memory-limit={FITTING * MIB}")
 
 
 def assert_bounded(member, sockets, rejected):
     # A request counts with 15/16 MiB, because the rest is within the allowance of its connection.
     wait_for(lambda: rejected() >= SENT - FITTING * 16 // 15, "the requests that do not fit to be rejected")
     assert rejected() < SENT
+    assert member.memory("RssAnon") < member.metrics()["truss_memory_limit_bytes"]
     member.put("small", "is served meanwhile")
     for link in sockets:
         with contextlib.suppress(OSError):  # The member may have closed it first.
@@ -60,7 +61,8 @@ def test_websockets(member):
 
 
 @pytest.mark.parametrize("path, start", PEER.values(), ids=PEER)
-def test_peer_port(member, path, start):
+def test_peer_port(lab, path, start):
+    member = lab.member(TRUSS, f"--memory-limit={2 * FITTING * MIB}", "--raft-read-timeout=10m")
     assert_http1_bounded(member, lambda: connect(member.peer_port), head(path, peer_headers(member) | LONG) + start + FILLING)
 
 

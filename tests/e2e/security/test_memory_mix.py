@@ -8,7 +8,6 @@ import itertools
 import json
 import os
 import random
-import resource
 import socket
 import struct
 import threading
@@ -18,16 +17,15 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from e2e.security import http2
+from e2e.security.async_grpc import CANCEL
 from e2e.security.exposure import MIB, NOT_SANITIZED
 from e2e.security.http2 import DATA, END_HEADERS, END_STREAM, HEADERS, PUT, RANGE, WATCH, Http2, data, fields, frame, message
+from e2e.security.memory_clients import FIRST_SEED, IS_SANITIZED, RANGE_STREAM, limited_member, prefix, put, revisions, watch
 from e2e.security.plain_http import head, offer
 from e2e.security.protobuf import number, parse, part
-from harness import TIMEOUT, TRUSS, b64, wait_for
+from harness import TIMEOUT, b64, wait_for
 
 pytestmark = NOT_SANITIZED
-RANGE_STREAM = "/etcdserverpb.KV/RangeStream"
-CANCEL = struct.pack(">I", 8)
-FIRST_SEED = int(os.environ.get("TRUSS_SEED", "100"))
 LIMITS_MIB = [64, 128, 256, 512, 1024]
 MAX_SECONDS = int(os.environ.get("TRUSS_SECONDS", "1800")) / 40  # Greedy clients may keep each other waiting for longer.
 HISTORY = 150  # This many large values are stored, each in its own revision.
@@ -67,29 +65,12 @@ class Client(Http2):
         return parse(response)
 
 
-def put(key, size):
-    return part(1, key) + part(2, b"v" * size)
-
-
-def prefix(name):
-    return part(1, name + b"/") + part(2, name + b"0")
-
-
-def watch(keys, start=0, previous=False):
-    return part(1, keys + number(3, start) + number(6, previous))
-
-
-def revisions(response):
-    assert not response[4], response[6]
-    return [parse(parse(event)[2][0])[3][0] for event in response[11]]
-
-
 class Mix:
     """Each method with the argument `rng` is a client, which runs on a thread of its own."""
 
-    def __init__(self, lab, limit, rng):
+    def __init__(self, lab, limit, rng, in_cgroup=False):
         self.lab, self.limit, self.done, self.peak = lab, limit, threading.Event(), 0
-        self.member = lab.member(TRUSS, "--unsafe-no-fsync", f"--memory-limit={limit}", "--quota-backend-bytes=8000000000")
+        self.member = limited_member(lab, limit // MIB, in_cgroup)
         self.value_bytes, self.sockets, self.rounds = rng.randrange(200_000, 500_000), [], collections.Counter()
         loader = self.dial().widen_windows()
         for index in range(HISTORY):
@@ -262,16 +243,15 @@ class Mix:
 OTHERS = [name for name in vars(Mix) if name.startswith(("leaks_", "stalls_", "floods_"))]
 
 
-def check_mix(lab, rng, limit_mib, others, seconds):
-    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-    mix = Mix(lab, limit_mib * MIB, rng)
+def check_mix(lab, rng, limit_mib, others, seconds, in_cgroup=False):
+    mix = Mix(lab, limit_mib * MIB, rng, in_cgroup)
     try:
         mix.run(rng, others, seconds)
     finally:
         metrics = mix.member.metrics()
         print(f"peak {mix.peak // MIB} of {limit_mib} MiB; {metrics['truss_memory_delayed_requests_total']:.0f} waits, "
               f"{metrics['truss_memory_rejections_total']:.0f} rejections; {dict(mix.rounds)}; {others}")
-    assert mix.peak < mix.limit
+    assert IS_SANITIZED or mix.peak < mix.limit
 
 
 def test_one_client_of_each_sort(lab):
@@ -311,8 +291,8 @@ def test_stalled_replays_do_not_reorder_live_watches(lab):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("seed", range(FIRST_SEED, FIRST_SEED + 20))
+@pytest.mark.parametrize("seed", range(FIRST_SEED, FIRST_SEED + 30))
 def test_seeded_mix(lab, seed):
     rng = random.Random(seed)
     others = [rng.choice([name for name in OTHERS if name.startswith(sort)]) for sort in ("leaks_", "stalls_", "floods_", "")]
-    check_mix(lab, rng, LIMITS_MIB[seed % len(LIMITS_MIB)], others, MAX_SECONDS)
+    check_mix(lab, rng, LIMITS_MIB[seed % len(LIMITS_MIB)], others, MAX_SECONDS, in_cgroup=seed % 3 == 0 and not IS_SANITIZED)

@@ -249,7 +249,6 @@ void Server::Impl::adopt(Worker& worker, SocketPtr socket, const Asked& port,
   }
   if (options.unsent_kernel_bytes > 0) limit_unsent(*socket, options.unsent_kernel_bytes);
   const std::string peer = peer_name(*socket);
-  hooks.memory_connection = MemoryAccount::connection_of(peer);
   const bool on_loopback = on_network && is_on_loopback(*socket);
   if (port->tls) guard(hooks, port, peer);
   hooks.choose = [this, &worker, protocols = port->protocols, peer](

@@ -246,7 +246,7 @@ TEST_CASE("kv: a large write waits while another client's response fills the mem
     used -= room;
     list.reset();
   });
-  CHECK(api.put("waits", std::string(1'200'000, 'v')));
+  CHECK(api.put("waits", std::string(1'500'000, 'v')));
   CHECK_FALSE(list);
 }
 

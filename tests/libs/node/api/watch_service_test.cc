@@ -583,13 +583,13 @@ TEST_CASE("watch: a client's watches may still grow a little after others have f
   CHECK_FALSE(adds(10));
 }
 
-TEST_CASE("watch: a replay waits while a large response fills the memory") {
+TEST_CASE("watch: no watch waits while a large response fills the memory") {
   std::uint64_t used = 10 << 20;
   Options options;
   options.memory_limit = 64 << 20;
   options.memory_used = [&used] { return used; };
   SimApi api(k36, options);
-  REQUIRE(api.put("k", "old"));
+  REQUIRE(api.put("k", std::string(60'000, 'v')));
   const std::size_t room = 45'438'294;  // Five sixths of the limit are usable.
   const std::size_t bytes = room - (1 << 20);
   auto list = api.services->context.memory->try_claim({.bytes = bytes});
@@ -604,10 +604,6 @@ TEST_CASE("watch: a replay waits while a large response fills the memory") {
   api.settle();
   CHECK(live.port->sent.size() == 2);
   CHECK(replaying.next().created());
-  CHECK(replaying.quiet());
-  used -= bytes;
-  list.reset();
-  api.settle();
-  CHECK(replaying.next().events_size() == 2);
+  CHECK(replaying.next().events(0).kv().value().size() == 60'000);
   CHECK(api.services->context.memory->counts().waiting == 0);
 }

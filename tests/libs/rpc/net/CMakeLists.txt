@@ -21,6 +21,7 @@ truss_test(net
     malformed_call_test.cc
     malformed_test.cc
     memory_account_test.cc
+    memory_policy_test.cc
     redirect_test.cc
     tls_stream_test.cc
     websocket_test.cc

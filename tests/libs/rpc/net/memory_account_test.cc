@@ -6,7 +6,6 @@
 
 #include "grpc_session_support.h"
 #include "http1_session_support.h"
-#include "memory/peak_bytes.h"
 #include "truss/common/testing/sim_runtime.h"
 
 namespace truss::net {
@@ -42,7 +41,7 @@ struct AccountLab {
   Response& respond(std::uint64_t mib, Purpose purpose = Purpose::kRead, std::string address = "") {
     if (address.empty()) address = "10.0.0.9:" + std::to_string(responses.size());
     Response& one = responses.emplace_back(Response{mib, address});
-    one.is_resumable = purpose >= Purpose::kNewStream;
+    one.is_resumable = purpose >= Purpose::kReplay;
     const MemoryAccount::Claim claim{purpose, mib << 20, MemoryAccount::connection_of(address),
                                      one.call};
     const auto finish = [this, &one](Result<MemoryAccount::Grant> grant) {
@@ -112,57 +111,6 @@ struct AccountLab {
   std::deque<MemoryAccount::Charge> charges;
 };
 
-TEST_CASE("memory: with half of the limit free, whatever fits is granted and held") {
-  constexpr std::uint64_t kLimit = 64 * kMebibyte;
-  for (std::uint64_t used = 0; used <= kLimit / 2; used += kMebibyte) {
-    const MemoryUse use{kLimit, kLimit, used, used, used};
-    CHECK(stream_allowance(use) >= kMebibyte);
-    CHECK(may_hold({kLimit, 0, used, used}));
-    for (const Purpose purpose : {Purpose::kWrite, Purpose::kRead, Purpose::kNewStream}) {
-      for (std::uint64_t bytes = 1; use.fits(used + peak_bytes({purpose, bytes}));
-           bytes += kMebibyte)
-        REQUIRE(may_grant(use, {purpose, bytes, used, {}, false}));
-    }
-  }
-}
-
-TEST_CASE("memory: no client is rejected while a larger one may grow") {
-  constexpr std::uint64_t kLimit = 64 * kMebibyte;
-  for (std::uint64_t others = 0; others < 2 * kLimit; others += 5 * kMebibyte) {
-    for (std::uint64_t all = kMebibyte; all < kLimit; all += kMebibyte) {
-      for (std::uint64_t client = 1024; 2 * client <= all; client *= 2) {
-        const bool accepts = may_hold({kLimit, others, all, client});
-        REQUIRE(accepts >= may_hold({kLimit, others, all, 2 * client}));
-        REQUIRE(accepts <= may_hold({kLimit, others, all, client, false}));
-      }
-    }
-  }
-}
-
-TEST_CASE("memory: a backlog that many streams share counts once") {
-  const int shared = 0;
-  const Duration idle = std::chrono::minutes(1);
-  std::vector<Backlog> backlogs = {{.address = "own", .bytes = kMebibyte, .idle = idle}};
-  for (int i = 0; i < 10; ++i)
-    backlogs.push_back(
-        {.address = std::to_string(i), .bytes = 2 * kMebibyte, .idle = idle, .buffer = &shared});
-  CHECK(choose_backlogs(backlogs, {.bytes = kMebibyte}) == std::vector<std::size_t>{0});
-}
-
-TEST_CASE("memory: an urgent shortage cuts off no small client that reads") {
-  const std::vector<Backlog> backlogs = {
-      {.address = "small", .bytes = kMebibyte, .idle = std::chrono::seconds(1)},
-      {.address = "large", .bytes = 8 * kMebibyte}};
-  CHECK(choose_backlogs(backlogs, {64 * kMebibyte, 4 * kMebibyte, true}) ==
-        std::vector<std::size_t>{1});
-}
-
-TEST_CASE("memory: when the memory is full, small writes wait only for their own connection") {
-  const MemoryUse full{64 * kMebibyte, 64 * kMebibyte, 63 * kMebibyte, kMebibyte};
-  CHECK(may_grant(full, {Purpose::kSmallWrite, 60'000, 100'000}));
-  CHECK_FALSE(may_grant(full, {Purpose::kSmallWrite, 60'000, 2 * kMebibyte}));
-}
-
 TEST_CASE_FIXTURE(AccountLab, "memory: large reads are served in order, below three quarters") {
   for (int i = 0; i < 16; ++i) respond(50).is_read = true;
   CHECK(account->counts().waiting == 9);
@@ -215,45 +163,33 @@ TEST_CASE_FIXTURE(AccountLab,
   CHECK_FALSE((small.is_dropped || reading.is_dropped));
 }
 
-TEST_CASE_FIXTURE(AccountLab, "memory: behind a slow reader, the larger of the two is rejected") {
-  for (const std::uint64_t mib : {200U, 300U}) {
-    Response& slow = respond(500 - mib);
-    slow.is_read = true;
-    Response& waiting = respond(mib);
-    run_for(59);
-    CHECK_FALSE(waiting.outcome);
-    run_for(3);
-    CHECK(slow.is_dropped == (mib == 200));
-    CHECK(waiting.outcome == (mib == 200 ? Code::kOk : Code::kResourceExhausted));
-    slow.call.reset();
-    waiting.call.reset();
-    run_for(1);
+TEST_CASE_FIXTURE(AccountLab, "memory: a read waits for as long as the one before it is read") {
+  Response& slow = respond(300);
+  slow.is_read = true;
+  const Response& waiting = respond(200);
+  run_for(70);
+  CHECK_FALSE((waiting.outcome || slow.is_dropped));
+  slow.call.reset();
+  run_for(1);
+  CHECK(waiting.outcome == Code::kOk);
+}
+
+TEST_CASE_FIXTURE(AccountLab, "memory: no purpose waits for the queue of another") {
+  for (const Purpose purpose : {Purpose::kRead, Purpose::kReplay, Purpose::kEvent}) {
+    CHECK(respond(4, purpose).outcome == Code::kOk);
+    for (int i = 0; i < 200; ++i) respond(4, purpose);
+    CHECK_FALSE(responses.back().outcome);
   }
+  CHECK(peak <= 496 * kMebibyte);
 }
 
 TEST_CASE_FIXTURE(AccountLab, "memory: a client passes the queue of a greedy one") {
   for (int i = 0; i < 100; ++i) respond(40, Purpose::kRead, "10.0.0.1:1");
   const Response& modest = respond(40);
-  run_for(3);
+  for (const std::size_t i : {0U, 1U}) responses[i].call.reset();
+  run_for(1);
   CHECK(modest.outcome == Code::kOk);
   CHECK(peak <= 384 * kMebibyte);
-}
-
-TEST_CASE_FIXTURE(AccountLab, "memory: stalled streams hold back no reading stream for long") {
-  for (int i = 0; i < 600; ++i) respond(4, Purpose::kNewStream);
-  CHECK(respond(4, Purpose::kReadingStream).outcome == Code::kOk);
-  const Response& newest = respond(4, Purpose::kNewStream);
-  run_for(3);
-  CHECK(newest.outcome == Code::kOk);
-  CHECK(peak <= 400 * kMebibyte);
-}
-
-TEST_CASE_FIXTURE(AccountLab,
-                  "memory: live events pass stalled replays, in a part of the reserve") {
-  for (int i = 0; i < 200; ++i) respond(4, Purpose::kNewStream);
-  for (int i = 0; i < 4; ++i) CHECK(respond(4, Purpose::kLiveStream).outcome == Code::kOk);
-  CHECK_FALSE(respond(4, Purpose::kLiveStream).outcome);
-  CHECK(respond(4, Purpose::kReadingStream).outcome == Code::kOk);
 }
 
 TEST_CASE_FIXTURE(AccountLab, "memory: smaller reads that overlap do not starve a large one") {
@@ -267,13 +203,6 @@ TEST_CASE_FIXTURE(AccountLab, "memory: smaller reads that overlap do not starve 
     smaller.pop_front();
   }
   CHECK(large.outcome == Code::kOk);
-}
-
-TEST_CASE_FIXTURE(AccountLab, "memory: a small write does not wait for its connection's list") {
-  respond(400, Purpose::kRead, "10.0.0.1:1");
-  CHECK_FALSE(respond(60).outcome);
-  CHECK(
-      account->try_claim({Purpose::kSmallWrite, 4000, MemoryAccount::connection_of("10.0.0.1:1")}));
 }
 
 TEST_CASE_FIXTURE(AccountLab, "memory: a paused download stays if the data fills the memory") {
@@ -305,7 +234,7 @@ TEST_CASE_FIXTURE(AccountLab, "memory: the limit follows the container up and do
 
 TEST_CASE_FIXTURE(AccountLab, "memory: a leak stops while smaller holders have room") {
   const std::size_t leaked = fill(Kind::kStreams, "10.0.0.1:1");
-  CHECK(leaked >= 235 * kMebibyte);
+  CHECK(leaked >= 385 * kMebibyte);
   CHECK(rejected == std::vector<std::string>{"streams 10.0.0.1:1"});
   CHECK(fill(Kind::kWatches, "10.0.0.1:2", 8 * kMebibyte) == 8 * kMebibyte);
   CHECK(fill(Kind::kCalls, "10.0.0.1:1", 8 * kMebibyte) == 8 * kMebibyte);
@@ -313,100 +242,25 @@ TEST_CASE_FIXTURE(AccountLab, "memory: a leak stops while smaller holders have r
   CHECK(fill(Kind::kConnections, "10.0.0.1:99") == 0);
   CHECK(fill(Kind::kStreams, "10.0.0.1:100", 64 << 10) == 64 << 10);
   CHECK(fill(Kind::kWatches, "10.0.0.2:1", 4 * kMebibyte) == 4 * kMebibyte);
-  CHECK(used() < 400 * kMebibyte);
+  CHECK(used() < 496 * kMebibyte);
 }
 
-TEST_CASE_FIXTURE(AccountLab, "memory: another client's response or burst rejects no watch") {
+TEST_CASE_FIXTURE(AccountLab, "memory: another client's response rejects no watch") {
   fill(Kind::kWatches, "10.0.0.1:1", 60 * kMebibyte);
-  SUBCASE("a response") {
-    respond(390).is_read = true;
-    run_for(20);
-  }
-  SUBCASE("a burst") {
-    base_mib = 410;
-    run_for(1);
-  }
+  respond(390).is_read = true;
+  run_for(20);
   CHECK(fill(Kind::kWatches, "10.0.0.1:1", kMebibyte) == kMebibyte);
 }
 
-TEST_CASE_FIXTURE(AccountLab, "memory: momentary use delays a large holder, and never rejects it") {
-  const std::size_t holder = MemoryAccount::connection_of("10.0.0.1:1");
-  for (const Kind kind : {Kind::kWatches, Kind::kStreams, Kind::kCalls})
-    fill(kind, "10.0.0.1:1", 40 * kMebibyte);
-  respond(40).is_read = true;
-  for (const Kind kind : {Kind::kWatches, Kind::kStreams, Kind::kCalls}) {
-    base_mib = 340;
-    world.run_for(std::chrono::milliseconds(200));
-    CHECK(fill(kind, "10.0.0.1:1", kMebibyte) == kMebibyte);
-    CHECK(fill(kind, "10.0.0.1:2", kMebibyte) == kMebibyte);
-    CHECK(account->delays_input(holder));
-    CHECK_FALSE(account->delays_input(MemoryAccount::connection_of("10.0.0.1:2")));
-    base_mib = 20;
-    world.run_for(std::chrono::milliseconds(200));
-    CHECK_FALSE(account->delays_input(holder));
-  }
-}
-
-TEST_CASE_FIXTURE(AccountLab,
-                  "memory: a crowd of small holders waits until stalled clients yield") {
-  Kind kind = Kind::kCalls;
-  SUBCASE("calls") {}
-  SUBCASE("streams") { kind = Kind::kStreams; }
-  const Response& stalled = respond(400, Purpose::kNewStream);
-  std::size_t last = 0;
-  for (int i = 0; i < 200; ++i) {
-    const std::string address = "10.0.0.1:" + std::to_string(i);
-    last = MemoryAccount::connection_of(address);
-    MemoryAccount::Charge& charge = charges.emplace_back(account, kind, address);
-    for (std::size_t held = 0; held < kMebibyte && !account->delays_input(last);) {
-      REQUIRE(charge.grow_to(held += 64 << 10));
-      charged += 64 << 10;
-    }
-  }
-  CHECK(used() < 480 * kMebibyte);
-  CHECK(account->delays_input(last));
-  world.run_for(std::chrono::milliseconds(2500));
-  CHECK(stalled.is_dropped);
-  CHECK_FALSE(account->delays_input(last));
-}
-
-TEST_CASE_FIXTURE(AccountLab, "memory: a few large holders make no crowd of a small one") {
-  respond(380).is_read = true;
-  for (const char* address : {"10.0.0.1:1", "10.0.0.1:2"})
-    fill(Kind::kCalls, address, 30 * kMebibyte);
-  CHECK(fill(Kind::kCalls, "10.0.0.1:3", kMebibyte) == kMebibyte);
-  CHECK_FALSE(account->delays_input(MemoryAccount::connection_of("10.0.0.1:3")));
-}
-
-TEST_CASE_FIXTURE(AccountLab, "memory: a crowd does not wait for the data or for itself") {
-  base_mib = 440;
-  for (int i = 0; i < 100; ++i) {
-    const std::string address = "10.0.0.1:" + std::to_string(i);
-    CHECK(fill(Kind::kCalls, address, 256 << 10) == 256 << 10);
-    REQUIRE_FALSE(account->delays_input(MemoryAccount::connection_of(address)));
-  }
-}
-
-TEST_CASE_FIXTURE(AccountLab, "memory: a host's many connections stay out of the reserve") {
+TEST_CASE_FIXTURE(AccountLab, "memory: growth beside a large response spares half of the reserve") {
   respond(450).is_read = true;
-  CHECK(fill(Kind::kConnections, "10.0.0.1:1") <= 16 * kMebibyte);
-}
-
-TEST_CASE_FIXTURE(AccountLab, "memory: large unfinished requests leave room for a small one") {
-  ServerOptions options;
-  options.max_unfinished_request_bytes = 8 * kMebibyte;
-  ServiceTable table;
-  table.set_memory_account(account);
-  RequestAccount large(options, table, "10.0.0.1:1");
-  RequestAccount small(options, table, "10.0.0.1:2");
-  std::size_t large_share = 0;
-  std::size_t small_share = 0;
-  REQUIRE(large.hold(large_share, 8 * kMebibyte));
-  CHECK_FALSE(large.hold(large_share, 8 * kMebibyte + 100'000));
-  CHECK(small.hold(small_share, 300'000));
-  CHECK_FALSE(small.hold(small_share, kMebibyte));
-  large.release(large_share);
-  small.release(small_share);
+  SUBCASE("connections") { fill(Kind::kConnections, "10.0.0.1:1"); }
+  SUBCASE("calls") { fill(Kind::kCalls, "10.0.0.1:1"); }
+  SUBCASE("many hosts") {
+    for (int i = 0; i < 200; ++i) fill(Kind::kStreams, "10.0.0." + std::to_string(i) + ":1");
+  }
+  CHECK(used() >= 480 * kMebibyte);
+  CHECK(used() <= 496 * kMebibyte);
 }
 
 TEST_CASE_FIXTURE(AccountLab, "memory: an HTTP connection does not keep the loop's buffer") {
@@ -419,22 +273,6 @@ TEST_CASE_FIXTURE(AccountLab, "memory: an HTTP connection does not keep the loop
   web.server().pull(out, kMebibyte);
   CHECK(out.starts_with("HTTP/1.1 200"));
   CHECK(out.capacity() >= kMebibyte);
-}
-
-TEST_CASE_FIXTURE(AccountLab,
-                  "memory: a large holder does not delay a Unix socket's other clients") {
-  respond(40).is_read = true;
-  base_mib = 440;
-  world.run_for(std::chrono::milliseconds(200));
-  fill(Kind::kCalls, "@", 40 * kMebibyte);
-  CHECK_FALSE(account->delays_input(MemoryAccount::connection_of("@")));
-}
-
-TEST_CASE_FIXTURE(AccountLab,
-                  "memory: calls that grow although their input is delayed are stopped") {
-  respond(440).is_read = true;
-  run_for(1);
-  CHECK(fill(Kind::kCalls, "10.0.0.1:1") < 50 * kMebibyte);
 }
 
 TEST_CASE_FIXTURE(AccountLab,
@@ -465,7 +303,7 @@ TEST_CASE_FIXTURE(FullAccountLab, "memory: a connection's streams count until th
   };
   while (streams.size() < 1'000 && opens()) {
   }
-  CHECK(streams.size() == 513);  // They hold a sixteenth of the limit.
+  CHECK(streams.size() == 342);  // They hold a twenty-fourth of the limit.
   const testing::Answer& unary = net.client.call(testing::kEcho, "x");
   net.client.session.reset(*streams.front(), Http2Code::kCancel);
   net.pump();
@@ -481,8 +319,8 @@ TEST_CASE_FIXTURE(FullAccountLab, "memory: requests count until their calls end"
       net.client.call(testing::kHold, std::string(15'000, 'x'));
       net.pump();
     }
-    CHECK(net.held.size() > 120);
-    CHECK(net.held.size() < 140);
+    CHECK(net.held.size() > 155);
+    CHECK(net.held.size() < 175);
     for (auto& reply : net.held) reply.finish(SharedBytes::copy("r"));
     net.held.clear();
     net.pump();
@@ -499,8 +337,8 @@ TEST_CASE_FIXTURE(FullAccountLab, "memory: unanswered calls and unread responses
   for (std::size_t i = 0; i < 100; ++i)
     net.held[i].finish(SharedBytes::copy(std::string(63 << 10, 'r')));
   net.pump();
-  CHECK(rejected.size() > 60);
-  CHECK(rejected.size() < 70);
+  CHECK(rejected.size() > 80);
+  CHECK(rejected.size() < 90);
 }
 
 TEST_CASE_FIXTURE(FullAccountLab, "memory: dropping a backlog ends only its stream") {

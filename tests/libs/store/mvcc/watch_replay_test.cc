@@ -90,7 +90,7 @@ TEST_CASE("a full queue accepts no more live events, but an empty one accepts an
     WatchResponse response;
     response.events = std::vector<Event>{{.kv = KeyValue::encode({.key = "k"}), .prev_kv = {}}};
     response.event_bytes = response.events.front().size_bytes();
-    return queue.offer_live({&response, 1}) == WatchQueue::Offer::kQueued;
+    return queue.offer_live({&response, 1});
   };
   std::size_t taken = 0;
   while (accepts_event()) ++taken;
@@ -306,101 +306,56 @@ TEST_CASE("a watch that has fallen behind leaves the burst budget to the others"
 
 namespace {
 
-/// Returns a stream whose live events must fit into `budget`.
-std::pair<std::shared_ptr<WatchQueue>, std::unique_ptr<WatchStream>> stream_within(
-    Fixture& f, std::size_t budget, std::size_t room) {
-  const auto queue = std::make_shared<WatchQueue>(
-      nullptr, WatchQueue::kLimit, [room] { return room; },
-      std::make_shared<BurstBudget>([budget] { return budget; }));
-  return {queue, f.store->watch_stream(queue)};
-}
+struct ScriptedPacer : WatchPacer {
+  bool keeps_up() const override { return is_reading; }
+  std::size_t replay_window() const override { return SIZE_MAX; }
+  bool may_replay(bool /*has_replayed*/) override { return !is_waiting; }
+  bool accepts_replay(std::size_t /*bytes*/, std::size_t /*queued*/) override {
+    is_waiting = !has_memory;
+    return has_memory;
+  }
+  void on_live(std::size_t /*bytes*/) override {}
+
+  bool is_reading = true;
+  bool has_memory = true;
+  bool is_waiting = false;
+};
+
+/// A stream that has neither room of its own nor a budget for bursts.
+struct StreamWithoutRoom {
+  StreamWithoutRoom() {
+    w.queue = std::make_shared<WatchQueue>(
+        nullptr, WatchQueue::kLimit, [] { return 0; },
+        std::make_shared<BurstBudget>([] { return 0; }), &pacer);
+    w.stream = member.store->watch_stream(w.queue);
+    w.stream->create({.key = "a"});
+    w.all();
+  }
+  Fixture member;
+  ScriptedPacer pacer;
+  Watching w{member};
+};
 
 }  // namespace
 
-TEST_CASE("without memory for live events, a stream still gets each revision alone and in order") {
-  for (std::uint64_t seed = 0; seed < 10; ++seed) {
-    CAPTURE(seed);
-    SeededRandom random(seed);
-    Fixture f;
-    const auto [queue, stream] = stream_within(f, seed % 2 * 30'000, 4000);
-    using Seen = std::map<std::int64_t, std::vector<std::int64_t>>;  // revisions by watch
-    Seen expected;
-    Seen received;
-    std::vector<std::int64_t> order;
-    const auto take = [&, &from = *queue] {
-      const auto response = from.take();
-      if (!response || response->events.empty()) return response.has_value();
-      for (const Event& event : response->events)
-        REQUIRE(event.kv->mod_revision == response->revision);
-      order.push_back(response->revision);
-      received[response->watch_id].push_back(response->revision);
-      for (const std::int64_t id : response->others) received[id].push_back(response->revision);
-      return true;
-    };
-    std::multimap<std::string, std::int64_t> watches;
-    const std::int64_t of_all = stream->create({.key = "0", .range_end = "9"});
-    for (int step = 0; step < 120; ++step) {
-      const std::string key = std::to_string(random.below(5));
-      if (step % 10 == 0) watches.emplace(key, stream->create({.key = key}));
-      if (random.below(4) == 0) f.store->gather_events(random.below(2) == 0);
-      const std::int64_t revision = f.put(key, std::string(random.below(3) == 0 ? 20'000 : 9, 'v'));
-      expected[of_all].push_back(revision);
-      for (const auto& [watched, id] : watches) {
-        if (watched == key) expected[id].push_back(revision);
-      }
-      if (random.below(3) == 0) f.world.run_for(std::chrono::milliseconds(11));
-      for (std::uint64_t left = random.below(5); left > 0; --left) take();
-    }
-    f.store->gather_events(false);
-    do {
-      f.world.run_for(std::chrono::milliseconds(11));
-    } while (take());
-    CHECK(received == expected);
-    CHECK(std::ranges::is_sorted(order));
-    CHECK(f.store->watch_stats().slow_watchers == 0);
-  }
+TEST_CASE_FIXTURE(StreamWithoutRoom, "a compaction cancels no watch whose client keeps up") {
+  member.put("a", "1");
+  REQUIRE(member.store->compact(member.put("c", "")));
+  CHECK(w.all() == Strings{"0: put a=1@2 r2"});
+  pacer.is_reading = false;
+  member.put("a", "2");
+  REQUIRE(member.store->compact(member.put("c", "")));
+  CHECK(w.all() == Strings{"0: canceled compacted 5 r0"});
 }
 
-TEST_CASE("streams without memory share a replay, and are behind after 1000 revisions") {
-  Fixture f;
-  const auto [queue, stream] = stream_within(f, 0, 1000);
-  const auto [other_queue, other] = stream_within(f, 0, 1000);
-  stream->create({.key = "a"});
-  other->create({.key = "a"});
-  for (int i = 0; i < 1500; ++i) f.put("a", "");
-  f.world.run_for(std::chrono::milliseconds(1));
-  CHECK(queue->events() >= 1000);
-  CHECK(other_queue->events() == queue->events());
-  CHECK(f.store->watch_stats().records_replayed == 1000);
-  while (queue->take()) {
-  }
-  f.world.run_for(std::chrono::milliseconds(11));
-  CHECK(queue->take().value().events.size() > 1);
-}
-
-TEST_CASE("a postponed stream with few events is behind once it lags by 10,000 revisions") {
-  Fixture f;
-  const auto [queue, stream] = stream_within(f, 0, 1000);
-  stream->create({.key = "a"});
-  while (queue->take()) {
-  }
-  for (int i = 0; i < 10'100; ++i) f.put(i < 50 ? "a" : "other", "");
-  while (queue->take()) {
-  }
-  f.world.run_for(std::chrono::milliseconds(50));
-  CHECK(queue->take().value().events.size() > 1);
-}
-
-TEST_CASE("a compaction cancels only the watches whose events were postponed") {
-  Fixture f;
-  Watching w(f);
-  std::tie(w.queue, w.stream) = stream_within(f, 0, 0);
-  w.stream->create({.key = "a"});
-  w.stream->create({.key = "b"});
-  w.all();
-  f.put("a", "1");
-  w.stream->request_progress();
-  REQUIRE(f.store->compact(f.put("c", "")));
-  f.put("b", "2");
-  CHECK(w.all() == Strings{"0: canceled compacted 3 r0", "1: put b=2@4 r4"});
+TEST_CASE_FIXTURE(StreamWithoutRoom, "a replay that finds no memory is read again after the wait") {
+  pacer.is_reading = pacer.has_memory = false;
+  member.put("a", "1");
+  member.world.run_for(std::chrono::seconds(1));
+  CHECK(w.queue->size() == 0);
+  CHECK(member.store->watch_stats().records_replayed == 1);
+  pacer.has_memory = true;
+  pacer.is_waiting = false;
+  member.world.run_for(std::chrono::seconds(1));
+  CHECK(w.all() == Strings{"0: put a=1@2 r2"});
 }

@@ -31,13 +31,6 @@ constexpr Duration kUnsentCheckInterval = std::chrono::milliseconds(10);
 constexpr std::array<std::size_t, server::kCostClasses> kLargestResponseOfClass = {
     128 << 10, 1 << 20, 8 << 20, ReadAdmission::kMaxUnsentBytes / 2};
 
-/// A read holds its records in memory before the memory account learns the size of its response.
-/// Another large read therefore starts only while the estimated responses of the running reads
-/// fit into the free memory, or into a sixteenth of the limit if less than half is free.
-Duration large_reads_budget(std::uint64_t limit, std::uint64_t used) {
-  return response_cost(used > limit / 2 ? limit / 16 : limit - net::memory_reserve(limit) - used);
-}
-
 }  // namespace
 
 ReadAdmission::ReadAdmission(Clock& clock, Executors executors, std::size_t cpus,
@@ -58,7 +51,8 @@ server::AdmissionQueue& ReadAdmission::queue_of(int cost_class) {
 void ReadAdmission::update_budget(int cost_class) {
   if (cost_class <= 1 || !memory_.is_set()) return;
   memory_.note(0);
-  queue_of(cost_class).set_budget(large_reads_budget(memory_.limit(), memory_.used()));
+  queue_of(cost_class)
+      .set_budget(response_cost(net::read_allowance(memory_.thresholds(), memory_.used())));
 }
 
 ReadPool& ReadAdmission::pool_of(Duration cost) const {

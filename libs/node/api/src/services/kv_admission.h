@@ -25,8 +25,7 @@
 // has been answered or passed on. ReadOptions are {serializable, estimated time, request bytes}.
 namespace truss::api {
 
-/// A write is copied into its raft entry and into its record.
-inline constexpr std::size_t kCopiesOfWrite = 2;
+using net::kCopiesOfWrite;
 /// The copies of a write of this size take less than its call, which its connection is charged for.
 inline constexpr std::size_t kTinyWriteBytes = 1 << 10;
 
@@ -165,13 +164,12 @@ void KvService::retry_read(std::size_t bytes, std::unique_ptr<PendingRead<Read>>
 
 template <class Write>
 void KvService::when_writable(const CallInfo& info, std::size_t bytes, Done done, Write write) {
-  const bool is_small = bytes <= net::kSmallMessageBytes;
-  if (is_small && (bytes <= kTinyWriteBytes || !context_.memory->is_short())) {
+  if (bytes <= (context_.memory->is_short() ? kTinyWriteBytes : net::kSmallMessageBytes)) {
     context_.memory->note(kCopiesOfWrite * bytes);
     return write(info, std::move(done));
   }
-  auto claim = claim_of(is_small ? net::Purpose::kSmallWrite : net::Purpose::kWrite,
-                        kCopiesOfWrite * bytes, info.requester, memory_connection(context_, info));
+  auto claim = claim_of(net::Purpose::kWrite, kCopiesOfWrite * bytes, info.requester,
+                        memory_connection(context_, info));
   if (auto grant = context_.memory->try_claim(claim)) {
     std::move(*grant).keep_for(info.requester.gone);
     return write(info, std::move(done));
@@ -182,10 +180,8 @@ void KvService::when_writable(const CallInfo& info, std::size_t bytes, Done done
   context_.memory->wait(std::move(claim),
                         [info, bytes, charge = *std::move(charged), answer = std::move(done),
                          later = std::move(write)](Result<Grant> grant) mutable {
-                          // A small write may be what frees memory, so it is never rejected.
-                          if (!grant && bytes > net::kSmallMessageBytes)
-                            return answer(claim_error(grant.error(), "request", bytes));
-                          if (grant) std::move(*grant).keep_for(info.requester.gone);
+                          if (!grant) return answer(claim_error(grant.error(), "request", bytes));
+                          std::move(*grant).keep_for(info.requester.gone);
                           later(info, std::move(answer));
                         });
 }

@@ -25,21 +25,23 @@ constexpr std::uint64_t kReadingAfterBytes = 256 << 10;
 constexpr std::ptrdiff_t kManyBacklogged = 4;
 constexpr std::uint64_t kFirstReplayWindow = 2 * kUnsentWhenShort;
 constexpr std::uint64_t kTakenPerReplayWindow = 4;
-constexpr std::size_t kMaxReplayGrantBytes = 2 << 20;
+/// A replay holds its events, and then their encoding.
+constexpr std::size_t kCopiesOfReplay = 2;
 
 /// Returns how many bytes of live events all streams together may queue beyond their own room.
-std::size_t watch_burst_limit(const net::MemoryAccount& account) {
+std::size_t watch_burst_limit(const net::MemoryAccount& account, std::size_t waiting_bytes) {
   if (!account.is_set()) return kMaxBurstBytes;
-  if (account.used() > account.limit() / 4 * 3) return 0;
-  return std::min<std::size_t>(account.limit() / 4, kMaxBurstBytes);
+  const std::size_t allowance = net::burst_allowance(account.thresholds(), account.used());
+  return std::min(allowance - std::min(allowance, waiting_bytes), kMaxBurstBytes);
 }
 
 }  // namespace
 
 WatchBuffers::WatchBuffers(net::MemoryAccount& account)
     : account_(account),
-      bursts_(
-          std::make_shared<mvcc::BurstBudget>([&account] { return watch_burst_limit(account); })) {}
+      bursts_(std::make_shared<mvcc::BurstBudget>([&account, waiting = waiting_bytes_] {
+        return watch_burst_limit(account, static_cast<std::size_t>(*waiting));
+      })) {}
 
 std::size_t WatchBuffers::share_of(std::size_t total) const {
   const auto streams = static_cast<std::size_t>(std::max<std::ptrdiff_t>(*backlogged_, 1));
@@ -95,8 +97,11 @@ WatchMemory::~WatchMemory() {
   if (is_backlogged_) --*backlogged_;
 }
 
-std::size_t WatchMemory::replay_bytes() const {
-  return std::min<std::size_t>(buffers_.account().limit() / 64, kMaxReplayGrantBytes);
+/// While other streams' events wait, the client must have shown that it reads.
+bool WatchMemory::keeps_up() const {
+  if (!has_room_ || is_waiting()) return false;
+  return *buffers_.waiting_bytes() == 0 ||
+         (taken_bytes_ >= kReadingAfterBytes && !buffers_.account().is_full());
 }
 
 std::size_t WatchMemory::replay_window() const {
@@ -106,38 +111,38 @@ std::size_t WatchMemory::replay_window() const {
   return window < mvcc::WatchQueue::kRoom ? window : SIZE_MAX;
 }
 
-void WatchMemory::on_live(std::size_t bytes) {
-  is_live_.store(true, std::memory_order_relaxed);
-  buffers_.account().note(bytes);
-}
-
 bool WatchMemory::may_replay(bool has_replayed) {
   if (unsent_bytes_ >= replay_window()) return false;
   net::MemoryAccount& account = buffers_.account();
   account.note(0);
   if (!account.is_short()) return true;
-  if (has_replayed || !has_room_) return false;
+  const State state = state_;
+  return !has_replayed && has_room_ && (state == State::kNone || state == State::kGranted);
+}
+
+bool WatchMemory::accepts_replay(std::size_t bytes, std::size_t queued) {
+  if (bytes == 0) {
+    if (state_ == State::kGranted) wake_();  // If the stream has caught up, it must end its grant.
+    return true;
+  }
+  net::MemoryAccount& account = buffers_.account();
+  account.note(bytes);
+  const bool needs_grant = account.is_short() && queued + bytes > account.allowance();
   const std::lock_guard lock(mutex_);
-  return state_ == State::kGranted || (state_ == State::kNone && claim(replay_bytes()));
+  if (needs_grant && state_ == State::kNone) claim(net::Purpose::kReplay, kCopiesOfReplay * bytes);
+  if (state_ == State::kGranted) state_ = State::kInUse;
+  return !needs_grant || state_ == State::kInUse;
 }
 
-void WatchMemory::on_replayed(std::size_t bytes) {
-  buffers_.account().note(bytes);
-  std::unique_lock lock(mutex_);
-  if (state_ != State::kGranted) return;
-  if (bytes > 0) state_ = State::kInUse;
-  lock.unlock();
-  if (bytes == 0) wake_();  // The stream may have caught up, and must then end its grant.
-}
-
-bool WatchMemory::may_encode(std::size_t bytes) {
+bool WatchMemory::may_encode(const mvcc::WatchResponse& response, std::size_t bytes) {
   if (bytes <= buffers_.account().allowance()) return true;
   const std::lock_guard lock(mutex_);
   if (state_ == State::kWaiting) return false;
   // Events that are in memory already are replaced by their encoding, which needs little more.
   if (!has_unused_grant() || bytes > 2 * grant_.bytes()) {
     end_grant();
-    if (!claim(bytes)) return false;
+    if (!claim(response.is_replayed ? net::Purpose::kReplay : net::Purpose::kEvent, bytes))
+      return false;
   }
   state_ = State::kInUse;
   return true;
@@ -173,13 +178,9 @@ void WatchMemory::end_grant() {
   state_ = State::kNone;
 }
 
-net::Purpose WatchMemory::purpose() const {
-  if (taken_bytes_ >= kReadingAfterBytes) return net::Purpose::kReadingStream;
-  return is_live_ ? net::Purpose::kLiveStream : net::Purpose::kNewStream;
-}
-
-bool WatchMemory::claim(std::size_t bytes) {
-  net::MemoryAccount::Claim wanted{purpose(), bytes, connection_};
+bool WatchMemory::claim(net::Purpose purpose, std::size_t bytes) {
+  net::MemoryAccount::Claim wanted{purpose, bytes, connection_};
+  wanted.may_pass = taken_bytes_ >= kReadingAfterBytes;
   if (auto grant = buffers_.account().try_claim(wanted)) {
     grant_ = *std::move(grant);
     state_ = State::kGranted;
@@ -187,8 +188,12 @@ bool WatchMemory::claim(std::size_t bytes) {
   }
   state_ = State::kWaiting;
   wanted.gone = gone_ = std::make_shared<std::atomic<bool>>(false);
+  const auto held = purpose == net::Purpose::kEvent ? static_cast<std::ptrdiff_t>(bytes) : 0;
+  *buffers_.waiting_bytes() += held;
   buffers_.account().wait(std::move(wanted),
-                          [this, weak = owner_](Result<net::MemoryAccount::Grant> grant) {
+                          [this, weak = owner_, held, waiting = buffers_.waiting_bytes()](
+                              Result<net::MemoryAccount::Grant> grant) {
+                            *waiting -= held;
                             const auto owner = weak.lock();
                             if (owner == nullptr || !grant) return;
                             std::unique_lock lock(mutex_);

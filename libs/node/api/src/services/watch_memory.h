@@ -33,6 +33,8 @@ class WatchBuffers {
   /// The number of streams that wait for their clients. A stream may outlive this object.
   using Count = std::shared_ptr<std::atomic<std::ptrdiff_t>>;
   const Count& backlogged() const { return backlogged_; }
+  /// The bytes of the live events that have left their queues, and wait for a grant.
+  const Count& waiting_bytes() const { return waiting_bytes_; }
 
   /// Returns a name that is equal for all lists of the same events, wherever they were read. It is
   /// empty if the events are too small to be worth sharing.
@@ -45,6 +47,7 @@ class WatchBuffers {
   std::size_t share_of(std::size_t total) const;
 
   net::MemoryAccount& account_;
+  const Count waiting_bytes_ = std::make_shared<std::atomic<std::ptrdiff_t>>(0);
   const std::shared_ptr<mvcc::BurstBudget> bursts_;
   const Count backlogged_ = std::make_shared<std::atomic<std::ptrdiff_t>>(0);
   std::mutex mutex_;  // guards the next two
@@ -54,9 +57,10 @@ class WatchBuffers {
 
 /// The memory of one watch stream's events.
 ///
-/// While memory is short, a stream needs a grant before it reads history, and it reads only when
-/// its client has taken the previous response. A large encoding always needs a grant. A stream has
-/// one grant at a time, which passes through the values of State in order.
+/// A response above the stream's allowance needs a grant. If one that was read from history gets
+/// none, it is discarded, and read again after the wait. While memory is short, a stream reads
+/// history only when its client has taken the previous response. A stream has one grant at a time,
+/// which passes through the values of State in order.
 ///
 /// Replays share their values, but a client that stalls holds its own encoding of them. While many
 /// streams are backlogged, history is therefore read ahead only in proportion to what the client
@@ -80,10 +84,8 @@ class WatchMemory final : public mvcc::WatchPacer {
   ~WatchMemory() override;
 
   WatchBuffers& buffers() const { return buffers_; }
-  /// Returns the most that reading one response from history is assumed to need.
-  std::size_t replay_bytes() const;
-  /// Whether `bytes` may be allocated for the next response. If not, the stream is woken later.
-  bool may_encode(std::size_t bytes);
+  /// Whether `bytes` may be allocated for `response`. If not, the stream is woken later.
+  bool may_encode(const mvcc::WatchResponse& response, std::size_t bytes);
   /// Reports that a response was passed to the connection, for which `bytes` were allocated.
   void on_encoded(std::size_t bytes);
   /// Reports how much the stream has sent, and how much of that is unsent. It ends the grant of a
@@ -95,19 +97,17 @@ class WatchMemory final : public mvcc::WatchPacer {
   /// Ends such a grant, unless events have been read with it.
   void end_unused_grant();
 
-  bool keeps_up() const override { return has_room_; }
-  bool is_memory_short() const override { return buffers_.account().is_short(); }
+  bool keeps_up() const override;
   std::size_t replay_window() const override;
   bool may_replay(bool has_replayed) override;
-  void on_replayed(std::size_t bytes) override;
-  void on_live(std::size_t bytes) override;
+  bool accepts_replay(std::size_t bytes, std::size_t queued) override;
+  void on_live(std::size_t bytes) override { buffers_.account().note(bytes); }
 
  private:
   enum class State : std::uint8_t { kNone, kWaiting, kGranted, kInUse, kSent };
 
-  net::Purpose purpose() const;
   // These functions require `mutex_`.
-  bool claim(std::size_t bytes);
+  bool claim(net::Purpose purpose, std::size_t bytes);
   void end_grant();
 
   WatchBuffers& buffers_;
@@ -116,7 +116,6 @@ class WatchMemory final : public mvcc::WatchPacer {
   const std::weak_ptr<void> owner_;
   const Wake wake_;
   std::atomic<bool> has_room_{true};
-  std::atomic<bool> is_live_{false};  ///< a watch has caught up, and has had an event since
   std::atomic<std::uint64_t> taken_bytes_{0};  ///< by the client
   std::atomic<std::size_t> unsent_bytes_{0};
   bool is_backlogged_ = false;  ///< used only by time slices

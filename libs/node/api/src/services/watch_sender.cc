@@ -81,7 +81,7 @@ Result<bool> WatchSender::send_time_slice(mvcc::WatchQueue& queue, mvcc::WatchSt
     TRUSS_ASSIGN(const bool is_prepared, prepare(watches));
     if (!is_prepared) return false;
     const std::size_t allocated = bytes_to_allocate();
-    if (!memory_.may_encode(allocated)) return false;
+    if (!memory_.may_encode(*sending_, allocated)) return false;
     const std::size_t sent_before = sent_;
     send_to_next_watches(round);
     if (!sending_->events.empty()) memory_.on_encoded(allocated);
@@ -99,14 +99,19 @@ Result<bool> WatchSender::send_time_slice(mvcc::WatchQueue& queue, mvcc::WatchSt
 Result<bool> WatchSender::prepare(mvcc::WatchStream& watches) {
   if (is_prepared_) return true;
   const net::MemoryAccount& account = *context_.memory;
-  if (account.is_short() && lacks_previous_values(*sending_) &&
-      !memory_.may_encode(memory_.replay_bytes())) {
-    return false;
-  }
+  // A stream that must wait discards the previous values, and reads them again afterwards.
+  std::optional<mvcc::WatchResponse> unfilled;
+  if (account.is_short() && lacks_previous_values(*sending_)) unfilled = sending_;
+  if (unfilled && memory_.is_waiting()) return false;
   std::size_t max_bytes = from_gateway_ ? kMaxJsonEventBytes : mvcc::WatchQueue::kMaxResponseBytes;
   if (account.allowance() < mvcc::WatchQueue::kRoom) max_bytes = account.allowance();
   max_bytes = std::min(max_bytes, memory_.replay_window());
   TRUSS_ASSIGN(rest_, watches.fill_and_split(*sending_, max_bytes));
+  if (unfilled && !memory_.may_encode(*sending_, sending_->event_bytes)) {
+    sending_ = std::move(unfilled);
+    rest_.reset();
+    return false;
+  }
   is_prepared_ = true;
   return true;
 }

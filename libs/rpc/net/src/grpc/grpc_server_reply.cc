@@ -93,8 +93,9 @@ void GrpcServerSession::weigh(CallState& call) {
       std::min(now, kLeadingReplyBytes) - std::min(call.charged_bytes, kLeadingReplyBytes);
   leading_reply_bytes_ += change;
   if (call.method == nullptr || !call.method->stream) unary_reply_bytes_ += change;
-  if (const auto& memory = table_.memory(); memory != nullptr && now > 0) {
+  if (const auto& memory = table_.memory(); memory != nullptr && now != call.charged_bytes) {
     if (now < call.charged_bytes || call.charged_bytes == 0) call.moved_at = clock_.now();
+    if (now < call.charged_bytes) sent_at_ = call.moved_at;
     if (now > call.charged_bytes) memory->note(now - call.charged_bytes);
   }
   call.charged_bytes = now;
@@ -114,9 +115,11 @@ std::vector<Backlog> GrpcServerSession::backlogs(MonoTime now) {
       const auto state = weak.lock();
       if (state && state->session != nullptr) state->session->drop_backlog(*state, is_resumable);
     };
+    // A stream has not stalled while it waits for its turn on a connection that is being read.
+    const bool awaits_turn = call.charged_bytes > 0 && http2_.has_send_window(call);
     found.push_back({.address = remote_->address,
                      .bytes = call.charged_bytes + call.request_share,
-                     .idle = now - call.moved_at,
+                     .idle = now - std::max(call.moved_at, awaits_turn ? sent_at_ : MonoTime()),
                      .is_resumable = is_resumable,
                      .buffer = call.out().last_buffer(),
                      .drop = drop});

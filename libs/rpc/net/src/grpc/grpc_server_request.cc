@@ -288,13 +288,11 @@ std::size_t GrpcServerSession::deliver(CallState& call, ByteView bytes, std::siz
 
 void GrpcServerSession::deliver_message(CallState& call, SharedBytes message) {
   const bool first = !std::exchange(call.dispatched, true);
-  has_whole_request_ = true;
   if (call.handler != nullptr) return call.handler->on_message(std::move(message));
   if (call.method->stream || !first) return;
-  // kOpenCallBytes, the estimate for any call, covers the smallest requests. A handler copies a
-  // small request immediately, whereas it must claim memory before it copies a large one.
+  // kOpenCallBytes, the estimate for any call, covers the smallest requests.
   if (message.size() > kOpenCallBytes) {
-    const std::size_t bytes = message.size() * (message.size() > kSmallMessageBytes ? 1 : 2);
+    const std::size_t bytes = message.size();
     (void)hold(call, 0);  // The request is no longer unfinished.
     if (!call_memory_.grow_to(call_bytes() + bytes))
       return fail_call(call, call_memory_.rejection());
@@ -306,7 +304,6 @@ void GrpcServerSession::deliver_message(CallState& call, SharedBytes message) {
 
 void GrpcServerSession::on_remote_end(Http2Stream& stream) {
   CallState& call = call_of(stream);
-  has_whole_request_ = true;
   if (call.web != nullptr) return call.web->remote_end();
   if (call.refusal) return send_refusal(call);
   if (call.answered) return;

@@ -55,7 +55,7 @@ class GrpcServerSession final : public Session, private Http2Handler, private Ht
   }
   void set_drain_policy(std::shared_ptr<const DrainPolicy> drain_policy) override;
   std::vector<Backlog> backlogs(MonoTime now) override;
-  bool awaits_first_request() const override { return !has_whole_request_; }
+  std::size_t running_request_bytes() const override { return request_memory_; }
   bool has_short_request() const override { return http2_.stream_count() > open_streams_; }
   void lost(const Error& why) override;
 
@@ -163,7 +163,8 @@ class GrpcServerSession final : public Session, private Http2Handler, private Ht
                                      kMemoryStepBytes};
   MemoryAccount::Charge stream_memory_{table_.memory(), MemoryAccount::Kind::kStreams,
                                        remote_->address};
-  MonoTime now_;  ///< of the latest receive()
+  MonoTime sent_at_;  ///< when a call's output last left; set only with a memory limit
+  MonoTime now_;      ///< of the latest receive()
   std::optional<MonoTime> handshake_deadline_;
   std::optional<MonoTime> ping_sent_;
   bool draining_ = false;
@@ -172,7 +173,6 @@ class GrpcServerSession final : public Session, private Http2Handler, private Ht
   std::optional<MonoTime> silent_until_;  ///< nothing is sent until a request comes, by this time
   std::optional<MonoTime> grace_ends_;
   bool has_had_request_ = false;
-  bool has_whole_request_ = false;
   bool has_spoken_ = false;  ///< the server's SETTINGS have been sent, or are due
   bool given_up_ = false;    ///< no request came by `silent_until_`
 };

@@ -150,7 +150,7 @@ void Http1ServerSession::on_body(ByteView piece) {
 
 void Http1ServerSession::on_message_end() {
   if (closing_) return;
-  request_done_ = has_whole_request_ = true;
+  request_done_ = true;
   if (!dispatched_) return dispatch();
   if (current_ != nullptr && current_->body) current_->body({}, true);
 }

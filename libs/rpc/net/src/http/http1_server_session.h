@@ -40,7 +40,6 @@ class Http1ServerSession final : public Session, public HttpCarrier, private Htt
   bool ends_with_response() const override { return answer_done_ || shutting_down_; }
   void set_drain_policy(std::shared_ptr<const DrainPolicy> drain_policy) override;
   std::vector<Backlog> backlogs(MonoTime now) override;
-  bool awaits_first_request() const override { return !has_whole_request_; }
   bool has_short_request() const override {
     return !target_.streams_body() && (current_ != nullptr || !out_.empty());
   }
@@ -106,7 +105,6 @@ class Http1ServerSession final : public Session, public HttpCarrier, private Htt
   std::optional<MonoTime> grace_ends_;
   MonoTime last_heard_;  ///< or when the wait for the next bytes began
   bool has_had_request_ = false;
-  bool has_whole_request_ = false;
   bool dispatched_ = false;
   bool request_done_ = false;
   bool answer_done_ = false;

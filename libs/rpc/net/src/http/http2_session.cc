@@ -550,6 +550,10 @@ void Http2Session::consume_stream(Http2Stream& stream, std::size_t bytes) {
   (void)nghttp2_session_consume_stream(native_->session, stream.stream_id_, bytes);
 }
 
+bool Http2Session::has_send_window(const Http2Stream& stream) const {
+  return nghttp2_session_get_stream_remote_window_size(native_->session, stream.stream_id_) > 0;
+}
+
 void Http2Session::widen_window(Http2Stream& stream, std::size_t bytes) {
   const auto window = static_cast<std::int32_t>(std::min<std::size_t>(bytes, kMaxWindow));
   (void)nghttp2_session_set_local_window_size(native_->session, 0, stream.stream_id_, window);

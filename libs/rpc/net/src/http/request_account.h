@@ -20,7 +20,6 @@ class RequestAccount {
   RequestAccount(const ServerOptions& options, const ServiceTable& table, std::string_view address)
       : options_(options),
         lent_(table.lent_bytes()),
-        has_memory_limit_(table.memory() != nullptr),
         charge_(table.memory(), MemoryAccount::Kind::kCalls, address, kStepBytes) {}
 
   /// Sets `share`, the memory accounted to one request, to `bytes`. Returns false and changes
@@ -48,23 +47,17 @@ class RequestAccount {
  private:
   /// Memory is borrowed in steps of this size, so typical requests never touch the shared counter.
   static constexpr std::size_t kStepBytes = 64u << 10;
-  /// A memory limit makes the budget small enough for a few clients to fill. Connections that hold
-  /// at most this much may then exceed it by a sixteenth, so that larger ones are rejected first.
-  static constexpr std::size_t kSmallHoldingBytes = 512u << 10;
 
   bool borrow(std::size_t bytes) {
     const std::size_t all = lent_.fetch_add(bytes) + bytes;
-    const std::size_t budget = options_.max_unfinished_request_bytes;
-    const bool is_small = has_memory_limit_ && borrowed_ + bytes <= kSmallHoldingBytes;
-    const std::size_t excess = all - std::min(all, budget);
-    const bool fits = excess <= (is_small ? budget / 16 : 0) && charge_.grow_to(borrowed_ + bytes);
+    const bool fits =
+        all <= options_.max_unfinished_request_bytes && charge_.grow_to(borrowed_ + bytes);
     if (!fits) lent_.fetch_sub(bytes);
     return fits;
   }
 
   const ServerOptions& options_;
   std::atomic<std::size_t>& lent_;
-  const bool has_memory_limit_;
   MemoryAccount::Charge charge_;
   std::size_t held_ = 0;
   std::size_t borrowed_ = 0;

@@ -39,7 +39,6 @@ struct ConnectionHooks {
   std::shared_ptr<BusyConnections> busy;
   /// Bounds the output that waits for the socket. Null: there is no memory limit.
   std::shared_ptr<MemoryAccount> memory;
-  std::size_t memory_connection = 0;  ///< see MemoryAccount::connection_of()
   /// Called if the peer is rejected or disconnects before the connection is open.
   std::function<void(const Rejection& why)> refused;
   /// Called last, when the socket is closed.
@@ -164,8 +163,7 @@ class Connection final : public Flushable,
   MonoTime started_;
   MonoTime moved_at_;  ///< when the socket last took output; set only with a memory limit
   std::optional<MonoTime> input_due_;  ///< when input is read although memory is still short
-  std::optional<MonoTime> input_delayed_since_;
-  MonoTime input_delayed_at_;  ///< when input last had to wait for memory
+  MonoTime input_delayed_at_;          ///< when input last had to wait for memory
   TimerId timer_ = TimerId::kNone;
   bool open_ = false;           ///< bytes can pass
   bool asking_ = false;         ///< waiting for ConnectionHooks::admit

@@ -47,20 +47,19 @@ void Connection::socket_readable() {
   if (!closed_) on_readable();
 }
 
+/// A connection waits only for its own complete requests, which need no further input.
 bool Connection::is_input_delayed() const {
-  return hooks_.memory != nullptr && hooks_.memory->delays_input(hooks_.memory_connection);
+  return hooks_.memory != nullptr && hooks_.memory->delays_input() && session_ != nullptr &&
+         session_->running_request_bytes() > kMinReadBytes;
 }
 
 /// Returns whether the input must wait. It is then retried.
 bool Connection::wait_for_memory() {
-  const bool is_delayed = is_input_delayed();
-  if (!is_delayed) input_delayed_since_.reset();
-  if (!is_delayed || (input_due_ && thread_.clock().now() >= *input_due_)) {
+  if (!is_input_delayed() || (input_due_ && thread_.clock().now() >= *input_due_)) {
     input_due_.reset();
     return false;
   }
   input_delayed_at_ = thread_.clock().now();
-  if (!input_delayed_since_) input_delayed_since_ = input_delayed_at_;
   if (!input_due_) input_due_ = input_delayed_at_ + kMaxInputDelay;
   if (std::exchange(reading_, true)) return true;
   thread_.post_at(input_delayed_at_ + kInputRetryInterval, [weak = weak_from_this()] {

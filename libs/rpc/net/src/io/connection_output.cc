@@ -172,11 +172,7 @@ std::vector<Backlog> Connection::backlogs() {
   // while its input is not read.
   const bool waits = has_pending || output_waits_ || has_waited_;
   const Duration most_idle = std::min(waits ? blocked : Duration::max(), now - input_delayed_at_);
-  // Unfinished requests that wait for each other's memory would wait forever. Clients that have yet
-  // to show that they finish a request therefore give way, as if they had stalled.
-  const bool gives_way = input_delayed_since_ && session_->awaits_first_request();
-  for (Backlog& backlog : found)
-    backlog.idle = gives_way ? now - *input_delayed_since_ : std::min(backlog.idle, most_idle);
+  for (Backlog& backlog : found) backlog.idle = std::min(backlog.idle, most_idle);
   if (found.empty() || (found.front().drop && blocked < kBlockedAfter)) return found;
   Backlog whole = std::move(found.front());
   for (const Backlog& other : std::span(found).subspan(1)) {

@@ -76,8 +76,8 @@ class Session {
   /// Returns the unsent output and the unfinished requests. Backlog::drop must run on the net
   /// thread, and is empty if only closing the connection frees the backlog.
   virtual std::vector<Backlog> backlogs(MonoTime /*now*/) { return {}; }
-  /// Whether the client has yet to finish its first request.
-  virtual bool awaits_first_request() const { return false; }
+  /// Returns the memory of the complete requests whose calls have not ended.
+  virtual std::size_t running_request_bytes() const { return 0; }
   /// Whether a request is running that will end soon, unlike a stream.
   virtual bool has_short_request() const { return false; }
   /// The connection is gone: ends every call with `why`. Idempotent; nothing else may be

@@ -1,17 +1,13 @@
 // The measuring part of MemoryAccount, and its charges.
-// The memory use is the last sample, plus what has been granted or noted since. Growth of a charge
-// is judged by the lasting use instead, which is base() plus the charges. base() is the lowest
-// recent sample without charges and message buffers, so no client's burst can raise it.
-// Momentary use bounds that growth too, but by delaying input: first that of crowds (crowding.h),
-// and then that of single large holders. Growth thus stops before it has used up the reserve,
-// however it is spread over connections.
+// The memory use is the last sample, plus what has been granted or noted since. The lasting use is
+// base() plus the charges. base() is the lowest recent sample without charges and message buffers,
+// so no client's burst can raise it.
 
 #include "truss/net/memory_account.h"
 
 #include <algorithm>
 #include <utility>
 
-#include "memory/crowding.h"
 #include "truss/common/debug_check.h"
 
 /// jemalloc defines this function. It is null in a program that uses another allocator.
@@ -26,10 +22,6 @@ constexpr std::uint64_t kSamplesPerLimit = 128;
 constexpr Duration kReleaseInterval = std::chrono::milliseconds(10);
 /// Memory is lasting once it has been in use for one to two of these periods.
 constexpr Duration kBasePeriod = std::chrono::seconds(3);
-/// A connection that stops growing is read at full speed again after this time.
-constexpr Duration kSlowedFor = std::chrono::seconds(1);
-/// A crowd waits until stalled clients have been dropped, or all of it would grow again at once.
-constexpr Duration kCrowdSlowedFor = std::chrono::seconds(3);
 /// A container can be resized while it runs.
 constexpr Duration kHardLimitInterval = std::chrono::seconds(1);
 
@@ -43,9 +35,16 @@ std::string host_of_address(const std::string& address) {
 }
 
 template <class Map>
-std::uint64_t sum_of_values(const Map& totals) {
+std::uint64_t value_of(const Map& totals, const std::string& name) {
+  const auto total = totals.find(name);
+  return total == totals.end() ? 0 : total->second;
+}
+
+/// Values above `most` do not count.
+template <class Map>
+std::uint64_t sum_of_values(const Map& totals, std::uint64_t most = UINT64_MAX) {
   std::uint64_t sum = 0;
-  for (const auto& total : totals) sum += total.second;
+  for (const auto& total : totals) sum += total.second <= most ? total.second : 0;
   return sum;
 }
 
@@ -76,7 +75,7 @@ std::uint64_t MemoryAccount::refresh_limit() {
 
 MemoryAccount::Counts MemoryAccount::counts() const {
   const Lock lock(mutex_);
-  return {waiters_.size(), counts_.delayed, counts_.rejected};
+  return counts_;
 }
 
 void MemoryAccount::note(std::size_t bytes) {
@@ -92,12 +91,13 @@ void MemoryAccount::refresh(std::size_t bytes) {
   if (now < next_sample_.load() && unsampled_bytes_ + bytes < limit() / kSamplesPerLimit) return;
   const std::uint64_t previous = sampled_bytes_;
   sample(now);
-  // A flood of writes frees a whole reserve of copies within one kReleaseInterval.
-  if (sampled_bytes_ >= previous + limit() / kSamplesPerLimit && !use().fits(sampled_bytes_))
-    next_release_ = now;
-  if (hard_limit_ != 0 && (sampled_bytes_ > hard_limit_ / 8 * 7 || !use().fits(sampled_bytes_)))
+  const MemoryThresholds at = thresholds();
+  if (sampled_bytes_ > at.full) {
+    // A flood of writes frees a whole reserve of copies within one kReleaseInterval.
+    if (sampled_bytes_ >= previous + limit() / kSamplesPerLimit) next_release_ = now;
     release_freed_memory(now);
-  if (!is_scanning_ && now >= next_scan_ && shortage().bytes > 0) serve_soon();
+  }
+  if (!is_scanning_ && now >= next_scan_ && sampled_bytes_ > at.enforced) serve_soon();
 }
 
 void MemoryAccount::sample(MonoTime now) {
@@ -107,8 +107,8 @@ void MemoryAccount::sample(MonoTime now) {
     if (has_ended) remove_share(kept.second);
     return has_ended;
   });
-  TRUSS_DCHECK(sum_of_values(granted_by_connection_) == granted_[0] + granted_[1] &&
-                   reserved_bytes_ <= granted_[0] + granted_[1],
+  TRUSS_DCHECK(sum_of_values(granted_by_connection_) == granted_bytes() &&
+                   reserved_bytes_ <= granted_bytes(),
                "the grants do not balance");
   for (const Ledger* ledger : {&open_, &calls_}) {
     TRUSS_DCHECK(sum_of_values(ledger->by_host) == ledger->all &&
@@ -119,15 +119,7 @@ void MemoryAccount::sample(MonoTime now) {
   sampled_bytes_ = p_.used();
   next_sample_ = now + kSampleInterval;
   used_ = sampled_bytes_;
-  allowance_ = stream_allowance({limit(), hard_limit_, sampled_bytes_});
-  const MemoryUse state = allocated_use();
-  const bool crowds_wait = is_crowded(state, base() + open_.all + calls_.all);
-  absl::erase_if(slowed_, [&](const auto& entry) {
-    const Slowed& slowed = entry.second;
-    return now >= slowed.until ||
-           !(crowds_wait || must_slow_down(state, slowed.client, slowed.is_call));
-  });
-  has_slowed_ = !slowed_.empty();
+  allowance_ = stream_allowance(thresholds(), sampled_bytes_);
 
   const std::uint64_t explained = p_.buffers() + open_.all + calls_.all;
   const std::uint64_t rest = sampled_bytes_ - std::min(sampled_bytes_, explained);
@@ -154,110 +146,50 @@ void MemoryAccount::follow_hard_limit(MonoTime now) {
   hard_limit_ = p_.hard_limit();
   next_limit_check_ = now + kHardLimitInterval;
   const bool binds = hard_limit_ != 0 && (limit_is_hard_ || hard_limit_ < p_.limit);
-  const std::uint64_t bytes = binds ? hard_limit_ : p_.limit;
+  const std::uint64_t bytes = binds ? hard_limit_.load() : p_.limit;
   if (limit_.exchange(bytes) != bytes && p_.on_resize) p_.on_resize(bytes);
-}
-
-MemoryUse MemoryAccount::use() const {
-  return {.limit = limit(),
-          .hard_limit = hard_limit_,
-          .used = sampled_bytes_ + unsampled_bytes_ + reserved_bytes_,
-          .bulk = granted_[static_cast<std::size_t>(Priority::kBulk)],
-          .light = granted_[static_cast<std::size_t>(Priority::kLight)]};
-}
-
-MemoryUse MemoryAccount::allocated_use() const {
-  MemoryUse state = use();
-  state.used -= reserved_bytes_;
-  return state;
 }
 
 bool MemoryAccount::grow(Charge& charge, std::size_t bytes, bool is_final) {
   Lock lock(mutex_);
-  const std::size_t before = charge.held_;
-  refresh(bytes - before);
-  record(charge, bytes);
-  Holdings holdings;
-  bool is_accepted = is_within_share(charge, holdings);
-  if (!is_accepted) {
-    record(charge, before);
+  const std::size_t growth = bytes - charge.held_;
+  refresh(growth);
+  Holdings holdings = holdings_of(charge, growth, false);
+  if (!may_hold(thresholds(), holdings)) {
     release_freed_memory(p_.clock.now());
-    record(charge, bytes);
-    is_accepted = is_within_share(charge, holdings);
+    holdings = holdings_of(charge, growth, true);
   }
-  if (is_accepted && slow_down(charge, bytes - before)) {
-    unsampled_bytes_ += bytes - before;
+  if (may_hold(thresholds(), holdings)) {
+    record(charge, bytes);
+    unsampled_bytes_ += growth;
     return true;
   }
-  record(charge, before);
   lock.unlock();
-  if (is_final) report_rejection(plural_of(charge.kind_), charge.address_, holdings.client);
+  if (is_final) report_rejection(plural_of(charge.kind_), charge.address_, holdings.own);
   return false;
 }
 
-/// Sets `holdings` unless half of the memory is free.
-bool MemoryAccount::is_within_share(const Charge& charge, Holdings& holdings) {
-  if (sampled_bytes_ + unsampled_bytes_ <= hard_limit_ / 2) return true;
-  holdings = holdings_of(charge);
-  // Calls must not use up the reserve, even if the lasting memory leaves them nothing else.
-  if (charge.kind_ == Kind::kCalls && holdings.client > hard_limit_ / 16 &&
-      !use().fits(holdings.others + holdings.client))
-    return false;
-  if (may_hold(holdings)) return true;
-  const Totals& hosts = ledger_of(charge.kind_).by_host;
-  const std::uint64_t own = hosts.at(host_of_address(charge.address_));
-  holdings.on_largest_host =
-      std::ranges::all_of(hosts, [own](const auto& host) { return host.second <= own; });
-  return may_hold(holdings);
-}
-
-/// Delays the client's further input if momentary use fills the memory. Returns false if that does
-/// not stop the client's calls from growing, as with responses that it does not read.
-bool MemoryAccount::slow_down(const Charge& charge, std::size_t growth) {
-  const MemoryUse state = allocated_use();
-  const bool crowds_wait = is_crowded(state, base() + open_.all + calls_.all);
-  // Waiting cannot help if the lasting memory is too large. may_hold() then allows little.
-  if ((state.fits(state.used) && !crowds_wait) || !state.fits(base() + open_.all)) return true;
-  const std::uint64_t client = holdings_of(charge).client;
-  const bool is_call = charge.kind_ == Kind::kCalls;
-  const bool is_large = must_slow_down(state, client, is_call);
-  // A new connection has no input to delay. It is served provisionally instead, so that its host
-  // cannot keep adding to a crowd that waits.
-  if (charge.kind_ == Kind::kConnections)
-    return !is_large && (slowed_.empty() || client <= hard_limit_ / 16);
-  // The clients of a Unix socket share an address, so all of them would be delayed.
-  if (!names_one_connection(charge.address_)) return !is_large;
-  const bool in_crowd =
-      crowds_wait && is_in_crowd(state, client, ledger_of(charge.kind_).by_connection);
-  if (!is_large && !in_crowd) return true;
-  const MonoTime until = p_.clock.now() + (in_crowd ? kCrowdSlowedFor : kSlowedFor);
-  const auto [entry, is_new] =
-      slowed_.try_emplace(connection_of(charge.address_), Slowed{client, is_call, until});
-  has_slowed_ = true;
-  if (is_new || !is_call || !is_large) return true;
-  entry->second.call_growth += growth;
-  return entry->second.call_growth <= memory_reserve(hard_limit_) / 2;
-}
-
-bool MemoryAccount::delays_input(std::size_t connection) {
-  if (!has_slowed_.load(std::memory_order_relaxed)) return false;
-  const Lock lock(mutex_);
-  refresh(0);
-  return slowed_.contains(connection);
-}
-
-Holdings MemoryAccount::holdings_of(const Charge& charge) {
+/// Holdings::similar takes a pass over all clients, so it is an upper bound unless `with_similar`.
+Holdings MemoryAccount::holdings_of(const Charge& charge, std::size_t growth, bool with_similar) {
   const Ledger& ledger = ledger_of(charge.kind_);
-  std::uint64_t client = charge.held_;
-  if (charge.kind_ == Kind::kConnections) {
-    // A new connection holds little, so it answers for its host. The factor stops a host's new
-    // connections well before its established ones.
-    client = 2 * ledger.by_host.at(host_of_address(charge.address_));
-  } else if (names_one_connection(charge.address_)) {
-    client = ledger.by_connection.at(charge.address_);
-  }
-  const std::uint64_t others = base() + (charge.kind_ == Kind::kCalls ? open_.all : 0);
-  return {.limit = hard_limit_, .others = others, .all = ledger.all, .client = client};
+  const std::uint64_t host = value_of(ledger.by_host, host_of_address(charge.address_)) + growth;
+  const std::uint64_t connection = growth + (names_one_connection(charge.address_)
+                                                 ? value_of(ledger.by_connection, charge.address_)
+                                                 : charge.held_);
+  // A new connection holds little, so it answers for its host.
+  const bool is_new = charge.kind_ == Kind::kConnections;
+  Holdings holdings{.used = allocated() + growth,
+                    .granted = granted_bytes() - reserved_bytes_,
+                    .all = ledger.all + growth,
+                    .own = is_new ? host : connection,
+                    .are_calls = charge.kind_ == Kind::kCalls};
+  if (!with_similar) return holdings;
+  std::uint64_t similar = sum_of_values(ledger.by_host, kSimilarHolding * host);
+  // The connections of a Unix socket count as one, so they cannot be compared.
+  if (!is_new && names_one_connection(charge.address_))
+    similar = std::min(similar, sum_of_values(ledger.by_connection, kSimilarHolding * connection));
+  holdings.similar = similar + growth;
+  return holdings;
 }
 
 void MemoryAccount::shrink(Charge& charge, std::size_t bytes) {
@@ -274,6 +206,7 @@ void MemoryAccount::record(Charge& charge, std::size_t bytes) {
   };
   Ledger& ledger = ledger_of(charge.kind_);
   ledger.all += change;
+  delays_input_ = must_delay_input(thresholds(), allocated(), calls_.all);
   apply(ledger.by_host, host_of_address(charge.address_));
   if (charge.kind_ != Kind::kConnections) apply(ledger.by_connection, charge.address_);
 }

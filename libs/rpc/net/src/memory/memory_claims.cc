@@ -1,17 +1,12 @@
-// The grants of MemoryAccount. A claim that may_grant() declines joins `waiters_`. serve() visits
-// them whenever a grant ends, and on a timer, until decide() has an outcome for each.
-// While there is a shortage(), serve() also scans the connections for backlogs. drop_backlogs()
-// then ends the streams that choose_backlogs() selects.
-
-#include <absl/container/flat_hash_set.h>
+// The grants of MemoryAccount. A claim that admit() declines joins the queue of its purpose.
+// serve() visits the queues whenever a grant ends, and on a timer, until decide() has an outcome
+// for each. While memory is nearly full, serve() also scans the connections for backlogs.
+// drop_backlogs() then ends the streams that choose_backlogs() selects.
 
 #include <algorithm>
-#include <bit>
 #include <iterator>
-#include <tuple>
 #include <utility>
 
-#include "memory/peak_bytes.h"
 #include "truss/common/debug_check.h"
 #include "truss/net/memory_account.h"
 
@@ -20,20 +15,9 @@ namespace {
 
 /// Nothing reports that memory was freed, so waiting claims are checked this often.
 constexpr Duration kClaimRetryInterval = std::chrono::milliseconds(10);
-constexpr Duration kBacklogScanInterval = std::chrono::milliseconds(50);
+constexpr Duration kBacklogScanInterval = std::chrono::milliseconds(100);
 /// A claim is rejected when it has had nothing to wait for during this time.
 constexpr Duration kHopelessAfter = std::chrono::seconds(1);
-/// When the queue has not moved for this long, slow readers are in the way. The larger of them and
-/// the claim is then rejected.
-constexpr Duration kSlowReadersAfter = std::chrono::seconds(60);
-/// The oldest claim goes first when it has been the oldest for this long.
-constexpr Duration kOverdueAfter = std::chrono::seconds(10);
-
-/// Returns the key under which the claim's grant is counted. A connection's small writes have their
-/// own, so that they do not wait because of its lists.
-std::size_t holder_of(const MemoryAccount::Claim& claim) {
-  return claim.purpose == Purpose::kSmallWrite ? ~claim.connection : claim.connection;
-}
 
 }  // namespace
 
@@ -66,7 +50,7 @@ MemoryAccount::Grant::~Grant() {
   if (account_ == nullptr) return;
   const Lock lock(account_->mutex_);
   account_->remove_share(share_);
-  if (!account_->waiters_.empty()) account_->serve_soon();
+  if (account_->counts_.waiting > 0) account_->serve_soon();
 }
 
 void MemoryAccount::Grant::allocated(std::size_t bytes) {
@@ -92,14 +76,14 @@ void MemoryAccount::Grant::keep_for(const std::shared_ptr<const void>& call) && 
 void MemoryAccount::add_share(const Share& share) {
   if (share.bytes == 0) return;
   if (!share.is_allocated) reserved_bytes_ += share.bytes;
-  granted_[static_cast<std::size_t>(share.priority)] += share.bytes;
+  *share.total += share.bytes;
   granted_by_connection_[share.connection] += share.bytes;
 }
 
 void MemoryAccount::remove_share(const Share& share) {
   if (share.bytes == 0) return;
   if (!share.is_allocated) reserved_bytes_ -= share.bytes;
-  granted_[static_cast<std::size_t>(share.priority)] -= share.bytes;
+  *share.total -= share.bytes;
   const auto held = granted_by_connection_.find(share.connection);
   TRUSS_DCHECK(held != granted_by_connection_.end() && held->second >= share.bytes,
                "a grant would end twice");
@@ -111,17 +95,23 @@ void MemoryAccount::forget_call(const std::weak_ptr<const void>& call) {
   if (const auto node = kept_.extract(call)) remove_share(node.mapped());
 }
 
-MemoryDemand MemoryAccount::demand_of(const Claim& claim) const {
-  const auto held = granted_by_connection_.find(holder_of(claim));
-  return {claim.purpose, claim.bytes, held == granted_by_connection_.end() ? 0 : held->second};
+std::uint64_t MemoryAccount::granted_bytes() const {
+  std::uint64_t bytes = 0;
+  for (const Queue& queue : queues_) bytes += queue.granted.in_turn + queue.granted.passed;
+  return bytes;
 }
 
-MemoryAccount::Grant MemoryAccount::grant(const Claim& claim, Priority priority) {
-  Grant granted;
-  granted.account_ = shared_from_this();
-  granted.share_ = {claim.bytes, holder_of(claim), priority};
-  add_share(granted.share_);
-  return granted;
+std::optional<MemoryAccount::Grant> MemoryAccount::try_grant(const Claim& claim,
+                                                             const MemoryDemand& demand) {
+  Granted& granted = queue_of(claim.purpose).granted;
+  const Admission admission = admit(thresholds(), allocated() + reserved_bytes_, granted, demand);
+  if (admission == Admission::kWait) return std::nullopt;
+  Grant grant;
+  grant.account_ = shared_from_this();
+  grant.share_ = {claim.bytes, claim.connection,
+                  admission == Admission::kPass ? &granted.passed : &granted.in_turn};
+  add_share(grant.share_);
+  return grant;
 }
 
 std::optional<MemoryAccount::Grant> MemoryAccount::try_claim(const Claim& claim) {
@@ -129,20 +119,25 @@ std::optional<MemoryAccount::Grant> MemoryAccount::try_claim(const Claim& claim)
   const Lock lock(mutex_);
   forget_call(claim.gone);  // A call that claims again has sent its previous response.
   refresh(claim.bytes);
-  MemoryDemand demand = demand_of(claim);
-  demand.is_next = waiters_.empty();
-  const MemoryUse now = use();
-  if (!may_grant(now, demand)) return std::nullopt;
-  return grant(claim, priority_of(now, demand));
+  const bool is_next = queue_of(claim.purpose).waiters.empty();
+  return try_grant(claim, {claim.purpose, claim.bytes, claim.may_pass, is_next});
 }
 
+/// The order is that of fair queuing: a claim's turn is its size after the current turn, or after
+/// its connection's last claim. Equal claims thus keep their order, and none starves.
 /// Each waiting claim belongs to a call or a stream that is charged, which bounds their number.
 void MemoryAccount::wait(Claim claim, Resume resume) {
   const Lock lock(mutex_);
   if (is_stopped_) return;
   const MonoTime now = p_.clock.now();
-  if (waiters_.empty()) moved_at_ = now;
-  waiters_.push_back({std::move(claim), std::move(resume), now, now});
+  Queue& queue = queue_of(claim.purpose);
+  const auto last = std::find_if(
+      queue.waiters.rbegin(), queue.waiters.rend(),
+      [&](const auto& one) { return one.second.claim.connection == claim.connection; });
+  const std::uint64_t turn =
+      (last == queue.waiters.rend() ? queue.turn : last->first) + claim.bytes;
+  queue.waiters.emplace(turn, Waiter{std::move(claim), std::move(resume), now, now});
+  ++counts_.waiting;
   ++counts_.delayed;
   serve_soon();
 }
@@ -153,11 +148,12 @@ void MemoryAccount::add_backlog_source(BacklogSource source) {
 }
 
 void MemoryAccount::stop() {
-  Waiters dropped;  // They are destroyed after the lock is released.
+  decltype(Queue::waiters) dropped;  // They are destroyed after the lock is released.
   std::vector<BacklogSource> sources;
   const Lock lock(mutex_);
   is_stopped_ = true;
-  dropped.swap(waiters_);
+  for (Queue& queue : queues_) dropped.merge(queue.waiters);
+  counts_.waiting = 0;
   sources.swap(sources_);
 }
 
@@ -166,137 +162,70 @@ void MemoryAccount::serve_soon() {
   p_.executor.post([self = shared_from_this()] { self->serve(); });
 }
 
-/// Orders the waiters by the magnitude of what their connections would hold, and then by arrival.
-/// Connections that have stalled before come last. Nothing tells a client that reads from one that
-/// will stall, so every other turn begins with the newest streams. A crowd of stalled clients then
-/// delays neither a later nor an earlier stream for long. An overdue claim precedes all but
-/// small ones, or a large one would never find the memory free of others.
-std::vector<MemoryAccount::Waiters::iterator> MemoryAccount::waiters_in_turn(MonoTime now) {
-  absl::flat_hash_map<std::size_t, std::uint64_t> held = granted_by_connection_;
-  std::vector<std::pair<std::tuple<bool, int, bool, std::ptrdiff_t>, Waiters::iterator>> ranked;
-  for (auto waiter = waiters_.begin(); waiter != waiters_.end(); ++waiter) {
-    const Claim& claim = waiter->claim;
-    const auto magnitude = static_cast<int>(std::bit_width(held[holder_of(claim)] += claim.bytes));
-    const bool is_new = claim.purpose == Purpose::kNewStream;
-    const std::ptrdiff_t place = std::ssize(ranked);
-    const bool goes_first = newest_first_ && claim.purpose >= Purpose::kNewStream;
-    ranked.push_back(
-        {{waiter->has_stalled, goes_first ? 0 : magnitude, is_new, goes_first ? -place : place},
-         waiter});
-  }
-  if (!waiters_.empty() &&
-      now - std::max(waiters_.front().arrived, oldest_left_at_) >= kOverdueAfter) {
-    auto& [has_stalled, magnitude, is_new, place] = ranked.front().first;
-    has_stalled = false;
-    magnitude = std::min(magnitude, static_cast<int>(std::bit_width(limit() / 32)));
-  }
-  std::ranges::sort(ranked, [](const auto& a, const auto& b) { return a.first < b.first; });
-  std::vector<Waiters::iterator> order;
-  order.reserve(ranked.size());
-  for (const auto& entry : ranked) order.push_back(entry.second);
-  return order;
+/// `is_scheduled` is the member that is set while this timer runs.
+void MemoryAccount::serve_at(MonoTime when, bool& is_scheduled) {
+  if (std::exchange(is_scheduled, true)) return;
+  p_.executor.post_at(when, [self = shared_from_this(), &is_scheduled] {
+    const Lock lock(self->mutex_);
+    is_scheduled = false;
+    self->serve_soon();
+  });
 }
 
 void MemoryAccount::serve() {
-  std::vector<std::pair<Resume, Result<Grant>>> outcomes;
-  Waiters served;
+  std::vector<std::pair<Waiter, Result<Grant>>> outcomes;
   Lock lock(mutex_);
   is_posted_ = false;
   if (is_stopped_) return;
   const MonoTime now = p_.clock.now();
   now < next_release_ ? sample(now) : release_freed_memory(now);
-  waiters_shortage_ = {};
-  bool is_next = true;
-  for (const Waiters::iterator waiter : waiters_in_turn(now)) {
-    auto outcome = decide(*waiter, is_next, now);
-    if (!outcome) continue;
-    outcomes.emplace_back(std::move(waiter->resume), *std::move(outcome));
-    if (waiter == waiters_.begin()) oldest_left_at_ = now;
-    served.splice(served.end(), waiters_, waiter);
+  wanted_bytes_ = 0;
+  for (Queue& queue : queues_) {
+    bool is_next = true;
+    for (auto next = queue.waiters.begin(); next != queue.waiters.end();) {
+      const auto waiter = next++;
+      auto outcome = decide(waiter->second, is_next, now);
+      if (!outcome) continue;
+      if (is_next && outcome->has_value()) queue.turn = std::max(queue.turn, waiter->first);
+      outcomes.emplace_back(std::move(waiter->second), *std::move(outcome));
+      queue.waiters.erase(waiter);
+    }
   }
-  if (!outcomes.empty()) newest_first_ = !newest_first_;
-  const bool is_due = !is_scanning_ && now >= next_scan_;
-  const bool scans = is_due && (!waiters_.empty() || shortage().bytes > 0);
-  is_scanning_ = is_scanning_ || scans;
+  counts_.waiting -= outcomes.size();
+  if (counts_.waiting > 0) serve_at(now + kClaimRetryInterval, is_retry_scheduled_);
+  const bool scans = now >= next_scan_ && !std::exchange(is_scanning_, true);
   const std::vector<BacklogSource> sources = scans ? sources_ : std::vector<BacklogSource>();
-  if (!waiters_.empty() && !std::exchange(has_timer_, true)) {
-    p_.executor.post_at(now + kClaimRetryInterval, [self = shared_from_this()] {
-      const Lock locked(self->mutex_);
-      self->has_timer_ = false;
-      self->serve_soon();
-    });
-  }
   lock.unlock();
   if (scans) scan(sources);
-  for (auto& [resume, outcome] : outcomes) resume(std::move(outcome));
+  for (auto& [waiter, outcome] : outcomes) waiter.resume(std::move(outcome));
 }
 
-/// Returns the outcome for `waiter`, or nullopt if it keeps waiting. It then clears `is_next`,
-/// unless waiting is hopeless, and adds to `waiters_shortage_`.
+/// Returns the outcome for `waiter`, or nullopt if it keeps waiting. Unless waiting is hopeless, it
+/// then clears `is_next`, and adds to `wanted_bytes_`.
 std::optional<Result<MemoryAccount::Grant>> MemoryAccount::decide(Waiter& waiter, bool& is_next,
                                                                   MonoTime now) {
   const Claim& claim = waiter.claim;
   if (now >= claim.deadline || (claim.gone != nullptr && claim.gone->load()))
     return Result<Grant>(fail(Code::kCanceled, "context canceled"));
-  MemoryDemand demand = demand_of(claim);
-  demand.waited = now - waiter.arrived;
-  demand.is_next = is_next;
-  const MemoryUse state = use();
-  if (may_grant(state, demand)) {
-    if (is_next) moved_at_ = now;
-    return Result<Grant>(grant(claim, priority_of(state, demand)));
-  }
-  const bool is_hopeful = demand.is_stream() || may_fit_later(waiter);
-  if (is_hopeful) waiter.hopeful_at = now;
-  const Duration stuck = now - std::max(moved_at_, waiter.arrived);
-  const bool gives_up = now - waiter.hopeful_at >= kHopelessAfter || !state.fits(claim.bytes) ||
-                        stuck >= kSlowReadersAfter + kHopelessAfter;
-  if (gives_up && !demand.is_stream()) {
+  const MemoryDemand demand{claim.purpose, claim.bytes, claim.may_pass, is_next,
+                            now - waiter.arrived};
+  if (auto grant = try_grant(claim, demand)) return Result<Grant>(*std::move(grant));
+  const std::uint64_t used = allocated() + reserved_bytes_;
+  const std::uint64_t granted = granted_bytes();
+  const MemoryOutlook outlook{
+      .used = used,
+      .granted = granted,
+      .lasting = std::min(base() + open_.all, used - std::min(used, resumable_backlog_)),
+      .is_draining = granted > 0 || resumable_backlog_ > 0 || calls_.all > claim.bytes};
+  if (may_fit_later(thresholds(), outlook, demand)) {
+    waiter.hopeful_at = now;
+    wanted_bytes_ += claim.bytes;
+    is_next = false;
+  } else if (now - waiter.hopeful_at >= kHopelessAfter || claim.bytes > thresholds().full) {
     ++counts_.rejected;
     return Result<Grant>(fail(Code::kResourceExhausted, "the memory limit is reached"));
   }
-  if (!is_hopeful) return std::nullopt;
-  if (std::exchange(is_next, false)) {
-    const std::uint64_t target = state.hard_limit / 4 * 3;
-    const std::uint64_t total = state.used + peak_bytes(demand);
-    if (state.hard_limit != 0 && total > target) {
-      waiters_shortage_ = {total - target, demand.held + claim.bytes, stuck >= kSlowReadersAfter,
-                           demand.waited};
-    }
-  }
   return std::nullopt;
-}
-
-/// Whether the claim fits next to the lasting memory, and clients hold memory that they will free.
-bool MemoryAccount::may_fit_later(const Waiter& waiter) const {
-  const MemoryUse state = use();
-  const std::uint64_t without_streams = state.used - std::min(state.used, resumable_backlog_);
-  const std::uint64_t bytes = peak_bytes(demand_of(waiter.claim));
-  if (!state.fits(std::min(base() + open_.all, without_streams) + bytes)) return false;
-  return state.fits(state.used + bytes) || state.bulk + state.light > 0 || resumable_backlog_ > 0 ||
-         calls_.all > waiter.claim.bytes;
-}
-
-Shortage MemoryAccount::shortage() const {
-  if (hard_limit_ == 0) return {};
-  const MemoryUse state = use();
-  const std::uint64_t used = sampled_bytes_;
-  if (!state.fits(used)) {
-    // Only a client that holds much can be the cause, so smaller ones that read are spared.
-    const std::uint64_t target =
-        hard_limit_ - std::max(hard_limit_ / 8, memory_reserve(hard_limit_));
-    return {std::max(used - target, waiters_shortage_.bytes), hard_limit_ / 16,
-            state.is_critical(used) || waiters_shortage_.is_urgent, Duration::max()};
-  }
-  // A crowd whose input is delayed needs memory as much as a waiting claim does.
-  Shortage lacking = waiters_shortage_;
-  if (!slowed_.empty() && used > hard_limit_ / 4 * 3)
-    lacking.bytes = std::max(lacking.bytes, used - hard_limit_ / 4 * 3);
-  if (lacking.bytes > 0) return lacking;
-  // An unfinished request holds memory while it waits, so stalled calls must make room in advance.
-  if (used > hard_limit_ / 2 && calls_.all > hard_limit_ / 4)
-    return {std::min(used - hard_limit_ / 2, calls_.all - hard_limit_ / 4)};
-  return {};
 }
 
 void MemoryAccount::scan(const std::vector<BacklogSource>& sources) {
@@ -328,27 +257,12 @@ void MemoryAccount::drop_backlogs(std::vector<Backlog> backlogs) {
     if (backlog.is_resumable) resumable_backlog_ += backlog.bytes;
   }
   sample(now);
-  Shortage lacking = shortage();
-  // If the data itself fills the memory, dropping backlogs gains nothing. Only a stalled client
-  // whose grant keeps another one waiting must then give way.
-  if (total < hard_limit_ / 32) {
-    lacking.is_urgent = false;
-    std::erase_if(backlogs, [this](const Backlog& backlog) {
-      return waiters_shortage_.bytes == 0 ||
-             !granted_by_connection_.contains(connection_of(backlog.address));
-    });
-  }
-  // A shortage without waiters is checked again, because its backlogs may not have stalled yet.
-  if (lacking.bytes > 0 && total >= hard_limit_ / 32 && waiters_.empty()) {
-    p_.executor.post_at(next_scan_, [self = shared_from_this()] {
-      const Lock locked(self->mutex_);
-      self->serve_soon();
-    });
-  }
-  const std::vector<std::size_t> chosen = choose_backlogs(backlogs, lacking);
-  absl::flat_hash_set<std::size_t> stalled;
-  for (const std::size_t index : chosen) stalled.insert(connection_of(backlogs[index].address));
-  for (Waiter& waiter : waiters_) waiter.has_stalled |= stalled.contains(waiter.claim.connection);
+  const std::uint64_t held = open_.all + calls_.all;
+  const Holdings largest{sampled_bytes_, granted_bytes() - reserved_bytes_, held, held};
+  const std::uint64_t lacking = shortage(thresholds(), largest, wanted_bytes_, total);
+  if (lacking == 0) return;
+  serve_at(next_scan_, is_scan_scheduled_);  // Further backlogs may have stalled by then.
+  const auto chosen = choose_backlogs(thresholds(), sampled_bytes_, backlogs, lacking);
   lock.unlock();
   for (const std::size_t index : chosen) {
     backlogs[index].drop();

@@ -59,8 +59,7 @@ struct Watcher {
 };
 
 enum class WatchState : std::uint8_t {
-  // These four wait for a replay from history, each in its own queue.
-  kPostponed,  ///< it has kept up, but its stream had no memory for the events
+  // These three wait for a replay from history, each in its own queue.
   kJustBehind,
   kBehind,
   kFarBehind,
@@ -68,8 +67,8 @@ enum class WatchState : std::uint8_t {
   kLive,   ///< it gets each revision when that is published; etcd calls this synced
   kEnded,  ///< a compaction has canceled it, and its IDs stay taken
 };
-inline constexpr std::size_t kReplayQueues = 4;
-inline constexpr std::size_t kWatchStates = 7;
+inline constexpr std::size_t kReplayQueues = 3;
+inline constexpr std::size_t kWatchStates = 6;
 
 /// The watches of one stream that get the same responses. They change their state together, so the
 /// cost of a write, of a full queue or of a replay does not depend on how many they are.
@@ -132,8 +131,6 @@ struct WatchStreamState {
   std::list<CoalescedWatch>& in(WatchState state) {
     return coalesced_watches.at(static_cast<std::size_t>(state));
   }
-  /// Whether new live events would overtake postponed ones.
-  bool is_postponing() { return replays_postponed || !in(WatchState::kPostponed).empty(); }
 
   std::uint64_t id = 0;
   std::shared_ptr<WatchQueue> queue;  ///< null once the stream is closed
@@ -147,7 +144,6 @@ struct WatchStreamState {
   std::int64_t next_id = 0;
   std::array<bool, kReplayQueues> waits_in_replay_queue{};
   bool waits_for_retry = false;
-  bool replays_postponed = false;  ///< its postponed coalesced watches are being replayed
 };
 
 }  // namespace truss::mvcc

@@ -9,18 +9,10 @@
 /// revisions it lacks. A queue runs one replay (a scan of the history) at a time, and the queues
 /// take turns slice by slice, so a watch that starts at a recent revision does not wait for replays
 /// of old history.
-///
-/// A fourth queue serves the postponed coalesced watches. Its replays take all of them that a
-/// stream has, and end at the same revision for each, so the stream sends their events as it does
-/// live ones.
 namespace truss::mvcc {
 namespace {
 
 constexpr std::size_t kMaxPicked = 256;  // the most coalesced watches in one replay
-/// A stream with more postponed coalesced watches is behind. Their replay would block writers for
-/// too long.
-constexpr std::size_t kMaxPostponed = 4096;
-constexpr auto kPostponedQueue = static_cast<std::size_t>(WatchState::kPostponed);
 /// A coalesced watch that lacks more revisions than these limits waits in the next replay queue.
 constexpr std::int64_t kJustBehindRevisions = 32;
 constexpr std::int64_t kBehindRevisions = 1000;
@@ -36,13 +28,6 @@ bool is_behind(const WatchStreamState& stream) {
                              [](const auto& list) { return !list.empty(); });
 }
 
-/// Whether `stream` has postponed only the events that `coalesced` lacks too.
-bool postpones_the_same(WatchStreamState& stream, const CoalescedWatch& coalesced) {
-  const std::list<CoalescedWatch>& postponed = stream.in(WatchState::kPostponed);
-  return postponed.size() == 1 && postponed.front().next_revision == coalesced.next_revision &&
-         postponed.front().filter == coalesced.filter;
-}
-
 }  // namespace
 
 std::int64_t WatchHub::oldest_replayable() const { return source_->compact_revision(); }
@@ -50,16 +35,6 @@ std::int64_t WatchHub::oldest_replayable() const { return source_->compact_revis
 void WatchHub::fall_behind(CoalescedWatch& coalesced, std::int64_t current) {
   set_state(coalesced, replay_queue_for(coalesced.next_revision, current));
   request_replays(coalesced.stream);
-}
-
-void WatchHub::postpone(CoalescedWatch& coalesced) {
-  set_state(coalesced, WatchState::kPostponed);
-  request_replays(coalesced.stream);
-}
-
-void WatchHub::stop_postponing(WatchStreamState& stream, std::int64_t current) {
-  for (auto& postponed = stream.in(WatchState::kPostponed); !postponed.empty();)
-    fall_behind(postponed.front(), current);
 }
 
 /// Adds the stream to each replay queue in which it has coalesced watches.
@@ -153,35 +128,6 @@ std::vector<CoalescedWatch*> WatchHub::pick(std::size_t number, std::int64_t cur
   return picked;
 }
 
-/// Takes the postponed coalesced watches of one stream, and of the next streams that lack the same
-/// events.
-std::vector<CoalescedWatch*> WatchHub::pick_postponed(ReplayQueue& replay_queue,
-                                                      std::int64_t current) {
-  offer_gathered();  // The replay must not overtake these events.
-  std::vector<CoalescedWatch*> picked;
-  for (std::size_t left = kMaxPicked; left > 0 && !replay_queue.streams.empty(); --left) {
-    const auto next = streams_.find(replay_queue.streams.front());
-    if (!picked.empty() && next != streams_.end() &&
-        (picked.size() > replay_queue.postponing.size() ||
-         !postpones_the_same(*next->second, *picked.front()))) {
-      break;
-    }
-    WatchStreamState* const stream = pop_ready_stream(kPostponedQueue);
-    if (stream == nullptr) continue;
-    std::list<CoalescedWatch>& postponed = stream->in(WatchState::kPostponed);
-    // A long scan for one stream would delay the live events of all other postponed streams.
-    const bool is_far_behind = std::ranges::any_of(postponed, [&](const CoalescedWatch& coalesced) {
-      return coalesced.next_revision <= current - 10 * kBehindRevisions;
-    });
-    if (postponed.size() > kMaxPostponed || is_far_behind) stop_postponing(*stream, current);
-    const std::size_t before = picked.size();
-    while (!postponed.empty()) pick_unless_compacted(postponed.front(), current, picked);
-    stream->replays_postponed = picked.size() > before;
-    if (stream->replays_postponed) replay_queue.postponing.push_back(stream->id);
-  }
-  return picked;
-}
-
 void WatchHub::cancel_compacted(CoalescedWatch& coalesced, std::int64_t compacted) {
   WatchResponse response = coalesced.response(0);
   response.canceled = true;
@@ -198,12 +144,10 @@ void WatchHub::run_slice(std::size_t number) {
   bool keeps_lock = false;
   if (replay_queue.replay == nullptr) {
     const std::int64_t current = source_->current_revision();
-    const bool is_ordered = number == kPostponedQueue;
-    std::vector<CoalescedWatch*> picked =
-        is_ordered ? pick_postponed(replay_queue, current) : pick(number, current);
+    std::vector<CoalescedWatch*> picked = pick(number, current);
     if (!picked.empty()) {
       replay_queue.replay =
-          std::make_unique<WatchReplay>(std::move(picked), current, replayed_values_, is_ordered);
+          std::make_unique<WatchReplay>(std::move(picked), current, replayed_values_);
     }
     // A watch becomes live only if no revision is added during its last replay. The queues of
     // short replays therefore keep writers out during a replay's first slice.
@@ -239,54 +183,22 @@ bool WatchHub::advance(ReplayQueue& replay_queue, Lock& lock, bool keeps_lock) {
   if (is_complete && !*is_complete) return false;
   offer_gathered();
   const std::int64_t current = source_->current_revision();
-  if (is_complete && !replay_queue.postponing.empty()) deliver_postponed(replay_queue, current);
-  for (const std::uint64_t id : std::exchange(replay_queue.postponing, {})) {
-    if (const auto stream = streams_.find(id); stream != streams_.end())
-      stream->second->replays_postponed = false;
-  }
-  for (const WatchReplay::ReplayGroup& group : replay.groups()) {
-    for (const std::uint64_t serial : group.serials) {
-      const auto it = replaying_.find(serial);
-      if (it == replaying_.end() || it->second->stream.queue == nullptr) continue;
-      it->second->stream.queue->end_replay(group.result.bytes, replay.time_per_coalesced_watch());
-      is_complete ? deliver(*it->second, group, current)
-                  : cancel_corrupt(*it->second, is_complete.error(), current);
-    }
-  }
-  return true;
-}
-
-/// Gives each stream its postponed events as one batch. No coalesced watch is replaying afterwards.
-void WatchHub::deliver_postponed(ReplayQueue& replay_queue, std::int64_t current) {
-  WatchReplay& replay = *replay_queue.replay;
-  absl::flat_hash_map<std::uint64_t, std::vector<WatchResponse>> batches;
   for (const WatchReplay::ReplayGroup& group : replay.groups()) {
     for (const std::uint64_t serial : group.serials) {
       const auto it = replaying_.find(serial);
       if (it == replaying_.end() || it->second->stream.queue == nullptr) continue;
       CoalescedWatch& coalesced = *it->second;
-      if (const EventList& events = group.result.list; !events.empty()) {
-        WatchResponse& response = batches[coalesced.stream.id].emplace_back(
-            coalesced.response(events.back().kv->mod_revision));
-        response.events = events;
-        response.event_bytes = group.result.bytes;
-        events_total_ += events.size() * coalesced.size();
+      if (!is_complete) {
+        cancel_corrupt(coalesced, is_complete.error(), current);
+      } else if (coalesced.stream.queue->end_replay(group.result.bytes,
+                                                    replay.time_per_coalesced_watch())) {
+        deliver(coalesced, group, current);
+      } else {
+        resume(coalesced, current);
       }
-      coalesced.next_revision = std::max(coalesced.next_revision, group.next);
-      coalesced.next_revision <= current ? postpone(coalesced) : resume(coalesced, current);
     }
   }
-  for (const std::uint64_t id : replay_queue.postponing) {
-    const auto found = streams_.find(id);
-    if (found == streams_.end()) continue;
-    WatchStreamState& stream = *found->second;
-    std::vector<WatchResponse>& batch = batches[id];
-    stream.queue->end_replay(batch.empty() ? 0 : replay.bytes_read(),
-                             replay.time() / std::ssize(replay_queue.postponing));
-    stream.queue->offer_postponed(batch);
-    // Only merged revisions let a client catch up that is so far behind.
-    if (replay.has_most_revisions()) stop_postponing(stream, current);
-  }
+  return true;
 }
 
 void WatchHub::deliver(CoalescedWatch& coalesced, const WatchReplay::ReplayGroup& group,
@@ -298,6 +210,7 @@ void WatchHub::deliver(CoalescedWatch& coalesced, const WatchReplay::ReplayGroup
   WatchResponse response = coalesced.response(group.next - 1);
   response.events = group.result.list;
   response.event_bytes = group.result.bytes;
+  response.is_replayed = true;
   events_total_ += response.events.size() * coalesced.size();
   if (!response.events.empty()) coalesced.stream.queue->offer(response, true);
   resume(coalesced, current);

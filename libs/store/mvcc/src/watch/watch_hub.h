@@ -50,8 +50,6 @@ struct Change {
 ///
 /// States of a coalesced watch (see WatchState):
 /// - Live: it receives each revision when the write is published. etcd calls this synced.
-/// - Postponed: it has kept up, but its stream had no memory for its events. Later events of the
-///   stream's live coalesced watches are postponed too, and one replay reads them for all of these.
 /// - Behind: it needs earlier revisions. It waits for a replay in one of three queues,
 ///   depending on how many revisions it lacks. While its stream has no room, the stream is
 ///   blocked, and is retried on a timer.
@@ -62,7 +60,7 @@ struct Change {
 /// - A watch receives its events in revision order, each exactly once, until it is canceled. To
 ///   ensure that, the hub's lock is held while a revision becomes visible, so a watch gets that
 ///   revision either live or from a replay.
-/// - The live and the postponed watches of a stream receive their events in revision order.
+/// - The live watches of a stream receive their events in revision order.
 /// - The hub's lock is taken before the store's lock.
 /// - A slow client never blocks a write. Background work holds the lock only for short slices, and
 ///   lets a waiting writer go first.
@@ -150,14 +148,10 @@ class WatchHub : public std::enable_shared_from_this<WatchHub> {
   struct ReplayQueue {
     std::deque<std::uint64_t> streams;  ///< the streams that have coalesced watches in this queue
     std::unique_ptr<WatchReplay> replay;
-    std::vector<std::uint64_t> postponing;  ///< the streams whose postponed events `replay` reads
     bool is_scheduled = false;
   };
   std::int64_t oldest_replayable() const;
   void fall_behind(CoalescedWatch& coalesced, std::int64_t current);
-  void postpone(CoalescedWatch& coalesced);
-  /// Makes all postponed coalesced watches of the stream fall behind.
-  void stop_postponing(WatchStreamState& stream, std::int64_t current);
   void request_replays(WatchStreamState& stream);
   /// Sets the stream aside until its queue has room for a replay.
   void block(WatchStreamState& stream);
@@ -167,12 +161,10 @@ class WatchHub : public std::enable_shared_from_this<WatchHub> {
   void schedule_slice(std::size_t number);
   void run_slice(std::size_t number);
   std::vector<CoalescedWatch*> pick(std::size_t number, std::int64_t current);
-  std::vector<CoalescedWatch*> pick_postponed(ReplayQueue& replay_queue, std::int64_t current);
   WatchStreamState* pop_ready_stream(std::size_t number);
   void pick_unless_compacted(CoalescedWatch& coalesced, std::int64_t current,
                              std::vector<CoalescedWatch*>& picked);
   bool advance(ReplayQueue& replay_queue, Lock& lock, bool keeps_lock);
-  void deliver_postponed(ReplayQueue& replay_queue, std::int64_t current);
   void deliver(CoalescedWatch& coalesced, const WatchReplay::ReplayGroup& group,
                std::int64_t current);
   void cancel_compacted(CoalescedWatch& coalesced, std::int64_t compacted);

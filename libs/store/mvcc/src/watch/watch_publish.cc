@@ -96,9 +96,7 @@ void WatchHub::leave_to_replay(const Event& event) {
     while (!group->coalesced_watches.empty()) {
       CoalescedWatch& coalesced = *group->coalesced_watches.back();
       coalesced.next_revision = std::max(coalesced.next_revision, first);
-      // Streams without other watches have no order to keep, and share an ordinary replay.
-      const bool is_alone = coalesced.stream.watchers.size() == coalesced.size();
-      is_alone ? fall_behind(coalesced, event.kv->mod_revision) : postpone(coalesced);
+      fall_behind(coalesced, event.kv->mod_revision);
     }
   });
   live_.prune(SIZE_MAX);  // The revision's other events would visit each empty group.
@@ -160,19 +158,15 @@ void WatchHub::offer_to_stream(std::span<const Delivery> deliveries) {
     response.events = events;
     response.event_bytes = delivery.events.bytes;
   }
-  using Offer = WatchQueue::Offer;
-  WatchStreamState& stream = deliveries.front().coalesced->stream;
-  const Offer offer =
-      stream.is_postponing() ? Offer::kNoMemory : stream.queue->offer_live(responses_);
+  const bool is_queued = deliveries.front().coalesced->stream.queue->offer_live(responses_);
   for (std::size_t i = 0; i < deliveries.size(); ++i) {
     CoalescedWatch& coalesced = *deliveries[i].coalesced;
-    if (offer == Offer::kQueued) {
+    if (is_queued) {
       events_total_ += deliveries[i].events.list.size() * coalesced.size();
       continue;
     }
     coalesced.next_revision = responses_[i].events.front().kv->mod_revision;
-    offer == Offer::kNoMemory ? postpone(coalesced)
-                              : fall_behind(coalesced, source_->current_revision());
+    fall_behind(coalesced, source_->current_revision());
   }
   responses_.clear();
 }

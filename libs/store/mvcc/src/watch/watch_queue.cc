@@ -4,11 +4,10 @@
 #include "truss/mvcc/burst_budget.h"
 #include "truss/mvcc/watch.h"
 
-/// The queue of one watch stream accepts responses in four ways:
+/// The queue of one watch stream accepts responses in three ways:
 /// 1. offer() takes a response without events, or a replayed one that may_replay() has allowed.
 /// 2. offer_live() takes the live events that fit into `room_()` bytes.
 /// 3. Further live events are charged, as a "burst", to the BurstBudget that all streams share.
-/// 4. offer_postponed() takes live events for which neither had room, after may_replay().
 ///
 /// A batch is what one offer has added. A live batch has one entry for each coalesced watch, which
 /// may hold several revisions. take() moves such a batch into the heap `merging_`, and returns one
@@ -51,8 +50,7 @@ WatchQueue::~WatchQueue() {
 
 bool WatchQueue::is_full() const {
   if (batches_ < limit_) return false;
-  return batches_ / kReadingFactor >= limit_ || pacer_ == nullptr || !pacer_->keeps_up() ||
-         pacer_->is_memory_short();
+  return batches_ / kReadingFactor >= limit_ || pacer_ == nullptr || !pacer_->keeps_up();
 }
 
 std::size_t WatchQueue::replay_room() const {
@@ -74,15 +72,10 @@ bool WatchQueue::offer(WatchResponse& response, bool forced) {
   return true;
 }
 
-WatchQueue::Offer WatchQueue::offer_live(std::span<WatchResponse> responses) {
+bool WatchQueue::offer_live(std::span<WatchResponse> responses) {
   if (pacer_ != nullptr) pacer_->on_live(responses.size() * sizeof(Entry));
   std::unique_lock lock(mutex_);
-  if (is_full()) {
-    if (pacer_ == nullptr) return Offer::kBehind;
-    // Such a queue is full only for lack of memory, even if that has just ended.
-    const bool is_read = batches_ / kReadingFactor < limit_ && pacer_->keeps_up();
-    return is_read || pacer_->is_memory_short() ? Offer::kNoMemory : Offer::kBehind;
-  }
+  if (is_full()) return false;
   const std::size_t room = room_();
   const std::size_t queued = bytes_of(Source::kLive);
   std::span<const WatchResponse> excess = responses;
@@ -90,17 +83,22 @@ WatchQueue::Offer WatchQueue::offer_live(std::span<WatchResponse> responses) {
     live += sizeof(Entry) + excess.front().event_bytes;
     if (live > room) break;
   }
-  if (bursts_ == nullptr) {
-    if (!excess.empty() && queued > 0) return Offer::kBehind;
+  if (!excess.empty() && (bursts_ == nullptr || !hold_burst(excess))) {
+    const bool keeps_up = pacer_ == nullptr || pacer_->keeps_up();
+    if (!keeps_up || queued + bytes_of(Source::kBurst) > 0) return false;
     excess = {};
   }
-  if (!hold_burst(excess)) return Offer::kNoMemory;
-  push_batch(std::move(lock), responses, Source::kLive, excess.size());
-  return Offer::kQueued;
-}
-
-void WatchQueue::offer_postponed(std::span<WatchResponse> responses) {
-  if (!responses.empty()) push_batch(std::unique_lock(mutex_), responses, Source::kPostponed, 0);
+  const bool was_empty = queue_.empty() && merging_.empty();
+  std::size_t output = 0;
+  for (std::size_t i = 0; i < responses.size(); ++i) {
+    output += responses[i].event_bytes * (1 + responses[i].others.size());
+    push(responses[i], i + excess.size() < responses.size() ? Source::kLive : Source::kBurst);
+  }
+  queue_.back().ends_batch = true;
+  ++batches_;
+  lock.unlock();
+  if (was_empty && wake_) wake_(output);
+  return true;
 }
 
 /// Charges all of the responses to `bursts_`, or none.
@@ -116,20 +114,6 @@ bool WatchQueue::hold_burst(std::span<const WatchResponse> responses) {
     own += sizeof(Entry) + bytes;
   }
   return true;
-}
-
-void WatchQueue::push_batch(std::unique_lock<std::mutex> lock, std::span<WatchResponse> responses,
-                            Source source, std::size_t bursts) {
-  const bool was_empty = queue_.empty() && merging_.empty();
-  std::size_t output = 0;
-  for (std::size_t i = 0; i < responses.size(); ++i) {
-    output += responses[i].event_bytes * (1 + responses[i].others.size());
-    push(responses[i], i + bursts < responses.size() ? source : Source::kBurst);
-  }
-  queue_.back().ends_batch = true;
-  ++batches_;
-  lock.unlock();
-  if (was_empty && wake_) wake_(output);
 }
 
 void WatchQueue::push(WatchResponse& response, Source source) {
@@ -148,7 +132,7 @@ void WatchQueue::release(const Entry& entry) {
 
 bool WatchQueue::may_replay() {
   std::unique_lock lock(mutex_);
-  const std::size_t replayed = bytes_of(Source::kReplay) + bytes_of(Source::kPostponed);
+  const std::size_t replayed = bytes_of(Source::kReplay);
   const bool has_room = !is_full() && (replayed == 0 || replayed < replay_room());
   // This is set first, so a stream that makes room meanwhile cannot miss it.
   is_held_back_ = true;
@@ -158,9 +142,12 @@ bool WatchQueue::may_replay() {
   return true;
 }
 
-void WatchQueue::end_replay(std::size_t bytes, Duration time) {
+bool WatchQueue::end_replay(std::size_t bytes, Duration time) {
   replay_time_ += time.count();
-  if (pacer_ != nullptr) pacer_->on_replayed(bytes);
+  std::unique_lock lock(mutex_);
+  const std::size_t queued = bytes_of(Source::kReplay);
+  lock.unlock();
+  return pacer_ == nullptr || pacer_->accepts_replay(bytes, queued);
 }
 
 std::size_t WatchQueue::batch_bytes() const {

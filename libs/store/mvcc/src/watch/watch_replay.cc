@@ -9,7 +9,6 @@
 /// scan.
 ///
 /// A replay group becomes full when its response reaches a limit, and a later replay continues it.
-/// An ordered pass has no limits for its replay groups, and instead ends early for all of them.
 namespace truss::mvcc {
 namespace {
 
@@ -23,9 +22,6 @@ constexpr std::size_t kBytesPerWork = 256;
 constexpr std::size_t kResponsesPerPass = 4;
 constexpr std::size_t kMinPassBytes = 256 << 10;
 constexpr std::size_t kPassBytesPerEvent = 256;
-/// An ordered pass may read this much, and kPassBytesPerEvent for each replay group to pay for its
-/// setup.
-constexpr std::size_t kMinOrderedBytes = 32 << 10;
 /// A smaller record is cheaper to copy than to look up.
 constexpr std::size_t kMinSharedRecordBytes = 4 << 10;
 
@@ -71,7 +67,7 @@ void ReplayedValues::add(const EventList& events) {
 }
 
 WatchReplay::WatchReplay(std::vector<CoalescedWatch*> picked, std::int64_t current,
-                         ReplayedValues& values, bool is_ordered)
+                         ReplayedValues& values)
     : values_(values), last_(current), coalesced_watches_(std::ssize(picked)) {
   std::ranges::sort(picked, [](const CoalescedWatch* a, const CoalescedWatch* b) {
     return std::tie(a->next_revision, a->filter, a->serial) <
@@ -92,15 +88,10 @@ WatchReplay::WatchReplay(std::vector<CoalescedWatch*> picked, std::int64_t curre
   for (ReplayGroup& group : groups_) {
     by_key_.at(group.filter.key, group.filter.end).push_back(&group);
     max_bytes_ = std::max({max_bytes_, kMinPassBytes, kResponsesPerPass * group.max_bytes});
-    if (!is_ordered) continue;
-    ordered_bytes_ = std::max({std::exchange(group.max_bytes, SIZE_MAX), kMinOrderedBytes,
-                               groups_.size() * kPassBytesPerEvent});
   }
   max_events_ = max_bytes_ / kPassBytesPerEvent;
   position_ = {std::clamp<std::int64_t>(starts_.front(), 0, current + 1), 0};
 }
-
-bool WatchReplay::has_most_revisions() const { return revisions_ >= kMaxRevisionsBatch; }
 
 Result<bool> WatchReplay::run_slice(ReadView& view) {
   work_ = 0;
@@ -157,11 +148,6 @@ Result<> WatchReplay::see(const ReadView::Record& record) {
   if (!event) return {};
   work_ += record.value.size() / kBytesPerWork;
   bytes_ += record.value.size();
-  if (ordered_bytes_ > 0) {
-    const std::int64_t revision = record.revision.main;
-    if (std::exchange(counted_revision_, revision) != revision) ++revisions_;
-    if (bytes_ >= ordered_bytes_ || has_most_revisions()) end_with(revision);
-  }
   return event->map([](const Event&) {});  // Keeps only an error.
 }
 

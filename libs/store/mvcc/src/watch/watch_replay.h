@@ -51,11 +51,8 @@ class WatchReplay {
     bool full = false;  ///< the response takes no further events
   };
 
-  /// The pass ends with the revision `current`, or earlier if it has collected many events. If
-  /// it `is_ordered`, no replay group receives a later revision than another replay group lacks
-  /// afterwards.
-  WatchReplay(std::vector<CoalescedWatch*> picked, std::int64_t current, ReplayedValues& values,
-              bool is_ordered);
+  /// The pass ends with the revision `current`, or earlier if it has collected many events.
+  WatchReplay(std::vector<CoalescedWatch*> picked, std::int64_t current, ReplayedValues& values);
 
   /// Continues for well under a millisecond. `view` must hold the records from position() on.
   /// Returns whether the pass is complete. Errors: kCorruption.
@@ -68,11 +65,7 @@ class WatchReplay {
   }
   std::span<ReplayGroup> groups() { return groups_; }
   std::uint64_t records_read() const { return records_read_; }
-  std::size_t bytes_read() const { return bytes_; }
-  /// Whether an ordered pass has found as many revisions as one response may hold.
-  bool has_most_revisions() const;
   void add_time(Duration time) { time_ += time; }
-  Duration time() const { return time_; }
   /// Returns each coalesced watch's share of the time that the slices have taken.
   Duration time_per_coalesced_watch() const { return time_ / coalesced_watches_; }
 
@@ -95,10 +88,7 @@ class WatchReplay {
   std::size_t begun_ = 0;             ///< the number of `starts_` that the scan has reached
   std::size_t full_ = 0;              ///< the number of full replay groups
   Revision position_;
-  std::size_t max_bytes_ = 0;      ///< of `bytes_`
-  std::size_t ordered_bytes_ = 0;  ///< the `bytes_` that end an ordered pass; otherwise 0
-  std::size_t revisions_ = 0;      ///< with events, counted only in an ordered pass
-  std::int64_t counted_revision_ = 0;
+  std::size_t max_bytes_ = 0;   ///< of `bytes_`
   std::size_t max_events_ = 0;  ///< of `events_`
   std::size_t events_ = 0;      ///< the events that all replay groups hold
   std::size_t bytes_ = 0;       ///< the size of the records of those events

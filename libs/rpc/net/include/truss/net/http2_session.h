@@ -144,6 +144,8 @@ class Http2Session {
   void consume_stream(Http2Stream& stream, std::size_t bytes);
   /// Enlarges the receive window of one stream to `bytes`.
   void widen_window(Http2Stream& stream, std::size_t bytes);
+  /// Whether the stream's own flow-control window lets it send.
+  bool has_send_window(const Http2Stream& stream) const;
 
   void ping(std::uint64_t opaque);
   /// Acknowledges a ping for which Http2Handler::delays_ping_ack() has returned true.

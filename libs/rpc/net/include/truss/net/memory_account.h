@@ -8,7 +8,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
-#include <list>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -29,12 +28,11 @@ namespace truss::net {
 ///
 /// Clients use memory in three ways:
 /// - A Charge is memory that a client holds open, such as streams and watches. Waiting does not
-///   free it, so its growth can be rejected. That depends only on the lasting memory use. While
-///   momentary use fills the memory, the input of a large holder that grows is delayed instead.
+///   free it, so its growth can be rejected.
 /// - A Grant is memory for one large request, response or batch of events. It may have to wait.
 /// - Smaller buffers need no permission. They are reported with note(), and bounded by allowance().
 ///
-/// If waiting frees nothing, the account drops the backlogs of the largest clients that do not
+/// If waiting frees nothing, the account drops the largest backlogs of clients that do not
 /// read. Create it with std::make_shared. Thread: any.
 class MemoryAccount : public std::enable_shared_from_this<MemoryAccount> {
  public:
@@ -108,6 +106,7 @@ class MemoryAccount : public std::enable_shared_from_this<MemoryAccount> {
     /// Becomes true when the client has left, and is destroyed with its call. It may be null.
     std::shared_ptr<const std::atomic<bool>> gone = nullptr;
     MonoTime deadline = MonoTime::max();
+    bool may_pass = true;  ///< see MemoryDemand
   };
 
   /// Permission to allocate. The bytes count as used until allocated() is called, and as held by
@@ -130,7 +129,7 @@ class MemoryAccount : public std::enable_shared_from_this<MemoryAccount> {
     struct Share {
       std::size_t bytes = 0;
       std::size_t connection = 0;
-      Priority priority = Priority::kBulk;
+      std::uint64_t* total = nullptr;  ///< the field of Queue::granted that counts it
       bool is_allocated = false;
     };
 
@@ -159,9 +158,15 @@ class MemoryAccount : public std::enable_shared_from_this<MemoryAccount> {
   bool is_set() const { return p_.limit != 0; }
   std::uint64_t limit() const { return limit_.load(std::memory_order_relaxed); }
   std::uint64_t used() const { return used_.load(std::memory_order_relaxed); }
-  bool is_short() const { return used() > limit() / 2; }
+  MemoryThresholds thresholds() const {
+    return {limit(), hard_limit_.load(std::memory_order_relaxed)};
+  }
+  bool is_short() const { return is_set() && used() > thresholds().half; }
+  bool is_full() const { return is_set() && used() > thresholds().full; }
   /// See stream_allowance(). It is unbounded if there is no limit.
   std::size_t allowance() const { return allowance_.load(std::memory_order_relaxed); }
+  /// See must_delay_input().
+  bool delays_input() const { return delays_input_.load(std::memory_order_relaxed); }
   bool is_resumable(std::string_view path) const {
     return p_.is_resumable && p_.is_resumable(path);
   }
@@ -173,10 +178,6 @@ class MemoryAccount : public std::enable_shared_from_this<MemoryAccount> {
   /// Calls `resume` once on the executor: with a grant, when the client has left (kCanceled), or
   /// when the claim cannot fit (kResourceExhausted). The claims of streams never fail that way.
   void wait(Claim claim, Resume resume);
-
-  /// Whether the connection should not be read now, because its requests would make it grow. It
-  /// usually takes no lock.
-  bool delays_input(std::size_t connection);
 
   void add_backlog_source(BacklogSource source);
   /// Checks whether the container was resized, and returns the limit.
@@ -198,18 +199,15 @@ class MemoryAccount : public std::enable_shared_from_this<MemoryAccount> {
     Claim claim;
     Resume resume;
     MonoTime arrived;
-    MonoTime hopeful_at;       ///< the last time at which waiting could have helped
-    bool has_stalled = false;  ///< a backlog of its connection has been dropped
+    MonoTime hopeful_at;  ///< the last time at which waiting could have helped
   };
-  using Waiters = std::list<Waiter>;
+  /// The claims of one Purpose.
+  struct Queue {
+    std::multimap<std::uint64_t, Waiter> waiters;  ///< by turn; see wait()
+    std::uint64_t turn = 0;                        ///< of the last claim that was granted in turn
+    Granted granted;
+  };
   struct Scan;
-  /// A connection that has grown although must_slow_down() applied to it.
-  struct Slowed {
-    std::uint64_t client = 0;  ///< what it held then
-    bool is_call = false;
-    MonoTime until{};
-    std::uint64_t call_growth = 0;  ///< since then
-  };
 
   /// The connections of a Unix socket all have the address `@`.
   static bool names_one_connection(std::string_view address) { return address != "@"; }
@@ -221,16 +219,12 @@ class MemoryAccount : public std::enable_shared_from_this<MemoryAccount> {
   // These functions require the lock.
   Ledger& ledger_of(Kind kind) { return kind == Kind::kCalls ? calls_ : open_; }
   void record(Charge& charge, std::size_t bytes);
-  Holdings holdings_of(const Charge& charge);
-  bool is_within_share(const Charge& charge, Holdings& holdings);
-  bool slow_down(const Charge& charge, std::size_t growth);
+  Holdings holdings_of(const Charge& charge, std::size_t growth, bool with_similar);
   void refresh(std::size_t bytes);
   void sample(MonoTime now);
   void release_freed_memory(MonoTime now);
   void follow_hard_limit(MonoTime now);
-  MemoryUse use() const;
-  /// Like use(), but without the grants that have not been allocated yet.
-  MemoryUse allocated_use() const;
+  std::uint64_t allocated() const { return sampled_bytes_ + unsampled_bytes_; }
   /// The memory that no client is charged for, without its momentary peaks.
   std::uint64_t base() const { return std::min(lowest_base_[0], lowest_base_[1]); }
 
@@ -239,28 +233,27 @@ class MemoryAccount : public std::enable_shared_from_this<MemoryAccount> {
   void scan(const std::vector<BacklogSource>& sources);
   void drop_backlogs(std::vector<Backlog> backlogs);
   // These functions require the lock.
-  MemoryDemand demand_of(const Claim& claim) const;
-  Grant grant(const Claim& claim, Priority priority);
+  Queue& queue_of(Purpose purpose) { return queues_.at(static_cast<std::size_t>(purpose)); }
+  std::optional<Grant> try_grant(const Claim& claim, const MemoryDemand& demand);
+  std::uint64_t granted_bytes() const;
   void add_share(const Share& share);
   void remove_share(const Share& share);
   void forget_call(const std::weak_ptr<const void>& call);
-  std::vector<Waiters::iterator> waiters_in_turn(MonoTime now);
   std::optional<Result<Grant>> decide(Waiter& waiter, bool& is_next, MonoTime now);
-  bool may_fit_later(const Waiter& waiter) const;
-  Shortage shortage() const;
+  void serve_at(MonoTime when, bool& is_scheduled);
   void serve_soon();
 
   const Dependencies p_;
   const bool limit_is_hard_;  ///< no soft limit was below the hard limit at startup
   std::atomic<std::uint64_t> limit_{p_.limit};
+  std::atomic<std::uint64_t> hard_limit_{p_.limit};
   std::atomic<std::uint64_t> used_{0};
   std::atomic<std::size_t> allowance_{SIZE_MAX};
   std::atomic<std::uint64_t> unsampled_bytes_{0};  ///< allocated since the last sample
   std::atomic<MonoTime> next_sample_{};
-  std::atomic<bool> has_slowed_{false};  ///< `slowed_` is not empty
+  std::atomic<bool> delays_input_{false};
 
   mutable std::mutex mutex_;  // guards the rest
-  std::uint64_t hard_limit_ = p_.limit;
   std::uint64_t sampled_bytes_ = 0;
   std::array<std::uint64_t, 2> lowest_base_{};  ///< in the current and in the previous period
   MonoTime period_ends_{};
@@ -268,24 +261,20 @@ class MemoryAccount : public std::enable_shared_from_this<MemoryAccount> {
   MonoTime next_release_{};
   Ledger open_;
   Ledger calls_;
-  absl::flat_hash_map<std::size_t, Slowed> slowed_;  ///< by connection
 
-  std::uint64_t reserved_bytes_ = 0;        ///< granted, but not allocated yet
-  std::array<std::uint64_t, 2> granted_{};  ///< by Priority
+  std::uint64_t reserved_bytes_ = 0;  ///< granted, but not allocated yet
   absl::flat_hash_map<std::size_t, std::uint64_t> granted_by_connection_;
   std::map<std::weak_ptr<const void>, Share, std::owner_less<>> kept_;  ///< by call
-  Waiters waiters_;
-  MonoTime moved_at_{};        ///< when the queue was last empty, or a bulk claim left it
-  MonoTime oldest_left_at_{};  ///< when the oldest waiter last left the queue
-  bool newest_first_ = false;  ///< see waiters_in_turn()
-  Shortage waiters_shortage_;  ///< as of the last serve()
+  std::array<Queue, kPurposes> queues_;
+  std::uint64_t wanted_bytes_ = 0;  ///< by the claims that may fit later, as of the last serve()
 
   std::vector<BacklogSource> sources_;
   std::uint64_t resumable_backlog_ = 0;  ///< as of the last scan
   MonoTime next_scan_{};
   bool is_scanning_ = false;
   bool is_posted_ = false;  ///< serve() is queued
-  bool has_timer_ = false;  ///< a timer will call serve()
+  bool is_retry_scheduled_ = false;
+  bool is_scan_scheduled_ = false;
   bool is_stopped_ = false;
   Counts counts_;
 };

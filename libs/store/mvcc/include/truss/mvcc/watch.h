@@ -84,6 +84,7 @@ struct WatchResponse {
   bool corrupt = false;  ///< the watch was canceled because this member could not read its history
   EventList events;      ///< by (main, sub); a main revision is never split
   std::size_t event_bytes = 0;  ///< the total Event::size_bytes()
+  bool is_replayed = false;     ///< the events were read from history
 
   bool prev_kv = false;          ///< of the watcher
   bool fragment = false;         ///< of the watcher: this response may be split
@@ -95,16 +96,15 @@ struct WatchResponse {
 class WatchPacer {
  public:
   virtual ~WatchPacer() = default;
-  /// Whether the client takes what is sent to it.
+  /// Whether the client takes what is sent to it, and there is memory to send more.
   virtual bool keeps_up() const = 0;
-  /// Whether the stream's output may have to wait for memory that other clients hold.
-  virtual bool is_memory_short() const = 0;
   /// Returns how many bytes of history may be read ahead of the client.
   virtual std::size_t replay_window() const = 0;
   /// Whether another response may be read. `has_replayed` says that an earlier one is still queued.
   virtual bool may_replay(bool has_replayed) = 0;
-  /// Reports that a replay has read `bytes` of events for the stream, which may be 0.
-  virtual void on_replayed(std::size_t bytes) = 0;
+  /// Whether the stream has memory for `bytes` of events that a replay has read, which may be 0.
+  /// Earlier replays hold `queued` bytes. If not, may_replay() must be false until it has.
+  virtual bool accepts_replay(std::size_t bytes, std::size_t queued) = 0;
   /// Reports live events. They take `bytes` in the queue, in addition to what all streams share.
   virtual void on_live(std::size_t bytes) = 0;
 };
@@ -142,15 +142,9 @@ class WatchQueue {
   /// Moves from the response and returns true, unless the queue is full and the response is not
   /// `forced`. Acknowledgments of create and cancel are forced, and so are replayed events.
   bool offer(WatchResponse& response, bool forced);
-  enum class Offer : std::uint8_t {
-    kQueued,
-    kNoMemory,  ///< the client may well be keeping up
-    kBehind,    ///< the client has not taken the earlier events
-  };
-  /// Adds one batch of live events, and moves from the responses, or adds none of them.
-  Offer offer_live(std::span<WatchResponse> responses);
-  /// Adds live events that had found no memory, and have been read from history since.
-  void offer_postponed(std::span<WatchResponse> responses);
+  /// Adds one batch of live events, and moves from the responses. Returns false, and adds none of
+  /// them, if they do not fit. The empty queue of a client that keeps up takes any batch.
+  bool offer_live(std::span<WatchResponse> responses);
   /// Whether the hub may read history for this stream now.
   bool may_replay();
   /// Whether may_replay() has last returned false; see WatchStream::resume_replays().
@@ -159,8 +153,8 @@ class WatchQueue {
   /// How many bytes of missed events one response may hold.
   std::size_t batch_bytes() const;
   /// Reports that reading history has found `bytes` of events for this stream, and has taken
-  /// `time`.
-  void end_replay(std::size_t bytes, Duration time);
+  /// `time`. Returns false if the events must be discarded, and read again later.
+  bool end_replay(std::size_t bytes, Duration time);
   /// Returns the time of the replays since the last call.
   Duration take_replay_time() { return Duration(replay_time_.exchange(0)); }
 
@@ -179,7 +173,7 @@ class WatchQueue {
   std::size_t events() const;
 
  private:
-  enum class Source : std::uint8_t { kForced, kLive, kBurst, kPostponed, kReplay };
+  enum class Source : std::uint8_t { kForced, kLive, kBurst, kReplay };
   struct Entry {
     WatchResponse response;
     const void* events;  ///< its key in `bursts_`
@@ -195,9 +189,6 @@ class WatchQueue {
   std::size_t replay_room() const;
   bool hold_burst(std::span<const WatchResponse> responses);
   void push(WatchResponse& response, Source source);
-  /// Adds a batch whose last `bursts` responses are held in `bursts_`, and releases the lock.
-  void push_batch(std::unique_lock<std::mutex> lock, std::span<WatchResponse> responses,
-                  Source source, std::size_t bursts);
   void release(const Entry& entry);
   WatchResponse take_from_queue(const Predicate& caller_splits);
   WatchResponse take_next_revision();
@@ -213,7 +204,7 @@ class WatchQueue {
   mutable std::mutex mutex_;
   std::deque<Entry> queue_;
   std::vector<Entry> merging_;          ///< a heap of the live batch that is being taken
-  std::array<std::size_t, 5> bytes_{};  ///< by Source
+  std::array<std::size_t, 4> bytes_{};  ///< by Source
   std::size_t batches_ = 0;
   std::size_t events_ = 0;
   std::uint64_t next_order_ = 0;
@@ -222,8 +213,8 @@ class WatchQueue {
 /// The watches of one client stream.
 ///
 /// A response with events has all events of each of its revisions. A live watch gets one response
-/// per revision, in revision order with the other live watches, even if it must wait for memory. A
-/// watch whose client does not take its events falls behind and loses nothing: it catches up from
+/// per revision, in revision order with the other live watches. A
+/// watch whose events do not fit into the queue falls behind and loses nothing: it catches up from
 /// history, with up to 1000 revisions in a response, once the queue has room.
 /// Thread: any, one at a time (the queue is called from others).
 class WatchStream {

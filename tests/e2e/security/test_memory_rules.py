@@ -1,0 +1,232 @@
+"""Each test fails without one rule of the memory limit. docs/internals/memory.md names the rules."""
+import asyncio
+import contextlib
+
+import pytest
+
+from e2e.security.async_grpc import WIDE_WINDOW, CallFailed
+from e2e.security.exposure import MIB, NOT_SANITIZED
+from e2e.security.http2 import PUT, RANGE, WATCH
+from e2e.security.memory_clients import COMPACT, STEP_SECONDS, Clients, limited_member, prefix, put, revision, revisions
+from e2e.security.protobuf import number, part
+from harness import TRUSS
+
+pytestmark = NOT_SANITIZED
+LIMIT_MIB = 128
+VALUE = 64 << 10
+PER_MIB = MIB // VALUE
+SLOW = 1_000  # bytes per second; no list ends at this rate
+
+
+def within_the_limit(scenario):
+    def test(lab):
+        assert Clients(limited_member(lab, LIMIT_MIB)).run(scenario) < LIMIT_MIB
+    return test
+
+
+async def fill_with_lists(clients, link=None):
+    """Begins more slow lists than fit."""
+    await clients.fill(b"data", 2 * PER_MIB, VALUE)
+    lists = [await clients.begin_list(b"data", 0, SLOW, link) for _ in range(80)]
+    await clients.settle(lists)
+    return lists
+
+
+async def fill_with_one_list(clients):
+    """Begins a slow list that reaches the reserve."""
+    await clients.fill(b"data", 90 * PER_MIB, VALUE)
+    await asyncio.sleep(3)  # The allocator returns what the writes have freed.
+    for keys in range((LIMIT_MIB * MIB * 5 // 6 - clients.used()) // VALUE, 0, -PER_MIB):
+        call = await clients.begin_list(b"data", keys, SLOW)
+        await call.begun.wait()
+        if call.received:
+            return call
+
+
+async def leak(clients, hosts):
+    """Adds watches on one connection for each entry of `hosts`, until all of them are rejected."""
+    async def until_rejected(call):
+        with contextlib.suppress(AssertionError, CallFailed):
+            await clients.add_watches(call, 30_000 // len(hosts), 2_000)
+    await asyncio.gather(*[until_rejected((await clients.dial(host)).open(WATCH)) for host in hosts])
+
+
+async def hold_watches(clients, count, host=None):
+    await clients.add_watches((await clients.dial(host)).open(WATCH), count)
+
+
+async def write(clients, key, size):
+    return revision(await clients.admin.call(PUT, put(key, size)))
+
+
+@within_the_limit
+async def test_work_that_fits_does_not_wait_below_half(clients):
+    await clients.fill(b"data", 50 * PER_MIB, VALUE)
+    await asyncio.sleep(3)
+    free = (100 * MIB - clients.used()) // VALUE
+    for keys in max(free - 50 * PER_MIB, 8 * PER_MIB), 50 * PER_MIB:
+        await (await clients.begin_list(b"data", keys, SLOW)).begun.wait()
+    assert await clients.metric("rejections_total") == 0
+
+
+@within_the_limit
+async def test_a_slow_watcher_beside_lists_holds_back_no_other(clients):
+    await fill_with_lists(clients)
+    await clients.begin_watch(part(1, b"slow"), rate=SLOW)
+    fast = await clients.begin_watch(part(1, b"fast"))
+    await write(clients, b"slow", 1_000_000)
+    await clients.expect(fast, [await write(clients, b"fast", 1_000_000)])
+
+
+@within_the_limit
+async def test_a_large_value_passes_the_lists_of_its_proxy(clients):
+    await fill_with_lists(clients, clients.admin)
+    await write(clients, b"value", 500_000)
+    assert (await clients.admin.call(RANGE, part(1, b"value")))[2]
+
+
+@within_the_limit
+async def test_a_client_does_not_wait_for_all_lists_of_another(clients):
+    lists = await fill_with_lists(clients, clients.admin)
+    other = await clients.begin_list(b"data", 0)
+    await clients.settle([*lists, other])
+    for call in [call for call in lists if call.received][:10]:
+        call.widen()
+    await other.finish()
+
+
+@within_the_limit
+async def test_the_largest_list_leaves_room_for_writes_events_and_new_clients(clients):
+    listing = await fill_with_one_list(clients)
+    await hold_watches(clients, 2_000)
+    watcher = await clients.begin_watch(part(1, b"value"))
+    await clients.expect(watcher, [await write(clients, b"value", 1_450_000)])
+    clients.hurry()
+    await listing.finish()
+
+
+@pytest.mark.long
+@within_the_limit
+async def test_the_largest_list_gives_way_to_growing_data(clients):
+    listing = await fill_with_one_list(clients)
+    for index in range(800):
+        await write(clients, b"%040000d" % index, 0)
+    assert listing.was_reset
+
+
+@within_the_limit
+async def test_a_lock_passes_slow_replays(clients):
+    history = await clients.fill(b"data", 120, 1_000_000)
+    for start in history:
+        await clients.begin_watch(prefix(b"data"), start, rate=SLOW)
+    while not await clients.metric("waiting_requests"):
+        await asyncio.sleep(0.1)
+    await clients.hand_over_lock(clients.admin, await clients.dial(), b"lock")
+
+
+@within_the_limit
+async def test_slow_watchers_neither_delay_nor_cancel_one_that_keeps_up(clients):
+    fast = await clients.begin_watch(part(1, b"fast"))
+    await clients.expect(fast, [await write(clients, b"fast", 300_000)])
+    await fill_with_lists(clients)
+    for key in (b"slow/%d" % index for index in range(24)):
+        await clients.begin_watch(part(1, key), rate=SLOW)
+        await write(clients, key, 400_000)
+    for _ in range(60):
+        await write(clients, key, 400_000)
+    for _ in range(10):
+        written = await write(clients, b"fast", 800_000)
+        await clients.admin.call(COMPACT, number(1, await write(clients, b"other", 0)))
+        await clients.expect(fast, [written])
+
+
+@within_the_limit
+async def test_a_burst_beside_lists_survives_a_compaction(clients):
+    await fill_with_lists(clients)
+    watcher = await clients.begin_watch(part(1, b"burst"), rate=SLOW)
+    written = [await write(clients, b"burst", 50_000) for _ in range(30)]
+    await clients.admin.call(COMPACT, number(1, written[-1]))
+    watcher.widen()
+    assert [revisions(await watcher.next()) for _ in written] == [[one] for one in written]
+
+
+@within_the_limit
+async def test_a_flood_of_writes_is_delayed_and_not_rejected(clients):
+    links = [await clients.dial() for _ in range(50)]
+    await asyncio.gather(*(link.call(PUT, put(b"flood", 60_000)) for link in links for _ in range(60)))
+
+
+@within_the_limit
+async def test_lists_do_not_stop_a_proxy_from_adding_watches(clients):
+    proxy = clients.admin.open(WATCH)
+    await clients.add_watches(proxy, 6_000, 2_000)
+    await fill_with_lists(clients)
+    await clients.add_watches(proxy, 800, 2_000)
+
+
+@pytest.mark.parametrize("hosts", [["127.0.1.1"], ["127.0.1.1"] * 100], ids=["one connection", "one host"])
+def test_a_leak_leaves_room_for_other_hosts(lab, hosts):
+    async def scenario(clients):
+        await leak(clients, hosts)
+        await hold_watches(clients, 4_000, "127.0.2.1")
+    assert Clients(limited_member(lab, LIMIT_MIB)).run(scenario) < LIMIT_MIB
+
+
+@within_the_limit
+async def test_a_leak_on_all_hosts_leaves_room_for_lists_and_locks(clients):
+    await clients.fill(b"data", 3 * PER_MIB, VALUE)
+    holder, waiter = await clients.dial(), await clients.dial()
+    await leak(clients, [f"127.0.1.{index + 1}" for index in range(200)])
+    await (await clients.begin_list(b"data", 0, link=holder)).finish()
+    await clients.hand_over_lock(holder, waiter, b"lock")
+
+
+@pytest.mark.long
+def test_clients_are_served_if_the_data_fills_the_memory(lab):
+    async def scenario(clients):
+        await clients.fill(b"data", 10, 50_000)
+        paused = await clients.begin_list(b"data", 0, rate=0)
+        for index in range(1_500):
+            await write(clients, b"%040000d" % index, 0)
+        await asyncio.sleep(7)  # The memory then counts as lasting.
+        await hold_watches(clients, 2_000)
+        await clients.hand_over_lock(clients.admin, await clients.dial(), b"lock")
+        clients.hurry()
+        await paused.finish()
+    Clients(limited_member(lab, 64)).run(scenario)
+
+
+@pytest.mark.long
+@within_the_limit
+async def test_a_list_may_pause_but_not_stall(clients):
+    await clients.fill(b"data", 50 * PER_MIB, VALUE)
+    paused = await clients.begin_list(b"data", 0, rate=0)
+    await paused.begun.wait()
+    stalled = await clients.begin_list(b"data", 0, rate=0)
+    await asyncio.sleep(4)
+    paused.widen()
+    await paused.finish()
+    await stalled.begun.wait()
+    await (await clients.begin_list(b"data", 0)).finish()
+    assert stalled.was_reset
+
+
+@pytest.mark.long
+@within_the_limit
+async def test_lists_that_share_a_narrow_link_have_not_stalled(clients):
+    await clients.fill(b"data", 2 * PER_MIB, VALUE)
+    proxy = await clients.dial(is_narrow=True)
+    lists = [await clients.begin_list(b"data", 0, link=proxy) for _ in range(80)]
+    for _ in range(30):
+        proxy.allow(10_000)
+        await asyncio.sleep(2 * STEP_SECONDS)
+    proxy.allow(WIDE_WINDOW)
+    await asyncio.gather(*(call.finish() for call in lists))
+
+
+def test_a_soft_limit_only_delays(lab):
+    async def scenario(clients):
+        for call in await fill_with_lists(clients):
+            await call.begun.wait()
+            assert not call.ended.is_set()
+    Clients(lab.member(TRUSS, "--unsafe-no-fsync", env={"GOMEMLIMIT": "64MiB"})).run(scenario)
