@@ -38,6 +38,22 @@ void print(Session& session, tool::Console& console, waltool::Verdict verdict, b
   console.out << text << "\n";
 }
 
+/// Replaces a refusal with a repair that ends the WAL where a member would, and names the entries
+/// that this gives up. Returns false if there is no such repair.
+bool plan_torn_discard(tool::Console& console, const waltool::Evidence& evidence,
+                       waltool::Judgement& judgement) {
+  const auto torn = waltool::discard_torn_write(evidence, judgement);
+  if (!torn) return false;
+  const auto kept = torn->repair.last.value();
+  const auto known = std::max(judgement.needed, evidence.entries.last()).value();
+  if (known > kept) {
+    warn(console, {"--discard-lost gives up entries " + std::to_string(kept + 1) + " to " +
+                   std::to_string(known) + ", which may have been acknowledged"});
+  }
+  judgement = *torn;
+  return true;
+}
+
 /// Checks the files again, runs any repair that they still need, and appends it to `steps`.
 Result<std::vector<std::string>> finish_repair(Session& session, const std::string& dir,
                                                tool::Console& console,
@@ -46,7 +62,7 @@ Result<std::vector<std::string>> finish_repair(Session& session, const std::stri
   TRUSS_ASSIGN(const auto where, session.locate(dir));
   TRUSS_ASSIGN(const auto repaired, session.examine_for_edit(dir, console));
   auto rest = waltool::judge(repaired);
-  if (discard_lost) rest = waltool::discard_torn_write(repaired, rest).value_or(rest);
+  if (discard_lost) plan_torn_discard(console, repaired, rest);
   if (rest.repair.kind == waltool::RepairKind::kNone) return steps;
   TRUSS_ASSIGN(const auto more,
                waltool::repair(session.files, env.names, env.process, where, repaired, rest));
@@ -86,14 +102,13 @@ Result<std::vector<std::string>> carry_out(Session& session, const std::string& 
 }
 
 /// Replaces a refusal with a repair that gives up the lost entries. Returns false if there is none.
-bool plan_discard(const waltool::Evidence& evidence, waltool::Judgement& judgement) {
+bool plan_discard(tool::Console& console, const waltool::Evidence& evidence,
+                  waltool::Judgement& judgement) {
   if (waltool::may_discard_lost(evidence, judgement)) {
     judgement.repair.kind = waltool::RepairKind::kRecover;
     return true;
   }
-  const auto torn = waltool::discard_torn_write(evidence, judgement);
-  if (torn) judgement = *torn;
-  return torn.has_value();
+  return plan_torn_discard(console, evidence, judgement);
 }
 
 /// Installs the backup as the database. The usual repair then makes the WAL start early enough.
@@ -143,7 +158,7 @@ Result<int> repair(Session& session, const RepairOptions& options, tool::Console
   if (!options.backup.empty())
     return repair_from_backup(session, options, where, evidence, console);
   auto judgement = waltool::judge(evidence);
-  const bool discards = options.discard_lost && plan_discard(evidence, judgement);
+  const bool discards = options.discard_lost && plan_discard(console, evidence, judgement);
   const bool refused = judgement.repair.kind == waltool::RepairKind::kRefused;
   // The repaired or restored files no longer show what was in doubt.
   if (!evidence.faults.empty()) warn(console, judgement.cannot_exclude);
