@@ -234,15 +234,15 @@ TEST_CASE_FIXTURE(AccountLab, "memory: the limit follows the container up and do
 
 TEST_CASE_FIXTURE(AccountLab, "memory: a leak stops while smaller holders have room") {
   const std::size_t leaked = fill(Kind::kStreams, "10.0.0.1:1");
-  CHECK(leaked >= 385 * kMebibyte);
+  CHECK(leaked >= 375 * kMebibyte);
   CHECK(rejected == std::vector<std::string>{"streams 10.0.0.1:1"});
   CHECK(fill(Kind::kWatches, "10.0.0.1:2", 8 * kMebibyte) == 8 * kMebibyte);
   CHECK(fill(Kind::kCalls, "10.0.0.1:1", 8 * kMebibyte) == 8 * kMebibyte);
   for (int i = 3; i < 40; ++i) fill(Kind::kStreams, "10.0.0.1:" + std::to_string(i));
   CHECK(fill(Kind::kConnections, "10.0.0.1:99") == 0);
-  CHECK(fill(Kind::kStreams, "10.0.0.1:100", 64 << 10) == 64 << 10);
+  CHECK(charges.emplace_back(account, Kind::kStreams, "10.0.0.1:100").grow_to(24 << 10));
   CHECK(fill(Kind::kWatches, "10.0.0.2:1", 4 * kMebibyte) == 4 * kMebibyte);
-  CHECK(used() < 496 * kMebibyte);
+  CHECK(used() < 480 * kMebibyte);
 }
 
 TEST_CASE_FIXTURE(AccountLab, "memory: another client's response rejects no watch") {
@@ -330,15 +330,15 @@ TEST_CASE_FIXTURE(FullAccountLab, "memory: requests count until their calls end"
 TEST_CASE_FIXTURE(FullAccountLab, "memory: unanswered calls and unread responses count") {
   testing::Echo net({}, 0);  // The client's window lets no response pass.
   net.table.set_memory_account(account);
-  for (int i = 0; i < 1'000; ++i) net.client.call(testing::kHold, "x");
+  for (int i = 0; i < 500; ++i) net.client.call(testing::kHold, "x");
   net.pump();
-  REQUIRE(net.held.size() == 1'000);
+  REQUIRE(net.held.size() == 500);
   CHECK(rejected.empty());
   for (std::size_t i = 0; i < 100; ++i)
     net.held[i].finish(SharedBytes::copy(std::string(63 << 10, 'r')));
   net.pump();
-  CHECK(rejected.size() > 80);
-  CHECK(rejected.size() < 90);
+  CHECK(rejected.size() > 65);
+  CHECK(rejected.size() < 80);
 }
 
 TEST_CASE_FIXTURE(FullAccountLab, "memory: dropping a backlog ends only its stream") {

@@ -47,7 +47,8 @@ void Connection::socket_readable() {
   if (!closed_) on_readable();
 }
 
-/// A connection waits only for its own complete requests, which need no further input.
+/// A connection waits only for its own complete requests. Their responses may need window updates,
+/// so wait_for_memory() bounds the delay.
 bool Connection::is_input_delayed() const {
   return hooks_.memory != nullptr && hooks_.memory->delays_input() && session_ != nullptr &&
          session_->running_request_bytes() > kMinReadBytes;
@@ -59,6 +60,7 @@ bool Connection::wait_for_memory() {
     input_due_.reset();
     return false;
   }
+  hooks_.memory->note(0);  // Only a new sample shows that the shortage has ended.
   input_delayed_at_ = thread_.clock().now();
   if (!input_due_) input_due_ = input_delayed_at_ + kMaxInputDelay;
   if (std::exchange(reading_, true)) return true;

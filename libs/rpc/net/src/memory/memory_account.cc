@@ -22,6 +22,8 @@ constexpr std::uint64_t kSamplesPerLimit = 128;
 constexpr Duration kReleaseInterval = std::chrono::milliseconds(10);
 /// Memory is lasting once it has been in use for one to two of these periods.
 constexpr Duration kBasePeriod = std::chrono::seconds(3);
+/// A host that leaks on one connection after another must still leave room for other hosts.
+constexpr std::uint64_t kHeldPerByteForOtherHosts = 16;
 /// A container can be resized while it runs.
 constexpr Duration kHardLimitInterval = std::chrono::seconds(1);
 
@@ -119,6 +121,7 @@ void MemoryAccount::sample(MonoTime now) {
   sampled_bytes_ = p_.used();
   next_sample_ = now + kSampleInterval;
   used_ = sampled_bytes_;
+  delays_input_ = must_delay_input(thresholds(), sampled_bytes_, calls_.all);
   allowance_ = stream_allowance(thresholds(), sampled_bytes_);
 
   const std::uint64_t explained = p_.buffers() + open_.all + calls_.all;
@@ -186,8 +189,11 @@ Holdings MemoryAccount::holdings_of(const Charge& charge, std::size_t growth, bo
   if (!with_similar) return holdings;
   std::uint64_t similar = sum_of_values(ledger.by_host, kSimilarHolding * host);
   // The connections of a Unix socket count as one, so they cannot be compared.
-  if (!is_new && names_one_connection(charge.address_))
-    similar = std::min(similar, sum_of_values(ledger.by_connection, kSimilarHolding * connection));
+  if (!is_new && names_one_connection(charge.address_)) {
+    const std::uint64_t for_other_hosts = holdings.are_calls ? 0 : host / kHeldPerByteForOtherHosts;
+    similar = std::min(similar, for_other_hosts + sum_of_values(ledger.by_connection,
+                                                                kSimilarHolding * connection));
+  }
   holdings.similar = similar + growth;
   return holdings;
 }
