@@ -17,7 +17,7 @@ FITTING, SENT = 64, 80  # These are numbers of requests, each of about 1 MiB.
 FILLING = b"x" * 1_000_000
 JSON_START = b'{"key":"' + FILLING
 LONG = {"Content-Length": 2 * MIB}
-HTTP1 = {"headers": b"GET / HTTP/1.1\r\n" + b"a: b\r\n" * 15000, "bodies": head("/v3/kv/put", LONG) + JSON_START,
+HTTP1 = {"headers": b"GET / HTTP/1.1\r\n" + b"a: %s\r\n" % FILLING[:16000] * 62, "bodies": head("/v3/kv/put", LONG) + JSON_START,
          "streams": head("/v3/watch", LONG) + JSON_START}
 HTTP2 = {"headers": ([fields(RANGE) + field("a", "x" * 16000)] * 62, b""), "bodies": ([fields("/v3/kv/put", "application/json")], JSON_START),
          "streams": ([fields("/v3/watch", "application/json")], JSON_START), "grpc messages": ([fields(PUT)], message(FILLING)[:-1])}
@@ -58,6 +58,16 @@ def test_http1(member, start):
 
 def test_websockets(member):
     assert_http1_bounded(member, lambda: websocket(member.client_port, "/v3/watch"), websocket_message(JSON_START)[:-1])
+
+
+def test_many_small_headers(member):
+    """These take much less memory than they are charged for, so more of them fit."""
+    sockets = [connect(member.client_port, b"GET / HTTP/1.1\r\n" + b"a: b\r\n" * 15000) for _ in range(5 * SENT)]
+    poll = select.poll()
+    for link in sockets:
+        poll.register(link, select.POLLIN)
+    wait_for(lambda: poll.poll(0), "the requests that do not fit to be rejected")
+    assert member.memory("RssAnon") < FITTING * MIB
 
 
 @pytest.mark.parametrize("path, start", PEER.values(), ids=PEER)
