@@ -87,9 +87,9 @@ void Dialer::resolved(const NameRecords& found) {
   if (first_) {
     const auto known = std::find(addresses_.begin(), addresses_.end(), first_->first);
     if (known != addresses_.end()) {
-      std::ranges::rotate(addresses_, known);
+      std::rotate(addresses_.begin(), known, addresses_.end());
       const auto skip = static_cast<std::ptrdiff_t>(first_->second % addresses_.size());
-      std::ranges::rotate(addresses_, addresses_.begin() + skip);
+      std::rotate(addresses_.begin(), addresses_.begin() + skip, addresses_.end());
     }
   }
   try_next();
