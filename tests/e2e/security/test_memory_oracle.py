@@ -111,7 +111,7 @@ class Mix:
 def check_mix(lab, seed, load, mib, in_cgroup=False):
     peak = Mix(seed, load, mib).run(lab, 0)
     Mix(seed, load, mib).run(lab, math.ceil(1.3 * peak + 24), in_cgroup)
-    if load == "slow_lists":
+    if load == "slow_lists" and not IS_SANITIZED:  # Most of that peak is the sanitizer's memory, which waiting does not free.
         tight = Mix(seed, load, mib)
         tight.run(lab, int(0.8 * peak), in_cgroup)
         assert tight.delayed > 0
