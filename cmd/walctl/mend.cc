@@ -39,7 +39,7 @@ void print(Session& session, tool::Console& console, waltool::Verdict verdict, b
 }
 
 /// Replaces a refusal with a repair that ends the WAL where a member would, and names the entries
-/// that this gives up. Returns false if there is no such repair.
+/// that this discards. Returns false if there is no such repair.
 bool plan_torn_discard(tool::Console& console, const waltool::Evidence& evidence,
                        waltool::Judgement& judgement) {
   const auto torn = waltool::discard_torn_write(evidence, judgement);
@@ -47,7 +47,7 @@ bool plan_torn_discard(tool::Console& console, const waltool::Evidence& evidence
   const auto kept = torn->repair.last.value();
   const auto known = std::max(judgement.needed, evidence.entries.last()).value();
   if (known > kept) {
-    warn(console, {"--discard-lost gives up entries " + std::to_string(kept + 1) + " to " +
+    warn(console, {"--discard-lost discards entries " + std::to_string(kept + 1) + " to " +
                    std::to_string(known) + ", which may have been acknowledged"});
   }
   judgement = *torn;

@@ -104,7 +104,7 @@ def check_only_walctl_refuses(lab, data, kept, kind=ETCD):
     walctl("repair", repaired.path, code=5)
     assert repaired.wal.read_bytes() == data.wal.read_bytes()
     assert lab.member(TRUSS, *QUICK, data=data.path).count() == kept
-    assert "gives up entries" in walctl("repair", "--discard-lost", repaired.path).err
+    assert "discards entries" in walctl("repair", "--discard-lost", repaired.path).err
     assert repaired.verdict() == "CLEAN" and lab.member(kind, *QUICK, data=repaired.path).count() == kept
 
 
