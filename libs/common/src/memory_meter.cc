@@ -8,6 +8,10 @@
 #include <sstream>
 #include <string_view>
 
+/// The sanitizers define this function. It is null in any other build.
+// NOLINTNEXTLINE(bugprone-reserved-identifier,readability-identifier-naming)
+extern "C" [[gnu::weak]] std::size_t __sanitizer_get_current_allocated_bytes();
+
 namespace truss {
 namespace {
 
@@ -54,6 +58,9 @@ std::uint64_t MemoryMeter::sandboxed_bytes() {
 }
 
 std::uint64_t anonymous_memory() {
+  // A sanitizer's shadow memory and quarantine would fill any memory limit.
+  if (__sanitizer_get_current_allocated_bytes != nullptr)
+    return __sanitizer_get_current_allocated_bytes();
   static SystemClock clock;
   static MemoryMeter meter(clock, read_proc_file);
   return meter.anonymous_bytes();

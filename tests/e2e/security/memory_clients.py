@@ -39,10 +39,10 @@ def revisions(response):
     return [parse(parse(event)[2][0])[3][0] for event in response[11]]
 
 
-def limited_member(lab, mib, in_cgroup=False, **options):
+def limited_member(lab, mib, in_cgroup=False, syncs=False, **options):
     """Starts a member with a limit of `mib` MiB, or with none if that is 0. In a cgroup, the member must find the limit itself."""
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-    flags = ["--unsafe-no-fsync", "--quota-backend-bytes=8000000000"]
+    flags = [f"--unsafe-no-fsync={not syncs}", "--quota-backend-bytes=8000000000"]
     if in_cgroup:
         return lab.member(TRUSS, *flags, wrapper=container(lab, f"member-{mib}", 2000, mib), **options)
     return lab.member(TRUSS, *flags, f"--memory-limit={mib * MIB}", **options)
@@ -70,7 +70,8 @@ class Clients:
         return self.peak / MIB
 
     def used(self):
-        return self.member.memory("RssAnon")
+        """Returns the anonymous memory, without that of a sanitizer."""
+        return self.member.metrics()["truss_memory_used_bytes"] if IS_SANITIZED else self.member.memory("RssAnon")
 
     async def metric(self, name):
         return (await asyncio.to_thread(self.member.metrics))[f"truss_memory_{name}"]
@@ -109,6 +110,9 @@ class Clients:
         while sum(not call.begun.is_set() for call in calls) > await self.metric("waiting_requests"):
             await asyncio.sleep(0.1)
 
+    def stall(self):
+        self.slow_calls = {}
+
     def hurry(self):
         for call in self.slow_calls:
             call.widen()
@@ -140,7 +144,7 @@ class Clients:
         with contextlib.suppress(TypeError, OSError):  # If the member has exited, its clients report that.
             while True:
                 self.peak = max(self.peak, self.used())
-                await asyncio.sleep(0.005)
+                await asyncio.sleep(0.1 if IS_SANITIZED else 0.005)
 
     async def _read_slowly(self):
         while True:

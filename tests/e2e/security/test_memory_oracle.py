@@ -60,7 +60,7 @@ class Mix:
         return [clients.expect(call, self.history[start:]) for call, start in zip(calls, starts)]
 
     async def puts(self, clients, size):
-        each, links = self.rng.choice([30_000, 200_000, 1_000_000]), [await clients.dial() for _ in range(self.rng.choice([1, 20]))]
+        each, links = self.rng.choice([30_000, 200_000, 1_000_000]), [await clients.dial() for _ in range(self.rng.choice([1, 20, 500]))]
         watcher = await clients.begin_watch(prefix(b"burst"), rate=self.rng.choice([None, 50_000]))
         calls = (links[index % len(links)].call(PUT, put(b"burst/%d" % index, each)) for index in range(max(1, size // 4 // each)))
         return [clients.expect(watcher, sorted(map(revision, await asyncio.gather(*calls))))]
@@ -111,7 +111,7 @@ class Mix:
 def check_mix(lab, seed, load, mib, in_cgroup=False):
     peak = Mix(seed, load, mib).run(lab, 0)
     Mix(seed, load, mib).run(lab, math.ceil(1.3 * peak + 24), in_cgroup)
-    if load == "slow_lists" and not IS_SANITIZED:  # Most of that peak is the sanitizer's memory, which waiting does not free.
+    if load == "slow_lists":
         tight = Mix(seed, load, mib)
         tight.run(lab, int(0.8 * peak), in_cgroup)
         assert tight.delayed > 0
