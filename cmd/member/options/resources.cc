@@ -42,7 +42,7 @@ void size_buffers(Options& options) {
   const std::uint64_t limit = options.api.memory_limit;
   if (limit == 0) return;
   std::uint64_t& raft_log_bytes = options.server.snapshot_catchup_bytes;
-  raft_log_bytes = std::clamp<std::uint64_t>(limit / 8, 4 << 20, raft_log_bytes);
+  raft_log_bytes = std::clamp<std::uint64_t>(limit / 16, 4 << 20, raft_log_bytes);
   std::uint64_t& unsynced_bytes = options.server.max_unsynced_bytes;
   unsynced_bytes = std::clamp<std::uint64_t>(limit / 16, 4 << 20, unsynced_bytes);
 }

@@ -22,7 +22,7 @@ TEST_CASE("resources: the defaults follow the container") {
   CHECK(options.client_threads == 4);
   CHECK(options.api.memory_limit == 128 << 20);
   CHECK(options.api.hard_memory_limit() == 128 << 20);
-  CHECK(options.server.snapshot_catchup_bytes == 16 << 20);
+  CHECK(options.server.snapshot_catchup_bytes == 8 << 20);
   CHECK(options.server.max_unsynced_bytes == 8 << 20);
   CHECK(logger.lines().size() == 1);
   CHECK(logger.contains("/sys/fs/cgroup/memory.max"));

@@ -131,8 +131,6 @@ class GrpcServerSession final : public Session, private Http2Handler, private Ht
   /// Estimates of the memory of any open call, and of what the handler of a stream adds.
   static constexpr std::size_t kOpenCallBytes = 2 << 10;
   static constexpr std::size_t kOpenStreamBytes = 8 << 10;
-  /// A connection can always have 31 calls open, because they fit into one step.
-  static constexpr std::size_t kMemoryStepBytes = 64 << 10;
   /// Returns the memory of the calls that are not gRPC streams, with their unsent responses.
   std::size_t call_bytes() const {
     return (http2_.stream_count() - open_streams_) * kOpenCallBytes + request_memory_ +
@@ -160,7 +158,7 @@ class GrpcServerSession final : public Session, private Http2Handler, private Ht
   std::size_t unary_reply_bytes_ = 0;    ///< the part of the latter that is not of gRPC streams
   std::size_t open_streams_ = 0;         ///< the calls that have a StreamHandler
   MemoryAccount::Charge call_memory_{table_.memory(), MemoryAccount::Kind::kCalls, remote_->address,
-                                     kMemoryStepBytes};
+                                     kCallStepBytes};
   MemoryAccount::Charge stream_memory_{table_.memory(), MemoryAccount::Kind::kStreams,
                                        remote_->address};
   MonoTime sent_at_;  ///< when a call's output last left; set only with a memory limit

@@ -9,6 +9,10 @@
 
 namespace truss::net {
 
+/// A connection's calls are charged to the MemoryAccount in steps of this size, so typical calls
+/// take no lock. The uncharged rest must be small, because there can be thousands of connections.
+inline constexpr std::size_t kCallStepBytes = 16u << 10;
+
 /// Accounts for the memory held by one connection's unfinished requests. Each connection has a
 /// small allowance of its own, and borrows anything beyond that from a budget shared by the whole
 /// server. All memory must be released before the server is destroyed.
@@ -20,7 +24,7 @@ class RequestAccount {
   RequestAccount(const ServerOptions& options, const ServiceTable& table, std::string_view address)
       : options_(options),
         lent_(table.lent_bytes()),
-        charge_(table.memory(), MemoryAccount::Kind::kCalls, address, kStepBytes) {}
+        charge_(table.memory(), MemoryAccount::Kind::kCalls, address, kCallStepBytes) {}
 
   /// Sets `share`, the memory accounted to one request, to `bytes`. Returns false and changes
   /// nothing if that would exceed a limit.
@@ -28,11 +32,9 @@ class RequestAccount {
     if (exceeds_connection(share, bytes)) return false;
     const std::size_t held = held_ - share + bytes;
     const std::size_t needed = held / kStepBytes * kStepBytes;  // the rest is the allowance
-    if (needed > borrowed_ && !borrow(needed - borrowed_)) return false;
-    if (needed < borrowed_) {
-      lent_.fetch_sub(borrowed_ - needed);
-      charge_.shrink_to(needed);
-    }
+    if (held > held_ && !grow(held, needed - borrowed_)) return false;
+    if (needed < borrowed_) lent_.fetch_sub(borrowed_ - needed);
+    charge_.shrink_to(held);
     borrowed_ = needed;
     held_ = held;
     share = bytes;
@@ -48,10 +50,11 @@ class RequestAccount {
   /// Memory is borrowed in steps of this size, so typical requests never touch the shared counter.
   static constexpr std::size_t kStepBytes = 64u << 10;
 
-  bool borrow(std::size_t bytes) {
+  /// Charges `held`, and borrows `bytes` more.
+  bool grow(std::size_t held, std::size_t bytes) {
+    if (bytes == 0) return charge_.grow_to(held);
     const std::size_t all = lent_.fetch_add(bytes) + bytes;
-    const bool fits =
-        all <= options_.max_unfinished_request_bytes && charge_.grow_to(borrowed_ + bytes);
+    const bool fits = all <= options_.max_unfinished_request_bytes && charge_.grow_to(held);
     if (!fits) lent_.fetch_sub(bytes);
     return fits;
   }
