@@ -7,7 +7,7 @@ import pytest
 from e2e.security.async_grpc import WIDE_WINDOW, CallFailed
 from e2e.security.exposure import MIB, NOT_SANITIZED
 from e2e.security.http2 import PUT, RANGE, WATCH
-from e2e.security.memory_clients import COMPACT, STEP_SECONDS, Clients, limited_member, prefix, put, revision, revisions
+from e2e.security.memory_clients import COMPACT, DELETE, STEP_SECONDS, Clients, limited_member, prefix, put, revision, revisions
 from e2e.security.protobuf import number, part
 from harness import TRUSS
 
@@ -41,6 +41,26 @@ async def fill_with_one_list(clients):
         await call.begun.wait()
         if call.received:
             return call
+
+
+async def fill_with_replays(clients):
+    """Begins more slow replays than fit."""
+    for start in await clients.fill(b"history", 120, 1_000_000):
+        await clients.begin_watch(prefix(b"history"), start, rate=SLOW)
+    while not await clients.metric("waiting_requests"):
+        await asyncio.sleep(0.1)
+
+
+async def feed_slow_watchers(clients, count, events, size):
+    for key in (b"slow/%d" % index for index in range(count)):
+        await clients.begin_watch(part(1, key), rate=SLOW)
+        for _ in range(events):
+            await write(clients, key, size)
+
+
+async def grow_index(clients, mib):
+    for index in range(mib * MIB // 40_000):
+        await write(clients, b"index/%040000d" % index, 0)
 
 
 async def leak(clients, hosts):
@@ -109,18 +129,13 @@ async def test_the_largest_list_leaves_room_for_writes_events_and_new_clients(cl
 @within_the_limit
 async def test_the_largest_list_gives_way_to_growing_data(clients):
     listing = await fill_with_one_list(clients)
-    for index in range(800):
-        await write(clients, b"%040000d" % index, 0)
+    await grow_index(clients, 31)
     assert listing.was_reset
 
 
 @within_the_limit
 async def test_a_lock_passes_slow_replays(clients):
-    history = await clients.fill(b"data", 120, 1_000_000)
-    for start in history:
-        await clients.begin_watch(prefix(b"data"), start, rate=SLOW)
-    while not await clients.metric("waiting_requests"):
-        await asyncio.sleep(0.1)
+    await fill_with_replays(clients)
     await clients.hand_over_lock(clients.admin, await clients.dial(), b"lock")
 
 
@@ -186,8 +201,7 @@ def test_clients_are_served_if_the_data_fills_the_memory(lab):
     async def scenario(clients):
         await clients.fill(b"data", 10, 50_000)
         paused = await clients.begin_list(b"data", 0, rate=0)
-        for index in range(1_500):
-            await write(clients, b"%040000d" % index, 0)
+        await grow_index(clients, 57)
         await asyncio.sleep(7)  # The memory then counts as lasting.
         await hold_watches(clients, 2_000)
         await clients.hand_over_lock(clients.admin, await clients.dial(), b"lock")
@@ -230,3 +244,107 @@ def test_a_soft_limit_only_delays(lab):
             await call.begun.wait()
             assert not call.ended.is_set()
     Clients(lab.member(TRUSS, "--unsafe-no-fsync", env={"GOMEMLIMIT": "64MiB"})).run(scenario)
+
+
+@pytest.mark.parametrize(("writers", "size", "tolerated"), [
+    pytest.param(100, 60_000, [], marks=pytest.mark.long),
+    pytest.param(8, 1_400_000, [CallFailed], marks=pytest.mark.long),
+    (1_000, 60_000, [CallFailed]),
+])
+def test_many_writers_beside_lists(lab, writers, size, tolerated):
+    """Only the first group's requests fit beside the lists."""
+    async def writer(link):
+        with contextlib.suppress(*tolerated):
+            for _ in range(120_000_000 // (writers * size)):
+                await link.call(PUT, put(b"flood", size))
+
+    async def scenario(clients):
+        links = [await clients.dial() for _ in range(writers)]
+        await fill_with_lists(clients)
+        await asyncio.gather(*map(writer, links))
+    assert Clients(limited_member(lab, LIMIT_MIB, syncs=True)).run(scenario) < LIMIT_MIB
+
+
+def test_a_new_client_takes_a_lock_if_no_memory_is_left(lab):
+    async def scenario(clients):
+        await leak(clients, ["127.0.1.1"])
+        await grow_index(clients, 35)
+        await clients.hand_over_lock(clients.admin, await clients.dial(), b"lock")
+    Clients(limited_member(lab, 64)).run(scenario)
+
+
+def test_a_huge_deletion_passes_slow_replays(lab):
+    async def scenario(clients):
+        await grow_index(clients, 7)
+        watcher = await clients.begin_watch(prefix(b"index"))
+        await fill_with_replays(clients)
+        await clients.expect(watcher, [revision(await clients.admin.call(DELETE, prefix(b"index")))])
+    Clients(limited_member(lab, LIMIT_MIB)).run(scenario)  # The limit does not cover the records of a deletion.
+
+
+@pytest.mark.long
+@within_the_limit
+async def test_a_list_waits_until_stalled_watchers_are_dropped(clients):
+    await clients.fill(b"data", 70 * PER_MIB, VALUE)
+    await feed_slow_watchers(clients, 20, 50, 50_000)
+    clients.stall()
+    await (await clients.begin_list(b"data", 0)).finish()
+
+
+@pytest.mark.long
+@within_the_limit
+async def test_stalled_watchers_give_way_before_a_paused_list(clients):
+    await clients.fill(b"data", 40 * PER_MIB, VALUE)
+    paused = await clients.begin_list(b"data", 20 * PER_MIB, SLOW)
+    await feed_slow_watchers(clients, 20, 50, 50_000)
+    del clients.slow_calls[paused]
+    await asyncio.sleep(1)
+    clients.stall()
+    await (await clients.begin_list(b"data", 30 * PER_MIB)).finish()
+    paused.widen()
+    await paused.finish()
+
+
+@pytest.mark.long
+@within_the_limit
+async def test_paused_lists_give_way_in_the_reserve(clients):
+    await fill_with_lists(clients)
+    clients.stall()
+    await asyncio.sleep(3)
+    await grow_index(clients, 40)
+
+
+@within_the_limit
+async def test_bursts_shrink_beside_lists(clients):
+    await fill_with_lists(clients)
+    await feed_slow_watchers(clients, 4, 300, 50_000)
+    await grow_index(clients, 5)
+
+
+@pytest.mark.long
+@within_the_limit
+async def test_waiting_events_count_as_a_burst(clients):
+    await fill_with_lists(clients)
+    await feed_slow_watchers(clients, 80, 1, 1_000_000)
+
+
+def test_lists_of_small_keys_on_many_cpus(lab):
+    async def scenario(clients):
+        await clients.fill(b"data", 150_000, 100)
+        for call in [await clients.begin_list(b"data", 150_000 - index) for index in range(16)]:
+            await call.finish()
+    assert Clients(limited_member(lab, LIMIT_MIB, env={"GOMAXPROCS": "16"})).run(scenario) < LIMIT_MIB
+
+
+@within_the_limit
+async def test_a_list_that_cannot_fit_is_rejected(clients):
+    await clients.fill(b"data", 102 * PER_MIB, VALUE)
+    with pytest.raises(CallFailed, match="rejected"):
+        await (await clients.begin_list(b"data", 0)).finish()
+
+
+@within_the_limit
+async def test_a_leak_on_one_connection_after_another(clients):
+    for _ in range(30):
+        await leak(clients, ["127.0.1.1"])
+    await hold_watches(clients, 2_000, "127.0.2.1")

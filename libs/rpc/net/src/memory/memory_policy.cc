@@ -20,8 +20,6 @@ constexpr std::uint64_t kMinStreamAllowance = 4 << 10;
 
 /// A connection may always have two streams open.
 constexpr std::uint64_t kMinHolding = 24 << 10;
-/// The kernel needs about one byte for the sockets of this many bytes of holdings.
-constexpr std::uint64_t kHeldPerKernelByte = 8;
 /// A call may be a write, which the raft log, the WAL and the database copy.
 constexpr std::uint64_t kCopiesOfCall = 4;
 
@@ -92,8 +90,7 @@ std::size_t read_allowance(const MemoryThresholds& at, std::uint64_t used) {
 Admission admit(const MemoryThresholds& at, std::uint64_t used, const Granted& granted,
                 const MemoryDemand& demand) {
   const bool is_write = demand.purpose == Purpose::kWrite;
-  // The WAL and the database copy a write again after its grant has ended.
-  const std::uint64_t total = used + demand.bytes * (is_write ? 2 : 1);
+  const std::uint64_t total = used + demand.bytes;
   if (used <= at.half && total <= at.full) return Admission::kInTurn;
   if (demand.is_next) {
     const bool is_overdue = demand.waited >= kExceedSoftLimitAfter;
@@ -124,7 +121,7 @@ bool may_fit_later(const MemoryThresholds& at, const MemoryOutlook& outlook,
 
 bool may_hold(const MemoryThresholds& at, const Holdings& h) {
   if (h.own <= kMinHolding || h.all <= at.least_for_clients) return true;
-  if (h.used <= at.held + h.granted && h.used + h.all / kHeldPerKernelByte <= at.full) return true;
+  if (h.used <= std::min(at.held + h.granted, at.full)) return true;
   // Holders of similar size leave at least as much as they take, so smaller ones still find room.
   if (h.are_calls) return h.used + kCopiesOfCall * h.similar <= at.hard;
   return h.used + h.similar <= std::min(at.full + h.granted, at.critical);
