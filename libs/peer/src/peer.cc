@@ -65,9 +65,10 @@ void Peer::flush() {
 void Peer::send_snapshot(raft::Message message, std::unique_ptr<SnapshotSource> db) {
   const bool busy = snapshot_ && !snapshot_->over();
   if (stopped_ || busy) {
+    // This comes first, so that no source is left when the canceled transfer is reported.
+    context_->files->post([db = std::move(db)]() mutable { db.reset(); });
     // What this member sent in a former term would be ignored: raft asks again when it is gone.
     if (busy && message.term > snapshot_->term()) snapshot_->cancel();
-    context_->files->post([db = std::move(db)]() mutable { db.reset(); });
     return context_->report_snapshot(id_, false);
   }
   snapshot_ = std::make_shared<SnapshotDelivery>(context_,

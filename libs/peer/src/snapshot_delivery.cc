@@ -230,8 +230,11 @@ void SnapshotDelivery::end(bool delivered) {
     source.reset();
     context->thread.post([context, id, delivered] { context->report_snapshot(id, delivered); });
   };
-  if (!upload_) return context_->files->post(std::move(report));
-  std::exchange(upload_, nullptr)->close(std::move(report));
+  if (upload_) return std::exchange(upload_, nullptr)->close(std::move(report));
+  // An interrupted upload may still be releasing the source, so the report takes the same path.
+  context_->bulk.post([&files = *context_->files, report = std::move(report)]() mutable {
+    files.post(std::move(report));
+  });
 }
 
 }  // namespace truss::peer
