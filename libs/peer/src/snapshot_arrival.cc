@@ -59,7 +59,10 @@ void SnapshotArrival::weigh() { reply_.holds(kept_bytes_.load() + waiting_bytes_
 void SnapshotArrival::queue(ByteView piece, std::function<void(ByteView)> take) {
   const std::size_t before = waiting_bytes_.fetch_add(piece.size());
   weigh();
-  if (before + piece.size() > kPauseAboveBytes && !paused_.exchange(true)) reply_.pause_body(true);
+  if (before + piece.size() > kPauseAboveBytes && !paused_) {
+    reply_.pause_body(true);
+    paused_ = true;  // If this came first, taken() could resume before the pause, and never again.
+  }
   context_.files->post(
       [self = shared_from_this(), take = std::move(take), bytes = SharedBytes::copy(piece)] {
         take(bytes.view());
