@@ -6,6 +6,7 @@
 #include <atomic>
 #include <chrono>
 #include <functional>
+#include <future>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -13,6 +14,7 @@
 #include <thread>
 #include <vector>
 
+#include "adjustable_runtime.h"
 #include "truss/common/executor.h"
 #include "truss/common/file_system.h"
 #include "truss/common/testing/memory_logger.h"
@@ -159,6 +161,7 @@ struct Station {
                         .peer_urls = {url}});
   }
   ~Station() {
+    runtime.resume_clock();
     transport.stop();
     server->stop();
   }
@@ -172,8 +175,15 @@ struct Station {
   void knows(std::uint64_t id, const std::string& at) {
     transport.add_peer(raft::NodeId(id), {at});
   }
+  /// Waits until the transport has handled all earlier calls.
+  void settle() {
+    std::promise<void> reached;
+    const std::future<void> done = reached.get_future();
+    thread.post([reached = std::move(reached)]() mutable { reached.set_value(); });
+    done.wait();
+  }
 
-  ThreadRuntime runtime;
+  AdjustableRuntime runtime;
   truss::testing::MemoryLogger logger{LogLevel::kInfo};
   net::IoThread thread{"peer", runtime.clock()};
   net::IoThread bulk{"bulk", runtime.clock()};

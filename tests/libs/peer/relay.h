@@ -84,11 +84,21 @@ class Relay {
       carried += static_cast<std::uint64_t>(std::max<ssize_t>(moved, 0));
       if (in >= break_after_ && broken < breaks_) {
         ++broken;
+        wait_until_read(server);
         open = false;
       }
     }
     ::close(client);
     ::close(server);
+  }
+
+  /// The client learns of a break only after the server has read all that was carried. A server
+  /// with a slow disk would otherwise still read the old connection when the client resumes.
+  void wait_until_read(int server) const {
+    ::shutdown(server, SHUT_WR);
+    pollfd closed{server, POLLRDHUP, 0};
+    while (!ending_ && ::poll(&closed, 1, 50) <= 0) {
+    }
   }
 
   static ssize_t move(int from, int to) {

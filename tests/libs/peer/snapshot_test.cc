@@ -25,6 +25,7 @@ class Bytes final : public SnapshotSource {
   ~Bytes() override { --*alive_; }
   std::uint64_t size_bytes() const override { return size_; }
   Result<std::size_t> read_at(std::uint64_t offset, std::span<char> into) override {
+    if (offset > 0 && held != nullptr) eventually([this] { return !*held; });
     into = into.first(std::min<std::uint64_t>(into.size(), size_ - offset));
     if (breaks_ && offset + into.size() == size_) return fail(Code::kDataLoss, "the disk is gone");
     std::uint64_t left = size_ - offset;
@@ -37,6 +38,8 @@ class Bytes final : public SnapshotSource {
     out.resize(Bytes(size, false, &alive).read_at(0, out).value());
     return out;
   }
+
+  const std::atomic<bool>* held = nullptr;  ///< While it is true, only the first piece can be read.
 
  private:
   const std::size_t size_;
@@ -143,12 +146,17 @@ TEST_CASE("half a snapshot leaves nothing behind for long, and may be sent again
 
 TEST_CASE("a snapshot whose connection breaks three times goes on from there") {
   const std::size_t size = 20'000'001;
-  Receiver r;
+  Options options;
+  // The last byte may be sent before the third break, and the source is kept for a sixth of this.
+  options.snapshot_stall_timeout = std::chrono::minutes(6);
+  Receiver r(options);
+  INFO(r.a.logger.text());
   Relay relay(r.b.url, 5'000'000, 3);
   r.a.transport.update_peer(raft::NodeId(2), {relay.url});
   std::atomic<int> sources{0};
   r.a.transport.send_snapshot(snapshot(7), std::make_unique<Bytes>(size, false, &sources));
-  REQUIRE(eventually([&] { return r.a.sink.delivered_snapshots == 1; }));
+  REQUIRE(eventually([&] { return r.a.sink.delivered_snapshots + r.a.sink.failed_snapshots > 0; }));
+  REQUIRE(r.a.sink.delivered_snapshots == 1);
   CHECK(relay.broken == 3);
   CHECK(relay.carried < size + 3 * (1u << 20));
   CHECK(r.b.sink.size() == 1);
@@ -160,8 +168,7 @@ TEST_CASE("a snapshot whose connection breaks three times goes on from there") {
 
 TEST_CASE("a receiver that starts anew gets the whole, and breaks far apart aren't one long one") {
   Options options;
-  options.snapshot_patience = std::chrono::milliseconds(500);
-  options.snapshot_bytes_per_second = 2u << 20;
+  options.snapshot_patience = std::chrono::seconds(20);
   const std::size_t size = 2'000'001;
   test_support::TempDir dir;
   const auto receiver = [&dir] {
@@ -174,14 +181,20 @@ TEST_CASE("a receiver that starts anew gets the whole, and breaks far apart aren
   const auto after = receiver();
   const auto files = [&] { return after->local.files.list(dir.path()).value(); };
   Relay relay(after->url, 1'500'000, 1);
+  std::atomic<int> sources{0};
+  std::atomic<bool> held{true};
   Station a(1, options);
   a.knows(2, before->url);
   a.start();
-  std::atomic<int> sources{0};
-  a.transport.send_snapshot(snapshot(7), std::make_unique<Bytes>(size, false, &sources));
+  auto source = std::make_unique<Bytes>(size, false, &sources);
+  source->held = &held;
+  a.transport.send_snapshot(snapshot(7), std::move(source));
   REQUIRE(eventually([&] { return !files().empty(); }));
   a.transport.update_peer(raft::NodeId(2), {relay.url});
   before.reset();
+  REQUIRE(eventually([&] { return after->logger.contains("receiving database snapshot"); }));
+  a.runtime.advance_clock(options.snapshot_patience);
+  held = false;
   REQUIRE(eventually([&] { return a.sink.delivered_snapshots + a.sink.failed_snapshots == 1; }));
   CHECK(a.sink.delivered_snapshots == 1);
   CHECK(relay.broken == 1);
@@ -289,6 +302,7 @@ TEST_CASE(
 TEST_CASE(
     "a database that doesn't fit is refused, and the next at once, until a while has passed") {
   Receiver r;
+  r.b.runtime.pause_clock();
   r.b.local.fits = false;
   std::atomic<int> sources{0};
   const auto send = [&] {
@@ -306,7 +320,7 @@ TEST_CASE(
   CHECK(r.b.local.checked == 1);  // turned away before
   CHECK(r.b.sink.size() == 0);
   CHECK(eventually([&] { return r.files().empty(); }));
-  std::this_thread::sleep_for(std::chrono::milliseconds(1050));
+  r.b.runtime.advance_clock(std::chrono::seconds(1));
   send();
   CHECK(r.a.sink.delivered_snapshots == 1);
   CHECK(r.b.sink.size() == 1);

@@ -255,7 +255,8 @@ TEST_CASE("the messages that end a planned stop do not overtake writes") {
 TEST_CASE("a snapshot without its database is not sent; a message to nobody is no loss") {
   Pair pair;
   pair.a.transport.send({message(MessageType::kSnap, 1, 2), message(MessageType::kVote, 1, 0)});
-  REQUIRE(eventually([&] { return pair.a.sink.failed_snapshots == 1; }));
+  pair.a.settle();
+  CHECK(pair.a.sink.failed_snapshots == 1);
   CHECK(pair.a.transport.counters().dropped_messages == 1);
   CHECK(pair.b.sink.size() == 0);
 }
