@@ -76,7 +76,7 @@ failures() {
       if (open && !passed) {
         print "FAILED test " name
         first = n > 40 ? n - 39 : 1
-        for (i = 1; i < first; i++) if (line[i] ~ /^ *FAILED|^E  |ERROR: |[Ss]anitizer/ && shown++ < 40) print "  " line[i]
+        for (i = 1; i < first; i++) if (line[i] ~ /^ *FAILED|^E  |ERROR: |[Ss]anitizer|^TEST CASE:|^  values: |^_+ .*test_.* _+$/ && shown++ < 40) print "  " line[i]
         for (i = first; i <= n; i++) print "  " line[i]
       }
       open = passed = n = shown = 0
@@ -88,7 +88,28 @@ failures() {
   ' "$1"
 }
 
-# finish_tests: prints the skips, once more what failed, and the closing line; fails if a test failed, none ran, or (in CI) a
+# failure_digest FAILURE_LOG: prints at most 21 lines, with the name, the first failed case and the first failed assertion of each
+# failed test. The last line of output stands in for a missing assertion. If more than ten tests failed, each gets one line.
+failure_digest() {
+  awk '
+    /^[^ ]+: FAILED test / { name[++n] = $1 " " $4; ended = 0; next }
+    { sub(/^[^ ]+: +/, "") }
+    /^<end of output>/ { ended = 1 }
+    ended || /^[-=]*$/ { next }
+    /^values: / && NR == reason_line + 1 { reason[n] = reason[n] " " $0 }
+    reason[n] != "" { next }
+    sub(/^TEST CASE: +/, "") || (/^_+ .* _+$/ && gsub(/^_+ | _+$/, "")) { test_case[n] = ": " $0; next }
+    /^FAILED|^E  |ERROR: |Sanitizer: |runtime error: / { sub(/^[^ :]*\//, ""); reason[n] = $0; reason_line = NR }
+    { last[n] = $0 }
+    END {
+      for (i = 1; i <= n && i <= 20; i++)
+        printf "%.200s%s%.300s\n", name[i] test_case[i], (n > 10 ? ": " : "\n  "), (reason[i] != "" ? reason[i] : last[i])
+      if (n > 20) print "and " (n - 20) " more"
+    }
+  ' "$1"
+}
+
+# finish_tests: prints the skips, once more what failed, its digest, and the closing line; fails if a test failed, none ran, or (in CI) a
 # skip is not on tests/allowed-skips
 finish_tests() {
   local bad=0 line
@@ -102,7 +123,12 @@ finish_tests() {
   [ "$bad" -eq 0 ] || TESTS_FAILED=$((TESTS_FAILED + 1))
   [ $((TESTS_PASSED + TESTS_FAILED)) -gt 0 ] || { say "no test ran"; TESTS_FAILED=1; }
   # the last lines are all that some build pages keep
-  [ ! -s "$TESTS_FAILURE_LOG" ] || { say "failed:"; head -c 8000 "$TESTS_FAILURE_LOG" >&2; }
+  if [ -s "$TESTS_FAILURE_LOG" ]; then
+    say "failed:"
+    printf '%s\n' "$(head -c 8000 "$TESTS_FAILURE_LOG")" >&2
+    say "summary of the failed tests:"
+    failure_digest "$TESTS_FAILURE_LOG" >&2
+  fi
   printf '%s passed, %s failed, %s skipped\n' "$TESTS_PASSED" "$TESTS_FAILED" "$TESTS_SKIPPED"
   [ "$TESTS_FAILED" -eq 0 ]
 }

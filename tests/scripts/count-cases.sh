@@ -36,3 +36,31 @@ $(seq 100)" 'Test Failed.'; } >"$log"
 shown=$(failures "$log")
 [[ $shown = $'FAILED test x\n  FAILED: no answer\n'*'Test Failed.' ]] || { echo "shown: $shown"; exit 1; }
 [[ $shown != *fine* ]] || { echo "a passed test is shown: $shown"; exit 1; }
+
+# The last lines name each failed test, however much the tests have printed.
+say() { echo "$*"; }
+failed_test() { printf '1/9 Testing: %s\nOutput:\n%s\n%s\n<end of output>\nTest Failed.\n' "$1" "$2" "$(seq -f '%0100g' 99; echo 'last words')"; }
+# ends_with WANT: reads a log from stdin. It must not write to the failure log of the run that this test is part of.
+ends_with() {
+  local TESTS_FAILURE_LOG=$log TESTS_FAILED=1 want=$1$'\n0 passed, 1 failed, 0 skipped' got
+  failures - | sed 's/^/asan: /' >"$log"
+  got=$(finish_tests 2>&1 | tail -n 25)
+  [[ $got = *$'\n'"$want" ]] || { printf 'want:\n%s\ngot:\n%s\n' "$want" "$got"; exit 1; }
+}
+{
+  failed_test unit 'TEST CASE:  only a message
+TEST CASE:  first
+build/../a.cc:7: ERROR: CHECK( n == 1 ) is NOT correct!
+  values: CHECK( 0 == 1 )
+TEST CASE:  second
+/src/a.cc:9: ERROR: CHECK( n == 2 ) is NOT correct!
+  values: CHECK( 0 == 2 )'
+  failed_test e2e $'____ test_put[3.6] ____\nE   assert 1 == 2\nFAILED a.py::test_put[3.6]'
+  failed_test script 'no assertion'
+} | ends_with 'asan: unit: first
+  a.cc:7: ERROR: CHECK( n == 1 ) is NOT correct! values: CHECK( 0 == 1 )
+asan: e2e: test_put[3.6]
+  E   assert 1 == 2
+asan: script
+  last words'
+for i in $(seq 30); do failed_test "t$i" 'FAILED: why'; done | ends_with "$(seq -f 'asan: t%g: FAILED: why' 20)"$'\nand 10 more'
