@@ -44,6 +44,11 @@ class Connection:
         self.send(frame(HEADERS, END_HEADERS, stream, b"\x88") + frame(DATA, 0, stream, bytes(5))
                   + frame(HEADERS, END_HEADERS | END_STREAM, stream, b"\x00\x0bgrpc-status\x010"))
 
+    def reject_token(self, stream):
+        message = b"etcdserver: invalid auth token"
+        self.send(frame(HEADERS, END_HEADERS | END_STREAM, stream,
+                        b"\x88\x00\x0bgrpc-status\x0216\x00\x0cgrpc-message" + bytes([len(message)]) + message))
+
     def serve_until(self, word=b""):
         """Gives empty responses until a request contains the word. Returns the stream ID and the body of that request."""
         bodies = collections.defaultdict(bytes)
