@@ -35,14 +35,15 @@ void write_history(Fixture& f, const HistoryShape& shape) {
   f.backend->force_commit();
 }
 
-/// Checks that `start` needs at most 1.4 times the memory that it keeps, plus `buffer_bytes`.
-void check_peak(std::ptrdiff_t buffer_bytes, const std::function<void()>& start) {
+/// Checks that `start` needs at most `percent` of the memory that it keeps, plus `buffer_bytes`.
+void check_peak(std::ptrdiff_t buffer_bytes, const std::function<void()>& start,
+                int percent = 140) {
   const std::ptrdiff_t before = test_support::heap_bytes();
   test_support::take_peak_heap_bytes();
   start();
   const std::ptrdiff_t kept = test_support::heap_bytes() - before;
   const std::ptrdiff_t peak = test_support::take_peak_heap_bytes() - before;
-  CHECK(peak <= kept * 14 / 10 + buffer_bytes);
+  CHECK(peak <= kept * percent / 100 + buffer_bytes);
 }
 
 TEST_CASE(
@@ -50,6 +51,7 @@ TEST_CASE(
   Fixture f;
   SUBCASE("few keys with many versions") { write_history(f, {.keys = 16, .versions = 1000}); }
   SUBCASE("many keys") { write_history(f, {.keys = 16'000}); }
+  SUBCASE("many keys that are written twice") { write_history(f, {.keys = 16'000, .versions = 2}); }
   SUBCASE("long keys that every thread sees") {
     write_history(f, {.keys = 150, .key_bytes = 1800, .versions = 64});
   }
@@ -68,6 +70,24 @@ TEST_CASE(
     check_peak((1 + std::ptrdiff_t{threads}) * (100 << 10), [&f] { f.open(); });
     CHECK((contents() == expected));
   }
+}
+
+TEST_CASE("rebuilding the index of ascending keys with one record each needs no hash table") {
+  Fixture f;
+  const auto write_keys = [&f] {
+    WriteTxn txn = f.store->write();
+    for (int i = 0; i < 30'000; ++i) txn.put(std::to_string(100'000 + i), "", kNoLease);
+  };
+  write_keys();
+  SUBCASE("written once") {}
+  SUBCASE("written again and compacted") {
+    write_keys();
+    f.compact(f.store->current_revision());
+  }
+  f.backend->force_commit();
+  f.shut();
+  check_peak(
+      200 << 10, [&f] { f.open(); }, 105);
 }
 
 /// A stopped store whose checkpoint has several segments, each of which contains all keys.

@@ -11,6 +11,7 @@
 #include <span>
 #include <utility>
 
+#include "truss/common/check.h"
 #include "truss/common/coding.h"
 #include "truss/common/executor.h"
 
@@ -21,6 +22,9 @@ constexpr int kKeyShardBits = 6;
 constexpr std::size_t kKeyShards = 1U << kKeyShardBits;
 /// A thread locks each shard once for this many records.
 constexpr std::size_t kRecordsPerBatch = 16 * kKeyShards;
+/// Each later record of a key can cause two surplus entries: its own, and after a deletion that of
+/// the next creation. This ratio keeps them below an eighth of all entries.
+constexpr std::size_t kFirstRecordsPerLater = 16;
 
 constexpr std::size_t kEntriesAhead = 16;
 constexpr std::size_t kHeadBytes = 8;
@@ -75,11 +79,13 @@ void sort_by_key(std::span<SortedEntry> items, std::size_t from) {
   }
 }
 
-void sort_entries(std::vector<KeyEntry::Ptr>& entries) {
-  std::vector<SortedEntry> items(entries.size());
-  for (std::size_t i = 0; i < items.size(); ++i) items[i].entry = entries[i].release();
-  sort_by_key(items, 0);
-  for (std::size_t i = 0; i < items.size(); ++i) entries[i].reset(items[i].entry);
+/// Returns the record of an entry that has one change.
+RecordFacts only_record_of(const KeyEntry& entry) {
+  TRUSS_CHECK(entry.changes().size() == 1);
+  const KeyEntry::Item& item = entry.newest();
+  return {item.revision(), item.tombstone,  entry.key(),
+          entry.created(), entry.version(), entry.lease_of(item).value(),
+          item.size};
 }
 
 /// Runs work(0) to work(count - 1), each on its own thread, and waits for them.
@@ -124,24 +130,25 @@ struct alignas(64) IndexBuilder::Shard {
     }
   }
 
-  /// Adds a record to the entry of its key. Returns that entry if it is new, and otherwise null.
-  KeyEntry::Ptr add(const RecordFacts& record, std::size_t hash) {
+  /// Returns the slot of `key`. If the key is new, `new_entry()` supplies its entry.
+  template <class NewEntry>
+  Slot& find_or_add(ByteView key, std::size_t hash, NewEntry new_entry) {
     if (4 * keys >= 3 * mask) grow();
-    KeyEntry::Ptr created;
-    Slot& slot = find(record.key, hash);
+    Slot& slot = find(key, hash);
     if (slot.entry == nullptr) {
-      created = KeyEntry::make(record.key, record.lease != 0);
-      slot = {created.get(), static_cast<std::uint32_t>(hash) & kHashMask, 0};
+      slot = {new_entry(), static_cast<std::uint32_t>(hash) & kHashMask, 0};
       ++keys;
     }
-    KeyEntry& entry = *slot.entry;
+    return slot;
+  }
+
+  /// Returns false if the entry's changes must be sorted afterwards.
+  bool add_change(KeyEntry& entry, const RecordFacts& record) {
     if (!entry.restore_unordered(record.revision, record.tombstone, record.created, record.version,
-                                 {record.lease, record.size})) {
-      slot.is_unsorted = 1;
-    } else if (record.lease != 0 && !entry.lease_of(entry.newest())) {
-      leases[&entry] = record.lease;
-    }
-    return created;
+                                 {record.lease, record.size}))
+      return false;
+    if (record.lease != 0 && !entry.lease_of(entry.newest())) leases[&entry] = record.lease;
+    return true;
   }
 
   /// Sorts the histories, and releases the table.
@@ -159,50 +166,145 @@ struct alignas(64) IndexBuilder::Shard {
   absl::flat_hash_map<const KeyEntry*, std::int64_t> leases;
 };
 
-IndexBuilder::IndexBuilder() : shards_(kKeyShards) {}
+IndexBuilder::IndexBuilder(std::int64_t compacted) : compacted_(compacted), shards_(kKeyShards) {}
 IndexBuilder::~IndexBuilder() = default;
 
 void IndexBuilder::Part::add(const RecordFacts& record) {
   has_records_ = true;
   batch_.push_back(record);
-  hashes_.push_back(hash_of_key(record.key));
   if (batch_.size() == kRecordsPerBatch) flush();
 }
 
 void IndexBuilder::Part::flush() {
+  if (builder_.may_defer(batch_)) {
+    defer_first_records();
+  } else {
+    builder_.look_up_deferred();
+  }
+  look_up_records();
+}
+
+/// A compaction leaves at most one record of each key up to its revision.
+bool IndexBuilder::begins_history(const RecordFacts& record) const {
+  return !record.tombstone && (record.version == 1 || record.revision.main <= compacted_);
+}
+
+bool IndexBuilder::may_defer(const std::vector<RecordFacts>& batch) {
+  std::size_t first = 0;
+  std::size_t later = 0;
+  for (const RecordFacts& record : batch)
+    (begins_history(record) ? first : later) += sizeof(KeyEntry) + record.key.size();
+  const std::lock_guard lock(mutex_);
+  first_bytes_ += first;
+  later_bytes_ += later;
+  return later_bytes_ * kFirstRecordsPerLater < first_bytes_;
+}
+
+/// Leaves the other records in the batch.
+void IndexBuilder::Part::defer_first_records() {
+  Block& block = deferred_.blocks.emplace_back();
+  block.reserve(batch_.size());
+  std::size_t left = 0;
+  for (const RecordFacts& record : batch_) {
+    if (!builder_.begins_history(record)) {
+      batch_[left++] = record;
+      continue;
+    }
+    deferred_.note_key(record.key);
+    block.push_back(KeyEntry::make(record.key, record.lease != 0));
+    block.back()->restore(record.revision, record.tombstone, record.created, record.version,
+                          {record.lease, record.size});
+  }
+  batch_.resize(left);
+  const std::lock_guard lock(builder_.mutex_);
+  builder_.deferred_blocks_.push_back(&block);
+}
+
+template <class KeyAt, class Visit>
+void IndexBuilder::visit_shards(std::size_t count, KeyAt key_at, Visit visit) {
+  std::array<std::size_t, kRecordsPerBatch> hashes{};
+  for (std::size_t i = 0; i < count; ++i) hashes[i] = hash_of_key(key_at(i));
   // The records of each shard form a linked list of positions in the batch.
   constexpr std::uint16_t kEnd = kRecordsPerBatch;
   std::array<std::uint16_t, kKeyShards> first{};
   std::array<std::uint16_t, kRecordsPerBatch> next{};
   first.fill(kEnd);
-  for (auto i = static_cast<std::uint16_t>(batch_.size()); i-- > 0;)
-    next[i] = std::exchange(first[shard_of_hash(hashes_[i])], i);
+  for (auto i = static_cast<std::uint16_t>(count); i-- > 0;)
+    next[i] = std::exchange(first[shard_of_hash(hashes[i])], i);
 
-  std::array<KeyEntry::Ptr, kRecordsPerBatch> created;
   // The first pass skips the busy shards, so that threads do not queue up behind each other.
   for (const bool waits : {false, true}) {
     for (std::size_t number = 0; number < kKeyShards; ++number) {
       if (first[number] == kEnd) continue;
-      Shard& shard = builder_.shards_[number];
+      Shard& shard = shards_[number];
       const auto lock =
           waits ? std::unique_lock(shard.mutex) : std::unique_lock(shard.mutex, std::try_to_lock);
       if (!lock) continue;
       for (auto i = first[number]; i != kEnd; i = next[i]) {
-        __builtin_prefetch(&shard.slot_at(hashes_[i]));
-        __builtin_prefetch(&shard.slot_at(hashes_[i] + 4));  // A probe may reach the next line.
+        __builtin_prefetch(&shard.slot_at(hashes[i]));
+        __builtin_prefetch(&shard.slot_at(hashes[i] + 4));  // A probe may reach the next line.
       }
       for (auto i = std::exchange(first[number], kEnd); i != kEnd; i = next[i])
-        created[i] = shard.add(batch_[i], hashes_[i]);
+        visit(shard, i, hashes[i]);
     }
   }
-  for (KeyEntry::Ptr& entry : created) {
-    if (entry == nullptr) continue;
-    // Other threads may add to an entry's history, but its key never changes.
-    is_sorted_ = is_sorted_ && (entries_.empty() || entries_.back()->key() < entry->key());
-    entries_.push_back(std::move(entry));
+}
+
+void IndexBuilder::Part::look_up_records() {
+  Block created(batch_.size());
+  const auto key_at = [&](std::size_t i) { return batch_[i].key; };
+  builder_.visit_shards(batch_.size(), key_at, [&](Shard& shard, std::size_t i, std::size_t hash) {
+    const RecordFacts& record = batch_[i];
+    Shard::Slot& slot = shard.find_or_add(record.key, hash, [&] {
+      // A deletion does not show whether the puts of its key have a lease.
+      created[i] = KeyEntry::make(record.key, record.lease != 0 || record.tombstone);
+      return created[i].get();
+    });
+    if (!shard.add_change(*slot.entry, record)) slot.is_unsorted = 1;
+  });
+  for (std::size_t i = 0; i < created.size(); ++i) {
+    if (created[i] != nullptr) looked_up_.note_key(key_at(i));
   }
+  std::erase(created, nullptr);
+  created.shrink_to_fit();
+  if (!created.empty()) looked_up_.blocks.push_back(std::move(created));
   batch_.clear();
-  hashes_.clear();
+}
+
+/// Adds the deferred entries of all parts to the table. Threads that call it share that work.
+void IndexBuilder::look_up_deferred() {
+  for (std::unique_lock lock(mutex_); !deferred_blocks_.empty(); lock.lock()) {
+    Block& block = *deferred_blocks_.back();
+    deferred_blocks_.pop_back();
+    lock.unlock();
+    const auto key_at = [&](std::size_t i) { return block[i]->key(); };
+    visit_shards(block.size(), key_at, [&](Shard& shard, std::size_t i, std::size_t hash) {
+      Shard::Slot& slot = shard.find_or_add(key_at(i), hash, [&] { return block[i].get(); });
+      if (slot.entry == block[i].get()) return;
+      if (!shard.add_change(*slot.entry, only_record_of(*block[i]))) slot.is_unsorted = 1;
+      block[i].reset();
+    });
+  }
+}
+
+void IndexBuilder::Run::sort() {
+  std::size_t count = 0;
+  for (Block& block : blocks) {
+    std::erase(block, nullptr);
+    count += block.size();
+  }
+  std::erase_if(blocks, [](const Block& block) { return block.empty(); });
+  if (is_ascending) return;
+  std::vector<SortedEntry> items;
+  items.reserve(count);
+  for (Block& block : blocks) {
+    for (KeyEntry::Ptr& entry : block) items.push_back({entry.release(), 0});
+  }
+  sort_by_key(items, 0);
+  auto next = items.begin();
+  for (Block& block : blocks) {
+    for (KeyEntry::Ptr& entry : block) entry.reset(next++->entry);
+  }
 }
 
 /// Uses as many threads as have added records. The tables are released first, because sorting the
@@ -216,8 +318,20 @@ void IndexBuilder::sort() {
     for (std::size_t i = first; i < kKeyShards; i += used.size()) shards_[i].finish();
   });
   run_in_parallel(used.size(), [&](std::size_t i) {
-    if (!used[i]->is_sorted_) sort_entries(used[i]->entries_);
+    used[i]->deferred_.sort();
+    used[i]->looked_up_.sort();
   });
+}
+
+/// At most one of the entries was in the table, and only that one can have several changes.
+void IndexBuilder::merge(Block& entries) {
+  const auto changes = [](const KeyEntry::Ptr& entry) { return entry->changes().size(); };
+  entries.front().swap(*std::ranges::max_element(entries, {}, changes));
+  KeyEntry& kept = *entries.front();
+  Shard& shard = shards_[shard_of_hash(hash_of_key(kept.key()))];
+  for (; entries.size() > 1; entries.pop_back())
+    shard.add_change(kept, only_record_of(*entries.back()));
+  kept.sort_changes();
 }
 
 std::int64_t IndexBuilder::lease_of(const KeyEntry& entry) const {
@@ -226,33 +340,57 @@ std::int64_t IndexBuilder::lease_of(const KeyEntry& entry) const {
 }
 
 KeyTree IndexBuilder::take(std::vector<LeasedKey>& leases) {
-  using Entries = std::span<KeyEntry::Ptr>;
+  struct Cursor {
+    Run* run;
+    std::span<KeyEntry::Ptr> rest;  ///< of the run's first block
+  };
   sort();
-  std::vector<Entries> heap;
+  std::vector<Cursor> heap;
   for (Part& part : parts_) {
-    if (!part.entries_.empty()) heap.emplace_back(part.entries_);
-  }
-  const auto later = [](Entries a, Entries b) { return a.front()->key() > b.front()->key(); };
-  std::ranges::make_heap(heap, later);
-  KeyTree::Builder tree;
-  while (!heap.empty()) {
-    std::ranges::pop_heap(heap, later);
-    Entries& keys = heap.back();
-    // Stay with this part for as long as its keys come first.
-    do {
-      if (keys.size() > kEntriesAhead) prefetch_entry(keys[kEntriesAhead].get());
-      KeyEntry::Ptr entry = std::move(keys.front());
-      keys = keys.subspan(1);
-      if (const std::int64_t lease = lease_of(*entry); lease != 0)
-        leases.push_back({IndexedKey(*entry), LeaseId{lease}});
-      tree.add(std::move(entry));
-    } while (!keys.empty() && (heap.size() == 1 || !later(keys, heap.front())));
-    if (keys.empty()) {
-      heap.pop_back();
-    } else {
-      std::ranges::push_heap(heap, later);
+    for (Run* run : {&part.deferred_, &part.looked_up_}) {
+      if (!run->blocks.empty()) heap.push_back({run, run->blocks.front()});
     }
   }
+  KeyTree::Builder tree;
+  const auto add = [&](KeyEntry::Ptr& entry) {
+    if (const std::int64_t lease = lease_of(*entry); lease != 0)
+      leases.push_back({IndexedKey(*entry), LeaseId{lease}});
+    tree.add(std::move(entry));
+  };
+  Block same_key;
+  const auto finish_key = [&] {
+    if (same_key.size() > 1) merge(same_key);
+    if (!same_key.empty()) add(same_key.front());
+    same_key.clear();
+  };
+  const auto later = [](const Cursor& a, const Cursor& b) {
+    return a.rest.front()->key() > b.rest.front()->key();
+  };
+  std::ranges::make_heap(heap, later);
+  while (!heap.empty()) {
+    std::ranges::pop_heap(heap, later);
+    auto& [run, rest] = heap.back();
+    const auto comes_first = [&heap](const KeyEntry::Ptr& entry) {
+      return heap.size() == 1 || entry->key() < heap.front().rest.front()->key();
+    };
+    if (!same_key.empty() && same_key.front()->key() != rest.front()->key()) finish_key();
+    // A block that overlaps no other needs no comparisons.
+    const bool is_apart = run->is_ascending && same_key.empty() && comes_first(rest.back());
+    do {
+      if (rest.size() > kEntriesAhead) prefetch_entry(rest[kEntriesAhead].get());
+      if (!same_key.empty() && same_key.front()->key() != rest.front()->key()) finish_key();
+      is_apart ? add(rest.front()) : same_key.push_back(std::move(rest.front()));
+      rest = rest.subspan(1);
+    } while (!rest.empty() && (is_apart || comes_first(rest.front())));
+    if (rest.empty()) run->blocks.pop_front();
+    if (run->blocks.empty()) {
+      heap.pop_back();
+      continue;
+    }
+    if (rest.empty()) rest = run->blocks.front();
+    std::ranges::push_heap(heap, later);
+  }
+  finish_key();
   return tree.take();
 }
 

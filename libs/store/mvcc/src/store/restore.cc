@@ -99,8 +99,9 @@ Store::Impl::Restored take_loaded(LoadedIndex& loaded, const schema::Meta& meta)
 }  // namespace
 
 /// From the pages themselves, by several threads if they are many.
-Result<Store::Impl::Restored> Store::Impl::read_records(ReadView& records) const {
-  IndexBuilder builder;
+Result<Store::Impl::Restored> Store::Impl::read_records(ReadView& records,
+                                                        std::int64_t finished) const {
+  IndexBuilder builder(finished);
   std::vector<PartReader> parts;
   while (parts.size() < std::max(1U, options.restore_threads))
     parts.emplace_back(builder.add_part());
@@ -131,8 +132,10 @@ Result<Store::Impl::Restored> Store::Impl::read_received(ReadView& records, Rece
 
 Result<Store::Impl::Restored> Store::Impl::read_index(ReadView records, const schema::Meta& meta,
                                                       ReceivedIndex* noted) const {
-  TRUSS_ASSIGN(Restored out, noted ? read_received(records, *noted) : read_records(records));
-  out.finished = meta.finished_compact.value_or(-1);
+  const std::int64_t finished = meta.finished_compact.value_or(-1);
+  TRUSS_ASSIGN(Restored out,
+               noted ? read_received(records, *noted) : read_records(records, finished));
+  out.finished = finished;
   out.scheduled = meta.scheduled_compact.value_or(-1);
   return out;
 }

@@ -106,7 +106,7 @@ struct Store::Impl final : WatchSource, std::enable_shared_from_this<Store::Impl
   /// received, or null.
   Result<Restored> read_index(ReadView records, const schema::Meta& meta,
                               ReceivedIndex* noted) const;
-  Result<Restored> read_records(ReadView& records) const;
+  Result<Restored> read_records(ReadView& records, std::int64_t finished) const;
   static Result<Restored> read_received(ReadView& records, ReceivedIndex& noted);
   /// Makes `restored` the state of the store. Requires the exclusive lock.
   void take(Restored& restored);
