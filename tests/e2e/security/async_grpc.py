@@ -1,5 +1,6 @@
 """A gRPC client for asyncio. Many tasks can share one connection, and each call can be read at its own rate."""
 import asyncio
+import functools
 import struct
 
 from e2e.security import http2
@@ -147,11 +148,17 @@ class Link(asyncio.Protocol):
             call.end(was_reset=kind == RST_STREAM)
 
 
+@functools.lru_cache(maxsize=1)
+def tls_context(member):
+    """Loading the key costs more than a handshake, so the connections share one context."""
+    context = member.client_tls.context
+    context.set_alpn_protocols(["h2"])
+    return context
+
+
 async def dial(member, host="127.0.0.1", is_narrow=False):
     """Connects from the loopback address `host`."""
-    context = member.client_tls and member.client_tls.context
-    if context:
-        context.set_alpn_protocols(["h2"])
+    context = member.client_tls and tls_context(member)
     loop = asyncio.get_running_loop()
     _, link = await loop.create_connection(lambda: Link(is_narrow), member.host, member.client_port, ssl=context, local_addr=(host, 0))
     return link
