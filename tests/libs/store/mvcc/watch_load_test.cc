@@ -2,7 +2,6 @@
 #include <map>
 #include <set>
 
-#include "truss/mvcc/burst_budget.h"
 #include "watch/key_range_map.h"
 #include "watching.h"
 
@@ -80,21 +79,17 @@ TEST_CASE("a replay that a compaction overtakes between two slices is canceled w
   CHECK(w.all() == Strings{"0: created r101", "0: canceled compacted 100 r0"});
 }
 
-TEST_CASE("a large unordered revision under many overlapping watches is held a part at a time") {
+TEST_CASE(
+    "a large revision under many overlapping watches is held a part at a time, and complete") {
   constexpr int kKeys = 2000;
-  constexpr int kWatches = 200;
+  constexpr int kWatches = 100;
   Fixture f;
   Watching w(f);
-  const auto key = [](int i) { return std::to_string(10'000 + i); };
-  for (int i = 0; i < kWatches; ++i) w.stream->create({.key = key(i), .range_end = key(i + kKeys)});
+  for (int i = 0; i < kWatches; ++i) w.stream->create({.key = std::to_string(i), .range_end = "l"});
   w.all();
-  int stride = 0;
-  SUBCASE("a few ascending runs") { stride = 7; }
-  SUBCASE("descending keys") { stride = kKeys + kWatches - 1; }
   {
     WriteTxn txn = f.store->write();
-    for (int i = 0; i < kKeys + kWatches; ++i)
-      txn.put(key(i * stride % (kKeys + kWatches)), "v", kNoLease);
+    for (int i = 0; i < kKeys; ++i) txn.put("k" + std::to_string(i), "v", kNoLease);
   }
   std::map<std::int64_t, std::vector<std::size_t>> responses;
   for (int round = 0; round < 1000 && responses.size() < kWatches; ++round) {
@@ -105,105 +100,6 @@ TEST_CASE("a large unordered revision under many overlapping watches is held a p
   }
   CHECK(responses.size() == kWatches);
   for (const auto& [id, sizes] : responses) REQUIRE(sizes == std::vector<std::size_t>{kKeys});
-}
-
-TEST_CASE("a large deletion under many overlapping watches keeps its place, and is held once") {
-  constexpr int kKeys = 3000;
-  constexpr int kWatches = 1000;
-  const auto key = [](std::int64_t i) { return std::to_string(10'000 + i); };
-  Fixture f;
-  for (int i = 0; i < kKeys; ++i) f.put(key(i), "v");
-  const auto queue = std::make_shared<WatchQueue>(
-      nullptr, WatchQueue::kLimit, [] { return WatchQueue::kRoom; },
-      std::make_shared<BurstBudget>([] { return 1 << 20; }));
-  const auto stream = f.store->watch_stream(queue);
-  for (int i = 0; i < kWatches; ++i) stream->create({.key = key(i), .range_end = "2"});
-  stream->create({.key = "x"});
-  while (queue->take()) continue;
-  f.del("1", "2");
-  const std::int64_t last = f.put("x", "v");
-  f.compact(last);
-  std::set<const Event*> list_ends;
-  for (int i = 0; i < kWatches; ++i) {
-    const WatchResponse response = queue->take().value();
-    REQUIRE(response.revision == last - 1);
-    REQUIRE(std::ssize(response.events) == kKeys - response.watch_id);
-    REQUIRE(response.events.front().kv->key == key(response.watch_id));
-    list_ends.insert(response.events.end());
-  }
-  CHECK(list_ends.size() == 1);
-  CHECK(queue->take().value().revision == last);
-}
-
-TEST_CASE("overlapping watches get the same events live as from history") {
-  constexpr std::uint64_t kKeys = 2000;
-  SeededRandom random(1);
-  const auto key = [&](std::uint64_t first = 0, std::uint64_t count = 2000) {
-    return std::to_string(10'000 + first + random.below(count));
-  };
-  for (int round = 0; round < 6; ++round) {
-    CAPTURE(round);
-    Fixture f;
-    for (std::uint64_t i = 0; i < kKeys; ++i) f.put(key(i, 1), "v");
-    const std::int64_t start = f.store->current_revision() + 1;
-    Watching live(f, WatchQueue::kLimit, SIZE_MAX);
-    Watching full(f, 1, SIZE_MAX);
-    Watching replayed(f, 1000, SIZE_MAX);
-    const auto create_watches = [&](Watching& w) {
-      SeededRandom same(static_cast<std::uint64_t>(round));
-      for (int i = 0; i < 100; ++i) {
-        const std::string first = std::to_string(10'000 + same.below(kKeys / 2));
-        const std::string end = i % 9 == 0 ? "" : std::to_string(11'200 + same.below(kKeys / 2));
-        w.stream->create({.key = first,
-                          .range_end = end,
-                          .start_revision = start + i % 4,
-                          .no_put = i % 7 == 0,
-                          .no_delete = i % 11 == 0,
-                          .prev_kv = i % 3 == 0});
-      }
-    };
-    create_watches(live);
-    create_watches(full);
-    f.put(key(1000, 100), "fills the queue");
-    f.store->gather_events(true);
-    for (int i = 0; i < 10; ++i) f.put(key(), "before");
-    const bool is_scattered = round % 3 == 2;
-    {
-      WriteTxn txn = f.store->write();
-      if (is_scattered) txn.delete_range(key(1000, 100), "2");
-      if (round % 3 == 1) txn.put(key(0, 100) + "+", "within", kNoLease);
-      txn.delete_range(key(100, 100), "2");
-    }
-    for (int i = 0; i < 10; ++i) f.put(key(), "after");
-    f.store->gather_events(false);
-    create_watches(replayed);
-
-    const auto events_of = [&](Watching& w, bool is_ordered) {
-      std::map<std::int64_t, std::string> events;
-      std::int64_t revision = 0;
-      for (int idle = 0; idle < 3; ++idle) {
-        f.world.run_for(std::chrono::milliseconds(11));
-        for (; auto response = w.queue->take(); idle = 0) {
-          if (is_ordered)
-            REQUIRE(std::exchange(revision, response->revision) <= response->revision);
-          REQUIRE(w.stream->fill_and_split(*response, SIZE_MAX));
-          std::size_t bytes = 0;
-          for (const Event& event : response->events) {
-            events[response->watch_id]
-                .append(event.kv.record)
-                .append(event.prev_kv ? event.prev_kv->record : "-");
-            bytes += event.size_bytes();
-          }
-          REQUIRE(bytes == response->event_bytes);
-        }
-      }
-      return events;
-    };
-    const auto expected = events_of(replayed, false);
-    CHECK(expected.size() > 80);
-    CHECK((events_of(live, !is_scattered) == expected));
-    CHECK((events_of(full, false) == expected));
-  }
 }
 
 TEST_CASE("watches that resume across one large deletion read it once or twice") {

@@ -28,8 +28,9 @@ struct WatchFilter {
   bool no_delete = false;
   bool prev_kv = false;
 
-  bool wants(Event::Type type) const { return type == Event::Type::kPut ? !no_put : !no_delete; }
-  bool wants(const Event& event) const { return wants(event.type); }
+  bool wants(const Event& event) const {
+    return event.type == Event::Type::kPut ? !no_put : !no_delete;
+  }
   auto operator<=>(const WatchFilter&) const = default;
 };
 

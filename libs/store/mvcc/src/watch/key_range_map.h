@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <memory>
-#include <span>
 #include <string>
 #include <utility>
 
@@ -40,17 +39,6 @@ class KeyRangeMap {
     match(root_.get(), key, visit);
   }
 
-  /// Calls visit(value, part) for each entry that contains a part of `keys`, which must be strictly
-  /// ascending. A range is visited once, however many of the keys it contains.
-  template <class Visit>
-  void match_all(std::span<const ByteView> keys, Visit&& visit) const {
-    for (std::size_t i = 0; i < keys.size() && !singles_.empty(); ++i) {
-      if (const auto it = singles_.find(keys[i]); it != singles_.end())
-        visit(it->second, keys.subspan(i, 1));
-    }
-    match_all(root_.get(), keys, visit);
-  }
-
  private:
   using Range = std::pair<ByteView, ByteView>;
   struct Node;
@@ -77,20 +65,6 @@ class KeyRangeMap {
       match(node->left.get(), key, visit);
       if (key < node->key) return;
       if (is_before(key, node->end)) visit(node->value);
-    }
-  }
-
-  static std::span<const ByteView> keys_before(std::span<const ByteView> keys, ByteView end) {
-    return is_endless(end) ? keys : std::span(keys.begin(), std::ranges::lower_bound(keys, end));
-  }
-
-  template <class Visit>
-  static void match_all(const Node* node, std::span<const ByteView> keys, Visit& visit) {
-    for (; node != nullptr && !keys.empty() && is_before(keys.front(), node->greatest_end);
-         node = node->right.get()) {
-      match_all(node->left.get(), keys, visit);
-      keys = {std::ranges::lower_bound(keys, ByteView(node->key)), keys.end()};
-      if (const auto part = keys_before(keys, node->end); !part.empty()) visit(node->value, part);
     }
   }
 

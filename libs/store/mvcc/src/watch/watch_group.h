@@ -8,7 +8,6 @@
 #include <vector>
 
 #include "watch/coalesced_watch.h"
-#include "watch/event_spans.h"
 #include "watch/key_range_map.h"
 
 namespace truss::mvcc {
@@ -19,7 +18,8 @@ struct WatchGroup {
   WatchFilter filter;
   std::uint64_t serial = 0;  ///< in the order of creation
   std::vector<CoalescedWatch*> coalesced_watches;
-  EventSpans gathered;     ///< its events in the hub's list of unsent events
+  absl::InlinedVector<std::uint32_t, 4>
+      gathered;            ///< indexes of its events in the hub's list of unsent events
   bool is_indexed = true;  ///< false once prune() has removed it
 };
 
@@ -37,13 +37,12 @@ class WatchGroups {
   bool needs_pruning() const { return !emptied_.empty(); }
   bool empty() const { return index_.empty(); }
 
-  /// Calls visit(shared_ptr<WatchGroup>, part) for each group with coalesced watches that wants the
-  /// events of `type` for a part of `keys`, which must be strictly ascending.
+  /// Calls visit(shared_ptr<WatchGroup>) for each group with coalesced watches that wants `event`.
   template <class Visit>
-  void match(std::span<const ByteView> keys, Event::Type type, Visit&& visit) const {
-    index_.match_all(keys, [&](const Variants& variants, std::span<const ByteView> part) {
+  void match(const Event& event, Visit&& visit) const {
+    index_.match(event.kv->key, [&](const Variants& variants) {
       for (const auto& group : variants) {
-        if (!group->coalesced_watches.empty() && group->filter.wants(type)) visit(group, part);
+        if (!group->coalesced_watches.empty() && group->filter.wants(event)) visit(group);
       }
     });
   }

@@ -129,12 +129,10 @@ class WatchHub : public std::enable_shared_from_this<WatchHub> {
     std::vector<Event> events;
     std::vector<std::shared_ptr<WatchGroup>> groups;  ///< the groups that match any of the events
     std::size_t matches = 0;  ///< the number of matches of a group and an event
-    std::size_t spans = 0;    ///< the number of matches of a group and a run of changes
     std::size_t bytes = 0;
   };
-  void gather(std::span<const Change> run, std::span<const ByteView> keys, std::int64_t revision);
-  void gather_event(const Change& change, std::int64_t revision, bool with_previous);
-  void leave_to_replay(WatchGroup& group, std::span<const Event> events);
+  void gather(const Change& change, std::int64_t revision, bool may_read);
+  void leave_to_replay(const Event& event);
   /// Offers the gathered events to their groups. It must be called before a coalesced watch becomes
   /// live or receives a response with the current revision.
   void offer_gathered();
@@ -142,8 +140,6 @@ class WatchHub : public std::enable_shared_from_this<WatchHub> {
     CoalescedWatch* coalesced;
     SizedEvents events;
   };
-  void list_copies(const Gathered& all);
-  void list_slices(const Gathered& all);
   void list_deliveries(WatchGroup& group, const SizedEvents& events);
   void offer_to_stream(std::span<const Delivery> deliveries);
 
