@@ -62,7 +62,9 @@ void fit_to_resources(const ResourceSources& sources, bool memory_limit_given, O
   // Large reads leave a quarter of the CPUs to small requests.
   options.api.read_threads = std::clamp(options.server.processors * 3 / 4, 1U, 32U);
   std::string_view memory_source = memory_limit_given ? "--memory-limit" : "none";
+  std::uint64_t hard_limit = limits.hard_memory_bytes;
   if (const std::uint64_t limit = options.api.memory_limit; limit != 0) {
+    hard_limit = hard_limit == 0 ? limit : std::min(hard_limit, limit);
     limit_unfinished_requests(limit / 2, options.net);
   } else if (!memory_limit_given && limits.memory.value != 0) {
     use_derived_limit(sources, limits, options);
@@ -70,8 +72,7 @@ void fit_to_resources(const ResourceSources& sources, bool memory_limit_given, O
   }
   size_buffers(options);
   // A leader keeps at most three eighths of the hard limit as log entries for a lagging member.
-  if (limits.hard_memory_bytes != 0)
-    options.server.max_log_bytes = limits.hard_memory_bytes / 8 * 3;
+  if (hard_limit != 0) options.server.max_log_bytes = hard_limit / 8 * 3;
   logger.info(
       "chose the thread counts and the memory limit",
       {{"cpus", limits.cpus.value},

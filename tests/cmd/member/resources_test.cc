@@ -36,6 +36,7 @@ TEST_CASE("resources: flags override the container") {
     CHECK(options.client_threads == 7);
     CHECK(options.api.memory_limit == limit);
     CHECK(options.api.hard_memory_limit == nullptr);
+    CHECK(options.server.max_log_bytes == 48 << 20);
   }
 }
 

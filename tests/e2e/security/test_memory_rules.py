@@ -348,3 +348,12 @@ async def test_a_leak_on_one_connection_after_another(clients):
     for _ in range(30):
         await leak(clients, ["127.0.1.1"])
     await hold_watches(clients, 2_000, "127.0.2.1")
+
+
+def test_a_stopped_follower_does_not_fill_the_leader(lab):
+    cluster = lab.cluster(TRUSS, TRUSS, TRUSS, flags=["--unsafe-no-fsync", f"--memory-limit={LIMIT_MIB * MIB}"])
+    leader = cluster.leader()
+    follower = next(member for member in cluster if member is not leader)
+    follower.stop()
+    assert Clients(leader).run(lambda clients: clients.fill(b"data", 150, 1_000_000)) < LIMIT_MIB
+    assert follower.start().get("data/000149")
