@@ -11,7 +11,6 @@ from harness import SOURCE
 from . import chart
 from .noisy import BASIC_SETUP, SETUPS
 from .production import LOADS, OVERLOADED_MS
-from .restart import AFTER_LOAD
 from .results import Results
 from .scenarios import SCENARIOS
 
@@ -49,26 +48,15 @@ LARGEST_RATIO = 1000
 # The operator's page shows these scenarios, and any other in which Truss is worse than etcd.
 MAIN_SCENARIOS = {"steady-80ms", "bulk-small-disk", "leader-leases-80ms", "far-client", "narrow-link", "stalls-2s", "large-writes"}
 P999_SAMPLES = 1000  # With fewer requests, the p99.9 latency is merely the maximum.
-# The README's rows by section: the title, the case, the figure and its unit. A title can name settings, and the offered {writes} per second.
+# The README's rows by section: the title, the case, the figure and its unit. Each production row also shows the range of all loads.
+SUMMARY_LOAD = "medium"
 SUMMARY = {
-    "production": [("Write latency, p99, at {writes} writes/s", "small", "write_p99_ms", " ms"),
-                   ("Write latency, p99, at {writes} writes/s", "medium", "write_p99_ms", " ms"),
-                   ("Read latency, p99, at {writes} writes/s", "medium", "read_p99_ms", " ms"),
-                   ("CPU time at {writes} writes/s", "medium", "cpu_ms_per_s", " ms/s"),
-                   ("Anonymous memory at {writes} writes/s", "medium", "anonymous_mb", " MB"),
-                   ("WAL syncs at {writes} writes/s", "large", "wal_syncs_per_s", "/s")],
-    "environments": [("Write latency, p99, while a follower's disk stalls for 2 s in every 10 s", "stalls-2s", "all_members_p99_ms", " ms"),
-                     ("Lease renewal, p50, with round trips of 80 ms between members", "leader-leases-80ms", "single_renewal_p50_ms", " ms")],
+    "production": [("Write latency, p99", SUMMARY_LOAD, "write_p99_ms", " ms"),
+                   ("CPU time, all members", SUMMARY_LOAD, "cpu_ms_per_s", " ms/s"),
+                   ("Anonymous memory, all members", SUMMARY_LOAD, "anonymous_mb", " MB"),
+                   ("WAL syncs, all members", SUMMARY_LOAD, "wal_syncs_per_s", "/s")],
     "failover": [("Failover after the leader crashes", "kill -9", "gap_seconds", " s"),
-                 ("Failover after the leader stops responding", "SIGSTOP", "gap_seconds", " s")],
-    "restart": [("Restart after loading {keys:,} small keys", f"Small keys, {AFTER_LOAD}", "seconds", " s"),
-                ("Restart after loading {gigabytes:g} GB of 15 KB values", f"Objects, {AFTER_LOAD}", "seconds", " s")]}
-SUMMARY_SETUPS = {
-    "production": "Three members with mutual TLS serve writes of 1 KB for {seconds:g} s, and as many reads (half as many at the highest rate). "
-                  "CPU time, memory and syncs are their totals.",
-    "environments": "Three members without TLS use RAM disks, with simulated stalls and distances. Do not compare these latencies with those of A.",
-    "failover": "Three members run without TLS. The figure is the longest gap between acknowledged writes.",
-    "restart": "One member is killed, and starts with an empty page cache and no initial corruption check."}
+                 ("Failover after the leader stops responding", "SIGSTOP", "gap_seconds", " s")]}
 
 
 def number(value: float | None) -> str:
@@ -279,28 +267,40 @@ def overloads(results: Results) -> str:
                    for case in results.cases for server in ("truss", "etcd") if is_overloaded(results, case, server))
 
 
-def summary_rows(section: str, results: Results, setup: str) -> Iterator[list[str]]:
+def ratio_range(results: Results, figure: str) -> str:
+    ratios = [value for case in results.cases if (value := load_ratio(results, case, figure)) is not None]
+    return f"{ratio(min(ratios))} to {ratio(max(ratios))}" if ratios else "–"
+
+
+def summary_rows(section: str, results: Results) -> Iterator[list[str]]:
     """Omits the rows that were not measured."""
     for title, case, figure, unit in SUMMARY[section]:
         values = [results.median(case, server, figure) for server in SERVERS]
         if None not in values:
-            yield [title.format(writes=number(results.median(case, "truss", "offered_writes")), **results.settings),
-                   *(number(value) + unit for value in values), setup, str(len(results.values(case, "truss", figure)))]
+            yield [title, *(number(value) + unit for value in values), ratio_range(results, figure) if section == "production" else "–"]
+
+
+def origin(results: Results) -> list[str]:
+    """Returns phrases for Truss's build, etcd's release and the machine. They include the releases of runs that were kept from earlier."""
+    def measured(server: str) -> str:
+        versions = {COMMIT.sub("", run.get("version", results.versions[server])) for run in results.runs if run["server"] == server}
+        return " and ".join(sorted(versions))
+    return [f"with {'the release tarball' if results.archive else 'a local build'} of {measured('truss')}", f"against {measured('etcd')}",
+            f"on {results.machine.partition(', data on')[0]}"]
 
 
 def summary(found: dict[str, Results]) -> str:
-    """Returns the README's table and its setups. A setup names its releases and its machine if they differ from the first one's."""
-    def origin(results: Results) -> str:
-        return f"Measured with {releases(results)}, on {results.machine.partition(', data on')[0]}."
-    rows, setups, first = [], [], origin(found["production"])
-    for letter, section in zip(string.ascii_uppercase, SUMMARY, strict=False):
-        results = found[section]
-        if measured := list(summary_rows(section, results, letter)):
-            rows += measured
-            sentences = [SUMMARY_SETUPS[section].format_map(results.settings), *caveats(results), *[origin(results)] * (origin(results) != first)]
-            setups.append(f"- **{letter}:** {' '.join(sentences)}")
-    shared = f"{first} **All members and the load generator share those cores.**"
-    return "\n\n".join(["", table(["Median", *SERVERS.values(), "Setup", "Rounds"], rows), shared, "\n".join(setups), ""])
+    """Returns the README's table and its note. The note names the origin of the failover figures only where it differs."""
+    production, failover = found["production"], found["failover"]
+    rows = [row for section in SUMMARY for row in summary_rows(section, found[section])]
+    rounds = min(len(values) for section in SUMMARY for _, case, figure, _ in SUMMARY[section]
+                 if (values := found[section].values(case, "truss", figure)))
+    note = [f"Three members with mutual TLS serve {load_text(production, SUMMARY_LOAD)} each, and **share one machine with the load generator**.",
+            f"The figures are medians of {rounds} or more rounds, measured {' '.join(origin(production))}.", production.note]
+    if failover.runs:
+        differences = "".join(f" {phrase}" for phrase in origin(failover) if phrase not in origin(production))
+        note += [f"Failover is the longest gap between writes, measured without TLS{' and' * bool(differences)}{differences}.", failover.note]
+    return "\n\n".join(["", table(["Figure", *SERVERS.values(), "Truss ÷ etcd across loads"], rows), "\n".join(filter(None, note)), ""])
 
 
 def chart_cell(production: Results, disk: Results, case: str, figure: str) -> chart.Cell:
@@ -341,7 +341,7 @@ def generate() -> dict[Path, str]:
     readme, environments = (SOURCE / "README.md").read_text(), Results.load("environments")
     main, further = split_scenarios(environments)
     blocks |= {f"further_{name}": text for name, text in scenario_blocks(environments, further).items()}
-    figures = summary(found | {"environments": environments})
+    figures = summary(found)
     return {SOURCE / "docs/reference/performance.md": fill_template("template.md", blocks),
             SOURCE / "docs/internals/benchmarks.md": fill_template("benchmarks.md", blocks),
             SOURCE / "docs/reference/environments.md": fill_template("environments.md", scenario_blocks(environments, main)),

@@ -3,7 +3,7 @@ import json
 
 import pytest
 
-from bench.suite import chart, machine, one_member, page, restart
+from bench.suite import chart, machine, one_member, page
 from bench.suite.results import Results
 from bench.suite.servers import Program
 
@@ -47,18 +47,27 @@ def test_the_highest_percentile_needs_a_thousand_writes(writes, expected):
     assert page.load_ratio(found, "small", "write_p999_ms") == expected
 
 
-def test_the_readme_table_follows_the_results_and_names_each_setup():
-    found = {"production": results("medium", "cpu_ms_per_s", [1, 2, 9], [4, 5, 6]), "environments": Results("", "", 0, {}, {}, []),
-             "restart": results(f"Small keys, {restart.AFTER_LOAD}", "seconds", [1], [2], version="Truss 2"),
-             "failover": results("SIGSTOP", "gap_seconds", [1.1, 1.2, 1.9], [1, 1.5, 2])}
-    found["production"].settings, found["restart"].settings = {"seconds": 10}, {"rounds": 3, "keys": 1000}
-    found["restart"].note, found["failover"].archive = "Another method.", False
+def readme_results():
+    return {"production": results("medium", "cpu_ms_per_s", [1, 2, 9], [4, 5, 6]),
+            "failover": results("SIGSTOP", "gap_seconds", [1.1, 1.3], [1, 2])}
+
+
+def test_the_readme_table_follows_the_results_and_includes_the_worst_load():
+    found = readme_results()
+    found["production"].runs += results("large", "cpu_ms_per_s", [3], [2]).runs
     text = page.summary(found)
-    assert "| 2 ms/s | 5 ms/s | A | 3 |" in text and "1,000 small keys | 1 s | 2 s | D | 1 |" in text and "latency" not in text
-    assert "stops responding | 1.2 s | 1.5 s | C | 3 |" in text and "leader crashes" not in text
-    setups = {line[4]: line for line in text.splitlines() if line.startswith("- **")}
-    assert list(setups) == ["A", "C", "D"] and "Measured with Truss 1 and etcd 3" in text
-    assert "not the release tarball" in setups["C"] and "Another method. Measured with Truss 2 and etcd 3" in setups["D"]
+    assert "| 2 ms/s | 5 ms/s | 0.40 to 1.50 |" in text and "latency" not in text
+    assert "stops responding | 1.2 s | 1.5 s |" in text and "leader crashes" not in text and "2 or more rounds" in text
+
+
+def test_the_readme_names_each_build_once():
+    found = readme_results()
+    text = page.summary(found)
+    assert text.count("the release tarball of Truss 1") == 1 and "measured without TLS." in text
+    found["failover"].versions["truss"], found["failover"].archive, found["failover"].note = "Truss 2", False, "Another method."
+    found["production"].runs[0]["version"] = "Truss 0 (commit abc)"
+    text = page.summary(found)
+    assert "of Truss 0 and Truss 1 against etcd 3" in text and "without TLS and with a local build of Truss 2.\nAnother method." in text
 
 
 def test_the_chart_explains_missing_ratios_and_other_rates():
