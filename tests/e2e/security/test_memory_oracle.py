@@ -60,9 +60,11 @@ class Mix:
         return [clients.expect(call, self.history[start:]) for call, start in zip(calls, starts)]
 
     async def puts(self, clients, size):
-        each, links = self.rng.choice([30_000, 200_000, 1_000_000]), [await clients.dial() for _ in range(self.rng.choice([1, 20, 500]))]
+        each = self.rng.choice([30_000, 200_000, 1_000_000])
+        count = max(1, size // 4 // each)
+        links = [await clients.dial() for _ in range(min(count, self.rng.choice([1, 20, 500])))]
         watcher = await clients.begin_watch(prefix(b"burst"), rate=self.rng.choice([None, 50_000]))
-        calls = (links[index % len(links)].call(PUT, put(b"burst/%d" % index, each)) for index in range(max(1, size // 4 // each)))
+        calls = (links[index % len(links)].call(PUT, put(b"burst/%d" % index, each)) for index in range(count))
         return [clients.expect(watcher, sorted(map(revision, await asyncio.gather(*calls))))]
 
     async def fast_lists(self, clients):
