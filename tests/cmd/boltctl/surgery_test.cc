@@ -229,6 +229,7 @@ TEST_CASE("boltctl plot and bench: pictures and tables on a small run") {
   put_file(fs, "/db", small_image(true));
   REQUIRE(run(fs, {"plot", "/db", "--to", "/map.svg"}).code == 0);
   CHECK(must(read_file(fs, "/map.svg")).ends_with("</svg>\n"));
+  CHECK(must(read_file(fs, "/map.svg")).find("height=\"100") != std::string::npos);  // its only row
   CHECK(run(fs, {"plot", "/db", "--to", "/map.svg"}).code == tool::kRefused);
   const Ran bench = run(fs, {"bench", "/", "--commits", "40", "--keys", "200", "--hold", "10",
                              "--windows", "4", "--svg", "/run.svg", "-o", "json"});

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cmath>
 #include <utility>
 
 #include "truss/bolttool/space_usage.h"
@@ -92,14 +93,16 @@ void draw_legend(Svg& svg, const Cells& cells, double x, double top) {
 std::string draw_map(const Image& image, const Census& census) {
   constexpr std::size_t kMostCells = 24000, kColumns = 200, kRowsPerLabel = 10,
                         kColumnsPerLabel = 50;
-  constexpr double kCell = 5, kLeft = 90, kTop = 76;
+  constexpr double kCell = 5, kLeft = 90, kTop = 76, kMinHeight = 100;
   const auto pixels = [](std::size_t count) { return kCell * static_cast<double>(count); };
   const std::size_t group = census.pages.size() / kMostCells + 1;
   const Cells cells = cells_of(image, census, group);
   const std::size_t count = cells.bytes.size();
   const std::size_t rows = (count + kColumns - 1) / kColumns;
-  Svg svg(static_cast<int>(kLeft + pixels(kColumns) + 20),
-          static_cast<int>(kTop + pixels(rows) + 20));
+  const double row_height =
+      std::max(kCell, std::floor(kMinHeight / std::max(1.0, static_cast<double>(rows))));
+  const auto top_of = [&](std::size_t row) { return kTop + row_height * static_cast<double>(row); };
+  Svg svg(static_cast<int>(kLeft + pixels(kColumns) + 20), static_cast<int>(top_of(rows) + 20));
   svg.text(kLeft, 20,
            std::to_string(census.pages.size()) + " pages of " + std::to_string(image.page_size()) +
                " bytes, " + std::to_string(group) + " per cell");
@@ -108,14 +111,14 @@ std::string draw_map(const Image& image, const Census& census) {
   for (std::size_t column = 0; column < kColumns; column += kColumnsPerLabel)
     svg.text(kLeft + pixels(column), kTop - 8, "+" + binary_size_text(column * cells.cell_bytes));
   for (std::size_t row = 0; row < rows; row += kRowsPerLabel)
-    svg.text(kLeft - 8, kTop + pixels(row) + 7, binary_size_text(row * kColumns * cells.cell_bytes),
+    svg.text(kLeft - 8, top_of(row) + 7, binary_size_text(row * kColumns * cells.cell_bytes),
              "end");
   for (std::size_t cell = 0; cell < count;) {
     const Kind kind = cells.kind_at(cell);
     std::size_t end = cell + 1;  // neighbours of one kind in a row make one rectangle
     while (end < count && end % kColumns != 0 && cells.kind_at(end) == kind) ++end;
-    svg.rectangle(kLeft + pixels(cell % kColumns), kTop + pixels(cell / kColumns),
-                  pixels(end - cell), kCell, kStyles[kind].color);
+    svg.rectangle(kLeft + pixels(cell % kColumns), top_of(cell / kColumns), pixels(end - cell),
+                  row_height, kStyles[kind].color);
     cell = end;
   }
   return svg.finish();

@@ -58,7 +58,7 @@ Html member_row(const Member& m) {
   const top::MemberStatus& s = m.status;
   const bool timed = !m.self && m.connected && m.round_trip.count > 0;
   Html out;
-  out << "<tr>" << name_cell(m) << "<td class=role>" << role(m) << "<td>" << state(s);
+  out << "<tr>" << name_cell(m) << "<td class=role>" << role(m) << "<td class=state>" << state(s);
   out << "<td>" << or_dash(top::software_text(s));
   out << "<td class=num data-name=Database>"
       << or_dash(s.database_bytes ? binary_size_text(*s.database_bytes) : "");

@@ -35,7 +35,7 @@ svg.line polygon{fill:var(--s0);opacity:.13}svg.bar{width:100%;height:.75rem;bor
 .s0{fill:var(--s0)}.s1{fill:var(--s1)}.s2{fill:var(--s2)}.s3{fill:var(--s3)}.s4{fill:var(--s4)}
 .key{width:.7rem;height:.7rem;margin-right:.4rem}.legend{display:flex;flex-wrap:wrap;gap:.1rem 1.2rem}
 a{color:var(--s0)}footer{margin-top:1.2rem}
-td:first-child{min-width:6.5rem}.role{white-space:nowrap}.part{grid-column:1/-1;margin:.6rem 0 -.4rem;font-size:1.2rem}
+td:first-child{min-width:6.5rem}.role{white-space:nowrap}.state bdi{overflow-wrap:normal}.part{grid-column:1/-1;margin:.6rem 0 -.4rem;font-size:1.2rem}
 .usage td{font-size:.875rem}.usage td:first-child{min-width:13rem}.usage .period th{padding-top:1rem;border-top:0}
 .events{max-height:16rem;overflow-y:auto}.events td:first-child{white-space:nowrap;width:11rem}.events tr:first-child td{border:0}
 @media(max-width:48rem){section{grid-column:1/-1}body{padding:1rem .7rem 2rem}main{column-gap:0}.detail{display:none}td,th{padding-right:.5rem}
