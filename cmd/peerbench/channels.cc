@@ -115,18 +115,16 @@ void add_load(tool::Command& command, Session& session, bool on_loopback) {
       std::to_string(session.channels.append_bytes));
   command.parsed(
       "--sizes", "SIZES",
-      "comma-separated message sizes to measure, up to 1MiB each, in addition to the size of a log "
-      "entry, which is 256 bytes by default",
+      "comma-separated message sizes to measure, up to 1MiB each, in addition to that of a log "
+      "entry",
       [&session](const std::string& text) { return parse_sizes(text, session.remote.sizes); },
       on_loopback ? "4KiB,128KiB,1MiB" : "4KiB,128KiB");
   command.comma_list("--sizes");
   add_bytes(command, "--snapshot-size",
-            "size of each test snapshot, such as 64MiB; between two hosts, the default adapts to "
-            "the link, and a smaller size may measure only a burst",
-            &session.channels.snapshot_bytes);
-  add_count(command, "--snapshots", "NUMBER",
-            "number of test snapshots to send; between two hosts, the default is 1",
-            &session.channels.snapshots, {1, 100'000});
+            "size of each test snapshot, such as 64MiB; a small one may measure only a burst",
+            &session.channels.snapshot_bytes, on_loopback ? "" : "adapted to the link");
+  add_count(command, "--snapshots", "NUMBER", "number of test snapshots to send",
+            &session.channels.snapshots, {1, 100'000}, on_loopback ? "" : "1");
 }
 
 void add_channels(tool::Command& root, Session& session) {

@@ -20,14 +20,14 @@ void add_duration(tool::Command& command, const std::string& names, const std::s
 }
 
 void add_bytes(tool::Command& command, const std::string& names, const std::string& help,
-               std::uint64_t* to) {
+               std::uint64_t* to, const std::string& default_text) {
   command.parsed(
       names, "SIZE", help,
       [to](const std::string& text) -> Result<> {
         TRUSS_ASSIGN(*to, parse_bytes(text));
         return {};
       },
-      *to == 0 ? "" : binary_size_text(*to));
+      *to == 0 || !default_text.empty() ? default_text : binary_size_text(*to));
 }
 
 void add_address(tool::Command& command, const std::string& names, const std::string& help,
@@ -59,14 +59,15 @@ void add_rate(tool::Command& command, const std::string& names, const std::strin
 }
 
 void add_count(tool::Command& command, const std::string& names, const std::string& value_name,
-               const std::string& help, std::uint64_t* to, Bounds bounds) {
+               const std::string& help, std::uint64_t* to, Bounds bounds,
+               const std::string& default_text) {
   command.parsed(
       names, value_name, help,
       [to, bounds](const std::string& text) -> Result<> {
         TRUSS_ASSIGN(*to, parse_count(text, bounds));
         return {};
       },
-      std::to_string(*to));
+      default_text.empty() ? std::to_string(*to) : default_text);
 }
 
 }  // namespace truss::peerbench

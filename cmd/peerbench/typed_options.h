@@ -10,7 +10,7 @@ namespace truss::peerbench {
 void add_duration(tool::Command& command, const std::string& names, const std::string& help,
                   Duration* to, const std::string& shown_default = "");
 void add_bytes(tool::Command& command, const std::string& names, const std::string& help,
-               std::uint64_t* to);
+               std::uint64_t* to, const std::string& default_text = "");
 /// Adds an option for listener_url(). `to` receives the text as it was typed, because the scheme
 /// depends on other options.
 void add_address(tool::Command& command, const std::string& names, const std::string& help,
@@ -20,6 +20,7 @@ void add_url(tool::Command& command, const std::string& names, const std::string
 void add_rate(tool::Command& command, const std::string& names, const std::string& help, double* to,
               const std::string& default_text);
 void add_count(tool::Command& command, const std::string& names, const std::string& value_name,
-               const std::string& help, std::uint64_t* to, Bounds bounds);
+               const std::string& help, std::uint64_t* to, Bounds bounds,
+               const std::string& default_text = "");
 
 }  // namespace truss::peerbench
