@@ -33,9 +33,13 @@ class Lab:
 
     def __exit__(self, *_):
         with self._cleanup, contextlib.closing(self._ports):
-            for process in self.processes:
-                process.kill()
-            reports = [report for process in self.processes if (report := process.sanitizer_report())]
+            self.finish()
+
+    def finish(self):
+        """Kills all processes, and fails if any of them has logged a sanitizer report in any of its launches."""
+        for process in self.processes:
+            process.kill()
+        reports = [report for process in self.processes if (report := process.sanitizer_report())]
         assert not reports, reports[0]
 
     def defer(self, function, *arguments):

@@ -57,6 +57,16 @@ def test_a_sanitizer_report_fails_the_test(lab):
     assert (result.code, result.lines[-1]) == (1, "0 passed, 1 failed, 0 skipped")
 
 
+def test_a_sanitizer_report_outlasts_a_kill_and_a_restart(lab):
+    result = run_tests(lab, """def test_it(lab):
+    process = lab.spawn('sh', '-c', 'echo WARNING: Thread""Sanitizer: data race; exec sleep 600')
+    process.wait_for_log('data race')
+    process.kill()
+    process.command = ['true']
+    process.launch().wait()""")
+    assert result.code == 1 and "AssertionError: WARNING: ThreadSanitizer" in result.out
+
+
 def test_a_missing_system_program_skips_but_a_missing_path_fails(lab):
     result = run_tests(lab, "def test_name(): run('no-such-program')\ndef test_path(): run('/no/such/program')")
     assert result.lines[-2:] == ["SKIPPED: no-such-program is not installed", "0 passed, 1 failed, 1 skipped"]
