@@ -14,9 +14,9 @@ env:
   NIGHTLY: full-check lint newest rotate
   WEEKLY: |
     crash simulate
-    kill9 cluster
+    kill9 cluster large
     e2e sanitized releases
-    fuzz builds consistency
+    fuzz builds consistency races
     upstream kubernetes deploy
     anywhere guest
     tests busy

@@ -1,6 +1,8 @@
 """The nightly workflow runs every part of scripts/soak at least once a week."""
 import re
 
+from soak_rules import PARTS
+
 from harness import SOURCE
 
 WORKFLOW = (SOURCE / ".github/workflows/nightly.yml").read_text()
@@ -9,9 +11,7 @@ WEEKLY = re.search(r"^  WEEKLY: \|\n((?:    .*\n)+)", WORKFLOW, re.MULTILINE)[1]
 
 
 def test_every_part_is_scheduled():
-    parts = re.search(r"^all_parts=\(([^)]+)\)", (SOURCE / "scripts/soak").read_text(), re.MULTILINE)[1].split()
-    assert "simulate" in parts
-    assert set(parts) - {*NIGHTLY.split(), *WEEKLY.split()} == set()
+    assert set(PARTS) == {*NIGHTLY.split(), *WEEKLY.split()}
 
 
 def test_the_rotation_has_one_line_for_each_day():
