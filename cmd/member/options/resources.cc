@@ -72,7 +72,8 @@ void fit_to_resources(const ResourceSources& sources, bool memory_limit_given, O
   }
   size_buffers(options);
   // A leader keeps at most three eighths of the hard limit as log entries for a lagging member.
-  if (hard_limit != 0) options.server.max_log_bytes = hard_limit / 8 * 3;
+  if (hard_limit != 0)
+    options.server.max_log_bytes = std::max<std::uint64_t>(hard_limit / 8 * 3, 4 << 20);
   logger.info(
       "chose the thread counts and the memory limit",
       {{"cpus", limits.cpus.value},

@@ -28,6 +28,13 @@ TEST_CASE("resources: the defaults follow the container") {
   CHECK(logger.contains("/sys/fs/cgroup/memory.max"));
 }
 
+TEST_CASE("resources: a tiny memory limit leaves a log for healthy followers") {
+  truss::testing::MemoryLogger logger;
+  Options options = options_of({"--memory-limit=512"});
+  fit_to_resources(small_container(), true, options, logger);
+  CHECK(options.server.max_log_bytes == 4 << 20);
+}
+
 TEST_CASE("resources: flags override the container") {
   truss::testing::MemoryLogger logger;
   for (const std::uint64_t limit : {0U, 1U << 30}) {
