@@ -75,7 +75,8 @@ def test_the_previous_transaction_of_a_corrupt_database_proves_its_last_entry(la
     member = lab.member(ETCD, *QUICK)
     put_keys(member, "key", 1, 20)
     member.stop()
-    member.start().put("last")
+    # After a periodic commit, the last transaction would be empty, and share its root with the previous one.
+    member.start("--backend-batch-interval=1h").put("last")
     member.stop()
     data = DataDir(member.data)
     os.truncate(data.wal, data.offset_of(10) + 20)
