@@ -42,7 +42,8 @@ def test_the_plot_agrees_with_top(full):
     totals = dict(re.findall(r"^(live|history|overhead): +(\S+ \S+)", boltctl("top", full.data).out, re.MULTILINE))
     picture = boltctl("plot", full.data).out
     assert len(totals) == 3 and dict(re.findall(r">(live|history|overhead) (.*?)<", picture)) == totals
-    history, live = (sum(map(float, re.findall(rf'width="(\S+)" height="5" fill="{color}"', picture))) for color in ("#e67e22", "#2e86de"))
+    # A cell is 5 pixels wide, which tells it from a square of the legend.
+    history, live = (sum(map(float, re.findall(rf'width="(\d*[05])" height="\d+" fill="{color}"', picture))) for color in ("#e67e22", "#2e86de"))
     assert history > 3 * live > 0
 
 
