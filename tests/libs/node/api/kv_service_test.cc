@@ -242,6 +242,7 @@ TEST_CASE("kv: a large write waits while another client's response fills the mem
   used += room;
   list->allocated(room);
   CHECK(api.put("fits", std::string(100'000, 'v')));
+  used += 3 << 20;  // The next write no longer fits into half of the reserve.
   api.services->calls->post_at(api.world.clock().now() + std::chrono::seconds(3), [&] {
     used -= room;
     list.reset();
