@@ -10,12 +10,6 @@ add_executable(truss_bench main.cc report.cc)
 target_link_libraries(truss_bench PRIVATE truss_bench_load truss_cereal truss_rapidjson CLI11::CLI11)
 target_compile_definitions(truss_bench PRIVATE RAPIDJSON_NAMESPACE=truss_cereal_json)
 
-add_executable(truss_floor floor.cc)
-target_link_libraries(truss_floor PRIVATE OpenSSL::Crypto truss_flags)
-
-add_executable(truss_slow_sync slow_sync.cc)
-target_link_libraries(truss_slow_sync PRIVATE truss_flags)
-
 # Creates the large databases of the long tests in tests/e2e/repair.
 add_executable(truss_make_db make_db.cc)
 target_link_libraries(truss_make_db PRIVATE truss_bolt truss_schema truss_common truss_flags)
@@ -23,4 +17,4 @@ target_link_libraries(truss_make_db PRIVATE truss_bolt truss_schema truss_common
 add_executable(truss_replica_bench replica/service.cc)
 target_link_libraries(truss_replica_bench PRIVATE truss_replica truss_peer truss_bolt truss_flags)
 
-add_dependencies(benches truss_replica_bench truss_bench truss_floor truss_make_db truss_slow_sync)
+add_dependencies(benches truss_replica_bench truss_bench truss_make_db)

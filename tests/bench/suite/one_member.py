@@ -1,4 +1,4 @@
-"""The sections that run one member without TLS: saturation, ranges, million and large-objects."""
+"""The sections that run one member without TLS: saturation, million and large-objects."""
 import itertools
 import json
 import os
@@ -14,15 +14,6 @@ from .servers import LARGE_QUOTA, Lab, Program
 OPERATIONS = {"put": "put", "get": "get-lin", "watch": "watch"}  # The values are the names that truss_bench uses.
 CLIENTS = 64
 RENEWAL_SECONDS = 10  # A Kubernetes node renews its Lease at this interval.
-# The sort order 1 is ascending. The sort targets are 0 for the key, 2 for the create revision, and 3 for the mod revision.
-RANGES = {
-    "Count only": {"count_only": True},
-    "Page of 500 keys": {"limit": 500},
-    "Keys only": {"keys_only": True},
-    "Limit 10, by key": {"limit": 10, "sort_order": 1},
-    "Limit 10, by mod revision, keys only": {"limit": 10, "sort_order": 1, "sort_target": 3, "keys_only": True},
-    "Limit 1, by create revision (locks)": {"limit": 1, "sort_order": 1, "sort_target": 2},
-}
 
 
 def saturate(program: Program, operation: str, seconds: float) -> Run:
@@ -39,29 +30,6 @@ def saturation(programs: dict[str, Program], rounds: int, seconds: float) -> Ite
         for _ in range(rounds):
             for server, program in programs.items():
                 yield {"case": case, "server": server} | saturate(program, operation, seconds)
-
-
-def measure_ranges(program: Program, seconds: float, keys: int) -> Iterator[Run]:
-    with Lab() as lab:
-        member = lab.member(program, LARGE_QUOTA)
-        client = [machine.go_client(), f"-endpoints={member.endpoint}", f"-keys={keys}", "-clients=256"]
-        machine.run(*client, "fill")
-        filled = member.put("filled")
-        for batch in range(41):  # This is more than the key index's log of creations holds.
-            member.call("kv/txn", success=[{"request_put": {"key": b"other/%d/%d" % (batch, number)}} for number in range(100)])
-        machine.run(*client, "flush")
-        for case, request in (RANGES | {"Page, 4,100 unrelated keys later": {"limit": 500, "revision": filled}}).items():
-            command = [*client, f"-range={json.dumps(request)}"]
-            machine.run(*command, f"-duration={seconds / 4}s", "ranges")  # The warm-up is not measured.
-            before = member.cpu_seconds()
-            requests = int(machine.run(*command, f"-duration={seconds}s", "ranges"))
-            yield {"case": case, "cpu_ms": 1000 * (member.cpu_seconds() - before) / requests}
-
-
-def ranges(programs: dict[str, Program], rounds: int, seconds: float, keys: int) -> Iterator[Run]:
-    for _ in range(rounds):
-        for server, program in programs.items():
-            yield from ({"server": server} | run for run in measure_ranges(program, seconds, keys))
 
 
 def million(programs: dict[str, Program], rounds: int, seconds: float, nodes: int, rate: int) -> Iterator[Run]:

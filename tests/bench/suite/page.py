@@ -9,9 +9,8 @@ from typing import Any
 from harness import SOURCE
 
 from . import chart
-from .noisy import BASIC_SETUP, SETUPS
 from .production import LOADS, OVERLOADED_MS
-from .results import Results
+from .results import Results, higher_is_better
 from .scenarios import SCENARIOS
 
 COMMIT = re.compile(r" \(commit [^)]*\)")
@@ -25,7 +24,6 @@ PRODUCTION_VALUES = {"cpu_ms_per_s": "CPU (ms/s)", "wal_syncs_per_s": "WAL syncs
                      "db_commits_per_s": "Database commits/s", "write_p50_ms": "Write p50 (ms)", "write_p99_ms": "Write p99 (ms)",
                      "read_p50_ms": "Read p50 (ms)", "read_p99_ms": "Read p99 (ms)", "anonymous_mb": "Anonymous memory (MB)"}
 DISK = {"device_kb_per_s": "KB/s", "flushes_per_s": "Flushes/s"}
-STALLS = {"write_p99_ms": "Write p99 (ms)", "write_p999_ms": "Write p99.9 (ms)", "slow_wal_syncs": "WAL syncs above 16 ms"}
 ENDURANCE = {"anonymous_mb": "Anonymous memory (MB)", "descriptors": "File descriptors", "threads": "Threads", "disk_mb": "Disk use (MB)"}
 RESTART = {"seconds": "Seconds", "read_mb": "MB read"}
 SATURATION = {"ops_per_second": "operations per second", "server_cpu_us": "CPU time per operation (µs)", "p99_ms": "p99 latency (ms)"}
@@ -36,13 +34,11 @@ LARGE_OBJECTS = {"fill_mb_per_s": "Initial load (MB/s)", "db_gb": "Database size
                  "throughput_change_percent": "Change in throughput (%)", "normal_p99_ms": "p99 latency without a compaction (ms)",
                  "compacting_p99_ms": "p99 latency during the compaction (ms)", "compacting_seconds": "Measured period of the compaction (s)",
                  "anonymous_mb": "Anonymous memory (MB)"}
-IDLE = {"elections": "Leader elections", "median_anonymous_mb": "Anonymous memory of the median member at the end (MB)",
-        "peak_anonymous_mb": "Highest anonymous memory of any member (MB)", "cpu_ms_per_s": "CPU time of all members together (ms/s)"}
 UNITS = {"_ms": " (ms)", "_seconds": " (s)", "_per_s": "/s", "_mb": " (MB)", "_iops": " IOPS"}
 INCIDENTS = {"failed": "failures", "elections": "elections", "unfinished_runs": "unfinished runs"}
 SERVERS = {"truss": "Truss", "etcd": "etcd"}
 # Counts of rare events, percentages and the duration of a measurement have no meaningful ratio.
-WITHOUT_RATIO = {*INCIDENTS, "slow_wal_syncs", "throughput_change_percent", "compacting_seconds"}
+WITHOUT_RATIO = {*INCIDENTS, "throughput_change_percent", "compacting_seconds"}
 WORSE = " **worse**"
 LARGEST_RATIO = 1000
 # The operator's page shows these scenarios, and any other in which Truss is worse than etcd.
@@ -145,22 +141,12 @@ def production_ratios(results: Results) -> str:
                   for case in results.cases if not is_overloaded(results, case, "etcd")))
 
 
-def production_floor(results: Results) -> str:
-    floors = {case: results.ratio(case, "cpu_ms_per_s", "floor") for case in results.cases if not is_overloaded(results, case, "etcd")}
-    return table(["Load", "CPU floor"], ([case, ratio(value)] for case, value in floors.items() if value))
-
-
 def production_values(results: Results) -> str:
     def cell(case: str, server: str, figure: str) -> str:
         return number(None if case == "idle" and figure.endswith("_ms") else results.median(case, server, figure))
     return table(["Load", "Server", *PRODUCTION_VALUES.values()],
                  ([case, SERVERS[server], *(cell(case, server, figure) for figure in PRODUCTION_VALUES)]
                   for case in results.cases for server in servers_of(results)))
-
-
-def slow_sync_ratios(results: Results) -> str:
-    return table(["Load, sync delay", *PRODUCTION_RATIOS.values()],
-                 ([case, *(ratio(meaningful_ratio(results, case, figure)) for figure in PRODUCTION_RATIOS)] for case in results.cases))
 
 
 def comparison(results: Results, figures: dict[str, str], name_cases: bool = False) -> str:
@@ -184,34 +170,23 @@ def side_by_side(results: Results, figures: dict[str, str], label: Callable[[str
     return table(["Case", *titles], rows) if rows else ""
 
 
-def range_costs(results: Results) -> str:
-    return table(["Request", *SERVERS.values(), "Truss ÷ etcd"],
-                 ([case, *(number(results.median(case, server, "cpu_ms")) for server in SERVERS), ratio(results.ratio(case, "cpu_ms"))]
-                  for case in results.cases))
-
-
 def resource_peaks(results: Results) -> str:
     rows = [[case, *(number(max(results.values(case, "truss", figure))) for figure in ENDURANCE)] for case in results.cases]
     return table(["Quarter", *ENDURANCE.values()], rows) if rows else ""
 
 
-def noisy_clients(results: Results, setups: dict[str, str]) -> str:
-    """`setups` maps the title of each of Truss's columns to its setup."""
-    def cell(case: str, server: str, setup: str) -> str:
-        run = next((run for run in results.runs if (run["case"], run["server"], run["setup"]) == (case, server, setup)), None)
-        if run is None:
-            return "–"
-        rate = f" ({number(run['noisy_per_s'])}/s)" if run["noisy_per_s"] else ""
-        return number(run["p99_ms"]) + rate + (", new leader" if run["leader_changes"] else "")
-    return table(["Noisy client", *setups, "etcd"],
-                 ([case, *(cell(case, "truss", setup) for setup in setups.values()), cell(case, "etcd", BASIC_SETUP)] for case in results.cases))
+def noisy_clients(results: Results) -> str:
+    def cell(case: str, server: str) -> str:
+        rate, elected = results.median(case, server, "noisy_per_s"), any(results.values(case, server, "leader_changes"))
+        return number(results.median(case, server, "p99_ms")) + f" ({number(rate)}/s)" * bool(rate) + ", new leader" * elected
+    return table(["Noisy client", *SERVERS.values()], ([case, *(cell(case, server) for server in SERVERS)] for case in results.cases))
 
 
 def is_worse(figure: str, truss: list[float], etcd: list[float]) -> bool:
     """Whether Truss is worse than etcd beyond the spread of the rounds. Incidents are rare, so each one counts."""
     if figure in INCIDENTS:
         return sum(truss) > sum(etcd)
-    return bool(truss and etcd) and (max(truss) < min(etcd) if figure.endswith("_per_s") else min(truss) > max(etcd))
+    return bool(truss and etcd) and (max(truss) < min(etcd) if higher_is_better(figure) else min(truss) > max(etcd))
 
 
 def spread(values: list[float]) -> str:
@@ -317,21 +292,18 @@ def chart_cell(production: Results, disk: Results, case: str, figure: str) -> ch
 def generate() -> dict[Path, str]:
     """Returns the text of each generated file."""
     found = {name: Results.load(name)
-             for name in ("production", "disk", "slow-sync", "stalls", "saturation", "ranges", "noisy", "million", "large-objects", "restart",
-                          "idle", "endurance", "failover")}
+             for name in ("production", "disk", "saturation", "noisy", "million", "large-objects", "restart", "endurance", "failover")}
     production, disk = found["production"], found["disk"]
     blocks = {"production": f"{production_ratios(production)}\n\n{overloads(production).strip()}".rstrip(),
-              "production_values": production_values(production), "production_floor": production_floor(production),
-              "slow_sync": slow_sync_ratios(found["slow-sync"]),
+              "production_values": production_values(production),
               "saturation": comparison(found["saturation"], SATURATION, name_cases=True),
               "million": comparison(found["million"], MILLION, name_cases=True),
               "large_objects": comparison(found["large-objects"], LARGE_OBJECTS),
-              "ranges": range_costs(found["ranges"]), "failover": failover_gaps(found["failover"]),
-              "noisy": noisy_clients(found["noisy"], {setup: setup for setup in SETUPS}),
-              "noisy_summary": noisy_clients(found["noisy"], {"Truss": BASIC_SETUP}),
+              "failover": failover_gaps(found["failover"]),
+              "noisy": noisy_clients(found["noisy"]),
               "disk": side_by_side(disk, DISK, lambda case: f"{case} ({load_text(disk, case).partition(', ')[0]})"),
-              "restart": side_by_side(found["restart"], RESTART), "stalls": comparison(found["stalls"], STALLS),
-              "idle": comparison(found["idle"], IDLE), "endurance": resource_peaks(found["endurance"]), "machines": machines(found)}
+              "restart": side_by_side(found["restart"], RESTART),
+              "endurance": resource_peaks(found["endurance"]), "machines": machines(found)}
     for name, results in found.items():
         prefix = name.replace("-", "_")
         blocks[f"{prefix}_source"] = provenance(name, results)

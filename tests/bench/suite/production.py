@@ -1,17 +1,15 @@
-"""The sections that run clusters of three members with mutual TLS: production, slow-sync and idle."""
+"""The section production: steady loads on three members with mutual TLS."""
 import contextlib
 import functools
 import itertools
 import json
-import statistics
 import subprocess
-import sys
 import time
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
-from harness import BIN, Cluster
+from harness import Cluster
 
 from . import machine
 from .results import Run
@@ -27,16 +25,14 @@ class Load(NamedTuple):
 
 LOADS = {"idle": Load(0, 0, 1000), "small": Load(10, 10, 1000), "medium": Load(200, 200, 1000), "large": Load(2000, 1000, 1000),
          "pods": Load(200, 200, 15000), "k8s-1.38": Load(200, 200, 1000, "cache"), "renewals": Load(10, 200, 1000, "renewal")}
-SYNC_DELAYS_MS = (2, 10)
 SETTLE_SECONDS = 3
 OVERLOADED_MS = 100  # With a higher median write latency, requests are queuing up.
 METRICS = {"wal_syncs": "etcd_disk_wal_fsync_duration_seconds_count", "db_commits": "etcd_disk_backend_commit_duration_seconds_count"}
 
 
-def start_cluster(lab: Lab, program: Program, sync_delay_ms: int = 0, data_parents: Sequence[Path] = ()) -> Cluster:
+def start_cluster(lab: Lab, program: Program, data_parents: Sequence[Path] = ()) -> Cluster:
     """`data_parents` has one directory for each member's data directory. The default is the lab's directory."""
-    wrapper = [BIN / "truss_slow_sync", 1000 * sync_delay_ms] if sync_delay_ms else []
-    return lab.cluster(*[program] * 3, flags=["--snapshot-count=10000"], tls=lab.kubeadm_tls, wrapper=wrapper, data_parents=data_parents)
+    return lab.cluster(*[program] * 3, flags=["--snapshot-count=10000"], tls=lab.kubeadm_tls, data_parents=data_parents)
 
 
 def cpu_ms(cluster: Cluster) -> float:
@@ -71,9 +67,9 @@ def steady(client: list[str], seconds: float) -> Iterator[Callable[[], Run]]:
         yield finish
 
 
-def measure(program: Program, load: Load, seconds: float, sync_delay_ms: int = 0) -> Run:
+def measure(program: Program, load: Load, seconds: float) -> Run:
     with Lab() as lab:
-        cluster = start_cluster(lab, program, sync_delay_ms)
+        cluster = start_cluster(lab, program)
         client = prepare_client(lab, cluster, load)
         before = sync_counts(cluster)
         with steady(client, seconds) as finish:
@@ -81,8 +77,6 @@ def measure(program: Program, load: Load, seconds: float, sync_delay_ms: int = 0
             run = finish()
             after = {"cpu_ms": cpu_ms(cluster)} | sync_counts(cluster)
         run["anonymous_mb"] = sum(member.anonymous_mb() for member in cluster)
-    if load.writes and run["write_p50_ms"] < sync_delay_ms:
-        sys.exit(f"{program.path} acknowledged writes in less than {sync_delay_ms} ms, so truss_slow_sync does not delay its syncs")
     return run | {f"{name}_per_s": (after[name] - before[name]) / seconds for name in before}
 
 
@@ -100,34 +94,4 @@ def compare(case: str, load: Load, programs: dict[str, Program], rounds: int, me
 
 def production(programs: dict[str, Program], rounds: int, seconds: float, loads: list[str]) -> Iterator[Run]:
     for name in loads:
-        runs = compare(name, LOADS[name], programs, rounds, functools.partial(measure, seconds=seconds))
-        yield from runs
-        if LOADS[name].writes and LOADS[name].read_kind == "direct":
-            load = LOADS[name]._replace(writes=runs[0]["offered_writes"], reads=runs[0]["offered_reads"])
-            with Lab() as lab:
-                yield {"case": name, "server": "floor"} | json.loads(machine.run(BIN / "truss_floor", *load[:3], min(seconds, 10), lab.dir))
-
-
-def slow_sync(programs: dict[str, Program], rounds: int, seconds: float, loads: list[str]) -> Iterator[Run]:
-    for name, delay in itertools.product(loads, SYNC_DELAYS_MS):
-        yield from compare(f"{name}, {delay} ms", LOADS[name], programs, rounds, functools.partial(measure, seconds=seconds, sync_delay_ms=delay))
-
-
-def raft_terms(clusters: list[Cluster]) -> int:
-    """Returns the sum of the clusters' terms. Each election increases the term of its cluster."""
-    return sum(cluster[0].status()[2] for cluster in clusters)
-
-
-def idle(programs: dict[str, Program], seconds: float, clusters: int) -> Iterator[Run]:
-    with Lab() as lab:
-        started = [start_cluster(lab, programs["truss"]) for _ in range(clusters)]
-        members = [member for cluster in started for member in cluster]
-        time.sleep(SETTLE_SECONDS)
-        terms, cpu, start, peak = raft_terms(started), sum(map(cpu_ms, started)), time.monotonic(), 0.0
-        while (left := start + seconds - time.monotonic()) > 0:
-            time.sleep(min(left, 5))
-            memory = [member.anonymous_mb() for member in members]
-            peak = max(peak, *memory)
-        cpu_per_second = (sum(map(cpu_ms, started)) - cpu) / (time.monotonic() - start)
-        yield {"case": "idle", "server": "truss", "elections": raft_terms(started) - terms, "cpu_ms_per_s": cpu_per_second,
-               "median_anonymous_mb": statistics.median(memory), "peak_anonymous_mb": peak}
+        yield from compare(name, LOADS[name], programs, rounds, functools.partial(measure, seconds=seconds))

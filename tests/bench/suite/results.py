@@ -8,8 +8,14 @@ from harness import SOURCE
 
 DIRECTORY = SOURCE / "docs/bench"
 
-# One measurement. "server" is "truss", "etcd", "before" or "floor", and "case" is the load. The figures are numbers.
+# One measurement. "server" is "truss", "etcd" or "before", and "case" is the load. The figures are numbers.
 Run = dict[str, Any]
+TOLERANCE = 1.1
+RATES_OF_COSTS = {"cpu_ms_per_s", "wal_syncs_per_s", "db_commits_per_s", "device_kb_per_s", "flushes_per_s"}
+
+
+def higher_is_better(figure: str) -> bool:
+    return figure.endswith(("per_s", "per_second", "per_core", "finished")) and figure not in RATES_OF_COSTS
 
 
 @dataclasses.dataclass
@@ -67,3 +73,13 @@ class Results:
 
     def failures(self, server: str) -> int:
         return sum(run.get("failed", 0) for run in self.runs if run["server"] == server)
+
+    def regressions(self) -> list[tuple[str, str]]:
+        """Returns the cases and figures whose median is more than a tenth worse than that of the earlier build."""
+        def is_worse(case: str, figure: str) -> bool:
+            now, before = (self.median(case, server, figure) for server in ("truss", "before"))
+            if now is None or before is None or figure.endswith("_percent"):
+                return False
+            return before > TOLERANCE * now if higher_is_better(figure) else now > TOLERANCE * before
+        measured = dict.fromkeys((run["case"], figure) for run in self.runs for figure, value in run.items() if isinstance(value, int | float))
+        return [pair for pair in measured if is_worse(*pair)]

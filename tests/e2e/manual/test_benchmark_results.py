@@ -93,3 +93,13 @@ def test_nodes_are_also_measured_at_their_real_rate(monkeypatch, rate, expected)
     monkeypatch.setattr(machine, "run", run)
     runs = one_member.million({"truss": Program("truss")}, rounds=1, seconds=1, nodes=100_000, rate=rate)
     assert [(run["case"], run["per_second"]) for run in runs] == list(expected.items())
+
+
+@pytest.mark.parametrize(("figure", "value", "listed"), [
+    ("p99_ms", 109, False), ("p99_ms", 111, True), ("p99_ms", 50, False), ("puts_per_s", 89, True), ("puts_per_s", 200, False),
+    ("cpu_ms_per_s", 111, True), ("cpu_ms_per_s", 50, False)])
+def test_a_figure_is_listed_if_it_is_a_tenth_worse_than_in_the_earlier_build(figure, value, listed):
+    measured = results("medium", figure, [value], [1])
+    assert measured.regressions() == []
+    measured.runs.append({"case": "medium", "server": "before", figure: 100})
+    assert measured.regressions() == [("medium", figure)] * listed
