@@ -20,6 +20,7 @@ from harness import ETCD, etcd, run  # noqa: E402
 from harness.lab import Lab  # noqa: E402
 
 LATER_COMMIT = re.compile(r"shows that entry \d+ was committed")
+LACKS_WRITE = "does not contain the value that the entry wrote"
 PURGED = re.compile(r"a snapshot has replaced the entries up to (\d+)")
 
 
@@ -64,7 +65,11 @@ class Comparison:
         original.damage(seed)
         new = results(self.changed, member.data, self.steps)
         self.counts.update(["directories", f"verdict {old.get('fsck.verdict', 'error')}", f"repair {old.get('fsck.repair.kind', 'error')}"])
-        self._remove_corrections(old, new)
+        if " db: " in what and ".wal: " in what and LACKS_WRITE in str(new) and LACKS_WRITE not in str(old):
+            self.counts["compares a damaged database with the entries after the WAL's corruption"] += 1
+            old.clear()
+        else:
+            self._remove_corrections(old, new)
         changed = [name for name in old if old[name] != new.get(name)]
         self.counts.update(f"changed {name}" for name in changed)
         repaired = new["repair.exit"] == 0 and new["fsck.repair.kind"] != "none"

@@ -41,6 +41,20 @@ def test_a_dangling_link_is_no_missing_database(lab, name):
         assert "mount its volume" in walctl(command, member.data, code=3).err
 
 
+@pytest.mark.parametrize("kind", [TRUSS, ETCD], ids=str)
+def test_a_corrupt_wal_does_not_hide_a_foreign_database(lab, kind):
+    member = stopped(lab, kind)
+    foreign = member.db.read_bytes()
+    member.wipe()
+    put_keys(member.start(), "other", 1, 9)
+    member.stop()
+    flip_every_copy(member.wal_files[-1], b"value 3")
+    assert walctl("fsck", member.data, code=11).lines[0] == "COVERED"
+    member.db.write_bytes(foreign)
+    assert "does not belong to this WAL" in walctl("fsck", member.data, code=13).out
+    walctl("repair", member.data, code=5)
+
+
 def test_info_shows_an_unreadable_state_as_unknown(lab):
     member = stopped(lab, TRUSS)
     member.wal_files[-1].write_bytes(bytes(4096))

@@ -45,6 +45,50 @@ Result<bool> may_reject_puts(bolt::Tx& tx) {
   return auth || !alarms.empty();
 }
 
+/// \param read_entries  calls its argument with the WAL's entries, in order
+Result<LoggedChanges> collect_changes(
+    bolt::Tx& tx, raft::Index after, raft::Index through,
+    const std::function<Result<>(const Follower::Visit&)>& read_entries) {
+  // etcd 3.4 stores the removal of an alarm without advancing the consistent index, so entries
+  // after `through` must be examined too.
+  constexpr std::uint64_t kLookAhead = 1024;
+  // etcd's --force-new-cluster discards the end of the WAL, even if the database has applied it.
+  // This many placeholders, which match any write, represent the discarded entries.
+  constexpr std::size_t kMaxDiscarded = 64;
+  LoggedChanges out{after, after};
+  raft::Index last{}, last_rules{};
+  const Result<> read = read_entries([&](const LogEntry& entry) {
+    // The entries must be consecutive, so start again after a gap.
+    if (entry.index > last + 1 && entry.index <= through)
+      out = {std::max(after, entry.index - 1), after};
+    while (!out.changes.empty() && out.changes.back().index >= entry.index) out.changes.pop_back();
+    last = entry.index;
+    if (entry.index <= through) out.through = entry.index;
+    if (entry.index <= after || entry.index > through + kLookAhead) return true;
+    if (entry.type == raft::EntryType::kConfChange && entry.index <= through &&
+        raft::decode_conf_change(entry.data).map(is_forced).value_or(false)) {
+      out.changes.insert(out.changes.end(), kMaxDiscarded,
+                         {.index = entry.index, .discarded = true});
+    }
+    if (entry.type != raft::EntryType::kNormal) return true;
+    const LoggedRequest op = decode_request(entry.data);
+    if (sets_rules(op)) last_rules = std::max(last_rules, entry.index);
+    const history::Request request = history::steps_of(op, out.keys);
+    if (request.may_write() && entry.index <= through)
+      out.changes.push_back({entry.index, request, guard_of(request), request.always_writes()});
+    return true;
+  });
+  if (!read) return LoggedChanges{after, after};
+  TRUSS_ASSIGN(const bool refuses, may_reject_puts(tx));
+  // A change need not have created a revision if an alarm or auth may have rejected it.
+  for (LoggedChange& change : out.changes) {
+    if (!refuses && change.index > last_rules) break;
+    change.must_create_revision = false;
+    change.guard.reset();
+  }
+  return out;
+}
+
 }  // namespace
 
 Result<StoredWrite> stored_write(const bolt::KeyValue& record) {
@@ -75,44 +119,14 @@ bool LoggedChange::may_have_made(const StoredWrite& write) const {
 
 Result<LoggedChanges> read_changes(FileSystem& fs, const DataDir& dir, bolt::Tx& tx,
                                    raft::Index start, raft::Index after, raft::Index through) {
-  // etcd 3.4 stores the removal of an alarm without advancing the consistent index, so entries
-  // after `through` must be examined too.
-  constexpr std::uint64_t kLookAhead = 1024;
-  // etcd's --force-new-cluster discards the end of the WAL, even if the database has applied it.
-  // This many placeholders, which match any write, represent the discarded entries.
-  constexpr std::size_t kMaxDiscarded = 64;
-  LoggedChanges out{after, after};
-  raft::Index last{}, last_rules{};
-  const auto read = Follower(fs, dir, start).poll([&](const LogEntry& entry) {
-    // The entries must be consecutive, so start again after a gap.
-    if (entry.index > last + 1 && entry.index <= through)
-      out = {std::max(after, entry.index - 1), after};
-    while (!out.changes.empty() && out.changes.back().index >= entry.index) out.changes.pop_back();
-    last = entry.index;
-    if (entry.index <= through) out.through = entry.index;
-    if (entry.index <= after || entry.index > through + kLookAhead) return true;
-    if (entry.type == raft::EntryType::kConfChange && entry.index <= through &&
-        raft::decode_conf_change(entry.data).map(is_forced).value_or(false)) {
-      out.changes.insert(out.changes.end(), kMaxDiscarded,
-                         {.index = entry.index, .discarded = true});
-    }
-    if (entry.type != raft::EntryType::kNormal) return true;
-    const LoggedRequest op = decode_request(entry.data);
-    if (sets_rules(op)) last_rules = std::max(last_rules, entry.index);
-    const history::Request request = history::steps_of(op, out.keys);
-    if (request.may_write() && entry.index <= through)
-      out.changes.push_back({entry.index, request, guard_of(request), request.always_writes()});
-    return true;
-  });
-  if (!read) return LoggedChanges{after, after};
-  TRUSS_ASSIGN(const bool refuses, may_reject_puts(tx));
-  // A change need not have created a revision if an alarm or auth may have rejected it.
-  for (LoggedChange& change : out.changes) {
-    if (!refuses && change.index > last_rules) break;
-    change.must_create_revision = false;
-    change.guard.reset();
-  }
-  return out;
+  return collect_changes(tx, after, through,
+                         [&](const auto& visit) { return Follower(fs, dir, start).poll(visit); });
+}
+
+Result<LoggedChanges> read_changes_past_corruption(FileSystem& fs, const DataDir& dir, bolt::Tx& tx,
+                                                   raft::Index after, raft::Index through) {
+  return collect_changes(tx, after, through,
+                         [&](const auto& visit) { return each_entry(fs, dir, visit); });
 }
 
 }  // namespace truss::waltool

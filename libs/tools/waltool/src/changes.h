@@ -64,5 +64,9 @@ struct LoggedChanges {
 /// *Errors:* kCorruption if the database is corrupt. A corrupt WAL yields no changes, not an error.
 Result<LoggedChanges> read_changes(FileSystem& fs, const DataDir& dir, bolt::Tx& tx,
                                    raft::Index start, raft::Index after, raft::Index through);
+/// Like read_changes(), but reads all segments and skips corrupt records. The caller must know that
+/// the entries in (after, through] are intact.
+Result<LoggedChanges> read_changes_past_corruption(FileSystem& fs, const DataDir& dir, bolt::Tx& tx,
+                                                   raft::Index after, raft::Index through);
 
 }  // namespace truss::waltool

@@ -125,7 +125,7 @@ struct LogComparison {
     const raft::Index near(applied.value() - std::min(applied.value(), kCompared));
     TRUSS_ASSIGN(LoggedChanges log,
                  read_changes(fs, dir, tx, applied, std::max(superseded, near), applied));
-    if (log.through != applied) return DbComparison();  // a corrupt WAL is reported separately
+    if (log.through != applied) return past_corruption(std::max(superseded, near));
     // If the recent entries explain no revision, and the WAL has older entries, read all of them.
     const bool more = log.after > superseded && log.after >= evidence.entries.first();
     if (more && !db.writes.empty() && Alignment(log.changes, db, false).most() == 0) {
@@ -133,6 +133,19 @@ struct LogComparison {
                    read_changes(fs, dir, tx, raft::Index(1), superseded, applied));
       if (all.through == applied) log = std::move(all);
     }
+    return check_changes(log);
+  }
+
+  /// Checks the applied entries that follow the WAL's corruption, which is reported separately.
+  /// They may be too few for step 3, so only a write that the database lacks counts.
+  Result<DbComparison> past_corruption(raft::Index after) const {
+    for (const IndexRange& corrupt : evidence.entries.not_good({after + 1, applied}))
+      after = std::max(after, corrupt.last);
+    if (after >= applied) return DbComparison();
+    TRUSS_ASSIGN(const LoggedChanges log,
+                 read_changes_past_corruption(fs, dir, tx, after, applied));
+    if (log.through != applied || !Alignment(log.changes, db, false).made.empty())
+      return DbComparison();
     return check_changes(log);
   }
 
