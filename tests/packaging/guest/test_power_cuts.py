@@ -135,7 +135,7 @@ def test_no_acknowledged_write_is_lost(lab, capsys, file_system):
         machine.start_and_verify()
         ledger.write()
         machine.guest.shell('kill "$(</run/pid)"; while [ -e "/proc/$(</run/pid)/exe" ]; do sleep 0.5; done')
-        machine.guest.shell("walctl fsck /mnt/data; boltctl check /mnt/data")
+        machine.guest.shell("walctl fsck /mnt/data; truss-boltctl check /mnt/data")
         rollovers = int(max(re.findall(r"^(\w+)-\w+\.wal$", machine.guest.shell("ls /mnt/data/member/wal"), re.MULTILINE)), 16)
     with capsys.disabled():
         print(f"\n{file_system}: {cuts} cuts lost {machine.lost_sectors} unflushed sectors and none of {len(ledger.acknowledged)} writes; "
