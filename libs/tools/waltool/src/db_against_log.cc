@@ -70,6 +70,10 @@ struct Alignment {
     }
   }
   std::size_t most() const { return made.empty() ? 0 : made.back(); }
+  std::string lacking_write() const {
+    return "the database has applied entry " + number(stuck_at) +
+           " but does not contain the value that the entry wrote";
+  }
 
   /// The possible numbers of matched writes, in ascending order. Empty if no alignment exists.
   std::vector<std::size_t> made = {0};
@@ -136,17 +140,18 @@ struct LogComparison {
     return check_changes(log);
   }
 
-  /// Checks the applied entries that follow the WAL's corruption, which is reported separately.
-  /// They may be too few for step 3, so only a write that the database lacks counts.
+  /// Checks the applied entries after the WAL's last corruption, which is reported separately. They
+  /// may be few, so only a write that the database lacks counts, and it proves no mismatch.
   Result<DbComparison> past_corruption(raft::Index after) const {
-    for (const IndexRange& corrupt : evidence.entries.not_good({after + 1, applied}))
+    const raft::Index last = std::max(applied, evidence.state.commit);
+    for (const IndexRange& corrupt : evidence.entries.not_good({after + 1, last}))
       after = std::max(after, corrupt.last);
     if (after >= applied) return DbComparison();
     TRUSS_ASSIGN(const LoggedChanges log,
                  read_changes_past_corruption(fs, dir, tx, after, applied));
-    if (log.through != applied || !Alignment(log.changes, db, false).made.empty())
-      return DbComparison();
-    return check_changes(log);
+    const Alignment found(log.changes, db, false);
+    if (log.through != applied || !found.made.empty()) return DbComparison();
+    return DbComparison{.wrong = found.lacking_write()};
   }
 
   /// Returns true if a member has started on this database. A member stores its client URLs at
@@ -190,8 +195,7 @@ struct LogComparison {
     const std::string revision = "revision " + std::to_string(db.revision);
     const Alignment found(log.changes, db, false);
     if (found.made.empty()) {
-      const std::string lacks = "the database has applied entry " + number(found.stuck_at) +
-                                " but does not contain the value that the entry wrote";
+      const std::string lacks = found.lacking_write();
       // If the database matches an earlier entry, it belongs to this WAL but has lost its last
       // writes.
       const Alignment earlier(log.changes, db, true);

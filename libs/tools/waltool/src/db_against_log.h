@@ -12,6 +12,7 @@ struct DbComparison {
   std::string mismatch{};
   bool no_common_write = false;  ///< the WAL has changes, but the database shows none of them
   std::string missing{};         ///< describes revisions that the database should have, but lacks
+  std::string wrong{};  ///< a difference that cannot tell a corrupt database from a foreign one
 };
 
 /// Compares the database's newest revisions with the last entries that it has applied. Normally

@@ -38,7 +38,7 @@ Result<> read_pages(bolt::Tx& tx, const std::function<void(double)>& progress) {
   return {};
 }
 
-/// The faults that `boltctl check` or `snapctl verify` report, but that a member starts with.
+/// The faults that a check reports, but that a member starts with.
 struct ToleratedFaults {
   std::string wrong_data{};  ///< the first one that shows corrupt data
   std::string other{};       ///< the first of the others
@@ -100,7 +100,9 @@ Result<DbComparison> check_db(FileSystem& fs, const DataDir& dir, const Evidence
   TRUSS_TRY(check_around_tree(fs, dir.db, tx, tolerated));
   TRUSS_ASSIGN(const std::string gap, check_records(tx, tolerated));
   if (!gap.empty()) return DbComparison{.missing = gap};
-  return compare_with_log(fs, dir, evidence, tx);
+  TRUSS_ASSIGN(DbComparison fit, compare_with_log(fs, dir, evidence, tx));
+  if (!fit.wrong.empty()) tolerated.add(fit.wrong, true);
+  return fit;
 }
 
 Result<std::uint64_t> newest_transaction(FileSystem& fs, const std::string& path) {
