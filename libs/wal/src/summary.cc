@@ -103,6 +103,7 @@ class Summarizer {
     end_replay();
     // A final gap can hold only as many entries as fit into its bytes.
     accept_pending_state(out_.entries.last() + (gap_ ? gap_->bytes / kMinEntryBytes : 0));
+    if (gap_ && out_.state.term > gap_->term_before) doubt_replaced(*gap_, out_.state.commit);
     // A single record after the fault may be valid by chance.
     if (records_after_hole_ < 2) return;
     hole_.path = out_.segments.back().path;
@@ -170,13 +171,15 @@ class Summarizer {
     const bool skips = head.index > gap.last_before + 1;
     if (skips) await_sync(head.index - 1);
     if (skips && gap.ends_segment) prove_synced(head.index - 1);
-    // In a new term, the gap may have held entries that replaced uncommitted ones. A gap of one
-    // record (`one_frame`) is harmless if a skipped index explains it, and can otherwise have
-    // replaced only the last entry.
-    if (head.term <= gap.term_before || (gap.one_frame && skips)) return;
+    if (head.term != gap.term_before) doubt_replaced(gap, head.index - 1);
+  }
+
+  /// In another term, a gap may have held entries up to `last` that replaced uncommitted ones. A
+  /// gap of one record can have held only that last entry.
+  void doubt_replaced(const Gap& gap, Index last) {
     const Index uncommitted = gap.state_before.commit + 1;
-    out_.entries.doubt({gap.one_frame ? std::max(uncommitted, gap.last_before) : uncommitted,
-                        std::min(gap.last_before, head.index - 1)});
+    out_.entries.doubt({gap.one_frame ? std::max(uncommitted, last) : uncommitted,
+                        std::min(gap.last_before, last)});
   }
 
   /// The corrupt entries up to `index` count as synced once a later batch or segment follows.

@@ -268,6 +268,32 @@ TEST_CASE_FIXTURE(RecordedLog,
   }
 }
 
+TEST_CASE("an entry whose committed replacement is corrupt does not count as good") {
+  const auto check = [](std::uint64_t old_last, std::uint64_t new_last, std::uint64_t new_term,
+                        std::size_t zeroed) {
+    INFO(old_last, " ", new_last, " ", new_term, " ", zeroed);
+    TestLog log;
+    log.create(encode_identity(kOwner));
+    log.save({entry(1, 1, "kept")}, hard_state(3, 1, 1));
+    for (std::uint64_t index = 2; index <= old_last; ++index) log.save({entry(3, index, "old")});
+    log.save({}, hard_state(4, 0, 1));
+    for (std::uint64_t index = 2; index <= new_last; ++index)
+      log.save({entry(new_term, index, "new" + std::string(100, '.'))});
+    log.save({}, hard_state(4, 0, new_last));
+    log.wal->close();
+    // Zeros before the data also destroy the record's length.
+    log.overwrite(kFirstSegment, std::string(zeroed, '\0') + "o",
+                  log.bytes_of(kFirstSegment).find("new") - zeroed);
+    const auto names = inspect::segments_of(log.fs, log.dir).value();
+    const LogSummary summary = summarize(log.fs, log.dir, names, {}).value();
+    CHECK(summary.entries.good_through(raft::Index()).value() == 1);
+  };
+  for (const std::uint64_t old_last : {2, 3, 5})
+    for (const std::uint64_t new_last : {2, 3, 6})
+      for (const std::uint64_t new_term : {2, 4})
+        for (const std::size_t zeroed : {0, 28}) check(old_last, new_last, new_term, zeroed);
+}
+
 TEST_CASE_FIXTURE(TestLog, "a stale copy does not undo a replacement that is not committed yet") {
   create(encode_identity(kOwner));
   wal->record_syncs();
