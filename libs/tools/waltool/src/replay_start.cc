@@ -1,6 +1,7 @@
 #include "replay_start.h"
 
 #include <algorithm>
+#include <set>
 
 #include "number.h"
 #include "request.h"
@@ -9,6 +10,7 @@
 #include "truss/schema/key_value.h"
 #include "truss/schema/meta.h"
 #include "truss/schema/records.h"
+#include "truss/wal/frame.h"
 #include "truss/waltool/operation.h"
 
 // Chooses the entry after which WAL entries are replayed into a salvaged database. The WAL has no
@@ -34,6 +36,28 @@ std::vector<RevisionLink> in_order(const std::vector<RevisionLink>& found) {
   std::vector<RevisionLink> out;
   for (auto it = found.rbegin(); it != found.rend(); ++it)
     if (it->index > Index(0) && (out.empty() || it->index < out.back().index)) out.push_back(*it);
+  return out;
+}
+
+/// Returns the entries that a corrupt record may have replaced. They are the ones that `evidence`
+/// calls unverified although their own CRC is valid.
+Result<std::set<Index>> possibly_replaced(FileSystem& fs, const DataDir& dir,
+                                          const Evidence& evidence) {
+  std::set<Index> out;
+  if (evidence.faults.empty()) return out;
+  const auto take = [&](const ScannedRecord& scanned) {
+    if (scanned.record.type != wal::RecordType::kEntry) return;
+    const auto entry = peek_entry(scanned.record.data);
+    const auto* run = entry ? evidence.entries.find(entry->head.index) : nullptr;
+    if (run == nullptr || run->kind != EntryKind::kUnverified) return;
+    if (scanned.trust == Trust::kGood) {
+      out.insert(entry->head.index);
+    } else {
+      out.erase(entry->head.index);
+    }
+  };
+  TRUSS_ASSIGN(const auto names, segments_of(fs, dir.wal));
+  TRUSS_TRY(scan(fs, dir.wal, names, {take, [](const Fault&) {}, {}}));
   return out;
 }
 
@@ -77,11 +101,13 @@ Result<> each_record(bolt::Tx& tx, std::int64_t from, const RecordVisit& visit) 
 }
 
 Result<std::vector<ReadableRange>> find_readable_ranges(FileSystem& fs, const DataDir& dir,
-                                                        Index limit) {
+                                                        const Evidence& evidence, Index limit) {
   constexpr std::size_t kMaxRanges = 8;  // Each range can cost a copy of the database.
   std::vector<ReadableRange> readable(1);
+  TRUSS_ASSIGN(const auto replaced, possibly_replaced(fs, dir, evidence));
   TRUSS_TRY(each_entry(fs, dir, [&](const LogEntry& entry) {
     if (entry.index > limit) return false;
+    if (replaced.contains(entry.index)) return true;
     if (readable.back().last > Index(0) && entry.index != readable.back().last + 1)
       readable.emplace_back();
     if (readable.size() > kMaxRanges) readable.erase(readable.begin());

@@ -10,6 +10,7 @@
 #include "truss/bolt/bolt.h"
 #include "truss/schema/revision.h"
 #include "truss/waltool/entries.h"
+#include "truss/waltool/evidence.h"
 #include "truss/waltool/refill.h"
 
 /// Matches a salvaged database with its WAL, for refill(). The WAL stores no revision numbers. A
@@ -58,8 +59,9 @@ using RecordVisit = std::function<Result<>(const schema::DecodedRevision&, const
 Result<> each_record(bolt::Tx& tx, std::int64_t from, const RecordVisit& visit);
 
 /// Returns the newest readable ranges of the entries up to `limit`, in log order. There is at least
-/// one.
+/// one. An entry that a corrupt record may have replaced does not count as readable.
 Result<std::vector<ReadableRange>> find_readable_ranges(FileSystem& fs, const DataDir& dir,
+                                                        const Evidence& evidence,
                                                         raft::Index limit);
 
 Result<DbScan> scan_db(FileSystem& fs, const std::string& path, const ReadableRange& log,

@@ -397,7 +397,7 @@ Result<Refill> replay_readable_ranges(FileSystem& fs, const DataDir& dir, const 
   const Index applied(evidence.db->meta.consistent_index);
   const Index end = target == RefillTarget::kSameMember ? std::max(evidence.state.commit, applied)
                                                         : Index(UINT64_MAX);
-  TRUSS_ASSIGN(std::vector<ReadableRange> readable, find_readable_ranges(fs, dir, end));
+  TRUSS_ASSIGN(std::vector<ReadableRange> readable, find_readable_ranges(fs, dir, evidence, end));
   WalReplayer replayer(fs, dir, losses);
   std::uint64_t keys_in_doubt = 0;
   for (ReadableRange& range : readable) {

@@ -1,0 +1,66 @@
+"""No tool applies the uncommitted write of a deposed leader, even if the WAL record that replaced it is corrupt."""
+import pytest
+
+from e2e.repair.directories import QUICK, put_keys
+from e2e.security.test_peer_routes import crc32c
+from harness import ETCD, boltctl, snapctl, walctl
+
+ENTRY, STATE = 2, 3
+
+
+def varint(number):
+    return bytes([number]) if number < 128 else bytes([number & 127 | 128]) + varint(number >> 7)
+
+
+def message(*values):
+    """Encodes numbers and bytes as consecutive protobuf fields, and omits None."""
+    return b"".join(bytes([field << 3]) + varint(value) if isinstance(value, int) else bytes([field << 3 | 2]) + varint(len(value)) + value
+                    for field, value in enumerate(values, 1) if value is not None)
+
+
+def put(term, index, key):
+    return ENTRY, message(0, term, index, message(index, None, None, message(key, b"value")))
+
+
+def after_varint(data):
+    return data[next((at + 1 for at, byte in enumerate(data) if byte < 128), 0):]
+
+
+def with_records(segment, records):
+    """Appends records to the bytes of a first WAL segment. Each record's CRC covers all payloads up to its own."""
+    end, payloads = 0, b""
+    while size := int.from_bytes(segment[end:end + 7], "little"):
+        payloads += after_varint(after_varint(segment[end + 8:][3:size])[1:])
+        end += 8 + size + -size % 8
+    segment = segment[:end]
+    for kind, payload in records:
+        payloads += payload
+        record = message(kind, crc32c(payloads), payload)
+        padding = -len(record) % 8
+        segment += len(record).to_bytes(7, "little") + bytes([padding and 128 | padding]) + record + bytes(padding)
+    return segment + bytes(4096)
+
+
+@pytest.mark.parametrize("replacements", [1, 3])
+def test_a_replaced_write_stays_uncommitted(lab, replacements):
+    member = lab.member(ETCD, *QUICK)
+    put_keys(member, "key", 1, 3)
+    member.stop()
+    info = walctl("info", "-o", "json", member.data).json
+    term, last = info["term"], info["lastIndex"]
+    [wal] = member.wal_files
+    segment = with_records(wal.read_bytes()[:1 << 16], [
+        *(put(term, last + number, b"deposed") for number in (1, 2, 3)), (STATE, message(term + 1, 0, last)),
+        *(put(term + 1, last + 1 + number, b"elected") for number in range(replacements)), (STATE, message(term + 1, 0, last + replacements))])
+    wal.write_bytes(segment)
+    boltctl("salvage", member.data, "--to", lab.dir / "control.db")
+    assert b"elected" in (lab.dir / "control.db").read_bytes()
+
+    wal.write_bytes(segment.replace(b"elected", b"dlected", 1))
+    assert walctl("fsck", member.data, code=12).lines[0] == f"LOST {last + 1}..{last + 1}"
+    walctl("repair", member.data, code=5)
+    snapctl("cut", member.data, lab.dir / "cut.db")
+    boltctl("salvage", member.data, "--to", lab.dir / "salvaged.db", code=1)
+    for name in "cut.db", "salvaged.db":
+        contents = (lab.dir / name).read_bytes()
+        assert b"key3" in contents and b"deposed" not in contents
