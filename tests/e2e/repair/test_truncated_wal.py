@@ -7,7 +7,7 @@ import pytest
 from e2e.repair.damaged import SECTOR, WAL_BYTES
 from e2e.repair.directories import PAGE, QUICK, TORN_RECORD, DataDir, put_keys
 from e2e.tools.test_cut_replays_wal import killed_after
-from harness import ETCD, TRUSS, walctl
+from harness import ETCD, TRUSS, wait_for, walctl
 from harness.faults import overwrite
 
 pytestmark = pytest.mark.asan
@@ -85,7 +85,15 @@ def test_the_previous_transaction_of_a_corrupt_database_proves_its_last_entry(la
 
 
 def without_last_entries(lab):
-    member = killed_after(lab, lambda running: [running.put(key, "x" * SECTOR) for key in "abc"])
+    def has_stored_commit(running):
+        info = walctl("info", "-o", "json", running.data).json
+        return info["commit"] == info["lastIndex"]
+
+    def write(running):
+        for key in "abc":
+            running.put(key, "x" * SECTOR)
+        wait_for(lambda: has_stored_commit(running), "a hard state after the last entry")
+    member = killed_after(lab, write)
     data = DataDir(member.data)
     (data.wal.parent / "last-sync").unlink()
     begin, end = data.offset_of(-1), data.offset_of(0) + SECTOR  # These are the last two entries.
