@@ -88,6 +88,11 @@ class Comparison:
             self.counts["refuses a WAL that ends before a proven commit"] += 1
             old.clear()
             return
+        if new.get("fsck.needed", 0) > old.get("fsck.needed", 0) and "the database is corrupt" in str(old.get("fsck.why")):
+            self.counts["lists the entries that a corrupt database has applied as lost"] += 1
+            for name in "needed", "lost", "lostRanges", "why":
+                old.pop(f"fsck.{name}", None)
+            return
         if new.get("fsck.lostRanges") and (old.get("fsck.member.outcome"), new.get("fsck.member.outcome")) == ("repairs", "starts-incomplete"):
             self.counts["forecasts no lossless repair beside lost entries"] += 1
             del old["fsck.member.outcome"]
