@@ -71,20 +71,16 @@ class SerialQueue final : public ThreadPool::Job,
     return runner_.load(std::memory_order_relaxed) == std::this_thread::get_id();
   }
 
+  /// Also destroys the timers. A timer may hold a callback that runs on destruction, and the caller
+  /// may free what that callback uses as soon as this returns.
   void stop() {
     TRUSS_CHECK(!is_current(), "an executor cannot wait for itself");
+    Timers dropped;  // Their destructors must run without the lock.
     Lock lock(mutex_);
     stopping_ = true;
     request_worker(std::move(lock));
     lock = Lock(mutex_);
     drained_.wait(lock, [this] { return !is_running() && tasks_.empty(); });
-  }
-
-  /// After stop(). A worker may hold the last reference to the queue, but the objects that the
-  /// timers have captured must be destroyed with the executor.
-  void drop_timers() {
-    Timers dropped;
-    const Lock lock(mutex_);
     dropped.swap(timers_);
   }
 
@@ -210,7 +206,6 @@ class PoolExecutor final : public Executor {
       return;
     }
     queue_->stop();
-    queue_->drop_timers();
   }
 
   void post(Task task) override { queue_->post(std::move(task)); }

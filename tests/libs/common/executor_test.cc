@@ -150,6 +150,17 @@ TEST_CASE("threads hand work around a ring of executors") {
   CHECK(hops == 4000);
 }
 
+TEST_CASE("stop destroys what the timers have captured") {
+  ThreadRuntime runtime;
+  const auto executor = runtime.make_executor("timers");
+  const auto captured = std::make_shared<int>();
+  const TimerId id =
+      executor->post_at(runtime.clock().now() + std::chrono::hours(1), [captured] {});
+  executor->stop();
+  CHECK(captured.use_count() == 1);
+  executor->cancel(id);
+}
+
 TEST_CASE("the destructor stops the thread") {
   ThreadRuntime runtime;
   int ran = 0;
