@@ -175,11 +175,11 @@ class Summarizer {
   }
 
   /// In another term, a gap may have held entries up to `last` that replaced uncommitted ones. A
-  /// gap of one record can have held only that last entry.
+  /// gap of one record can have held only that last entry. A replacement removes all later entries.
   void doubt_replaced(const Gap& gap, Index last) {
     const Index uncommitted = gap.state_before.commit + 1;
-    out_.entries.doubt({gap.one_frame ? std::max(uncommitted, last) : uncommitted,
-                        std::min(gap.last_before, last)});
+    if (last >= uncommitted)
+      out_.entries.doubt({gap.one_frame ? last : uncommitted, gap.last_before});
   }
 
   /// The corrupt entries up to `index` count as synced once a later batch or segment follows.

@@ -3,7 +3,7 @@ import pytest
 
 from e2e.repair.directories import QUICK, put_keys
 from e2e.security.test_peer_routes import crc32c
-from harness import ETCD, boltctl, snapctl, walctl
+from harness import ETCD, TRUSS, boltctl, snapctl, walctl
 
 ENTRY, STATE = 2, 3
 
@@ -41,8 +41,8 @@ def with_records(segment, records):
     return segment + bytes(4096)
 
 
-@pytest.mark.parametrize("replacements", [1, 3])
-def test_a_replaced_write_stays_uncommitted(lab, replacements):
+def deposed_leader(lab, replacements):
+    """Returns a stopped member, its WAL segment, the segment's bytes, and the last index before three replaced entries."""
     member = lab.member(ETCD, *QUICK)
     put_keys(member, "key", 1, 3)
     member.stop()
@@ -53,6 +53,12 @@ def test_a_replaced_write_stays_uncommitted(lab, replacements):
         *(put(term, last + number, b"deposed") for number in (1, 2, 3)), (STATE, message(term + 1, 0, last)),
         *(put(term + 1, last + 1 + number, b"elected") for number in range(replacements)), (STATE, message(term + 1, 0, last + replacements))])
     wal.write_bytes(segment)
+    return member, wal, segment, last
+
+
+@pytest.mark.parametrize("replacements", [1, 3])
+def test_a_replaced_write_stays_uncommitted(lab, replacements):
+    member, wal, segment, last = deposed_leader(lab, replacements)
     boltctl("salvage", member.data, "--to", lab.dir / "control.db")
     assert b"elected" in (lab.dir / "control.db").read_bytes()
 
@@ -64,3 +70,31 @@ def test_a_replaced_write_stays_uncommitted(lab, replacements):
     for name in "cut.db", "salvaged.db":
         contents = (lab.dir / name).read_bytes()
         assert b"key3" in contents and b"deposed" not in contents
+
+
+def test_the_successors_of_a_replaced_write_stay_uncommitted(lab):
+    member, wal, segment, _ = deposed_leader(lab, 1)
+    snapctl("cut", member.data, lab.dir / "applied.db")
+    member.db.write_bytes((lab.dir / "applied.db").read_bytes()[:-32])  # A snapshot ends with its SHA-256 hash.
+    wal.write_bytes(segment.replace(b"elected", b"dlected", 1))
+    snapctl("cut", member.data, lab.dir / "cut.db")
+    boltctl("salvage", member.data, "--to", lab.dir / "salvaged.db", code=None)
+    for name in "cut.db", "salvaged.db":
+        contents = (lab.dir / name).read_bytes()
+        assert b"elected" in contents and b"deposed" not in contents, name
+    walctl("repair", member.data, code=5)
+
+
+def test_salvage_skips_the_writes_that_the_sync_record_shows_as_replaced(lab):
+    member = lab.member(TRUSS, *QUICK)
+    put_keys(member, "key", 1, 3)
+    member.stop()
+    info, [wal] = walctl("info", "-o", "json", member.data).json, member.wal_files
+    database, segment = member.db.read_bytes(), wal.read_bytes()[:1 << 16]
+    put_keys(member.start(), "later", 1, 5)
+    member.stop()
+    member.db.write_bytes(database)
+    wal.write_bytes(with_records(segment, [put(info["term"], info["lastIndex"] + number, b"deposed") for number in (1, 2)]))
+    boltctl("salvage", member.data, "--to", lab.dir / "salvaged.db", code=1)
+    contents = (lab.dir / "salvaged.db").read_bytes()
+    assert b"key3" in contents and b"deposed" not in contents

@@ -40,7 +40,7 @@ std::vector<RevisionLink> in_order(const std::vector<RevisionLink>& found) {
 }
 
 /// Returns the entries that a corrupt record may have replaced. They are the ones that `evidence`
-/// calls unverified although their own CRC is valid.
+/// calls unverified or missing, or has dropped, although their own CRC is valid.
 Result<std::set<Index>> possibly_replaced(FileSystem& fs, const DataDir& dir,
                                           const Evidence& evidence) {
   std::set<Index> out;
@@ -48,8 +48,9 @@ Result<std::set<Index>> possibly_replaced(FileSystem& fs, const DataDir& dir,
   const auto take = [&](const ScannedRecord& scanned) {
     if (scanned.record.type != wal::RecordType::kEntry) return;
     const auto entry = peek_entry(scanned.record.data);
-    const auto* run = entry ? evidence.entries.find(entry->head.index) : nullptr;
-    if (run == nullptr || run->kind != EntryKind::kUnverified) return;
+    if (!entry) return;
+    const auto* run = evidence.entries.find(entry->head.index);
+    if (run != nullptr && run->kind == EntryKind::kGood) return;
     if (scanned.trust == Trust::kGood) {
       out.insert(entry->head.index);
     } else {
