@@ -60,7 +60,7 @@ class Comparison:
     def compare(self, seed):
         original = self.originals.for_seed(seed)
         member = original.member
-        what, _ = original.damage(seed)
+        what, states = original.damage(seed)
         old = results(self.reference, member.data, self.steps)
         original.damage(seed)
         new = results(self.changed, member.data, self.steps)
@@ -69,7 +69,7 @@ class Comparison:
             self.counts["compares a damaged database with the entries after the WAL's corruption"] += 1
             old.clear()
         else:
-            self._remove_corrections(old, new)
+            self._remove_corrections(old, new, states[-1].index)
         changed = [name for name in old if old[name] != new.get(name)]
         self.counts.update(f"changed {name}" for name in changed)
         repaired = new["repair.exit"] == 0 and new["fsck.repair.kind"] != "none"
@@ -82,13 +82,15 @@ class Comparison:
             self.failures.append("\n  ".join([what, *problems]))
         return not problems
 
-    def _remove_corrections(self, old, new):
-        """Removes the corrections since release 0.8.0 from the results."""
+    def _remove_corrections(self, old, new, last_write):
+        """Removes the corrections since release 0.8.0 from the results. `last_write` is the raft index of the cluster's last write."""
         if new["repair.exit"] == 5 and LATER_COMMIT.search(new.get("fsck.member.detail", "")):
             self.counts["refuses a WAL that ends before a proven commit"] += 1
             old.clear()
             return
-        if new.get("fsck.needed", 0) > old.get("fsck.needed", 0) and "the database is corrupt" in str(old.get("fsck.why")):
+        # Each of the two leadership transfers while the cluster stops can append an entry.
+        is_corrected = old.get("fsck.needed", 0) < new.get("fsck.needed", 0) <= last_write + 2
+        if is_corrected and "the database is corrupt" in str(old.get("fsck.why")):
             self.counts["lists the entries that a corrupt database has applied as lost"] += 1
             for name in "needed", "lost", "lostRanges", "why":
                 old.pop(f"fsck.{name}", None)
