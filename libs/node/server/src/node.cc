@@ -440,6 +440,9 @@ void Node::shut_down(Shutdown how) {
   checkpoint_executor_->stop();
   if (graceful && state_.backend) state_.backend->close();
   backend_executor_->stop();
+  // The owner may free what the requests' callbacks use, so the store must not keep any of them.
+  if (state_.backend) state_.backend->drop_defragment_callbacks();
+  if (state_.lessor) state_.lessor->demote();
   wal_allocator_->stop();
   if (graceful && wal_) wal_->close();
   if (graceful && checkpoint_writer_) checkpoint_writer_->finish();

@@ -53,6 +53,7 @@ truss_test(server
     members/leader_log_test.cc
     members/membership_log_test.cc
     space/quota_compaction_test.cc
+    stop_test.cc
   LINK server_fixtures server wal snap schema bolt mvcc lease common_testing test_support absl::flat_hash_map)
 target_include_directories(tests-server PRIVATE ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_SOURCE_DIR}/libs/node/server/src)
 

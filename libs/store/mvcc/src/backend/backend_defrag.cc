@@ -40,6 +40,10 @@ void Backend::shrink_below(std::uint64_t target_bytes, bool by_copy,
   impl_->post([impl = impl_, method, finish] { impl->defragment(finish, method); });
 }
 
+void Backend::drop_defragment_callbacks() {
+  if (impl_->defragmentation) impl_->defragmentation->done.clear();
+}
+
 SnapshotTransfers& Backend::transfers() { return impl_->transfers; }
 
 void Backend::Impl::defragment(std::function<void(Result<>)> done, Method method) {

@@ -303,6 +303,8 @@ class Backend {
 
   /// Commits what is left, blocking, and takes no more. Idempotent. Stop the executor afterwards.
   void close();
+  /// Destroys the callbacks of an unfinished defragmentation. The executor must have stopped.
+  void drop_defragment_callbacks();
 
   struct Impl;
 
