@@ -76,7 +76,8 @@ def test_a_second_corruption_follows_a_repair_and_a_crash(lab, kind):
         member.put(key, value)
     member.stop()
     flip_every_copy(member.db, b"value-05-")
-    member.start().kill()
+    member.start().call("maintenance/hash")  # This commits the replayed writes, whose only copy is in the WAL until then.
+    member.kill()
     flip_every_copy(member.wal_files[-1], b"value-08-")
     member.start().kill()
     member.kind = kind
