@@ -14,6 +14,7 @@
 #include "signals.h"
 #include "truss/api/open_ended.h"
 #include "truss/recovery/lost_data.h"
+#include "truss/server/errors.h"
 
 namespace truss::member {
 namespace {
@@ -309,6 +310,7 @@ void Member::prepare() {
     return serve();
   }
   server->maintenance().defragment([this](const Result<>& done) {
+    if (!done && done.error() == server::errors::stopped()) return;
     if (!done) {
       logger.warn(
           "failed to defragment the database at startup; continuing without defragmentation",
