@@ -4,6 +4,7 @@ import pytest
 from e2e.repair.directories import QUICK, put_keys
 from e2e.security.test_peer_routes import crc32c
 from harness import ETCD, TRUSS, boltctl, snapctl, walctl
+from harness.faults import flip_bit
 
 ENTRY, STATE = 2, 3
 
@@ -41,11 +42,12 @@ def with_records(segment, records):
     return segment + bytes(4096)
 
 
-def deposed_leader(lab, replacements):
+def deposed_leader(lab, replacements, kind=ETCD):
     """Returns a stopped member, its WAL segment, the segment's bytes, and the last index before three replaced entries."""
-    member = lab.member(ETCD, *QUICK)
+    member = lab.member(kind, *QUICK)
     put_keys(member, "key", 1, 3)
     member.stop()
+    (member.data / "member/wal/last-sync").unlink(missing_ok=True)
     info = walctl("info", "-o", "json", member.data).json
     term, last = info["term"], info["lastIndex"]
     [wal] = member.wal_files
@@ -83,6 +85,43 @@ def test_the_successors_of_a_replaced_write_stay_uncommitted(lab):
         contents = (lab.dir / name).read_bytes()
         assert b"elected" in contents and b"deposed" not in contents, name
     walctl("repair", member.data, code=5)
+
+
+def with_applied_replacement(lab, kind):
+    """Returns a member whose database has applied a new leader's empty entry, its WAL without that entry, and the entry's term and index."""
+    member, wal, deposed, last = deposed_leader(lab, 0, kind)
+    term = walctl("info", "-o", "json", member.data).json["term"]
+    wal.write_bytes(with_records(deposed, [(ENTRY, message(0, term, last + 1)), (STATE, message(term, 0, last + 1))]))
+    snapctl("cut", member.data, lab.dir / "applied.db")
+    member.db.write_bytes((lab.dir / "applied.db").read_bytes()[:-32])
+    wal.write_bytes(deposed)
+    return member, wal, term, last + 1
+
+
+@pytest.mark.parametrize("state_is_last", [True, False])
+def test_the_database_shows_that_a_corrupt_replacement_was_committed(lab, state_is_last):
+    """etcd applies an entry before it writes the new commit index to the WAL."""
+    member, wal, term, index = with_applied_replacement(lab, ETCD)
+    entry = message(0, term, index)
+    segment = with_records(wal.read_bytes(), [(ENTRY, entry), *[(STATE, message(term, 0, index - 1))] * state_is_last])
+    wal.write_bytes(segment)
+    flip_bit(wal, segment.rindex(entry) + len(entry) - 1)
+    snapctl("cut", member.data, lab.dir / "cut.db")
+    boltctl("salvage", member.data, "--to", lab.dir / "salvaged.db", code=None)
+    for name in "cut.db", "salvaged.db":
+        contents = (lab.dir / name).read_bytes()
+        assert b"key3" in contents and b"deposed" not in contents, name
+    walctl("repair", member.data, code=5)
+
+
+def test_the_term_in_the_database_shows_a_replacement_that_left_no_trace_in_the_wal(lab):
+    member, _, term, index = with_applied_replacement(lab, TRUSS)
+    conflict = f"entry {index} has term {term} in the database but term {term - 1} in the WAL"
+    assert conflict in walctl("fsck", member.data, code=13).out
+    walctl("repair", member.data, code=5)
+    snapctl("cut", member.data, lab.dir / "cut.db")
+    assert b"deposed" not in (lab.dir / "cut.db").read_bytes()
+    assert conflict in boltctl("salvage", member.data, "--to", lab.dir / "salvaged.db", code=1).out
 
 
 def test_salvage_skips_the_writes_that_the_sync_record_shows_as_replaced(lab):

@@ -36,13 +36,14 @@ bool db_knows_any(const schema::Summary& db, const IdSet& ids) {
       ids, [&](std::uint64_t id) { return db.find_member(id) != nullptr || db.has_removed(id); });
 }
 
-/// Returns the term of the committed entry at `index`, if the WAL proves it.
-std::optional<raft::Term> committed_term(const Evidence& e, raft::Index index) {
+/// Returns the term of the entry at `index`, if the WAL proves it. The entries up to `commit` count
+/// as committed.
+std::optional<raft::Term> committed_term(const Evidence& e, raft::Index index, raft::Index commit) {
   for (const raft::SnapshotMark& snapshot : e.marks)
     if (snapshot.index == index && index > raft::Index(0)) return snapshot.term;
   const auto* run = e.entries.find(index);
-  const bool sure = run && run->kind == EntryKind::kGood && index <= e.state.commit &&
-                    index > superseded_through(e);
+  const bool sure =
+      run && run->kind == EntryKind::kGood && index <= commit && index > superseded_through(e);
   return sure ? std::optional(run->term) : std::nullopt;
 }
 
@@ -55,7 +56,7 @@ bool db_has_run(const Evidence& e) {
 
 std::string snap_mismatch(const Evidence& e, const SnapFacts& snap) {
   const raft::Index at = snap.mark.index;
-  if (const auto term = committed_term(e, at); term && *term != snap.mark.term)
+  if (const auto term = committed_term(e, at, e.state.commit); term && *term != snap.mark.term)
     return "the WAL has entry " + number(at) + " in term " + number(*term) +
            ", but the snapshot records a different term for that entry";
   const IdSet ids = ids_in(snap.conf_state);
@@ -81,7 +82,8 @@ std::string db_term_mismatch(const Evidence& e) {
   // etcd 3.4 does not update the term in the database.
   if (!db_has_run(e) || e.db->meta.term == 0 || e.db->membership.cluster_version < "3.5") return {};
   const raft::Index applied(e.db->meta.consistent_index);
-  const auto term = committed_term(e, applied);
+  // A repair that replaces the database commits the WAL's entries up to the applied one.
+  const auto term = committed_term(e, applied, e.db_lost() ? applied : e.state.commit);
   if (!term || term->value() == e.db->meta.term) return {};
   return "entry " + number(applied) + " has term " + std::to_string(e.db->meta.term) +
          " in the database but term " + number(*term) + " in the WAL";
