@@ -1,7 +1,8 @@
 # Each directory here is a subject. Its files share pytest processes, because each process spends a second or two on its start:
-#   e2e-SUBJECT        the files in default-files
-#   e2e-SUBJECT-N      the other files, in groups, with the label `extended` (scripts/test --all)
-#   e2e-SUBJECT-long   the tests that are marked long (scripts/soak)
+#   e2e-SUBJECT             the files in default-files
+#   e2e-SUBJECT-N           the other files, in groups, with the label `extended` (scripts/test --all)
+#   e2e-SUBJECT-long-NAME   the tests in test_NAME.py that are marked long (scripts/soak)
+#   e2e-SUBJECT-long-N      under ASan, the tests that only scripts/soak runs there, in groups
 
 # A larger group would keep one core busy after the other tests have finished.
 set(files_per_process 5)
@@ -16,7 +17,7 @@ function(e2e_test name files markers labels timeout)
   # These tests wait more than they compute, so they start first and overlap with the CPU-bound tests.
   set(slots 1)
   set(cost 100)
-  if(name MATCHES "^e2e-cluster")
+  if(name MATCHES "^e2e-cluster" AND NOT markers STREQUAL "long")
     set(slots 2)
     set(cost 200)
   endif()
@@ -36,16 +37,27 @@ function(e2e_select out pattern)
   set(${out} ${selected} PARENT_SCOPE)
 endfunction()
 
-# e2e_groups(SUBJECT FILE...): registers the files that only `scripts/test --all` runs.
-function(e2e_groups subject)
-  set(rest ${ARGN})
+# e2e_groups(PREFIX FILES MARKERS LABELS TIMEOUT): like e2e_test, but registers one numbered test for each group of files.
+function(e2e_groups prefix rest markers labels timeout)
   set(number 1)
   while(rest)
     list(SUBLIST rest 0 ${files_per_process} group)
     list(REMOVE_ITEM rest ${group})
-    e2e_test(e2e-${subject}-${number} "${group}" "not long" "interop;extended" 1800)
+    e2e_test(${prefix}-${number} "${group}" "${markers}" "${labels}" ${timeout})
     math(EXPR number "${number} + 1")
   endwhile()
+endfunction()
+
+# e2e_long_tests(SUBJECT FILE...): gives each file its own process, because its long tests can wait for half an hour.
+function(e2e_long_tests subject)
+  foreach(file IN LISTS ARGN)
+    string(REGEX REPLACE ".*/test_(.*)\\.py$" "e2e-${subject}-long-\\1" name ${file})
+    e2e_test(${name} ${file} long "interop;long" 28800)
+    # These tests judge measured speeds, so they need an idle machine.
+    if(name MATCHES "-long-(peerbench|bottlenecks)")
+      set_tests_properties(${name} PROPERTIES RUN_SERIAL ON)
+    endif()
+  endforeach()
 endfunction()
 
 file(GLOB all_files CONFIGURE_DEPENDS */test_*.py)
@@ -65,19 +77,18 @@ foreach(subject IN LISTS subjects)
     # Sanitizers slow the servers down, so all but the tests of bad input are left to `scripts/soak sanitized`.
     e2e_select(marked "mark\\.asan" ${files})
     e2e_test(e2e-${subject} "${marked}" "asan and not long" interop 1800)
-    e2e_test(e2e-${subject}-long "${files}" "not asan and not long" "interop;long" 14400)
+    e2e_groups(e2e-${subject}-long "${files}" "not asan and not long" "interop;long" 14400)
   else()
     set(defaults ${default_files})
     list(FILTER defaults INCLUDE REGEX "/${subject}/[^/]+$")
     if(NOT defaults)
       message(FATAL_ERROR "truss: tests/e2e/default-files lists no file of the subject ${subject}; add one")
     endif()
-    e2e_select(with_long "mark\\.long|_RELEASES?" ${files})
+    e2e_long_tests(${subject} ${files})
     e2e_select(only_long "\npytestmark = [^\n]*mark\\.long" ${files})
     list(REMOVE_ITEM files ${defaults} ${only_long})
     e2e_test(e2e-${subject} "${defaults}" "not long" interop 1800)
-    e2e_groups(${subject} ${files})
-    e2e_test(e2e-${subject}-long "${with_long}" long "interop;long" 28800)
+    e2e_groups(e2e-${subject} "${files}" "not long" "interop;extended" 1800)
   endif()
 endforeach()
 
