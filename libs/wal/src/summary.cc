@@ -103,8 +103,7 @@ class Summarizer {
     end_replay();
     // A final gap can hold only as many entries as fit into its bytes.
     accept_pending_state(out_.entries.last() + (gap_ ? gap_->bytes / kMinEntryBytes : 0));
-    if (gap_ && out_.state.term > gap_->term_before)
-      doubt_replaced(*gap_, std::max(out_.state.commit, options_.applied));
+    if (gap_ && out_.state.term > gap_->term_before) doubt_replaced(*gap_, out_.state.commit);
     // A single record after the fault may be valid by chance.
     if (records_after_hole_ < 2) return;
     hole_.path = out_.segments.back().path;

@@ -1,10 +1,10 @@
 """No tool applies the uncommitted write of a deposed leader, even if the WAL record that replaced it is corrupt."""
 import pytest
 
-from e2e.repair.directories import QUICK, put_keys
+from e2e.repair.directories import QUICK, TORN_RECORD, DataDir, put_keys
 from e2e.security.test_peer_routes import crc32c
 from harness import ETCD, TRUSS, boltctl, snapctl, walctl
-from harness.faults import flip_bit
+from harness.faults import flip_bit, overwrite
 
 ENTRY, STATE = 2, 3
 
@@ -58,6 +58,13 @@ def deposed_leader(lab, replacements, kind=ETCD):
     return member, wal, segment, last
 
 
+def apply_to_database(lab, member, segment):
+    """Gives the member's database the entries that this WAL segment commits."""
+    member.wal_files[0].write_bytes(segment)
+    snapctl("cut", member.data, lab.dir / "applied.db")
+    member.db.write_bytes((lab.dir / "applied.db").read_bytes()[:-32])  # A snapshot ends with its SHA-256 hash.
+
+
 @pytest.mark.parametrize("replacements", [1, 3])
 def test_a_replaced_write_stays_uncommitted(lab, replacements):
     member, wal, segment, last = deposed_leader(lab, replacements)
@@ -76,8 +83,7 @@ def test_a_replaced_write_stays_uncommitted(lab, replacements):
 
 def test_the_successors_of_a_replaced_write_stay_uncommitted(lab):
     member, wal, segment, _ = deposed_leader(lab, 1)
-    snapctl("cut", member.data, lab.dir / "applied.db")
-    member.db.write_bytes((lab.dir / "applied.db").read_bytes()[:-32])  # A snapshot ends with its SHA-256 hash.
+    apply_to_database(lab, member, segment)
     wal.write_bytes(segment.replace(b"elected", b"dlected", 1))
     snapctl("cut", member.data, lab.dir / "cut.db")
     boltctl("salvage", member.data, "--to", lab.dir / "salvaged.db", code=None)
@@ -87,41 +93,35 @@ def test_the_successors_of_a_replaced_write_stay_uncommitted(lab):
     walctl("repair", member.data, code=5)
 
 
-def with_applied_replacement(lab, kind):
-    """Returns a member whose database has applied a new leader's empty entry, its WAL without that entry, and the entry's term and index."""
-    member, wal, deposed, last = deposed_leader(lab, 0, kind)
-    term = walctl("info", "-o", "json", member.data).json["term"]
-    wal.write_bytes(with_records(deposed, [(ENTRY, message(0, term, last + 1)), (STATE, message(term, 0, last + 1))]))
-    snapctl("cut", member.data, lab.dir / "applied.db")
-    member.db.write_bytes((lab.dir / "applied.db").read_bytes()[:-32])
-    wal.write_bytes(deposed)
-    return member, wal, term, last + 1
-
-
-@pytest.mark.parametrize("state_is_last", [True, False])
-def test_the_database_shows_that_a_corrupt_replacement_was_committed(lab, state_is_last):
+@pytest.mark.parametrize("replacement", ["corrupt", "missing"])
+def test_the_term_in_the_database_shows_a_replacement_whose_commit_is_not_in_the_wal(lab, replacement):
     """etcd applies an entry before it writes the new commit index to the WAL."""
-    member, wal, term, index = with_applied_replacement(lab, ETCD)
-    entry = message(0, term, index)
-    segment = with_records(wal.read_bytes(), [(ENTRY, entry), *[(STATE, message(term, 0, index - 1))] * state_is_last])
-    wal.write_bytes(segment)
-    flip_bit(wal, segment.rindex(entry) + len(entry) - 1)
-    snapctl("cut", member.data, lab.dir / "cut.db")
-    boltctl("salvage", member.data, "--to", lab.dir / "salvaged.db", code=None)
-    for name in "cut.db", "salvaged.db":
-        contents = (lab.dir / name).read_bytes()
-        assert b"key3" in contents and b"deposed" not in contents, name
-    walctl("repair", member.data, code=5)
+    member, wal, deposed, last = deposed_leader(lab, 0, TRUSS)
+    term = walctl("info", "-o", "json", member.data).json["term"]
+    entry = message(0, term, last + 1)
+    apply_to_database(lab, member, with_records(deposed, [(ENTRY, entry), (STATE, message(term, 0, last + 1))]))
+    segment = with_records(deposed, [(ENTRY, entry), (STATE, message(term, 0, last))])
+    wal.write_bytes(segment if replacement == "corrupt" else deposed)
+    if replacement == "corrupt":
+        flip_bit(wal, segment.rindex(entry) + len(entry) - 1)
 
-
-def test_the_term_in_the_database_shows_a_replacement_that_left_no_trace_in_the_wal(lab):
-    member, _, term, index = with_applied_replacement(lab, TRUSS)
-    conflict = f"entry {index} has term {term} in the database but term {term - 1} in the WAL"
+    conflict = f"entry {last + 1} has term {term} in the database but term {term - 1} in the WAL"
     assert conflict in walctl("fsck", member.data, code=13).out
     walctl("repair", member.data, code=5)
     snapctl("cut", member.data, lab.dir / "cut.db")
     assert b"deposed" not in (lab.dir / "cut.db").read_bytes()
     assert conflict in boltctl("salvage", member.data, "--to", lab.dir / "salvaged.db", code=1).out
+
+
+@pytest.mark.parametrize("kind", [ETCD, TRUSS], ids=["without-term", "with-term"])
+def test_a_torn_write_after_a_failed_election_replaces_no_entry(lab, kind):
+    member, wal, segment, last = deposed_leader(lab, 0, kind)
+    term = walctl("info", "-o", "json", member.data).json["term"]
+    apply_to_database(lab, member, with_records(segment, [(STATE, message(term, 0, last + 1))]))
+    wal.write_bytes(segment)
+    overwrite(wal, DataDir(member.data).used_bytes(), TORN_RECORD)
+    walctl("repair", member.data)
+    assert walctl("info", "-o", "json", member.data).json["lastIndex"] == last + 3
 
 
 def test_salvage_skips_the_writes_that_the_sync_record_shows_as_replaced(lab):

@@ -160,24 +160,23 @@ raft::Index index_of_corrupt_db(FileSystem& fs, const DataDir& dir, const Eviden
 Result<Evidence> with_log(FileSystem& fs, const DataDir& dir,
                           const std::vector<wal::SegmentName>& names,
                           const std::function<void(std::uint64_t)>& progress, Evidence out) {
-  const raft::Index applied_by_corrupt = index_of_corrupt_db(fs, dir, out);
-  const auto applied = out.db ? raft::Index(out.db->meta.consistent_index) : applied_by_corrupt;
+  const raft::Index applied = index_of_corrupt_db(fs, dir, out);
   out.synced = wal::read_sync_record(fs, dir.wal);
-  wal::ScanOptions options{.progress = progress, .applied = applied};
+  wal::ScanOptions options{.progress = progress};
   // A member ignores a sync record that is older than the database, if the WAL is enough by itself.
-  if (out.synced && out.db && out.db->foreign) options.salvage_from = applied;
+  if (out.synced && out.db && out.db->foreign)
+    options.salvage_from = raft::Index(out.db->meta.consistent_index);
   recovery::WalSummary& summary = out;
   TRUSS_ASSIGN(summary, recovery::summarize_wal(fs, dir.wal, names, options, false));
   const bool record_is_stale = recovery::salvage_without_record(summary).has_value();
   summary.verified = {};
   if (const auto order = out.faults.empty() ? std::nullopt : chained_order(out.segments)) {
-    options.salvage_from.reset();
-    TRUSS_ASSIGN(summary, recovery::summarize_wal(fs, dir.wal, *order, options, false));
+    TRUSS_ASSIGN(summary,
+                 recovery::summarize_wal(fs, dir.wal, *order, {.progress = progress}, false));
   }
   if (out.synced) add_sync_record(fs, dir, record_is_stale, out);
   // An entry is synced before it is applied.
-  if (applied_by_corrupt > out.entries.last())
-    out.synced_through = std::max(out.synced_through, applied_by_corrupt);
+  if (applied > out.entries.last()) out.synced_through = std::max(out.synced_through, applied);
   // A member that holds lost writes has not accepted the leader's database, which lacks them.
   if (out.holds_lost_writes()) {
     std::erase_if(out.received_dbs, [&](raft::Index received) {

@@ -87,9 +87,6 @@ struct ScanOptions {
   /// A record with this much data begins the hole, because a reader with this limit stops there.
   /// 0 means no limit.
   std::uint64_t max_record_bytes = 0;
-  /// The last entry that the application has applied. It is committed, even if the WAL's commit
-  /// index lags behind it.
-  raft::Index applied{};
 };
 
 /// Reads the segments once, in the given order. Takes no lock and changes nothing. Errors: I/O.
