@@ -117,11 +117,11 @@ def test_the_term_in_the_database_shows_a_replacement_whose_commit_is_not_in_the
 def test_a_torn_write_after_a_failed_election_replaces_no_entry(lab, kind):
     member, wal, segment, last = deposed_leader(lab, 0, kind)
     term = walctl("info", "-o", "json", member.data).json["term"]
-    apply_to_database(lab, member, with_records(segment, [(STATE, message(term, 0, last + 1))]))
-    wal.write_bytes(segment)
+    apply_to_database(lab, member, with_records(segment, [(STATE, message(term, 0, last + 3))]))
+    wal.write_bytes(with_records(segment, [put(term - 1, last + 4, b"unapplied"), (STATE, message(term + 1, 0, last))]))
     overwrite(wal, DataDir(member.data).used_bytes(), TORN_RECORD)
     walctl("repair", member.data)
-    assert walctl("info", "-o", "json", member.data).json["lastIndex"] == last + 3
+    assert walctl("info", "-o", "json", member.data).json["lastIndex"] == last + 4
 
 
 def test_salvage_skips_the_writes_that_the_sync_record_shows_as_replaced(lab):
