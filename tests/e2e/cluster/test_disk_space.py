@@ -3,6 +3,7 @@ import itertools
 import os
 import secrets
 import shutil
+import signal
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
@@ -209,6 +210,26 @@ def test_deletions_work_after_a_leader_has_appended_more_than_its_followers_can_
     wait_for(lambda: delete_and_compact(cluster[0]) is None, "a deletion and a compaction")
     for member in cluster:
         wait_until_accepting(member)
+
+
+def test_full_followers_replace_a_healthy_leader_whose_puts_they_cannot_store(lab):
+    """One follower also lacks a committed put, so it keeps the leader's quorum alive until the other one campaigns."""
+    cluster = lab.cluster(TRUSS, TRUSS, TRUSS, start=False)
+    leader, behind, ahead = cluster
+    disk = SmallDisk(lab, behind.data, 100)
+    SmallDisk(lab, ahead.data, 32)
+    cluster.start().make_leader(leader)
+    disk.fill()
+    wait_for(lambda: put_megabyte(leader) and "stopped accepting log entries" in behind.log, "the member to pause replication")
+    ahead.child.send_signal(signal.SIGSTOP)  # It cannot raise the alarm before the leader has appended the puts.
+    with ThreadPoolExecutor(30) as pool:
+        list(pool.map(lambda _: error_of(put_megabyte, leader), range(30)))
+    ahead.child.send_signal(signal.SIGCONT)
+    wait_for(lambda: delete_and_compact(leader) is None, "a deletion and a compaction")
+    disk.free()
+    for member in cluster:
+        wait_until_accepting(member)
+    assert_same_hashes(cluster)
 
 
 class TestAutomaticAlarm:

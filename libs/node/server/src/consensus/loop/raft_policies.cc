@@ -47,7 +47,9 @@ bool RaftPolicies::admit_inbound(raft::Message& message) {
   if (!early_transfer.admit(message, raft_.term())) return false;
   if (lost_data.intercepts(message) || lost_commit.intercepts(message)) return false;
   // 2. The observers precede the limits, because a message that is dropped for lack of memory or
-  //    disk space still shows that its sender is alive.
+  //    disk space still shows that its sender is alive. They must not see an ignored leader,
+  //    because a member with a full disk does not campaign while it hears a healthier one.
+  if (disk_admission.ignores(message, raft_.soft.leader)) return false;
   faults.observe(message);
   planned_stop.observe(message);
   leader_log.on_message(message);
@@ -60,8 +62,7 @@ bool RaftPolicies::admit_inbound(raft::Message& message) {
   // 3. The limits come last. The disk space is the last limit, because `disk_admission` counts what
   //    it admits, so raft must then get the message.
   if (message.type == kProp && !admit_forwarded(message)) return false;
-  if (message.type == kApp) return admit_append(message);
-  return disk_admission.admit_message(message, raft_.soft.leader);
+  return message.type != kApp || admit_append(message);
 }
 
 /// A Truss leader marks its heartbeats, so that followers can tell it from an etcd leader. A
@@ -137,7 +138,7 @@ bool RaftPolicies::admit_forwarded(raft::Message& proposal) {
 
 bool RaftPolicies::admit_append(raft::Message& append) {
   if (is_backlogged()) return false;
-  if (disk_admission.admit_message(append, raft_.soft.leader)) return true;
+  if (disk_admission.admit_append(append)) return true;
   responder.throttle().record_refused();
   return false;
 }

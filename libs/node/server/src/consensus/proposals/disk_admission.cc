@@ -141,16 +141,9 @@ std::vector<raft::Entry> DiskAdmission::remove_refused(std::vector<raft::Entry>&
   return refused;
 }
 
-bool DiskAdmission::admit_message(raft::Message& message, raft::NodeId leader) {
-  if (!remeasure_) return true;
-  if (ignores(message, leader)) return false;
-  return message.type != raft::MessageType::kApp || message.entries.empty() ||
-         admit_append(message);
-}
-
-/// Truncates the append at the first entry that does not fit, and returns whether any entry is
-/// left. Raft may be given any prefix of an append, because the leader sends the rest again.
+/// Raft may be given any prefix of an append, because the leader sends the rest again.
 bool DiskAdmission::admit_append(raft::Message& message) {
+  if (!remeasure_) return true;
   const auto refused = std::ranges::find_if(message.entries, [this](const raft::Entry& entry) {
     return !admit(entry.data.view(), holds_request(entry), allowance_.budget.replicated_puts);
   });

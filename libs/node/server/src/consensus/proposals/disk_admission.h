@@ -73,9 +73,12 @@ class DiskAdmission {
   bool admit_as_replicated(ByteView data);
   /// Removes the entries that do not fit from a proposal of another member, and returns them.
   std::vector<raft::Entry> remove_refused(std::vector<raft::Entry>& entries);
-  /// Returns whether raft may receive `message`. Truncates an append at the first entry that does
-  /// not fit.
-  bool admit_message(raft::Message& message, raft::NodeId leader);
+  /// Returns whether `message` comes from a leader that this member ignores, and must be dropped as
+  /// in a network partition. Call it with each inbound message.
+  bool ignores(const raft::Message& message, raft::NodeId leader);
+  /// Truncates an append at the first entry that does not fit. Returns false if that removes all of
+  /// its entries.
+  bool admit_append(raft::Message& message);
   /// Counts entries that raft has added to the log.
   void appended(std::span<const raft::Entry> entries);
   /// Resets the count of admitted bytes. Call it when every admitted entry has been appended,
@@ -95,8 +98,6 @@ class DiskAdmission {
   };
 
   bool admit(ByteView data, bool is_request, std::int64_t put_budget);
-  bool admit_append(raft::Message& message);
-  bool ignores(const raft::Message& message, raft::NodeId leader);
   void record_blocked(const raft::Message& message, raft::Index refused);
   std::int64_t total_at(raft::Index index) const;
   void request_measurement();

@@ -44,7 +44,9 @@ struct TightGate {
     }
     return message;
   }
-  bool admits(raft::Message message) { return gate.admit_message(message, kGateLeader); }
+  bool admits(raft::Message message) {
+    return !gate.ignores(message, kGateLeader) && gate.admit_append(message);
+  }
 
   truss::testing::SimRuntime world{1};
   DiskAdmission gate{world.clock(), 1s};
@@ -94,7 +96,7 @@ TEST_CASE_FIXTURE(TightGate, "entries that a new leader overwrites no longer cou
 
 TEST_CASE_FIXTURE(TightGate, "an append is cut before the first put that does not fit") {
   raft::Message message = append_of({put, put, put, deletion, put, deletion});
-  CHECK(gate.admit_message(message, kGateLeader));
+  CHECK(gate.admit_append(message));
   CHECK(message.entries.size() == 4);
   CHECK(gate.take_activity().refused_append);
 }
