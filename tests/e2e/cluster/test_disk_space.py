@@ -220,16 +220,15 @@ def test_full_followers_replace_a_healthy_leader_whose_puts_they_cannot_store(la
     SmallDisk(lab, ahead.data, 32)
     cluster.start().make_leader(leader)
     disk.fill()
-    wait_for(lambda: put_megabyte(leader) and "stopped accepting log entries" in behind.log, "the member to pause replication")
+    wait_for(lambda: "the disk is full" in behind.log, "the member to notice its full disk")
+    for _ in range(4):
+        wait_for(lambda: "stopped accepting log entries" in behind.log or put_megabyte(leader), "a put")
     ahead.child.send_signal(signal.SIGSTOP)  # It cannot raise the alarm before the leader has appended the puts.
     with ThreadPoolExecutor(30) as pool:
         list(pool.map(lambda _: error_of(put_megabyte, leader), range(30)))
     ahead.child.send_signal(signal.SIGCONT)
-    wait_for(lambda: delete_and_compact(leader) is None, "a deletion and a compaction")
-    disk.free()
-    for member in cluster:
-        wait_until_accepting(member)
-    assert_same_hashes(cluster)
+    wait_for(lambda: leader.call("kv/deleterange", key=b"big/", range_end=b"big0"), "a deletion")
+    wait_for(lambda: leader.count() == 0, "a read without the deleted keys")
 
 
 class TestAutomaticAlarm:

@@ -47,10 +47,10 @@ bool RaftPolicies::admit_inbound(raft::Message& message) {
   if (!early_transfer.admit(message, raft_.term())) return false;
   if (lost_data.intercepts(message) || lost_commit.intercepts(message)) return false;
   // 2. The observers precede the limits, because a message that is dropped for lack of memory or
-  //    disk space still shows that its sender is alive. They must not see an ignored leader,
-  //    because a member with a full disk does not campaign while it hears a healthier one.
-  if (disk_admission.ignores(message, raft_.soft.leader)) return false;
-  faults.observe(message);
+  //    disk space still shows that its sender is alive. `faults` must not see an ignored
+  //    leader, because a member with a full disk does not campaign while it hears a healthier one.
+  const bool ignored = disk_admission.ignores(message, raft_.soft.leader);
+  if (!ignored) faults.observe(message);
   planned_stop.observe(message);
   leader_log.on_message(message);
   if (message.type == kHeartbeat) record_heartbeat(message);
@@ -61,7 +61,7 @@ bool RaftPolicies::admit_inbound(raft::Message& message) {
   }
   // 3. The limits come last. The disk space is the last limit, because `disk_admission` counts what
   //    it admits, so raft must then get the message.
-  if (message.type == kProp && !admit_forwarded(message)) return false;
+  if (ignored || (message.type == kProp && !admit_forwarded(message))) return false;
   return message.type != kApp || admit_append(message);
 }
 

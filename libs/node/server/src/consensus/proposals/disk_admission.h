@@ -73,8 +73,8 @@ class DiskAdmission {
   bool admit_as_replicated(ByteView data);
   /// Removes the entries that do not fit from a proposal of another member, and returns them.
   std::vector<raft::Entry> remove_refused(std::vector<raft::Entry>& entries);
-  /// Returns whether `message` comes from a leader that this member ignores, and must be dropped as
-  /// in a network partition. Call it with each inbound message.
+  /// Returns whether `message` comes from a leader that this member ignores, and must not reach
+  /// raft. Call it with each inbound message.
   bool ignores(const raft::Message& message, raft::NodeId leader);
   /// Truncates an append at the first entry that does not fit. Returns false if that removes all of
   /// its entries.
