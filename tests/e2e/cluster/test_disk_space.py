@@ -5,13 +5,14 @@ import secrets
 import shutil
 import signal
 import sys
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 from e2e.cluster.workloads import assert_same_hashes, error_of
 from harness import ETCD, TRUSS, run, truss, wait_for
-from harness.faults import SmallDisk
+from harness.faults import Network, SmallDisk
 
 pytestmark = pytest.mark.isolated
 
@@ -229,6 +230,35 @@ def test_full_followers_replace_a_healthy_leader_whose_puts_they_cannot_store(la
     ahead.child.send_signal(signal.SIGCONT)
     wait_for(lambda: leader.call("kv/deleterange", key=b"big/", range_end=b"big0"), "a deletion")
     wait_for(lambda: leader.count() == 0, "a read without the deleted keys")
+
+
+@pytest.mark.long
+def test_a_full_follower_keeps_a_leader_that_can_commit_without_it(lab):
+    """A blocked follower ignores the leader for ten election timeouts when another one campaigns. It must not campaign in turn."""
+    cluster = lab.cluster(*[TRUSS] * 5, flags=["--election-timeout=1000"], start=False)
+    network = Network(lab, cluster)
+    leader, _, current, *blocked = cluster
+    last_disk, *disks = [SmallDisk(lab, member.data, 100) for member in (current, *blocked)]
+    cluster.start().make_leader(leader)
+    for disk in disks:
+        disk.fill()
+    for _ in range(12):
+        wait_for(lambda: put_megabyte(leader), "a put")
+    wait_for(lambda: all("stopped accepting log entries" in member.log for member in blocked), "two blocked members")
+    last_disk.fill()
+    wait_for(lambda: "NOSPACE" in leader.ctl("alarm", "list").out, "the alarm of a full majority")
+
+    def has_leader(member):
+        return member.metrics()["etcd_server_has_leader"] == 1
+
+    network.cut(leader, blocked[0])
+    wait_for(lambda: not has_leader(blocked[0]), "a campaign")
+    network.heal()
+    end = time.monotonic() + 12
+    while time.monotonic() < end:
+        assert has_leader(blocked[1])
+        time.sleep(0.1)
+    wait_for(lambda: has_leader(blocked[0]), "the campaign to end")
 
 
 class TestAutomaticAlarm:

@@ -47,10 +47,10 @@ bool RaftPolicies::admit_inbound(raft::Message& message) {
   if (!early_transfer.admit(message, raft_.term())) return false;
   if (lost_data.intercepts(message) || lost_commit.intercepts(message)) return false;
   // 2. The observers precede the limits, because a message that is dropped for lack of memory or
-  //    disk space still shows that its sender is alive. `faults` must not see an ignored
-  //    leader, because a member with a full disk does not campaign while it hears a healthier one.
+  //    disk space still shows that its sender is alive. `faults` keeps a member with a full
+  //    disk from campaigning while it hears the leader, so it must not see one that cannot commit.
   const bool ignored = disk_admission.ignores(message, raft_.soft.leader);
-  if (!ignored) faults.observe(message);
+  if (!ignored || !disk_admission.must_campaign()) faults.observe(message);
   planned_stop.observe(message);
   leader_log.on_message(message);
   if (message.type == kHeartbeat) record_heartbeat(message);

@@ -167,6 +167,7 @@ void DiskAdmission::record_blocked(const raft::Message& message, raft::Index ref
   if (!allowance_.full_majority || !takes_deletions || refused <= message.commit) return;
   if (now - blocked_since_ < kBlockedTimeouts * election_timeout_) return;
   ignored_ = message.from;
+  must_campaign_ = true;
   blocked_since_ = ignored_until_ = now + kIgnoredTimeouts * election_timeout_;
 }
 
@@ -186,6 +187,7 @@ bool DiskAdmission::ignores(const raft::Message& message, raft::NodeId leader) {
   const bool replaced = leader != raft::kNoNode && leader != ignored_;
   if (replaced || !allowance_.full_majority || clock_.now() >= ignored_until_) {
     ignored_ = raft::kNoNode;
+    must_campaign_ = false;
     return false;
   }
   return message.from == ignored_ &&

@@ -76,6 +76,9 @@ class DiskAdmission {
   /// Returns whether `message` comes from a leader that this member ignores, and must not reach
   /// raft. Call it with each inbound message.
   bool ignores(const raft::Message& message, raft::NodeId leader);
+  /// Returns whether this member ignores the leader because it saw that the leader cannot commit.
+  /// Otherwise it ignores the leader only so that raft can vote for another member.
+  bool must_campaign() const { return must_campaign_; }
   /// Truncates an append at the first entry that does not fit. Returns false if that removes all of
   /// its entries.
   bool admit_append(raft::Message& message);
@@ -119,6 +122,7 @@ class DiskAdmission {
   MonoTime blocked_since_;
   raft::NodeId ignored_;  ///< the leader whose messages are dropped, if any
   MonoTime ignored_until_;
+  bool must_campaign_ = false;
 
   std::atomic<std::uint64_t> unstored_bytes_{0};
   std::atomic<bool> appended_{false};

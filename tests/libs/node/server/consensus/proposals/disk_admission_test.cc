@@ -111,9 +111,22 @@ TEST_CASE_FIXTURE(TightGate, "a full majority stops listening to a leader that i
     world.run_for(4s);
     CHECK_FALSE(admits(large));
     CHECK(admits(heartbeat) == !full_majority);
+    CHECK(gate.must_campaign() == full_majority);
   }
   world.run_for(11s);
   CHECK(admits(heartbeat));
+  CHECK_FALSE(gate.must_campaign());
+}
+
+TEST_CASE_FIXTURE(TightGate, "another member's campaign frees a blocked member only to vote") {
+  allow(0, true);
+  CHECK_FALSE(admits(append_of({gated_request(Op::kPut, 10'000)})));
+  raft::Message pre_vote;
+  pre_vote.type = raft::MessageType::kPreVote;
+  pre_vote.from = raft::NodeId(77);
+  CHECK(admits(pre_vote));
+  CHECK_FALSE(admits(append_of({})));
+  CHECK_FALSE(gate.must_campaign());
 }
 
 TEST_CASE("the WAL and the database compete for free space only on one volume") {
