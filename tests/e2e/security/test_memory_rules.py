@@ -10,6 +10,7 @@ from e2e.security.http2 import PUT, RANGE, WATCH
 from e2e.security.memory_clients import COMPACT, DELETE, STEP_SECONDS, Clients, limited_member, prefix, put, revision, revisions
 from e2e.security.protobuf import number, part
 from harness import TRUSS
+from harness.faults import FaultyDisk
 
 pytestmark = NOT_SANITIZED
 LIMIT_MIB = 128
@@ -263,6 +264,26 @@ def test_many_writers_beside_lists(lab, writers, size, tolerated):
         await fill_with_lists(clients)
         await asyncio.gather(*map(writer, links))
     assert Clients(limited_member(lab, LIMIT_MIB, syncs=True)).run(scenario) < LIMIT_MIB
+
+
+@pytest.mark.long
+@pytest.mark.isolated
+@pytest.mark.parametrize("mib", [128, 256, 512])
+def test_writes_that_wait_for_a_slow_commit_fit_beside_lists(lab, mib):
+    disk = FaultyDisk(lab, lab.dir / "disk")
+
+    async def writer(link):
+        with contextlib.suppress(CallFailed):
+            for _ in range(10):
+                await link.call(PUT, put(b"flood", 60_000))
+
+    async def scenario(clients):
+        links = [await clients.dial() for _ in range(150)]
+        for _ in range(mib // 128):
+            await fill_with_lists(clients)
+        disk.slow_syncs(0.1, "db")
+        await asyncio.gather(*map(writer, links))
+    assert Clients(limited_member(lab, mib, syncs=True, data=disk.path / "data")).run(scenario) < mib
 
 
 def test_a_new_client_takes_a_lock_if_no_memory_is_left(lab):

@@ -29,6 +29,16 @@ std::uint64_t small_batch_bytes(const Config& config) {
   return static_cast<std::uint64_t>(quota > 0 ? std::min(kMost, quota / 256) : kMost);
 }
 
+/// A slow commit holds five times this much. Under a memory limit, that must fit into the quarter
+/// that large reads leave free, beside the raft log and the waiting writes. Those shrink less than
+/// the limit does, so the batches shrink more: from 32 MiB at 1 GiB to 2 MiB at 256 MiB.
+std::uint64_t max_batch_bytes(const Config& config) {
+  constexpr std::uint64_t kFixedBytes = 8 << 20;
+  constexpr std::uint64_t kMinBytes = 2 << 20;
+  const std::uint64_t unsynced = config.max_unsynced_bytes;
+  return std::min(unsynced / 2, std::max(unsynced / 8 * 5, kFixedBytes + kMinBytes) - kFixedBytes);
+}
+
 /// Returns the quota plus a tenth, as in etcd. The mapping grows if the file does not fit into it.
 std::uint64_t initial_map_bytes(const Config& config) {
   constexpr std::uint64_t kMinBytes = 32 << 20;  // bolt grows a smaller file in smaller steps
@@ -48,7 +58,7 @@ mvcc::BackendOptions backend_options(const ThisMember& member) {
     options.small_batch_bytes = small_batch_bytes(config);
   }
   if (config.backend_batch_limit > 0) options.batch_limit = config.backend_batch_limit;
-  options.max_batch_bytes = config.max_unsynced_bytes / 2;
+  options.max_batch_bytes = max_batch_bytes(config);
   options.bolt.freelist_type =
       config.backend_freelist_map ? bolt::FreelistType::kHashMap : bolt::FreelistType::kArray;
   // The next start must find the page too, in case this process cannot repair it.
