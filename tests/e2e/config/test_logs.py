@@ -65,5 +65,6 @@ def test_a_log_file_that_cannot_be_opened_is_reported(lab, kind):
 
 @pytest.mark.parametrize("name", ["SIGABRT", "SIGSEGV", "SIGBUS"])
 def test_a_fatal_signal_is_reported_in_the_log_file(lab, name):
-    lab.member(TRUSS, f"--log-outputs={lab.dir}/log").stop(signal.Signals[name])
+    unreported = {"ASAN_OPTIONS": "handle_segv=0:handle_sigbus=0"}  # ASan would report the signal as a memory error.
+    lab.member(TRUSS, f"--log-outputs={lab.dir}/log", env=unreported).stop(signal.Signals[name])
     assert re.search(f'"level":"fatal".*{name}', (lab.dir / "log").read_text())

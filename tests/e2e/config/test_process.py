@@ -33,7 +33,8 @@ def nested(number, content):
 
 
 def test_a_small_stack_limit_does_not_crash_a_member_that_applies_a_deep_transaction(lab):
-    member = lab.member(TRUSS, "--max-txn-ops=2000", wrapper=["prlimit", f"--stack={256 << 10}"])
+    kib = 2048 if os.environ.get("TRUSS_SANITIZE") else 256  # A sanitizer enlarges the frames, and the main thread keeps this limit.
+    member = lab.member(TRUSS, "--max-txn-ops=2000", wrapper=["prlimit", f"--stack={kib << 10}"])
     transaction = nested(2, nested(2, nested(1, b"deep") + nested(2, b"value")))
     for _ in range(490):
         transaction = nested(2, nested(4, transaction))
