@@ -251,6 +251,8 @@ def test_a_full_follower_keeps_a_leader_that_can_commit_without_it(lab):
     def has_leader(member):
         return member.metrics()["etcd_server_has_leader"] == 1
 
+    # A follower rightly campaigns if the candidate lacks some of its entries.
+    blocked.sort(key=lambda member: -int(member.call("maintenance/status")["raftIndex"]))
     network.cut(leader, blocked[0])
     wait_for(lambda: not has_leader(blocked[0]), "a campaign")
     network.heal()
