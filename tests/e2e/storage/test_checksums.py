@@ -92,7 +92,7 @@ def test_tools_name_a_corrupt_record_and_do_not_copy_it(lab):
 
 
 def test_a_truncated_database_ends_the_member_with_a_line_that_names_it(lab):
-    member = lab.member()
+    member = lab.member(env={"ASAN_OPTIONS": "handle_sigbus=0"})  # ASan would report the signal as a memory error.
     fill(member)
     commit_twice(member)
     os.truncate(member.db, 8192)
