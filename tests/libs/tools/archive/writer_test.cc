@@ -234,6 +234,21 @@ TEST_CASE("withdrawn revisions cannot be restored, and the backup before them is
   CHECK(has(small.warnings, "has withdrawn"));
 }
 
+TEST_CASE("a withdrawal is logged only after it has been stored") {
+  SmallArchive small;
+  small.put("a", "1");
+  small.put("a", "2");
+  small.close_segment();
+  TestWriter writer(small, "first");
+  std::vector<std::size_t> stored_withdrawals;
+  writer.options.log = [&](bool, const std::string& message) {
+    if (has(message, "has withdrawn"))
+      stored_withdrawals.push_back(small.open().catalog.withdrawals().size());
+  };
+  REQUIRE(writer.appender.withdraw(2));
+  CHECK(stored_withdrawals == std::vector<std::size_t>{1});
+}
+
 TEST_CASE("the bases of a crash loop do not use up the minimum number of bases") {
   SmallArchive small;
   for (int i = 0; i < 6; ++i) {

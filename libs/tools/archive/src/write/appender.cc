@@ -93,8 +93,11 @@ Result<> Appender::append_marker(std::uint64_t number, WriterState state,
 Result<> Appender::withdraw(std::int64_t revision) {
   last_segment_->header.withdrawn_after = revision;
   const std::string reason = withdrawal_text(last_segment_->header);
+  const Result<> stored =
+      append_marker(last_segment_->header.id.number + 1, WriterState::kReleased, reason);
+  // A restore that starts after this warning must find the marker.
   context_.warn(reason);
-  TRUSS_TRY(append_marker(last_segment_->header.id.number + 1, WriterState::kReleased, reason));
+  TRUSS_TRY(stored);
   context_.monitor.on_segment(last_segment_->header, std::nullopt);
   return {};
 }
