@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <map>
 
+#include "truss/snap/snap_file.h"
+
 namespace truss::simulator {
 namespace {
 
@@ -13,6 +15,16 @@ constexpr int kLongestOutageTimeouts = 12;
 constexpr const char* kMajorityKey = "k97";
 
 bool has_proof(Host* host) { return host->has_file(host->config.dir().lost_commit()); }
+
+/// After a restart, a member has no checksum of the entry at which its last raft snapshot ends.
+bool has_snapshot_at(Host* host, raft::SnapshotMark entry) {
+  return host->has_file(join_path(host->config.dir().snap, snap::snap_file_name(entry)));
+}
+
+bool reports_different_keys(const Host* host) {
+  return host->server() != nullptr &&
+         !host->server()->maintenance().counters().diverging_keys.empty();
+}
 
 }  // namespace
 
@@ -36,6 +48,15 @@ void RollbackCheck::run() {
   };
   if (!scheduler.poll(all_have_key, kRollbackPatience)) return;
   scheduler.sleep(2s);
+  // Without that checksum, two histories with the same term show only in the comparison of the keys
+  // (docs/internals/rare-failures.md).
+  const bool may_lack_evidence = std::ranges::any_of(
+      cluster_.active_hosts(), [this](Host* host) { return has_snapshot_at(host, last_write_); });
+  const auto is_noticed = [&] {
+    return is_reported(*holder, others) ||
+           (may_lack_evidence &&
+            std::ranges::any_of(cluster_.active_hosts(), reports_different_keys));
+  };
   const bool serves = serves_during_return(*holder, others);
   Trace& trace = cluster_.trace;
   if (std::ranges::any_of(others, has_proof)) {
@@ -44,10 +65,10 @@ void RollbackCheck::run() {
     trace.fail(kRollbackCheck, "the majority does not serve");
   } else if (!scheduler.poll(all_have_key, kRollbackPatience)) {
     trace.fail(kRollbackCheck, "the majority has lost its own writes");
-  } else if (!scheduler.poll([&] { return is_reported(*holder, others); }, kRollbackPatience)) {
+  } else if (!scheduler.poll(is_noticed, kRollbackPatience)) {
     trace.fail(kRollbackCheck,
                "the writes that only " + holder->name + " has are lost, but not reported");
-  } else {
+  } else if (has_proof(holder)) {
     trace.reach("lost writes reported");
   }
 }
@@ -100,6 +121,8 @@ bool RollbackCheck::lose_writes(Host& holder, const std::vector<Host*>& others) 
   cluster_.scheduler.sleep(2s);
   const bool loses = written > 0 && cluster_.leader() == &holder;
   if (!loses) return false;
+  const server::Status status = holder.server()->maintenance().status();
+  last_write_ = {status.committed, status.term};
   cluster_.trace.count_fault(Fault::kVolumeRollback, holder.name, "keeps the only copy");
   ++holder.held_down;
   holder.kill();

@@ -39,6 +39,7 @@ class RollbackCheck {
   const std::function<void()> check_history_;
   Dice dice_;
   KvClient client_{cluster_, "rollback"};
+  raft::SnapshotMark last_write_{};  ///< the last entry that the holder committed
   const Host* returned_ = nullptr;  ///< this member gets no more writes
 };
 

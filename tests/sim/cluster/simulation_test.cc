@@ -74,7 +74,9 @@ TEST_CASE("the seeds that have found a bug pass") {
   for (const std::uint64_t seed : {220'467, 220'489}) {
     check_seeds("default,nearby,wipe,wipe-with-rejoin", seed, 1);
   }
-  for (const std::uint64_t seed : {8'000'447, 8'007'936}) check_seeds("default", seed, 1);
+  for (const std::uint64_t seed : {6'000'051, 8'000'447, 8'007'936}) {
+    check_seeds("default", seed, 1);
+  }
   for (const std::uint64_t seed : {98'003'402, 98'003'427, 98'008'158}) {
     check_seeds("all,volume-rollback", seed, 1);
   }
