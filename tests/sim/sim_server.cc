@@ -121,8 +121,13 @@ void SimServer::stop() {
   server_.reset();
 }
 
+void SimServer::UnmountingProcess::fatal(std::string_view why) {
+  owner_.files_->unmount();
+  throw SimDeath{&owner_.member_, std::string(why)};
+}
+
 server::Environment SimServer::environment() {
-  return {member_, *files_, random_, logger_, member_.process(), transport_};
+  return {member_, *files_, random_, logger_, process_, transport_};
 }
 
 std::string SimServer::start() {

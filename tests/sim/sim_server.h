@@ -41,6 +41,17 @@ class SimServer {
   Result<KvModel> read_all();
 
  private:
+  /// A fatal error unwinds only its own task, so a stop() that is in progress continues. This
+  /// process keeps it from reaching the disk, as the end of a real process does.
+  class UnmountingProcess final : public Process {
+   public:
+    explicit UnmountingProcess(SimServer& owner) : owner_(owner) {}
+    [[noreturn]] void fatal(std::string_view why) override;
+
+   private:
+    SimServer& owner_;
+  };
+
   server::Environment environment();
   /// Runs the world until `done`, the member's death or a minute has passed.
   Result<> run_until(const std::function<bool()>& done);
@@ -51,6 +62,7 @@ class SimServer {
   MemoryLogger logger_;
   server::NullTransport transport_;
   SimMember member_;
+  UnmountingProcess process_{*this};
   server::Config config_;
   std::unique_ptr<server::Server> server_;
 };

@@ -37,3 +37,6 @@ truss_test(peerbench_freeze
   LINK peertool truss_test_support
   LABELS long)
 target_include_directories(tests-peerbench_freeze PRIVATE ${PROJECT_SOURCE_DIR}/libs/tools/peertool/src)
+
+# These tests judge measured latencies, so they need an idle machine.
+set_tests_properties(peerbench_delay peerbench_freeze PROPERTIES RUN_SERIAL ON)
