@@ -89,7 +89,7 @@ def releases(results: Results) -> str:
 
 def caveats(results: Results) -> list[str]:
     """Returns the sentences that say how the saved runs differ from the documented method."""
-    return ["These runs used a local build, not the release tarball."] * (not results.archive) + [results.note] * bool(results.note)
+    return ["These runs used the release tarball."] * results.archive + [results.note] * bool(results.note)
 
 
 def provenance(section: str, results: Results) -> str:
