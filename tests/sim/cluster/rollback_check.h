@@ -40,7 +40,7 @@ class RollbackCheck {
   Dice dice_;
   KvClient client_{cluster_, "rollback"};
   raft::SnapshotMark last_write_{};  ///< the last entry that the holder committed
-  const Host* returned_ = nullptr;  ///< this member gets no more writes
+  const Host* returned_ = nullptr;   ///< this member gets no more writes
 };
 
 }  // namespace truss::simulator
