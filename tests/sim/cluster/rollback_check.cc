@@ -48,8 +48,8 @@ void RollbackCheck::run() {
   };
   if (!scheduler.poll(all_have_key, kRollbackPatience)) return;
   scheduler.sleep(2s);
-  // Without that checksum, two histories with the same term show only in the comparison of the keys
-  // (docs/internals/rare-failures.md).
+  // Without the checksum of the last write, two histories with the same term show only in the
+  // comparison of the keys (docs/internals/rare-failures.md).
   const bool may_lack_evidence = std::ranges::any_of(
       cluster_.active_hosts(), [this](Host* host) { return has_snapshot_at(host, last_write_); });
   const auto is_noticed = [&] {

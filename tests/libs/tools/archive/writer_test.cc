@@ -234,7 +234,7 @@ TEST_CASE("withdrawn revisions cannot be restored, and the backup before them is
   CHECK(has(small.warnings, "has withdrawn"));
 }
 
-TEST_CASE("a withdrawal is logged only after it has been stored") {
+TEST_CASE("a successful withdrawal is stored before it is logged") {
   SmallArchive small;
   small.put("a", "1");
   small.put("a", "2");

@@ -95,7 +95,8 @@ Result<> Appender::withdraw(std::int64_t revision) {
   const std::string reason = withdrawal_text(last_segment_->header);
   const Result<> stored =
       append_marker(last_segment_->header.id.number + 1, WriterState::kReleased, reason);
-  // A restore that starts after this warning must find the marker.
+  // The warning comes last, so that a restore that follows it finds the marker. If the marker could
+  // not be stored, the operator still needs the warning.
   context_.warn(reason);
   TRUSS_TRY(stored);
   context_.monitor.on_segment(last_segment_->header, std::nullopt);
