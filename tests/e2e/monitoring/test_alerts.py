@@ -3,7 +3,6 @@ import contextlib
 import itertools
 import os
 import time
-from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -166,19 +165,6 @@ def test_a_database_that_grows_until_puts_fail(lab):
     prometheus.wait_until_firing("TrussRequestErrors", member, meanwhile=lambda: put(1_000_000))
 
 
-def test_a_client_that_lists_everything_concurrently(lab):
-    member = single_member(lab)
-    for number in range(20):
-        member.put(f"/large/{number}", "v" * 1_000_000)
-    prometheus = watch(lab, member)
-
-    def list_all():
-        with ThreadPoolExecutor(16) as pool:
-            list(pool.map(lambda _: member.ctl("get", "--prefix", "/large/", code=None).code, range(48)))
-    prometheus.wait_until_firing("TrussHighClientTraffic", member, meanwhile=list_all)
-    prometheus.wait_until_firing("TrussClientsThrottled", member, meanwhile=list_all)
-
-
 def test_corruption_on_a_running_member(lab):
     cluster = monitored_cluster(lab, TRUSS, TRUSS, TRUSS).start()
     fill(cluster[0], 0)
@@ -213,7 +199,7 @@ def test_a_rollback_of_the_last_transaction_is_reported_after_another_restart(la
     member = single_member(lab, "--backend-batch-interval=1h")
     commit([member])
     member.put("last", MARKERS[0])
-    commit([member])
+    member.call("maintenance/hash")  # This commits once, so that only the last transaction has the marker.
     member.kill()
     corrupt(member, MARKERS[0])
     assert "last transaction was corrupt" in member.start().log

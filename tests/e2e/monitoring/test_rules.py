@@ -21,7 +21,8 @@ def test_the_unit_tests_of_the_rules_pass():
 
 def test_each_alert_has_a_unit_test_and_a_test_of_its_fault():
     assert set(re.findall(r"Truss[A-Z]\w+", (HERE / "rule_tests.yml").read_text())) == set(ALERTS)
-    assert set(re.findall(r'wait_until_firing\("(\w+)"', (HERE / "test_alerts.py").read_text())) == set(ALERTS)
+    tests = "".join((HERE / name).read_text() for name in ("test_alerts.py", "test_overload.py"))
+    assert set(re.findall(r'wait_until_firing\("(\w+)"', tests)) == set(ALERTS)
 
 
 def test_each_alert_links_to_its_own_section_of_an_installed_page():
