@@ -47,7 +47,8 @@ Result<> rewrite_log(FileSystem& fs, const std::string& from, const std::string&
     state.commit = std::min(entry.index, contents.hard_state.commit);
     log->save(state, std::span(&entry, 1));
     for (const wal::SnapshotRecord& snapshot : snapshots) {
-      if (snapshot.mark.index == entry.index) log->save_snapshot(snapshot.mark, nullptr);
+      if (snapshot.mark.index != entry.index) continue;
+      log->save_snapshot(snapshot.mark, snapshot.conf_state ? &*snapshot.conf_state : nullptr);
     }
   }
   log->save(contents.hard_state, {});

@@ -3,7 +3,7 @@ import dataclasses
 import os
 from pathlib import Path
 
-from harness import BIN, boltctl, run, walctl
+from harness import BIN, boltctl, run, wait_for, walctl
 from harness.faults import overwrite
 
 PAGE = 4096
@@ -97,6 +97,8 @@ def make_originals(lab, kind):
     # ETCD_VERIFY would make etcd commit one more transaction when it stops.
     member = lab.member(kind, *QUICK, "--snapshot-count=30", env={"ETCD_VERIFY": None})
     put_keys(member, "key", 1, 75)
+    if kind.release in ("3.6", "3.7"):  # etcd records this version only after some seconds, and verdicts depend on it.
+        wait_for(lambda: member.http("/version").json["storage"] == f"{kind.release}.0", "the storage version")
     member.stop()
     full = DataDir(member.data)
     half = full.copy(lab.unique_path("half"))

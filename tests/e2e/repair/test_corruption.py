@@ -142,7 +142,10 @@ def check_recovery(lab, originals, release, case):
 @pytest.mark.parametrize("name", CASES)
 @pytest.mark.parametrize("release", EVERY_RELEASE)
 def test_recovery(lab, originals, release, name):
-    check_recovery(lab, originals, release, CASES[name])
+    case = CASES[name]
+    if (name, release) == ("empty-snaps-purged", "3.7"):  # This release starts without .snap files.
+        case = case._replace(verdict="CLEAN")
+    check_recovery(lab, originals, release, case)
 
 
 @pytest.mark.parametrize("name", COPYING_CASES)
