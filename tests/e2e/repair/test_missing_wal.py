@@ -95,11 +95,11 @@ def test_a_member_without_its_wal_elects_no_one_who_lacks_its_writes(lab):
     member.put("key", "acknowledged")
     cluster.kill()
     shutil.rmtree(member.data / "member/wal")
-    lagging.launch()
+    lagging.launch("--log-level=debug")  # Repeated campaigns are logged only at this level.
     for _ in range(2):
         member.launch().wait_for_log("has lost data and has not caught up yet")
-        campaigns = lagging.log.count("election")
-        wait_for(lambda least=campaigns + 2: lagging.log.count("election") >= least, "two campaigns")
+        campaigns = lagging.log.count("starts an election")
+        wait_for(lambda least=campaigns + 2: lagging.log.count("starts an election") >= least, "two campaigns")
         assert "became leader" not in lagging.log
         member.kill()
     leader.launch()
