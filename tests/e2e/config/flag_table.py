@@ -31,4 +31,5 @@ def read(source):
 
 TRUSS_ONLY = {"auto-defrag", "auto-disarm", "disk-reserve-bytes", "rejoin", "rejoin-cert-file", "rejoin-key-file", "rejoin-password-file",
               "auto-repair", "rejoin-user", "compat", "enable-ui", "map-populate", "memory-limit", "snapshot-send-rate",
-              "bump-revision", "mark-compacted", "audit-log", "audit-log-file", "client-fairness", "turn-clients-away"}
+              "bump-revision", "mark-compacted", "audit-log", "audit-log-file", "client-fairness", "turn-clients-away",
+              "scrub-bytes-per-second"}

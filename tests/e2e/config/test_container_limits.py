@@ -94,11 +94,14 @@ def test_sixteen_lists_of_50_mb_are_served_within_512_mib(lab, version, client, 
     member = start_in_container(lab, version, 512, tls=lab.mutual_tls if tls else None)
     assert (choices(member)["cpus"], choices(member)["client-threads"], choices(member)["memory-limit"]) == (1, 1, 512 * MIB)
     fill(member, 50)
+    # The member drops a client after a pause of 10 s, so the steps below must be part of the pause instead of prolonging it.
+    resume = time.monotonic() + stall
     lists = [client(member) for _ in range(LISTS)]
     wait_for(lambda: member.metrics()["truss_memory_waiting_requests"] > 0, "lists that wait")
-    time.sleep(stall)
+    time.sleep(max(0, resume - time.monotonic()) / 2)
     member.put("other", b"w" * MB)
     assert len(member.get("other")) == MB
+    time.sleep(max(0, resume - time.monotonic()))
     anonymous = member.memory("RssAnon")
     assert read_all(lists) == [50] * LISTS
     print(f"peak resident {member.memory() // MIB} MiB; anonymous while stalled {anonymous // MIB} MiB")

@@ -47,7 +47,7 @@ def with_second_listener(lab, kind, url, *flags):
     return member.start(f"--listen-client-urls={member.client_url},{url}")
 
 
-@on_truss_and_etcd("3.6")  # etcd 3.7.1 does not respond.
+@on_truss_and_etcd()  # etcd 3.6.5 responds. The tested releases of etcd wait for the end of the request body, which never comes.
 def test_unary_calls_by_websocket(member):
     assert "header" in by_websocket(member, "kv/put", '{"key":"YQ==","value":"Yg=="}')
     assert by_websocket(member, "kv/range", '{"key":"YQ=="}')["kvs"][0]["value"] == "Yg=="
