@@ -53,8 +53,8 @@ function(e2e_long_tests subject)
   foreach(file IN LISTS ARGN)
     string(REGEX REPLACE ".*/test_(.*)\\.py$" "e2e-${subject}-long-\\1" name ${file})
     e2e_test(${name} ${file} long "interop;long" 28800)
-    # These tests judge measured speeds or CPU delays, so they need an idle machine.
-    if(name MATCHES "-long-(peerbench|bottlenecks|overload)")
+    # These tests saturate the CPUs, or judge measured speeds or CPU delays, so they need an idle machine.
+    if(name MATCHES "-long-(peerbench|bottlenecks|overload)|-manual-long-tools")
       set_tests_properties(${name} PROPERTIES RUN_SERIAL ON)
     endif()
   endforeach()

@@ -36,6 +36,7 @@ class TestEvaluation(Scenario):
         ca.send(self.m4, "pki/ca.crt")
         for machine in everyone:
             machine.unpack_tarballs(self.variant)
+            machine.profile += "export ETCDCTL_DIAL_TIMEOUT=20s\n"  # On a busy machine, a login to etcd can exceed the default of 2 s.
         on_each(members, "settings", "tls", "tls-new-cluster")
         for machine in members:
             # etcd 3.4 accepts only one allowed name. Cheap password hashes keep the many logins short.
