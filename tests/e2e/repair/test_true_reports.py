@@ -25,6 +25,7 @@ class Client:
     def __init__(self, member, rng):
         self.member, self.rng, self.size, self.lease = member, rng, 200, 0
         self.revisions, self.created = {}, {}  # The last known revision of each key, and the value of each revision.
+        self.keys, self.kept = {}, set()  # The key of each revision in `created`, and the keys of puts with `ignore_value`.
 
     def attempt(self, path, **request):
         with contextlib.suppress(GatewayError):
@@ -40,7 +41,7 @@ class Client:
         response = self.attempt("kv/txn", **txn) if conditional else self.attempt("kv/put", **put)
         if response.get("succeeded") if conditional else response:
             self.revisions[key] = int(response["header"]["revision"])
-            self.created[self.revisions[key]] = put["value"]
+            self.created[self.revisions[key]], self.keys[self.revisions[key]] = put["value"], key
         if conditional and self.rng.random() < 0.2:
             self.attempt("kv/txn", **txn)  # A retry, which fails.
 
@@ -54,6 +55,7 @@ class Client:
                 self.revisions.pop(key, None)
             elif kind < 16:
                 self.attempt("kv/put", key=key, ignore_value=True)
+                self.kept.add(key)
             elif kind < 18:
                 self.attempt("lease/revoke", ID=str(self.rng.randint(1, self.lease + 1)))
                 self.lease += 1
@@ -94,6 +96,8 @@ class History:
         member.restart(ONLY_IN_THE_WAL, "--snapshot-count=10000")
         client.run(10)
         self.items, self.created, self.dir = member.items(), client.created, DataDir(member.data)
+        # A put with `ignore_value` may have repeated a value from before an incomplete WAL, so its key cannot be compared.
+        self.comparable = [revision for revision, key in client.keys.items() if start == "complete" or key not in client.kept]
         member.kill()
         os.truncate(self.dir.wal, 256 << 10)
         if start == "purged":
@@ -162,7 +166,7 @@ def test_reports_agree_with_the_history(lab, kind, start, seed):
 
     if kind == ETCD:
         copy = history.copy()
-        value = history.created[max(revision for revision in history.created if revision <= history.stored)]
+        value = history.created[max(revision for revision in history.comparable if revision <= history.stored)]
         copy.db.write_bytes(copy.db.read_bytes().replace(value, value[:-1] + b"y"))
         assert "differs from its put in the WAL" in walctl("fsck", copy.path, code=10 if start == "complete" else 13).out
         report, wrong = history.salvage(copy.path)
