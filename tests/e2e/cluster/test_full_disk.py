@@ -85,6 +85,8 @@ class TestSingleMember(Scenario):
 
     def test_a_start_with_little_space_and_no_next_segment_accepts_puts(self):
         self.disk.free()
+        # The free space below is enough only in addition to the database's reserve, which the member may still be restoring.
+        wait_for(lambda: 24 << 20 <= self.member.db.stat().st_blocks * 512 <= 32 << 20, "the database's reserve")
         self.member.kill()
         for segment in self.member.data.glob("member/wal/*.tmp"):
             segment.unlink()
