@@ -1,5 +1,7 @@
 #pragma once
 
+#include <algorithm>
+#include <cstdint>
 #include <functional>
 #include <string>
 #include <string_view>
@@ -39,5 +41,11 @@ Result<std::int64_t> parse_int_or_size(std::string_view text);
 Result<std::uint64_t> parse_uint_or_size(std::string_view text);
 /// As time.ParseDuration: `1h30m`, `1.5s`, `100ms`, `-2us`, `0`. Nanoseconds.
 Result<std::int64_t> parse_go_duration(std::string_view text);
+/// Limits a duration to 50 years in either direction, so that no deadline that is computed from it
+/// overflows. Nanoseconds.
+constexpr std::int64_t bounded_duration(std::int64_t nanoseconds) {
+  constexpr std::int64_t kLongest = 50LL * 365 * 24 * 3600 * 1'000'000'000;
+  return std::clamp(nanoseconds, -kLongest, kLongest);
+}
 
 }  // namespace truss::member

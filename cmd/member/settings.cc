@@ -296,7 +296,7 @@ std::uint32_t Settings::number32(std::string_view name) const {
   return static_cast<std::uint32_t>(std::min<std::uint64_t>(given.value_or(0), UINT32_MAX));
 }
 std::int64_t Settings::duration(std::string_view name, std::string_view old_name) const {
-  return parse_go_duration(text(name, old_name)).value_or(0);
+  return bounded_duration(parse_go_duration(text(name, old_name)).value_or(0));
 }
 std::vector<std::string> Settings::list(std::string_view name) const {
   const std::string all = text(name);

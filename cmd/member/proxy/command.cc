@@ -85,7 +85,7 @@ std::int64_t ProxyFlags::integer(std::string_view name) const {
   return parse_int_or_size(text(name)).value_or(0);
 }
 Duration ProxyFlags::duration(std::string_view name) const {
-  return Duration(parse_go_duration(text(name)).value_or(0));
+  return Duration(bounded_duration(parse_go_duration(text(name)).value_or(0)));
 }
 std::vector<std::string> ProxyFlags::list(std::string_view name) const {
   std::vector<std::string> out = split(text(name), ',');

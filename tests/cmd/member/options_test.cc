@@ -85,6 +85,18 @@ TEST_CASE("options: zero and less are the default, as in etcd, and too much is t
   CHECK(much.server.auto_compaction_retention > 0);
 }
 
+TEST_CASE("options: the longest duration leaves room to compute a deadline") {
+  const std::string longest = "=2562047h47m16.854775807s";
+  const Options o =
+      options_of({"--grpc-keepalive-interval" + longest, "--grpc-keepalive-timeout" + longest,
+                  "--raft-read-timeout" + longest, "--backend-batch-interval" + longest});
+  for (const Duration time : {o.net.keepalive_interval, o.net.keepalive_timeout,
+                              o.raft_read_timeout, o.server.backend_batch_interval}) {
+    CHECK(time > std::chrono::years(10));
+    CHECK(time < Duration::max() / 4);
+  }
+}
+
 TEST_CASE("options: the machine's address is advertised where etcd listens everywhere") {
   PosixFileSystem files;
   const auto advertised = [&](const std::vector<std::string>& words) {
