@@ -67,7 +67,9 @@ def transcript(server_kind, proxy_kind, setup):
         server, results, lease = lab.member(server_kind), [], "<lease>"
         port = lab.port()  # etcd's proxy exits after 5 s if it cannot reach itself at the advertised URL.
         flags = [f"--namespace={namespace}", f"--advertise-client-url=127.0.0.1:{port}"] * (command == "grpc-proxy")
-        address = start_proxy(lab, proxy_kind, command, f"--endpoints={server.endpoint}", *flags, port=port).address if proxy_kind else server.endpoint
+        address = server.endpoint
+        if proxy_kind:
+            address = start_proxy(lab, proxy_kind, command, f"--endpoints={server.endpoint}", *flags, port=port).address
         for step in steps:
             if step == WATCH:
                 results.append(watch(lab, server, address, namespace, command == "grpc-proxy" and not proxy_kind.is_truss))

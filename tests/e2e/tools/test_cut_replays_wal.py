@@ -1,15 +1,17 @@
 """Every `snapctl` command reads from a stopped member's directory what a restart of the member would serve."""
 import contextlib
 import itertools
+import json
 import os
 import random
 import shutil
 from concurrent.futures import ThreadPoolExecutor
+from http.client import HTTPConnection
 
 import pytest
 
 from e2e.repair.directories import QUICK
-from harness import ETCD, TRUSS, boltctl, etcd, snapctl, truss, wait_for, walctl
+from harness import ETCD, TRUSS, b64, boltctl, etcd, snapctl, truss, wait_for, walctl
 from harness.clients import GatewayError, NoResponse
 from harness.faults import SmallDisk, flip_bit, overwrite
 
@@ -99,10 +101,12 @@ def test_a_member_of_three_keeps_committed_entries_and_reports_the_others(lab, k
     leader = cluster.leader()
     put_keys(leader)
     for follower in cluster.followers():
-        follower.kill()
-    leader.ctl("put", "undecided", "1", "--command-timeout=500ms", code=1)
-    wait_for(lambda: "undecided" in walctl("log", leader.data).out, "the entry to reach the WAL")
-    leader.kill()
+        follower.pause()
+    # The put must arrive before the leader steps down. On a busy machine, starting etcdctl takes too long for that.
+    with contextlib.closing(HTTPConnection(leader.endpoint)) as link:
+        link.request("POST", "/v3/kv/put", json.dumps({"key": b64("undecided")}))
+        wait_for(lambda: "undecided" in walctl("log", leader.data).out, "the entry to reach the WAL")
+        leader.kill()
     cut = snapctl("cut", leader.data, lab.dir / "cut.db", "-o", "json")
     assert cut.json["undecidedEntries"] == 1 and "left out 1 WAL entry of unknown fate" in cut.err
     assert keys_in(lab.dir / "cut.db") == {"last", *(f"key{number}" for number in range(20))}

@@ -49,7 +49,8 @@ def test_each_rate_is_what_the_relay_counted(lab, link):
 
 def test_a_row_that_is_faster_than_the_snapshot_keeps_its_rate_and_is_marked(lab):
     relay = behind_relay(lab, rate=lambda carried: (1 if carried < 100_000 else 1000) * MBIT)
-    report = peerbench("link", relay.url, "--snapshot-size=100KiB", "--sizes=256", "--duration=50ms", "--warm-up=10ms", "--saturation=50ms",
+    # A few messages of this size exceed the snapshot's rate, so the result does not depend on the machine's speed.
+    report = peerbench("link", relay.url, "--snapshot-size=100KiB", "--sizes=32KiB", "--duration=50ms", "--warm-up=10ms", "--saturation=200ms",
                        "-o", "json").json
     snapshot, stream = (row_of(report, "outbound", channel) for channel in ("snapshot", "msgapp"))
     assert stream["most_mb_per_second"] > snapshot["most_mb_per_second"] and stream["may_be_burst"] and stream["note"]
