@@ -118,6 +118,10 @@ class Scene:
             member = self.lab.member(truss(target[1]), *QUICK, data=root / DATA)
             member.put(POD, "value")
             member.stop()
+        if self.mentions(r"/mnt/backup/etcd .*\b10m\b"):  # On a slow machine, the template's archive is older than that by now.
+            member, archive = new_member(self.lab, root / DATA).start(), Archive(self.lab, root / "mnt/backup/etcd")
+            archive.finish(archive.follow(member))
+            member.stop()
         if self.mentions(" member/"):
             copy(root / DATA / "member", root / "member")
         if self.mentions(f"restore .*--data-dir /{DATA}"):
