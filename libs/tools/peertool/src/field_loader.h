@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "one_line.h"
+#include "plain_numbers.h"
 #include "truss/json/json.h"
 
 namespace truss::peertool {
@@ -22,7 +23,9 @@ class FieldLoader {
   template <class Load>
   static std::string run(const std::string& json, Load load) {
     if (nesting(json) > kMostNesting) return "the JSON is nested too deeply";
-    std::istringstream in(json);
+    const auto plain = with_plain_numbers(json);
+    if (!plain) return "a number is too large, or too close to zero";
+    std::istringstream in(*plain);
     try {
       FieldLoader loader(in);
       load(loader);

@@ -20,6 +20,27 @@ TEST_CASE("a profile comes back from its JSON as it was") {
   CHECK(profile_json(*back) == profile_json(profile));
 }
 
+TEST_CASE("extreme numbers in a profile are read as zero or rejected") {
+  const auto with_posts = [](const std::string& rate) {
+    return parse_profile(
+        R"({"a \" 1e999": 0, "heartbeats_per_second": 1.5e1, "appends_per_second": 0,
+        "append_sizes": [{"bytes": 1e3, "weight": 1}], "posts_per_second": )" +
+            rate + "}",
+        "p");
+  };
+  for (const char* zero : {"0e60", "-0.000000000000000000000000000000", "0e-2147483647"}) {
+    CAPTURE(zero);
+    const auto profile = with_posts(zero);
+    REQUIRE(profile.has_value());
+    CHECK(profile->posts_per_second == 0);
+    CHECK(profile->heartbeats_per_second == 15);
+  }
+  for (const char* invalid : {"1e-2147483647", "1.00000000001e-2147483647", "1e999", "0e60e6"}) {
+    CAPTURE(invalid);
+    CHECK_FALSE(with_posts(invalid).has_value());
+  }
+}
+
 TEST_CASE("profiles that can't be driven are refused") {
   Profile profile;
   CHECK(parse_profile(profile_json(profile), "p").has_value());
