@@ -1,7 +1,8 @@
-"""Members that lack CPU time: one alone sends its clients away, but members that are starved alike change nothing."""
+"""Members that lack CPU time: a leader that is starved alone hands over leadership, but members that are starved alike change nothing."""
 import contextlib
 import os
 import signal
+import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -66,9 +67,18 @@ def test_independent_pauses_of_all_members_move_neither_clients_nor_leadership(l
     assert_no_member_gave_way(cluster, writes)
 
 
-def test_a_member_that_is_starved_alone_turns_clients_away_and_returns(lab):
+def test_a_leader_that_is_starved_alone_hands_over_leadership_and_keeps_serving(lab):
+    """The pauses are far shorter than the request timeout, so they are no reason to turn clients away."""
     cluster = lab.cluster(TRUSS, TRUSS, TRUSS, flags=DEFAULT_TIMEOUTS)
-    starved, deadline = cluster.leader(), time.monotonic() + 60
-    pause_repeatedly(starved, 0.45, lambda: "turning clients away" in starved.log or time.monotonic() >= deadline)
-    assert "turning clients away" in starved.log and "CPU starvation" in starved.log
-    wait_for(lambda: starved.put("k"), "the member to return")
+    starved, finished = cluster.leader(), threading.Event()
+    with ThreadPoolExecutor() as pool:
+        pool.submit(pause_repeatedly, starved, 0.45, finished.is_set)
+        try:
+            wait_for(lambda: cluster.leader() is not starved, "another member to lead")
+            deadline = time.monotonic() + SECONDS
+            while time.monotonic() < deadline:
+                starved.put("k", "v")
+        finally:
+            finished.set()
+    assert "CPU starvation" in starved.log and "transferring leadership to a healthier member" in starved.log
+    assert "turning clients away" not in starved.log
