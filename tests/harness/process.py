@@ -46,7 +46,9 @@ class Process:
         self.child.send_signal(number)
 
     def pause(self):
+        """Returns when the process has stopped. Its other threads keep running until the main thread has received the signal."""
         self.send(signal.SIGSTOP)
+        wait_for(lambda: not self.running or "stop" in self._status("State"), f"{self.log_path.stem} to pause")
 
     def resume(self):
         self.send(signal.SIGCONT)
@@ -101,7 +103,10 @@ class Process:
 
     def memory(self, field="VmHWM"):
         """Returns a figure of /proc/PID/status in bytes. The default is the peak resident size."""
-        return int(re.search(rf"{field}:\s*(\d+)", Path(f"/proc/{self.pid}/status").read_text())[1]) << 10
+        return int(self._status(field).split()[0]) << 10
+
+    def _status(self, field):
+        return re.search(rf"{field}:\s*(.*)", Path(f"/proc/{self.pid}/status").read_text())[1]
 
     def cpu_seconds(self):
         return time.clock_gettime(~self.pid << 3 | 2)  # This is the clock that clock_getcpuclockid() returns on Linux.

@@ -3,7 +3,6 @@ import itertools
 import os
 import secrets
 import shutil
-import signal
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -224,10 +223,10 @@ def test_full_followers_replace_a_healthy_leader_whose_puts_they_cannot_store(la
     wait_for(lambda: "the disk is full" in behind.log, "the member to notice its full disk")
     for _ in range(4):
         wait_for(lambda: "stopped accepting log entries" in behind.log or put_megabyte(leader), "a put")
-    ahead.child.send_signal(signal.SIGSTOP)  # It cannot raise the alarm before the leader has appended the puts.
+    ahead.pause()  # It cannot raise the alarm before the leader has appended the puts.
     with ThreadPoolExecutor(30) as pool:
         list(pool.map(lambda _: error_of(put_megabyte, leader), range(30)))
-    ahead.child.send_signal(signal.SIGCONT)
+    ahead.resume()
     wait_for(lambda: leader.call("kv/deleterange", key=b"big/", range_end=b"big0"), "a deletion")
     wait_for(lambda: leader.count() == 0, "a read without the deleted keys")
 

@@ -7,6 +7,16 @@ from harness.faults import FaultyDisk, Network, SmallDisk
 pytestmark = pytest.mark.isolated
 
 
+def test_a_paused_member_answers_nothing(lab):
+    member = lab.member()
+    for _ in range(50):
+        member.put("k")
+        member.pause()
+        with pytest.raises(NoResponse):
+            member.http("/version", timeout=0.02)
+        member.resume()
+
+
 def test_a_full_disk_rejects_writes_until_it_is_freed(lab):
     disk = SmallDisk(lab, lab.dir / "disk", 4)
     disk.fill()
