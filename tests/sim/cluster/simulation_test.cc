@@ -80,6 +80,7 @@ TEST_CASE("the seeds that have found a bug pass") {
   for (const std::uint64_t seed : {98'003'402, 98'003'427, 98'008'158}) {
     check_seeds("all,volume-rollback", seed, 1);
   }
+  check_seeds("default,older-copy", 47, 1);
 }
 
 TEST_CASE("a returning member with a higher term does not stop the majority") {
