@@ -91,6 +91,9 @@ def error_of(request, *arguments, **fields):
 
 
 def exhaust_window(leader):
-    """Writes more than a leader sends to a follower that acknowledges nothing. A follower with a hung WAL then falls behind."""
+    """Writes more than a leader sends to a follower that acknowledges nothing. A follower with a hung WAL then falls behind.
+
+    The puts are in a branch that is not taken, so they create no revisions, which a watcher of other keys would take for a gap.
+    """
     for _ in range(36):
-        leader.put("filler", "v" * 1_000_000)
+        leader.call("kv/txn", failure=[{"request_put": {"key": b"filler", "value": b"v" * 1_000_000}}])
