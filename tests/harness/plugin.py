@@ -1,4 +1,5 @@
 """Connects the harness to pytest: fixtures, scenarios, namespaces, skips and the closing count."""
+import contextlib
 import itertools
 import json
 import os
@@ -128,7 +129,16 @@ def pytest_runtestloop(session):
     return True
 
 
+def _fetch_programs(items):
+    """Downloads what the long tests need, because their namespaces have no network."""
+    markers = [item.get_closest_marker("isolated") for item in items if item.get_closest_marker("long")]
+    for fetch in {marker.kwargs["fetch"] for marker in markers if marker.kwargs}:
+        with contextlib.suppress(Unavailable, AssertionError):  # The test meets the same error, and reports it.
+            fetch()
+
+
 def _run_isolated(config, items):
+    _fetch_programs(items)
     reader, writer = os.pipe()
     if (child := os.fork()) == 0:
         try:

@@ -70,6 +70,12 @@ def etcd_program(name, release="3.4"):
     return ORACLE / name
 
 
+def build_newer_releases():
+    for release in ETCD_VERSIONS:
+        for name in "etcd", "etcdctl":
+            etcd_program(name, release)
+
+
 @functools.cache
 def _stamped_member(release):
     """Returns a copy of `member` with a built-in level. The copy is next to BIN, so that it finds the same shared libraries."""

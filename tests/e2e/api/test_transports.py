@@ -8,6 +8,7 @@ import pytest
 
 from harness import TIMEOUT, ClientTls, etcd, etcdctl, http, truss
 from harness.plugin import EVERY_RELEASE
+from harness.programs import build_newer_releases
 from harness.transcripts import HEADER_MASKS, PATCH_MASKS, QUIET, Step, comparison, curl, mask
 
 HANDSHAKE = ("GET {} HTTP/1.1\r\nHost: x\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n"
@@ -101,7 +102,7 @@ def test_health_over_plain_http2_which_etcd_lacks(shared):
     assert curl("--http2-prior-knowledge", "-w", r"\n%{http_version} %{http_code}", f"{shared[1].client_url}/health").lines[-1] == "2 200"
 
 
-@pytest.mark.isolated
+@pytest.mark.isolated(fetch=build_newer_releases)
 @pytest.mark.parametrize("release", EVERY_RELEASE)
 def test_the_ipv4_wildcard_address_accepts_ipv6(lab, release):
     def version(kind):

@@ -14,6 +14,7 @@ from e2e.proxy.balancers import start_haproxy, start_nginx
 from e2e.proxy.proxies import start_proxy
 from harness import BIN, ETCD, TRUSS, etcd, etcd_program, run, unb64, wait_for
 from harness.faults import Network
+from harness.programs import build_newer_releases
 
 DRIVER = BIN / "client_driver"
 TEST_HOST = collections.namedtuple("Host", "host")("10.99.0.254")
@@ -165,7 +166,7 @@ def test_watches_and_locks_survive_a_dead_and_a_silent_leader(lab, kind):
 
 
 @pytest.mark.long
-@pytest.mark.isolated
+@pytest.mark.isolated(fetch=build_newer_releases)
 @pytest.mark.parametrize("kind", [TRUSS, ETCD, etcd("3.6")], ids=str)
 @pytest.mark.parametrize("route", [directly, through_haproxy, through_nginx])
 def test_watches_and_locks_survive_many_faults(lab, kind, route):

@@ -12,15 +12,6 @@ pytestmark = pytest.mark.long
 PHASE_SECONDS = 3
 
 
-# The first two tests fetch what the isolated tests need, because those have no network.
-def test_the_go_program_builds():
-    assert build_go_load().exists()
-
-
-def test_jetcd_can_be_fetched():
-    assert java_load_command()[-1].exists()
-
-
 class SickCluster:
     """Three members, of which the first can be given a fault. It is a follower."""
 
@@ -55,14 +46,14 @@ class SickCluster:
             assert phase["watches_stuck"] == 0 and not phase.get("watch_faults"), (name, phase)
 
 
-@pytest.mark.isolated
+@pytest.mark.isolated(fetch=build_go_load)
 @pytest.mark.parametrize("fault", ["full", "hung"])
 def test_the_go_client_moves(lab, fault):
     rig = SickCluster(lab, fault)
     rig.check(Load(lab, build_go_load(), "--endpoints", rig.cluster.endpoints, "--rate=100"))
 
 
-@pytest.mark.isolated
+@pytest.mark.isolated(fetch=build_go_load)
 def test_the_go_client_moves_over_tls_while_http2_scrapes_work(lab):
     rig = SickCluster(lab, "full", tls=lab.mutual_tls)
     files = rig.sick.client_tls.flags
@@ -74,7 +65,7 @@ def test_the_go_client_moves_over_tls_while_http2_scrapes_work(lab):
     assert 'truss_serving_state{state="not_serving"} 1' in scrape.out and scrape.out.endswith("HTTP/2")
 
 
-@pytest.mark.isolated
+@pytest.mark.isolated(fetch=java_load_command)
 @pytest.mark.parametrize("policy, fault", [("pick_first", "hung"), ("round_robin", "full")])
 def test_jetcd_moves(lab, policy, fault):
     rig = SickCluster(lab, fault)

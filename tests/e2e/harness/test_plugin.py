@@ -47,6 +47,21 @@ def test_a_failure_in_namespaces_is_reported(lab):
     assert "SKIPPED: no " in result.out or (result.code, result.lines[-1]) == (1, "0 passed, 1 failed, 0 skipped")
 
 
+def test_a_long_test_fetches_its_programs_before_it_is_isolated(lab):
+    result = run_tests(lab, """
+        import os
+        networks = []
+        def note_network(): networks.append(os.readlink("/proc/self/ns/net"))
+
+        @pytest.mark.long
+        @pytest.mark.isolated(fetch=note_network)
+        def test_it():
+            note_network()
+            assert len(set(networks)) == 2
+    """, "-m", "long")
+    assert "SKIPPED: no " in result.out or result.lines[-1] == "1 passed, 0 failed, 0 skipped"
+
+
 def test_a_fault_outside_namespaces_is_rejected(lab):
     result = run_tests(lab, "from harness.faults import SmallDisk\ndef test_it(lab): SmallDisk(lab, lab.dir / 'disk', 1)")
     assert "this fault needs namespaces" in result.out

@@ -7,8 +7,9 @@ from e2e.manual.machines import create_certificates, distribute, machines, on_ea
 from e2e.manual.pages import block
 from harness.plugin import EVERY_RELEASE, Scenario
 from harness.polling import wait_for
+from harness.programs import build_newer_releases
 
-pytestmark = pytest.mark.isolated
+pytestmark = pytest.mark.isolated(fetch=build_newer_releases)
 # The page's load lasts a minute for each server, so it runs against only one release.
 RELEASE_WITH_LOAD = "3.6"
 # The history gets a compaction, deletions and overwritten values, because the hash depends on all three.
