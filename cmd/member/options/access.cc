@@ -30,7 +30,7 @@ void set_access(Settings& settings, Options& out) {
   out.api.client_fairness = settings.flag("client-fairness");
   out.server.bcrypt_cost = bcrypt_cost(settings);
   out.api.auth_token = settings.text("auth-token");
-  out.api.auth_token_ttl = std::chrono::seconds(settings.number("auth-token-ttl"));
+  out.api.auth_token_ttl = std::chrono::seconds(settings.number32("auth-token-ttl"));
 }
 
 }  // namespace truss::member

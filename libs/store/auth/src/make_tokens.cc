@@ -1,5 +1,6 @@
 #include "truss/auth/make_tokens.h"
 
+#include <algorithm>
 #include <map>
 #include <string>
 #include <vector>
@@ -14,6 +15,9 @@ namespace truss::auth {
 namespace {
 
 using Options = std::map<std::string, std::string, std::less<>>;
+
+/// A longer TTL could overflow the time at which a token expires.
+constexpr Duration kLongestTtl = std::chrono::years(50);
 
 Unexpected invalid(const std::string& why) {
   return fail(Code::kInvalidArgument, "auth: invalid auth options: " + why);
@@ -51,7 +55,7 @@ Result<JwtOptions> jwt_options(Options options, Logger& logger) {
   if (const std::string ttl = take(options, "ttl"); !ttl.empty()) {
     const auto parsed = parse_go_duration(ttl);
     if (!parsed) return invalid("ttl \"" + ttl + "\" is not a valid duration (example: 5m)");
-    jwt.ttl = *parsed;
+    jwt.ttl = std::min<Duration>(*parsed, kLongestTtl);
   }
   if (options.empty()) return jwt;
   std::vector<std::string> names;
@@ -69,7 +73,7 @@ Result<std::unique_ptr<TokenProvider>> make_tokens(std::string_view options, Dur
   TRUSS_ASSIGN(Options named, named_options(parts));
   if (parts[0] == "simple") {
     logger.warn("simple token is not cryptographically signed");
-    return std::make_unique<SimpleTokens>(runtime.clock(), simple_ttl);
+    return std::make_unique<SimpleTokens>(runtime.clock(), std::min(simple_ttl, kLongestTtl));
   }
   if (parts[0].empty()) return std::make_unique<NopTokens>();
   if (parts[0] != "jwt")

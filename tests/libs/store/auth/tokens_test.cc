@@ -84,6 +84,20 @@ std::string claims_of(const std::string& token) {
 
 }  // namespace
 
+TEST_CASE("a token with the longest TTL is valid") {
+  World world;
+  world.write("/key", "secret");
+  world.runtime.clock().advance(std::chrono::hours(1));
+  for (const std::string options : {"simple", "jwt,sign-method=HS256,priv-key=/key,ttl=2562047h"}) {
+    CAPTURE(options);
+    auto tokens = world.make(options, Duration::max()).value();
+    tokens->enable();
+    const std::string token = tokens->assign("alice", 7, tokens->prefix().value(), 42).value();
+    world.runtime.clock().advance(std::chrono::years(1));
+    CHECK(tokens->info(token).has_value());
+  }
+}
+
 TEST_CASE("a simple token is 16 letters and its entry's index, and stays valid while it is used") {
   World world;
   auto tokens = world.make("simple", std::chrono::seconds(10)).value();
