@@ -249,6 +249,25 @@ TEST_CASE("a successful withdrawal is stored before it is logged") {
   CHECK(stored_withdrawals == std::vector<std::size_t>{1});
 }
 
+TEST_CASE("a withdrawal that cannot be stored is logged while it is retried") {
+  SmallArchive small;
+  small.put("a", "1");
+  small.close_segment();
+  TestWriter writer(small, "first");
+  REQUIRE(writer.append());
+  ObjectId next = writer.appender.last_segment()->header.id;
+  ++next.number;
+  const std::string obstacle = small.path(next) + std::string(kUnfinishedSuffix);
+  REQUIRE(small.files.make_dir(obstacle, 0700));
+  bool logged_meanwhile = false;
+  writer.options.stop = [&] {
+    logged_meanwhile = has(writer.log, "do not restore the revisions after 1");
+    return has(writer.log, "retrying");
+  };
+  CHECK_FALSE(writer.appender.withdraw(1));
+  CHECK(logged_meanwhile);
+}
+
 TEST_CASE("the bases of a crash loop do not use up the minimum number of bases") {
   SmallArchive small;
   for (int i = 0; i < 6; ++i) {

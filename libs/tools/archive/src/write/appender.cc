@@ -69,8 +69,8 @@ Result<> Appender::append(ResumePoint next, ByteView bytes, const std::function<
 }
 
 /// Appends a marker, which is a segment without records that only updates the header.
-Result<> Appender::append_marker(std::uint64_t number, WriterState state,
-                                 const std::string& alert) {
+Result<> Appender::append_marker(std::uint64_t number, WriterState state, const std::string& alert,
+                                 const std::function<void()>& on_retry) {
   ObjectHeader header = last_segment_->header;
   header.id.number = number;
   header.revision_before = header.revision;
@@ -86,15 +86,20 @@ Result<> Appender::append_marker(std::uint64_t number, WriterState state,
   bytes += encoder.end();
   return append(
       {header, encoder.digest(), last_segment_->revision_digests, last_segment_->state_checkpoint},
-      bytes);
+      bytes, on_retry);
 }
 
 /// Records that the revisions after `revision` must not be restored.
 Result<> Appender::withdraw(std::int64_t revision) {
   last_segment_->header.withdrawn_after = revision;
   const std::string reason = withdrawal_text(last_segment_->header);
-  const Result<> stored =
-      append_marker(last_segment_->header.id.number + 1, WriterState::kReleased, reason);
+  const auto warn_pending = [&] {
+    context_.warn("do not restore the revisions after " + std::to_string(revision) +
+                  " in timeline " + std::to_string(last_segment_->header.id.timeline) +
+                  "; they may mix two histories, and the archiver cannot withdraw them yet");
+  };
+  const Result<> stored = append_marker(last_segment_->header.id.number + 1, WriterState::kReleased,
+                                        reason, warn_pending);
   // The warning comes last, so that a restore that follows it finds the marker. If the marker could
   // not be stored, the operator still needs the warning.
   context_.warn(reason);

@@ -45,7 +45,8 @@ class Appender {
   Result<> append(ResumePoint next, ByteView bytes, const std::function<void()>& on_retry = {});
   /// Appends a marker, which is a segment without records that only updates the header.
   /// \param number  the segment's number in last_segment()'s timeline
-  Result<> append_marker(std::uint64_t number, WriterState state, const std::string& alert);
+  Result<> append_marker(std::uint64_t number, WriterState state, const std::string& alert,
+                         const std::function<void()>& on_retry = {});
   /// Records that the revisions after `revision` in last_segment()'s timeline must not be restored.
   Result<> withdraw(std::int64_t revision);
   /// Gives up the writer role if the archive no longer ends with last_segment(). *Errors:* the
