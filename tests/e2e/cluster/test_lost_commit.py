@@ -165,3 +165,26 @@ def test_a_restore_with_the_same_ids_raises_no_alarm(lab, rollback):
         restore(late)
         late.start()
         wait_for(lambda: [member.metrics()[METRIC] for member in early] == [0, 0], "the end of the report")
+
+
+@pytest.mark.asan
+@pytest.mark.tsan
+@pytest.mark.parametrize("offline", [False, True])
+def test_a_wal_repair_soon_after_the_bootstrap_does_not_count_as_a_restore(lab, offline):
+    cluster = lab.cluster(TRUSS, TRUSS, TRUSS, start=False)
+    holder = cluster[0]
+    holder.initial_cluster = cluster.initial_cluster
+    holder.launch().wait_for_log(r'(?s)("added member".*){3}')
+    holder.stop()
+    after_bootstrap = holder.db.read_bytes()
+    cluster.start("--backend-batch-interval=1h")
+    holder.put("early", "value")
+    holder.kill()
+    holder.db.write_bytes(after_bootstrap)
+    overwrite(holder.wal_files[0], holder.wal_files[0].read_bytes().index(b"peerURLs"), b"corrupt!")
+    if offline:
+        walctl("repair", holder.data)
+    assert holder.start().get("early") == "value"
+    assert not (holder.data / "member/authoritative").exists()
+    lose_writes(lab, cluster)
+    assert_stops(holder, REPORT)

@@ -273,14 +273,6 @@ void Administrator::recover_members() {
       cluster_.trace.note("admin", "wipes " + host->name);
       wipe(cluster_, *host);
     }
-    // A repaired WAL can look restored. The member then asks for this instead of catching up.
-    if (host->on_older_copy && host->wal_corrupt &&
-        host->last_error().find("expects entries that the restored") != std::string::npos) {
-      host->kill();
-      host->on_older_copy = false;
-      cluster_.trace.note("admin", "wipes " + host->name);
-      wipe(cluster_, *host);
-    }
     if (!host->lost_data) continue;
     host->rejoin = true;
     update_useless_flags(cluster_, *host);

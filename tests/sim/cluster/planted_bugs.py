@@ -172,7 +172,7 @@ BUGS = [
     Bug("append-overtakes-commit-check", LOST_COMMIT, "if (catches_up &&", "if (!BUG && catches_up &&", test=STALE_MEMBER),
     Bug("old-leader-undoes-restore", LOST_COMMIT, "if (s.only_restore && f.response", "if (!BUG && s.only_restore && f.response", test=STALE_MEMBER),
     Bug("empty-database-counts-as-restored", SERVER + "consensus/lost_data/restore_point.cc", "now <= 1", "(!BUG && now <= 1)",
-        test=("tests-server_histories", "*only looks restored*")),
+        test=("tests-server_histories", "*restored without keys*")),
     Bug("restart-forgets-restore", SERVER + "consensus/lost_data/restore_point.cc", "if (exists(", "if (!BUG && exists(", test=STALE_MEMBER),
     Bug("watch-skips-current-revision", MVCC + "watch/watch_hub.cc", "is_behind = coalesced.next_revision <= current",
         "is_behind = coalesced.next_revision + BUG <= current", test=("tests-mvcc", "*watch*"), check="although it lacks a revision"),

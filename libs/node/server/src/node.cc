@@ -13,6 +13,7 @@
 #include "truss/recovery/history_comparison.h"
 #include "truss/recovery/quarantine.h"
 #include "truss/recovery/received_snapshot.h"
+#include "truss/recovery/wal_summary.h"
 #include "upkeep/wal_verifier.h"
 
 namespace truss::server {
@@ -138,6 +139,18 @@ bool has_restored_keys(const Opened& opened, std::int64_t revision) {
          revision - 1 > std::ranges::count_if(opened.entries, std::not_fn(is_startup_entry));
 }
 
+/// Whether the log starts at the snapshot that a restore wrote. A WAL repair in a new cluster can
+/// write the same snapshot, but only a restore precedes it with the bootstrap entries. If a
+/// restored member's WAL is repaired, its marker file or its keys still show the restore.
+Result<bool> starts_at_restore(const ThisMember& member, const Opened& opened,
+                               std::int64_t revision) {
+  if (!opened.snapshot || opened.snapshot->metadata.term != kBootstrapTerm) return false;
+  FileSystem& files = member.env.files;
+  if (exists(files, member.dir.authoritative()) || has_restored_keys(opened, revision)) return true;
+  TRUSS_ASSIGN(const auto summary, recovery::summarize_wal(files, member.dir.wal));
+  return recovery::founded_through(summary) > raft::Index();
+}
+
 /// The WAL's executor may be overwriting the record, so a failed read is repeated.
 std::optional<wal::SyncRecord> current_sync_record(const ThisMember& member) {
   constexpr int kAttempts = 3;
@@ -147,10 +160,11 @@ std::optional<wal::SyncRecord> current_sync_record(const ThisMember& member) {
   return std::nullopt;
 }
 
-LostDataGuard::History history_of(const Opened& opened) {
+LostDataGuard::History history_of(const Opened& opened, bool restored) {
   const auto& removed = opened.membership.removed;
   LostDataGuard::History history{opened.fresh, opened.loss, {removed.begin(), removed.end()}};
   history.blank = is_blank(opened);
+  history.restored = restored;
   history.stranded = opened.stranded;
   for (const raft::Entry& entry : opened.entries) {
     if (entry.type != raft::EntryType::kConfChange || entry.index > opened.hard_state.commit) {
@@ -285,6 +299,8 @@ Result<> Node::open_store(const Opened& opened) {
 }
 
 Result<> Node::make_loops(Opened opened) {
+  TRUSS_ASSIGN(const bool restored,
+               starts_at_restore(*member_, opened, state_.store->current_revision()));
   raft::SnapshotMark snapshot;
   if (opened.snapshot) {
     snapshot = {opened.snapshot->metadata.index, opened.snapshot->metadata.term};
@@ -308,8 +324,9 @@ Result<> Node::make_loops(Opened opened) {
   };
   const auto revision = [this] { return state_.store->current_revision(); };
   RaftPolicies::Dependencies policies{
-      waiters_,           *state_.lessor, *removal_,
-      history_of(opened), database,       {opened.commit_is_inferred, revision, compare_databases}};
+      waiters_,  *state_.lessor,
+      *removal_, history_of(opened, restored),
+      database,  {opened.commit_is_inferred, revision, compare_databases}};
   TRUSS_ASSIGN(raft_, RaftLoop::create({*member_, *raft_executor_, *wal_, std::move(log),
                                         snapshot.index, std::move(policies)}));
   snapshots_.reset(new Snapshots(

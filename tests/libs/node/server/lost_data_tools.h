@@ -7,6 +7,7 @@
 #include <string>
 
 #include "peer_cluster.h"
+#include "truss/cluster/membership.h"
 #include "truss/recovery/lost_data.h"
 #include "truss/snap/snapshotter.h"
 #include "truss/snap/v2_store.h"
@@ -70,6 +71,12 @@ inline void restore(PeerCluster& cluster, const std::vector<std::string>& names)
   const auto members = first.members();
   for (const Member& member : *members) meta.conf_state.voters.push_back(member.id);
   snapshot.data = SharedBytes::copy(snap::write_v2_store({*members, {}, {}}));
+  // In a restored WAL, all entries up to the snapshot are membership changes.
+  auto entries = truss::cluster::founding_entries(*members);
+  while (entries.back().index < meta.index) {
+    entries.push_back(entries.back());
+    ++entries.back().index;
+  }
   for (const std::string& name : names) {
     const raft::NodeId id = cluster.id(name);
     cluster.stop(name);
@@ -82,8 +89,8 @@ inline void restore(PeerCluster& cluster, const std::vector<std::string>& names)
     options.segment_bytes = cluster.config(name).wal_segment_bytes;
     const std::string identity = wal::encode_identity({id, cluster_id.value()});
     const auto log = wal::Wal::create(disk, process, "/data/member/wal", identity, options).value();
+    log->save({meta.term, id, meta.index}, entries);
     log->save_snapshot({meta.index, meta.term}, &meta.conf_state);
-    log->save({meta.term, id, meta.index}, {});
     log->close();
   }
 }

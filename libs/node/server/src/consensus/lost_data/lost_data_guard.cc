@@ -28,10 +28,6 @@ raft::SnapshotMark last_entry_of(const raft::MemoryStorage& log) {
   return {log.last_index(), log.term(log.last_index()).value_or(raft::Term())};
 }
 
-bool starts_at_restore(const raft::MemoryStorage& log) {
-  return log.first_index() > raft::Index{1} && log.term(log.first_index() - 1) == kBootstrapTerm;
-}
-
 bool holds_only_bootstrap_entries(const raft::MemoryStorage& log) {
   return log.first_index() == raft::Index{1} && log.term(log.last_index()) == kBootstrapTerm;
 }
@@ -97,7 +93,7 @@ LostDataGuard::LostDataGuard(RaftContext& raft, Removal& removal, History histor
   const Config& config = member_.config;
   lost_data::State state{.initial = log_.hard_state(), .initial_end = log_.last_index()};
   state.forced = config.force_new_cluster && !history.fresh;
-  state.restored = starts_at_restore(log_);
+  state.restored = history.restored;
   state.authoritative = update_authoritative_marker(member_, history.fresh, state.restored);
   state.bootstraps_single_member = config.new_cluster && config.initial_cluster.size() <= 1;
   state.loss_marker = history.loss;

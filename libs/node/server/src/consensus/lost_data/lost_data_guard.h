@@ -42,6 +42,7 @@ class LostDataGuard {
     /// Whether the log begins by bootstrapping a cluster of only this member, and holds no later
     /// membership change and no client request.
     bool blank = false;
+    bool restored = false;                ///< the log starts at the snapshot that a restore wrote
     std::vector<raft::Entry> stranded{};  ///< intact entries after a gap in a corrupt WAL
   };
 

@@ -32,7 +32,7 @@ RestorePoint::RestorePoint(const ThisMember& member, const raft::MemoryStorage& 
     revision_ = parse_number<std::int64_t>(read_file(files, path, kMaxRevisionDigits).value_or(""))
                     .value_or(0);
   }
-  // A WAL repair in a new cluster can leave a log that looks restored, but its database is empty.
+  // An empty backup has no keys to protect.
   const std::int64_t now = current_();
   if (!restored || now <= 1 || now == revision_ || !has_only_startup_entries(log)) return;
   revision_ = now;

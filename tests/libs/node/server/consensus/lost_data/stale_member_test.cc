@@ -251,11 +251,11 @@ TEST_CASE("stale member: a restore stays protected when the log no longer shows 
   CHECK(cluster.run_until([&] { return has_logged(cluster, "c", "may not have been restored"); }));
 }
 
-TEST_CASE("a member whose log only looks restored does not ignore its leader") {
+TEST_CASE("a member that was restored without keys does not ignore its leader") {
   PeerCluster cluster;
   cluster.settle();
   cluster.wire.route = [](const auto&...) { return std::optional<Duration>(); };
-  restore(cluster, {"c"});  // A WAL repair can leave such a log before the cluster's first write.
+  restore(cluster, {"c"});
   for (const std::string name : {"a", "b"}) cluster.kill(name);
   cluster.wire.route = nullptr;
   for (const std::string name : {"a", "c"}) REQUIRE(cluster.start(name));
