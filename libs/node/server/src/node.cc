@@ -141,7 +141,7 @@ bool has_restored_keys(const Opened& opened, std::int64_t revision) {
 
 /// Whether the log starts at the snapshot that a restore wrote. A WAL repair in a new cluster can
 /// write the same snapshot, but only a restore precedes it with the bootstrap entries. If a
-/// restored member's WAL is repaired, its marker file or its keys still show the restore.
+/// restored member's WAL is repaired, only its marker file or its keys can show the restore.
 Result<bool> starts_at_restore(const ThisMember& member, const Opened& opened,
                                std::int64_t revision) {
   if (!opened.snapshot || opened.snapshot->metadata.term != kBootstrapTerm) return false;
