@@ -24,7 +24,10 @@ class FieldLoader {
   static std::string run(const std::string& json, Load load) {
     if (nesting(json) > kMostNesting) return "the JSON is nested too deeply";
     const auto plain = with_plain_numbers(json);
-    if (!plain) return "a number is too large, or too close to zero";
+    if (!plain) {
+      return line_at(json, plain.error()) +
+             " has a number that is not valid JSON, too large or too close to zero";
+    }
     std::istringstream in(*plain);
     try {
       FieldLoader loader(in);
@@ -33,8 +36,7 @@ class FieldLoader {
     } catch (const cereal::Exception&) {
       Json::SyntaxError error;
       if (Json::parse(json, &error).exists()) return "the file is not a JSON object";
-      const auto line = std::ranges::count(ByteView(json).substr(0, error.offset), '\n') + 1;
-      return "line " + std::to_string(line) + " is not valid JSON: " + error.reason;
+      return line_at(json, error.offset) + " is not valid JSON: " + error.reason;
     }
   }
 
@@ -50,6 +52,10 @@ class FieldLoader {
 
  private:
   explicit FieldLoader(std::istream& in) : archive_(in) {}
+
+  static std::string line_at(ByteView json, std::size_t offset) {
+    return "line " + std::to_string(std::ranges::count(json.substr(0, offset), '\n') + 1);
+  }
 
   template <class T>
   void field(const char* name, T& value, bool required) {

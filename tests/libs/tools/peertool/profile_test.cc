@@ -35,9 +35,12 @@ TEST_CASE("extreme numbers in a profile are read as zero or rejected") {
     CHECK(profile->posts_per_second == 0);
     CHECK(profile->heartbeats_per_second == 15);
   }
-  for (const char* invalid : {"1e-2147483647", "1.00000000001e-2147483647", "1e999", "0e60e6"}) {
+  for (const char* invalid :
+       {"1e-2147483647", "1.00000000001e-2147483647", "1e999", "0e60e6", "01", "1.", "1.e2"}) {
     CAPTURE(invalid);
-    CHECK_FALSE(with_posts(invalid).has_value());
+    const auto profile = with_posts(invalid);
+    REQUIRE_FALSE(profile.has_value());
+    CHECK(profile.error().message.find("line 2 ") != std::string::npos);
   }
 }
 
