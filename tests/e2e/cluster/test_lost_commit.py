@@ -4,7 +4,7 @@ import shutil
 import pytest
 
 from e2e.cluster.test_database_repair import VERSION_FIELD, corrupt, forget_first_entries
-from harness import ETCD, TRUSS, etcd, snapctl, truss, wait_for, walctl
+from harness import ETCD, TRUSS, boltctl, etcd, snapctl, truss, wait_for, walctl
 from harness.faults import overwrite
 from harness.plugin import Scenario
 
@@ -174,8 +174,14 @@ def test_a_wal_repair_soon_after_the_bootstrap_does_not_count_as_a_restore(lab, 
     cluster = lab.cluster(TRUSS, TRUSS, TRUSS, start=False)
     holder = cluster[0]
     holder.initial_cluster = cluster.initial_cluster
-    holder.launch().wait_for_log(r'(?s)("added member".*){3}')
-    holder.stop()
+
+    def store_bootstrap():
+        """A member that is still starting exits at once, without committing its database."""
+        holder.launch().wait_for_log("this member has no leader")
+        holder.stop()
+        return boltctl("get", holder.db, "meta", "consistent_index", "-o", "json", code=None)
+
+    wait_for(lambda: (stored := store_bootstrap()).code == 0 and stored.json["number"] == 3, "the bootstrap in the database")
     after_bootstrap = holder.db.read_bytes()
     cluster.start("--backend-batch-interval=1h")
     holder.put("early", "value")
