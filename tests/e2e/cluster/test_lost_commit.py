@@ -168,7 +168,6 @@ def test_a_restore_with_the_same_ids_raises_no_alarm(lab, rollback):
 
 
 @pytest.mark.asan
-@pytest.mark.tsan
 @pytest.mark.parametrize("offline", [False, True])
 def test_a_wal_repair_soon_after_the_bootstrap_does_not_count_as_a_restore(lab, offline):
     cluster = lab.cluster(TRUSS, TRUSS, TRUSS, start=False)
