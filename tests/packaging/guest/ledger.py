@@ -8,6 +8,8 @@ from etcd3 import etcdrpc
 from guest.machine import TIMEOUT
 
 SLOTS = 24
+SMALL_VALUE = 5_000
+MAX_HISTORY_BYTES = 8 << 20
 
 
 class LostWrites(AssertionError):
@@ -16,7 +18,7 @@ class LostWrites(AssertionError):
 
 def value_of(number):
     generator = random.Random(number)
-    return generator.randbytes(generator.randint(1, generator.choice([300, 5_000, 400_000])))
+    return generator.randbytes(generator.randint(1, generator.choice([300, SMALL_VALUE, 400_000])))
 
 
 def slot_of(number):
@@ -29,7 +31,7 @@ class Ledger:
     def __init__(self):
         self.revisions, self.compacted = {}, 0
         self.acknowledged, self.compactions, self.defragmentations = [], 0, 0
-        self._numbers = itertools.count()
+        self._numbers, self._large_sizes = itertools.count(), {}
 
     def connect(self, path):
         options = {"grpc.max_receive_message_length": -1, "grpc.http2.bdp_probe": 0, "grpc.use_local_subchannel_pool": 1,
@@ -39,7 +41,7 @@ class Ledger:
         return channel
 
     def write(self):
-        number = next(self._numbers)
+        number = self._next_number()
         puts = {b"receipt/%09d" % number: b"%d" % number, slot_of(number): value_of(number)}
         request = etcdrpc.TxnRequest(success=[{"request_put": {"key": key, "value": value}} for key, value in puts.items()])
         self.revisions[number] = self._kv.Txn(request, TIMEOUT).header.revision
@@ -70,6 +72,16 @@ class Ledger:
             assert error and "compacted" in error.details(), "an acknowledged compaction is lost"
         assert not self._maintenance.Alarm(etcdrpc.AlarmRequest(), TIMEOUT).alarms
         self.revisions = found
+
+    def _next_number(self):
+        """Skips large values while a compaction is overdue. Otherwise, a fast machine fills the volume during repeated defragmentations."""
+        history = sum(size for number, size in self._large_sizes.copy().items() if self.revisions.get(number, 0) > self.compacted)
+        for number in self._numbers:
+            if (size := len(value_of(number))) <= SMALL_VALUE:
+                return number
+            if history < MAX_HISTORY_BYTES:
+                self._large_sizes[number] = size
+                return number
 
     def _read(self, directory):
         return self._kv.Range(etcdrpc.RangeRequest(key=directory + b"/", range_end=directory + b"0"), TIMEOUT).kvs

@@ -73,6 +73,8 @@ class Machine:
         self.guest.shell("""until : 2>/dev/null </dev/tcp/127.0.0.1/2379; do kill -0 "$(</run/pid)"; sleep 0.5; done
             socat -b 65536 "$(echo /dev/vport*p2)",ignoreeof TCP:127.0.0.1:2379,nodelay >/dev/console 2>&1 &""")
         self.ledger.verify()
+        # Like etcd, the member keeps a copy of each segment whose end was torn. These copies would fill the volume after some cuts.
+        print(self.guest.shell("rm -f /mnt/data/member/wal/*.wal.broken; df -m /mnt").splitlines()[-1])
 
     def cut_during(self, moment):
         with self.powered():
