@@ -37,7 +37,10 @@ class Call:
         self.end(was_reset=True)
 
     async def send(self, *requests, end=False):
-        link, rest = self.link, memoryview(b"".join(map(message, requests)))
+        return await self.send_bytes(b"".join(map(message, requests)), end)
+
+    async def send_bytes(self, content, end=False):
+        link, rest = self.link, memoryview(content)
         while rest and not self.ended.is_set():
             size = min(len(rest), link.window, link.stream_window - self.sent)
             if size <= 0:

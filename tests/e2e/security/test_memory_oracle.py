@@ -10,7 +10,7 @@ import shutil
 import pytest
 
 from e2e.security.exposure import MIB, NOT_SANITIZED
-from e2e.security.http2 import PUT, RANGE, WATCH
+from e2e.security.http2 import PUT, RANGE, WATCH, message
 from e2e.security.memory_clients import FIRST_SEED, IS_SANITIZED, RANGE_STREAM, Clients, limited_member, prefix, put, revision, watch
 from e2e.security.protobuf import number, parse, part
 
@@ -64,8 +64,11 @@ class Mix:
         count = max(1, size // 4 // each)
         links = [await clients.dial() for _ in range(min(count, self.rng.choice([1, 20, 500])))]
         watcher = await clients.begin_watch(prefix(b"burst"), rate=self.rng.choice([None, 50_000]))
-        calls = (links[index % len(links)].call(PUT, put(b"burst/%d" % index, each)) for index in range(count))
-        return [clients.expect(watcher, sorted(map(revision, await asyncio.gather(*calls))))]
+        calls = {links[index % len(links)].open(PUT): message(put(b"burst/%d" % index, each)) for index in range(count)}
+        # The puts end together. Otherwise, the peak would depend on how many of them the member finishes while the others arrive.
+        await asyncio.gather(*(call.send_bytes(body[:-1]) for call, body in calls.items()))
+        await asyncio.gather(*(call.send_bytes(body[-1:], end=True) for call, body in calls.items()))
+        return [clients.expect(watcher, sorted([revision(await call.next()) for call in calls]))]
 
     async def fast_lists(self, clients):
         for path in RANGE, RANGE_STREAM:
