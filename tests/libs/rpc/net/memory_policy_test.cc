@@ -40,12 +40,6 @@ TEST_CASE("memory: of the large messages, only one of a stream may exceed half o
   }
 }
 
-TEST_CASE("memory: writes leave room for their later copies and for the kernel") {
-  const MemoryDemand write{Purpose::kWrite, 4 * kSmallMessageBytes};
-  for (std::uint64_t limit = mebibytes(64); limit <= mebibytes(1024); limit += mebibytes(1))
-    REQUIRE(admit({limit, limit}, limit - mebibytes(8), {}, write) == Admission::kWait);
-}
-
 TEST_CASE("memory: messages that pass the queue leave room for one of half their size") {
   const MemoryThresholds at(mebibytes(256), mebibytes(256));
   for (std::uint64_t bytes = 200'000; bytes < mebibytes(5); bytes += 100'000) {

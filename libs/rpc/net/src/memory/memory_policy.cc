@@ -12,7 +12,6 @@ namespace {
 /// This stands for a missing hard limit, and is small enough to be multiplied.
 constexpr std::uint64_t kNoHardLimit = std::uint64_t{1} << 56;
 constexpr std::uint64_t kFixedReserve = 24 << 20;
-constexpr std::uint64_t kSmallReserve = 16 << 20;
 
 /// The free memory is divided as if this many streams were stalled.
 constexpr std::uint64_t kStreamsBelowHalf = 16;
@@ -36,11 +35,9 @@ constexpr Duration kLosesMessageAfter = std::chrono::seconds(10);
 std::uint64_t minus_or_zero(std::uint64_t a, std::uint64_t b) { return a > b ? a - b : 0; }
 
 /// The reserve is for small requests, peers, and the copies that the WAL and the database make of
-/// accepted writes. These shrink less than the limit does. A container's limit also covers the
-/// kernel's memory for the process, which is about 2 MiB however small the limit is.
+/// accepted writes. These shrink less than the limit does.
 std::uint64_t reserve_of(std::uint64_t limit) {
-  return std::max(
-      {limit / 16, std::min(limit / 6, kFixedReserve), std::min(limit / 4, kSmallReserve)});
+  return std::max(limit / 16, std::min(limit / 6, kFixedReserve));
 }
 
 /// The rest has room for the reserve, for the shares, and for the raft log to grow.
