@@ -62,6 +62,8 @@ class TestChaos(Scenario):
         print(f"TRUSS_SEED={seed}")
         self.random, self.store = random.Random(seed), s3.Mock(page=200)
         self.cluster = lab.cluster(TRUSS, TRUSS, TRUSS, flags=["--heartbeat-interval=100", "--election-timeout=1000"])
+        # The load deletes all other keys. After a gap, the archiver needs one surviving key to recognize the cluster.
+        self.cluster[0].put("permanent", "value")
         self.front = s3.Front(self.store, period=13, slowest=2)
         lab.defer(self.front.close)
         self.archive = Archive(lab, f"s3://{s3.BUCKET}/etcd", self.front.env)

@@ -42,6 +42,22 @@ def test_interruptions_leave_no_gap_but_a_compaction_does(member, archive):
     assert leases(archive.replace(member, archive.address, "--timeline=1")) == {}
 
 
+@pytest.mark.long
+@pytest.mark.parametrize("keeps_a_key", [False, True])
+def test_an_encrypted_archive_needs_a_surviving_key_after_a_gap(member, archive, keeps_a_key):
+    encrypt, _ = archive.keygen()
+    if keeps_a_key:
+        member.put("kept", "1")
+    member.put("a", "1")
+    archive.finish(archive.follow(member, *encrypt))
+    transact(member, {"b": "1"}, "a")
+    compact(member, member.put("a", "created again"))
+    if keeps_a_key:
+        archive.finish(archive.follow(member, *encrypt))
+    else:
+        assert "none of the records" in archive.snapctl(*archive.archiver_words([member], *encrypt), code=5).err
+
+
 @against_etcd()
 def test_a_restored_cluster_begins_a_timeline(member, archive):
     member.put("a", "1")
