@@ -266,6 +266,26 @@ def test_many_writers_beside_lists(lab, writers, size, tolerated):
     assert Clients(limited_member(lab, LIMIT_MIB, syncs=True)).run(scenario) < LIMIT_MIB
 
 
+@pytest.mark.parametrize(("mib", "writers", "in_cgroup", "tolerated"), [
+    (64, 16, False, []),
+    pytest.param(128, 40, False, [], marks=pytest.mark.long),
+    pytest.param(64, 16, True, [], marks=pytest.mark.long),
+    pytest.param(64, 60, True, [CallFailed], marks=pytest.mark.long),
+    pytest.param(128, 100, True, [CallFailed], marks=pytest.mark.long),
+])
+def test_large_writes_are_rejected_only_if_they_do_not_fit(lab, mib, writers, in_cgroup, tolerated):
+    async def writer(index, link):
+        for _ in range(3):
+            with contextlib.suppress(*tolerated):
+                await link.call(PUT, put(b"large/%d" % index, 1_500_000))
+
+    async def scenario(clients):
+        links = [await clients.dial() for _ in range(writers)]
+        await asyncio.gather(*map(writer, range(writers), links))
+        await clients.admin.call(PUT, put(b"afterwards", 100))
+    assert Clients(limited_member(lab, mib, in_cgroup, syncs=True)).run(scenario) < mib
+
+
 @pytest.mark.long
 @pytest.mark.isolated
 @pytest.mark.parametrize("mib", [128, 256, 512])

@@ -125,6 +125,32 @@ TEST_CASE_FIXTURE(AccountLab, "memory: large reads are served in order, below th
   CHECK(world.run_until_idle());
 }
 
+TEST_CASE_FIXTURE(AccountLab, "memory: the kernel's memory counts against a cgroup's hard limit") {
+  const auto contained = std::make_shared<MemoryAccount>(
+      MemoryAccount::Dependencies{.limit = 512 * kMebibyte,
+                                  .hard_limit = [this] { return hard_mib << 20; },
+                                  .used = [] { return 20 * kMebibyte; },
+                                  .buffers = [] { return std::uint64_t{0}; },
+                                  .clock = world.clock(),
+                                  .executor = *executor,
+                                  .counts_kernel_memory = true});
+  const auto measure = [&] {
+    run_for(2);
+    contained->note(1);
+    return contained->used();
+  };
+  CHECK(measure() == 22 * kMebibyte);
+  for (int i = 0; i < 1024; ++i) {
+    MemoryAccount::Charge& charge = charges.emplace_back(contained, Kind::kConnections, "a:1");
+    REQUIRE((charge.grow_to(20 << 10) && charge.grow_to(40 << 10)));
+  }
+  CHECK(measure() == 26 * kMebibyte);
+  charges.clear();
+  CHECK(measure() == 22 * kMebibyte);
+  hard_mib = 0;
+  CHECK(measure() == 20 * kMebibyte);
+}
+
 TEST_CASE_FIXTURE(AccountLab, "memory: a read may use almost the whole limit, but not more") {
   respond(450).is_read = true;
   CHECK(respond(2, Purpose::kWrite).outcome == Code::kOk);

@@ -63,6 +63,24 @@ TEST_CASE("memory: no client is rejected while a larger one may grow") {
   }
 }
 
+TEST_CASE("memory: the copies of accepted writes do not cause the rejection of calls that fit") {
+  for (const std::uint64_t limit : kPolicyLimits) {
+    const MemoryThresholds at(limit, limit);
+    const auto accepts = [&](std::uint64_t used, std::uint64_t lasting, bool are_calls = true) {
+      return may_hold(at, {.used = used,
+                           .all = limit / 5 * 2,
+                           .own = mebibytes(1),
+                           .are_calls = are_calls,
+                           .lasting = lasting});
+    };
+    const std::uint64_t most = at.critical - at.share;
+    CHECK(accepts(most, limit / 5));
+    CHECK_FALSE(accepts(most + 1, limit / 5));
+    CHECK_FALSE(accepts(most, limit / 2));
+    CHECK_FALSE(accepts(most, limit / 5, false));
+  }
+}
+
 TEST_CASE("memory: a soft limit rejects and drops nothing") {
   const MemoryThresholds at(mebibytes(64), 0);
   const std::uint64_t much = mebibytes(4096);

@@ -54,7 +54,8 @@ std::shared_ptr<net::MemoryAccount> make_memory_account(const Options& options, 
       .executor = executor,
       .on_resize = on_resize,
       .on_reject = on_reject,
-      .is_resumable = is_resumable});
+      .is_resumable = is_resumable,
+      .counts_kernel_memory = options.hard_memory_limit != nullptr});
 }
 
 }  // namespace

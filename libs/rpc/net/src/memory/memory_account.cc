@@ -26,6 +26,9 @@ constexpr Duration kBasePeriod = std::chrono::seconds(3);
 constexpr std::uint64_t kHeldPerByteForOtherHosts = 16;
 /// A container can be resized while it runs.
 constexpr Duration kHardLimitInterval = std::chrono::seconds(1);
+/// Linux charges a cgroup for page tables and thread stacks, and for the objects of each socket.
+constexpr std::uint64_t kKernelBytesPerProcess = 2 << 20;
+constexpr std::uint64_t kKernelBytesPerConnection = 4 << 10;
 
 std::string_view plural_of(MemoryAccount::Kind kind) {
   constexpr std::array<std::string_view, 4> kNames = {"connections", "streams", "watches", "calls"};
@@ -119,6 +122,8 @@ void MemoryAccount::sample(MonoTime now) {
   }
   unsampled_bytes_ = 0;
   sampled_bytes_ = p_.used();
+  if (p_.counts_kernel_memory && hard_limit_ != 0)
+    sampled_bytes_ += kKernelBytesPerProcess + kKernelBytesPerConnection * connections_;
   next_sample_ = now + kSampleInterval;
   used_ = sampled_bytes_;
   delays_input_ = must_delay_input(thresholds(), sampled_bytes_, calls_.all);
@@ -186,6 +191,7 @@ Holdings MemoryAccount::holdings_of(const Charge& charge, std::size_t growth, bo
                     .all = ledger.all + growth,
                     .own = is_new ? host : connection,
                     .are_calls = charge.kind_ == Kind::kCalls};
+  holdings.lasting = base() + open_.all + holdings.granted;
   if (!with_similar) return holdings;
   std::uint64_t similar = sum_of_values(ledger.by_host, kSimilarHolding * host);
   // The connections of a Unix socket count as one, so they cannot be compared.
@@ -204,6 +210,10 @@ void MemoryAccount::shrink(Charge& charge, std::size_t bytes) {
 }
 
 void MemoryAccount::record(Charge& charge, std::size_t bytes) {
+  if (charge.kind_ == Kind::kConnections) {
+    if (charge.held_ == 0) ++connections_;
+    if (bytes == 0) --connections_;
+  }
   const std::uint64_t change = bytes - std::exchange(charge.held_, bytes);  // may wrap around
   const auto apply = [change](Totals& totals, const std::string& name) {
     const auto total = totals.try_emplace(name, 0).first;

@@ -56,6 +56,8 @@ class MemoryAccount : public std::enable_shared_from_this<MemoryAccount> {
         on_reject = {};
     /// Whether clients resume an interrupted stream of this gRPC method or HTTP path without loss.
     std::function<bool(std::string_view path)> is_resumable = {};
+    /// Whether the hard limit also covers the kernel's memory for the process, as a cgroup's does.
+    bool counts_kernel_memory = false;
   };
 
   /// What one object of a client holds. It is released on destruction. Thread: one at a time.
@@ -261,6 +263,7 @@ class MemoryAccount : public std::enable_shared_from_this<MemoryAccount> {
   MonoTime next_release_{};
   Ledger open_;
   Ledger calls_;
+  std::size_t connections_ = 0;  ///< the number of connections that are charged
 
   std::uint64_t reserved_bytes_ = 0;  ///< granted, but not allocated yet
   absl::flat_hash_map<std::size_t, std::uint64_t> granted_by_connection_;

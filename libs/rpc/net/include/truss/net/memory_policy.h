@@ -97,6 +97,8 @@ struct Holdings {
   /// The total of the holders that have at most kSimilarHolding times as much as this one.
   std::uint64_t similar = all;
   bool are_calls = false;  ///< calls end soon, unlike connections, streams and watches
+  /// The part of `used` that no call frees by ending.
+  std::uint64_t lasting = used;
 };
 inline constexpr std::uint64_t kSimilarHolding = 2;
 
