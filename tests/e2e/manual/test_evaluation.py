@@ -56,6 +56,18 @@ class TestEvaluation(Scenario):
     def check_cluster(self):
         self.m4.repeat("evaluate-check", until=lambda output: output.count("is healthy") == 3 and all_equal(hashes(output), 3))
 
+    def collect_hashes(self, name):
+        """Returns the revision and the hashes of a block. Its last command asks only etcd members, and is repeated as the page says."""
+        *commands, last = block(name).text.splitlines()
+        output = self.m4.shell("\n".join([*commands, "echo $REV"]))
+        revision = output.split()[-1]
+        for _ in range(5):
+            code, answers = self.m4.attempt(f"REV={revision}\n{last}")
+            if "invalid auth token" not in answers:
+                break
+        assert code == 0, answers
+        return revision, hashes(output + answers)
+
     def measure(self):
         if self.variant == RELEASE_WITH_LOAD:
             assert "Throughput" in self.m4.follow("evaluate-load")
@@ -66,10 +78,9 @@ class TestEvaluation(Scenario):
         assert re.fullmatch(r"[1-9]\d* puts, CPU time \d+\.\d+ s, mean latency in the server \d+\.\d+ ms\nRssAnon:\s+\d+ kB\n", results), results
 
     def test_both_copies_have_the_hash_of_the_cluster(self):
-        output = self.m4.shell(block("evaluate-snapshot").text + "echo $REV")
-        found = hashes(output)
+        revision, found = self.collect_hashes("evaluate-snapshot")
         for server in "etcd", "member":
-            self.m4.profile += f"REV={output.split()[-1]} SERVER={server}\n"
+            self.m4.profile += f"REV={revision} SERVER={server}\n"
             found += hashes(self.m4.follow("evaluate-copy"))
             self.measure()
             self.m4.follow("evaluate-stop")
@@ -83,8 +94,8 @@ class TestEvaluation(Scenario):
         revision = re.search(r'"Revision" : (\d+)', self.request("put followed 1 -w fields"))[1]
         wait_for(lambda: f"\netcd_debugging_mvcc_current_revision {revision}\n" in self.m4.shell("curl -fsS http://127.0.0.1:2381/metrics"),
                  "the learner to apply a write")
-        output = self.m4.follow("evaluate-compare")
-        assert all_equal(hashes(output), 4), output
+        found = self.collect_hashes("evaluate-compare")[1]
+        assert all_equal(found, 4), found
         assert "followed" in self.m4.shell("snapctl get learner.etcd")
         self.m4.repeat("evaluate-remove")
         assert "m4" not in self.request("member list")
