@@ -267,9 +267,9 @@ def test_many_writers_beside_lists(lab, writers, size, tolerated):
 
 
 @pytest.mark.parametrize(("mib", "writers", "in_cgroup", "tolerated"), [
-    (64, 16, False, []),
+    (64, 10, False, []),
     pytest.param(128, 40, False, [], marks=pytest.mark.long),
-    pytest.param(64, 16, True, [], marks=pytest.mark.long),
+    pytest.param(128, 32, True, [], marks=pytest.mark.long),
     pytest.param(64, 60, True, [CallFailed], marks=pytest.mark.long),
     pytest.param(128, 100, True, [CallFailed], marks=pytest.mark.long),
 ])

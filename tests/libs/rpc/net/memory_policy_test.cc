@@ -73,11 +73,10 @@ TEST_CASE("memory: the copies of accepted writes do not cause the rejection of c
                            .are_calls = are_calls,
                            .lasting = lasting});
     };
-    const std::uint64_t most = at.critical - at.share;
-    CHECK(accepts(most, limit / 5));
-    CHECK_FALSE(accepts(most + 1, limit / 5));
-    CHECK_FALSE(accepts(most, limit / 2));
-    CHECK_FALSE(accepts(most, limit / 5, false));
+    CHECK(accepts(at.full, limit / 5));
+    CHECK_FALSE(accepts(at.full + 1, limit / 5));
+    CHECK_FALSE(accepts(at.full, limit / 2));
+    CHECK_FALSE(accepts(at.full, limit / 5, false));
   }
 }
 
