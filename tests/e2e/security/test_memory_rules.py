@@ -266,24 +266,19 @@ def test_many_writers_beside_lists(lab, writers, size, tolerated):
     assert Clients(limited_member(lab, LIMIT_MIB, syncs=True)).run(scenario) < LIMIT_MIB
 
 
-@pytest.mark.parametrize(("mib", "writers", "in_cgroup", "tolerated"), [
-    (64, 10, False, []),
-    pytest.param(128, 40, False, [], marks=pytest.mark.long),
-    pytest.param(128, 32, True, [], marks=pytest.mark.long),
-    pytest.param(64, 60, True, [CallFailed], marks=pytest.mark.long),
-    pytest.param(128, 100, True, [CallFailed], marks=pytest.mark.long),
-])
-def test_large_writes_are_rejected_only_if_they_do_not_fit(lab, mib, writers, in_cgroup, tolerated):
+@pytest.mark.long
+@pytest.mark.parametrize(("mib", "writers"), [(64, 60), (128, 100)])
+def test_a_member_in_a_container_survives_large_writers(lab, mib, writers):
     async def writer(index, link):
         for _ in range(3):
-            with contextlib.suppress(*tolerated):
+            with contextlib.suppress(CallFailed):
                 await link.call(PUT, put(b"large/%d" % index, 1_500_000))
 
     async def scenario(clients):
         links = [await clients.dial() for _ in range(writers)]
         await asyncio.gather(*map(writer, range(writers), links))
         await clients.admin.call(PUT, put(b"afterwards", 100))
-    assert Clients(limited_member(lab, mib, in_cgroup, syncs=True)).run(scenario) < mib
+    assert Clients(limited_member(lab, mib, in_cgroup=True, syncs=True)).run(scenario) < mib
 
 
 @pytest.mark.long

@@ -278,12 +278,6 @@ TEST_CASE_FIXTURE(AccountLab, "memory: another client's response rejects no watc
   CHECK(fill(Kind::kWatches, "10.0.0.1:1", kMebibyte) == kMebibyte);
 }
 
-TEST_CASE_FIXTURE(AccountLab, "memory: the calls of other clients reject no watch") {
-  fill(Kind::kWatches, "10.0.0.1:1", 60 * kMebibyte);
-  fill(Kind::kCalls, "10.0.0.2:1");
-  CHECK(fill(Kind::kWatches, "10.0.0.1:1", 20 * kMebibyte) == 20 * kMebibyte);
-}
-
 TEST_CASE_FIXTURE(AccountLab, "memory: growth beside a large response spares half of the reserve") {
   respond(450).is_read = true;
   SUBCASE("connections") { fill(Kind::kConnections, "10.0.0.1:1"); }

@@ -63,23 +63,6 @@ TEST_CASE("memory: no client is rejected while a larger one may grow") {
   }
 }
 
-TEST_CASE("memory: the copies of accepted writes do not cause the rejection of calls that fit") {
-  for (const std::uint64_t limit : kPolicyLimits) {
-    const MemoryThresholds at(limit, limit);
-    const auto accepts = [&](std::uint64_t used, std::uint64_t lasting, bool are_calls = true) {
-      return may_hold(at, {.used = used,
-                           .all = limit / 5 * 2,
-                           .own = mebibytes(1),
-                           .are_calls = are_calls,
-                           .lasting = lasting});
-    };
-    CHECK(accepts(at.full, limit / 5));
-    CHECK_FALSE(accepts(at.full + 1, limit / 5));
-    CHECK_FALSE(accepts(at.full, limit / 2));
-    CHECK_FALSE(accepts(at.full, limit / 5, false));
-  }
-}
-
 TEST_CASE("memory: a soft limit rejects and drops nothing") {
   const MemoryThresholds at(mebibytes(64), 0);
   const std::uint64_t much = mebibytes(4096);

@@ -191,8 +191,6 @@ Holdings MemoryAccount::holdings_of(const Charge& charge, std::size_t growth, bo
                     .all = ledger.all + growth,
                     .own = is_new ? host : connection,
                     .are_calls = charge.kind_ == Kind::kCalls};
-  holdings.lasting = base() + open_.all + holdings.granted;
-  if (!holdings.are_calls) holdings.granted += calls_.all;
   if (!with_similar) return holdings;
   std::uint64_t similar = sum_of_values(ledger.by_host, kSimilarHolding * host);
   // The connections of a Unix socket count as one, so they cannot be compared.

@@ -122,9 +122,6 @@ bool may_fit_later(const MemoryThresholds& at, const MemoryOutlook& outlook,
 bool may_hold(const MemoryThresholds& at, const Holdings& h) {
   if (h.own <= kMinHolding || h.all <= at.least_for_clients) return true;
   if (h.used <= std::min(at.held + h.granted, at.full)) return true;
-  // The copies of accepted writes are freed soon, and admit() delays further ones. They do not
-  // cause a rejection while the calls take at most two thirds of the remaining room.
-  if (h.are_calls && h.used <= at.full && h.lasting + h.all / 2 * 3 <= at.full) return true;
   // Holders of similar size leave at least as much as they take, so smaller ones still find room.
   if (h.are_calls) return h.used + kCopiesOfCall * h.similar <= at.hard;
   return h.used + h.similar <= std::min(at.full + h.granted, at.critical);

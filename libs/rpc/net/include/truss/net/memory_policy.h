@@ -91,15 +91,12 @@ bool may_fit_later(const MemoryThresholds& at, const MemoryOutlook& outlook,
 /// The memory use, and what clients hold of one kind, if one of them grows as it has requested.
 struct Holdings {
   std::uint64_t used = 0;
-  /// The part of `used` that holds large messages and, unless `are_calls`, the calls.
-  std::uint64_t granted = 0;
+  std::uint64_t granted = 0;  ///< the part of `used` that holds large messages
   std::uint64_t all = 0;
   std::uint64_t own = 0;
   /// The total of the holders that have at most kSimilarHolding times as much as this one.
   std::uint64_t similar = all;
   bool are_calls = false;  ///< calls end soon, unlike connections, streams and watches
-  /// The part of `used` that no call frees by ending.
-  std::uint64_t lasting = used;
 };
 inline constexpr std::uint64_t kSimilarHolding = 2;
 
