@@ -54,6 +54,8 @@ def test_the_page_of_a_mixed_cluster_with_a_noisy_client_and_a_failed_member(lab
     viewer.flags.append("--enable-ui")
     cluster.start()
     hold_watches(lab, viewer, agent=HOSTILE)
+    # The viewer knows when an outage began only if it has seen the member connected.
+    wait_for(lambda: not re.search("down (at least )?since", viewer.http("/ui").text), "all members on the page")
     failed.kill()
     cluster.leader()
     wait_for(lambda: "down since" in viewer.http("/ui").text, "the failure on the page")
