@@ -56,6 +56,8 @@ function(e2e_long_tests subject)
     # These tests saturate the CPUs, or judge measured speeds or CPU delays, so they need an idle machine.
     if(name MATCHES "-long-(peerbench|bottlenecks|overload)|-manual-long-tools")
       set_tests_properties(${name} PROPERTIES RUN_SERIAL ON)
+    elseif(name MATCHES "-long-(examples|sole_voters|followed_advice)$")
+      set_tests_properties(${name} PROPERTIES COST 200) # These tests take longest, so they start first.
     endif()
   endforeach()
 endfunction()
