@@ -84,7 +84,10 @@ in_sentences() {
 # is_known WORDS...: a command that is only named is there, with these flags
 is_known() {
   local word help names=()
-  for word; do [[ $word == -* ]] || names+=("$word"); done
+  for word; do
+    [[ $word != -* ]] || break # The words after the first flag are flags and their values.
+    names+=("$word")
+  done
   help=$(typed "${names[*]} --help$([ "${names[0]}" = member ] || echo -all)" 2>&1) && [[ $help == *"${names[*]}"* ]] || return 1
   for word; do [[ $word != -* || $help == *"$word"* ]] || return 1; done
 }
