@@ -88,16 +88,25 @@ is_known() {
     [[ $word != -* ]] || break # The words after the first flag are flags and their values.
     names+=("$word")
   done
-  help=$(typed "${names[*]} --help$([ "${names[0]}" = member ] || echo -all)" 2>&1) && [[ $help == *"${names[*]}"* ]] || return 1
+  help=$(typed "${names[*]} --help$([ "${names[0]}" = member ] || echo -all)" 2>&1) || return 1
+  # The help for a subcommand's earlier name begins with its current name.
+  [[ $help == *"${names[*]}"* || (${#names[@]} == 2 && $help =~ ^${names[0]}\ [a-z-]+:) ]] || return 1
   for word; do [[ $word != -* || $help == *"$word"* ]] || return 1; done
 }
 # as_typed COMMAND: with what must come before it, and with less patience
 as_typed() {
   local command=${1//:PORT/:2379}
   command=${command//ENDPOINT/HOST:2379} command=${command/DIR…/DIR OTHER-DIR} command=${command/--follow 600/--follow 1}
+  command=${command/--target-version VERSION/--target-version 3.6}
+  command=${command/--endpoints A --to B/P\/1 --endpoints 10.0.0.1:2379 --to HOST:2379}
   case $command in
     *'|'*) command="for by in $(tr '|' ' ' <<<"${command##* }"); do ${command% *} \$by; done" ;;
     'snapctl save'* | 'snapctl cut'* | *'--to FILE') echo "rm FILE" ;;
+    *--max-age*) echo "timeout --preserve-status 3 snapctl archive --endpoints HOST:2379 --to ARCHIVE" ;;
+    'snapctl base-backup'*)
+      echo "snapctl archive --endpoints HOST:2379 --to ARCHIVE & trap 'kill \$!; wait' EXIT"
+      command="$command --timeout 2m"
+      ;;
     'walctl reset-members --undo'*) echo "walctl reset-members --initial-cluster s1=http://a:2380 --name s1 DIR" ;;
     'walctl survey'*) echo "rm -r DIR; cp -a /run/s1/s1.etcd DIR; cp -a /run/s2/s2.etcd OTHER-DIR" ;;
     'peerbench compare'*) echo "peerbench channels -o json | tee before.json >after.json" ;;
