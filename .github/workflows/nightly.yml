@@ -18,7 +18,7 @@ env:
     e2e sanitized releases
     fuzz builds consistency races
     upstream kubernetes deploy
-    anywhere guest
+    anywhere install guest
     tests busy
 jobs:
   plan:

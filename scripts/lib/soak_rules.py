@@ -45,6 +45,7 @@ PARTS = {
     "kubernetes": Part("{percent}%"),
     "deploy": Part(),
     "anywhere": Part(),
+    "install": Part(),
 }
 
 
