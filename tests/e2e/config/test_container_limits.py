@@ -147,6 +147,18 @@ def test_freed_memory_that_the_allocator_still_holds_rejects_no_write(lab):
     assert member.metrics()["truss_memory_rejections_total"] == 0
 
 
+@pytest.mark.parametrize(("flags", "estimate_mib"), [([], 4), ([f"--memory-limit={128 * MIB}"], 0)])
+def test_the_metric_of_used_memory_includes_the_estimate_of_kernel_memory(lab, flags, estimate_mib):
+    member = start_in_container(lab, "v2", 128, *flags)
+    for _ in range(512):
+        connection = HTTPConnection(member.endpoint, timeout=TIMEOUT)
+        lab.defer(connection.close)
+        connection.request("GET", "/version")
+        connection.getresponse().read()
+    wait_for(lambda: round((member.metrics()["truss_memory_used_bytes"] - member.memory("RssAnon")) / MIB) == estimate_mib,
+             f"a metric that exceeds the anonymous memory by {estimate_mib} MiB")
+
+
 def test_large_values_cause_snapshots_even_across_short_runs(lab):
     member = start_in_container(lab, "v2", 48)
     fill(member, 13)

@@ -178,7 +178,7 @@ void add_memory_limit(MetricsText& out, const Context& context) {
             static_cast<double>(context.memory->refresh_limit()));
   out.gauge("truss_memory_used_bytes",
             "Memory that counts toward the limit, in bytes. Mapped files do not count.",
-            static_cast<double>(anonymous_memory()));
+            static_cast<double>(anonymous_memory() + context.memory->kernel_bytes()));
   out.gauge("truss_memory_waiting_requests",
             "Number of large requests and watch streams that are waiting for memory.",
             static_cast<double>(counts.waiting));

@@ -83,6 +83,16 @@ MemoryAccount::Counts MemoryAccount::counts() const {
   return counts_;
 }
 
+std::uint64_t MemoryAccount::kernel_bytes() const {
+  const Lock lock(mutex_);
+  return estimate_kernel_bytes();
+}
+
+std::uint64_t MemoryAccount::estimate_kernel_bytes() const {
+  if (!p_.counts_kernel_memory || hard_limit_ == 0) return 0;
+  return kKernelBytesPerProcess + kKernelBytesPerConnection * connections_;
+}
+
 void MemoryAccount::note(std::size_t bytes) {
   if (!is_set()) return;
   const std::uint64_t noted = unsampled_bytes_.fetch_add(bytes, std::memory_order_relaxed) + bytes;
@@ -121,9 +131,7 @@ void MemoryAccount::sample(MonoTime now) {
                  "the charges do not balance");
   }
   unsampled_bytes_ = 0;
-  sampled_bytes_ = p_.used();
-  if (p_.counts_kernel_memory && hard_limit_ != 0)
-    sampled_bytes_ += kKernelBytesPerProcess + kKernelBytesPerConnection * connections_;
+  sampled_bytes_ = p_.used() + estimate_kernel_bytes();
   next_sample_ = now + kSampleInterval;
   used_ = sampled_bytes_;
   delays_input_ = must_delay_input(thresholds(), sampled_bytes_, calls_.all);

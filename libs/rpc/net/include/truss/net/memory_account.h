@@ -185,6 +185,8 @@ class MemoryAccount : public std::enable_shared_from_this<MemoryAccount> {
   /// Checks whether the container was resized, and returns the limit.
   std::uint64_t refresh_limit();
   Counts counts() const;
+  /// Returns the estimate of the kernel's memory that counts toward the limit.
+  std::uint64_t kernel_bytes() const;
   /// Drops the waiting claims, and stops using the executor.
   void stop();
 
@@ -222,6 +224,7 @@ class MemoryAccount : public std::enable_shared_from_this<MemoryAccount> {
   Ledger& ledger_of(Kind kind) { return kind == Kind::kCalls ? calls_ : open_; }
   void record(Charge& charge, std::size_t bytes);
   Holdings holdings_of(const Charge& charge, std::size_t growth, bool with_similar);
+  std::uint64_t estimate_kernel_bytes() const;
   void refresh(std::size_t bytes);
   void sample(MonoTime now);
   void release_freed_memory(MonoTime now);
