@@ -50,7 +50,7 @@ SUMMARY = {
     "production": [("Write latency, p99", SUMMARY_LOAD, "write_p99_ms", " ms"),
                    ("CPU time, all members", SUMMARY_LOAD, "cpu_ms_per_s", " ms/s"),
                    ("Anonymous memory, all members", SUMMARY_LOAD, "anonymous_mb", " MB"),
-                   ("WAL syncs, all members", SUMMARY_LOAD, "wal_syncs_per_s", "/s")],
+                   ("WAL syncs at the heaviest load, all members", "large", "wal_syncs_per_s", "/s")],
     "failover": [("Failover after the leader crashes", "kill -9", "gap_seconds", " s"),
                  ("Failover after the leader stops responding", "SIGSTOP", "gap_seconds", " s")]}
 
