@@ -4,7 +4,7 @@ from harness import SOURCE, Unavailable, is_listening, wait_for
 ROOT = SOURCE / "build/oracle/balancers/root"
 
 
-def start_haproxy(lab, backend, grpc=True):
+def start_haproxy(lab, backend, grpc=True, server_options=""):
     """Returns the port. It serves HTTP/2 without TLS, or HTTP/1 if `grpc` is false. Clients share the connections to the backend.
 
     `backend` is a port on 127.0.0.1, or a list of members, which HAProxy then checks and uses in turn.
@@ -27,6 +27,7 @@ def start_haproxy(lab, backend, grpc=True):
             timeout client 1h
             timeout server 1h
             bind 127.0.0.1:{port} {protocol}
+            default-server {server_options}
             {servers}\n""")
     return _start(lab, port, "haproxy", "-db", "-f", config)
 

@@ -2,6 +2,7 @@
 import json
 import queue
 import shutil
+import time
 from http.client import HTTPConnection
 from pathlib import Path
 
@@ -9,7 +10,7 @@ import pytest
 
 from e2e.proxy.balancers import start_haproxy, start_nginx
 from e2e.proxy.proxies import start_proxy
-from harness import BIN, TIMEOUT, TRUSS, b64, etcdctl, go_program, run
+from harness import BIN, TIMEOUT, TRUSS, b64, etcdctl, go_program, run, wait_for
 from harness.programs import ETCD_VERSIONS
 
 etcd3 = pytest.importorskip("etcd3")
@@ -18,6 +19,11 @@ VALUE = b"v" * 1_000_000
 
 def start_grpc_proxy(lab, backend):
     return start_proxy(lab, TRUSS, "grpc-proxy", f"--endpoints=127.0.0.1:{backend}").port
+
+
+def start_haproxy_without_reuse(lab, backend):
+    """HAProxy 2.6 blocks a shared connection to etcd or Truss behind an unread response. connect-clients.md gives this remedy."""
+    return start_haproxy(lab, backend, server_options="max-reuse 0")
 
 
 BALANCERS = pytest.mark.parametrize("start", [start_haproxy, start_nginx])
@@ -35,6 +41,19 @@ def python_client(port):
 
 def start_puts(client, count):
     return [client.kvstub.Put.future(etcd3.etcdrpc.PutRequest(key=b"k%d" % n, value=VALUE), TIMEOUT) for n in range(count)]
+
+
+def wait_until_the_snapshot_stalls(member):
+    """The buffers on the way to the client are full when the member sends no further messages."""
+    def sent():
+        return sum(count for name, count in member.metrics().items() if name.startswith("grpc_server_msg_sent_total") and "Snapshot" in name)
+
+    def has_stalled():
+        before = sent()
+        time.sleep(0.2)
+        return sent() == before > 0
+
+    wait_for(has_stalled, "a stalled snapshot")
 
 
 @PROXIES
@@ -56,14 +75,15 @@ def test_go_puts_large_values_concurrently(lab, member, start):
     assert member.count() == 24
 
 
-@PROXIES
+@pytest.mark.parametrize("start", [start_haproxy_without_reuse, start_nginx, start_grpc_proxy])
 @pytest.mark.filterwarnings("ignore::pytest.PytestUnhandledThreadExceptionWarning")  # The watch thread of etcd3 raises on close.
 def test_python_is_served_beside_a_snapshot_that_it_does_not_read(lab, member, start):
     with python_client(start(lab, member.client_port)) as client:
-        for put in start_puts(client, 8):
+        for put in start_puts(client, 24):
             put.result()
         snapshot = client.maintenancestub.Snapshot(etcd3.etcdrpc.SnapshotRequest(), TIMEOUT)
         remaining = next(snapshot).remaining_bytes
+        wait_until_the_snapshot_stalls(member)
         responses, lease = queue.Queue(), client.lease(600)
         client.add_watch_callback("small", responses.put)
         client.put("small", "value", lease)
