@@ -46,7 +46,6 @@ void SharedBytes::leave(Run* run, std::size_t blocks) {
   ::munmap(run, bytes);
 }
 
-SharedBytesPool::SharedBytesPool(Executor* /*helper*/) {}
 SharedBytesPool::~SharedBytesPool() { end_run(); }
 
 void SharedBytesPool::begin_run() {

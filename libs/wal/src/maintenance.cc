@@ -78,8 +78,7 @@ Result<std::vector<SnapshotRecord>> valid_snapshots(FileSystem& fs, const std::s
   return scan.committed();
 }
 
-Result<WholeLog> read_whole_log(FileSystem& fs, const std::string& dir, raft::SnapshotMark from,
-                                Executor* /*helper*/) {
+Result<WholeLog> read_whole_log(FileSystem& fs, const std::string& dir, raft::SnapshotMark from) {
   TRUSS_ASSIGN(const auto names, list_segments(fs, dir));
   TRUSS_ASSIGN(const auto held, open_segments(fs, dir, names, Access::kRead));
   const auto needed = select_segments(dir, names, from.index);

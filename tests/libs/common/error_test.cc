@@ -51,15 +51,8 @@ TEST_CASE("a suggestion is copied, compared and passed on with its error") {
   CHECK(Suggestion("").empty());
 }
 
-TEST_CASE("an error is an aggregate that binds to three names") {
+TEST_CASE("an error is an aggregate") {
   static_assert(std::is_aggregate_v<Error> && std::is_nothrow_move_constructible_v<Error>);
-  Error error{.code = Code::kNotFound, .message = "x", .sys_errno = ENOENT};
-  auto& [code, message, number] = error;
-  message += "y";
-  const auto [copied_code, copied_message, copied_number] = error;
-  const Error rebuilt{copied_code, copied_message, copied_number};
-  const Error expected{code, "xy", number};
-  CHECK(rebuilt == expected);
   CHECK(fail(Code::kNotFound, "x", {}).value() == Error{Code::kNotFound, "x"});
 }
 

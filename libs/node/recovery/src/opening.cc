@@ -293,7 +293,7 @@ Result<> examine_rest(const DataDir& dir, const Settings& config, FileSystem& fi
   TRUSS_ASSIGN(wal::WholeLog whole, plan.wal_skipped_to
                                         ? wal::read_log_after(files, dir.wal, *plan.wal_skipped_to,
                                                               likely, config.wal_min_skipped_bytes)
-                                        : wal::read_whole_log(files, dir.wal, likely, nullptr));
+                                        : wal::read_whole_log(files, dir.wal, likely));
   TRUSS_TRY(choose_snapshot(dir, files, whole.snapshots, plan));
   TRUSS_TRY(check_rebuildable(dir, whole.snapshots, plan));
   TRUSS_TRY(check_reach(dir, files, plan));

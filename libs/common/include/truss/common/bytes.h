@@ -11,8 +11,6 @@
 
 namespace truss {
 
-class Executor;
-
 /// Bytes somebody else owns. Keys and values are unsigned bytes; compare with std::string_view's
 /// own order (char_traits<char> compares as unsigned char).
 using ByteView = std::string_view;
@@ -83,8 +81,7 @@ class SharedBytesPool {
   static constexpr std::size_t kFirstRunBytes = 32 << 10;
   static constexpr std::size_t kLastRunBytes = 2 << 20;
 
-  /// `helper` is ignored. It remains for programs that were written for earlier releases.
-  explicit SharedBytesPool(Executor* helper = nullptr);
+  SharedBytesPool() = default;
   SharedBytesPool(const SharedBytesPool&) = delete;
   SharedBytesPool& operator=(const SharedBytesPool&) = delete;
   ~SharedBytesPool();

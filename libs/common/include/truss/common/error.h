@@ -6,7 +6,6 @@
 #include <string>
 #include <string_view>
 #include <tl/expected.hpp>
-#include <tuple>
 #include <utility>
 
 namespace truss {
@@ -78,16 +77,6 @@ struct [[nodiscard]] Error {
   Suggestion suggestion{};  ///< set only by the command-line tools
 
   friend bool operator==(const Error&, const Error&) = default;
-
-  /// A structured binding has three names: `auto [code, message, sys_errno] = error;`
-  template <std::size_t I>
-  auto& get() {
-    return std::get<I>(std::tie(code, message, sys_errno));
-  }
-  template <std::size_t I>
-  const auto& get() const {
-    return std::get<I>(std::tie(code, message, sys_errno));
-  }
 };
 
 /// A value or an Error. No exception crosses a library border.
@@ -120,12 +109,6 @@ using Unexpected = tl::unexpected<Error>;
 std::string_view code_name(Code code);
 
 }  // namespace truss
-
-template <>
-struct std::tuple_size<truss::Error> : std::integral_constant<std::size_t, 3> {};
-template <std::size_t I>
-struct std::tuple_element<I, truss::Error>
-    : std::tuple_element<I, std::tuple<truss::Code, std::string, int>> {};
 
 #define TRUSS_CONCAT_INNER(a, b) a##b
 #define TRUSS_CONCAT(a, b) TRUSS_CONCAT_INNER(a, b)

@@ -15,8 +15,6 @@ struct ReadLimits {
   /// Records of this size or more are damage that can't be repaired; 0: no limit but the file's
   /// size. 3.4 has 10 MiB here (k34RecordLimitBytes), later releases none.
   std::uint64_t max_record_bytes = 0;
-  /// Ignored. It remains for programs that were written for earlier releases.
-  Executor* helper = nullptr;
   /// Fails with kCorruption instead of ending the log before records that were provably synced.
   /// False behaves like etcd, which drops them. Use false for a log that is written without syncs.
   /// LogReader ignores this field and the next.

@@ -37,10 +37,10 @@ struct WholeLog {
   std::optional<ReadResult> contents;
 };
 
-/// Does the work of valid_snapshots() and read_log() in one pass. `helper` is ignored.
+/// Does the work of valid_snapshots() and read_log() in one pass.
 /// *Errors:* as valid_snapshots().
 [[nodiscard]] Result<WholeLog> read_whole_log(FileSystem& fs, const std::string& dir,
-                                              raft::SnapshotMark from, Executor* helper);
+                                              raft::SnapshotMark from);
 
 /// Checks CRC chain, types, metadata and that the snapshot is there, from `from` on. Returns the
 /// last hard state. A torn tail is fine.
