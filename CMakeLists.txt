@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.25)
-project(truss VERSION 0.9.0 LANGUAGES C CXX)
+project(truss VERSION 0.10.0 LANGUAGES C CXX)
 
 list(APPEND CMAKE_MODULE_PATH ${PROJECT_SOURCE_DIR}/cmake)
 include(TrussOptions)
