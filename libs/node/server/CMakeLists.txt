@@ -4,7 +4,7 @@ truss_library(server
     src/node.cc
     src/serving.cc
     src/start/bootstrap.cc
-    src/members/cluster_inquiry.cc
+    src/start/cluster_inquiry.cc
     src/start/force_new_cluster.cc
     src/start/initial_check.cc
     src/start/joining.cc
@@ -65,15 +65,15 @@ truss_library(server
     src/consensus/reads/read_index.cc
     src/consensus/reads/read_quorum.cc
     src/consensus/replication/wal_thread.cc
-    src/members/corruption.cc
-    src/members/divergence.cc
-    src/members/health.cc
-    src/members/health_policy.cc
+    src/divergence/corruption.cc
+    src/divergence/divergence.cc
+    src/health/health.cc
+    src/health/health_policy.cc
     src/members/newcomer_check.cc
-    src/members/pending_revocations.cc
+    src/state/pending_revocations.cc
     src/members/reconfiguration.cc
-    src/members/this_member.cc
-    src/members/version_form.cc
+    src/state/this_member.cc
+    src/upkeep/version_form.cc
     src/members/version_poll.cc
     src/requests/shared_keys.cc
     src/requests/waiters.cc
@@ -82,10 +82,10 @@ truss_library(server
     src/serve/renewal_forwarder.cc
     src/apply/deferred_response.cc
     src/members/removal.cc
-    src/members/naming_logger.cc
-    src/members/membership_log.cc
-    src/members/leader_log.cc
-    src/members/delay_log.cc
+    src/logging/naming_logger.cc
+    src/logging/membership_log.cc
+    src/consensus/logging/leader_log.cc
+    src/consensus/logging/delay_log.cc
     src/serve/defragmenter.cc
     src/space/quota_compactor.cc
     src/space/quota_policy.cc

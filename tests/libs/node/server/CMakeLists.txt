@@ -3,10 +3,10 @@ truss_test(server
     apply/alarm_test.cc
     apply/auth_test.cc
     consensus/loop/cluster_test.cc
-    upkeep/corruption_test.cc
+    divergence/corruption_test.cc
     start/data_dir_test.cc
     repair/database_repair_test.cc
-    upkeep/divergence_test.cc
+    divergence/divergence_test.cc
     consensus/replication/explainer_test.cc
     repair/failing_disk_test.cc
     consensus/failover/failover_test.cc
@@ -32,7 +32,7 @@ truss_test(server
     consensus/failover/slow_member_test.cc
     snapshots/snapshot_test.cc
     consensus/proposals/disk_admission_test.cc
-    members/version_test.cc
+    upkeep/version_test.cc
     consensus/loop/voting_test.cc
     repair/wal_repair_test.cc
     consensus/failover/planned_stop_test.cc
@@ -45,13 +45,13 @@ truss_test(server
     consensus/lost_data/sole_voter_test.cc
     consensus/context/batching_test.cc
     consensus/replication/throttle_test.cc
-    members/health_policy_test.cc
+    health/health_policy_test.cc
     admission/admission_test.cc
     admission/write_admission_test.cc
     consensus/lost_data/lost_data_machine_test.cc
     admission/unwritten_data_test.cc
-    members/leader_log_test.cc
-    members/membership_log_test.cc
+    consensus/logging/leader_log_test.cc
+    logging/membership_log_test.cc
     space/quota_compaction_test.cc
     stop_test.cc
   LINK server_fixtures server wal snap schema bolt mvcc lease common_testing test_support absl::flat_hash_map)

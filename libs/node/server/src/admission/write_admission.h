@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "admission/write_budget.h"
-#include "members/this_member.h"
+#include "state/this_member.h"
 #include "truss/server/admission_queue.h"
 
 namespace truss::server {

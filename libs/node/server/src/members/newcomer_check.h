@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "members/this_member.h"
+#include "state/this_member.h"
 
 namespace truss::server {
 

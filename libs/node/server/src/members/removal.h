@@ -4,8 +4,8 @@
 #include <string_view>
 #include <utility>
 
-#include "members/this_member.h"
 #include "requests/notification.h"
+#include "state/this_member.h"
 
 namespace truss::server {
 

@@ -4,7 +4,7 @@
 #include <optional>
 #include <set>
 
-#include "members/this_member.h"
+#include "state/this_member.h"
 #include "truss/recovery/corrupt_pages.h"
 #include "truss/recovery/database_rebuild.h"
 

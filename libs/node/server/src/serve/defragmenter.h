@@ -3,7 +3,7 @@
 #include <functional>
 #include <memory>
 
-#include "members/this_member.h"
+#include "state/this_member.h"
 #include "truss/mvcc/store.h"
 
 namespace truss::server {

@@ -4,7 +4,7 @@
 #include <mutex>
 #include <optional>
 
-#include "members/this_member.h"
+#include "state/this_member.h"
 #include "truss/server/cluster.h"
 
 namespace truss::server {

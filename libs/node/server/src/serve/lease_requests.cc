@@ -4,8 +4,8 @@
 #include <functional>
 #include <mutex>
 
-#include "members/leader_request.h"
 #include "requests/once_callback.h"
+#include "serve/leader_request.h"
 #include "truss/apply/log_request.h"
 #include "truss/mvcc/errors.h"
 #include "truss/server/errors.h"

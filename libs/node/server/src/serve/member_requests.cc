@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "members/leader_request.h"
 #include "requests/once_callback.h"
+#include "serve/leader_request.h"
 #include "truss/cluster/member_json.h"
 #include "truss/server/errors.h"
 

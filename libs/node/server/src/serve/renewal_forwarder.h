@@ -4,7 +4,7 @@
 #include <functional>
 #include <vector>
 
-#include "members/leader_request.h"
+#include "serve/leader_request.h"
 #include "truss/extensions/lease_renewals.h"
 
 namespace truss::server {

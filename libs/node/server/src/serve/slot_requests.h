@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <optional>
 
-#include "members/this_member.h"
+#include "state/this_member.h"
 #include "truss/mvcc/store.h"
 #include "truss/server/maintenance.h"
 

@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "admission/quota_queue.h"
-#include "members/this_member.h"
 #include "serve/write_request.h"
+#include "state/this_member.h"
 #include "truss/apply/alarms.h"
 #include "truss/apply/quota.h"
 

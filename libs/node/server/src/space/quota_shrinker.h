@@ -3,8 +3,8 @@
 #include <cstdint>
 #include <optional>
 
-#include "members/this_member.h"
 #include "space/quota_policy.h"
+#include "state/this_member.h"
 #include "truss/mvcc/store.h"
 
 namespace truss::server {

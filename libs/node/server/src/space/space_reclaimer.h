@@ -3,7 +3,7 @@
 #include <cstdint>
 
 #include "consensus/context/state_machine.h"
-#include "members/this_member.h"
+#include "state/this_member.h"
 #include "truss/mvcc/backend.h"
 #include "upkeep/purger.h"
 

@@ -5,7 +5,7 @@
 #include <optional>
 #include <vector>
 
-#include "members/cluster_inquiry.h"
+#include "start/cluster_inquiry.h"
 #include "truss/recovery/lost_data.h"
 #include "truss/recovery/opening.h"
 #include "truss/recovery/peer_rpc_service.h"

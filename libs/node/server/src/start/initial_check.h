@@ -1,7 +1,7 @@
 #pragma once
 
-#include "members/cluster_inquiry.h"
-#include "members/this_member.h"
+#include "start/cluster_inquiry.h"
+#include "state/this_member.h"
 #include "truss/mvcc/store.h"
 
 namespace truss::server {

@@ -3,7 +3,7 @@
 #include <optional>
 #include <vector>
 
-#include "members/cluster_inquiry.h"
+#include "start/cluster_inquiry.h"
 #include "truss/server/config.h"
 
 namespace truss::server {

@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "members/corruption.h"
+#include "divergence/corruption.h"
 #include "serve/maintenance_requests.h"
 #include "upkeep/divergence_monitor.h"
 

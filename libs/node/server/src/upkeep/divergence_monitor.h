@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "members/divergence.h"
+#include "divergence/divergence.h"
 #include "serve/slot_requests.h"
 #include "truss/recovery/peer_poll.h"
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <set>
 
-#include "members/cluster_inquiry.h"
+#include "start/cluster_inquiry.h"
 #include "truss/common/join.h"
 #include "truss/common/url.h"
 #include "truss/recovery/peer_poll.h"

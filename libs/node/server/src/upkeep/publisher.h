@@ -5,8 +5,8 @@
 #include <optional>
 #include <set>
 
-#include "members/version_form.h"
 #include "serve/proposer.h"
+#include "upkeep/version_form.h"
 
 namespace truss::server {
 

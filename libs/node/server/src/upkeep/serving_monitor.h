@@ -6,7 +6,7 @@
 #include <set>
 #include <vector>
 
-#include "members/this_member.h"
+#include "state/this_member.h"
 
 namespace truss::server {
 

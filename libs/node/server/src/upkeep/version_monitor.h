@@ -1,7 +1,7 @@
 #pragma once
 
-#include "members/version_form.h"
 #include "serve/downgrade_requests.h"
+#include "upkeep/version_form.h"
 
 namespace truss::server {
 

@@ -1,7 +1,7 @@
 #pragma once
 
 #include "consensus/replication/wal_thread.h"
-#include "members/this_member.h"
+#include "state/this_member.h"
 
 namespace truss::server {
 

@@ -5,7 +5,7 @@
 
 #include "consensus/context/raft_mailbox.h"
 #include "consensus/context/state_machine.h"
-#include "members/this_member.h"
+#include "state/this_member.h"
 #include "truss/raft/raw_node.h"
 
 namespace truss::server {

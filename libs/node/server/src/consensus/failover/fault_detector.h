@@ -5,7 +5,7 @@
 
 #include "consensus/failover/gauges.h"
 #include "consensus/replication/unsynced_appends.h"
-#include "members/this_member.h"
+#include "state/this_member.h"
 #include "truss/common/executor.h"
 #include "truss/mvcc/metrics.h"
 

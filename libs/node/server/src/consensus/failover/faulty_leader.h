@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "consensus/failover/gauges.h"
-#include "members/this_member.h"
+#include "state/this_member.h"
 #include "truss/raft/raw_node.h"
 
 namespace truss::server {

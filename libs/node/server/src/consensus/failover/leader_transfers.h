@@ -2,7 +2,7 @@
 
 #include <vector>
 
-#include "members/this_member.h"
+#include "state/this_member.h"
 #include "truss/server/errors.h"
 
 namespace truss::server {

@@ -4,7 +4,7 @@
 #include <set>
 
 #include "consensus/failover/fault_detector.h"
-#include "members/this_member.h"
+#include "state/this_member.h"
 #include "truss/raft/raw_node.h"
 
 namespace truss::server {

@@ -7,6 +7,8 @@
 #include "consensus/failover/leader_transfers.h"
 #include "consensus/failover/lease_handover.h"
 #include "consensus/failover/planned_stop.h"
+#include "consensus/logging/delay_log.h"
+#include "consensus/logging/leader_log.h"
 #include "consensus/lost_data/lost_commit_guard.h"
 #include "consensus/lost_data/lost_data_guard.h"
 #include "consensus/proposals/disk_admission.h"
@@ -21,8 +23,6 @@
 #include "consensus/replication/outdated_acks.h"
 #include "consensus/replication/snapshot_sender.h"
 #include "consensus/replication/wal_thread.h"
-#include "members/delay_log.h"
-#include "members/leader_log.h"
 
 namespace truss::server {
 

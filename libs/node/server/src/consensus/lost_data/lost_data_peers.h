@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "consensus/context/raft_context.h"
-#include "members/this_member.h"
+#include "state/this_member.h"
 #include "truss/recovery/peer_poll.h"
 
 /// Chooses and queries the peers of a member whose own member list may be incomplete.

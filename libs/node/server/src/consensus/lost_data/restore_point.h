@@ -3,7 +3,7 @@
 #include <cstdint>
 #include <functional>
 
-#include "members/this_member.h"
+#include "state/this_member.h"
 #include "truss/raft/storage.h"
 
 namespace truss::server {

@@ -5,8 +5,8 @@
 
 #include "consensus/proposals/disk_admission.h"
 #include "consensus/proposals/proposal_queue.h"
-#include "members/this_member.h"
 #include "requests/waiters.h"
+#include "state/this_member.h"
 #include "truss/server/errors.h"
 
 namespace truss::server {

@@ -4,7 +4,7 @@
 #include <map>
 #include <vector>
 
-#include "members/live_status.h"
+#include "state/live_status.h"
 #include "truss/common/clock.h"
 #include "truss/raft/raw_node.h"
 #include "truss/server/server.h"

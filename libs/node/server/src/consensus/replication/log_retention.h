@@ -3,7 +3,7 @@
 #include <cstdint>
 
 #include "consensus/replication/snapshot_sends.h"
-#include "members/this_member.h"
+#include "state/this_member.h"
 #include "truss/raft/raw_node.h"
 
 namespace truss::server {

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "members/this_member.h"
+#include "state/this_member.h"
 #include "truss/common/executor.h"
 #include "truss/common/log.h"
 #include "truss/common/log_rate_limit.h"

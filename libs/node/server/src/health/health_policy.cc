@@ -1,4 +1,4 @@
-#include "members/health_policy.h"
+#include "health/health_policy.h"
 
 #include <algorithm>
 #include <iterator>

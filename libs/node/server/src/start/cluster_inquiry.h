@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "members/corruption.h"
+#include "divergence/corruption.h"
 #include "members/version_poll.h"
 #include "truss/common/executor.h"
 #include "truss/common/log.h"

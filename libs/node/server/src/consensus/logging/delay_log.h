@@ -2,7 +2,7 @@
 
 #include <cstdint>
 
-#include "members/this_member.h"
+#include "state/this_member.h"
 #include "truss/common/log_rate_limit.h"
 
 namespace truss::server {

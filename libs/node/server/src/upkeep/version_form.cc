@@ -1,4 +1,4 @@
-#include "members/version_form.h"
+#include "upkeep/version_form.h"
 
 #include <algorithm>
 

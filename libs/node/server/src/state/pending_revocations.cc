@@ -1,4 +1,4 @@
-#include "members/pending_revocations.h"
+#include "state/pending_revocations.h"
 
 #include "truss/apply/proposal.h"
 #include "truss/common/coding.h"

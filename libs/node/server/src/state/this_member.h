@@ -4,10 +4,10 @@
 #include <memory>
 #include <vector>
 
-#include "members/health.h"
-#include "members/live_status.h"
-#include "members/membership_log.h"
+#include "health/health.h"
+#include "logging/membership_log.h"
 #include "requests/request_id.h"
+#include "state/live_status.h"
 #include "truss/apply/membership.h"
 #include "truss/server/config.h"
 #include "truss/server/server.h"

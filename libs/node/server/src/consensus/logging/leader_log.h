@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "members/this_member.h"
+#include "state/this_member.h"
 #include "truss/raft/status.h"
 
 namespace truss::server {

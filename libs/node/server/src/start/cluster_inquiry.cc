@@ -1,4 +1,4 @@
-#include "members/cluster_inquiry.h"
+#include "start/cluster_inquiry.h"
 
 #include <arpa/inet.h>
 

@@ -1,4 +1,4 @@
-#include "members/corruption.h"
+#include "divergence/corruption.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "members/leader_log.h"
+#include "consensus/logging/leader_log.h"
 
 #include <string_view>
 #include <utility>

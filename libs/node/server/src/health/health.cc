@@ -1,4 +1,4 @@
-#include "members/health.h"
+#include "health/health.h"
 
 #include <algorithm>
 #include <utility>

@@ -1,4 +1,4 @@
-#include "members/this_member.h"
+#include "state/this_member.h"
 
 #include <algorithm>
 #include <utility>

@@ -1,4 +1,4 @@
-#include "members/delay_log.h"
+#include "consensus/logging/delay_log.h"
 
 #include <chrono>
 #include <string>

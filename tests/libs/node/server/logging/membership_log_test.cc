@@ -1,4 +1,4 @@
-#include "members/membership_log.h"
+#include "logging/membership_log.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "members/divergence.h"
+#include "divergence/divergence.h"
 
 #include <doctest/doctest.h>
 

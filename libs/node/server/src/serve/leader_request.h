@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "members/this_member.h"
 #include "requests/once_callback.h"
+#include "state/this_member.h"
 #include "truss/common/spelling.h"
 #include "truss/server/errors.h"
 

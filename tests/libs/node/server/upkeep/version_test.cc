@@ -1,8 +1,8 @@
 #include <doctest/doctest.h>
 
-#include "members/version_form.h"
 #include "peer_cluster.h"
 #include "truss/server/errors.h"
+#include "upkeep/version_form.h"
 
 /// How a cluster comes to its version, and in what form that is written.
 using namespace truss;

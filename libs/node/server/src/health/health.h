@@ -6,7 +6,7 @@
 #include <mutex>
 #include <vector>
 
-#include "members/health_policy.h"
+#include "health/health_policy.h"
 #include "truss/server/config.h"
 
 namespace truss::server {

@@ -3,9 +3,9 @@
 #include <atomic>
 #include <cstdint>
 
-#include "members/pending_revocations.h"
-#include "members/promotion_failures.h"
-#include "members/stall_record.h"
+#include "state/pending_revocations.h"
+#include "state/promotion_failures.h"
+#include "state/stall_record.h"
 #include "truss/common/clock.h"
 #include "truss/common/duration_counts.h"
 #include "truss/raft/types.h"
