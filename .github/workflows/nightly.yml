@@ -46,7 +46,7 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
-          fetch-depth: 0 # Some tests build earlier releases or their examples.
+          fetch-depth: 0 # Some tests build the baseline release or its examples.
       - run: git config --global --add safe.directory "$PWD"
       - uses: mamba-org/setup-micromamba@v3
         if: matrix.part == 'newest' || matrix.part == 'guest'

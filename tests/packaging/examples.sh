@@ -1,10 +1,10 @@
 #!/bin/bash
 # examples.sh BUILD_DIR: builds and runs examples/ as a separate project, with find_package from the files of `cmake --install`, and
-# with FetchContent from this repository's git URL. The examples of earlier releases must work with today's libraries too.
+# with FetchContent from this repository's git URL. The examples of the baseline release must work with today's libraries too.
 source "$(dirname "$0")/../scripts/lib.sh"
 source "$(dirname "$0")/../scripts/checks.sh"
 need_oracle
-releases=(e107f1c c6f4522d 681ffc1d b16226b2 2a0f5005 440ee313 6c7e138a) # The first release had no examples.
+baseline=$(cat "$TRUSS_SOURCE"/tests/data/releases/*/commit)
 project=$WORK/examples
 
 prints_hello() { diff <(echo hello) <(cd "$(mktemp -dp "$WORK")" && timeout 60 "$@" 2>&1); }
@@ -44,9 +44,7 @@ check_counter installed "$WORK/installed" memory
 from_git=("$WORK/fetched" -DTRUSS_GIT="file://$TRUSS_SOURCE" -DTRUSS_TAG="$(git -C "$TRUSS_SOURCE" rev-parse HEAD)")
 check_examples fetched "${from_git[@]}"
 check_counter fetched "$WORK/fetched" bolt
-for release in "${releases[@]}"; do
-  check "the history has release $release" check_out "$release"
-  check_examples "release $release" "${from_git[@]}"
-  if [ -e "$project/counter.cc" ]; then check_counter "release $release" "$WORK/fetched" memory; fi
-done
+check "the history has the baseline" check_out "$baseline"
+check_examples baseline "${from_git[@]}"
+check_counter baseline "$WORK/fetched" memory
 finish

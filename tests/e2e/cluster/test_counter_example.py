@@ -13,7 +13,6 @@ from pathlib import Path
 
 import pytest
 
-from harness.commands import run
 from harness.polling import TIMEOUT, wait_for
 from harness.programs import BIN
 
@@ -24,10 +23,9 @@ BOTH = pytest.mark.parametrize("name", ["example-counter", "example-durable-coun
 
 
 def first_start(lab, name, flag, node, urls, **options):
-    """Returns a process whose later launches omit the flag. The counter of release 0.8.0 has no flag."""
+    """Returns a process whose later launches omit the flag."""
     command = [EXAMPLES / name, node, lab.unique_path("counter"), *urls]
-    flags = [flag] if flag in run(command[0], code=1).err else []
-    process = lab.spawn(*command, *flags, env={"COUNTER_SMALL_LIMITS": "1"}, **options)
+    process = lab.spawn(*command, flag, env={"COUNTER_SMALL_LIMITS": "1"}, **options)
     process.command = command
     if flag == "--new":
         wait_for(lambda: list(command[2].glob("*.snap")), "the first snapshot")

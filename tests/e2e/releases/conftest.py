@@ -1,10 +1,10 @@
-"""Provides the programs of the previous release."""
+"""Provides the programs of the baseline release."""
 import os
 from pathlib import Path
 
 import pytest
 
-from e2e.releases.behavior.recording import VERSIONS
+from e2e.releases.baseline import BASELINE
 from harness import SOURCE, run
 
 
@@ -12,6 +12,6 @@ from harness import SOURCE, run
 def previous_programs():
     directory = os.environ.get("TRUSS_PREVIOUS_BIN")
     if not directory:
-        directory = run(SOURCE / "tests/scripts/build-release.sh", VERSIONS[-1], env=dict(os.environ), timeout=None).lines[-1]
-    assert f"Truss Version: {VERSIONS[-1]}" in run(Path(directory, "member"), "--version").lines
+        directory = run(SOURCE / "tests/scripts/build-release.sh", BASELINE.name, env=dict(os.environ), timeout=None).lines[-1]
+    assert f"Truss Version: {BASELINE.name}" in run(Path(directory, "member"), "--version").lines
     return Path(directory).resolve()

@@ -1,14 +1,15 @@
-"""Lists the names that users depend on. As a program, it records the lists of a release: see tests/data/releases/README.md."""
+"""Lists the names and the examples that users depend on. As a program, it records them: see tests/data/releases/README.md."""
 import re
 import sys
 from pathlib import Path
 
+from e2e.releases.baseline import RELEASES
+from e2e.tools.help_pages import examples
 from harness import BIN, SOURCE, Lab, run, truss, wait_for
 
-RELEASES = SOURCE / "tests/data/releases"
 JSON_COMMANDS = [
-    *(f"walctl {command} m0" for command in ("info", "verify", "dump", "log --key k", "top", "fsck", "survey")),
-    *(f"snapctl {command} snapshot.db" for command in ("status", "verify", "hashkv", "extract")), "snapctl diff snapshot.db m0",
+    *(f"walctl {command} m0" for command in ("info", "verify", "dump", "log --prefix k", "top", "fsck", "survey")),
+    *(f"snapctl {command} snapshot.db" for command in ("status", "verify", "hashkv", "get")), "snapctl diff snapshot.db m0",
     *(f"boltctl {command} snapshot.db" for command in ("info", "check", "stats", "buckets", "pages", "top")), "boltctl keys snapshot.db key"]
 
 
@@ -38,7 +39,7 @@ def fields(lab):
         yield from (f"{program} {command} {name}" for name in re.findall(r'"([A-Za-z_]+)":', output))
 
 
-LISTS = {"words": words, "metrics": metrics, "fields": fields}
+LISTS = {"words": words, "metrics": metrics, "fields": fields, "examples": lambda _: examples()}
 
 if __name__ == "__main__":
     if len(sys.argv) != 2:

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from e2e.releases.interface import RELEASES
+from e2e.releases.baseline import RELEASES
 from harness import run, snapctl
 
 BACKUPS = [pytest.param(path.parent, backup, id=f"{path.parents[1].name}-{backup['file']}")

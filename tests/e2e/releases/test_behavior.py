@@ -1,18 +1,15 @@
-"""Today's programs behave as earlier releases did, apart from the accepted differences. See behavior/README.md."""
+"""Today's programs behave as the baseline did, apart from the accepted differences. See behavior/README.md."""
 import os
 import sys
 
 import pytest
 
+from e2e.releases.baseline import ACCEPTED, BASELINE
 from e2e.releases.behavior.record import SCENARIOS, observe
-from e2e.releases.behavior.recording import VERSIONS, parse, recorded
-from e2e.releases.behavior.verdict import ACCEPTED_FILE, failures, parse_accepted
-from e2e.releases.interface import RELEASES
+from e2e.releases.behavior.recording import parse, recorded
+from e2e.releases.behavior.verdict import failures
 from e2e.repair.compare_verdicts import Comparison
 from harness import BIN, SOURCE, run
-
-ACCEPTED = parse_accepted(ACCEPTED_FILE.read_text())
-PREVIOUS = VERSIONS[-1]
 
 
 def assert_none(lines):
@@ -21,20 +18,19 @@ def assert_none(lines):
 
 
 @pytest.mark.parametrize("scenario", SCENARIOS)
-def test_behavior_matches_the_recordings(lab, scenario):
+def test_behavior_matches_the_recording(lab, scenario):
     today = observe(lab, scenario)
-    accepted = {one for one in ACCEPTED if not one.needs_values}
-    assert_none([f"unknown command or flag: {case}" for case in sorted(today.unsupported)]
-                + [line for version in VERSIONS for line in failures(version, recorded(version, scenario), today.cases, accepted)])
+    accepted = {one for one in ACCEPTED.differences if not one.needs_values}
+    assert_none([f"unknown command or flag: {case}" for case in sorted(today.unsupported)] + failures(recorded(scenario), today.cases, accepted))
 
 
 def test_every_recording_has_a_scenario():
-    assert {path.name for path in RELEASES.glob("*/behavior/*")} == set(SCENARIOS)
+    assert {path.name for path in BASELINE.glob("behavior/*")} == set(SCENARIOS)
 
 
 def test_every_accepted_difference_is_checked():
-    cases = {(version, case) for version in VERSIONS for scenario in SCENARIOS for case in recorded(version, scenario)}
-    assert [one for one in ACCEPTED if (one.release, one.case) not in cases or one.needs_values and one.release != PREVIOUS] == []
+    cases = {case for scenario in SCENARIOS for case in recorded(scenario)}
+    assert [one for one in ACCEPTED.differences if one.case not in cases] == []
 
 
 @pytest.mark.long
@@ -42,7 +38,7 @@ def test_every_accepted_difference_is_checked():
 def test_values_and_effects_match_the_previous_release(lab, previous_programs, scenario):
     run(sys.executable, "-B", "-m", "e2e.releases.behavior.record", lab.dir, "--only", scenario, "--reader", previous_programs,
         env={"TRUSS_BIN": previous_programs, "PYTHONPATH": SOURCE / "tests"}, timeout=None)
-    assert_none(failures(PREVIOUS, parse((lab.dir / scenario).read_text()), observe(lab, scenario, previous_programs).cases, ACCEPTED))
+    assert_none(failures(parse((lab.dir / scenario).read_text()), observe(lab, scenario, previous_programs).cases, ACCEPTED.differences))
 
 
 @pytest.mark.long

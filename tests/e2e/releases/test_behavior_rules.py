@@ -1,17 +1,19 @@
 """Checks the rules by which test_behavior.py compares releases. These tests run no program."""
 import pytest
 
+from e2e.releases.baseline import BASELINE, parse_accepted
 from e2e.releases.behavior.facts import differences, documents, exact_values, shape, summary
 from e2e.releases.behavior.observer import expand
 from e2e.releases.behavior.recording import parse, render
-from e2e.releases.behavior.verdict import failures, parse_accepted
+from e2e.releases.behavior.verdict import failures
 
 ENTRY = """
 [[accepted]]
-wrong_result = "The command reported success for a corrupt file."
-releases = ["1.0"]
+reason = "The command reported success for a corrupt file."
 differences = "verify {a|b} | exit: 0 -> 1"
+removed = "verify --fast"
 """
+DIFFERS, STALE = f"differs from {BASELINE.name}", "stale entry in accepted-differences.toml"
 
 
 @pytest.mark.parametrize("old, new, expected", [
@@ -61,19 +63,22 @@ def test_braces_expand_to_every_combination():
     assert list(expand("get {a|b} {|-n}", "put")) == ["get a", "get a -n", "get b", "get b -n", "put"]
 
 
-@pytest.mark.parametrize("release, codes, expected", [
-    ("1.0", "110", []),
-    ("1.0", "111", ["differs from 1.0: verify c | exit: 0 -> 1"]),
-    ("1.0", "100", ["stale entry for 1.0 in accepted-differences.toml: verify b | exit: 0 -> 1"]),
-    ("1.0", "140", ["differs from 1.0: verify b | exit: 0 -> 4", "stale entry for 1.0 in accepted-differences.toml: verify b | exit: 0 -> 1"]),
-    ("1.0", "11", ["differs from 1.0: verify c | the case no longer runs"]),
-    ("2.0", "100", ["differs from 2.0: verify a | exit: 0 -> 1"]),
+@pytest.mark.parametrize("codes, expected", [
+    ("110", []),
+    ("111", [f"{DIFFERS}: verify c | exit: 0 -> 1"]),
+    ("100", [f"{STALE}: verify b | exit: 0 -> 1"]),
+    ("140", [f"{DIFFERS}: verify b | exit: 0 -> 4", f"{STALE}: verify b | exit: 0 -> 1"]),
+    ("11", [f"{DIFFERS}: verify c | the case no longer runs"]),
 ])
-def test_an_entry_accepts_exactly_what_it_lists(release, codes, expected):
+def test_an_entry_accepts_exactly_what_it_lists(codes, expected):
     old, new = ({f"verify {name}": {"exit": {code}} for name, code in zip("abc", side)} for side in ("000", codes))
-    assert failures(release, old, new, parse_accepted(ENTRY)) == expected
+    assert failures(old, new, parse_accepted(ENTRY).differences) == expected
 
 
-def test_an_entry_must_name_the_wrong_result():
+def test_an_entry_lists_removed_lines():
+    assert parse_accepted(ENTRY).removed == {"verify --fast"}
+
+
+def test_an_entry_must_give_a_reason():
     with pytest.raises(AssertionError, match="incomplete entry"):
-        parse_accepted(ENTRY.replace("wrong_result", "# wrong_result"))
+        parse_accepted(ENTRY.replace("reason", "# reason"))

@@ -1,36 +1,25 @@
-"""The commands, flags, metrics and JSON fields of earlier releases still exist, and the data that those releases wrote still opens."""
-import functools
+"""The baseline's commands, flags, metrics and JSON fields still exist, and the data that any release wrote still opens."""
 import json
 
 import pytest
 
-from e2e.releases.interface import LISTS, RELEASES
-from e2e.tools.help_pages import TOOLS, accepts
+from e2e.releases.baseline import ACCEPTED, RELEASES, recorded_list
+from e2e.releases.interface import LISTS
 from harness import TRUSS, run, snapctl
 
-VERSIONS = sorted(path.name for path in RELEASES.iterdir() if path.is_dir())
-ARCHIVES = [(version, path.name.removesuffix(".tar.xz")) for version in VERSIONS for path in sorted((RELEASES / version).glob("*.tar.xz"))]
+ARCHIVES = [(path.parent.name, path.name.removesuffix(".tar.xz")) for path in sorted(RELEASES.glob("*/*.tar.xz"))]
 NEW_KEY = b"\xff\xff"  # This key sorts after every recorded key.
 
 
-@pytest.fixture(scope="module")
-def current(module_lab):
-    return functools.cache(lambda name: set(LISTS[name](module_lab)))
-
-
-@functools.cache
-def is_alias(line):
-    """The completions omit aliases, so this function asks the tool. A recorded line names only the innermost command of a flag."""
-    tool, *words = line.split()
-    return tool in TOOLS and any(accepts(tool, *outer, *words) for outer in ([], ["surgery"], ["freelist"]))
-
-
-@pytest.mark.parametrize("version", VERSIONS)
-@pytest.mark.parametrize("name", LISTS)
-def test_names_still_exist(current, name, version):
-    recorded = (RELEASES / version / name).read_text().splitlines()
+@pytest.mark.parametrize("name", ["words", "metrics", "fields"])  # tools/test_examples.py runs the recorded examples.
+def test_names_still_exist(lab, name):
+    recorded = recorded_list(name)
     assert recorded
-    assert [line for line in recorded if line not in current(name) and not (name == "words" and is_alias(line))] == []
+    assert recorded - set(LISTS[name](lab)) == recorded & ACCEPTED.removed
+
+
+def test_every_accepted_removal_is_recorded():
+    assert ACCEPTED.removed.difference(*map(recorded_list, LISTS)) == set()
 
 
 def unpack(lab, version, name):

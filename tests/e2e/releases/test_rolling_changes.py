@@ -1,4 +1,4 @@
-"""Members change between this release, the previous one and etcd under load, and catch up by snapshot each time."""
+"""Members change between this release, the baseline and etcd under load."""
 import itertools
 import re
 from types import SimpleNamespace
@@ -11,9 +11,29 @@ from harness import etcd, truss, wait_for
 pytestmark = pytest.mark.long
 
 
-def test_no_member_reports_a_conflict(lab, previous_programs):
+@pytest.fixture
+def previous(previous_programs):
+    return SimpleNamespace(name="truss", release="3.6", is_truss=True, program=previous_programs / "member")
+
+
+def test_an_upgrade_and_a_downgrade_lose_no_write(lab, previous):
+    cluster = lab.cluster(previous, previous, previous)
+    load, written = Load(cluster), {}
+    for step, (kind, member) in enumerate(itertools.product([truss("3.6"), previous], cluster)):
+        member.stop()
+        member.kind = kind
+        member.start()
+        for writer in cluster:
+            key = f"step {step} through {writer.name}"
+            written[key] = wait_for(lambda writer=writer, key=key: writer.put(key, "value"), "a put")
+    load.assert_linearizable()
+    cluster.assert_same_hashes()
+    for member, (key, revision) in itertools.product(cluster, written.items()):
+        assert int(member.call("kv/range", key=key.encode())["kvs"][0]["mod_revision"]) == revision
+
+
+def test_no_member_reports_a_conflict_after_catching_up_by_snapshot(lab, previous):
     current, upstream = truss("3.6"), etcd("3.6")
-    previous = SimpleNamespace(name="truss", release="3.6", is_truss=True, program=previous_programs / "member")
     cluster = lab.cluster(current, current, current, flags=["--snapshot-count=50", "--snapshot-catchup-entries=5"])
     wait_for(lambda: cluster[0].http("/version").json["etcdcluster"] == "3.6.0", "the final cluster version")
     load = Load(cluster)

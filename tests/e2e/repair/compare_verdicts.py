@@ -7,7 +7,6 @@ A repaired directory must be CLEAN, and etcd must start on it. The servers that 
 import argparse
 import collections
 import hashlib
-import re
 import sys
 from pathlib import Path
 
@@ -18,10 +17,6 @@ from e2e.repair.directories import QUICK  # noqa: E402
 from e2e.repair.etcd_starts import wait_for_start  # noqa: E402
 from harness import ETCD, etcd, run  # noqa: E402
 from harness.lab import Lab  # noqa: E402
-
-LATER_COMMIT = re.compile(r"shows that entry \d+ was committed")
-LACKS_WRITE = "does not contain the value that the entry wrote"
-PURGED = re.compile(r"a snapshot has replaced the entries up to (\d+)")
 
 
 def flatten(name, value):
@@ -60,61 +55,19 @@ class Comparison:
     def compare(self, seed):
         original = self.originals.for_seed(seed)
         member = original.member
-        what, states = original.damage(seed)
+        what, _ = original.damage(seed)
         old = results(self.reference, member.data, self.steps)
         original.damage(seed)
         new = results(self.changed, member.data, self.steps)
         self.counts.update(["directories", f"verdict {old.get('fsck.verdict', 'error')}", f"repair {old.get('fsck.repair.kind', 'error')}"])
-        if " db: " in what and ".wal: " in what and LACKS_WRITE in str(new) and LACKS_WRITE not in str(old):
-            self.counts["compares a damaged database with the entries after the WAL's corruption"] += 1
-            old.clear()
-        else:
-            self._remove_corrections(old, new, states[-1].index)
         changed = [name for name in old if old[name] != new.get(name)]
         self.counts.update(f"changed {name}" for name in changed)
         repaired = new["repair.exit"] == 0 and new["fsck.repair.kind"] != "none"
         problems = self._check_repaired(member, new["files.contents"]) if repaired else []
-        if repaired and changed and all(name.startswith("files.") for name in changed) and self._reference_fails(original, seed):
-            self.counts["completes a repair that the reference leaves unfinished"] += 1
-            changed = []
         problems += [f"{name}: {old[name]!r} -> {new.get(name)!r}" for name in changed if name.partition(".")[2] not in self.ignored]
         if problems:
             self.failures.append("\n  ".join([what, *problems]))
         return not problems
-
-    def _remove_corrections(self, old, new, last_write):
-        """Removes the corrections since release 0.8.0 from the results. `last_write` is the raft index of the cluster's last write."""
-        if new["repair.exit"] == 5 and LATER_COMMIT.search(new.get("fsck.member.detail", "")):
-            self.counts["refuses a WAL that ends before a proven commit"] += 1
-            old.clear()
-            return
-        # Each of the two leadership transfers while the cluster stops can append an entry.
-        is_corrected = old.get("fsck.needed", 0) < new.get("fsck.needed", 0) <= last_write + 2
-        if is_corrected and "the database is corrupt" in str(old.get("fsck.why")):
-            self.counts["lists the entries that a corrupt database has applied as lost"] += 1
-            for name in "needed", "lost", "lostRanges", "why":
-                old.pop(f"fsck.{name}", None)
-            return
-        if new.get("fsck.lostRanges") and (old.get("fsck.member.outcome"), new.get("fsck.member.outcome")) == ("repairs", "starts-incomplete"):
-            self.counts["forecasts no lossless repair beside lost entries"] += 1
-            del old["fsck.member.outcome"]
-            old.pop("fsck.member.detail", None)
-        if (old.get("fsck.repair.kind"), new.get("fsck.repair.kind"), old.get("fsck.member.outcome")) == ("refused", "go-back", "starts"):
-            self.counts["rolls back as the member does, and then repairs the WAL"] += 1
-            old.clear()
-        elif purged := PURGED.search("\n".join(new.get("fsck.why", []))):
-            self.counts["does not call purged entries lost"] += 1
-            kept = int(purged[1]) + 1
-            old["fsck.lostRanges"] = [[max(first, kept), last] for first, last in old.get("fsck.lostRanges", []) if last >= kept]
-            new.setdefault("fsck.lostRanges", [])
-            old.pop("fsck.lost", None)
-            for fields in old, new:
-                fields["fsck.why"] = [line for line in fields["fsck.why"] if not line.endswith(": lost") and not PURGED.match(line)]
-
-    def _reference_fails(self, original, seed):
-        original.damage(seed)
-        run(self.reference / "walctl", "repair", original.member.data)
-        return run(self.reference / "walctl", "fsck", original.member.data, code=None).code != 0
 
     def _check_repaired(self, member, contents):
         """Many kinds of damage lead to the same repaired files, on which etcd starts only once."""

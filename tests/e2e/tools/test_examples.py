@@ -1,4 +1,4 @@
-"""Runs every example of the tools' help, in this and in earlier releases, in a shell, and gives each result to a program that uses it.
+"""Runs every example of the tools' help, in this release and in the baseline, in a shell, and gives each result to a program that uses it.
 
 The addresses in the examples belong to the test's own network namespace, and absolute paths are moved into the test's directory.
 """
@@ -17,7 +17,7 @@ import pytest
 from e2e.backup import s3
 from e2e.backup.archive import Archive, Clock
 from e2e.monitoring.prometheus import promtool
-from e2e.releases.interface import RELEASES
+from e2e.releases.baseline import ACCEPTED, recorded_list
 from e2e.repair.directories import QUICK
 from e2e.tools.help_pages import examples, pages, section
 from harness import BIN, ETCD, TRUSS, b64, boltctl, etcdctl, namespaces, peerbench, run, snapctl, truss, walctl
@@ -31,17 +31,16 @@ DELETED = ("config", "/registry/configmaps/default/app")
 KEYS = (*DELETED, POD, "/registry/leases/node", "/registry/secrets/default/token")
 # The everyday run appends these flags to the benchmarks. The long run takes the examples as they are.
 SHORTER = {
-    "walctl top --for |boltctl plot .*--follow": "--duration 1s",
     "boltctl bench": "--keys 500",
     "boltctl bench .*--commits": "--commits 20",
     "(walctl top|boltctl plot) .*--duration": "--duration 1s",
     "peerbench (channels|link|mix|doctor)": "--duration 200ms",
     "peerbench (channels|link|mix)(?! --target)": "--warm-up 10ms",
     "peerbench (channels|link)(?! --target)": "--saturation 20ms --snapshot-size 1MiB --snapshots 1",
-    "peerbench (channels --remote|link)": "--sizes 1KiB",
-    "peerbench heartbeat": "--during-snapshot 1MiB --gaps 20",
+    "peerbench link": "--sizes 1KiB",
+    "peerbench heartbeat": "--snapshot-size 1MiB --gaps 20",
 }
-NEEDS_MEMBER = r"snapctl (save|undelete|archive|base)|:2379|--peers|--target |peerbench top|log -f|(top|plot) .*--(duration|follow|for) "
+NEEDS_MEMBER = r"snapctl (save|undelete|archive|base)|:2379|--peers|--target |peerbench top|log -f|(top|plot) .*--duration "
 ENDLESS = r"snapctl archive|walctl log -f|peerbench serve"
 
 
@@ -279,19 +278,8 @@ def test_every_command_has_an_example():
     assert [name for name, page in pages().items() if not section(page, "EXAMPLES")] == []
 
 
-@pytest.mark.parametrize("example", examples())
+@pytest.mark.parametrize("example", sorted({*examples(), *(recorded_list("examples") - ACCEPTED.removed)}))
 def test_example(lab, template, example):
-    Scene(lab, template, example).play(*shorter(example))
-
-
-def replaced_examples():
-    """Returns the examples of earlier releases that test_example() does not run."""
-    recorded = [line for line in (RELEASES / "examples").read_text().splitlines() if not line.startswith("#")]
-    return sorted(set(recorded) - set(examples()))
-
-
-@pytest.mark.parametrize("example", replaced_examples())
-def test_example_of_an_earlier_release(lab, template, example):
     Scene(lab, template, example).play(*shorter(example))
 
 

@@ -22,38 +22,38 @@ def walctl(observer):
     observer.reads("walctl survey peer0 peer1 peer2", *on(
         "walctl", "{good|wal-flip}",
         "dump @ {--fields|--redact|--pretty|--objects|--start-index 5 --end-index 9|--entry-type ConfigChange,IRRTxn|--limit 2}",
-        "log @ {--key /app/k1|--from 50|--from 9999|--from-rev 50|--from-index 50 --reads|--objects|--redact}",
+        "log @ {--prefix /app/k1|--from-rev 50|--from-rev 9999|--from-index 50 --reads|--objects|--redact}",
         "log @ {--prefix ''|--prefix /app/k1 --prefix /app/k2|--prefix '' --prefix /app/k1}",
         f"history @ {POD} --changes", "history @ {absent|/app/k3 --redact}",
         "top @ {--by key -n 3|-n 0|--by operation|--by user}",
         "info @/member", "fsck @{/member/wal| --wal-dir killed/member/wal}"))
     observer.writes(*on(
-        "walctl", DIRECTORIES, "repair @ {|-n|--discard-lost}", "remember @ --members s1=$URL1 -n", "migrate @ --target-version 3.5"))
+        "walctl", DIRECTORIES, "repair @ {|-n|--discard-lost}", "reset-members @ --initial-cluster s1=$URL1 -n", "migrate @ --target-version 3.5"))
     observer.writes(*on(
         "walctl", "{good|wal-flip}",
-        "remember @ --members a=$URL1,b=$URL2 --name b --cluster-token t --bump-revision 99 --mark-compacted",
-        "remember @ --undo absent",
+        "reset-members @ --initial-cluster a=$URL1,b=$URL2 --name b --cluster-token t --bump-revision 99 --mark-compacted",
+        "reset-members @ --undo absent",
         "reset-members @ --initial-cluster a=$URL1 --name a --initial-cluster-token t {|--dry-run}",
         "migrate @ --target-version {3.7 -n|3.6|3.5 --force}"))
-    observer.varies("walctl remember good --name a --initial-cluster {a|b}=$URL2 --initial-cluster a=$URL1 -n", enumerated=r"\.peerURLs\[\]")
+    observer.varies("walctl reset-members good --name a --initial-cluster {a|b}=$URL2 --initial-cluster a=$URL1 -n", enumerated=r"\.peerURLs\[\]")
 
 
 def snapctl(observer):
     unpack(observer.dir)
     observer.variables |= URLS
     for inputs in DATABASES, "{archive|archive-bad}":
-        observer.reads(*on("snapctl", inputs, "{status|hashkv|verify|extract|get|history|diff early.db} @"))
+        observer.reads(*on("snapctl", inputs, "{status|hashkv|verify|get|history|diff early.db} @"))
         observer.writes(*on("snapctl", inputs, "{cut|copy-db} @ out.db", "restore @ --data-dir out {|-n}"))
     observer.reads(*on(
         "snapctl", "{good.db|flip.db|archive}",
-        "status @ --check-hash", "hashkv @ --rev {50|2}", "{verify|extract} @ --skip-hash-check",
-        "{extract|get} @ {|--keys-only} {--redact|--unencrypted|--objects}",
-        "{extract|get} @ {--keys-only|--only t --value-only|--only absent|--rev 50|--rev 9999|--rev 2}",
+        "status @ --check-hash", "hashkv @ --rev {50|2}", "{verify|get} @ --skip-hash-check",
+        "get @ {|--keys-only} {--redact|--unencrypted|--objects}",
+        "get @ {--keys-only|--only t --value-only|--only absent|--rev 50|--rev 9999|--rev 2}",
         f"history @ {POD} --changes", "history @ {--prefix /app/k3 --redact|--only absent}",
         "diff good.db @ {|--rev-a 63 --changes}", "diff early.db @ {--values --touched|--redact}", "diff @ early.db --objects --values"))
     for selectors in EMPTY_SELECTORS, REPEATED_SELECTORS:
-        observer.reads("snapctl {extract|get|history|diff early.db} good.db " + selectors)
-    observer.reads("snapctl extract good.db --prefix '' --only t --value-only")
+        observer.reads("snapctl {get|history|diff early.db} good.db " + selectors)
+    observer.reads("snapctl get good.db --prefix '' --only t --value-only")
     observer.writes(*on(
         "snapctl", "{good.db|flip.db|archive}",
         "restore @ {--bump-revision 99 --mark-compacted --wal-dir w|--skip-hash-check --name n|--keep-revisions}",
@@ -73,20 +73,20 @@ def boltctl(observer):
     observer.reads(*on("boltctl", DATABASES, "{check|info|stats|buckets|keys|dump|pages|scan|top|freelist show} @", "get @ key 52", "page @ --all"))
     observer.reads(*on(
         "boltctl", "{good|db-page}",
-        "check @ {--show 1 --threads 1|--from-page 4}", "info @ --state 0", "freelist show @ --runs",
+        "check @ {--limit 1 --threads 1|--from-page 4}", "info @ --state 0", "freelist show @ --runs",
         "keys @ {key --reverse -n 3|key --raw|key --prefix /app/k1|absent}",
-        "get @ {meta consistent_index|key 9999|meta 7465726d --hex|meta 7465726d --hex-key|key 64 --objects}",
+        "get @ {meta consistent_index|key 9999|meta 7465726d --hex-key|key 64 --objects}",
         "dump @ {--redact|--raw|key --objects|key --prefix ''|key --prefix '' --prefix /app/k1}",
         "pages @ --type leaf", "page @ {0 4 --hex|99999}", "page-item @ 4 0 {|--key-only|--value-only}",
-        "scan @ {--from 60 --key /reg --objects|--from-rev 60|--redact}",
+        "scan @ {--from-rev 60 --prefix /reg --objects|--from-rev 60|--redact}",
         "top @ {--by bucket|--by age|--by versions --rows 3|--depth 2|--depth 0|-n 1|-n 0}"))
     observer.writes(*on("boltctl", DATABASES, "{compact|salvage|surgery rebuild-freelist|plot} @ --to out", "salvage @ -n"))
     observer.writes(*on(
         "boltctl", "{good|db-page}",
         "compact @ {|-n|--to notes.txt|--in-place --page-size 8192 --fill 0.5 --freelist synced --no-verify}",
         "salvage @ --in-place --no-stale", "freelist convert @ --form synced --to out",
-        "surgery copy-page @ {--from|--page} 4 --onto 5 --to out",
+        "surgery copy-page @ --page 4 --onto 5 --to out",
         "surgery {clear-elements --first 0 --last 1|clear-page} @ --page 4 --to out",
         "surgery {revert-meta|abandon-freelist} @ --to out",
-        "surgery update-meta @ --meta 0 --txid 99 {--freelist|--freelist-page} 4 --to out",
+        "surgery update-meta @ --meta 0 --txid 99 --freelist-page 4 --to out",
         "surgery {rename-bucket --as b|remove-bucket} @ --bucket alarm --to out"))

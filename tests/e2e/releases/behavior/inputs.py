@@ -1,11 +1,11 @@
 """Provides the scenarios' data: stored files that release 0.7.0 wrote, corrupt copies of them, and the keys of live members.
 
-As a program, this module writes the stored files again. Every release must then be recorded again.
+As a program, this module writes the stored files again. The baseline must then be recorded again.
 """
 import json
 import os
 
-from e2e.releases.interface import RELEASES
+from e2e.releases.baseline import RELEASES
 from harness import BIN, TRUSS, Lab, peerbench, run, snapctl, wait_for
 from harness.faults import overwrite
 
@@ -55,9 +55,9 @@ def save(member, path):
 def start_archiver(lab, member, archive, *flags):
     """Returns a running archiver whose archive has a base backup and a later change."""
     archiver = lab.spawn(BIN / "snapctl", "archive", "--to", archive, "--every=1s", "--endpoints", member.endpoint, *PATIENT.split(), *flags)
-    wait_for(lambda: snapctl("extract", archive, "--only=t", code=None).code == 0, "a base backup")
+    wait_for(lambda: snapctl("get", archive, "--only=t", code=None).code == 0, "a base backup")
     member.put("last", "LAST" * 400)
-    wait_for(lambda: snapctl("extract", archive, "--only=last", code=None).code == 0, "an archived change")
+    wait_for(lambda: snapctl("get", archive, "--only=last", code=None).code == 0, "an archived change")
     return archiver
 
 

@@ -27,19 +27,19 @@ def endpoints(observer):
     _read(observer)
     save(cluster[0], observer.dir / "current.db")
     observer.variables["LEARNER"] = add_learner(cluster).endpoint
-    observer.reads("snapctl {extract|get|history|diff $A|diff current.db|diff old.db} $LEARNER $PATIENT")
+    observer.reads("snapctl {get|history|diff $A|diff current.db|diff old.db} $LEARNER $PATIENT")
     lose_quorum(cluster)
-    observer.reads("snapctl {extract|get|history|diff $A|diff current.db|diff old.db} $A $PATIENT # no quorum",
+    observer.reads("snapctl {get|history|diff $A|diff current.db|diff old.db} $A $PATIENT # no quorum",
                    "snapctl undelete --only t --from old.db --to $A --command-timeout=1s # no quorum")
     _open_files_in_use(observer, cluster[0])
 
 
 def _read(observer):
     observer.reads(
-        "snapctl {extract|get|history|diff old.db|diff $A|undelete --only /app/k3 -n --to} {$A $PATIENT|$DOWN}",
-        "snapctl {extract|get} {$A --keys-only|$A --rev 2|$DOWN,$A|$A,$B} $PATIENT",
+        "snapctl {get|history|diff old.db|diff $A|undelete --only /app/k3 -n --to} {$A $PATIENT|$DOWN}",
+        "snapctl get {$A --keys-only|$A --rev 2|$DOWN,$A|$A,$B} $PATIENT",
         "snapctl diff $A $B $PATIENT",
-        "snapctl {extract $A|undelete --to $A -n --from old.db} $PATIENT " + EMPTY_SELECTORS,
+        "snapctl {get $A|undelete --to $A -n --from old.db} $PATIENT " + EMPTY_SELECTORS,
         "snapctl undelete --to $A -n $PATIENT {|--prefix /|--prefix l|--only absent|--prefix ''|--prefix / --rev 60|--namespace shop}",
         "snapctl undelete --to $A -n $PATIENT --from old.db {--only absent|--prefix /} {|--if-changed skip|--if-changed overwrite}")
     observer.varies("snapctl save out.db --endpoints {$A $PATIENT|$DOWN --retries 0|$A --endpoints $B $PATIENT}", enumerated=r"\.endpoint")
@@ -51,7 +51,7 @@ def _open_files_in_use(observer, member):
     """Pauses the member, so that it holds its locks but cannot change a file."""
     observer.variables["IN_USE"] = str(member.data)
     member.pause()
-    observer.varies("snapctl {status|verify|extract} $IN_USE", "snapctl cut $IN_USE copy.db {|--in-use}", "walctl repair $IN_USE",
+    observer.varies("snapctl {status|verify|get} $IN_USE", "snapctl cut $IN_USE copy.db {|--in-use}", "walctl repair $IN_USE",
                     "boltctl {check $IN_USE|compact $IN_USE --in-place}", ignored=r"\[\]")
 
 
@@ -83,12 +83,12 @@ def archiver(observer):
     observer.variables["MEMBER"] = str(BIN / "member")
     fill(member)
     process = start_archiver(observer.lab, member, observer.dir / "live", "--listen-metrics", address)
-    observer.varies("snapctl base live")
+    observer.varies("snapctl base-backup live")
     health = wait_for(lambda: (response := http(f"http://{address}/health")).status == 200 and response, "a healthy archiver")
     observer.note("archiver /health", shape(documents(health.text), r"\.health"))
     observer.note("archiver /metrics", metric_facts(http(f"http://{address}/metrics").text))
     observer.note("archiver SIGTERM", {"exit": {str(process.stop())}})
-    observer.varies("snapctl {base|base-backup} live --timeout 1s", "snapctl status live --max-age {1s|1h}", "snapctl history live --since '1d ago'",
+    observer.varies("snapctl base-backup live --timeout 1s", "snapctl status live --max-age {1s|1h}", "snapctl history live --since '1d ago'",
                     "snapctl drill {live --metrics drill.prom|live --max-age 1s|absent} --member $MEMBER",
                     "snapctl prune live {-n|--keep 1s --keep-bases 1 --trust-clock}", enumerated=r"\.sound")
     observer.note("drill --metrics", metric_facts((observer.dir / "drill.prom").read_text()))

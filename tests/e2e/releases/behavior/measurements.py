@@ -26,15 +26,16 @@ def benchmarks(observer):
     soak_only = ["peerbench channels --limits --for 50ms"] if observer.reader else []  # This command needs ten seconds of CPU time.
     for line in expand(
             "peerbench channels {$BRIEF $SMALL|--for 300ms --target $PEER}", *soak_only,
-            "peerbench {channels --remote|link} $LISTENER --listen $OWN --sizes 1KiB $BRIEF $SMALL",
+            "peerbench link $LISTENER --listen $OWN --sizes 1KiB $BRIEF $SMALL",
             "peerbench mix $BRIEF {|--against $MEMBER --keep-data --scratch .}",
-            "peerbench heartbeat --gaps 20 {--during-snapshot 1MiB --interval 5ms|--snapshot-size 1MiB --heartbeat-interval 5ms}",
-            "boltctl bench . --keys 200 --commits 20 {--no-freelist-sync both|--map-populate both --reads 99|--write-mode rnd --random-reads 9}"):
+            "peerbench heartbeat --gaps 20 --snapshot-size 1MiB --heartbeat-interval 5ms",
+            "boltctl bench . --keys 200 --commits 20"
+            " {--no-freelist-sync both|--map-populate both --random-reads 99|--write-mode rnd --random-reads 9}"):
         result = observer.run(line)
         observer.note(line, _exit(result) | shape(documents(result.out), NAMES, FINDINGS))
     observer.note("peerbench serve SIGTERM", {"exit": {str(server.stop())}})
     observer.reads("peerbench compare report.json {report.json|notes.txt|absent}", "peerbench channels --target $DOWN",
-                   "peerbench {channels --remote|link} {$PEER|$DOWN} --listen $OWN", "peerbench mix --duration soon")
+                   "peerbench link {$PEER|$DOWN} --listen $OWN", "peerbench mix --duration soon")
     observer.varies("peerbench doctor --for 100ms --peers $DOWN", ignored=FINDINGS)
     _doctor(observer, "peerbench doctor --data-dir . --for 500ms --peers $PEER")
 

@@ -26,9 +26,9 @@ def main():
     for scenario in options.only or SCENARIOS:
         with Lab() as lab:
             observer = observe(lab, scenario, options.reader)
-        supported = {case: facts for case, facts in observer.cases.items() if case not in observer.unsupported}
-        (options.directory / scenario).write_text(recording.render(supported))
-        print(f"{scenario}: recorded {len(supported)} cases, and omitted {len(observer.unsupported)} with an unknown command or flag")
+        assert not observer.unsupported, f"these cases have an unknown command or flag: {observer.unsupported}"
+        (options.directory / scenario).write_text(recording.render(observer.cases))
+        print(f"{scenario}: recorded {len(observer.cases)} cases")
 
 
 if __name__ == "__main__":

@@ -10,13 +10,11 @@ import collections
 import itertools
 import re
 
-from e2e.releases.interface import RELEASES
-
-VERSIONS = sorted((path.parent.name for path in RELEASES.glob("*/behavior")), key=lambda version: [*map(int, version.split("."))])
+from e2e.releases.baseline import BASELINE
 
 
-def recorded(version, scenario):
-    return parse((RELEASES / version / "behavior" / scenario).read_text())
+def recorded(scenario):
+    return parse((BASELINE / "behavior" / scenario).read_text())
 
 
 def render(cases):
