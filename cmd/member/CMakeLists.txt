@@ -1,7 +1,7 @@
 # Flags apart from the program, so that tests can link them.
 add_library(truss_member_options STATIC
-  command_line.cc config_file.cc config_keys.cc feature_gates.cc flag_table.cc go_args.cc help.cc
-  options.cc settings.cc
+  command_line.cc config_file.cc config_keys.cc config_values.cc feature_gates.cc flag_table.cc go_args.cc help.cc
+  options.cc restrictions.cc settings.cc yaml_document.cc
   flags/access.cc flags/clustering.cc flags/logging.cc flags/member.cc flags/program.cc flags/tls.cc
   flags/maintenance.cc
   options/access.cc options/discovery.cc options/log.cc
@@ -11,7 +11,7 @@ add_library(truss_member_options STATIC
 target_include_directories(truss_member_options PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 target_link_libraries(truss_member_options
   PUBLIC truss_api truss_discovery truss_rejoin truss_server truss_net truss_tool truss_common
-  PRIVATE CLI11::CLI11 $<IF:$<TARGET_EXISTS:yaml-cpp::yaml-cpp>,yaml-cpp::yaml-cpp,yaml-cpp> truss_flags)
+  PRIVATE PkgConfig::yaml absl::strings truss_json truss_flags)
 target_compile_definitions(truss_member_options PRIVATE
   TRUSS_VERSION="${PROJECT_VERSION}"
   TRUSS_ARCH="${TRUSS_ARCH}")

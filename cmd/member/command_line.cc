@@ -1,13 +1,15 @@
 #include "command_line.h"
 
-#include <CLI/CLI.hpp>
 #include <algorithm>
-#include <map>
 
 #include "config_file.h"
+#include "config_keys.h"
 #include "feature_gates.h"
 #include "go_args.h"
 #include "help.h"
+#include "restrictions.h"
+#include "truss/common/bytes.h"
+#include "truss/common/join.h"
 #include "truss/common/version.h"
 #include "truss/net/key_exchange.h"
 
@@ -33,42 +35,6 @@ std::string bad_value(const Flag& flag, std::string_view text, const std::string
   }
   return "invalid value " + value + " for flag -" + std::string(flag.name) + ": " + why;
 }
-
-// The options as CLI11 holds them: it takes the normalised words `--name=value`, last one wins.
-class OptionParser {
- public:
-  OptionParser() {
-    app_.set_help_flag();
-    for (const Flag& flag : all_flags()) {
-      std::string& slot = values_[std::string(flag.name)];
-      app_.add_option("--" + std::string(flag.name), slot, std::string(flag.help))->take_last();
-    }
-  }
-  Result<> parse(const GoArgs& args) {
-    std::vector<std::string> words;
-    for (const auto& [name, value] : args.flags) {
-      if (is_legacy_flag(name)) continue;
-      if (value.empty()) {  // CLI11 takes an empty value as a word of its own only
-        words.insert(words.end(), {"--" + name, ""});
-      } else {
-        words.push_back("--" + name + "=" + value);
-      }
-    }
-    std::reverse(words.begin(), words.end());  // CLI11 takes them from the back
-    try {
-      app_.parse(std::move(words));
-    } catch (const CLI::Error& error) {
-      return fail(Code::kInvalidArgument, error.what());
-    }
-    return {};
-  }
-  bool given(const Flag& flag) const { return app_.count("--" + std::string(flag.name)) > 0; }
-  const std::string& value(const Flag& flag) const { return values_.at(std::string(flag.name)); }
-
- private:
-  CLI::App app_;
-  std::map<std::string, std::string> values_;
-};
 
 // `ETCD_NAME` and its value; nullopt for other variables.
 std::optional<std::pair<std::string, std::string>> etcd_variable(const std::string& line) {
@@ -113,22 +79,10 @@ std::string all_feature_gates(const GoArgs& args) {
   return out;
 }
 
-/// Variables and files outlive releases: what only earlier ones know is passed over, as etcd does.
-void forget_bygone(Settings& settings, const std::vector<std::string>& names) {
-  const auto level =
-      server::parse_compat_level(settings.text("compat")).value_or(server::kDefaultLevel);
-  for (const std::string& name : names) {
-    const Flag& flag = *find_flag(name);
-    if (flag.use != FlagUse::kRefused || level <= flag.last) continue;
-    settings.warnings.push_back({"ignored a setting that exists only in etcd " + releases_of(flag),
-                                 "setting", name + "=" + settings.text(name)});
-    settings.forget(name);
-  }
-}
-
 std::optional<Exit> add_variables(Settings& settings, const std::vector<std::string>& environment) {
-  std::vector<std::string> added;
   const auto release = server::parse_compat_level(settings.text("compat"));
+  const auto level =
+      release ? release : server::parse_compat_level(variable_value(environment, "ETCD_COMPAT"));
   for (const std::string& line : environment) {
     const auto variable = etcd_variable(line);
     if (!variable) continue;
@@ -138,6 +92,10 @@ std::optional<Exit> add_variables(Settings& settings, const std::vector<std::str
     if (flag == nullptr || is_later || flag->name == "version") {
       settings.warnings.push_back(
           {"unrecognized environment variable", "environment-variable", name});
+      continue;
+    }
+    if (is_obsolete(*flag, level)) {
+      settings.warnings.push_back(obsolete_warning(*flag, name));
       continue;
     }
     if (settings.on_command_line.contains(flag->name)) {
@@ -157,10 +115,7 @@ std::optional<Exit> add_variables(Settings& settings, const std::vector<std::str
                      fine.error().message);
     }
     settings.set(flag->name, value);
-    added.emplace_back(flag->name);
   }
-  forget_bygone(settings, added);
-  const auto level = server::parse_compat_level(settings.text("compat"));
   const std::string phase = settings.text("v2-deprecation");
   const auto why = bad_phase(phase, level.value_or(server::kDefaultLevel));
   if (phase.empty() || !why) return std::nullopt;
@@ -173,19 +128,45 @@ std::string config_file_of(const Settings& settings, const std::vector<std::stri
   return given.empty() ? variable_value(environment, "ETCD_CONFIG_FILE") : given;
 }
 
-/// Names of the flags and variables that a config file sets aside. Their values may be secrets.
-std::string set_aside(const Settings& flags, const std::vector<std::string>& environment) {
-  std::string names;
-  const auto add = [&](const std::string& name) { names += (names.empty() ? "" : " ") + name; };
+/// A flag or variable that has no effect, because a config file is used.
+struct SetAside {
+  std::string name;  ///< as the user wrote it
+  const Flag* flag;
+  std::string value;
+};
+
+std::vector<SetAside> set_aside(const Settings& flags,
+                                const std::vector<std::string>& environment) {
+  std::vector<SetAside> out;
   for (const std::string& name : flags.on_command_line) {
-    if (name != "config-file") add("--" + name);
+    if (name != "config-file") out.push_back({"--" + name, find_flag(name), flags.text(name)});
   }
   for (const std::string& line : environment) {
     const auto variable = etcd_variable(line);
     if (!variable || variable->second.empty() || variable->first == "ETCD_CONFIG_FILE") continue;
-    if (flag_of_variable(variable->first) != nullptr) add(variable->first);
+    if (const Flag* flag = flag_of_variable(variable->first))
+      out.push_back({variable->first, flag, variable->second});
   }
-  return names;
+  return out;
+}
+
+/// Warns of the ignored settings, without their values, which may be secrets. Fails if one of them
+/// restricts access, and the file does not say the same.
+Result<> check_set_aside(const std::vector<SetAside>& ignored, const std::string& path,
+                         Settings& of_file) {
+  for (const auto& [name, flag, value] : ignored) {
+    if (!restricts_access(*flag, value) || same_value(*flag, value, of_file.text(flag->name)))
+      continue;
+    return refused(name + " has no effect, because the config file " + path +
+                   " replaces all flags and variables; set " + place_of(*flag) +
+                   " to the same value in the file, or remove " + name);
+  }
+  if (ignored.empty()) return {};
+  of_file.warnings.push_back(
+      {"ignored flags and environment variables because a config file is used; move these "
+       "settings into the file",
+       "ignored", join_words(ignored, " ", [](const SetAside& one) { return one.name; })});
+  return {};
 }
 
 void default_level_to(std::optional<server::CompatLevel> level, Settings& settings) {
@@ -194,24 +175,17 @@ void default_level_to(std::optional<server::CompatLevel> level, Settings& settin
 }
 
 std::variant<Settings, Exit> settings_of_file(FileSystem& files, const std::string& path,
-                                              const std::string& ignored,
+                                              const std::vector<SetAside>& ignored,
                                               std::optional<server::CompatLevel> built_in) {
   Settings settings;
   default_level_to(built_in, settings);
-  if (!ignored.empty()) {
-    settings.warnings.push_back(
-        {"ignored flags and environment variables because a config file is used; move these "
-         "settings into the file",
-         "ignored", ignored});
-  }
   if (auto read = read_config_file(files, path, settings); !read) {
     Exit exit = refusal(read.error().message);
     exit.retryable = read.error().code != Code::kInvalidArgument;
     return exit;
   }
-  std::vector<std::string> names;
-  for (const auto& [name, text] : settings.all()) names.push_back(name);
-  forget_bygone(settings, names);
+  if (auto checked = check_set_aside(ignored, path, settings); !checked)
+    return member::refusal(checked.error());
   if (auto settled = settle(settings); !settled) return member::refusal(settled.error());
   return settings;
 }
@@ -242,7 +216,6 @@ std::variant<Settings, Exit> read_settings(const std::vector<std::string>& words
   if (!args) return usage_error(args.error().message);
   if (args->help) return Exit{0, member_help(), ""};
   Settings settings;
-  OptionParser options;
   // ETCD_COMPAT replaces the built-in level, which must then not decide which flags exist.
   const auto implied = variable_value(environment, "ETCD_COMPAT").empty() ? built_in : std::nullopt;
   const server::CompatLevel presented = release_of(*args, implied.value_or(server::kDefaultLevel));
@@ -257,13 +230,8 @@ std::variant<Settings, Exit> read_settings(const std::vector<std::string>& words
     }
     const auto why = name == "v2-deprecation" ? bad_phase(value, presented) : std::nullopt;
     if (why) return usage_error(bad_value(flag, value, *why));
-  }
-  if (auto parsed = options.parse(*args); !parsed) return usage_error(parsed.error().message);
-  for (const Flag& flag : all_flags()) {
-    if (!options.given(flag)) continue;
-    const bool adds_up = flag.type == FlagType::kFeatureGates;
-    settings.set(flag.name, adds_up ? all_feature_gates(*args) : options.value(flag));
-    settings.on_command_line.emplace(flag.name);
+    settings.set(name, flag.type == FlagType::kFeatureGates ? all_feature_gates(*args) : value);
+    settings.on_command_line.insert(name);
   }
   if (!args->rest.empty()) return refusal("'" + args->rest.front() + "' is not a valid flag");
   if (settings.flag("version")) {

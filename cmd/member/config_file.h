@@ -1,16 +1,19 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 
 #include "settings.h"
 #include "truss/common/file_system.h"
 
 namespace truss::member {
 
-/// Reads a YAML file with etcd's keys (the flags' names) into `settings`. Durations are integer
-/// nanoseconds; maps are flattened onto their flags. Keys that are unknown or out of place
-/// (config_keys.h) get a warning.
-/// Errors: one line naming the file and what is wrong.
+/// Reads the bytes of etcd's YAML config file into `settings`. A key that has no effect gets a
+/// warning, or is an error if the member must not start without it.
+/// Errors: kInvalidArgument with the line and the cause.
+Result<> read_config(std::string_view bytes, Settings& settings);
+
+/// Calls read_config() for a file of at most 1 MiB. Errors: one line that names the file.
 Result<> read_config_file(FileSystem& files, const std::string& path, Settings& settings);
 
 }  // namespace truss::member

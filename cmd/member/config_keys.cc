@@ -2,11 +2,10 @@
 
 #include <algorithm>
 #include <initializer_list>
+#include <map>
 
 #include "truss/common/spelling.h"
 
-// Maps the keys of etcd's config file to flags. A path is a key with its enclosing maps, joined by
-// dots. A key is "misplaced" if it names a flag but is not at the path where etcd reads that flag.
 namespace truss::member {
 namespace {
 
@@ -15,8 +14,7 @@ struct KeyPlace {
   std::string_view path;
 };
 
-/// Flags whose key in the config file differs from their name. An empty path means that etcd has no
-/// key for the flag. Every other flag is a top-level key.
+/// Flags whose key in the config file differs from their name. Every other flag is a top-level key.
 constexpr KeyPlace kKeyPlaces[] = {
     {"cert-file", "client-transport-security.cert-file"},
     {"key-file", "client-transport-security.key-file"},
@@ -26,6 +24,7 @@ constexpr KeyPlace kKeyPlaces[] = {
     {"trusted-ca-file", "client-transport-security.trusted-ca-file"},
     {"auto-tls", "client-transport-security.auto-tls"},
     {"client-cert-allowed-hostname", "client-transport-security.allowed-hostname"},
+    {kClientCommonNames.name, "client-transport-security.allowed-cn"},
     {"peer-cert-file", "peer-transport-security.cert-file"},
     {"peer-key-file", "peer-transport-security.key-file"},
     {"peer-client-cert-file", "peer-transport-security.client-cert-file"},
@@ -47,22 +46,48 @@ constexpr KeyPlace kKeyPlaces[] = {
     {"discovery-cert", "discovery-config.client.secure.cert"},
     {"discovery-key", "discovery-config.client.secure.key"},
     {"discovery-cacert", "discovery-config.client.secure.cacert"},
+    {kDiscoveryServerName.name, "discovery-config.client.secure.server-name"},
     {"discovery-insecure-transport", "discovery-config.client.secure.insecure-transport"},
     {"discovery-insecure-skip-tls-verify",
      "discovery-config.client.secure.insecure-skip-tls-verify"},
     {"discovery-user", "discovery-config.client.auth.username"},
     {"discovery-password", "discovery-config.client.auth.password"},
     {"experimental-snapshot-catchup-entries", "experimental-snapshot-catch-up-entries"},
-    {"client-crl-file", ""},
-    {"peer-crl-file", ""},
-    {"raft-read-timeout", ""},
-    {"raft-write-timeout", ""},
 };
 
-/// For misplaced keys: each row has a flag prefix and the section whose keys get that prefix.
-constexpr KeyPlace kFlagPrefixes[] = {{"", "client-transport-security."},
-                                      {"peer-", "peer-transport-security."},
-                                      {"discovery-", "discovery-config."}};
+/// The maps that hold further keys. `flag` is the prefix that most of their flags have.
+constexpr KeyPlace kSections[] = {{"client-", "client-transport-security"},
+                                  {"peer-", "peer-transport-security"},
+                                  {"socket-", "socket-options"},
+                                  {"discovery-", "discovery-config"},
+                                  {"discovery-", "discovery-config.client"},
+                                  {"discovery-", "discovery-config.client.secure"},
+                                  {"discovery-", "discovery-config.client.auth"}};
+
+/// Returns the letters and digits in lower case, which `data_dir`, `dataDir` and `Data-Dir` share.
+std::string bare(std::string_view key) {
+  std::string out = ascii_lower(key);
+  std::erase_if(out, [](char c) { return (c < 'a' || c > 'z') && (c < '0' || c > '9'); });
+  return out;
+}
+
+using FlagIndex = std::map<std::string, const Flag*, std::less<>>;
+
+/// Indexes each flag that a config file can set by the text that `key_of` returns for it.
+template <class KeyOf>
+FlagIndex index_flags(KeyOf key_of) {
+  FlagIndex out;
+  for (const Flag* flag : {&kClientCommonNames, &kDiscoveryServerName}) out[key_of(*flag)] = flag;
+  for (const Flag& flag : all_flags()) {
+    if (flag.name != "version" && flag.name != "config-file") out[key_of(flag)] = &flag;
+  }
+  return out;
+}
+
+const Flag* indexed_flag(const FlagIndex& index, std::string_view key) {
+  const auto found = index.find(key);
+  return found == index.end() ? nullptr : found->second;
+}
 
 bool any_url_is_secure(const Settings& settings, std::initializer_list<std::string_view> flags) {
   return std::any_of(flags.begin(), flags.end(), [&](std::string_view name) {
@@ -71,8 +96,7 @@ bool any_url_is_secure(const Settings& settings, std::initializer_list<std::stri
   });
 }
 
-/// Whether a TLS URL has no certificate configured. etcd cannot start with such a file, so the file
-/// must have been written for Truss.
+/// Returns whether a TLS URL has no certificate configured.
 bool lacks_certificate(const Settings& s, bool for_peers) {
   if (for_peers) {
     return any_url_is_secure(s, {"listen-peer-urls"}) && !s.given("peer-cert-file") &&
@@ -85,22 +109,9 @@ bool lacks_certificate(const Settings& s, bool for_peers) {
 
 }  // namespace
 
-bool is_section(std::string_view path) {
-  const std::string inside = std::string(path) + ".";
-  return std::any_of(std::begin(kKeyPlaces), std::end(kKeyPlaces),
-                     [&](const KeyPlace& place) { return place.path.starts_with(inside); });
-}
-
-const Flag* flag_of_key(const std::string& path) {
-  if (path.empty() || path == "version" || path == "config-file") return nullptr;
-  for (const KeyPlace& place : kKeyPlaces) {
-    if (place.path == path) return find_flag(place.flag);
-  }
-  for (const auto& [prefix, section] : kFlagPrefixes) {
-    if (path.starts_with(section))
-      return find_flag(std::string(prefix) + path.substr(section.size()));
-  }
-  return find_flag(path);
+const Flag* flag_at(std::string_view path) {
+  static const FlagIndex places = index_flags(place_of);
+  return indexed_flag(places, path);
 }
 
 std::string place_of(const Flag& flag) {
@@ -110,19 +121,45 @@ std::string place_of(const Flag& flag) {
   return std::string(flag.name);
 }
 
-bool controls_tls_access(const Flag& flag) {
-  return place_of(flag).find("-transport-security.") != std::string::npos &&
-         flag.name != "peer-skip-client-san-verification";
+const Flag* meant_flag(const std::string& section, const std::string& key) {
+  static const FlagIndex places = index_flags([](const Flag& f) { return bare(place_of(f)); });
+  static const FlagIndex names = index_flags([](const Flag& f) { return bare(f.name); });
+  std::string prefix;
+  for (const KeyPlace& known : kSections) {
+    if (section.starts_with(known.path)) prefix = known.flag;
+  }
+  for (const Flag* flag : {indexed_flag(places, bare(section + key)),
+                           indexed_flag(names, bare(prefix + key)), indexed_flag(names, bare(key)),
+                           indexed_flag(places, bare("client-transport-security." + key))}) {
+    if (flag != nullptr) return flag;
+  }
+  return nullptr;
 }
 
-/// etcd ignores a misplaced key. Truss applies it, unless that would lock out clients or peers that
-/// etcd serves with the same file. `in_place` holds the settings from correctly placed keys.
-bool applies_when_misplaced(const Flag& flag, const Settings& in_place) {
-  if (in_place.given(flag.name) || place_of(flag) == flag.name) return false;
-  if (controls_tls_access(flag)) return lacks_certificate(in_place, flag.name.starts_with("peer-"));
-  // A misplaced discovery key applies only if the file names no other way to find the cluster.
-  if (!flag.name.starts_with("discovery-")) return true;
-  return !in_place.given("initial-cluster") && !in_place.given("discovery") &&
+std::string meant_section(const std::string& section, const std::string& key) {
+  const std::string nested = bare(section + key);
+  const std::string alone = bare(key);
+  for (const KeyPlace& known : kSections) {
+    const std::string name = bare(known.path);
+    if (!alone.empty() && (name == nested || name == alone)) return std::string(known.path);
+  }
+  return {};
+}
+
+bool misspells(std::string_view written, std::string_view path) {
+  std::string corrected = ascii_lower(written);
+  std::ranges::replace(corrected, '_', '-');
+  std::erase_if(corrected, [](char c) { return static_cast<unsigned char>(c) > 0x7f; });
+  return corrected == path && !equals_ignoring_case(written, path);
+}
+
+bool is_essential(const Flag& flag, const Settings& in_place) {
+  if (in_place.given(flag.name)) return false;
+  if (flag.name == "data-dir" || flag.name == "wal-dir") return true;
+  if (flag.name.ends_with("cert-file") || flag.name.ends_with("auto-tls"))
+    return lacks_certificate(in_place, flag.name.starts_with("peer-"));
+  return (flag.name == "discovery-token" || flag.name == "discovery-endpoints") &&
+         !in_place.given("initial-cluster") && !in_place.given("discovery") &&
          !in_place.given("discovery-srv");
 }
 

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "go_args.h"
 #include "options/groups.h"
 #include "options/urls.h"
 
@@ -11,22 +10,10 @@ namespace {
 
 constexpr std::uint64_t kMinProgressMs = 100;
 
-// A default that etcd would fill in may be given without being refused.
-bool is_default(const Flag& flag, const std::string& text) {
-  if (flag.type == FlagType::kBool) {
-    return parse_go_bool(text).value_or(true) == parse_go_bool(flag.default_value).value_or(true);
-  }
-  if (flag.type == FlagType::kDuration) {
-    return parse_go_duration(text).value_or(-1) ==
-           parse_go_duration(flag.default_value).value_or(-1);
-  }
-  return text == flag.default_value;
-}
-
 Result<> check_supported(Settings& settings) {
   for (const auto& [name, text] : settings.all()) {
     const Flag& flag = *find_flag(name);
-    if (flag.use == FlagUse::kHonoured || is_default(flag, text)) continue;
+    if (flag.use == FlagUse::kHonoured || same_value(flag, text, flag.default_value)) continue;
     if (flag.use == FlagUse::kRefused) {
       return refused("--" + name + "=" + text +
                      " is not supported: it belongs to the v2 API, which Truss does not serve; "

@@ -272,6 +272,21 @@ Result<> Settings::check(const Flag& flag, std::string_view text) {
   return {};
 }
 
+void Settings::set(std::string_view name, std::string text) {
+  lists_.erase(std::string(name));
+  given_[std::string(name)] = std::move(text);
+}
+
+void Settings::set_list(std::string_view name, std::vector<std::string> items) {
+  given_[std::string(name)] = join_words(items, ",");
+  lists_[std::string(name)] = std::move(items);
+}
+
+void Settings::forget(const std::string& name) {
+  lists_.erase(name);
+  given_.erase(name);
+}
+
 std::string Settings::text(std::string_view name, std::string_view old_name) const {
   auto it = given_.find(name);
   if (it == given_.end() && !old_name.empty()) it = given_.find(old_name);
@@ -299,8 +314,29 @@ std::int64_t Settings::duration(std::string_view name, std::string_view old_name
   return bounded_duration(parse_go_duration(text(name, old_name)).value_or(0));
 }
 std::vector<std::string> Settings::list(std::string_view name) const {
+  if (const auto it = lists_.find(name); it != lists_.end()) return it->second;
   const std::string all = text(name);
   return all.empty() ? std::vector<std::string>{} : split(all, ',');
+}
+
+bool same_value(const Flag& flag, std::string_view one, std::string_view other) {
+  const auto equal_after = [&](auto parse) {
+    const auto first = parse(one);
+    const auto second = parse(other);
+    return first && second ? *first == *second : one == other;
+  };
+  if (flag.type == FlagType::kBool) return equal_after(parse_go_bool);
+  if (flag.type == FlagType::kDuration) return equal_after(parse_go_duration);
+  if (flag.type == FlagType::kString || flag.type == FlagType::kList) return one == other;
+  return equal_after(parse_int_or_size);
+}
+
+bool is_obsolete(const Flag& flag, std::optional<server::CompatLevel> level) {
+  return level.value_or(server::kDefaultLevel) > flag.last;
+}
+
+Warning obsolete_warning(const Flag& flag, const std::string& written) {
+  return {"ignored a setting that exists only in etcd " + releases_of(flag), "setting", written};
 }
 
 Result<> settle(Settings& settings) {

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -37,9 +38,10 @@ class Settings {
  public:
   /// Errors: kInvalidArgument with Go's words, without naming the flag: `parse error`.
   static Result<> check(const Flag& flag, std::string_view text);
-  void set(std::string_view name, std::string text) { given_[std::string(name)] = std::move(text); }
-
-  void forget(const std::string& name) { given_.erase(name); }
+  void set(std::string_view name, std::string text);
+  /// Sets a list whose items may contain commas.
+  void set_list(std::string_view name, std::vector<std::string> items);
+  void forget(const std::string& name);
 
   bool given(std::string_view name) const { return given_.find(name) != given_.end(); }
   const std::map<std::string, std::string, std::less<>>& all() const { return given_; }
@@ -54,7 +56,7 @@ class Settings {
   std::uint32_t number32(std::string_view name) const;
   /// Nanoseconds.
   std::int64_t duration(std::string_view name, std::string_view old_name = {}) const;
-  /// Comma-separated; empty text is an empty list.
+  /// The items of set_list(), or else the comma-separated text; empty text is an empty list.
   std::vector<std::string> list(std::string_view name) const;
 
   std::vector<Warning> warnings;
@@ -67,7 +69,17 @@ class Settings {
 
  private:
   std::map<std::string, std::string, std::less<>> given_;
+  std::map<std::string, std::vector<std::string>, std::less<>> lists_;
 };
+
+/// Returns whether two texts give the flag the same value, as `1s` and `1000ms` do.
+bool same_value(const Flag& flag, std::string_view one, std::string_view other);
+
+/// Returns whether only releases before `level` know the flag. etcd ignores the variable and the
+/// config key of such a flag, whatever they contain.
+bool is_obsolete(const Flag& flag, std::optional<server::CompatLevel> level);
+/// Returns the warning for such a variable or key, whose name is `written`.
+Warning obsolete_warning(const Flag& flag, const std::string& written);
 
 /// Makes of the settings what etcd makes of them before it uses any: URLs get one spelling,
 /// experimental flags go over to their grown names, zero becomes the default where it stands for

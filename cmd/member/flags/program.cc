@@ -28,7 +28,8 @@ constexpr Flag kV2ProxyFlags[] = {
 constexpr Flag kProgramFlags[] = {
     {"config-file", kString, "", kHonoured,
      "YAML configuration file in etcd's format. If set, all other flags and ETCD_ variables are "
-     "ignored, including those for TLS. By default, no file is read."},
+     "ignored, and one that restricts access stops the start unless the file repeats it. By "
+     "default, no file is read."},
     {"version", kBool, "false", kHonoured, "Print the version and exit."},
 };
 

@@ -24,7 +24,8 @@ constexpr Flag kTlsFlags[] = {
      k35},
     {"client-cert-auth", kBool, "false", kHonoured,
      "Require clients on https URLs to present a certificate signed by a CA in --trusted-ca-file. "
-     "With authentication enabled, the certificate's common name is the user name."},
+     "With authentication enabled, the certificate's common name is the user name. The member "
+     "refuses to start without that file or without an https URL."},
     {"client-crl-file", kString, "", kHonoured,
      "Certificate revocation list (DER or PEM). Clients that present a listed certificate are "
      "rejected. By default, revocation is not checked."},

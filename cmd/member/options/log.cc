@@ -1,16 +1,14 @@
 // The first half of this file reads and validates the flags of the diagnostic log and the audit
 // log. The second half, from Fields on, builds the startup line that lists the configuration.
 
-#include <yaml-cpp/yaml.h>
-
 #include <algorithm>
 #include <deque>
-#include <type_traits>
 
 #include "options/groups.h"
 #include "truss/common/log_text.h"
 #include "truss/common/spelling.h"
 #include "truss/common/version.h"
+#include "truss/json/json.h"
 #include "truss/server/vocabulary.h"
 
 namespace truss::member {
@@ -39,51 +37,39 @@ std::vector<std::string> outputs_of(const Settings& s) {
   return out.empty() ? std::vector<std::string>{"stderr"} : out;
 }
 
-/// Looks up a key case-insensitively, as Go's JSON parser does: lumberjack's manual writes
-/// `MaxSize`.
-YAML::Node value_in_any_case(const YAML::Node& map, std::string_view key) {
-  for (const auto& entry : map) {
-    if (ascii_lower(entry.first.Scalar()) == key) return entry.second;
-  }
-  return {};
-}
-
-/// Reads one number or boolean from the rotation config. Fails if it is negative or of another
-/// type.
-template <class T>
-Result<> take(const YAML::Node& config, const char* key, T& out) {
-  const YAML::Node node = value_in_any_case(config, key);
-  if (!node || node.IsNull()) return {};
-  T value{};
-  // The tag "!" marks a quoted string, which is not a number or a boolean in JSON.
-  if (!node.IsScalar() || node.Tag() == "!" || !YAML::convert<T>::decode(node, value)) {
-    return refused("invalid log rotation config: " + std::string(key) +
-                   " in --log-rotation-config-json must be " +
-                   (std::is_same_v<T, bool> ? "true or false" : "a non-negative integer"));
-  }
-  out = value;
-  return {};
+/// Reads a count from the rotation config. Returns false if the value has another type or range.
+template <class Count>
+bool read_count(const Json& value, Count& out) {
+  std::uint64_t count = out;
+  if (!value.read(count) || count > UINT32_MAX) return false;
+  out = static_cast<Count>(count);
+  return true;
 }
 
 Result<LogRotation> read_rotation(const std::string& json) {
-  constexpr std::uint64_t kMegabyte = std::uint64_t{1} << 20;
-  LogRotation out;
-  try {
-    const YAML::Node config = YAML::Load(json);  // JSON is YAML
-    if (!config.IsMap())
-      return refused(
-          "improperly formatted log rotation config: --log-rotation-config-json must be a JSON "
-          "object");
-    std::uint32_t megabytes = 0;
-    TRUSS_TRY(take(config, "maxsize", megabytes));
-    if (megabytes > 0) out.max_size_bytes = megabytes * kMegabyte;
-    TRUSS_TRY(take(config, "maxage", out.max_age_days));
-    TRUSS_TRY(take(config, "maxbackups", out.max_backups));
-    TRUSS_TRY(take(config, "localtime", out.local_time));
-    TRUSS_TRY(take(config, "compress", out.compress));
-  } catch (const YAML::Exception& error) {
-    return refused("improperly formatted log rotation config: " + std::string(error.what()));
+  const Json config = Json::parse(json);
+  if (!config.is_object()) {
+    return refused(
+        "improperly formatted log rotation config: --log-rotation-config-json must be a JSON "
+        "object");
   }
+  LogRotation out;
+  std::uint64_t megabytes = 0;
+  for (const auto& [name, value] : config.fields()) {
+    const std::string key = ascii_lower(name);  // Go ignores the case, as in `MaxSize`.
+    const auto invalid = [&](const char* expected) {
+      return refused("invalid log rotation config: " + key +
+                     " in --log-rotation-config-json must be " + expected);
+    };
+    if ((key == "maxsize" && !read_count(value, megabytes)) ||
+        (key == "maxage" && !read_count(value, out.max_age_days)) ||
+        (key == "maxbackups" && !read_count(value, out.max_backups)))
+      return invalid("a non-negative integer");
+    if ((key == "localtime" && !value.read(out.local_time)) ||
+        (key == "compress" && !value.read(out.compress)))
+      return invalid("true or false");
+  }
+  if (megabytes > 0) out.max_size_bytes = megabytes << 20;
   return out;
 }
 

@@ -6,6 +6,7 @@
 
 #include "options/groups.h"
 #include "options/urls.h"
+#include "restrictions.h"
 #include "truss/common/join.h"
 #include "truss/common/url.h"
 
@@ -159,6 +160,18 @@ Result<> set_peers(Settings& s, Options& options) {
   return {};
 }
 
+Result<> check_listeners(const Settings& s, const Options& options) {
+  const std::vector<std::string> client_urls = options.all_client_urls();
+  TRUSS_TRY(check_restrictions({.any_uses_tls = first_secure(client_urls) != nullptr,
+                                .client_cert_auth = s.flag("client-cert-auth")},
+                               options.client_tls));
+  return check_restrictions({.for_peers = true,
+                             .any_uses_tls = first_secure(options.listen_peer_urls) != nullptr,
+                             .client_cert_auth = s.flag("peer-client-cert-auth"),
+                             .accepts_any_certificate = options.tls.auto_peers},
+                            options.tls.peers);
+}
+
 }  // namespace
 
 Result<> set_tls(Settings& settings, Options& out) {
@@ -167,6 +180,7 @@ Result<> set_tls(Settings& settings, Options& out) {
   out.tls.self_signed_years = settings.number("self-signed-cert-validity");
   TRUSS_TRY(set_clients(settings, out));
   TRUSS_TRY(set_peers(settings, out));
+  TRUSS_TRY(check_listeners(settings, out));
   if (out.tls.self_signed_years > 0 || (!out.tls.auto_clients && !out.tls.auto_peers)) return {};
   return refused("selfSignedCertValidity is invalid,it should be greater than 0");
 }

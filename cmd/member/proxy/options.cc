@@ -6,6 +6,8 @@
 #include <algorithm>
 #include <limits>
 
+#include "restrictions.h"
+
 namespace truss::member {
 namespace {
 
@@ -65,7 +67,7 @@ Result<> set_client_tls(const ProxyFlags& flags, GrpcProxySettings& out) {
     return refused("KeyFile and CertFile must both be present[key: " + tls.key_file +
                    ", cert: " + tls.cert_file + "]");
   }
-  return {};
+  return check_restrictions({.any_uses_tls = out.auto_tls || !tls.empty()}, tls);
 }
 
 void set_cluster(const ProxyFlags& flags, const std::vector<discovery::ClientEndpoint>& discovered,

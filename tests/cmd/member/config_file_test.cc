@@ -32,18 +32,14 @@ class TempFile {
 };
 
 Result<Settings> read_config(const std::string& text) {
-  const TempFile file(text);
-  PosixFileSystem files;
   Settings out;
-  auto done = read_config_file(files, file.path(), out);
-  if (!done) {
-    auto& message = done.error().message;
-    if (const auto at = message.find(file.path()); at != std::string::npos) {
-      message.replace(at, file.path().size(), "FILE");
-    }
-    return Unexpected(done.error());
-  }
+  TRUSS_TRY(member::read_config(text, out));
   return out;
+}
+
+std::string rejection_of(const std::string& text) {
+  const auto read = read_config(text);
+  return read ? "" : read.error().message;
 }
 
 }  // namespace
@@ -93,14 +89,14 @@ TEST_CASE("config file: values as people and templates write them") {
 
 TEST_CASE("config file: maps are merged, and unknown keys named") {
   const auto s = read_config(
-      "common: &common\n  name: m1\n  max-wals: 2\n<<: *common\nmax-wals: 3\ndata_dir: /d\n");
+      "common: &common\n  name: m1\n  max-wals: 2\n<<: *common\nmax-wals: 3\nmaxSnapshots: 2\n");
   REQUIRE(s);
   CHECK(s->text("name") == "m1");
   CHECK(s->number("max-wals") == 3);
   REQUIRE(s->warnings.size() == 2);
   CHECK(s->warnings[0].value == "common");
   CHECK(s->warnings[1].message ==
-        "ignored an unknown key in the config file; did you mean data-dir?");
+        "ignored an unknown key in the config file; did you mean max-snapshots at the top level?");
 }
 
 TEST_CASE("config file: bytes as editors save them") {
@@ -121,61 +117,160 @@ TEST_CASE("config file: bytes as editors save them") {
 }
 
 TEST_CASE("config file: a character that only looks right is named") {
-  const std::pair<const char*, const char*> rows[] = {
-      {"name: m1\ndata-dir:\xc2\xa0/d\n",
-       "line 2: found a no-break space (U+00A0) after data-dir:, which YAML treats as ordinary "
-       "text; replace it with an ASCII space"},
-      {"name: m1\xc2\xa0\n",
-       "line 1: found a no-break space (U+00A0) at the end of the value of name, which YAML treats "
-       "as ordinary text; replace it with an ASCII space"},
-      {"\xe3\x80\x80name: m1\n",
-       "line 1: found an ideographic space (U+3000) at the start of the line, which YAML treats as "
-       "ordinary text; replace it with an ASCII space"},
-      {"name: \xe2\x80\x9cm1\xe2\x80\x9d\n",
-       "line 1: found a typographic quote (U+201C) after name:, which YAML treats as ordinary "
-       "text; replace it with an ASCII \""},
-  };
-  for (const auto& [text, why] : rows) {
-    CHECK(read_config(text).error().message == "config file FILE: " + std::string(why));
-  }
+  CHECK(rejection_of("name: m1\ndata-dir:\u00a0/d\n") ==
+        "line 2: could not find expected ':' while scanning a simple key; write `key: value`, with "
+        "an ASCII space after the colon");
+  CHECK(rejection_of("name: m1\u00a0\n") ==
+        "line 1: key name: the value begins or ends with a no-break space (U+00A0), which YAML "
+        "treats as text; use an ASCII space or quote instead");
+  CHECK(rejection_of("\ndata-dir: \u201c/d\u201d\n")
+            .starts_with("line 2: key data-dir: the value begins"));
+  CHECK(rejection_of("\u3000name: m1\n") ==
+        "line 1: the key \"\\xe3\\x80\\x80name\" has no effect; write it as name at the top level, "
+        "or "
+        "remove it");
   CHECK(read_config("name: \"a\xc2\xa0\"  # b\xc2\xa0\n#\xc2\xa0x:\xc2\xa0y\n").has_value());
+  CHECK(read_config("max-wals: 7\t# it was \u201c5\u201d\n")->number("max-wals") == 7);
 }
 
-TEST_CASE("config file: keys that etcd's file lacks may hold anything, those in a map may not") {
-  const auto s = read_config("raft-read-timeout: 10s\ndiscovery-dial-timeout: 3000000000\n");
+TEST_CASE("config file: malformed YAML is rejected with the line where the mistake is") {
+  const std::pair<const char*, const char*> rows[] = {
+      {"name: a\ninitial-cluster-token: \"orders\ndata-dir: /d\n",
+       "line 2: found unexpected end of stream while scanning a quoted scalar; close the quote"},
+      {"name: 'a\ndata-dir: /d\n\n", "line 1: found unexpected end of stream"},
+      {"name: a\nlog-outputs: [stderr\ndata-dir: /d\n", "line 2: did not find expected ',' or ']'"},
+      {"name: a\ndata-dir:/srv/etcd\n", "line 2: could not find expected ':'"},
+      {"name: a\n---\ndata-dir: /d\n", "line 2: a second YAML document"},
+      {"  name: a\ndata-dir: /d\n", "line 2: "},
+      {"name: a\ndata-dir: {{ dir }}\n", "line 2: a key is empty, a list or a map"},
+      {"name: a\ncors: *\n", "line 2: did not find expected alphabetic or numeric character"},
+      {"name: *a\n", "line 1: no complete value before this alias has the anchor &a"},
+      {"name: a\n<<: text\n", "line 2: << can merge only maps"},
+      {"name: a\r# f\xfcr\r", "line 2: invalid leading UTF-8 octet; save the file as UTF-8"},
+      {"name: !!binary YQ==\n", "line 1: the tag !!binary"}};
+  for (const auto& [text, start] : rows) {
+    const std::string why = rejection_of(text);
+    CHECK_MESSAGE(why.starts_with(start), why);
+  }
+  for (const char* const text : {"", "# nothing\n", "---\nname: a\n...\n", "name: a\n---\n"})
+    CHECK(rejection_of(text) == "");
+}
+
+TEST_CASE("config file: nesting and aliases have limits") {
+  CHECK(rejection_of("a: " + std::string(1 << 19, '[')).find("32 levels") != std::string::npos);
+  std::string wide = "a0: &a0 [x, x]\n";
+  std::string deep = "a0: &a0 x\n";
+  for (int i = 1; i < 40; ++i) {
+    const std::string head = "a" + std::to_string(i) + ": &a" + std::to_string(i);
+    const std::string alias = "*a" + std::to_string(i - 1);
+    wide += head + " [" + alias + ", " + alias + "]\n";
+    deep += head + " [" + alias + "]\n";
+  }
+  CHECK(rejection_of(wide).find("more than 4 MiB") != std::string::npos);
+  CHECK(rejection_of(deep).find("32 levels") != std::string::npos);
+}
+
+TEST_CASE("config file: a later key or merge replaces the whole earlier value") {
+  const auto s = read_config(
+      "wal-dir: /w\nclient-transport-security: {trusted-ca-file: /ca}\nname: a\nmax-wals: 1\n"
+      "wal-dir:\nclient-transport-security: {cert-file: /c}\n<<: {name: b}\n"
+      "x: &n 2\ny: &n 3\nmax-wals: *n\n");
+  REQUIRE(s);
+  CHECK_FALSE(s->given("wal-dir"));
+  CHECK_FALSE(s->given("trusted-ca-file"));
+  CHECK(s->text("cert-file") == "/c");
+  CHECK(s->text("name") == "b");
+  CHECK(s->number("max-wals") == 3);
+}
+
+TEST_CASE("config file: an empty text replaces a default that is text") {
+  const auto s =
+      read_config("initial-cluster-token: ''\nlisten-peer-urls: ''\ninitial-cluster-state: ''\n");
+  REQUIRE(s);
+  CHECK(s->text("initial-cluster-token") == "");
+  CHECK(s->text("listen-peer-urls") == "http://localhost:2380");
+  CHECK(s->text("initial-cluster-state") == "new");
+}
+
+TEST_CASE("config file: lists stay lists, and a value of another shape is an error") {
+  const auto s = read_config(
+      "client-transport-security: {allowed-cn: ['Example, Ltd']}\n"
+      "peer-transport-security: {allowed-cn: ['a,b', c]}\n");
+  REQUIRE(s);
+  CHECK(s->client_common_names == std::vector<std::string>{"Example, Ltd"});
+  CHECK(s->list("peer-cert-allowed-cn") == std::vector<std::string>{"a,b", "c"});
+  for (const std::string section : {"client-transport-security", "peer-transport-security"}) {
+    for (const char* const item : {"", "''", "~", "cn: billing", "[a]"}) {
+      CHECK(rejection_of(section + ":\n  allowed-cn:\n    - a\n    - " + item + "\n")
+                .starts_with("line 4: key " + section + ".allowed-cn: an item is "));
+    }
+    CHECK(rejection_of(section + ": {allowed-cn: a}\n").find("expected a list") !=
+          std::string::npos);
+    CHECK(rejection_of(section + ":\n- client-cert-auth: true\n").find("expected a map") !=
+          std::string::npos);
+    CHECK(rejection_of(section + ": true\n").find("expected a map") != std::string::npos);
+    CHECK(rejection_of(section + ": {allowed-cn: [], allowed-hostname: }\n") == "");
+  }
+  CHECK(rejection_of("listen-client-urls: ['http://a:1']\n").find("got a list") !=
+        std::string::npos);
+}
+
+TEST_CASE("config file: keys of earlier releases may hold anything") {
+  const auto s = read_config("enable-v2: [1]\ndebug: true\nlog-output: default\nproxy: 7\n");
+  REQUIRE(s);
+  CHECK(s->all().empty());
+  CHECK(s->warnings.size() == 4);
+  CHECK(read_config("compat: 3.4\ndebug: true\n")->flag("debug"));
+}
+
+TEST_CASE("config file: keys that etcd's file lacks take effect, and a bad timeout only warns") {
+  const auto s =
+      read_config("raft-read-timeout: 10s\nraft-write-timeout: 9000000000\nclient-crl-file: /r\n");
   REQUIRE(s);
   CHECK_FALSE(s->given("raft-read-timeout"));
-  CHECK(s->duration("discovery-dial-timeout") == 3'000'000'000);
-  CHECK(s->warnings.size() == 2);
+  CHECK(s->duration("raft-write-timeout") == 9'000'000'000);
+  CHECK(s->text("client-crl-file") == "/r");
+  CHECK(s->warnings.size() == 1);
+  CHECK_FALSE(read_config("peer-crl-file: [/r]\n").has_value());
   CHECK_FALSE(read_config("peer-transport-security:\n  client-cert-auth: maybe\n").has_value());
 }
 
-TEST_CASE("config file: keys of TLS out of place count only where no etcd would start") {
-  const std::string misplaced =
-      "cert-file: /top\nclient-cert-auth: true\npeer-trusted-ca-file: /ca\n";
-  const std::string https =
-      "listen-client-urls: https://127.0.0.1:1\nlisten-peer-urls: https://127.0.0.1:2\n";
-  const auto for_etcd =
-      read_config(https +
-                  "Client-Transport-Security: {cert-file: /c, tls-min-version: TLS1.3}\n"
-                  "peer-transport-security: {auto-tls: true}\nclient-crl-file: /revoked\n" +
-                  misplaced);
-  REQUIRE(for_etcd);
-  CHECK(for_etcd->text("cert-file") == "/c");
-  CHECK_FALSE(for_etcd->given("client-cert-auth"));
-  CHECK_FALSE(for_etcd->given("tls-min-version"));
-  CHECK_FALSE(for_etcd->given("peer-trusted-ca-file"));
-  CHECK(for_etcd->text("client-crl-file") == "/revoked");
-  REQUIRE(for_etcd->warnings.size() == 5);
-  CHECK(for_etcd->warnings.back().message.ends_with("peer-transport-security.trusted-ca-file"));
-  CHECK_FALSE(read_config(misplaced)->given("cert-file"));
+TEST_CASE("config file: a key without effect stops the start if the member must not miss it") {
+  CHECK(rejection_of("name: a\nclient-cert-auth: true\n") ==
+        "line 2: the key \"client-cert-auth\" has no effect; write it as client-cert-auth in the "
+        "section client-transport-security, or remove it");
+  for (const char* const text :
+       {"data_dir: /d", "Max_Wals: 9", "max_wals: many", "clientCertAuth: yes", "allowed-cn: [a]",
+        "allowed-hostname: a", "peer-trusted-ca-file: /ca",
+        "client-transport-security.client-cert-auth: true",
+        "client_transport_security: {cert-file: /c}",
+        "clientTransportSecurity: {trusted-ca-file: /ca}",
+        "client-transport-security: {client_cert_auth: true}",
+        "client-transport-security: {crl-file: /r}",
+        "peer-transport-security: {peer-client-cert-auth: true}",
+        "client-transport-security: {peer-transport-security: {allowed-cn: [a]}}",
+        "socket-options: {data-dir: /d}", "discovery-endpoints: ['http://a:1']",
+        "listen-client-urls: https://127.0.0.1:1\ncert-file: /c"}) {
+    CHECK_MESSAGE(rejection_of(text).find("has no effect") != std::string::npos, std::string(text));
+  }
+}
 
-  const auto for_us = read_config(https + misplaced);
-  REQUIRE(for_us);
-  CHECK(for_us->text("cert-file") == "/top");
-  CHECK(for_us->flag("client-cert-auth"));
-  CHECK(for_us->given("peer-trusted-ca-file"));
-  CHECK_FALSE(read_config(https + "cert-file: /top\nclient-cert-auth: maybe\n").has_value());
+TEST_CASE("config file: other keys without effect only warn") {
+  for (const char* const text :
+       {"max_wals: 5", "data_dir:", "data_dir: /d\ndata-dir: /d", "enable_v2: true", "maxWals: 9",
+        "grpc_keepalive_timeout: 20000000000", "client-cert-auth: false", "client_cert_auth: no",
+        "trusted-ca-file: ''", "allowed-cn: []", "cert-file: /c", "socket-reuse-port: true",
+        "peer-skip-client-san-verification: true", "socket-options.reuse-port: true",
+        "client-transport-security: {tls-min-version: TLS1.3}",
+        "x-tls: &tls {client-cert-auth: true}",
+        "client-cert-auth: true\nclient-transport-security: {client-cert-auth: yes}",
+        "initial-cluster: a=http://a:1\ndiscovery-token: t"}) {
+    CAPTURE(std::string(text));
+    const auto s = read_config(text);
+    REQUIRE(s);
+    CHECK_FALSE(s->warnings.empty());
+    CHECK_FALSE(s->given("peer-skip-client-san-verification"));
+  }
 }
 
 TEST_CASE("config file: the maps of sockets and discovery, and keys that have no flag") {
@@ -191,14 +286,12 @@ TEST_CASE("config file: the maps of sockets and discovery, and keys that have no
   CHECK(s->text("discovery-cacert") == "/ca");
   CHECK(s->text("discovery-user") == "ann");
   CHECK(s->discovery_server_name == "n");
-  CHECK(std::get<Options>(make_options(*s)).client_tls.allowed_common_names ==
-        std::vector<std::string>{"a", "b"});
+  CHECK(s->client_common_names == std::vector<std::string>{"a", "b"});
 }
 
 TEST_CASE("config file: of merged maps the first counts, and one that holds itself is refused") {
   CHECK(read_config("<<: [{name: a}, {name: b}]\n")->text("name") == "a");
-  CHECK(read_config("<<: &a {<<: *a}\n").error().message ==
-        "config file FILE: too many merged maps (<<); check for a map that merges itself");
+  CHECK(rejection_of("<<: &a {<<: *a}\n").starts_with("line 1: no complete value"));
 }
 
 TEST_CASE("config file: client URLs need no advertised ones beside them") {
@@ -213,25 +306,38 @@ TEST_CASE("config file: JSON will do") {
   CHECK(s->number("max-wals") == 3);
 }
 
-TEST_CASE("config file: errors name the file and the key") {
-  CHECK(read_config("heartbeat-interval: often\n").error().message ==
-        "config file FILE: key heartbeat-interval: \"often\": parse error");
-  CHECK(read_config("corrupt-check-time: 10m\n").error().message ==
-        "config file FILE: key corrupt-check-time: \"10m\": expected a number of nanoseconds; "
-        "write 600000000000");
-  CHECK(read_config("name: {a: b}\n").error().message ==
-        "config file FILE: key name: expected a single value, got a map");
-  CHECK(read_config("- a\n").error().message ==
-        "config file FILE: not a YAML map; write one `key: value` pair per line");
-  CHECK(read_config("```yaml\nname: a\n```\n").error().message ==
-        "config file FILE: line 1: unknown token: \"```yaml\"");
-  CHECK(read_config("client-transport-security:\n\tcert-file: /c\n")
-            .error()
-            .message.ends_with("; line 2 begins with a tab, but YAML requires spaces"));
-  CHECK(read_config("name: m\xfcller\n").error().message.find("line 1: the text \"name: m") !=
+TEST_CASE("config file: errors name the file, the line and the key") {
+  CHECK(rejection_of("\nheartbeat-interval: often\n") ==
+        "line 2: key heartbeat-interval: \"often\": expected a whole number in the range of the "
+        "setting");
+  CHECK(rejection_of("corrupt-check-time: 10m\n") ==
+        "line 1: key corrupt-check-time: \"10m\": expected a number of nanoseconds; write "
+        "600000000000");
+  CHECK(rejection_of("name: {a: b}\n")
+            .starts_with("line 1: key name: expected a single value, got a map"));
+  CHECK(rejection_of("client-transport-security:\n\tcert-file: /c\n").find("indent with spaces") !=
         std::string::npos);
-  CHECK(read_config("name: m  # f\xfcr\n").has_value());
-  CHECK(!read_config("a: [b\n"));
+  const TempFile file("- a\n");
+  PosixFileSystem files;
+  Settings settings;
+  CHECK(read_config_file(files, file.path(), settings).error().message ==
+        "config file " + file.path() +
+            ": line 1: not a YAML map; write one `key: value` pair per line");
+}
+
+TEST_CASE("config file: a restriction beside it stops the start, unless the file repeats it") {
+  const TempFile file("client-transport-security: {trusted-ca-file: /ca}\n");
+  PosixFileSystem files;
+  const auto starts = [&](const std::string& flag, const std::string& variable) {
+    return std::holds_alternative<Settings>(
+        read_settings({"--config-file", file.path(), flag}, {variable}, files));
+  };
+  CHECK_FALSE(starts("--client-cert-auth", ""));
+  CHECK_FALSE(starts("--trusted-ca-file=/other", ""));
+  CHECK_FALSE(starts("--name=a", "ETCD_PEER_CERT_ALLOWED_CN=a"));
+  CHECK_FALSE(starts("--name=a", "ETCD_CLIENT_CRL_FILE=/r"));
+  CHECK(starts("--trusted-ca-file=/ca", "ETCD_CLIENT_CERT_AUTH=false"));
+  CHECK(starts("--peer-crl-file=", "ETCD_CERT_FILE=/c"));
 }
 
 TEST_CASE("config file: it replaces flags and variables") {

@@ -191,6 +191,11 @@ TEST_CASE("flags: variables that only earlier releases know are passed over") {
   CHECK_FALSE(today.given("enable-v2"));
   CHECK_FALSE(today.given("proxy"));
   CHECK(today.warnings.size() == 2);
+  CHECK(settings_of({}, {"ETCD_ENABLE_V2=no", "ETCD_PROXY_DIAL_TIMEOUT=5s", "ETCD_DEBUG=on",
+                         "ETCD_LOG_OUTPUT=/no/such/file"})
+            .all() == settings_of({}).all());
+  CHECK_FALSE(settings_of({}, {"ETCD_EXPERIMENTAL_COMPACT_HASH_CHECK_TIME=0", "ETCD_COMPAT=3.7"})
+                  .given("compact-hash-check-time"));
   CHECK(settings_of({}, {"ETCD_COMPAT=3.5", "ETCD_ENABLE_V2=true"}).given("enable-v2"));
   CHECK(settings_of({"--compat=3.5", "--v2-deprecation=not-yet"}).given("v2-deprecation"));
 }

@@ -114,10 +114,10 @@ TEST_CASE("options: the machine's address is advertised where etcd listens every
   CHECK(advertised({}).advertise_client_urls == std::vector<std::string>{"http://localhost:2379"});
 }
 
-TEST_CASE("options: settings of TLS do nothing where no URL is https") {
-  for (const char* word : {"--peer-cert-file=/c", "--peer-client-cert-auth", "--auto-tls=true",
-                           "--peer-trusted-ca-file=/c", "--tls-max-version=TLS1.3",
-                           "--cipher-suites=TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256"}) {
+TEST_CASE("options: settings of TLS that restrict nobody do nothing where no URL is https") {
+  for (const char* word :
+       {"--peer-cert-file=/c", "--auto-tls=true", "--peer-trusted-ca-file=/c",
+        "--tls-max-version=TLS1.3", "--cipher-suites=TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256"}) {
     CAPTURE(word);
     CHECK(refusal_of({word}).empty());
   }
@@ -253,7 +253,9 @@ TEST_CASE("options: https for clients wants a certificate, and http says that it
   CHECK_FALSE(secure.client_tls.demand_certificate);
   CHECK(secure.warnings.empty());
   const Options plain =
-      options_of({"--cert-file=/c", "--key-file=/k", "--trusted-ca-file=/a", "--client-cert-auth"});
+      options_of({"--cert-file=/c", "--key-file=/k", "--trusted-ca-file=/a", "--client-cert-auth",
+                  "--listen-client-urls=http://127.0.0.1:1,https://127.0.0.1:2",
+                  "--advertise-client-urls=https://127.0.0.1:2"});
   CHECK(plain.client_tls.demand_certificate);
   CHECK(plain.warnings.size() == 2);
 }

@@ -78,6 +78,16 @@ TEST_CASE("grpc-proxy: the registration flags must be set together") {
   CHECK(trouble({"--cert-file=c"}).starts_with("KeyFile and CertFile must both be present"));
 }
 
+TEST_CASE("grpc-proxy: a revocation list needs TLS and a CA") {
+  const auto starts = [](const Words& words) {
+    return grpc_proxy_settings(flags_of(grpc_proxy_command(), words), {}).has_value();
+  };
+  CHECK_FALSE(starts({"--client-crl-file=r"}));
+  CHECK_FALSE(starts({"--client-crl-file=r", "--auto-tls"}));
+  CHECK_FALSE(starts({"--client-crl-file=r", "--cert-file=c", "--key-file=k"}));
+  CHECK(starts({"--client-crl-file=r", "--cert-file=c", "--key-file=k", "--trusted-ca-file=ca"}));
+}
+
 TEST_CASE("grpc-proxy: an endpoint without a scheme uses TLS if any TLS flag is set") {
   const auto endpoints = [](const Words& words) {
     return grpc_proxy_settings(flags_of(grpc_proxy_command(), words), {})->proxy.cluster.endpoints;

@@ -88,3 +88,40 @@ TEST_CASE("tls: invalid flags fail with etcd's messages") {
   };
   for (const auto& one : cases) CHECK(refusal_of(one.words) == "member: " + one.refusal + "\n");
 }
+
+TEST_CASE("tls: a restriction needs a TLS listener and a CA") {
+  const std::string https = "--listen-client-urls=http://127.0.0.1:1,https://127.0.0.1:2";
+  const std::string advertised = "--advertise-client-urls=https://127.0.0.1:2";
+  CHECK(refusal_of({"--trusted-ca-file=ca"}) ==
+        "member: --trusted-ca-file would not keep any client out, because no client URL uses TLS; "
+        "use https in --listen-client-urls, or remove the setting\n");
+  for (const std::string demand :
+       {"--client-cert-auth", "--client-crl-file=r", "--client-cert-allowed-hostname=h"}) {
+    CAPTURE(demand);
+    CHECK(
+        refusal_of({demand, "--trusted-ca-file=ca", "--auto-tls"}).find("no client URL uses TLS") !=
+        std::string::npos);
+    CHECK(refusal_of({demand, https, advertised, "--auto-tls"}).find("needs --trusted-ca-file") !=
+          std::string::npos);
+    CHECK(refusal_of({demand, https, advertised, "--auto-tls", "--trusted-ca-file=ca"}) == "");
+  }
+  CHECK(refusal_of({"--client-cert-auth=false", "--trusted-ca-file=", "--peer-cert-allowed-cn="}) ==
+        "");
+}
+
+TEST_CASE("tls: a restriction of peers also needs a certificate that is not generated") {
+  const std::string ca = "--peer-trusted-ca-file=ca";
+  for (const std::string demand : {"--peer-client-cert-auth", "--peer-crl-file=r",
+                                   "--peer-cert-allowed-cn=a", "--peer-cert-allowed-hostname=h"}) {
+    CAPTURE(demand);
+    CHECK(refusal_of({demand, ca}).find("no peer URL uses TLS") != std::string::npos);
+    CHECK(refusal_of(secure({demand, "--peer-cert-file=c", "--peer-key-file=k"}))
+              .find("needs --peer-trusted-ca-file") != std::string::npos);
+    CHECK(refusal_of(secure({demand, ca, "--peer-auto-tls"})).find("accepts every certificate") !=
+          std::string::npos);
+    CHECK(refusal_of(secure(
+              {demand, ca, "--peer-auto-tls", "--peer-cert-file=c", "--peer-key-file=k"})) == "");
+  }
+  CHECK(refusal_of(secure({ca, "--peer-auto-tls"})) != "");
+  CHECK(refusal_of({ca}) == "");
+}

@@ -7,6 +7,7 @@ import pytest
 
 from e2e.backup.archive import Clock
 from e2e.monitoring.prometheus import promtool, validity, with_metrics_port
+from e2e.tls.second_port import serve_tls
 from harness import BIN, TRUSS, Certificate, http, run, wait_for
 from harness.certificates import NEW_KEY
 
@@ -40,9 +41,11 @@ def test_chains_bundles_and_all_uses_are_listed(lab):
     root, other, ending = pki.ca("root"), pki.ca("other"), validity(-360, 4.5)
     middle = pki.issue("middle", root, extensions=CA_EXTENSIONS, valid=ending)
     server = pki.issue("server", middle, valid=[ending[0], "99991231235959Z"])
-    member = start(lab, *Certificate(concatenate(lab, "chain.pem", server.cert, middle.cert), server.key).flags(),
-                   f"--trusted-ca-file={concatenate(lab, 'bundle.pem', root.cert, other.cert, root.cert)}", *pki.issue("peer", root).flags("peer-"),
-                   *pki.issue("caller", root).flags("peer-client-"), f"--peer-trusted-ca-file={root.cert}")
+    member = lab.member(TRUSS, *pki.issue("peer", root).flags("peer-"), *pki.issue("caller", root).flags("peer-client-"),
+                        f"--peer-trusted-ca-file={root.cert}", start=False)
+    serve_tls(lab, member, Certificate(concatenate(lab, "chain.pem", server.cert, middle.cert), server.key),
+              concatenate(lab, "bundle.pem", root.cert, other.cert, root.cert))
+    with_metrics_port(lab, member).start()
     listed = expiries(member)
     assert set(listed) == {("client", "CN=server"), ("client", "CN=middle"), ("client_ca", "CN=root"), ("client_ca", "CN=other"),
                            ("peer", "CN=peer"), ("peer_client", "CN=caller"), ("peer_ca", "CN=root")}
