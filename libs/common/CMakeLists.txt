@@ -29,10 +29,10 @@ truss_library(common
     src/process.cc
     src/random.cc
     src/shared_bytes_pool.cc
-    src/text_encoding.cc
     src/text.cc
     src/pool_executor.cc
     src/inline_scope.cc
+    src/text_file.cc
     src/url.cc
     src/version.cc
     src/visible_text.cc

@@ -81,7 +81,6 @@ bool has_bolt_page(ByteView chunk, std::uint64_t offset) {
 }
 
 bool looks_like_text(ByteView head) {
-  if (head.starts_with("\xff\xfe") || head.starts_with("\xfe\xff")) return true;  // UTF-16
   return std::ranges::none_of(head, [](char c) {
     return static_cast<unsigned char>(c) < ' ' && "\t\n\r\f\033"sv.find(c) == ByteView::npos;
   });

@@ -76,7 +76,7 @@ class PemDecoder {
   void check_text_outside(std::string_view line) {
     const auto has = [&](std::string_view part) { return line.find(part) != line.npos; };
     if (std::ranges::any_of(line, [](unsigned char c) { return c < '\b'; })) {
-      skip(line_, "the data is binary or UTF-16 instead of PEM");
+      skip(line_, "the data is binary, not PEM text in UTF-8");
     } else if (!line.starts_with('#') && (has("--BEGIN") || has("--END"))) {
       skip(line_, "the block does not start with -----BEGIN at the beginning of a line");
     }

@@ -71,6 +71,10 @@ class TestLostData(Scenario):
         self.member.wipe()
         assert_exits_with(self.member.launch("--rejoin"), "--rejoin-user")
 
+    def test_rejoin_rejects_a_password_file_in_utf16(self):
+        path = self.lab.write("wide", "secret\r\n".encode("utf-16"))
+        assert_exits_with(self.member.launch("--rejoin", "--rejoin-user=root", "--rejoin-password-file", path), f"{path}: line 1 is not plain UTF-8")
+
     def test_rejoin_reads_a_password_file_with_a_byte_order_mark_and_crlf(self):
         self.assert_rejoins_as_a_new_voter("--rejoin-user=root", "--rejoin-password-file", self.lab.write("password", "\ufeffsecret\r\n"))
 

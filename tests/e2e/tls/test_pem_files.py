@@ -110,7 +110,18 @@ def test_jwt_keys_can_have_any_label_and_layout(lab, private, public):
     assert member.token.count(".") == 2 and member.get("k") == "v"
 
 
+def test_a_jwt_key_in_utf16_is_rejected_unless_it_is_an_hmac_secret(lab):
+    key = lab.write("wide", run("openssl", "genrsa", "2048").out.encode("utf-16"))
+    member = lab.member(TRUSS, f"--auth-token=jwt,sign-method=RS256,priv-key={key}", start=False).launch()
+    assert member.wait() == 1 and f"{key}: expected a key in PEM format: line 1 is not plain UTF-8 text" in member.log
+    member = lab.member(TRUSS, f"--auth-token=jwt,sign-method=HS256,priv-key={key}")
+    member.enable_auth()
+    member.log_in("root", "secret")
+    assert member.token.count(".") == 2
+
+
 CRL_FILES = {
+    "Latin-1 comment": lambda pki: ("# M\u00fcller\n" + "".join(pki.pem)).encode("latin-1"),
     **{name: lambda pki, change=change: change("".join(pki.pem)) for name, change in LAYOUTS.items()},
     "byte-order marks": lambda pki: "".join("\ufeff" + pem for pem in pki.pem).encode(),
     "another label": lambda pki: pki.pem[0] + relabel(pki.pem[1], "CRL"),

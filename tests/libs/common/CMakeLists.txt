@@ -16,6 +16,7 @@ truss_test(common
     pem_test.cc
     prefix_end_test.cc
     resource_limits_test.cc
+    text_file_test.cc
     text_test.cc
     url_test.cc
     values_test.cc

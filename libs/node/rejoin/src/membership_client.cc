@@ -5,7 +5,7 @@
 
 #include "truss/client/endpoint.h"
 #include "truss/common/own_files.h"
-#include "truss/common/text_encoding.h"
+#include "truss/common/text_file.h"
 
 namespace truss::rejoin {
 namespace {
@@ -13,9 +13,9 @@ namespace {
 constexpr std::uint64_t kMaxPasswordBytes = 4096;
 
 Result<std::string> read_password(FileSystem& files, const std::string& path) {
-  const auto text = read_file(files, path, kMaxPasswordBytes).map(decode_text_file);
+  const auto text = read_text_file(files, path, kMaxPasswordBytes);
   if (!text) return fail(Code::kInvalidArgument, "--rejoin-password-file: " + text.error().message);
-  return text->substr(0, text->find_first_of("\r\n"));
+  return text->substr(0, text->find('\n'));
 }
 
 class GrpcMembershipClient final : public MembershipClient {

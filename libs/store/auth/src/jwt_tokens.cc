@@ -2,6 +2,9 @@
 
 #include <utility>
 
+#include "truss/common/pem.h"
+#include "truss/common/text_file.h"
+
 namespace truss::auth {
 namespace {
 
@@ -11,6 +14,14 @@ constexpr std::uint64_t kMaxKeyBytes = 1 << 20;
 
 std::int64_t unix_seconds(WallTime time) {
   return std::chrono::duration_cast<std::chrono::seconds>(time.time_since_epoch()).count();
+}
+
+/// Like etcd, the member accepts any bytes around a PEM block, and any bytes as an HMAC secret.
+Result<> check_key_text(const SignMethod& method, const std::string& path, ByteView bytes) {
+  const auto text = plain_text(bytes);
+  if (text || method.family == SignMethod::Family::kHmac || !decode_pem(bytes).blocks.empty())
+    return {};
+  return fail(path + ": expected a key in PEM format", text.error());
 }
 
 template <class Map>
@@ -48,6 +59,8 @@ Result<JwtTokens::Files> JwtTokens::read_files() const {
 }
 
 Result<> JwtTokens::install(Files files) {
+  TRUSS_TRY(check_key_text(*options_.method, options_.public_key_file, files.public_key));
+  TRUSS_TRY(check_key_text(*options_.method, options_.private_key_file, files.private_key));
   TRUSS_ASSIGN(JwtKey fresh, JwtKey::make(*options_.method, files.public_key, files.private_key));
   last_ = std::move(files);
   const std::lock_guard lock(mutex_);

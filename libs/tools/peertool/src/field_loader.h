@@ -9,6 +9,7 @@
 
 #include "one_line.h"
 #include "plain_numbers.h"
+#include "truss/common/text_file.h"
 #include "truss/json/json.h"
 
 namespace truss::peertool {
@@ -21,7 +22,10 @@ class FieldLoader {
 
   /// Calls `load` with a loader for `json`. Returns the error, or an empty string.
   template <class Load>
-  static std::string run(const std::string& json, Load load) {
+  static std::string run(const std::string& saved, Load load) {
+    const auto text = plain_text(saved);
+    if (!text) return text.error().message;
+    const std::string& json = *text;
     if (nesting(json) > kMostNesting) return "the JSON is nested too deeply";
     const auto plain = with_plain_numbers(json);
     if (!plain) {

@@ -5,14 +5,17 @@
 #include <exception>
 #include <string>
 
+#include "truss/common/go_text.h"
+
 /// Around Cereal's JSON archives.
 
 namespace truss::peertool {
 
 /// JSON as Cereal writes it, a line each value, on one line. Inside strings line ends are escaped.
+/// Invalid UTF-8, which a file name in a report can contain, becomes U+FFFD.
 inline std::string on_one_line(std::string json) {
   std::erase(json, '\n');
-  return json + "\n";
+  return go_text(json) + "\n";
 }
 
 /// How many objects and arrays lie within each other at most: Cereal's parser takes stack for each.

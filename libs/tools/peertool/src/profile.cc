@@ -9,7 +9,6 @@
 #include <sstream>
 
 #include "field_loader.h"
-#include "truss/common/text_encoding.h"
 #include "truss/datadir/data_dir.h"
 #include "truss/raft/codec.h"
 #include "truss/wal/log_reader.h"
@@ -101,8 +100,8 @@ Result<OpenLog> open_log(FileSystem& files, const std::string& folder) {
 
 Result<Profile> parse_profile(const std::string& saved, const std::string& path) {
   Profile out{.name = path};
-  const std::string error = FieldLoader::run(decode_text_file(saved),
-                                             [&](FieldLoader& loader) { serialize(loader, out); });
+  const std::string error =
+      FieldLoader::run(saved, [&](FieldLoader& loader) { serialize(loader, out); });
   if (!error.empty()) return fail(Code::kCorruption, path + ": invalid profile: " + error);
   TRUSS_TRY(check(out, path));
   return out;

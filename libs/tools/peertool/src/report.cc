@@ -11,7 +11,6 @@
 #include "field_loader.h"
 #include "one_line.h"
 #include "truss/common/log_text.h"
-#include "truss/common/text_encoding.h"
 #include "truss/measure/resampling.h"
 #include "truss/measure/steadiness.h"
 
@@ -328,8 +327,8 @@ Result<> check(const Report& report) {
 
 Result<Report> from_json(const std::string& saved, const std::string& path) {
   Report out;
-  const std::string error = FieldLoader::run(
-      decode_text_file(saved), [&](FieldLoader& loader) { serialize_report(loader, out); });
+  const std::string error =
+      FieldLoader::run(saved, [&](FieldLoader& loader) { serialize_report(loader, out); });
   if (out.schema != kSchema) {
     return fail(Code::kCorruption, path + ": unsupported report schema " +
                                        truss::quoted(out.schema) + ", expected " + kSchema);

@@ -253,6 +253,13 @@ TEST_CASE("what TLS can't be served with is refused by the name of its file") {
   CHECK(trouble("server.pem", "server.pem") ==
         "server.pem: tls: failed to find any PEM data in key input: the file contains a "
         "CERTIFICATE block instead of a private key");
+  files.put("wide.pem", std::string("\xff\xfe-\0", 4));
+  CHECK(trouble("wide.pem", "server.key")
+            .ends_with("expected a certificate in PEM format, but line 1 is not plain UTF-8 text; "
+                       "save the file as UTF-8 with LF or CRLF line endings"));
+  files.put("latin.pem", "# M\xfcller\n" + files.server.certificate_pem());
+  CHECK(TlsContext::load(
+      files.disk, {.cert_file = files.dir / "latin.pem", .key_file = files.dir / "server.key"}));
   CHECK(TlsContext::load(
       files.disk, {.cert_file = files.dir / "bom.pem", .key_file = files.dir / "server.key"}));
 }

@@ -49,7 +49,11 @@ TEST_CASE("AWS settings select the server") {
       {top + "region = host.invalid/", "unsupported AWS region"},
       {top + "endpoint_url = http://a # ours", "invalid S3 endpoint"},
       {top + a + "[profile  \"x y\"] ; note\n" + b, ">http://b/", "AWS_DEFAULT_PROFILE", "x y"},
-      {"[profile default]\rEndpoint_URL: http://a\r", ">http://a/"},
+      {"\ufeff[profile default]\r\nEndpoint_URL: http://a\r\n", ">http://a/"},
+      {"# old\r[default]\rendpoint_url = http://a\r", "AWS_CONFIG_FILE: line 1 is not plain UTF-8"},
+      {top + "endpoint_url\u00a0= http://a", "line 2 contains a no-break space"},
+      {top + "\ufeff" + a, "line 2 contains a no-break space or a byte-order mark"},
+      {top + "# ä\u00a0ö\n" + a, ">http://a/"},
       {"[DEFAULT]\n" + a + top, ">http://a/"},
       {a, "line 1"},
       {top + "[profile x\n" + a, "line 2"},
@@ -95,6 +99,23 @@ TEST_CASE_FIXTURE(Scripted, "an AWS profile configures a web identity") {
       ">https://sts-fips.us-east-1.amazonaws.com/"};
   CHECK(has(aws_outcome(*this, given), given.expected));
   CHECK(last_post.ends_with("RoleSessionName=n&RoleArn=r&WebIdentityToken=jwt"));
+}
+
+TEST_CASE("no AWS file in UTF-16 is misread or ignored") {
+  std::string wide;
+  for (const char c : std::string("[Credentials]\naws_access_key_id=id\n")) wide += {c, '\0'};
+  for (const std::string variable : {"AWS_CONFIG_FILE", "AWS_SHARED_CREDENTIALS_FILE",
+                                     "AWS_WEB_IDENTITY_TOKEN_FILE", "BOTO_CONFIG"}) {
+    for (const std::string& bytes : {wide, "\xff\xfe" + wide}) {
+      Scripted s3;
+      s3.file(variable, bytes);
+      const auto done = s3.open().and_then([](const auto& store) { return store->remove("k"); });
+      REQUIRE_FALSE(done);
+      CHECK_MESSAGE(has(done.error().message, variable + ": line 1 is not plain UTF-8"),
+                    done.error().message);
+      CHECK(s3.requests.empty());
+    }
+  }
 }
 
 TEST_CASE_FIXTURE(Scripted, "an emptied AWS credentials file does not change the identity") {

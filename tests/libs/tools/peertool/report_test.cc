@@ -62,15 +62,15 @@ TEST_CASE("the keys of a heartbeat report that others build on") {
   CHECK(to_json(sample("channels")).find("\"gaps\"") == std::string::npos);
 }
 
-TEST_CASE("a report is read as shells and editors save it") {
-  const std::string json = to_json(Report{.kind = "channels"});
+TEST_CASE("a report is UTF-8 text, whatever bytes its command line had") {
+  const std::string json = to_json(Report{.kind = "channels", .command = "\xe4"});
+  CHECK(from_json("\xef\xbb\xbf" + json + "\r\n", "r.json").value().command == "\ufffd");
   std::string wide = "\xff\xfe";
   for (const char c : json) wide += {c, '\0'};
-  for (const std::string& saved : {"\xef\xbb\xbf" + json, wide}) {
-    const auto report = from_json(saved, "r.json");
-    REQUIRE(report.has_value());
-    CHECK(report->kind == "channels");
-  }
+  CHECK(from_json(wide, "r.json")
+            .error()
+            .message.starts_with(
+                "r.json: not a valid peerbench report: line 1 is not plain UTF-8 text"));
   CHECK(from_json("{", "r.json")
             .error()
             .message.starts_with("r.json: not a valid peerbench report: line 1 is not valid JSON"));

@@ -12,6 +12,7 @@
 #include "tls/certificate.h"
 #include "tls/tls_context.h"
 #include "truss/common/pem.h"
+#include "truss/common/text_file.h"
 #include "truss/net/revocation.h"
 #include "truss/net/tls.h"
 
@@ -54,11 +55,8 @@ Unexpected bad(const std::string& path, const std::string& why) {
 /// Explains why `text` contains no PEM block of the `expected` type.
 std::string explain_missing_pem(const std::string& text, const PemFile& pem, const char* expected) {
   if (text.find_first_not_of(" \t\r\n") == text.npos) return "the file is empty";
-  if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff")) {
-    return "the file is encoded as UTF-16; save it as ASCII or UTF-8";
-  }
-  if (text.find("-----\r") != text.npos && text.find('\n') == text.npos) {
-    return "the lines end with a carriage return only; save the file with Unix line endings";
+  if (const auto plain = plain_text(text); !plain && pem.blocks.empty()) {
+    return std::string("expected a ") + expected + " in PEM format, but " + plain.error().message;
   }
   if (text.find(" -----BEGIN ") != text.npos && pem.blocks.empty()) {
     return "the PEM lines are indented; remove the leading whitespace";

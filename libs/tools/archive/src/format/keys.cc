@@ -6,7 +6,7 @@
 #include <sstream>
 
 #include "format/crypto.h"
-#include "truss/common/text_encoding.h"
+#include "truss/common/text_file.h"
 
 namespace truss::archive {
 namespace {
@@ -47,8 +47,8 @@ Result<Key> make_key_files(FileSystem& fs, const std::string& path) {
 }
 
 Result<Key> read_key_file(FileSystem& fs, const std::string& path) {
-  TRUSS_ASSIGN(std::string saved, read_file(fs, path, 1 << 16));
-  std::istringstream words(decode_text_file(std::move(saved)));
+  TRUSS_ASSIGN(const std::string saved, read_text_file(fs, path, 1 << 16));
+  std::istringstream words(saved);
   std::string label, text;
   words >> label >> text;
   if (label != kPublicLabel && label != kSecretLabel) {

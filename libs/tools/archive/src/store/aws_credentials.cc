@@ -3,7 +3,7 @@
 #include <pugixml.hpp>
 
 #include "store/aws.h"
-#include "truss/common/text_encoding.h"
+#include "truss/common/text_file.h"
 #include "truss/json/json.h"
 
 namespace truss::archive {
@@ -56,7 +56,11 @@ Result<> reject_legacy_key_files(const Host& host) {
   std::vector<std::string> paths = {host.variable("BOTO_CONFIG")};
   if (paths[0].empty()) paths = {"/etc/boto.cfg", host.variable("HOME") + "/.boto"};
   for (const std::string& path : paths) {
-    const auto file = read_file(host.files, path, 1 << 20).and_then(AwsFile::parse);
+    const auto bytes = read_file(host.files, path, 1 << 20);
+    if (!bytes) continue;
+    const auto text = plain_text(*bytes);
+    if (!text) return fail(path, text.error());
+    const auto file = AwsFile::parse(*text);
     if (file && file->section("Credentials").value_or(AwsSection()).contains("aws_access_key_id"))
       return fail(Code::kUnimplemented, "access keys in " + path + " are not supported");
   }
@@ -225,7 +229,7 @@ Result<std::string> AwsCredentialChain::fetch(const HttpRequest& request) {
 
 Result<std::string> AwsCredentialChain::token_in(const std::string& path) {
   if (path.empty()) return std::string();
-  TRUSS_ASSIGN(std::string token, read_file(host_.files, path, 1 << 20).map(decode_text_file));
+  TRUSS_ASSIGN(std::string token, read_text_file(host_.files, path, 1 << 20));
   absl::StripAsciiWhitespace(&token);
   if (token.empty()) return fail(Code::kInvalidArgument, path + ": the token file is empty");
   return token;

@@ -1,11 +1,8 @@
 #include "store/aws_file.h"
 
 #include <absl/strings/ascii.h>
-#include <absl/strings/str_replace.h>
 
 #include <sstream>
-
-#include "truss/common/text_encoding.h"
 
 namespace truss::archive {
 namespace {
@@ -64,17 +61,20 @@ std::string setting_in(const AwsSection& section, const std::string& key) {
   return found == section.end() ? "" : found->second;
 }
 
-Result<AwsFile> AwsFile::parse(std::string bytes) {
-  // Text from a web page has no-break spaces, and concatenated files have inner byte-order marks.
-  std::istringstream lines(
-      absl::StrReplaceAll(decode_text_file(std::move(bytes)),
-                          {{"\r\n", "\n"}, {"\r", "\n"}, {"\xc2\xa0", " "}, {"\xef\xbb\xbf", ""}}));
+Result<AwsFile> AwsFile::parse(const std::string& text) {
+  std::istringstream lines(text);
   AwsFile out;
   AwsSectionReader reader;
   std::string raw;
   for (std::size_t number = 1; std::getline(lines, raw); ++number) {
     const std::string line = stripped(raw);
     if (line.empty() || line[0] == '#' || line[0] == ';') continue;
+    // As part of a name, such a character would make the setting or its section be ignored.
+    if (line.find("\xc2\xa0") != line.npos || line.find("\xef\xbb\xbf") != line.npos) {
+      return fail(Code::kInvalidArgument,
+                  "line " + std::to_string(number) +
+                      " contains a no-break space or a byte-order mark; type the line again");
+    }
     if (const std::size_t end = line.find(']'); line[0] == '[' && end != std::string::npos) {
       const std::string name = aws_section_name(stripped(line.substr(1, end - 1)));
       if (name == "default" || name == "profile default") out.default_profile_ = name;

@@ -18,9 +18,9 @@ std::string setting_in(const AwsSection& section, const std::string& key);
 /// A file in the format of ~/.aws/config and ~/.aws/credentials.
 class AwsFile {
  public:
-  /// Accepts UTF-8 and UTF-16, with any line endings. Of repeated settings, the last one applies.
+  /// Parses the result of read_text_file(). Of repeated settings, the last one applies.
   /// *Errors:* kInvalidArgument, with the line's number but not its text, which may be a secret.
-  static Result<AwsFile> parse(std::string bytes);
+  static Result<AwsFile> parse(const std::string& text);
 
   /// Returns the section `[name]`, including the settings that it inherits from `[DEFAULT]`.
   std::optional<AwsSection> section(const std::string& name) const;

@@ -6,6 +6,7 @@
 
 #include "store/aws.h"
 #include "truss/common/input_files.h"
+#include "truss/common/text_file.h"
 
 namespace truss::archive {
 namespace {
@@ -31,18 +32,17 @@ Result<AwsFile> read_aws_file(const Host& host, const std::string& variable,
   to.path = named.empty() ? "~/.aws/" + name : named;
   for (const std::string_view home : {"~/", "$HOME/", "${HOME}/"})
     if (to.path.starts_with(home)) to.path = home_directory(host) + to.path.substr(home.size() - 1);
-  auto bytes = read_file(host.files, to.path, 1 << 20);
-  if (!bytes) {
-    if (bytes.error().sys_errno == 0 || exists(host.files, to.path))
-      return Unexpected(bytes.error());
+  const auto text = read_text_file(host.files, to.path, 1 << 20);
+  if (!text) {
+    if (text.error().sys_errno == 0 || exists(host.files, to.path)) return Unexpected(text.error());
     if (!named.empty() && (to.path.starts_with('~') || to.path.find('$') != std::string::npos))
       return bad_aws_setting(variable + ": cannot expand " + to.path + "; give the full path");
     if (!named.empty())
-      to.found = bad_aws_setting(variable + ": " + bytes.error().message +
+      to.found = bad_aws_setting(variable + ": " + text.error().message +
                                  "; correct the path, or use /dev/null for no file");
     return AwsFile();
   }
-  auto file = AwsFile::parse(*std::move(bytes));
+  auto file = AwsFile::parse(*text);
   if (!file) return fail(to.path, file.error());
   return file;
 }

@@ -5,6 +5,7 @@
 #include "format/crypto.h"
 #include "store/s3_bucket.h"
 #include "truss/common/base64.h"
+#include "truss/common/text_file.h"
 #include "truss/common/url.h"
 
 namespace truss::archive {
@@ -15,10 +16,11 @@ const char* const kSseHeader = "x-amz-server-side-encryption";
 Result<> read_customer_key(const Host& host, const std::string& path, S3Config& config) {
   constexpr std::size_t kAes256KeyBytes = 32;
   TRUSS_ASSIGN(std::string key, read_file(host.files, path, 4096));
-  if (key.size() != kAes256KeyBytes) key = base64_decode(key).value_or("");
+  if (key.size() != kAes256KeyBytes) key = base64_decode(plain_text(key).value_or("")).value_or("");
   if (key.size() != kAes256KeyBytes) {
-    return fail(Code::kInvalidArgument, "SNAPCTL_S3_SSE_C_KEY_FILE: " + path +
-                                            " must contain a 32-byte key, either raw or in base64");
+    return fail(Code::kInvalidArgument,
+                "SNAPCTL_S3_SSE_C_KEY_FILE: " + path +
+                    " must contain a 32-byte key, either raw or as base64 in UTF-8");
   }
   const std::string prefix = std::string(kSseHeader) + "-customer-";
   config.content_headers = {prefix + "algorithm: AES256", prefix + "key: " + base64_encode(key),
