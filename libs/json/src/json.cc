@@ -108,10 +108,16 @@ Json Json::parse(ByteView text, SyntaxError* error) {
   return out;
 }
 
-Json Json::parse_within(ByteView text, Limits limits) {
+Json Json::parse_within(ByteView text, Limits limits, SyntaxError* error) {
   LimitCheck check(limits);
   rapidjson::MemoryStream stream(text.data(), text.size());
-  return rapidjson::Reader().Parse<kRawNumbers>(stream, check).IsError() ? Json() : parse(text);
+  const rapidjson::ParseResult result = rapidjson::Reader().Parse<kRawNumbers>(stream, check);
+  if (!result.IsError()) return parse(text, error);
+  if (error == nullptr) return {};
+  *error = {result.Offset(), result.Code() == rapidjson::kParseErrorTermination
+                                 ? "The document is too large or nested too deeply."
+                                 : rapidjson::GetParseError_En(result.Code())};
+  return {};
 }
 
 Result<Json> Json::parse_body(ByteView text, std::size_t limit_bytes) {

@@ -1,47 +1,42 @@
 #pragma once
 
-#include <cereal/archives/json.hpp>
+#include <algorithm>
+#include <cereal/cereal.hpp>
 #include <cmath>
-#include <sstream>
+#include <optional>
 #include <string>
 #include <type_traits>
+#include <utility>
 #include <vector>
 
-#include "one_line.h"
-#include "plain_numbers.h"
 #include "truss/common/text_file.h"
 #include "truss/json/json.h"
 
 namespace truss::peertool {
 
-/// Wraps Cereal's JSON input archive for files that people edit. An error names its field, and a
-/// whole number may be written as `5.0` or `1e3`. It stops at the first error.
+/// Loads a file that people edit, through the serialize() functions with which Cereal writes it. An
+/// error names its field, and a whole number may be written as `5.0` or `1e3`. The loader stops at
+/// the first error.
 class FieldLoader {
  public:
   using is_saving = std::false_type;
 
-  /// Calls `load` with a loader for `json`. Returns the error, or an empty string.
+  /// Calls `load` with a loader for the JSON file `saved`. Returns the error, or an empty string.
   template <class Load>
   static std::string run(const std::string& saved, Load load) {
+    constexpr std::size_t kMaxDepth = 32;
     const auto text = plain_text(saved);
     if (!text) return text.error().message;
-    const std::string& json = *text;
-    if (nesting(json) > kMostNesting) return "the JSON is nested too deeply";
-    const auto plain = with_plain_numbers(json);
-    if (!plain) {
-      return line_at(json, plain.error()) +
-             " has a number that is not valid JSON, too large or too close to zero";
+    Json::SyntaxError error;
+    const Json json = Json::parse_within(*text, {kMaxDepth, text->size(), text->size()}, &error);
+    if (!json.exists()) {
+      const auto line = std::ranges::count(ByteView(*text).substr(0, error.offset), '\n') + 1;
+      return "line " + std::to_string(line) + " is not valid JSON: " + error.reason;
     }
-    std::istringstream in(*plain);
-    try {
-      FieldLoader loader(in);
-      load(loader);
-      return loader.error_;
-    } catch (const cereal::Exception&) {
-      Json::SyntaxError error;
-      if (Json::parse(json, &error).exists()) return "the file is not a JSON object";
-      return line_at(json, error.offset) + " is not valid JSON: " + error.reason;
-    }
+    if (!json.is_object()) return "the file is not a JSON object";
+    FieldLoader loader(json);
+    load(loader);
+    return loader.error_;
   }
 
   template <class... T>
@@ -55,75 +50,63 @@ class FieldLoader {
   }
 
  private:
-  explicit FieldLoader(std::istream& in) : archive_(in) {}
-
-  static std::string line_at(ByteView json, std::size_t offset) {
-    return "line " + std::to_string(std::ranges::count(json.substr(0, offset), '\n') + 1);
-  }
+  explicit FieldLoader(Json root) : at_(std::move(root)) {}
 
   template <class T>
   void field(const char* name, T& value, bool required) {
-    archive_.setNextName(name);
-    load_at((path_.empty() ? "" : ".") + std::string(name), value, required);
-    archive_.setNextName(nullptr);
+    const Json json = at_[name];
+    if (required || json.exists())
+      load_at((path_.empty() ? "" : ".") + std::string(name), json, value);
   }
 
   template <class T>
-  void load_at(const std::string& step, T& value, bool required) {
+  void load_at(const std::string& step, const Json& json, T& value) {
     if (!error_.empty()) return;
     path_ += step;
-    try {
-      read(value);
-    } catch (const cereal::RapidJSONException&) {
-      error_ = "key `" + path_ + "` must be " + expected_;
-    } catch (const cereal::Exception&) {
-      if (required) error_ = "key `" + path_ + "` is missing";
-    }
+    const Json parent = std::exchange(at_, json);
+    json.exists() ? read(value) : reject("is missing");
+    at_ = parent;
     path_.resize(path_.size() - step.size());
   }
 
+  void reject(const char* why) { error_ = "key `" + path_ + "` " + why; }
+
   template <class T>
-  void read_scalar(T& value, const char* expected) {
-    expected_ = expected;
-    archive_.loadValue(value);
+  void assign(T& value, std::optional<T> found, const char* why_not) {
+    if (!found) return reject(why_not);
+    value = *std::move(found);
   }
-  void read(std::string& value) { read_scalar(value, "a string"); }
-  void read(bool& value) { read_scalar(value, "true or false"); }
-  void read(double& value) { read_scalar(value, "a number, without quotes"); }
+  void read(std::string& value) { assign(value, at_.text(), "must be a string"); }
+  void read(bool& value) { assign(value, at_.flag(), "must be true or false"); }
+  void read(double& value) {
+    assign(value, at_.number(), "must be a number, without quotes");
+    if (!std::isfinite(value)) reject("is too large");
+  }
 
   void read(std::uint64_t& value) {
-    double number = 0;
-    read_scalar(number, "a whole number, without quotes");
-    if (number >= 0 && number < 0x1p64 && number == std::floor(number)) {
-      value = static_cast<std::uint64_t>(number);
-    } else {
-      error_ = "key `" + path_ + "` must be a whole number that is not negative";
-    }
+    auto whole = at_.uint64();
+    const double number = at_.number().value_or(-1);
+    if (!whole && number >= 0 && number < 0x1p64 && number == std::floor(number))
+      whole = static_cast<std::uint64_t>(number);
+    assign(value, whole, "must be a whole number that is not negative, without quotes");
   }
 
   template <class T>
   void read(std::vector<T>& items) {
-    expected_ = "a list";
-    archive_.startNode();
-    cereal::size_type size = 0;
-    archive_.loadSize(size);
+    if (!at_.is_array()) return reject("must be a list");
     items.clear();
-    for (cereal::size_type i = 0; i < size && error_.empty(); ++i)
-      load_at("[" + std::to_string(i) + "]", items.emplace_back(), true);
-    archive_.finishNode();
+    const std::vector<Json> found = at_.items();
+    for (std::size_t i = 0; i < found.size() && error_.empty(); ++i)
+      load_at("[" + std::to_string(i) + "]", found[i], items.emplace_back());
   }
 
   template <class T>
   void read(T& object) {
-    expected_ = "an object";
-    archive_.startNode();
-    serialize(*this, object);
-    archive_.finishNode();
+    at_.is_object() ? serialize(*this, object) : reject("must be an object");
   }
 
-  cereal::JSONInputArchive archive_;
+  Json at_;  ///< the value that `path_` names
   std::string path_;
-  const char* expected_ = "";
   std::string error_;
 };
 

@@ -1,9 +1,7 @@
 #include "truss/peertool/profile.h"
 
 #include <algorithm>
-#include <cereal/archives/json.hpp>
-#include <cereal/types/string.hpp>
-#include <cereal/types/vector.hpp>
+#include <cereal/cereal.hpp>
 #include <map>
 #include <memory>
 #include <sstream>

@@ -68,11 +68,13 @@ TEST_CASE("profiles that can't be driven are refused") {
   CHECK(parse_profile(std::string(100'000, '['), "p").error().code == Code::kCorruption);
   CHECK(parse_profile("{\"appends_per_second\": 5}", "p").error().message ==
         "p: invalid profile: key `heartbeats_per_second` is missing");
-  CHECK(parse_profile(R"({"heartbeats_per_second": Infinity, "appends_per_second": 1,
-      "posts_per_second": 0, "append_sizes": [{"bytes": 1, "weight": 1}]})",
-                      "p")
-            .error()
-            .code == Code::kInvalidArgument);
+  for (const std::string rate : {"Infinity", "NaN", "1e999", "9e308", "1e-400", "1e-2147483648"}) {
+    CAPTURE(rate);
+    CHECK_FALSE(parse_profile(R"({"heartbeats_per_second": 0, "posts_per_second": 0,
+        "append_sizes": [{"bytes": 1, "weight": 1}], "appends_per_second": )" +
+                                  rate + "}",
+                              "p"));
+  }
 }
 
 TEST_CASE("sizes are recorded from a log that is in use, which stays as it is") {

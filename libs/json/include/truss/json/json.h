@@ -29,7 +29,7 @@ class Json {
   /// Parses without recursion. Returns an absent value if the text is malformed.
   static Json parse(ByteView text, SyntaxError* error = nullptr);
   /// Also returns an absent value beyond the limits, which it checks before it builds a document.
-  static Json parse_within(ByteView text, Limits limits);
+  static Json parse_within(ByteView text, Limits limits, SyntaxError* error = nullptr);
   /// Parses an HTTP body. Errors: kInvalidArgument if it is malformed or too large.
   static Result<Json> parse_body(ByteView text, std::size_t limit_bytes);
   /// Parses a stored object that `what` names. Errors: kCorruption.

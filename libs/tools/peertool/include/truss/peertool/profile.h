@@ -27,7 +27,7 @@ struct Profile {
   std::vector<PayloadSize> append_sizes = {{256, 1}};
 };
 
-/// A Cereal JSON archive of a Profile, all keys of which must be there. Errors: kCorruption;
+/// Parses a Profile from a JSON file, which must have every key. Errors: kCorruption;
 /// kInvalidArgument for no sizes, rates or weights out of range, payloads above 1 MiB.
 Result<Profile> parse_profile(const std::string& json, const std::string& path);
 
