@@ -6,6 +6,7 @@
 #include "replayed_source.h"
 #include "session.h"
 #include "sources.h"
+#include "truss/common/format.h"
 #include "truss/common/log_text.h"
 #include "truss/common/visible_text.h"
 #include "truss/schema/readable.h"
@@ -32,12 +33,6 @@ struct InspectArguments {
   Duration max_age{};
   ArchiveOptions place;
 };
-
-std::string hex(std::uint32_t hash) {
-  char text[16];
-  std::snprintf(text, sizeof text, "%x", hash);
-  return text;
-}
 
 std::string db_of(Session& session, const std::string& path) {
   return snaptool::db_path_of(session.files, path).value_or(path);
@@ -87,7 +82,7 @@ const char* trailer_text(snaptool::Trailer trailer) {
 std::string status_text(const Session& session, const snaptool::Status& s, bool skip_hash_check) {
   using enum snaptool::Trailer;
   tool::Record record;
-  record.add("hash", "hash", hex(s.hash))
+  record.add("hash", "hash", hex_text(s.hash))
       .add("revision", "revision", s.revision)
       .add("total keys", "totalKey", s.total_keys)
       .add("live keys", "liveKeys", s.live_keys)
@@ -121,7 +116,7 @@ std::string status_json(const Session& session, const snaptool::Status& s) {
 /// As etcdctl draws it: all to the right.
 std::string status_table(const snaptool::Status& s) {
   const std::vector<std::string> titles = {"HASH", "REVISION", "TOTAL KEYS", "TOTAL SIZE"};
-  const std::vector<std::string> cells = {hex(s.hash), std::to_string(s.revision),
+  const std::vector<std::string> cells = {hex_text(s.hash), std::to_string(s.revision),
                                           std::to_string(s.total_keys), size_text(s.total_bytes)};
   std::string line = "+", head = "|", row = "|";
   for (std::size_t i = 0; i < titles.size(); ++i) {

@@ -3,6 +3,7 @@
 #include <ostream>
 
 #include "session.h"
+#include "truss/common/format.h"
 #include "truss/common/join.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/next.h"
@@ -18,12 +19,6 @@ using waltool::Evidence;
 
 /// A terminal of this width has room for every column of the table of segments.
 constexpr std::size_t kWideColumns = 100;
-
-std::string hex32(std::uint32_t value) {
-  char text[9];
-  std::snprintf(text, sizeof text, "%08x", value);
-  return text;
-}
 
 /// A WAL without faults may really have no hard state yet.
 bool knows_state(const Evidence& e) { return e.faults.empty() || !e.last_state.empty(); }
@@ -108,7 +103,7 @@ tool::Table segments(const Evidence& e, Format format, bool brief = false) {
     table.add(shown(std::vector<tool::Cell>{s.name.file_name(), s.file_bytes, s.used_bytes,
                                             s.records, cell_if(read, s.first_entry.value(), format),
                                             cell_if(read, s.last_entry.value(), format),
-                                            cell_if(read, hex32(s.end_crc), format)}));
+                                            cell_if(read, hex_text(s.end_crc, 8), format)}));
   }
   return table;
 }

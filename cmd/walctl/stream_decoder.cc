@@ -17,17 +17,6 @@ namespace {
 
 constexpr std::size_t kMaxLineBytes = 64 << 20;
 
-std::string hex_line(ByteView bytes) {
-  constexpr const char* kDigits = "0123456789abcdef";
-  std::string out;
-  out.reserve(bytes.size() * 2 + 1);
-  for (const char c : bytes) {
-    out += kDigits[static_cast<unsigned char>(c) >> 4];
-    out += kDigits[static_cast<unsigned char>(c) & 15];
-  }
-  return out + '\n';
-}
-
 struct Pipe {
   std::array<int, 2> ends{-1, -1};
   ~Pipe() {
@@ -129,7 +118,7 @@ Result<std::string> StreamDecoder::read_line() {
 }
 
 Result<Decoded> StreamDecoder::decode(ByteView payload) {
-  TRUSS_TRY(write_all(hex_line(payload)));
+  TRUSS_TRY(write_all(to_hex(payload) + '\n'));
   TRUSS_ASSIGN(const std::string line, read_line());
   return parse_decoder_line(line);
 }

@@ -33,6 +33,8 @@ truss_library(common
     src/pool_executor.cc
     src/inline_scope.cc
     src/text_file.cc
+    src/hex.cc
+    src/unescape.cc
     src/url.cc
     src/version.cc
     src/visible_text.cc

@@ -201,17 +201,6 @@ void append_json_string(std::string& out, ByteView text, JsonStyle style) {
   out += '"';
 }
 
-std::string to_hex(ByteView bytes) {
-  std::string out;
-  out.reserve(bytes.size() * 2);
-  for (const char c : bytes) {
-    const auto byte = static_cast<unsigned char>(c);
-    out += kHex[byte >> 4];
-    out += kHex[byte & 15];
-  }
-  return out;
-}
-
 void append_printable(std::string& out, ByteView bytes) {
   while (!bytes.empty()) {
     const auto plain =

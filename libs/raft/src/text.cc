@@ -3,6 +3,8 @@
 #include <array>
 #include <string>
 
+#include "truss/common/format.h"
+
 namespace truss::raft {
 
 std::string_view to_text(MessageType type) {
@@ -38,10 +40,7 @@ std::string node_text(NodeId id) {
   if (id == kNoNode) return "None";
   if (id == kLocalAppendThread) return "AppendThread";
   if (id == kLocalApplyThread) return "ApplyThread";
-  constexpr std::string_view kDigits = "0123456789abcdef";
-  std::string out;
-  for (std::uint64_t v = id.value(); v != 0; v >>= 4) out.insert(out.begin(), kDigits[v & 15]);
-  return out;
+  return hex_text(id.value());
 }
 
 }  // namespace truss::raft

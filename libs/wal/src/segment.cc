@@ -1,7 +1,9 @@
 #include "truss/wal/segment.h"
 
 #include <algorithm>
-#include <cstdio>
+
+#include "truss/common/format.h"
+#include "truss/common/hex.h"
 
 namespace truss::wal {
 namespace {
@@ -9,30 +11,18 @@ namespace {
 constexpr std::size_t kHexDigits = 16;
 constexpr ByteView kSuffix = ".wal";
 
-std::optional<std::uint64_t> parse_hex16(ByteView text) {
-  std::uint64_t value = 0;
-  for (const char c : text) {
-    const bool digit = c >= '0' && c <= '9';
-    if (!digit && (c < 'a' || c > 'f')) return std::nullopt;
-    value = value << 4 | static_cast<std::uint64_t>(digit ? c - '0' : c - 'a' + 10);
-  }
-  return value;
-}
-
 }  // namespace
 
 std::string SegmentName::file_name() const {
-  char text[2 * kHexDigits + 6];
-  std::snprintf(text, sizeof text, "%016llx-%016llx.wal", static_cast<unsigned long long>(sequence),
-                static_cast<unsigned long long>(first_index.value()));
-  return text;
+  return hex_text(sequence, kHexDigits) + '-' + hex_text(first_index.value(), kHexDigits) +
+         std::string(kSuffix);
 }
 
 std::optional<SegmentName> parse_segment_name(ByteView file_name) {
   if (file_name.size() != 2 * kHexDigits + 1 + kSuffix.size()) return std::nullopt;
   if (!file_name.ends_with(kSuffix) || file_name[kHexDigits] != '-') return std::nullopt;
-  const auto sequence = parse_hex16(file_name.substr(0, kHexDigits));
-  const auto index = parse_hex16(file_name.substr(kHexDigits + 1, kHexDigits));
+  const auto sequence = parse_lower_hex(file_name.substr(0, kHexDigits));
+  const auto index = parse_lower_hex(file_name.substr(kHexDigits + 1, kHexDigits));
   if (!sequence || !index) return std::nullopt;
   return SegmentName{*sequence, raft::Index(*index)};
 }

@@ -4,6 +4,7 @@ truss_test(common
     byte_size_test.cc
     coding_test.cc
     error_test.cc
+    escapes_test.cc
     file_system_test.cc
     go_duration_test.cc
     go_sort_test.cc

@@ -1,10 +1,10 @@
 #include "v2_registry.h"
 
-#include <cctype>
 #include <future>
 #include <utility>
 
 #include "truss/common/file_system.h"
+#include "truss/common/percent_encode.h"
 #include "truss/common/spelling.h"
 #include "truss/json/json.h"
 
@@ -24,17 +24,7 @@ net::HttpClientOptions client_options(const std::string& proxy) {
 
 /// Percent-encodes `text` for use in a form body.
 std::string escaped(const std::string& text) {
-  constexpr char kDigits[] = "0123456789ABCDEF";
-  std::string out;
-  for (const char c : text) {
-    const auto byte = static_cast<unsigned char>(c);
-    if (std::isalnum(byte) != 0 || c == '-' || c == '.' || c == '_') {
-      out += c;
-    } else {
-      out += {'%', kDigits[byte >> 4], kDigits[byte & 15]};
-    }
-  }
-  return out;
+  return percent_encode(text, alphanumeric_or("-._"));
 }
 
 /// Returns the `node` object of a v2 API response.

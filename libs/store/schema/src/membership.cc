@@ -3,8 +3,8 @@
 #include "bucket_scan.h"
 #include "truss/cluster/member_json.h"
 #include "truss/common/format.h"
+#include "truss/common/hex.h"
 #include "truss/common/json_writer.h"
-#include "truss/common/parse_number.h"
 #include "truss/common/text.h"
 #include "truss/json/json.h"
 #include "truss/schema/buckets.h"
@@ -14,9 +14,8 @@ namespace truss::schema {
 std::string member_key(std::uint64_t id) { return hex_text(id); }
 
 Result<std::uint64_t> parse_member_key(ByteView key) {
-  const auto id = parse_number<std::uint64_t>(key, 16);
-  const bool lower = key.find_first_not_of("0123456789abcdef") == ByteView::npos;
-  if (!lower || !id)
+  const auto id = parse_lower_hex(key);
+  if (!id)
     return fail(Code::kCorruption, "malformed member id " + truss::quoted(key.substr(0, 40)));
   return *id;
 }

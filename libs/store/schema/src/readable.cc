@@ -2,46 +2,19 @@
 
 #include <optional>
 
-#include "truss/common/text.h"
+#include "truss/common/unescape.h"
 #include "truss/schema/revision.h"
 
 namespace truss::schema {
 namespace {
 
-/// Returns the character for an escape sequence such as `\n`, given the letter after the backslash.
-char plain_escape(char c) {
-  constexpr std::string_view kNames = "abfnrtv";
-  constexpr std::string_view kMeant = "\a\b\f\n\r\t\v";
-  const std::size_t at = kNames.find(c);
-  return at == std::string_view::npos ? c : kMeant[at];
-}
-
 /// Reverses quoted() for the string that starts at `at`, and moves `at` past the closing quote.
-std::optional<std::string> unquote(const std::string& text, std::size_t& at) {
-  std::string out;
-  while (++at < text.size() && text[at] != '"') {
-    if (text[at] != '\\') {
-      out += text[at];
-      continue;
-    }
-    if (++at == text.size()) return std::nullopt;
-    const std::size_t digits = text[at] == 'x' ? 2 : text[at] == 'u' ? 4 : text[at] == 'U' ? 8 : 0;
-    if (digits == 0) {
-      out += plain_escape(text[at]);
-      continue;
-    }
-    unsigned code = 0;
-    for (std::size_t i = 0; i < digits && at + 1 < text.size(); ++i)
-      code = code * 16 + static_cast<unsigned>(std::max(hex_digit_value(text[++at]), 0));
-    if (digits == 2) {
-      out += static_cast<char>(code);
-    } else {
-      append_utf8(out, code);
-    }
-  }
-  if (at == text.size()) return std::nullopt;
-  ++at;
-  return out;
+std::optional<std::string> unquote(std::string_view text, std::size_t& at) {
+  const std::size_t begin = ++at;
+  while (at < text.size() && text[at] != '"') at += text[at] == '\\' ? 2U : 1U;
+  if (at++ >= text.size()) return std::nullopt;
+  auto bytes = unescape(text.substr(begin, at - 1 - begin));
+  return bytes ? std::optional(*std::move(bytes)) : std::nullopt;
 }
 
 }  // namespace

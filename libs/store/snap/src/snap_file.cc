@@ -2,10 +2,10 @@
 
 #include <cstdio>
 
-#include "hex_name.h"
 #include "truss/common/coding.h"
 #include "truss/common/crc32c.h"
 #include "truss/common/format.h"
+#include "truss/common/hex.h"
 #include "truss/raft/codec.h"
 
 namespace truss::snap {
@@ -17,21 +17,9 @@ constexpr std::size_t kDigits = 16;
 
 Unexpected bad(const std::string& what) { return fail(Code::kCorruption, "snap file: " + what); }
 
-}  // namespace
-
 std::string hex16(std::uint64_t value) { return hex_text(value, kDigits); }
-std::string hex(std::uint64_t value) { return hex_text(value); }
 
-std::optional<std::uint64_t> parse_hex(ByteView text) {
-  if (text.empty() || text.size() > kDigits) return std::nullopt;
-  std::uint64_t value = 0;
-  for (const char c : text) {
-    const bool digit = c >= '0' && c <= '9';
-    if (!digit && (c < 'a' || c > 'f')) return std::nullopt;
-    value = value << 4 | static_cast<std::uint64_t>(digit ? c - '0' : c - 'a' + 10);
-  }
-  return value;
-}
+}  // namespace
 
 std::string snap_file_name(raft::SnapshotMark mark) {
   return hex16(mark.term.value()) + '-' + hex16(mark.index.value()) + std::string(kSnapSuffix);
@@ -42,8 +30,8 @@ std::optional<raft::SnapshotMark> parse_snap_file_name(ByteView name) {
       name[kDigits] != '-') {
     return std::nullopt;
   }
-  const auto term = parse_hex(name.substr(0, kDigits));
-  const auto index = parse_hex(name.substr(kDigits + 1, kDigits));
+  const auto term = parse_lower_hex(name.substr(0, kDigits));
+  const auto index = parse_lower_hex(name.substr(kDigits + 1, kDigits));
   if (!term || !index) return std::nullopt;
   return raft::SnapshotMark{.index = raft::Index(*index), .term = raft::Term(*term)};
 }
@@ -54,7 +42,7 @@ std::string snap_db_file_name(raft::Index index) {
 
 std::optional<raft::Index> parse_snap_db_file_name(ByteView name) {
   if (name.size() != kDigits + kDbSuffix.size() || !name.ends_with(kDbSuffix)) return std::nullopt;
-  const auto index = parse_hex(name.substr(0, kDigits));
+  const auto index = parse_lower_hex(name.substr(0, kDigits));
   if (!index) return std::nullopt;
   return raft::Index(*index);
 }
@@ -80,7 +68,7 @@ Result<raft::Snapshot> decode_snap_file(ByteView bytes) {
   if (!in.ok()) return bad("malformed envelope");
   if (data.empty() || crc == 0) return bad("the data or its crc is missing");
   if (const std::uint32_t own = crc32c(data); own != crc) {
-    return bad("crc mismatch (stored " + hex(crc) + ", computed " + hex(own) + ")");
+    return bad("crc mismatch (stored " + hex_text(crc) + ", computed " + hex_text(own) + ")");
   }
   return raft::decode_snapshot(data);
 }

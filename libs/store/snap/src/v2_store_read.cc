@@ -1,7 +1,8 @@
 
 #include <algorithm>
 
-#include "hex_name.h"
+#include "truss/common/format.h"
+#include "truss/common/hex.h"
 #include "truss/json/json.h"
 #include "truss/snap/v2_store.h"
 
@@ -56,7 +57,7 @@ Result<> read_attributes(ByteView value, const std::string& path, cluster::Membe
 }
 
 Result<raft::NodeId> read_id(ByteView text, const std::string& path) {
-  const auto id = parse_hex(text);
+  const auto id = parse_lower_hex(text);
   if (!id) return bad(path, "not a member id");
   return raft::NodeId(*id);
 }
@@ -94,7 +95,7 @@ Result<> read_members(const Json& children, V2Membership& membership) {
       members.begin(), members.end(),
       [](const cluster::Member& a, const cluster::Member& b) { return a.id == b.id; });
   if (twice == members.end()) return {};
-  return bad("/0/members", "id " + hex(twice->id.value()) + " appears twice");
+  return bad("/0/members", "id " + hex_text(twice->id.value()) + " appears twice");
 }
 
 Result<> read_removed(const Json& children, V2Membership& membership) {

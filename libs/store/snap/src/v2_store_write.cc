@@ -2,8 +2,8 @@
 #include <functional>
 #include <utility>
 
-#include "hex_name.h"
 #include "truss/cluster/member_json.h"
+#include "truss/common/format.h"
 #include "truss/common/json_writer.h"
 #include "truss/common/text.h"
 #include "truss/snap/v2_store.h"
@@ -64,7 +64,7 @@ void write_member(NodeWriter& w, const std::string& path, const cluster::Member&
 template <class T, class IdOf>
 std::vector<std::pair<std::string, const T*>> by_name(const std::vector<T>& items, IdOf id_of) {
   std::vector<std::pair<std::string, const T*>> out;
-  for (const T& item : items) out.emplace_back(hex(id_of(item).value()), &item);
+  for (const T& item : items) out.emplace_back(hex_text(id_of(item).value()), &item);
   std::sort(out.begin(), out.end());
   return out;
 }

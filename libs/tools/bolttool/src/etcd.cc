@@ -7,8 +7,10 @@
 #include "auth_records.h"
 #include "truss/common/coding.h"
 #include "truss/common/format.h"
+#include "truss/common/hex.h"
 #include "truss/common/parse_number.h"
 #include "truss/common/text.h"
+#include "truss/common/unescape.h"
 #include "truss/schema/buckets.h"
 #include "truss/schema/key_value.h"
 #include "truss/schema/records.h"
@@ -116,52 +118,15 @@ void append_record(std::string& out, const Revised& r, const display::ValueDispl
   out += shown.object_text(kv.key, kv.value);
 }
 
-Result<std::string> from_hex(const std::string& text);
-
-Result<std::string> unescape(const std::string& text) {
-  constexpr ByteView kLetters = "abfnrtv";
-  constexpr ByteView kControls = "\a\b\f\n\r\t\v";
-  std::string out;
-  for (std::size_t i = 0; i < text.size(); ++i) {
-    if (text[i] != '\\') {
-      out += text[i];
-      continue;
-    }
-    const char next = i + 1 < text.size() ? text[i + 1] : '\0';
-    const auto digit = [&](std::size_t at) {
-      return at < text.size() ? hex_digit_value(text[at]) : -1;
-    };
-    if (next == 'x' && digit(i + 2) >= 0 && digit(i + 3) >= 0) {
-      out += static_cast<char>(digit(i + 2) * 16 + digit(i + 3));
-      i += 3;
-    } else if (next == '\\' || next == '"') {
-      out += next;
-      ++i;
-    } else if (const std::size_t letter = kLetters.find(next); letter != ByteView::npos) {
-      out += kControls[letter];
-      ++i;
-    } else if (const auto code = next == 'u' ? from_hex(text.substr(i + 2, 4)).value_or("") : "";
-               code.size() == 2) {
-      append_utf8(out,
-                  static_cast<unsigned char>(code[0]) * 256U + static_cast<unsigned char>(code[1]));
-      i += 5;
-    } else {
-      return fail(Code::kInvalidArgument, "key " + truss::quoted(text) +
-                                              " has an invalid escape sequence at character " +
-                                              std::to_string(i + 1));
-    }
-  }
-  return out;
+Result<std::string> unescaped_key(const std::string& text) {
+  auto key = unescape(text);
+  if (key) return key;
+  return fail(Code::kInvalidArgument,
+              "key " + truss::quoted(text) + " has an " + key.error().message);
 }
 
-Result<std::string> from_hex(const std::string& text) {
-  std::string out;
-  for (std::size_t i = 0; i + 1 < text.size(); i += 2) {
-    const int high = hex_digit_value(text[i]), low = hex_digit_value(text[i + 1]);
-    if (high < 0 || low < 0) break;
-    out += static_cast<char>(high * 16 + low);
-  }
-  if (out.size() * 2 == text.size()) return out;
+Result<std::string> hex_key(const std::string& text) {
+  if (auto key = from_hex(text)) return *std::move(key);
   return fail(Code::kInvalidArgument,
               "key " + truss::quoted(text) +
                   " is not valid with --hex-key: expected pairs of hexadecimal digits");
@@ -269,7 +234,7 @@ void write_decoded(tool::JsonWriter& json, const std::vector<ByteView>& buckets,
 
 Result<std::string> parse_key(const std::vector<ByteView>& buckets, const std::string& text,
                               bool hex) {
-  if (hex) return from_hex(text);
+  if (hex) return hex_key(text);
   if (buckets.size() == 1 && buckets[0] == "key") {
     if (auto revision = parse_revision(text)) return *std::move(revision);
   }
@@ -278,7 +243,7 @@ Result<std::string> parse_key(const std::vector<ByteView>& buckets, const std::s
       return schema::lease_key(static_cast<std::int64_t>(*id));
     }
   }
-  return unescape(text);
+  return unescaped_key(text);
 }
 
 }  // namespace truss::bolttool

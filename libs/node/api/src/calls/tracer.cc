@@ -11,7 +11,7 @@
 
 #include "truss/common/coding.h"
 #include "truss/common/go_text.h"
-#include "truss/common/text.h"
+#include "truss/common/hex.h"
 
 namespace truss::api {
 namespace {
@@ -25,17 +25,6 @@ struct Parent {
   std::string span_id;
   bool sampled = false;
 };
-
-std::optional<std::string> from_hex(std::string_view text) {
-  std::string out;
-  for (std::size_t i = 0; i + 1 < text.size(); i += 2) {
-    const int high = hex_digit_value(text[i]);
-    const int low = hex_digit_value(text[i + 1]);
-    if (high < 0 || low < 0) return std::nullopt;
-    out += static_cast<char>(high << 4 | low);
-  }
-  return out;
-}
 
 /// Returns nullopt if the header is absent or malformed, or if one of its IDs is all zeros.
 std::optional<Parent> read_parent(std::string_view text) {

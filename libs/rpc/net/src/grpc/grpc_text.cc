@@ -6,13 +6,12 @@
 #include <limits>
 
 #include "truss/common/base64.h"
+#include "truss/common/percent_encode.h"
 #include "truss/common/spelling.h"
 #include "truss/common/text.h"
 
 namespace truss::net {
 namespace {
-
-constexpr char kHex[] = "0123456789ABCDEF";
 
 struct TimeUnit {
   char letter;
@@ -33,19 +32,7 @@ Unexpected bad_timeout(std::string why) {
 }  // namespace
 
 std::string encode_grpc_message(std::string_view text) {
-  std::string out;
-  out.reserve(text.size());
-  for (const char c : text) {
-    const auto byte = static_cast<unsigned char>(c);
-    if (byte >= 0x20 && byte <= 0x7e && c != '%') {
-      out += c;
-    } else {
-      out += '%';
-      out += kHex[byte >> 4];
-      out += kHex[byte & 15];
-    }
-  }
-  return out;
+  return percent_encode(text, [](char c) { return c >= ' ' && c <= '~' && c != '%'; });
 }
 
 std::string decode_grpc_message(std::string_view text) { return percent_decode(text); }

@@ -4,17 +4,10 @@
 #include <vector>
 
 #include "truss/common/format.h"
+#include "truss/common/percent_encode.h"
 #include "truss/net/http_text.h"
 
 namespace truss::net {
-namespace {
-
-bool stays_in_path(char c) {
-  if ((c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z')) return true;
-  return c != '\0' && std::string_view("-_.~$&+,/:;=@").find(c) != std::string_view::npos;
-}
-
-}  // namespace
 
 std::string clean_path(std::string_view path) {
   std::vector<std::string_view> kept;
@@ -32,16 +25,7 @@ std::string clean_path(std::string_view path) {
 }
 
 std::string location_of(std::string_view path, std::string_view query) {
-  constexpr std::string_view kHex = "0123456789ABCDEF";
-  std::string out;
-  for (const char c : path) {
-    const auto byte = static_cast<unsigned char>(c);
-    if (stays_in_path(c)) {
-      out += c;
-    } else {
-      out += {'%', kHex[byte >> 4], kHex[byte & 15]};
-    }
-  }
+  std::string out = percent_encode(path, alphanumeric_or("-_.~$&+,/:;=@"));
   if (!query.empty()) out.append("?").append(query);
   return out;
 }

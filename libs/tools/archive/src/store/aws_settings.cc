@@ -6,6 +6,7 @@
 
 #include "store/aws.h"
 #include "truss/common/input_files.h"
+#include "truss/common/percent_encode.h"
 #include "truss/common/text_file.h"
 
 namespace truss::archive {
@@ -50,14 +51,7 @@ Result<AwsFile> read_aws_file(const Host& host, const std::string& variable,
 }  // namespace
 
 std::string uri_encoded(ByteView text, ByteView plain) {
-  std::string out;
-  for (const char c : text) {
-    const bool stays = absl::ascii_isalnum(static_cast<unsigned char>(c)) ||
-                       ByteView("-._~").find(c) != ByteView::npos ||
-                       plain.find(c) != ByteView::npos;
-    out += stays ? std::string(1, c) : "%" + absl::AsciiStrToUpper(to_hex({&c, 1}));
-  }
-  return out;
+  return percent_encode(text, alphanumeric_or("-._~" + std::string(plain)));
 }
 
 Result<AwsSettings> AwsSettings::read(const Host& host) {
