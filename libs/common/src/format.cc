@@ -5,6 +5,8 @@
 #include <spdlog/fmt/fmt.h>
 
 #include <array>
+#include <charconv>
+#include <utility>
 
 namespace truss {
 
@@ -15,22 +17,15 @@ std::string format_utc(const char* pattern, std::chrono::sys_seconds time, Durat
 
 std::string log_time_text(WallTime time) {
   using namespace std::chrono;
-  const auto midnight = floor<days>(time);
-  const year_month_day date(midnight);
-  const std::int64_t micros = duration_cast<microseconds>(time - midnight).count();
-  const std::int64_t second = micros / 1'000'000;
-  auto text = std::to_array("0000-00-00T00:00:00.000000Z");
-  // Writes the digits of `value` backward, ending before the position `end`.
-  const auto put = [&text](std::size_t end, std::int64_t value) {
-    for (; value > 0; value /= 10) text[--end] = static_cast<char>('0' + value % 10);
-  };
-  put(4, static_cast<int>(date.year()));
-  put(7, static_cast<unsigned>(date.month()));
-  put(10, static_cast<unsigned>(date.day()));
-  put(13, second / 3600);
-  put(16, second / 60 % 60);
-  put(19, second % 60);
-  put(26, micros % 1'000'000);
+  // The audit log calls this for every request, so Abseil formats each second only once.
+  thread_local sys_seconds cached = sys_seconds::min();
+  thread_local auto text = std::to_array("0000-00-00T00:00:00.000000Z");
+  constexpr std::size_t kDot = 19;
+  const auto whole = floor<seconds>(time);
+  if (std::exchange(cached, whole) != whole) format_utc(whole).copy(text.data(), kDot);
+  // The leading 1 pads the fraction with zeros, and the dot then replaces it.
+  std::to_chars(&text[kDot], &text.back(), 1'000'000 + floor<microseconds>(time - whole).count());
+  text[kDot] = '.';
   return text.data();
 }
 

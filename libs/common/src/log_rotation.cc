@@ -1,9 +1,10 @@
 #include "log_rotation.h"
 
 #include <algorithm>
-#include <cstdio>
 #include <ctime>
 #include <optional>
+
+#include "truss/common/format.h"
 
 namespace truss {
 namespace {
@@ -49,16 +50,11 @@ std::optional<Backup> backup_of(const NameParts& parts, const std::string& name)
 }
 
 std::string stamp_of(WallTime time, bool local) {
-  const auto seconds = std::chrono::floor<std::chrono::seconds>(time);
-  const auto ms = std::chrono::duration_cast<std::chrono::milliseconds>(time - seconds).count();
-  const std::time_t t = seconds.time_since_epoch().count();
-  std::tm parts{};
-  local ? ::localtime_r(&t, &parts) : ::gmtime_r(&t, &parts);
-  char date[32];
-  char out[48];
-  std::strftime(date, sizeof date, "%Y-%m-%dT%H-%M-%S", &parts);
-  std::snprintf(out, sizeof out, "%s.%03d", date, static_cast<int>(ms));
-  return out;
+  const std::time_t seconds =
+      std::chrono::floor<std::chrono::seconds>(time).time_since_epoch().count();
+  std::tm zone{};
+  if (local) ::localtime_r(&seconds, &zone);
+  return format_utc(time + std::chrono::seconds(zone.tm_gmtoff), "%Y-%m-%dT%H-%M-%E3S");
 }
 
 /// Lists the rotated files of the log at `path`, newest first.

@@ -2,6 +2,7 @@
 
 #include <doctest/doctest.h>
 
+#include "truss/common/format.h"
 #include "truss/common/json_writer.h"
 
 using namespace truss;
@@ -15,6 +16,13 @@ std::string json(ByteView text, JsonStyle style = JsonStyle::kGo) {
 }
 
 }  // namespace
+
+TEST_CASE("the log's timestamps do not depend on the previous call") {
+  for (const std::int64_t micros : {0, 999'999, 1'000'000, 1'000'042, 7, -1, 2'000'000'000}) {
+    const truss::WallTime time{std::chrono::microseconds(micros)};
+    CHECK(truss::log_time_text(time) == truss::format_utc(time, "%Y-%m-%dT%H:%M:%E6SZ"));
+  }
+}
 
 TEST_CASE("text: JSON as Go's encoding/json writes it") {
   CHECK(json("plain \xc3\xa9 \xf0\x9f\x98\x80") == "\"plain \xc3\xa9 \xf0\x9f\x98\x80\"");

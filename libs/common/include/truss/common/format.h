@@ -19,8 +19,7 @@ std::string format_utc(std::chrono::sys_time<Unit> time,
   return format_utc(pattern, whole, time - whole);
 }
 
-/// Formats a time as `2026-01-31T12:00:00.123456Z`. It parses no pattern, because the audit log
-/// calls it for every request.
+/// Formats a time as `2026-01-31T12:00:00.123456Z`.
 std::string log_time_text(WallTime time);
 
 /// Formats a number in lower-case hexadecimal, padded with zeros to `width` digits.
