@@ -9,6 +9,7 @@
 #include "truss/client/error_kind.h"
 #include "truss/cluster/member.h"
 #include "truss/common/field_reader.h"
+#include "truss/common/visible_text.h"
 #include "truss/tool/next.h"
 #include "truss/top/json.h"
 #include "truss/top/text.h"
@@ -112,7 +113,7 @@ const std::vector<std::string>& TopSource::warnings(const top::Report& report) {
                                 std::cref(report), address));
   }
   warnings_.clear();
-  for (auto& check : checks) warnings_.push_back(top::displayable(check.get()));
+  for (auto& check : checks) warnings_.push_back(visible_text(check.get()));
   std::erase(warnings_, "");
   next_check_ = clock_.now() + kEndpointCheckInterval;
   return warnings_;
@@ -128,7 +129,7 @@ Result<top::Report> TopSource::fetch() {
   for (std::size_t i = 0; i < addresses_.size(); ++i) {
     auto report = ask(std::string(addresses_[i]));
     if (!report) {
-      const std::string message = top::displayable(report.error().message);
+      const std::string message = visible_text(report.error().message);
       if (!is_worth_another_member(report.error())) return fail(report.error().code, message);
       responded = responded || report.error().code == Code::kUnimplemented;
       failures += (failures.empty() ? "" : "; ") + message;

@@ -35,6 +35,8 @@ truss_library(common
     src/text_file.cc
     src/hex.cc
     src/unescape.cc
+    src/gzip_encoder.cc
+    src/metrics_reader.cc
     src/url.cc
     src/version.cc
     src/visible_text.cc

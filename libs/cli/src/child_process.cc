@@ -15,6 +15,7 @@
 #include <cstdio>
 #include <cstdlib>
 
+#include "path_search.h"
 #include "truss/common/random.h"
 
 namespace truss::tool {
@@ -132,13 +133,8 @@ Result<std::string> find_program(const std::string& name) {
     return fail(Code::kNotFound, name + ": no such program, or the file is not executable");
   }
   const char* path = std::getenv("PATH");
-  std::string left = path == nullptr ? "" : path;
-  while (!left.empty()) {
-    const std::size_t colon = std::min(left.find(':'), left.size());
-    const std::string candidate = left.substr(0, colon) + "/" + name;
-    if (::access(candidate.c_str(), X_OK) == 0) return candidate;
-    left.erase(0, colon + 1);
-  }
+  if (std::string found = first_program(path == nullptr ? "" : path, name); !found.empty())
+    return found;
   return fail(Code::kNotFound, name + ": no such program in PATH");
 }
 

@@ -1,6 +1,5 @@
 #include "truss/tool/program_names.h"
 
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -8,31 +7,14 @@
 #include <climits>
 #include <cstdlib>
 
+#include "path_search.h"
 #include "truss/common/file_system.h"
-#include "truss/common/join.h"
 #include "truss/tool/next.h"
 
 namespace truss::tool {
 namespace {
 
 constexpr std::array<std::string_view, 2> kNamesOfOtherPackages{"snapctl", "boltctl"};
-
-/// Returns the size of an executable file, or 0 if `path` is not one.
-off_t program_size(const std::string& path) {
-  struct stat info {};
-  const bool runs = ::stat(path.c_str(), &info) == 0 && S_ISREG(info.st_mode) &&
-                    ::access(path.c_str(), X_OK) == 0;
-  return runs ? info.st_size : 0;
-}
-
-/// Returns the first program `name` in `search_path`, or an empty string.
-std::string first_program(const std::string& search_path, const std::string& name) {
-  for (const std::string& directory : split(search_path, ':')) {
-    std::string path = join_path(directory.empty() ? "." : directory, name);
-    if (program_size(path) > 0) return path;
-  }
-  return {};
-}
 
 /// Renames each program whose name follows one of `openers` and precedes whitespace.
 std::string rename_programs(const ProgramNames& names, std::string text, std::string_view openers,

@@ -67,4 +67,4 @@ truss_library(api
     src/services/kv_admission.cc
     src/services/kv_writes.cc
   PUBLIC server net absl::flat_hash_map absl::hash
-  PRIVATE proto mvcc OpenSSL::Crypto)
+  PRIVATE proto mvcc snap)

@@ -2,6 +2,7 @@
 
 #include "routes.h"
 #include "truss/cluster/member_json.h"
+#include "truss/cluster/release.h"
 #include "truss/peer/bodies.h"
 #include "truss/peer/text.h"
 
@@ -195,8 +196,8 @@ void post_stored_records(const ImplPtr& impl, const net::HttpRequest& request,
 void get_downgrade_enabled(const ImplPtr& impl, const net::HttpRequest& request,
                            net::HttpReply reply) {
   const Identity& who = impl->context->identity;
-  const auto version = parse_semver(who.server_version);
-  if (version && version->compare_minor({3, 5, 0}) < 0) {
+  const auto version = cluster::parse_version(who.server_version);
+  if (version && *version < cluster::Version{3, 5, 0}) {
     return refuse(std::move(reply), 404, "404 page not found");
   }
   if (!check_method(request, reply, "GET")) return;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "truss/cluster/release.h"
 #include "truss/common/check.h"
 #include "truss/common/join.h"
 #include "truss/common/spelling.h"
@@ -12,16 +13,18 @@ namespace truss::peer {
 namespace {
 
 constexpr std::string_view kAssumedVersion = "2.0.0";
-constexpr SemVer kFirstWithStreams{2, 1, 0};
+constexpr cluster::Version kFirstWithStreams{2, 1, 0};
 
-std::optional<SemVer> version_of(std::string_view header) {
-  return parse_semver(header.empty() ? kAssumedVersion : header);
+/// Returns the version without its patch number, which peers do not compare.
+std::optional<cluster::Version> minor_version_in(std::string_view header) {
+  const auto version = cluster::parse_version(header.empty() ? kAssumedVersion : header);
+  return version ? std::optional(version->minor_only()) : std::nullopt;
 }
 
-SemVer own_version(const Identity& who) {
-  const auto version = parse_semver(who.server_version);
+cluster::Version own_version(const Identity& who) {
+  const auto version = cluster::parse_version(who.server_version);
   TRUSS_CHECK(version.has_value(), who.server_version);
-  return *version;
+  return version->minor_only();
 }
 
 }  // namespace
@@ -37,11 +40,10 @@ net::Metadata raft_headers(const Identity& who, std::optional<raft::NodeId> to) 
 }
 
 Gate check_gate(const net::HttpRequest& request, const Identity& who) {
-  const auto version = version_of(request.header("x-server-version"));
-  const auto minimum = version_of(request.header("x-min-cluster-version"));
-  const SemVer own_minimum = *parse_semver(kMinClusterVersion);
-  if (!version || !minimum || version->compare_minor(own_minimum) < 0 ||
-      minimum->compare_minor(own_version(who)) > 0) {
+  const auto version = minor_version_in(request.header("x-server-version"));
+  const auto minimum = minor_version_in(request.header("x-min-cluster-version"));
+  const cluster::Version own_minimum = *minor_version_in(kMinClusterVersion);
+  if (!version || !minimum || *version < own_minimum || *minimum > own_version(who)) {
     return Gate::kIncompatibleVersion;
   }
   const bool same = request.header("x-etcd-cluster-id") == id_text(who.cluster.value());
@@ -68,11 +70,10 @@ bool reports_removal(const net::HttpResponse& response, const Identity& who) {
 }
 
 RemoteVersion check_remote_version(std::string_view header, const Identity& who) {
-  const auto version = version_of(header);
+  const auto version = minor_version_in(header);
   if (!version) return RemoteVersion::kNoStreams;
-  if (version->compare_minor(own_version(who)) >= 0) return RemoteVersion::kFine;
-  return version->compare_minor(kFirstWithStreams) < 0 ? RemoteVersion::kNoStreams
-                                                       : RemoteVersion::kFine;
+  if (*version >= own_version(who)) return RemoteVersion::kFine;
+  return *version < kFirstWithStreams ? RemoteVersion::kNoStreams : RemoteVersion::kFine;
 }
 
 }  // namespace truss::peer

@@ -24,28 +24,6 @@ bool is_peer_url(std::string_view text) {
          });
 }
 
-/// No leading zeros, as the semver parser wants it.
-std::optional<std::uint64_t> parse_part(std::string_view text) {
-  if (text.size() > 1 && text.front() == '0') return std::nullopt;
-  return parse_number<std::uint64_t>(text);
-}
-
-bool is_suffix(std::string_view text) {
-  return std::all_of(text.begin(), text.end(), [](char c) {
-    return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '-' ||
-           c == '.';
-  });
-}
-
-/// Cuts `text` at the first `mark`; what follows must be well formed.
-bool cut_suffix(std::string_view& text, char mark) {
-  const std::size_t at = text.find(mark);
-  if (at == std::string_view::npos) return true;
-  const std::string_view suffix = text.substr(at + 1);
-  text = text.substr(0, at);
-  return !suffix.empty() && is_suffix(suffix);
-}
-
 }  // namespace
 
 std::optional<std::uint64_t> parse_id(std::string_view hex) {
@@ -70,24 +48,6 @@ Result<std::vector<std::string>> parse_peer_urls(std::string_view text) {
   }
   std::sort(urls.begin(), urls.end());
   return urls;
-}
-
-int SemVer::compare_minor(const SemVer& other) const {
-  if (major != other.major) return major < other.major ? -1 : 1;
-  if (minor != other.minor) return minor < other.minor ? -1 : 1;
-  return 0;
-}
-
-std::optional<SemVer> parse_semver(std::string_view text) {
-  if (text.size() > 256 || !cut_suffix(text, '+') || !cut_suffix(text, '-')) return std::nullopt;
-  const std::size_t first = text.find('.');
-  const std::size_t second = first == std::string_view::npos ? first : text.find('.', first + 1);
-  if (second == std::string_view::npos) return std::nullopt;
-  const auto major = parse_part(text.substr(0, first));
-  const auto minor = parse_part(text.substr(first + 1, second - first - 1));
-  const auto patch = parse_part(text.substr(second + 1));
-  if (!major || !minor || !patch) return std::nullopt;
-  return SemVer{*major, *minor, *patch};
 }
 
 }  // namespace truss::peer

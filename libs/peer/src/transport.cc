@@ -6,6 +6,7 @@
 
 #include "impl.h"
 #include "routes.h"
+#include "truss/cluster/release.h"
 #include "truss/common/check.h"
 #include "truss/peer/request_header.h"
 #include "truss/peer/text.h"
@@ -201,7 +202,7 @@ void Transport::identify(const cluster::TransportIdentity& who) {
 }
 
 void Transport::identify(Identity identity) {
-  TRUSS_CHECK(parse_semver(identity.server_version).has_value(), identity.server_version);
+  TRUSS_CHECK(cluster::parse_version(identity.server_version).has_value(), identity.server_version);
   run_on(impl_->context->thread, [&] { impl_->context->identity = std::move(identity); });
 }
 

@@ -13,7 +13,7 @@ from e2e.monitoring.prometheus import with_metrics_port
 from harness import BIN, ETCD, TRUSS, b64, http, peerbench, truss, wait_for
 
 HOSTILE = b"<img src=x>\xc2\x9b2J\xe2\x80\xae\xff"
-ESCAPED = r"<img src=x>\xc2\x9b2J\xe2\x80\xae\xff"
+ESCAPED = r"<img src=x>\u009b2J\u202e\xff"
 
 
 def top(*members, flags=(), **options):
@@ -151,7 +151,7 @@ def test_the_text_of_clients_stays_text_in_all_views(lab):
     member = lab.member(TRUSS, "--enable-ui")
     hold_watches(lab, member, key=b"/\x1b]0;title\x07/key", agent=HOSTILE)
     noisy = wait_for(lambda: member.http("/top").json["noisy"], "the noisy client")[0]
-    assert (noisy["client"]["userAgent"], noisy["prefix"]) == (ESCAPED, r"/\x1b]0;title\x07/")
+    assert (noisy["client"]["userAgent"], noisy["prefix"]) == (ESCAPED, r"/\x1b]0;title\a/")
     page = member.http("/ui").text
     assert "&lt;img src=x&gt;" in page and not re.search("<img|[\x1b\x9b\u202e]", page)
 

@@ -4,6 +4,7 @@
 #include <optional>
 #include <string>
 
+#include "truss/cluster/release.h"
 #include "truss/common/check.h"
 #include "truss/peer/bodies.h"
 #include "truss/peer/probe.h"
@@ -26,7 +27,7 @@ void check_texts(ByteView bytes) {
     for (const std::string& url : *urls) joined += (joined.empty() ? "" : ",") + url;
     TRUSS_CHECK(parse_peer_urls(joined).value() == *urls);
   }
-  (void)parse_semver(bytes);
+  (void)cluster::parse_version(bytes);
 }
 
 void check_bodies(ByteView bytes) {

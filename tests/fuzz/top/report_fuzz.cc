@@ -3,6 +3,7 @@
 #include <cstdint>
 
 #include "truss/common/check.h"
+#include "truss/common/visible_text.h"
 #include "truss/top/json.h"
 #include "truss/top/noisy.h"
 #include "truss/top/text.h"
@@ -25,6 +26,6 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
          top::usage_cells(client.usage, report->load.last_minute.total))
       shown += cell.text;
   }
-  TRUSS_CHECK(top::displayable(shown) == shown, "a report contains text that is not safe to show");
+  TRUSS_CHECK(visible_text(shown) == shown, "a report contains text that is not safe to show");
   return 0;
 }

@@ -2,6 +2,8 @@
 
 #include <doctest/doctest.h>
 
+#include "truss/cluster/release.h"
+
 using namespace truss;
 using namespace truss::peer;
 
@@ -37,13 +39,10 @@ TEST_CASE("peer URLs are taken apart and sorted") {
 }
 
 TEST_CASE("versions are parsed as strictly as etcd does, which panics instead of refusing") {
-  CHECK(parse_semver("3.4.23") == SemVer{3, 4, 23});
-  CHECK(parse_semver("3.6.0-alpha.0+Git-5") == SemVer{3, 6, 0});
+  CHECK(cluster::parse_version("3.4.23") == cluster::Version{3, 4, 23});
+  CHECK(cluster::parse_version("3.6.0-alpha.0+Git-5") == cluster::Version{3, 6, 0});
   for (const char* bad : {"", "3", "3.4", "3.4.", "v3.4.1", "3.4.1.2", "3.04.1", "3.4.x", "3.4.1-",
                           "3.4.1+", "3.4.1-a_b", "-1.0.0", "3.4.99999999999999999999"}) {
-    CHECK_MESSAGE(!parse_semver(bad), bad);
+    CHECK_MESSAGE(!cluster::parse_version(bad), bad);
   }
-  CHECK(SemVer{3, 4, 9}.compare_minor({3, 4, 1}) == 0);
-  CHECK(SemVer{3, 4, 9}.compare_minor({3, 10, 1}) < 0);
-  CHECK(SemVer{4, 0, 0}.compare_minor({3, 10, 1}) > 0);
 }

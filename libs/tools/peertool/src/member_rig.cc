@@ -16,6 +16,7 @@
 #include "link_rig.h"
 #include "numbers.h"
 #include "raft_leader.h"
+#include "truss/cluster/release.h"
 #include "truss/common/coding.h"
 #include "truss/common/log_text.h"
 #include "truss/peer/queries.h"
@@ -277,7 +278,7 @@ class MemberRig final : public LinkRig {
   }
 
   void start_transports(const cluster::PeerMembers& members) {
-    const auto version = peer::parse_semver(version_);
+    const auto version = cluster::parse_version(version_);
     const bool older = version && version->major == 3 && version->minor < 6;
     form_ = older ? raft::MessageForm::k34 : raft::MessageForm::k36;
     const peer::Identity who{.self = self_,

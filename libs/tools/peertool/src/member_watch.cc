@@ -12,18 +12,18 @@ namespace {
 /// Fewer say nothing of a 99th percentile.
 constexpr double kEnough = 100;
 
-double grown(const MetricsText& before, const MetricsText& after, const char* name) {
+double grown(const MetricsReader& before, const MetricsReader& after, const char* name) {
   const double now = after.sum(name).value_or(0);
   const double then = before.sum(name).value_or(0);
   return now >= then ? now - then : now;
 }
 
-double waiting(const MetricsText& reading) {
+double waiting(const MetricsReader& reading) {
   return reading.sum("etcd_server_proposals_committed_total").value_or(0) -
          reading.sum("etcd_server_proposals_applied_total").value_or(0);
 }
 
-SelfReported reported(const MetricsText& before, const MetricsText& after, const char* name) {
+SelfReported reported(const MetricsReader& before, const MetricsReader& after, const char* name) {
   const CumulativeCounts all = after.buckets(name);
   const CumulativeCounts lately = growth(before.buckets(name), all);
   const bool enough = count_of(lately) >= kEnough;
@@ -36,7 +36,8 @@ SelfReported reported(const MetricsText& before, const MetricsText& after, const
 
 }  // namespace
 
-void compare_readings(const MetricsText& before, const MetricsText& after, MemberFindings& out) {
+void compare_readings(const MetricsReader& before, const MetricsReader& after,
+                      MemberFindings& out) {
   out.not_applied = std::max({waiting(before), waiting(after), 0.0});
   out.applied = grown(before, after, "etcd_server_proposals_applied_total");
   out.slow_applies = grown(before, after, "etcd_server_slow_apply_total");
@@ -90,7 +91,7 @@ void MemberWatch::read(Subject& subject) {
     return;
   }
   const MonoTime now = clock_.now();
-  MetricsText after(std::move(answer->body));
+  MetricsReader after(std::move(answer->body));
   if (!after.sum("etcd_server_proposals_applied_total")) {
     subject.findings.error = subject.findings.url + "/metrics does not have a member's metrics";
     return;

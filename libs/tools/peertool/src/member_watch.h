@@ -26,7 +26,7 @@ class MemberWatch {
   struct Subject {
     std::uint64_t id = 0;
     MemberFindings findings;
-    MetricsText before;
+    MetricsReader before;
     MonoTime read_at;
   };
   void meet_members();
@@ -44,6 +44,6 @@ class MemberWatch {
 void add_cluster(ClusterFindings seen, std::vector<ClusterFindings>& clusters);
 
 /// What two readings, so many seconds apart, say. Pure.
-void compare_readings(const MetricsText& before, const MetricsText& after, MemberFindings& out);
+void compare_readings(const MetricsReader& before, const MetricsReader& after, MemberFindings& out);
 
 }  // namespace truss::peertool

@@ -123,7 +123,7 @@ class Target {
           "this URL does not serve /metrics; use the client URL to include metrics");
       return;
     }
-    const MetricsText text(answer->body);
+    const MetricsReader text(answer->body);
     tell_sum(report, text, "etcd_network_peer_sent_failures_total",
              "messages dropped by the member");
     tell_sum(report, text, "etcd_server_leader_changes_seen_total",
@@ -135,13 +135,13 @@ class Target {
               "round trip from the member to its peers");
   }
 
-  static void tell_sum(Report& report, const MetricsText& text, const std::string& name,
+  static void tell_sum(Report& report, const MetricsReader& text, const std::string& name,
                        const std::string& what) {
     if (const auto sum = text.sum(name)) {
       report.notes.push_back(what + ": " + std::to_string(static_cast<std::uint64_t>(*sum)));
     }
   }
-  static void tell_mean(Report& report, const MetricsText& text, const std::string& name,
+  static void tell_mean(Report& report, const MetricsReader& text, const std::string& name,
                         const std::string& what) {
     const double count = text.sum(name + "_count").value_or(0);
     if (count <= 0) return;

@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 
 #include "overviews.h"
+#include "truss/common/visible_text.h"
 #include "truss/top/json.h"
 #include "truss/top/text.h"
 
@@ -85,8 +86,8 @@ TEST_CASE("a report survives JSON, and its text is inert afterwards") {
   CHECK(json.find('<') == std::string::npos);
   const auto parsed = truss::top::parse_report(
       R"({"cluster":"\u001b[2J\u009b\u202e\u2066\u061cä","members":7,"later":[]})");
-  CHECK(parsed.value().cluster == R"(\x1b[2J\xc2\x9b\xe2\x80\xae\xe2\x81\xa6\xd8\x9cä)");
-  CHECK(truss::top::displayable("a\xff\r\n\x7f") == R"(a\xff\x0d\x0a\x7f)");
+  CHECK(parsed.value().cluster == R"(\x1b[2J\u009b\u202e\u2066\u061cä)");
+  CHECK(truss::visible_text("a\xff\r\n\x7f") == R"(a\xff\r\n\x7f)");
   for (const char* bad : {"", "[]", "{", "null"})
     CHECK_FALSE(truss::top::parse_report(bad).has_value());
 }

@@ -189,7 +189,7 @@ TEST_CASE("user-supplied names and keys are escaped") {
   const std::string html = page(troubled());
   CHECK_FALSE(contains(html, "<script"));
   CHECK_FALSE(contains(html, "<img"));
-  CHECK(contains(html, "&lt;script&gt;alert(1)&lt;/script&gt;\\x01\\xff\\xe2\\x80\\xae evil"));
+  CHECK(contains(html, "&lt;script&gt;alert(1)&lt;/script&gt;\\x01\\xff\\u202e evil"));
   CHECK(contains(html, "&#34;&gt;&lt;img src=x onerror=alert(1)&gt;&amp;amp;&#39;/"));
 }
 

@@ -39,11 +39,11 @@ etcd_disk_backend_commit_duration_seconds_bucket{le="+Inf"} 120
 }  // namespace
 
 TEST_CASE("samples are added up over their labels, and names that only begin alike are others") {
-  const MetricsText text("up 1\nup_total 5\nup{a=\"b c\"} 2\nnot_up 9\nup bad\n");
+  const MetricsReader text("up 1\nup_total 5\nup{a=\"b c\"} 2\nnot_up 9\nup bad\n");
   CHECK(text.sum("up") == 3);
   CHECK(text.sum("down") == std::nullopt);
-  CHECK(MetricsText("").sum("up") == std::nullopt);
-  CHECK(MetricsText("up").sum("up") == std::nullopt);
+  CHECK(MetricsReader("").sum("up") == std::nullopt);
+  CHECK(MetricsReader("up").sum("up") == std::nullopt);
 }
 
 TEST_CASE("quantiles lie straight between the bounds of a bucket") {
@@ -56,7 +56,7 @@ TEST_CASE("quantiles lie straight between the bounds of a bucket") {
 
 TEST_CASE("two readings tell what happened between them, or since the start if that was little") {
   MemberFindings found;
-  compare_readings(MetricsText(kBefore), MetricsText(kAfter), found);
+  compare_readings(MetricsReader(kBefore), MetricsReader(kAfter), found);
   CHECK(found.not_applied == 110);
   CHECK(found.applied == 200);
   CHECK(found.slow_applies == 4);
@@ -70,16 +70,16 @@ TEST_CASE("two readings tell what happened between them, or since the start if t
 
 TEST_CASE("a hundred syncs are the least that tells a 99th percentile") {
   MemberFindings found;
-  compare_readings(MetricsText(),
-                   MetricsText("etcd_disk_wal_fsync_duration_seconds_bucket{le=\"+Inf"
-                               "\"} 99\n"),
+  compare_readings(MetricsReader(),
+                   MetricsReader("etcd_disk_wal_fsync_duration_seconds_bucket{le=\"+Inf"
+                                 "\"} 99\n"),
                    found);
   CHECK(found.sync.count == 0);
 }
 
 TEST_CASE("a member that was started anew counts from nothing") {
   MemberFindings found;
-  compare_readings(MetricsText(kAfter), MetricsText(kBefore), found);
+  compare_readings(MetricsReader(kAfter), MetricsReader(kBefore), found);
   CHECK(found.slow_applies == 1);
   CHECK(found.sync.count == 100);
 }

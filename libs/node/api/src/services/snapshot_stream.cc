@@ -1,14 +1,13 @@
 #include "services/snapshot_stream.h"
 
-#include <openssl/evp.h>
-
-#include <array>
+#include <algorithm>
 #include <span>
 #include <thread>
 #include <vector>
 
 #include "codec/wire_write.h"
 #include "truss/common/log_text.h"
+#include "truss/snap/image.h"
 
 namespace truss::api {
 namespace {
@@ -21,23 +20,6 @@ constexpr std::size_t kPiecesAtOnce = 8;
 /// The cost of reading, sending and hashing one burst. Admission runs it on the bulk executor.
 constexpr Duration kBurstCost = std::chrono::milliseconds(16);
 static_assert(server::cost_class(kBurstCost) == server::kCostClasses - 1);
-
-class Sha256 {
- public:
-  Sha256() : context_(EVP_MD_CTX_new()) { EVP_DigestInit_ex(context_, EVP_sha256(), nullptr); }
-  ~Sha256() { EVP_MD_CTX_free(context_); }
-  Sha256(const Sha256&) = delete;
-  Sha256& operator=(const Sha256&) = delete;
-  void add(ByteView bytes) { EVP_DigestUpdate(context_, bytes.data(), bytes.size()); }
-  std::string finish() {
-    std::array<unsigned char, 32> out{};
-    EVP_DigestFinal_ex(context_, out.data(), nullptr);
-    return std::string(out.begin(), out.end());
-  }
-
- private:
-  EVP_MD_CTX* context_;
-};
 
 // A message, and where in it the piece of the database is.
 struct Piece {
@@ -155,7 +137,7 @@ class SnapshotStream final : public net::StreamHandler,
     context_.hashes.post([self = shared_from_this(), burst = std::move(burst)] {
       std::size_t size = 0;
       for (const Piece& piece : burst) {
-        self->hash_.add(piece.blob);
+        self->hash_.update(piece.blob);
         size += piece.blob.size();
         if (size % (kPiecesAtOnce * kPieceBytes) == 0) std::this_thread::yield();
       }
@@ -168,8 +150,8 @@ class SnapshotStream final : public net::StreamHandler,
 
   // All is read, sent and hashed.
   void end() {
-    const std::string hash = hash_.finish();
-    port_->send(encode(hash.size(), [&](char* to) { hash.copy(to, hash.size()); }));
+    const snap::ImageHash hash = hash_.finish();
+    port_->send(encode(hash.size(), [&](char* to) { std::ranges::copy(hash, to); }));
     log(LogLevel::kInfo, "successfully sent database snapshot to client");
     reader_.reset();
     finish({Code::kOk, ""});
@@ -189,7 +171,7 @@ class SnapshotStream final : public net::StreamHandler,
   const server::Requester client_;
   std::shared_ptr<StreamPort> port_;
   std::unique_ptr<server::SnapshotReader> reader_;
-  Sha256 hash_;  // hash executor; here again once nothing is unhashed
+  snap::ImageHasher hash_;  // hash executor; here again once nothing is unhashed
   const MonoTime start_ = context_.clock.now();
   std::uint64_t total_ = 0;
   std::uint64_t remaining_ = 0;

@@ -5,8 +5,8 @@
 
 #include "truss/common/json_writer.h"
 #include "truss/common/text.h"
+#include "truss/common/visible_text.h"
 #include "truss/json/json.h"
-#include "truss/top/text.h"
 
 namespace truss::top {
 namespace {
@@ -126,7 +126,7 @@ void fields(Report& it, auto& field) {
 template <class T>
 void write_value(JsonWriter& json, T& value) {
   if constexpr (std::is_same_v<T, std::string>) {
-    json.value(displayable(value));
+    json.value(visible_text(value));
   } else if constexpr (std::is_integral_v<T>) {
     json.value(value);
   } else if constexpr (std::is_same_v<T, double>) {
@@ -154,7 +154,7 @@ template <class T>
 void read_value(const Json& json, T& value) {
   if (json.is_null() || json.number().value_or(0) < 0) return;
   if constexpr (std::is_same_v<T, std::string>) {
-    if (const auto text = json.text()) value = displayable(*text);
+    if (const auto text = json.text()) value = visible_text(*text);
   } else if constexpr (std::is_unsigned_v<T>) {
     json.read(value);
   } else if constexpr (std::is_signed_v<T>) {

@@ -6,21 +6,8 @@
 #include <utility>
 
 #include "truss/common/format.h"
-#include "truss/common/text.h"
 
 namespace truss::top {
-namespace {
-
-/// Whether a valid UTF-8 sequence is a control character, is invisible, or changes the direction
-/// of the text.
-bool is_hidden_character(std::string_view character) {
-  if (character.size() == 1) return character[0] < ' ' || character[0] == '\x7f';
-  std::string printable;
-  append_printable(printable, character);
-  return printable != character;
-}
-
-}  // namespace
 
 std::string count_text(std::uint64_t count) {
   std::string out = std::to_string(count);
@@ -65,25 +52,6 @@ std::string time_text(std::int64_t unix_seconds) {
   constexpr std::int64_t kEndOfYear9999 = 253'402'300'799;
   const std::chrono::seconds time(std::clamp<std::int64_t>(unix_seconds, 0, kEndOfYear9999));
   return format_utc(std::chrono::sys_seconds(time), "%Y-%m-%d %H:%M:%S");
-}
-
-std::string displayable(std::string_view bytes) {
-  std::string out;
-  while (!bytes.empty()) {
-    const std::size_t length = utf8_length(bytes);
-    const std::string_view character = bytes.substr(0, std::max<std::size_t>(length, 1));
-    bytes.remove_prefix(character.size());
-    if (length > 0 && !is_hidden_character(character)) {
-      out += character;
-      continue;
-    }
-    for (const char c : character) {
-      char escape[5];
-      std::snprintf(escape, sizeof escape, "\\x%02x", static_cast<unsigned char>(c));
-      out += escape;
-    }
-  }
-  return out;
 }
 
 std::string client_text(const Identity& identity) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "events.h"
+#include "truss/common/visible_text.h"
 #include "truss/top/text.h"
 
 namespace truss::ui {
@@ -35,15 +36,14 @@ top::Usage usage_of(const api::Usage& usage) {
 }
 
 top::Window window_of(const api::UsageWindow& window) {
-  using top::displayable;
   top::Window out{in_seconds(window.span), usage_of(window.total)};
   for (const api::ClientUsage& client : window.clients) {
-    out.clients.push_back({{displayable(client.user), displayable(client.certificate),
-                            displayable(client.address), displayable(client.user_agent)},
+    out.clients.push_back({{visible_text(client.user), visible_text(client.certificate),
+                            visible_text(client.address), visible_text(client.user_agent)},
                            usage_of(client.usage)});
   }
   for (const api::PrefixUsage& prefix : window.prefixes)
-    out.prefixes.push_back({displayable(prefix.prefix), usage_of(prefix.usage)});
+    out.prefixes.push_back({visible_text(prefix.prefix), usage_of(prefix.usage)});
   return out;
 }
 

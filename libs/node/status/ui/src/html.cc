@@ -4,7 +4,7 @@
 
 #include "truss/common/format.h"
 #include "truss/common/text.h"
-#include "truss/top/text.h"
+#include "truss/common/visible_text.h"
 
 namespace truss::ui {
 
@@ -17,7 +17,7 @@ Html& Html::text(std::string_view bytes, std::size_t most) {
     }
     const std::size_t length = utf8_length(bytes);
     const std::string_view character = bytes.substr(0, length == 0 ? 1 : length);
-    out_ += markup_escaped(top::displayable(character));
+    out_ += markup_escaped(visible_text(character));
     bytes.remove_prefix(character.size());
   }
   out_ += "</bdi>";

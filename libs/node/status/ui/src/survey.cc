@@ -5,9 +5,9 @@
 #include "survey.h"
 
 #include <algorithm>
-#include <cstdlib>
 #include <optional>
 
+#include "truss/common/metrics_reader.h"
 #include "truss/common/url.h"
 #include "truss/peer/bodies.h"
 #include "truss/top/json.h"
@@ -23,12 +23,10 @@ bool has_status(const Result<net::HttpResponse>& response, int status) {
   return response && response->status == status;
 }
 
-/// Returns the value of a series in Prometheus's text format.
-std::optional<std::uint64_t> metric_value(const std::string& text, const std::string& series) {
-  const std::size_t at = text.find("\n" + series + " ");
-  if (at == std::string::npos) return std::nullopt;
-  const double value = std::strtod(text.c_str() + at + series.size() + 2, nullptr);
-  if (!(value >= 0 && value < 1e18)) return std::nullopt;
+/// Returns the value of a series that is a count.
+std::optional<std::uint64_t> metric_value(const MetricsReader& metrics, const std::string& series) {
+  const double value = metrics.sum(series).value_or(-1);
+  if (value < 0 || value >= 1e18) return std::nullopt;
   return static_cast<std::uint64_t>(value);
 }
 
@@ -125,15 +123,14 @@ void Survey::request_metrics(const RoundPtr& round, const Target& target) {
   top::MemberReport* const report = &round->reports[target.id];
   get(round, *url + "/metrics", kFollowUpTimeout,
       [this, report, id = target.id](const Result<net::HttpResponse>& response) {
+        const MetricsReader metrics(has_status(response, 200) ? response->body : "");
         // A client URL such as localhost can lead to another member.
-        if (!has_status(response, 200) ||
-            !metric_value(response->body, "etcd_server_id{server_id=\"" + id + "\"}")) {
+        if (!metric_value(metrics, "etcd_server_id{server_id=\"" + id + "\"}")) {
           next_scrape_[id] = clock_.now() + kScrapeRetry;
           return;
         }
-        report->status.database_bytes =
-            metric_value(response->body, "etcd_mvcc_db_total_size_in_bytes");
-        report->applied = metric_value(response->body, "etcd_server_proposals_applied_total");
+        report->status.database_bytes = metric_value(metrics, "etcd_mvcc_db_total_size_in_bytes");
+        report->applied = metric_value(metrics, "etcd_server_proposals_applied_total");
         // An etcd member that has applied nothing since its start reports 0.
         if (report->applied == 0) report->applied.reset();
       });

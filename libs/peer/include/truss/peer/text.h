@@ -25,17 +25,4 @@ std::optional<std::uint64_t> parse_decimal(std::string_view text);
 /// path, without a port or host, for more than 64 of them or more than 8 KiB.
 Result<std::vector<std::string>> parse_peer_urls(std::string_view text);
 
-/// A semantic version; what follows the patch is checked and dropped.
-struct SemVer {
-  std::uint64_t major = 0;
-  std::uint64_t minor = 0;
-  std::uint64_t patch = 0;
-
-  /// Negative, zero or positive as this one's major.minor is lower, the same or higher.
-  int compare_minor(const SemVer& other) const;
-  friend bool operator==(const SemVer&, const SemVer&) = default;
-};
-/// `3.4.23`, `3.5.0-alpha.1+meta`; nullopt for anything that would make etcd's parser panic.
-std::optional<SemVer> parse_semver(std::string_view text);
-
 }  // namespace truss::peer

@@ -4,7 +4,8 @@
 
 #include <algorithm>
 #include <memory>
-#include <vector>
+
+#include "truss/common/gzip_encoder.h"
 
 namespace truss::net {
 namespace {
@@ -43,26 +44,7 @@ Result<> inflate_member(inflate_state& state, std::string& out, std::size_t limi
 
 }  // namespace
 
-std::string gzip(ByteView bytes) {
-  const auto stream = std::make_unique<isal_zstream>();
-  std::vector<std::uint8_t> tables(ISAL_DEF_LVL1_DEFAULT);
-  isal_deflate_init(stream.get());
-  stream->level = 1;
-  stream->level_buf = tables.data();
-  stream->level_buf_size = static_cast<std::uint32_t>(tables.size());
-  stream->gzip_flag = IGZIP_GZIP;
-  stream->end_of_stream = 1;
-  stream->next_in = input(bytes);
-  stream->avail_in = static_cast<std::uint32_t>(bytes.size());
-  std::string out;
-  do {
-    stream->next_out = grow(out, kChunkBytes);
-    stream->avail_out = kChunkBytes;
-    isal_deflate(stream.get());
-    out.erase(out.size() - stream->avail_out);
-  } while (stream->internal_state.state != ZSTATE_END);
-  return out;
-}
+std::string gzip(ByteView bytes) { return GzipEncoder().add(bytes, /*last=*/true); }
 
 Result<std::string> gunzip(ByteView bytes, std::size_t limit_bytes) {
   const auto state = std::make_unique<inflate_state>();

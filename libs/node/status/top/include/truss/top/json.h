@@ -7,7 +7,7 @@
 #include "truss/common/error.h"
 #include "truss/top/report.h"
 
-/// The JSON form of the reports. Writing and parsing both pass every string through displayable().
+/// The JSON form of the reports. Writing and parsing both pass every string through visible_text().
 /// The parsers ignore unknown fields and fields of the wrong type.
 namespace truss::top {
 

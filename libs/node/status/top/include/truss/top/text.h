@@ -22,10 +22,6 @@ std::string microseconds_text(std::uint64_t duration_us);  ///< `13.7 ms`
 std::string percent_text(double share);                    ///< `97%` for 0.97
 std::string time_text(std::int64_t unix_seconds);          ///< `2026-12-27 10:33:12`, in UTC
 
-/// Replaces each byte of invalid UTF-8, and of control, bidirectional and invisible characters,
-/// with an escape such as `\x1b`. The result is safe on a terminal. The function is idempotent.
-std::string displayable(std::string_view bytes);
-
 /// Names a client on one line: `user alice, certificate app at 10.0.0.7 (grpc-go/1.71.0)`.
 std::string client_text(const Identity& identity);
 /// `Truss 0.5.0 (etcd 3.6.14)`, `etcd 3.6.14`, or an empty string if the software is unknown.
