@@ -248,7 +248,7 @@ void add_bench(tool::Command& root, Session& session) {
               "number of rows in the report of the key-overwrite benchmark (--no-freelist-sync); "
               "the commits are divided evenly among the rows",
               &wanted->churn.windows)
-      .option("--random-reads,--reads", "N",
+      .option("--random-reads", "N",
               "number of random reads in the file-opening benchmark (--map-populate)",
               &wanted->reads)
       .flag("--sync", "sync each commit to disk, as a member does", &wanted->sync)
@@ -256,9 +256,10 @@ void add_bench(tool::Command& root, Session& session) {
               "write an SVG chart to this file, showing file size and commit latency in the "
               "key-overwrite benchmark (--no-freelist-sync)",
               &wanted->svg, tool::Hint::kFile)
-      .ignores(churn_only + ",--map-populate,--reads", "with --write-mode or --read-mode", is_plain)
+      .ignores(churn_only + ",--map-populate,--random-reads", "with --write-mode or --read-mode",
+               is_plain)
       .ignores(churn_only + ",--batch,--sync", "with --map-populate", is_populate)
-      .ignores_without("--reads", "--map-populate")
+      .ignores_without("--random-reads", "--map-populate")
       .example(
           "Compare file growth and commit latency with and without NoFreelistSync:",
           "boltctl bench /tmp --no-freelist-sync=both --commits 5000 --hold 2000 --plot growth.svg")

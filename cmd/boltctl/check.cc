@@ -191,7 +191,7 @@ void add_check(tool::Command& root, Session& session) {
       .option("--threads", "N",
               "number of threads that check the file; the default, 0, uses one thread per CPU",
               &wanted->threads)
-      .option("--limit,--show", "N", "maximum number of errors to list", &wanted->show)
+      .option("--limit", "N", "maximum number of errors to list", &wanted->show)
       .ignores_with("--threads", "--from-page")
       .example("Check the database of a stopped member:", "boltctl check /var/lib/etcd/default")
       .example("Check a snapshot:", "boltctl check backup.db")

@@ -20,7 +20,7 @@ struct Environment {
   std::function<Result<>(const std::string& from, const std::string& to)> keep_owner{};
   /// Describes the anonymous and file-backed memory that the process uses, for `bench`.
   std::function<std::string()> resident{};
-  std::function<void(Duration)> sleep{};  ///< waits between the samples of `plot --follow`
+  std::function<void(Duration)> sleep{};  ///< waits between the samples of `plot --duration`
   /// Creates the hard link `to` for the file `from`. Errors: kUnimplemented if the link cannot be
   /// created.
   std::function<Result<>(const std::string& from, const std::string& to)> link{};

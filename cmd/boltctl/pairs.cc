@@ -341,7 +341,7 @@ void add_pairs(tool::Command& root, Session& session) {
   get_command.argument("FILE", "bolt file or data directory", &get->file, tool::Hint::kFile)
       .arguments("WORD", "bucket name, then the names of any nested buckets, then the key",
                  &get->words)
-      .flag("--hex-key,--hex", "interpret the key argument as hexadecimal digits", &get->hex)
+      .flag("--hex-key", "interpret the key argument as hexadecimal digits", &get->hex)
       .flag(
           "--raw",
           "write the raw bytes of the value to stdout; the output can then include password hashes",

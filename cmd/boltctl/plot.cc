@@ -95,7 +95,7 @@ void add_plot(tool::Command& root, Session& session) {
       .argument("FILE", "bolt file or data directory", &wanted->file, tool::Hint::kFile)
       .option("--to", "FILE", "write the SVG image to this file instead of stdout", &wanted->to,
               tool::Hint::kFile)
-      .add(tool::seconds_option("--duration,--follow",
+      .add(tool::seconds_option("--duration",
                                 "watch the file for this long, such as 10m, and chart its growth "
                                 "instead of drawing its pages",
                                 &wanted->follow))

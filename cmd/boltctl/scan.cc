@@ -156,9 +156,9 @@ void add_scan(tool::Command& root, Session& session) {
           "finds keys in files that other commands cannot read, and old revisions in free pages "
           "that have not been overwritten yet. With -o json, prints one object per line.")
       .argument("FILE", "bolt file or data directory", &wanted->file, tool::Hint::kFile)
-      .option("--from-rev,--from", "REV", "show only changes made at this etcd revision or later",
+      .option("--from-rev", "REV", "show only changes made at this etcd revision or later",
               &wanted->from)
-      .option("--prefix,--key", "PREFIX",
+      .option("--prefix", "PREFIX",
               "show only changes to etcd keys that start with this prefix; may be repeated",
               &wanted->prefixes)
       .flag("--redact", tool::kRedactHelp, &wanted->redact)

@@ -136,7 +136,7 @@ void add_page_operations(tool::Command& surgery, Session& session) {
                       "copy-page requires --page and --onto, each with a page number of 2 or more");
         return copy_page(image, result.file(), w.from, w.to);
       })
-      .option("--page,--from", "PAGE", "number of the page to copy", &copy->from)
+      .option("--page", "PAGE", "number of the page to copy", &copy->from)
       .option("--onto", "PAGE", "number of the page to overwrite", &copy->to)
       .example("Replace a corrupt page with an older copy:",
                "boltctl surgery copy-page db --page 40 --onto 17 --to repaired.db");
@@ -187,8 +187,8 @@ void add_meta_operations(tool::Command& surgery, Session& session) {
       .option("--meta", "PAGE", "meta page to update: 0 or 1", &update->slot)
       .option("--root", "PAGE", "set the page number of the root bucket in the meta page",
               &update->root)
-      .option("--freelist-page,--freelist", "PAGE",
-              "set the page number of the freelist in the meta page", &update->freelist)
+      .option("--freelist-page", "PAGE", "set the page number of the freelist in the meta page",
+              &update->freelist)
       .flag("--no-freelist", "record in the meta page that the file stores no freelist",
             &update->no_freelist)
       .option("--high-water", "PAGE",

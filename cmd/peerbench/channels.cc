@@ -1,6 +1,6 @@
-// `peerbench channels`. run_channels() selects one of four modes: the link to another host (also
-// used by `peerbench link`), the limits of this machine (--limits), read-only requests to a running
-// member (--target), or by default a "rig", which is a local receiver to send to.
+// `peerbench channels`. run_channels() selects one of three modes: the limits of this machine
+// (--limits), read-only requests to a running member (--target), or by default a "rig", which is a
+// local receiver to send to.
 
 #include "session.h"
 #include "truss/common/join.h"
@@ -50,17 +50,11 @@ void use_local_defaults(Session& session) {
   if (!tool::was_given("--sizes")) options.sizes.push_back(1U << 20);
 }
 
-}  // namespace
-
 int run_channels(Session& session, tool::Console& console) {
   if (const auto status = check_channels(session); !status) {
     return failed(console, status.error());
   }
   RunMonitor monitor(console, session, "channels");
-  if (!session.remote.url.empty()) {
-    if (!tool::was_given("--snapshots")) session.channels.snapshots = 1;
-    return run_remote(session, console, monitor, session.channels);
-  }
   if (session.measure_limits) {
     auto report =
         peertool::measure_limits(session.environment.runtime, session.limits, monitor.tick());
@@ -88,6 +82,8 @@ int run_channels(Session& session, tool::Console& console) {
   rig->reset();
   return finish(session, console, std::move(report), monitor.interrupted());
 }
+
+}  // namespace
 
 void add_load(tool::Command& command, Session& session, bool on_loopback) {
   add_rate(command, "--rate",
@@ -149,6 +145,8 @@ void add_channels(tool::Command& root, Session& session) {
           "It sends at most 50 requests per second. To measure the link to another host, use "
           "`peerbench link`.");
   add_rig(command, session);
+  add_tls(command, session);
+  add_plot(command, session);
   add_url(command, "--target",
           "measure the running member at this peer or client URL, using read-only requests",
           &session.target.url);
@@ -166,7 +164,6 @@ void add_channels(tool::Command& root, Session& session) {
   });
   command.ignores_with("--sizes", "--against");
   command.advanced("--limits");
-  command.hide("--remote,--listen,--database-size");
   command.exit_code(1, "requests or messages failed, or a direction could not be tested");
   command.example("Compare the stream with the pipeline, and chart both:",
                   "peerbench channels --plot channels.svg");

@@ -44,11 +44,13 @@ void add_heartbeat(tool::Command& root, Session& session) {
           "clearly longer than without a snapshot), `at risk` (a gap reached the election timeout; "
           "exit code 1) or `unknown` (the run was interrupted before enough gaps were measured).");
   add_rig(command, session);
-  add_bytes(command, "--snapshot-size,--during-snapshot",
+  add_remote(command, session);
+  add_plot(command, session);
+  add_bytes(command, "--snapshot-size",
             "size of the snapshot to send while heartbeats are measured; with --remote, the "
             "default adapts to the link",
             &session.heartbeat.snapshot_bytes);
-  add_duration(command, "--heartbeat-interval,--interval", "time between heartbeats",
+  add_duration(command, "--heartbeat-interval", "time between heartbeats",
                &session.heartbeat.interval);
   add_count(command, "--gaps", "NUMBER",
             "minimum number of samples to collect; each sample is the time between two consecutive "

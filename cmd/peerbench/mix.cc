@@ -55,6 +55,8 @@ void add_mix(tool::Command& root, Session& session) {
           "{\"bytes\": 65536, \"weight\": 1}]}.")
       .describe("The report states whether latency was steady or still warming up.");
   add_rig(command, session);
+  add_remote(command, session);
+  add_plot(command, session);
   command.option(
       "--profile", "FILE|recorded",
       "JSON file that sets the message rates and sizes; the value `recorded` takes the sizes from "

@@ -1,4 +1,4 @@
-// The command link, and the --remote mode of the commands channels, heartbeat and mix.
+// The command link, and the --remote mode of the commands heartbeat and mix.
 #include "listener_url.h"
 #include "session.h"
 #include "truss/common/url.h"
@@ -20,7 +20,10 @@ void add_link_options(tool::Command& command, Session& session) {
 int run_link(Session& session, tool::Console& console) {
   if (const auto url = listener_url(session.remote.url, false, false); !url)
     return failed(console, url.error());
-  return run_channels(session, console);
+  if (const auto status = check_rig(session); !status) return failed(console, status.error());
+  if (!tool::was_given("--snapshots")) session.channels.snapshots = 1;
+  RunMonitor monitor(console, session, "channels");
+  return run_remote(session, console, monitor, session.channels);
 }
 
 }  // namespace
@@ -67,9 +70,8 @@ void add_remote(tool::Command& command, Session& session) {
 Result<> resolve_remote(Session& session) {
   peertool::RemoteOptions& options = session.remote;
   if (options.url.empty()) return {};
-  if (session.self || !session.rig.program.empty() || !session.target.url.empty() ||
-      session.measure_limits)
-    return usage("--remote cannot be combined with --self, --against, --target or --limits");
+  if (session.self || !session.rig.program.empty())
+    return usage("--remote cannot be combined with --self or --against");
   const bool wants_tls = session.rig.tls || !session.tls.empty() || session.tls.skip_verify;
   TRUSS_ASSIGN(options.url, listener_url(options.url, wants_tls, false));
   const bool tls = split_url(options.url).is_tls();

@@ -113,7 +113,7 @@ void add_rig(tool::Command& command, Session& session) {
                  "(default: $TMPDIR or /tmp)",
                  &session.rig.temp_dir, tool::Hint::kFolder);
   command.flag(
-      "--keep-data,--keep",
+      "--keep-data",
       "after the run, keep the temporary data directory of the server started by --against",
       &session.rig.keep);
   command.flag("--tls",
@@ -121,8 +121,6 @@ void add_rig(tool::Command& command, Session& session) {
                "server or to the server started by --against",
                &session.rig.tls);
   add_snapshot_rate(command, session);
-  add_remote(command, session);
-  add_plot(command, session);
   command.advanced("--self,--keep-data");
 }
 

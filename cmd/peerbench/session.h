@@ -83,8 +83,8 @@ class RunMonitor {
   tool::Progress progress_;
 };
 
-/// Adds the options that select the "rig", which is the receiver of the load: the built-in one, a
-/// temporary member or a listener on another host.
+/// Adds the options that select the "rig", which is the receiver of the load: the built-in one or
+/// a temporary member.
 void add_rig(tool::Command& command, Session& session);
 /// Adds the options of `link` and `channels` that set the rates, sizes and durations.
 /// With `on_loopback`, the help shows the defaults of a local test.
@@ -105,8 +105,6 @@ Result<std::shared_ptr<const net::TlsContext>> tls_of(const Session& session);
 void add_remote(tool::Command& command, Session& session);
 /// Completes the addresses of the listener and of --listen to URLs, and checks for conflicts.
 Result<> resolve_remote(Session& session);
-/// Runs `link` or `channels`, and returns the exit code.
-int run_channels(Session& session, tool::Console& console);
 /// Runs a workload against the listener, prints the report, and returns the exit code.
 int run_remote(Session& session, tool::Console& console, RunMonitor& monitor,
                const peertool::Workload& workload);

@@ -4,7 +4,6 @@
 
 #include "key_reading.h"
 #include "truss/tool/checked_output.h"
-#include "truss/tool/given.h"
 #include "truss/tool/lock_holder.h"
 #include "truss/tool/report.h"
 
@@ -113,7 +112,8 @@ Result<Extracted> print_keys_of_file(Session& session, const GetArguments& args,
   }
 }
 
-Result<Extracted> run_extract(Session& session, const GetArguments& args, tool::Console& console) {
+Result<Extracted> read_and_print(Session& session, const GetArguments& args,
+                                 tool::Console& console) {
   TRUSS_ASSIGN(const snaptool::KeySet range, args.range.range());
   TRUSS_ASSIGN(auto shown, args.forms.open(session, console, args.redact));
   if (args.keys_only) shown.objects = false;  // A decoded object is a value too.
@@ -125,8 +125,8 @@ Result<Extracted> run_extract(Session& session, const GetArguments& args, tool::
   if (args.value_only && args.keys_only && !session.json())
     console.err
         << "snapctl: warning: --keys-only omits the value, so --value-only prints nothing\n";
-  TRUSS_ASSIGN(Side source, open_side(session, args, args.file, args.at, args.revision, console,
-                                      tool::given_command() != "extract"));
+  TRUSS_ASSIGN(Side source,
+               open_side(session, args, args.file, args.at, args.revision, console, true));
   if (source.member) {
     tool::warn_of_ignored(console, "--skip-hash-check", "on an endpoint");
     return print_keys(session, args, source, range, shown, console);
@@ -135,14 +135,12 @@ Result<Extracted> run_extract(Session& session, const GetArguments& args, tool::
   return print_keys_of_file(session, args, std::move(source), range, shown, console);
 }
 
-/// Scripts rely on two differences between the names `get` and `extract`: `extract --only ''`
-/// prints all keys, and run_extract() rejects a database that is in use.
-int extract(Session& session, const GetArguments& args, tool::Console& console) {
-  if (tool::given_command() != "extract" && tool::was_given("--only") && args.range.keys.empty() &&
-      args.range.prefixes.empty() && args.range.arguments.empty())
+int run_get(Session& session, const GetArguments& args, tool::Console& console) {
+  if (tool::was_given("--only") && args.range.keys.empty() && args.range.prefixes.empty() &&
+      args.range.arguments.empty())
     return report(console, {Code::kInvalidArgument, "the selected key is empty"});
   prepare_sources(session, args.place, {args.file}, console);
-  const auto count = run_extract(session, args, console);
+  const auto count = read_and_print(session, args, console);
   if (!count) return report(console, count.error());
   // A mistyped prefix must not look like the absence of unencrypted Secrets.
   if (count->matching == 0 &&
@@ -159,8 +157,7 @@ int extract(Session& session, const GetArguments& args, tool::Console& console) 
 Holder add_get_command(tool::Command& root, Session& session) {
   auto args = std::make_shared<GetArguments>();
   tool::Command& command =
-      root.command("get", "print the keys and values in a snapshot or a running cluster")
-          .alias("extract");
+      root.command("get", "print the keys and values in a snapshot or a running cluster");
   command.argument("SOURCE", "snapshot, database file, data directory, backup archive or endpoint",
                    &args->file, tool::Hint::kFile);
   args->range.add_with_argument_to(command);
@@ -179,7 +176,7 @@ Holder add_get_command(tool::Command& root, Session& session) {
                "snapctl get backup.db --prefix /registry/pods/ -o json")
       .example("Print one value as it was at an earlier revision:",
                "snapctl get backup.db config --rev 4709 --value-only")
-      .run([&session, args](tool::Console& c) { return extract(session, *args, c); });
+      .run([&session, args](tool::Console& c) { return run_get(session, *args, c); });
   args->place.add_to(command.add(args->place.wal_dir_option()));
   args->forms.add_to(command);
   session.member.add_to(command);

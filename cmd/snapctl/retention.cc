@@ -121,7 +121,7 @@ Holder add_retention_commands(tool::Command& root, Session& session) {
         return print_record(session, run_prune(session, *args, c), c);
       });
   tool::Command& base_backup =
-      root.command("base-backup", "make the running archiver take a base backup now").alias("base");
+      root.command("base-backup", "make the running archiver take a base backup now");
   base_backup
       .describe(
           "Stores a request in the archive, and waits until the archiver has stored a new base "

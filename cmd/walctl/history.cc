@@ -296,11 +296,11 @@ void add_history(tool::Command& root, Session& session) {
           "index, the entry's type and the operation.")
       .argument("DIR", "data directory, member directory or WAL directory", &options->dir,
                 tool::Hint::kFolder)
-      .option("--prefix,--key", "PREFIX",
+      .option("--prefix", "PREFIX",
               "print only entries that affect keys starting with PREFIX; may be repeated (default "
               "all keys)",
               &options->prefixes)
-      .option("--from-rev,--from", "REV",
+      .option("--from-rev", "REV",
               "start at the entry that created revision REV; requires the member's database, and "
               "may replay the WAL into a temporary database in $TMPDIR or /var/tmp",
               &options->from_revision)

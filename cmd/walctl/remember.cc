@@ -10,7 +10,6 @@
 #include "truss/cluster/revision_bump.h"
 #include "truss/common/url.h"
 #include "truss/tool/exit_code.h"
-#include "truss/tool/given.h"
 #include "truss/tool/json_writer.h"
 #include "truss/tool/lock_holder.h"
 
@@ -75,15 +74,6 @@ Result<NewCluster> cluster_of(const RememberOptions& options, const std::string&
   std::ranges::sort(out.members, {}, &cluster::Member::id);
   out.id = cluster::compute_cluster_id(ids).value();
   return out;
-}
-
-/// Scripts that use the name `remember` rely on the last --initial-cluster replacing earlier ones.
-void apply_older_name(std::string& members, tool::Console& console) {
-  const std::vector<tool::GivenValue> given = tool::given_values("--initial-cluster");
-  if (given.size() < 2 || tool::given_command() != "remember") return;
-  members = given.back().value;
-  console.err << "walctl: warning: " << given.back().spelling
-              << " was given more than once; only the last value is used\n";
 }
 
 void print(Session& session, tool::Console& console, const NewCluster& cluster,
@@ -171,7 +161,6 @@ void add_remember(tool::Command& root, Session& session) {
   auto options = std::make_shared<RememberOptions>();
   root.command("reset-members",
                "start a new cluster from a stopped member's data, to recover from quorum loss")
-      .alias("remember")
       .describe(
           "Use this command when a cluster has permanently lost its quorum. Choose the directory "
           "that walctl "
@@ -194,7 +183,7 @@ void add_remember(tool::Command& root, Session& session) {
           "member "
           "cannot start until you run --undo.")
       .argument("DIR", "data directory of a stopped member", &options->dir, tool::Hint::kFolder)
-      .option("--initial-cluster,--members", "NAME=URL,...",
+      .option("--initial-cluster", "NAME=URL,...",
               "names and peer URLs of all members of the new cluster", &options->members)
       .option("--name", "NAME",
               "name of the member that will use this data directory; required if --initial-cluster "
@@ -237,7 +226,6 @@ void add_remember(tool::Command& root, Session& session) {
       .example("Undo the change before any member has started:",
                "walctl reset-members --undo /var/lib/etcd/s1/member/remember.undo /var/lib/etcd/s1")
       .run([&session, options](tool::Console& console) {
-        apply_older_name(options->members, console);
         return session.run(console, [&] { return remember(session, *options, console); });
       });
 }

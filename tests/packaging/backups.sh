@@ -47,26 +47,26 @@ keys="export $(cat "$WORK/keys") AWS_CA_BUNDLE=s3-ca.crt; $(page archive-bucket 
 typed "$keys $(page archive-bucket 2) >>archivers.log 2>&1 & echo \$! >>archivers"
 
 typed "etcdctl put config right" >/dev/null
-check "an archive in a bucket, reached by HTTPS, has a change" soon says right typed "$keys snapctl extract s3://backups/etcd --only config"
+check "an archive in a bucket, reached by HTTPS, has a change" soon says right typed "$keys snapctl get s3://backups/etcd --only config"
 check "the archive in a directory has the change" soon archived right
 moment=$(date -u +%FT%T.%3NZ)
 typed "etcdctl put later entry; etcdctl del config; etcdctl put last word" >/dev/null
-check "it also has the last change" soon says word typed "snapctl extract /mnt/backup/etcd --only last"
+check "it also has the last change" soon says word typed "snapctl get /mnt/backup/etcd --only last"
 
 check "the archive is current" typed "$(page archive-status)"
 check "a dry run counts the keys" says keys: typed "$(page archive-dry-run)"
 check "a base is taken on request" says .base typed "$(page archive-base)"
 check "prune shows what has expired" says "expired bases" typed "$(page archive-prune-dry-run)"
 check "the past is restored" typed "$(page archive-restore-at 1)"
-check "with the key" says right typed "snapctl extract default.etcd --only config"
+check "with the key" says right typed "snapctl get default.etcd --only config"
 check "the encrypted archive is restored" typed "$(page archive-restore-at 2)"
 check "several members are restored" typed "$(page archive-restore-members); ls restored/m3.etcd/member/snap/db"
 check "history lists the change" says right typed "$(page archive-find-key 1)"
-check "extract gives the value" says right typed "$(page archive-find-key 2)"
+check "get gives the value" says right typed "$(page archive-find-key 2)"
 check "diff names the key" says config typed "$(page archive-find-key 3)"
 check "undelete runs" typed "$(page archive-undelete)"
 check "and the key is back" says right typed "etcdctl get config"
-check "and archived" soon says right typed "snapctl extract /mnt/backup/etcd --only config"
+check "and archived" soon says right typed "snapctl get /mnt/backup/etcd --only config"
 check "a drill passes on Debian's etcd" typed "$(page archive-drill); grep -x 'truss_archive_drill_success.* 1' drill.prom"
 
 check "Debian's etcd is restored" typed "$(page archive-restore-debian)"
@@ -75,7 +75,7 @@ check "the archiver continues in a new timeline" soon typed "ls /mnt/backup/etcd
 check "the archivers stop" typed 'kill $(cat archivers)'
 
 check "the service starts" typed "$(page archive-service)"
-check "it archives" soon says right typed "snapctl extract /var/backups/truss"
+check "it archives" soon says right typed "snapctl get /var/backups/truss"
 check "and its drill passes" soon typed "systemctl start truss-drill.service"
 [ "$failed" = 0 ] || typed "tail archivers.log; journalctl --no-pager -n 20 -u truss-drill -u etcd"
 finish

@@ -56,5 +56,5 @@ for part in ("containers", "volumes"):
     pod["spec"][part] += more[part]
 yaml.safe_dump(pod, open(sys.argv[1], "w"))' "$pod"
 check "archiver pod: it takes a base" in_pod put greeting again
-check "archiver pod: it stores the last change" says again "$TRUSS_BIN/snapctl" extract "$WORK/scratch-etcd/archive" --decrypt-with "$WORK/etc/truss/archive.key"
+check "archiver pod: it stores the last change" says again "$TRUSS_BIN/snapctl" get "$WORK/scratch-etcd/archive" --decrypt-with "$WORK/etc/truss/archive.key"
 finish

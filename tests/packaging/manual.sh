@@ -96,7 +96,7 @@ is_known() {
 # as_typed COMMAND: with what must come before it, and with less patience
 as_typed() {
   local command=${1//:PORT/:2379}
-  command=${command//ENDPOINT/HOST:2379} command=${command/DIR…/DIR OTHER-DIR} command=${command/--follow 600/--follow 1}
+  command=${command//ENDPOINT/HOST:2379} command=${command/DIR…/DIR OTHER-DIR}
   command=${command/--target-version VERSION/--target-version 3.6}
   command=${command/--endpoints A --to B/P\/1 --endpoints 10.0.0.1:2379 --to HOST:2379}
   case $command in

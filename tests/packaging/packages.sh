@@ -91,7 +91,7 @@ check "heeds them" soon says "quota_backend_bytes 3e+09" inside curl -s http://l
 check "its tools run" says CLEAN inside walctl fsck /var/lib/truss
 check "archives only when told to" says disabled inside systemctl is-enabled truss-archive
 inside systemctl enable --now truss-archive.service truss-drill.timer
-check "archives" soon says hello inside snapctl extract /var/backups/truss
+check "archives" soon says hello inside snapctl get /var/backups/truss
 check "passes a drill" inside systemctl start truss-drill.service
 
 # --- a member that hangs is started anew -------------------------------------------------------------------------------------

@@ -28,7 +28,7 @@ std::vector<const Option*> options_of(const std::vector<Located>& all, const Loc
   for (const Located& other : all) {
     if (!words.starts_with(other.words() + " ")) continue;
     if (other.command != located.command && other.command->is_run_elsewhere()) continue;
-    for (const Option* option : listed_options(*other.command)) out.push_back(option);
+    for (const Option& option : other.command->options()) out.push_back(&option);
   }
   return out;
 }
@@ -92,7 +92,6 @@ std::string bash_completion(const Command& root) {
   for (const Located& located : all) {
     for (const Option& option : located.command->options()) {
       const std::string key = " --" + option.long_name() + " ";
-      if (option.listed == Listed::kNever) continue;
       if (option.value_name.empty() || seen.find(key) != std::string::npos) continue;
       seen += key;
       std::string names = "--" + option.long_name();
@@ -161,10 +160,10 @@ std::string fish_completion(const Command& root) {
     for (const auto& sub : located.command->commands())
       out += "complete -c " + name + (top ? " -n __fish_use_subcommand" : condition) + " -a " +
              sub->name() + " -d '" + fish_text(sub->summary()) + "'\n";
-    for (const Option* option : listed_options(*located.command)) {
-      out += "complete -c " + name + condition + " -l " + option->long_name() +
-             (option->short_name().empty() ? "" : " -s " + option->short_name()) +
-             fish_action(*option) + " -d '" + fish_text(option->help) + "'\n";
+    for (const Option& option : located.command->options()) {
+      out += "complete -c " + name + condition + " -l " + option.long_name() +
+             (option.short_name().empty() ? "" : " -s " + option.short_name()) +
+             fish_action(option) + " -d '" + fish_text(option.help) + "'\n";
     }
     if (!top && word_hint(*located.command) != Hint::kNone) {
       out += "complete -c " + name + condition +

@@ -37,8 +37,7 @@ void append_command(std::string& out, const Located& located) {
     append_item(out, argument_text(argument), argument.help);
   for (const Option& option : command.options()) {
     if (!option.heading.empty()) out += ".SS " + roff(option.heading) + "\n";
-    if (option.listed != Listed::kNever)
-      append_item(out, option_text(option), option.help + option_remarks(option));
+    append_item(out, option_text(option), option.help + option_remarks(option));
   }
   if (!command.first_screen().empty()) {
     append_item(out, "-h, --help", "show the usual tasks, or the usual options of a command");

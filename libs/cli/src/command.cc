@@ -125,11 +125,6 @@ Command& Command::advanced(const std::string& names) {
   return *this;
 }
 
-Command& Command::hide(const std::string& names) {
-  for (Option* each : options_named(names)) each->listed = Listed::kNever;
-  return *this;
-}
-
 Command& Command::comma_list(const std::string& names) {
   for (Option* each : options_named(names)) each->comma_list = true;
   return *this;

@@ -12,13 +12,6 @@ const std::string kToolVersion = std::string(release_version()) +
                                  "\nTruss Commit: " + std::string(release_commit()) +
                                  "\netcd Levels: 3.4, 3.5, 3.6, 3.7, 3.8";
 
-std::vector<const Option*> listed_options(const Command& command) {
-  std::vector<const Option*> out;
-  for (const Option& option : command.options())
-    if (option.listed != Listed::kNever) out.push_back(&option);
-  return out;
-}
-
 std::vector<Located> all_commands(const Command& root) {
   std::vector<Located> out{{&root, ""}};
   for (std::size_t i = 0; i < out.size(); ++i) {
@@ -102,7 +95,7 @@ bool append_options(std::string& out, const Command& command, HelpDetail detail)
     if (!option.heading.empty()) heading = "\n" + option.heading + "\n";
     const bool deferred = option.listed == Listed::kAdvanced && detail == HelpDetail::kUsual;
     left_out = left_out || deferred;
-    if (deferred || option.listed == Listed::kNever) continue;
+    if (deferred) continue;
     out += std::exchange(heading, {});
     append_entry(out, option_text(option), option.help + option_remarks(option));
   }

@@ -23,8 +23,6 @@ struct Located {
 };
 /// Returns `root` and every command below it, depth first.
 std::vector<Located> all_commands(const Command& root);
-/// Returns the documented options of `command`.
-std::vector<const Option*> listed_options(const Command& command);
 
 /// `DIR`, `[FILE]`, `DIR...`
 std::string argument_text(const Argument& argument);

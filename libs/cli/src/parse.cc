@@ -364,8 +364,7 @@ class Parser {
   /// Returns the documented long options of the commands that were named.
   std::vector<std::string> known_options() const {
     std::vector<std::string> out;
-    for (const Option* option : accepted_options())
-      if (option->listed != Listed::kNever) out.push_back("--" + option->long_name());
+    for (const Option* option : accepted_options()) out.push_back("--" + option->long_name());
     return out;
   }
 
@@ -374,8 +373,8 @@ class Parser {
     constexpr std::size_t kMostNamed = 3;
     std::vector<std::string> found;
     for (const Located& other : all_commands(root_)) {
-      for (const Option* option : listed_options(*other.command))
-        if ("--" + option->long_name() == name) found.push_back("`" + other.words() + "`");
+      for (const Option& option : other.command->options())
+        if ("--" + option.long_name() == name) found.push_back("`" + other.words() + "`");
     }
     if (found.empty() || found.size() > kMostNamed) return {};
     return " (it is an option of " + join_words(found, ", ") + ")";

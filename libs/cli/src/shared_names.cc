@@ -10,16 +10,13 @@
 namespace truss::tool {
 namespace {
 
-/// Each line lists the names of one option. The first long name is documented, and the later names
-/// are hidden aliases. An alias that has another meaning in another command, such as `--key` for a
-/// prefix, must not be listed here; it belongs in its own command's definition.
+/// Each line lists the names of one option. The help shows the first long name, and
+/// docs/reference/tool-conventions.md lists the others.
 constexpr std::array kConcepts = {
     "-n,--dry-run",
     "--limit,-n,--rows",
     "-f,--follow",
     "--rev,--revision",
-    "--rev-a,--revision-a",
-    "--rev-b,--revision-b",
     "--duration,--for",
     "--from-index,--start-index",
     "--endpoints,--endpoint",

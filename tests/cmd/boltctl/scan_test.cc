@@ -16,6 +16,6 @@ TEST_CASE("boltctl scan finds a key in a database so small that its key bucket i
     must(keys.put(schema::RevisionKey({2, 0}).view(), record.view()));
     must(tx.commit());
   }
-  CHECK(run(fs, {"scan", "/db", "--key", "/secret"}).out.find("hunter2") != std::string::npos);
-  CHECK(run(fs, {"scan", "/db", "--key", "/other"}).out.empty());
+  CHECK(run(fs, {"scan", "/db", "--prefix", "/secret"}).out.find("hunter2") != std::string::npos);
+  CHECK(run(fs, {"scan", "/db", "--prefix", "/other"}).out.empty());
 }

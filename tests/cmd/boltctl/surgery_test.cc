@@ -123,9 +123,9 @@ TEST_CASE("boltctl surgery: fields of a meta page are set, its others and the ot
   const Image image = must(Image::open(fs, "/db", {}));
   for (const std::size_t slot : {0, 1}) {
     CAPTURE(slot);
-    const Ran ran = run(
-        fs, {"surgery", "update-meta", "/db", "--meta", std::to_string(slot), "--root", "5",
-             "--freelist", "6", "--high-water", "7", "--txid", "99", "--to", "/cut", "--force"});
+    const Ran ran = run(fs, {"surgery", "update-meta", "/db", "--meta", std::to_string(slot),
+                             "--root", "5", "--freelist-page", "6", "--high-water", "7", "--txid",
+                             "99", "--to", "/cut", "--force"});
     REQUIRE_MESSAGE(ran.code == 0, ran.err);
     const Image cut = must(Image::open(fs, "/cut", {}));
     CHECK(cut.slot() == static_cast<int>(slot));
@@ -165,14 +165,14 @@ TEST_CASE("boltctl surgery: a page copied over a destroyed one") {
   const Pairs want = pairs_in(fs, "/sound");
   put_file(fs, "/db", image + std::string(1024, '\0'));
   const std::string spare = std::to_string(image.size() / 1024);
-  REQUIRE(run(fs, {"surgery", "copy-page", "/db", "--from", std::to_string(leaf), "--onto", spare,
+  REQUIRE(run(fs, {"surgery", "copy-page", "/db", "--page", std::to_string(leaf), "--onto", spare,
                    "--to", "/copy"})
               .code == 0);
   std::string copy = must(read_file(fs, "/copy"));
   copy.replace(leaf * 1024, 1024, std::string(1024, 'x'));
   put_file(fs, "/broken", copy);
   CHECK(run(fs, {"check", "/broken"}).code == 1);
-  REQUIRE(run(fs, {"surgery", "copy-page", "/broken", "--from", spare, "--onto",
+  REQUIRE(run(fs, {"surgery", "copy-page", "/broken", "--page", spare, "--onto",
                    std::to_string(leaf), "--to", "/mended"})
               .code == 0);
   CHECK(run(fs, {"check", "/mended"}).code == 0);
@@ -239,7 +239,8 @@ TEST_CASE("boltctl plot and bench: pictures and tables on a small run") {
   CHECK(rows.GetArray().Size() == 8);
   CHECK(exists(fs, "/run.on.svg"));
   CHECK(!exists(fs, "/boltctl-bench.db"));
-  const Ran map = run(fs, {"bench", "/", "--map-populate=both", "--keys", "500", "--reads", "20"});
+  const Ran map =
+      run(fs, {"bench", "/", "--map-populate=both", "--keys", "500", "--random-reads", "20"});
   CHECK_MESSAGE(map.code == 0, map.err);
   for (const char* mode : {"seq", "rnd"}) {
     const Ran plain = run(fs, {"bench", "/", "--write-mode", mode, "--read-mode", mode, "--keys",
@@ -259,7 +260,7 @@ TEST_CASE("boltctl plot: how a file grows that somebody holds and writes") {
     ++written;
     bolt::testing::fill(*db, "b", 0, 1000 * written, std::string(100, 'v'));
   };
-  const Ran ran = run(fs, {"plot", "/db", "--follow", "5", "--to", "/growth.svg"}, write);
+  const Ran ran = run(fs, {"plot", "/db", "--duration", "5", "--to", "/growth.svg"}, write);
   REQUIRE_MESSAGE(ran.code == 0, ran.err);
   CHECK(written == 5);
   const auto curves = curves_of(must(read_file(fs, "/growth.svg")));

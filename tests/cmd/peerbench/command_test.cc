@@ -92,13 +92,13 @@ TEST_CASE("what no option takes is said in one line, with exit code 2, before an
       {"channels", "--target", "http://10.0.0.1:2380", "--self"},
       {"channels", "--limits", "--against", "etcd"},
       {"channels", "--self", "--against", "etcd"},
-      {"channels", "--keep"},
+      {"channels", "--keep-data"},
       {"channels", "--temp-dir", "/tmp"},
       {"channels", "surplus"},
       {"channels", "-o", "xml"},
-      {"heartbeat", "--interval", "10"},
+      {"heartbeat", "--heartbeat-interval", "10"},
       {"heartbeat", "--gaps", "19"},
-      {"heartbeat", "--during-snapshot", "2TiB"},
+      {"heartbeat", "--snapshot-size", "2TiB"},
       {"heartbeat", "--election-timeout", "never"},
       {"mix", "--rate", "inf"},
       {"mix", "--seed", "x"},
@@ -113,7 +113,7 @@ TEST_CASE("what no option takes is said in one line, with exit code 2, before an
       {"serve", "--listen", "https://127.0.0.1:0"},
       {"serve", "--listen", "http://127.0.0.1:0", "--cacert", "ca.pem"},
       {"channels", "--sizes", "1KiB,2MiB"},
-      {"channels", "--remote", "http://127.0.0.1:0"},
+      {"link", "http://127.0.0.1:0"},
       {"compare", "one.json"},
       {"nothing"}};
   for (const auto& words : bad) {
@@ -160,7 +160,7 @@ TEST_CASE("a short run's report can be compared with itself") {
 TEST_CASE("a report of every kind comes as text, table and JSON") {
   const std::vector<std::vector<std::string>> commands = {
       {"mix", "--rate", "100", "--duration", "200ms", "--warm-up", "20ms"},
-      {"heartbeat", "--during-snapshot", "1MiB", "--gaps", "20", "--interval", "1ms"},
+      {"heartbeat", "--snapshot-size", "1MiB", "--gaps", "20", "--heartbeat-interval", "1ms"},
       {"channels", "--duration", "20ms", "--warm-up", "1ms", "--saturation", "5ms", "--sizes",
        "256", "--snapshot-size", "1KiB"},
       {"doctor", "--duration", "50ms"}};

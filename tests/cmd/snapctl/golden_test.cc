@@ -90,7 +90,7 @@ TEST_CASE("keys and differences in each form of output") {
   std::string text;
   for (const std::string form : {"text", "json", "table"}) {
     for (const std::vector<std::string>& words : std::vector<std::vector<std::string>>{
-             {"extract", file, "--prefix", "multi"},
+             {"get", file, "--prefix", "multi"},
              {"diff", file, file, "--rev-a", "236", "--rev-b", "240", "--values"},
              {"diff", file, file, "--rev-a", "1"}}) {
       std::vector<std::string> all = words;
@@ -119,13 +119,13 @@ TEST_CASE("keys of a damaged snapshot are not shown, unless told to") {
   REQUIRE(value != std::string::npos);
   bytes[value] = 'V';
   write_file(dir / "s", bytes);
-  const std::string refused = transcript({"extract", dir / "s", "--only", "key/002"}, dir.path());
+  const std::string refused = transcript({"get", dir / "s", "--only", "key/002"}, dir.path());
   CHECK(refused.find("expected sha256") != std::string::npos);
   CHECK(refused.find("exit code 4") != std::string::npos);
   CHECK(transcript({"diff", dir / "s", dir / "s"}, dir.path()).find("exit code 4") !=
         std::string::npos);
-  CHECK(transcript({"extract", dir / "s", "--only", "key/002", "--skip-hash-check"}, dir.path()) ==
-        "$ snapctl extract /s --only key/002 --skip-hash-check\nkey/002\nValue-2\n");
+  CHECK(transcript({"get", dir / "s", "--only", "key/002", "--skip-hash-check"}, dir.path()) ==
+        "$ snapctl get /s --only key/002 --skip-hash-check\nkey/002\nValue-2\n");
 }
 
 TEST_CASE("manual and completions in docs/ are those of the commands") {

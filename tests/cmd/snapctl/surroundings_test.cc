@@ -51,8 +51,8 @@ struct Surroundings {
   }
   bool says(const std::string& part) const { return said.find(part) != std::string::npos; }
   std::vector<Words> readers() const {
-    return {{"status", db},  {"hashkv", db},   {"verify", db, "--skip-hash-check"},
-            {"extract", db}, {"diff", db, db}, {"cut", db, dir / "cut"}};
+    return {{"status", db}, {"hashkv", db},   {"verify", db, "--skip-hash-check"},
+            {"get", db},    {"diff", db, db}, {"cut", db, dir / "cut"}};
   }
 
   test_support::TempDir dir;

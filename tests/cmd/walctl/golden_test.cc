@@ -139,7 +139,7 @@ TEST_CASE("golden: the artefacts of real etcd, as text and JSON, with their mani
                        run({"dump", "--fields", "--redact", "-o", "json", path}).out);
         }
         run({"top", path});
-        run({"log", path, "--key", "a"});
+        run({"log", path, "--prefix", "a"});
         run({"history", path, "a"});
         run({"survey", path});
         run({"repair", "--dry-run", path});
@@ -283,7 +283,7 @@ TEST_CASE("log: the entries that touch keys with a prefix, and no others") {
       const Value& keys = entry["keys"];
       if (std::any_of(keys.Begin(), keys.End(), touches)) want += line + "\n";
     }
-    CHECK_MESSAGE(run({"log", "--key", prefix, "-o", "json", dir}).out == want, prefix);
+    CHECK_MESSAGE(run({"log", "--prefix", prefix, "-o", "json", dir}).out == want, prefix);
     CHECK(want.empty() == (prefix == "none"));
   }
 }
@@ -303,11 +303,12 @@ TEST_CASE("dump, log and history: no value is shown if it is to be redacted") {
   }
 }
 
-TEST_CASE("remember: only copies of one directory become members of one cluster") {
+TEST_CASE("reset-members: only copies of one directory become members of one cluster") {
   const std::string base = test_support::unpacked("cluster3.tar.xz");
   const auto cluster = [&](const std::string& dir, const std::string& name) {
-    const Run dry = run({"remember", "-o", "json", "-n", "--cluster-token", "same", "--members",
-                         "a=http://a:1,b=http://b:1", "--name", name, base + "/" + dir});
+    const Run dry =
+        run({"reset-members", "-o", "json", "-n", "--cluster-token", "same", "--initial-cluster",
+             "a=http://a:1,b=http://b:1", "--name", name, base + "/" + dir});
     REQUIRE_MESSAGE(dry.code == 0, dry.err);
     return std::string(parsed(dry.out)["clusterId"].GetString());
   };
@@ -316,20 +317,22 @@ TEST_CASE("remember: only copies of one directory become members of one cluster"
   CHECK(cluster("c1.etcd", "a") != cluster("c2.etcd", "b"));
 }
 
-TEST_CASE("remember: what it is given is checked, and a dry run changes nothing") {
+TEST_CASE("reset-members: what it is given is checked, and a dry run changes nothing") {
   const std::string dir = test_support::unpacked("single.tar.xz") + "/s1.etcd";
   const std::string before = state_of(dir);
-  CHECK(run({"remember", dir}).code == 2);
-  CHECK(run({"remember", "--members", "s1", dir}).code == 2);
-  CHECK(run({"remember", "--members", "s1=http://a:port", dir}).code == 2);
-  const Run undo = run({"remember", "--dry-run", "--undo", dir + "/member/remember.undo", dir});
+  CHECK(run({"reset-members", dir}).code == 2);
+  CHECK(run({"reset-members", "--initial-cluster", "s1", dir}).code == 2);
+  CHECK(run({"reset-members", "--initial-cluster", "s1=http://a:port", dir}).code == 2);
+  const Run undo =
+      run({"reset-members", "--dry-run", "--undo", dir + "/member/remember.undo", dir});
   CHECK(undo.code == 2);
   CHECK(undo.err.find("--undo cannot be combined with --dry-run") != std::string::npos);
-  CHECK(run({"remember", "--members", "s1=ftp://a:1", dir}).code == 2);
-  CHECK(run({"remember", "--members", "a=http://a:1,b=http://b:1", dir}).code == 2);
-  CHECK(run({"remember", "--members", "a=http://a:1,b=http://a:1", "--name", "a", dir}).code == 2);
-  const Run dry = run({"remember", "-o", "json", "-n", "--members", "a=http://a:1,b=http://b:1",
-                       "--name", "b", dir});
+  CHECK(run({"reset-members", "--initial-cluster", "s1=ftp://a:1", dir}).code == 2);
+  CHECK(run({"reset-members", "--initial-cluster", "a=http://a:1,b=http://b:1", dir}).code == 2);
+  CHECK(run({"reset-members", "--initial-cluster", "a=http://a:1,b=http://a:1", "--name", "a", dir})
+            .code == 2);
+  const Run dry = run({"reset-members", "-o", "json", "-n", "--initial-cluster",
+                       "a=http://a:1,b=http://b:1", "--name", "b", dir});
   CHECK_MESSAGE(dry.code == 0, dry.err);
   const Document plan = parsed(dry.out);
   CHECK_FALSE(plan["done"].GetBool());

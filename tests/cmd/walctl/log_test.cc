@@ -90,19 +90,21 @@ using Printed = std::vector<std::string>;
 
 }  // namespace
 
-TEST_CASE("log --from: what was written from a revision on, with --key what was below the prefix") {
+TEST_CASE(
+    "log --from-rev: what was written from a revision on, with --prefix what was below the "
+    "prefix") {
   const std::string dir = test_support::unpacked("single.tar.xz") + "/s1.etcd";
   // Revision 266 is the last put of `multi`; five of another key follow.
-  const Run multi = run({"log", "--key", "mul", "--from", "265", dir});
+  const Run multi = run({"log", "--prefix", "mul", "--from-rev", "265", dir});
   CHECK(multi.out == "2\t286\tnorm\tput \"multi\" 3 B\n2\t287\tnorm\tput \"multi\" 3 B\n");
-  CHECK(run({"log", "--key", "multi", "--from", "267", dir}).out.empty());
-  CHECK(std::ranges::count(run({"log", "--from", "265", dir}).out, '\n') == 7);
-  const Run compacted = run({"log", "--from", "60", dir});
+  CHECK(run({"log", "--prefix", "multi", "--from-rev", "267", dir}).out.empty());
+  CHECK(std::ranges::count(run({"log", "--from-rev", "265", dir}).out, '\n') == 7);
+  const Run compacted = run({"log", "--from-rev", "60", dir});
   CHECK(compacted.code == tool::kFine);
   CHECK(compacted.out.substr(compacted.out.find('\n') + 1) ==
-        run({"log", "--from", "61", dir}).out);
-  CHECK(run({"log", "--from", "272", dir}).code == tool::kUsage);
-  CHECK(run({"log", "--from", "265", dir + "/member/wal"}).code == tool::kFine);
+        run({"log", "--from-rev", "61", dir}).out);
+  CHECK(run({"log", "--from-rev", "272", dir}).code == tool::kUsage);
+  CHECK(run({"log", "--from-rev", "265", dir + "/member/wal"}).code == tool::kFine);
 }
 
 TEST_CASE("log -f: prints what touches keys as it is appended, also in the next segments") {
@@ -125,9 +127,9 @@ TEST_CASE("log -f: only keys with the prefix, from the entry asked for") {
   LiveLog log;
   for (int i = 0; log.segments() < 3; ++i) log.put(i % 2 == 0 ? "even" : "odd");
   const std::string old =
-      unmarked(run({"log", "--key", "odd", "--from-index", "4", log.dir()}).out);
+      unmarked(run({"log", "--prefix", "odd", "--from-index", "4", log.dir()}).out);
   REQUIRE(old.starts_with(put_line(4, "odd")));
-  const Printed printed = follow({"--key", "odd", "--from-index", "4", log.dir()},
+  const Printed printed = follow({"--prefix", "odd", "--from-index", "4", log.dir()},
                                  {[&] { log.put("even"); }, [&] { log.put("odd/1"); }});
   REQUIRE(printed.size() == 3);
   CHECK(printed[0] == old);
@@ -137,10 +139,10 @@ TEST_CASE("log -f: only keys with the prefix, from the entry asked for") {
 
 TEST_CASE("log -f: begins with the entry that made a revision, as without -f") {
   const std::string dir = test_support::unpacked("single.tar.xz") + "/s1.etcd";
-  const std::string from = unmarked(run({"log", "--from", "100", dir}).out);
+  const std::string from = unmarked(run({"log", "--from-rev", "100", dir}).out);
   CHECK(from.size() < run({"log", dir}).out.size());
-  CHECK(follow({"--from", "100", dir}, {}) == Printed{from});
-  CHECK(run({"log", "-f", "--from", "1000000", dir}).code == tool::kUsage);
+  CHECK(follow({"--from-rev", "100", dir}, {}) == Printed{from});
+  CHECK(run({"log", "-f", "--from-rev", "1000000", dir}).code == tool::kUsage);
 }
 
 TEST_CASE("log -f: takes no table, which would need an end") {

@@ -142,8 +142,8 @@ class Archive:
         return self.wait_status(lambda status: status["revision"] == revision, f"the archive to reach revision {revision}")
 
     def extract(self, *flags, code=0):
-        """Returns the result of `snapctl extract`, and the keys in the form of records()."""
-        result = self.command("extract", *flags, "-o", "json", code=None)
+        """Returns the result of `snapctl get`, and the keys in the form of records()."""
+        result = self.command("get", *flags, "-o", "json", code=None)
         assert code is None or result.code == (code if result.out else 1), result  # Exit code 1 means that there is no key.
         fields = ("value", "createRevision", "modRevision", "version", "lease")
         return result, {kv["key"]: tuple(kv[name] for name in fields) for kv in result.json_lines}

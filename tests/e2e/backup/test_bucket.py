@@ -73,12 +73,12 @@ def test_cold_objects_block_only_the_restores_that_need_them(member, bucket, buc
     first = member.put("a", "1")
     archiver = archive.follow(member)
     member.put("a", "2")
-    newest = "etcd/" + archive.json_lines("base")[0]["base"]
+    newest = "etcd/" + archive.json_lines("base-backup")[0]["base"]
     archive.finish(archiver)
     bucket.backend.rule = lambda method, key, *_: method == "GET" and "" < key < newest and s3.error(403, "InvalidObjectState")
     assert archive.records() == records(member)
     assert archive.json_lines("status")[0]["coldObjects"] > 0
-    assert "cold storage" in archive.command("extract", "--rev", first, code=5).err
+    assert "cold storage" in archive.command("get", "--rev", first, code=5).err
     archive.drill(member)
     archiver = archive.follow(member)
     assert len(archive.finish(archiver)["spans"]) == 1
@@ -136,7 +136,7 @@ def test_a_real_server(lab, member, name):
     member.put("a", "after the takeover")
     archive.caught_up(standby)
     assert archive.records("--at", moment, *decrypt) == earlier
-    archive.command("base")
+    archive.command("base-backup")
     archive.caught_up()
     archive.finish(standby)
     assert archive.json_lines("prune", "--keep=1ms", "--keep-bases=1")[0]["bases"] >= 1

@@ -165,12 +165,12 @@ class TestChaos(Scenario):
         for key, content in self.store.objects.items():
             self.lab.write(key, content)
         base = max(archive.address.glob("*/*.base"))
-        expected = archive.command("extract", *self.key).out
+        expected = archive.command("get", *self.key).out
         for path in [base, *(path for path in base.parent.glob("*.seg") if path > base)]:
             intact = path.read_bytes()
             at = self.random.randrange(len(intact))
             flipped = intact[:at] + bytes([intact[at] ^ 1 << self.random.randrange(8)]) + intact[at + 1:]
             path.write_bytes(self.random.choice((intact[:at], flipped)))
-            result = archive.command("extract", *self.key, code=None)
+            result = archive.command("get", *self.key, code=None)
             assert str(path) in result.err and (result.code == 4 or (path == base and result.out == expected)), f"{path} at {at}: {result.err}"
             path.write_bytes(intact)

@@ -74,7 +74,7 @@ def test_a_restored_cluster_begins_a_timeline(member, archive):
         member.call("auth/user/list")
     archiver = archive.follow(member)
     assert "revision 3 differ from the archived ones" in archive.reasons()[1]
-    assert "--timeline" in archive.command("extract", "--rev=4", code=2).err
+    assert "--timeline" in archive.command("get", "--rev=4", code=2).err
     archive.replace(member, archive.address, "--timeline=1").put("c", "third life")
     archive.finish(archiver)
     assert "another ID" in archive.reasons()[2]

@@ -79,7 +79,7 @@ def test_an_operator_requests_bases_and_prunes(member, archive):
     archiver = archive.follow(member)
     for value in "123":
         revision = member.put("a", value)
-        assert archive.json_lines("base")[0]["revision"] == revision
+        assert archive.json_lines("base-backup")[0]["revision"] == revision
     archive.caught_up()
     archive.finish(archiver)
     files, bases = sorted(archive.address.glob("*/*")), count_bases(archive)
@@ -89,7 +89,7 @@ def test_an_operator_requests_bases_and_prunes(member, archive):
     assert archive.json_lines("prune", "--keep=1ms", "--keep-bases=1")[0]["firstRevision"] == revision
     assert (count_bases(archive), archive.records()) == (1, records(member))
     archive.command("verify")
-    assert "check that `snapctl archive` is running" in archive.command("base", "--timeout=100ms", code=3).err
+    assert "check that `snapctl archive` is running" in archive.command("base-backup", "--timeout=100ms", code=3).err
 
 
 @pytest.mark.parametrize("suffix", [".base", ".seg"])

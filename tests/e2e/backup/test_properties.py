@@ -126,7 +126,7 @@ class World:
                 allowed = [state for state in allowed if state.requested <= moment + 0.002]
                 certain = [i for i, state in enumerate(allowed) if state.acknowledged < moment - ACCURACY]
                 allowed = allowed[certain[-1] if certain and "warning" not in result.err else 0:]
-            assert found in [state.records for state in allowed], f"extract {flags} returned a wrong state: {result.err}"
+            assert found in [state.records for state in allowed], f"get {flags} returned a wrong state: {result.err}"
 
 
 @pytest.mark.parametrize("seed", [1, 2, *LONG_SEEDS])

@@ -57,7 +57,7 @@ def test_single_keys_by_time(lab, member, archive):
     assert member.get("größe") == "tuesday"
     chosen = archive.json_lines("restore", "--at", tuesday, "--dry-run", "--data-dir", lab.dir / "new")[0]
     assert (chosen["requestedTime"], chosen["archivedRevision"], chosen["keys"]) == (tuesday, 2, 1)
-    assert "the nearest later restorable state" in archive.command("extract", "--at", "2d ago", code=2).err
+    assert "the nearest later restorable state" in archive.command("get", "--at", "2d ago", code=2).err
     assert "invalid time" in archive.command("restore", "--at", "", "--dry-run", code=2).err
     assert "old" in archive.drill(member, "--max-age=1ms", "--metrics", lab.dir / "drill.prom", code=1)["error"]
     assert "\ntruss_archive_drill_success 0\n" in (lab.dir / "drill.prom").read_text()
@@ -78,7 +78,7 @@ def test_users_come_back_and_secrets_are_encrypted(member, archive):
     archive.finish(archiver)
     assert not [path for path in archive.address.glob("*/*") if b"swordfish" in path.read_bytes()]
     archive.command("verify")
-    assert "--decrypt-with" in archive.command("extract", code=5).err
+    assert "--decrypt-with" in archive.command("get", code=5).err
     assert "--encrypt-to" in archive.snapctl(*archive.archiver_words([member]), code=5).err
     archive.drill(member, *decrypt)
     archive.replace(member, archive.address, *decrypt)

@@ -19,7 +19,7 @@ def test_omitted_flags_take_the_recorded_retention(member, archive):
     archiver = archive.follow(member, "--keep=30d", "--keep-bases=100")
     for value in "123":
         member.put("a", value)
-        archive.command("base")
+        archive.command("base-backup")
     archive.finish(archiver)
     status = archive.finish(archive.follow(member))
     assert (status["keepSeconds"], status["keepBases"]) == (30 * 86400, 100)
@@ -53,7 +53,7 @@ def test_a_held_backup_stays_while_it_is_unreadable(member, bucket, bucket_archi
     archive.replace(member, snapshot)
     archive.wait_status(lambda status: len(status["spans"]) == 2, "a second timeline", archiver)
     bucket.backend.rule = lambda method, key, *_: method == "GET" and "timeline-000001/" in key and s3.error(403, code)
-    archive.command("base")
+    archive.command("base-backup")
     archive.finish(archiver)
     archive.command("prune")
     assert len(bases(bucket, timeline=2)) == 1
@@ -71,7 +71,7 @@ def test_a_failing_base_stops_neither_archiving_nor_retention(member, bucket, bu
     archive = bucket_archive
     archiver = archive.follow(member)
     member.put("a", "1")
-    archive.command("base")
+    archive.command("base-backup")
     archive.finish(archiver)
     broken, bucket.backend.rule = bases(bucket)[0], rule
     member.put("a", "2")

@@ -30,7 +30,7 @@ class TestRecovery(Scenario):
         self.lose_the_quorum()
         self.m1.follow_on_terminal("recovery-survey")
         self.m1.follow("snapctl-cut")
-        assert "alice" in self.m1.shell("snapctl extract cut.db")
+        assert "alice" in self.m1.shell("snapctl get cut.db")
         for machine in self.others:
             self.m1.send(machine, "survivor.tar.gz")
             machine.follow("recovery-unpack")

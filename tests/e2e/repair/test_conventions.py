@@ -69,7 +69,7 @@ def test_free_pages_are_not_live(data):
 
 
 @pytest.mark.parametrize("command", [
-    "boltctl dump DIR key", "snapctl extract DIR --prefix odd --keys-only", "walctl log DIR --key odd", "walctl top DIR --by key -n 100",
+    "boltctl dump DIR key", "snapctl get DIR --prefix odd --keys-only", "walctl log DIR --prefix odd", "walctl top DIR --by key -n 100",
     "boltctl top DIR --by versions --rows 0"])
 def test_unprintable_bytes_are_escaped_alike(data, command):
     assert r"odd\x01é\\" in tool(command, data.path).out

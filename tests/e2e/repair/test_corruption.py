@@ -66,14 +66,14 @@ CASES = {
     "empty-newest-snap": Case("full", lambda d, _: d.snaps[-1].write_bytes(b""), "CLEAN", "is unusable"),
     "empty-snaps-purged": Case("purged", lambda d, _: [snap.write_bytes(b"") for snap in d.snaps], "COVERED", "is unusable"),
     "leftovers-of-a-transfer": Case("full", add_leftovers, "CLEAN"),
-    "misplaced-page": Case("full", lambda d, _: surgery(d, "copy-page", "--from", d.leaves()[0], "--onto", d.leaves()[1]), "SAFE-TRIM", CORRUPT,
+    "misplaced-page": Case("full", lambda d, _: surgery(d, "copy-page", "--page", d.leaves()[0], "--onto", d.leaves()[1]), "SAFE-TRIM", CORRUPT,
                            "'put' with an unexpected smaller revision"),
     "zeroed-page-purged": Case("purged", lambda d, _: d.zero_leaf(of_last_transaction=False), "UNKNOWN", CORRUPT),
     "zeroed-newest-page-purged": Case("purged", lambda d, _: d.zero_leaf(of_last_transaction=True), "SAFE-TRIM", "rolls back automatically"),
     "zeroed-page": Case("full", lambda d, _: d.zero_page(d.leaves()[0]), "SAFE-TRIM", "is corrupt", "failed to get all reachable pages"),
     "zeroed-meta-pages": Case("full", lambda d, _: overwrite(d.db, 0, bytes(2 * PAGE)), "SAFE-TRIM", CORRUPT, "invalid database"),
     "torn-meta-page": Case("full", lambda d, _: overwrite(d.db, d.info()["metaPage"] * PAGE + 40, bytes(24)), "CLEAN"),
-    "wrong-freelist-page": Case("full", lambda d, _: surgery(d, "update-meta", "--meta", d.info()["metaPage"], "--freelist", d.leaves()[0]),
+    "wrong-freelist-page": Case("full", lambda d, _: surgery(d, "update-meta", "--meta", d.info()["metaPage"], "--freelist-page", d.leaves()[0]),
                                 "SAFE-TRIM", "is corrupt", "invalid freelist page"),
 }
 
@@ -174,7 +174,7 @@ def test_a_member_that_lost_committed_entries_is_replaced(lab, release):
     put_keys(victim.start(), "/common/", 11, 20)
     victim.stop()
     directory.db.write_bytes(old_db)
-    lost = int(walctl("log", directory.path, "--key", "/common/15").out.split("\t")[1])
+    lost = int(walctl("log", directory.path, "--prefix", "/common/15").out.split("\t")[1])
     directory.corrupt_entry(lost)
     wait_for(cluster[0].serves, "the other members to serve")
     follow(lab, assert_fsck_reports(directory, f"LOST {lost}..{lost}", "lost"))

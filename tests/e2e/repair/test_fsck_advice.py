@@ -129,7 +129,7 @@ def test_snap_files_that_survive_a_rollback_are_no_loss(lab):
     assert "newer than the WAL and the database" in walctl("fsck", member.data, code=0).out
     walctl("migrate", "--target-version=3.6", member.data)
     remembered = DataDir(member.data).copy(lab.unique_path("remembered")).path
-    walctl("remember", f"--members={member.name}={member.peer_url}", remembered)
+    walctl("reset-members", f"--initial-cluster={member.name}={member.peer_url}", remembered)
     assert lab.member(TRUSS, data=remembered).count() == 7
     assert member.start().count() == 7
     member.stop()

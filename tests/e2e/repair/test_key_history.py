@@ -63,7 +63,7 @@ def test_the_put_may_be_older_than_the_wal(lab):
     grant(member, 1, 2)
     member.put("key", "value", lease=1)
     member.stop()
-    walctl("remember", "--members", f"{member.name}={member.peer_url}", member.data)
+    walctl("reset-members", "--initial-cluster", f"{member.name}={member.peer_url}", member.data)
     revoke(member.start(), 2)
     revision = revoke(member, 1)
     member.stop()

@@ -46,7 +46,7 @@ def nest(data):
     data.path.rename(data.path.with_name("outer") / "member")
 
 
-REMEMBER = "walctl remember --members s1=http://127.0.0.1:2380 {dir}"
+REMEMBER = "walctl reset-members --initial-cluster s1=http://127.0.0.1:2380 {dir}"
 ON_A_USELESS_FILE = {"boltctl check copy.db": 1, "boltctl salvage copy.db --to new.db": 4, "snapctl restore copy.db --data-dir new": 4}
 
 # For each situation: the original directory, the change to it, and the exit code of each command.
@@ -92,7 +92,7 @@ def test_running_member(lab, data, command):
 
 
 @pytest.mark.parametrize("command", [
-    "boltctl dump {db} key", "walctl dump {dir}", "walctl dump --raw {dir}", "snapctl extract {db} --skip-hash-check"])
+    "boltctl dump {db} key", "walctl dump {dir}", "walctl dump --raw {dir}", "snapctl get {db} --skip-hash-check"])
 def test_output_to_a_full_disk_is_an_error(lab, data, command):
     with open("/dev/full", "w") as full:
         process = lab.spawn(*command_line(command, data), stdout=full)
@@ -116,7 +116,7 @@ def test_peerbench_names_the_next_measurement(lab):
     closed = f"http://127.0.0.1:{lab.port()}"
     assert next_command(peerbench("channels", "--target", closed, code=5)) == f"peerbench doctor --peers {closed}"
     assert next_command(peerbench("doctor", "--peers", closed, "--duration=50ms", cwd=lab.dir, code=None))
-    late = peerbench("heartbeat", "--during-snapshot=1MiB", "--gaps=20", "--interval=1ms", "--election-timeout=1us", "--no-contrast", code=1)
+    late = peerbench("heartbeat", "--snapshot-size=1MiB", "--gaps=20", "--heartbeat-interval=1ms", "--election-timeout=1us", "--no-contrast", code=1)
     assert next_command(late) == "peerbench doctor"
 
 

@@ -44,7 +44,7 @@ def crash_with_unapplied_entries(member):
 
 def remember(member, *flags, **options):
     members = member.initial_cluster or f"{member.name}={member.peer_url}"
-    return walctl("remember", member.data, "--name", member.name, "--members", members, *flags, **options)
+    return walctl("reset-members", member.data, "--name", member.name, "--initial-cluster", members, *flags, **options)
 
 
 def recover(member, method):
@@ -132,7 +132,7 @@ def test_different_bumps_give_different_clusters_and_undo_restores_the_database(
     before, clusters = member.db.read_bytes(), set()
     for bump in 1000, 2000:
         clusters.add(json.loads(remember(member, "--bump-revision", bump, "--mark-compacted", "-o", "json").out)["clusterId"])
-        walctl("remember", "--undo", member.data / "member/remember.undo", member.data)
+        walctl("reset-members", "--undo", member.data / "member/remember.undo", member.data)
     assert len(clusters) == 2 and member.db.read_bytes() == before
     assert (state(member.start()), member.revision()) == (keys, revision)
 
@@ -174,6 +174,6 @@ def test_a_crash_while_the_database_is_replaced_can_be_undone_after_a_failed_sta
     member.wal_files[0].rename(member.wal_files[0].with_name("0000000000000000-ffffffffffffffff.wal"))
     member.kind = kind
     assert not member.launch().try_serving()
-    walctl("remember", "--undo", member.data / "member/remember.undo", member.data)
+    walctl("reset-members", "--undo", member.data / "member/remember.undo", member.data)
     recover(member, "remember")
     assert (state(member), member.revision()) == (keys, revision + BILLION)

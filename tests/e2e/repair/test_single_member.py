@@ -78,4 +78,4 @@ def test_a_backup_that_finds_a_corrupt_value_succeeds_after_the_repair(lab):
     member = lab.member(TRUSS)
     write_and_corrupt(member, whole_page=False)
     snapctl("save", lab.dir / "saved.db", "--endpoints", member.endpoint, "--retries=30")
-    assert VALUE.decode() in snapctl("extract", lab.dir / "saved.db", "--only=key10").out
+    assert VALUE.decode() in snapctl("get", lab.dir / "saved.db", "--only=key10").out

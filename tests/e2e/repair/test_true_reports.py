@@ -1,4 +1,4 @@
-"""The reports of salvage, fsck and `log --from` agree with what a client saw during a seeded, Kubernetes-like history."""
+"""The reports of salvage, fsck and `log --from-rev` agree with what a client saw during a seeded, Kubernetes-like history."""
 import contextlib
 import os
 import random
@@ -118,7 +118,7 @@ class History:
         done = boltctl("salvage", source, "--to", result, "-o", "json", code=None)
         report = done.json
         assert done.code == (0 if report["whole"] else 1)
-        found = {unb64(row["key"]): unb64(row.get("value", "")) for row in snapctl("extract", result, "-o", "json").json_lines}
+        found = {unb64(row["key"]): unb64(row.get("value", "")) for row in snapctl("get", result, "-o", "json").json_lines}
         wrong = {key for key in found | self.items if found.get(key) != self.items.get(key)}
         assert report["affectedKeysUnknown"] or wrong <= named_in(report), report
         assert report["affectedKeysUnknown"] == bool(report["affectedKeysReason"])
@@ -142,7 +142,7 @@ class History:
 
 def check_revisions(history, revisions, complete):
     for revision in revisions:
-        done = walctl("log", "--from", revision, history.dir.path, code=None)
+        done = walctl("log", "--from-rev", revision, history.dir.path, code=None)
         if done.code != 0:
             assert not complete and not history.compacted < revision <= history.stored, done.err
             continue
@@ -215,7 +215,7 @@ def test_a_lost_key_is_named_or_replayed_with_the_permissions_of_its_time(lab, c
     member.stop()
     member.db.write_bytes(member.db.read_bytes().replace(b"<value 8>", b"<VALUE 8>"))
     report = boltctl("salvage", member.data, "--to", lab.dir / "salvaged", "-o", "json", code=1).json
-    named, kept = named_in(report), snapctl("extract", lab.dir / "salvaged", "--keys-only").out.split()
+    named, kept = named_in(report), snapctl("get", lab.dir / "salvaged", "--keys-only").out.split()
     assert not report["affectedKeysUnknown"] and named <= {"key7", "key8", "old"}
     assert "old" in kept and ("key8" in named, "key8" in kept) == (compacted, not compacted)
 
@@ -228,7 +228,7 @@ def test_a_failed_write_of_an_older_key_is_no_alarm(lab):
     member.stop()
     report = walctl("fsck", member.data).out
     assert "1 of its values could not be compared" in report and "at or before revision 2 may" in report and "user or role" in report
-    assert "does not go back" in walctl("log", "--from", 2, member.data, code=2).err
+    assert "does not go back" in walctl("log", "--from-rev", 2, member.data, code=2).err
 
 
 def test_a_wrong_snapshot_hash_stays_visible(lab):
@@ -251,13 +251,13 @@ def test_wrong_metadata_of_a_record_is_found_and_rebuilt(lab):
     member.put("key", "b", lease=7)
     member.stop()
     os.truncate(member.wal_files[-1], 256 << 10)
-    intact, expected = member.db.read_bytes(), snapctl("extract", member.data, "-o", "json").out
+    intact, expected = member.db.read_bytes(), snapctl("get", member.data, "-o", "json").out
     record = b"key\x10%c\x18%c\x20%c\x2a\x01b\x30%c"  # create_revision, mod_revision, version and lease
     for fields in (3, 3, 2, 7), (2, 2, 2, 7), (2, 3, 6, 7), (2, 3, 2, 5):
         member.db.write_bytes(intact.replace(record % (2, 3, 2, 7), record % fields))
         assert '"key" at revision 3' in walctl("fsck", member.data, code=10).out
         boltctl("salvage", member.data, "--to", lab.dir / "salvaged", "--force", code=1)
-        assert snapctl("extract", lab.dir / "salvaged", "-o", "json").out == expected
+        assert snapctl("get", lab.dir / "salvaged", "-o", "json").out == expected
 
 
 def test_a_second_salvage_does_not_call_a_loss_intact(lab):

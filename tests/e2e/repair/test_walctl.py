@@ -1,4 +1,4 @@
-"""etcd and Truss serve every key of a directory that `walctl repair` or `walctl remember` has changed."""
+"""etcd and Truss serve every key of a directory that `walctl repair` or `walctl reset-members` has changed."""
 import functools
 import os
 import types
@@ -47,12 +47,12 @@ def remember(old, member, *flags):
     """Gives `member` a copy of the old directory, with the membership of its own cluster."""
     old.copy(member.data)
     member.initial_state = "existing"
-    walctl("remember", "--members", member.initial_cluster or f"{member.name}={member.peer_url}", *flags, member.data)
+    walctl("reset-members", "--initial-cluster", member.initial_cluster or f"{member.name}={member.peer_url}", *flags, member.data)
     return member
 
 
 def undo(member, **options):
-    walctl("remember", "--undo", member.data / "member/remember.undo", member.data, **options)
+    walctl("reset-members", "--undo", member.data / "member/remember.undo", member.data, **options)
 
 
 @pytest.mark.parametrize("snapshot_count, corrupt, verdict", [
@@ -104,7 +104,7 @@ def test_remember_makes_a_new_cluster_of_three(lab, original, release, truss_mem
 def test_an_interrupted_remember_prevents_a_start_until_it_is_undone(lab, original, release, kind):
     member = remember(original(release), lab.member(kind, *QUICK, start=False))
     segment = member.data / "member/wal/0000000000000000-0000000000000000.wal"
-    segment.rename(segment.with_name("0000000000000000-ffffffffffffffff.wal"))  # The segment has this name while remember works.
+    segment.rename(segment.with_name("0000000000000000-ffffffffffffffff.wal"))  # The segment has this name while reset-members works.
     copy = DataDir(member.data).copy(lab.dir / "copy")
     assert not lab.member(kind, data=copy.path, start=False).launch().try_serving()
     undo(member)
@@ -129,7 +129,7 @@ def test_remember_needs_almost_no_disk_space_for_a_large_database(lab):
 
     for member.kind in ETCD, TRUSS:
         used = disk_usage()
-        walctl("remember", "--members", f"s1={member.peer_url}", member.data, timeout=900)
+        walctl("reset-members", "--initial-cluster", f"s1={member.peer_url}", member.data, timeout=900)
         assert disk_usage() - used < 1_000_000
         member.launch().wait_serving(900)
         assert (member.hash_kv(), member.get("late20")) == (before, "value 20")

@@ -197,12 +197,12 @@ def test_walctl(lab, foreign):
     corrupt(member.wal_files[0], b"<value 9>")
     walctl("repair", member.data)
     foreign.assert_intact()
-    walctl("remember", "--members", f"new={member.peer_url}", member.data)
+    walctl("reset-members", "--initial-cluster", f"new={member.peer_url}", member.data)
     foreign.assert_intact()
-    walctl("remember", "--undo", member.data / "member/remember.undo", member.data)
+    walctl("reset-members", "--undo", member.data / "member/remember.undo", member.data)
     foreign.assert_intact()
     foreign.add(member.data / "member/wal.walctl-tmp/notes")
-    assert "Truss did not create this" in walctl("remember", "--members", f"new={member.peer_url}", member.data, code=5).err
+    assert "Truss did not create this" in walctl("reset-members", "--initial-cluster", f"new={member.peer_url}", member.data, code=5).err
     assert member.start().count() == 20
 
 

@@ -152,7 +152,7 @@ def test_truss_opens_what_etcd_3_7_made_of_a_snapshot_without_v2_data(lab):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("fault", ["corrupt database", "torn WAL", "wiped", "--force-new-cluster", "walctl remember", "walctl migrate"])
+@pytest.mark.parametrize("fault", ["corrupt database", "torn WAL", "wiped", "--force-new-cluster", "walctl reset-members", "walctl migrate"])
 def test_recovery_needs_no_snap_files(lab, fault):
     cluster = lab.cluster(*[truss("3.7")] * 3, flags=FLAGS)
     write(cluster[0], 45)
@@ -174,11 +174,11 @@ def test_recovery_needs_no_snap_files(lab, fault):
         member.initial_state, flags = "existing", ["--rejoin"]
     elif fault == "walctl migrate":
         walctl("migrate", "--target-version=3.7", member.data)
-    elif fault == "walctl remember":
-        walctl("remember", member.data, f"--name={member.name}", f"--members={member.name}={member.peer_url}", "--cluster-token=again")
+    elif fault == "walctl reset-members":
+        walctl("reset-members", member.data, f"--name={member.name}", f"--initial-cluster={member.name}={member.peer_url}", "--cluster-token=again")
     else:
         flags = [fault]
-    if fault not in ("--force-new-cluster", "walctl remember"):
+    if fault not in ("--force-new-cluster", "walctl reset-members"):
         for peer in [one.launch() for one in cluster[:2]]:
             peer.wait_serving()
     assert member.start(*flags).items() == items

@@ -56,7 +56,7 @@ def test_an_undecodable_record_is_not_called_absent(lab):
     overwrite(data / "member/snap/db", b"\n\x06/app/b", b"\x0f\x06/app/b")
     assert "cannot be decoded" in boltctl("dump", data, "key", "--prefix=/app/b", code=1).err
     assert "cannot be decoded" in boltctl("get", data, "key", "/app/b", code=4).err
-    assert "cannot be read" in boltctl("scan", data, "--key=/app/b").err
+    assert "cannot be read" in boltctl("scan", data, "--prefix=/app/b").err
     assert "revisions" in walctl("history", data, "/app/a").err
 
 
@@ -64,7 +64,7 @@ def test_a_key_with_a_corrupt_byte_is_not_called_absent(data):
     overwrite(data / "member/snap/db", b"/app/b", b"/app/x")
     for command, *words in ["dump"], ["keys", "key", "--prefix=/app/b"], ["get", "key", "/app/b"]:
         assert "checksum mismatch" in boltctl(command, data, *words, code=4).err
-    assert "may be wrong" in boltctl("scan", data, "--key=/app/b").err
+    assert "may be wrong" in boltctl("scan", data, "--prefix=/app/b").err
 
 
 def test_a_corrupt_page_is_reported(data):
@@ -86,5 +86,5 @@ def test_a_corrupt_wal_record_is_reported(data):
 def test_walctl_searches_every_request(original):
     assert len(walctl("history", original, "many/4099").lines) == 1
     assert "lease revoke id=abc" in walctl("log", original).out
-    assert "revocations" in walctl("log", original, "--key=leased").err
+    assert "revocations" in walctl("log", original, "--prefix=leased").err
     assert "no match among the entries" in walctl("history", original, "other").err

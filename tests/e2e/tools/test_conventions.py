@@ -89,15 +89,21 @@ def test_a_flag_of_walctl_and_boltctl_always_takes_the_same_kind_of_value():
 @pytest.mark.parametrize(("old", "new"), [
     ("boltctl top good --by versions --rows 1 -o json", "boltctl top good --by versions --limit 1 -w json"),
     ("walctl top good --by key --limit 1", "walctl top good --by key --rows 1 -w simple"),
-    ("walctl log good --key /long", "walctl log good --prefix /long"),
-    ("snapctl extract good --rev 3", "snapctl extract good --revision 3")])
+    ("snapctl get good --rev 3", "snapctl get good --revision 3")])
 def test_spellings_are_equivalent(shell, old, new):
     assert shell(old) == shell(new)
 
 
+@pytest.mark.parametrize(("line", "error"), [
+    ("snapctl extract good", "no such command: extract"), ("walctl remember good", "no such command: remember"),
+    ("walctl log good --key /long", "no such option: --key"), ("peerbench channels --remote $DOWN", "no such option: --remote")])
+def test_an_unknown_name_is_a_usage_error(shell, line, error):
+    assert error in shell(line, 2).err
+
+
 @pytest.mark.parametrize(("line", "flag"), [
     ("boltctl top good --by bucket", "--depth=2"), ("boltctl plot good", "--force"), ("boltctl compact good --dry-run", "--discard-original"),
-    ("snapctl extract good", "--timeline=2"), ("snapctl diff good good", "--key=/long"), ("snapctl status good", "--check-hash"),
+    ("snapctl get good", "--timeline=2"), ("snapctl diff good good", "--key=/long"), ("snapctl status good", "--check-hash"),
     ("walctl fsck good", "--output=table")])
 def test_a_flag_without_effect_causes_a_warning(shell, line, flag):
     plain, flagged = shell(line), shell(f"{line} {flag}")

@@ -136,11 +136,10 @@ def test_fsck_and_repair_agree_on_lost_writes_in_a_directory_that_was_moved_asid
     walctl("repair", aside, code=5)
 
 
-@pytest.mark.parametrize("command", ["get", "extract"])
-def test_keys_only_prints_no_value(lab, command):
+def test_keys_only_prints_no_value(lab):
     member = lab.member(TRUSS, *QUICK)
     member.put("/registry/example.com/things/one", '{"apiVersion":"example.com/v1","kind":"Thing","spec":{"word":"correct-horse"}}')
     for flags in [], ["--unencrypted", "--objects"]:
         for form in "json", "text", "table":
-            text = snapctl(command, member.endpoint, "--keys-only", "-o", form, *flags).out
+            text = snapctl("get", member.endpoint, "--keys-only", "-o", form, *flags).out
             assert "things/one" in text and "correct-horse" not in text

@@ -66,7 +66,7 @@ def on_terminal(program, *words):
 
 @pytest.mark.parametrize("command", [
     "walctl dump DIR", "walctl log DIR", f"walctl history DIR {SECRET}", "boltctl dump DIR", f"boltctl get DIR key {SECRET}",
-    "boltctl scan DIR", "boltctl page DIR --all", "snapctl extract DIR", "snapctl history DIR",
+    "boltctl scan DIR", "boltctl page DIR --all", "snapctl get DIR", "snapctl history DIR",
     "snapctl diff DIR DIR --rev-a 4 --values"])
 def test_summaries_appear_only_for_people(member, command):
     program, *words = command.replace("DIR", str(member.data)).split()
@@ -101,20 +101,20 @@ def test_a_note_never_lands_inside_a_line(member):
 
 
 def test_output_can_be_shared_without_secrets(member):
-    for words in ["extract", "--redact"], ["extract", "--unencrypted", "--keys-only"], ["diff", member.data, "--rev-a=2", "--values", "--redact"]:
+    for words in ["get", "--redact"], ["get", "--unencrypted", "--keys-only"], ["diff", member.data, "--rev-a=2", "--values", "--redact"]:
         for form in "text", "json", "table":
             text = snapctl(*words, member.data, "-o", form, code=None).out
             assert SECRET in text and "hunter" not in text and '"value"' not in text
-    snapctl("extract", member.data, "--only", SECRET, "--value-only", "--redact", code=2)
+    snapctl("get", member.data, "--only", SECRET, "--value-only", "--redact", code=2)
 
 
 def test_a_mistyped_prefix_does_not_look_encrypted(member):
     for prefix, message in ("/registry/secret/", "no matching key"), ("/registry/secrets/default/safe", "is encrypted (1 checked)"):
-        assert message in snapctl("extract", member.data, "--unencrypted", "--prefix", prefix, code=1).err
+        assert message in snapctl("get", member.data, "--unencrypted", "--prefix", prefix, code=1).err
 
 
 def test_contradicting_forms_cause_a_warning(member):
-    assert "--pretty=false has no effect" in snapctl("extract", member.data, "--objects", "--pretty=false").err
+    assert "--pretty=false has no effect" in snapctl("get", member.data, "--objects", "--pretty=false").err
     result = walctl("verify", member.data, "-w", "json", "-o", "table")
     assert result.json["sound"] and "--output has no effect" in result.err
     assert "(default true)" not in walctl("dump", "--help").out

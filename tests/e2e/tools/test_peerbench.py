@@ -33,8 +33,8 @@ def test_channels_drives_all_four_channels(lab, kind, size):
 
 
 def test_heartbeat_measures_the_gaps_during_a_snapshot(lab, kind, size):
-    report = measure("heartbeat", "--against", kind.program, "--temp-dir", lab.dir, "--during-snapshot", size.heartbeat_snapshot, "--interval=2ms",
-                     "--gaps", size.gaps, "--no-contrast", "--plot", lab.dir / "plot.svg")
+    report = measure("heartbeat", "--against", kind.program, "--temp-dir", lab.dir, "--snapshot-size", size.heartbeat_snapshot,
+                     "--heartbeat-interval=2ms", "--gaps", size.gaps, "--no-contrast", "--plot", lab.dir / "plot.svg")
     assert values(report, "gaps")[0] >= size.gaps and values(report, "interval_ms")[0] == 2
     assert values(report, "gap_max_ms")[0] >= values(report, "gap_p999_ms")[0]
     assert values(report, "verdict")[0] in ("unaffected", "delayed", "at risk")

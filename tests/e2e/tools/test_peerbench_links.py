@@ -78,7 +78,7 @@ def test_more_load_than_the_link_carries_is_a_problem(lab):
 def test_a_measurement_names_dropped_large_packets(lab, direction):
     network = two_hosts(lab)
     network.impair(*DIRECTIONS[direction], largest_packet=1300)
-    assert "drops large packets" in peerbench("channels", "--remote", serve(lab, **on_far_host(network)).url, *BRIEF, code=5).err
+    assert "drops large packets" in peerbench("link", serve(lab, **on_far_host(network)).url, *BRIEF, code=5).err
 
 
 @pytest.mark.long

@@ -25,7 +25,7 @@ def measured(report):
 def start_long_run(lab, listener):
     """The snapshot takes minutes, but needs hardly any CPU time."""
     earlier = listener.log.count(" connected")
-    client = lab.spawn(BIN / "peerbench", "channels", "--remote", listener.url, "--duration=10ms", "--snapshot-size=1GiB", "--snapshot-rate=1MiB")
+    client = lab.spawn(BIN / "peerbench", "link", listener.url, "--duration=10ms", "--snapshot-size=1GiB", "--snapshot-rate=1MiB")
     listener.wait_for_log(rf"( connected[\s\S]*){{{earlier + 1}}}")
     return client
 
@@ -65,7 +65,7 @@ def test_every_channel_is_measured_in_both_directions(lab):
 
 def test_heartbeat_and_mix_begin_with_the_conclusions(lab):
     listener = serve(lab)
-    for words in MIX, ["heartbeat", "--gaps=20", "--interval=2ms", "--election-timeout=1m", "-o", "table"]:
+    for words in MIX, ["heartbeat", "--gaps=20", "--heartbeat-interval=2ms", "--election-timeout=1m", "-o", "table"]:
         lines = peerbench(*words, "--remote", listener.url).lines
         assert [line.partition(":")[0] for line in lines[:6]] == ["outbound", "inbound", "round trip", "set", "write rate", "transfer"]
 
@@ -116,7 +116,7 @@ def test_tls_with_the_files_of_a_cluster(lab):
 def test_a_member_is_not_taken_for_a_listener(lab, kind):
     member = lab.member(kind)
     for url in member.peer_url, member.client_url:
-        assert "no load was sent" in peerbench("channels", "--remote", url, code=5).err
+        assert "no load was sent" in peerbench("link", url, code=5).err
 
 
 @pytest.mark.isolated
@@ -131,7 +131,7 @@ def test_serve_and_link_need_only_a_host(lab):
 @pytest.mark.asan
 def test_other_servers_get_one_request_and_bad_records_end_a_session(lab):
     port, paths = other_server(lab, lambda _: 200)
-    peerbench("channels", "--remote", f"http://127.0.0.1:{port}", code=5)
+    peerbench("link", f"http://127.0.0.1:{port}", code=5)
     listener = serve(lab, port=(own_port := lab.port()))
     head = f"/peerbench/session?id=ab&port={port} HTTP/1.1\r\nHost: x\r\n".encode()
     with contextlib.ExitStack() as stack:
@@ -154,7 +154,7 @@ def test_failed_requests_and_ignored_flags_are_reported(lab):
 def test_behind_a_firewall(lab):
     network = two_hosts(lab, 0)
     network.impair(FAR, NEAR, open_port=2391)
-    words = ["channels", "--remote", serve(lab, **on_far_host(network)).url, *BRIEF, "-o", "json"]
+    words = ["link", serve(lab, **on_far_host(network)).url, *BRIEF, "-o", "json"]
     report = peerbench(*words, code=1).json
     assert measured(report) == {("outbound", "pipeline"), ("outbound", "snapshot"), ("inbound", "message"), ("inbound", "msgapp")}
     assert "--listen" in report["problems"][0] and report["link"]["flags"]

@@ -21,7 +21,7 @@ def test_a_member_starts_and_reuses_pages_while_readers_wait_in_a_pager(lab, kin
     snapctl("save", empty := lab.dir / "empty.db", "--endpoints", member.endpoint)
     fill(member, "x")
     member.stop()
-    commands = [["boltctl", "dump", member.data, "key"], ["boltctl", "scan", member.data], ["snapctl", "extract", member.data],
+    commands = [["boltctl", "dump", member.data, "key"], ["boltctl", "scan", member.data], ["snapctl", "get", member.data],
                 ["snapctl", "history", member.data], ["snapctl", "diff", empty, member.data, "--values"], ["snapctl", "cut", member.data, "-"]]
     expected = [run(BIN / tool, *words, code=None).out.encode(errors="surrogateescape") for tool, *words in commands]
     readers = [lab.spawn(BIN / tool, *words, stdout=subprocess.PIPE) for tool, *words in commands]
@@ -42,8 +42,8 @@ def test_no_reader_locks_a_file_of_the_member_even_briefly(lab):
     member.put("key", "value")
     member.stop()
     readers = {
-        "walctl": ["info DIR", "verify DIR", "dump DIR", "log DIR --from 2", "history DIR key", "top DIR", "fsck DIR", "survey DIR", "repair DIR -n",
-                   "remember DIR -n --members a=http://127.0.0.1:1", "migrate DIR -n --target-version 3.6"],
+        "walctl": ["info DIR", "verify DIR", "dump DIR", "log DIR --from-rev 2", "history DIR key", "top DIR", "fsck DIR", "survey DIR",
+                   "repair DIR -n", "reset-members DIR -n --initial-cluster a=http://127.0.0.1:1", "migrate DIR -n --target-version 3.6"],
         "snapctl": ["status DIR", "verify DIR", "hashkv DIR", "diff DIR DIR", "cut DIR cut.db", "restore DIR --data-dir restored"],
         "boltctl": ["check DIR", "info DIR", "top DIR", "plot DIR", "compact DIR --to small.db", "compact DIR --in-place --dry-run",
                     "salvage DIR --to salvaged.db", "salvage DIR --dry-run", "surgery revert-meta DIR --in-place --dry-run"]}

@@ -22,35 +22,33 @@ def undelete(data, *flags, code=0):
 
 def test_an_empty_selector_selects_nothing(data):
     for selectors in ["--prefix", "", "--only", "/app/a"], ["--prefix", "/app/", "--only", ""], ["--prefix", "", "--prefix", "/app/"]:
-        for command in "get", "extract", "history":
+        for command in "get", "history":
             printed = snapctl(command, data, *selectors).out
             assert "/app/a" in printed and "/secrets" not in printed
     assert "/secrets" not in walctl("log", data, "--prefix", "", "--prefix", "/app/").out
     assert "/secrets" not in boltctl("dump", data, "key", "--prefix", "", "--prefix", "/app/").out
-    assert snapctl("extract", data, "--prefix", "", "--only", "/app/a", "--value-only").out == "old"
+    assert snapctl("get", data, "--prefix", "", "--only", "/app/a", "--value-only").out == "old"
 
 
 def test_only_empty_selectors_are_like_none(data):
-    result = snapctl("extract", data, "--keys-only", "--prefix", "/app/", "--prefix", "", "--only", "")
+    result = snapctl("get", data, "--keys-only", "--prefix", "/app/", "--prefix", "")
     assert result.lines == ["/app/a", "/secrets/b"] and "an empty --prefix cancels" in result.err
     assert not snapctl("get", data, "--only", "", code=2).out
 
 
 def test_an_empty_value_does_not_take_the_next_flag(data):
-    assert snapctl("extract", data, "--prefix=", "--keys-only", "--only=").lines == ["/app/a", "/secrets/b"]
+    assert snapctl("get", data, "--prefix=", "--keys-only").lines == ["/app/a", "/secrets/b"]
 
 
 def test_the_json_of_keys_only_has_no_value(data):
-    for command in "extract", "get":
-        assert "value" not in snapctl("-o", "json", command, data, "--only", "/app/a", "--keys-only").json
+    assert "value" not in snapctl("-o", "json", "get", data, "--only", "/app/a", "--keys-only").json
 
 
 def test_value_only_does_not_override_keys_only(data):
-    for command in "extract", "get":
-        words = [command, data, "--only", "/secrets/b", "--keys-only", "--value-only"]
-        result = snapctl(*words, code=0)
-        assert result.out == "" and "prints nothing" in result.err
-        assert "value" not in snapctl(*words, "-o", "json").json
+    words = ["get", data, "--only", "/secrets/b", "--keys-only", "--value-only"]
+    result = snapctl(*words, code=0)
+    assert result.out == "" and "prints nothing" in result.err
+    assert "value" not in snapctl(*words, "-o", "json").json
 
 
 def test_the_last_initial_cluster_replaces_earlier_ones(lab, data):
@@ -59,8 +57,8 @@ def test_the_last_initial_cluster_replaces_earlier_ones(lab, data):
     restored = lab.dir / "restored"
     assert "only the last value" in snapctl("restore", data, "--skip-hash-check", "--data-dir", restored, *clusters, *urls).err
     assert "usual" not in boltctl("dump", restored, "members").out
-    for command, members in ("remember", 1), ("reset-members", 2):  # Under its newer name, the command has always added them up.
-        assert len(walctl(command, restored, *clusters, "--initial-cluster-token=other", "--dry-run", "-o", "json").json["members"]) == members
+    added = walctl("reset-members", restored, *clusters, "--initial-cluster-token=other", "--dry-run", "-o", "json")
+    assert len(added.json["members"]) == 2  # Only this command adds the values up.
 
 
 def test_two_clusters_are_never_treated_as_one(lab, data):

@@ -65,7 +65,7 @@ class TestRunningMember(Scenario):
         self.diff(code=0)
 
     def test_extract_prints_a_value(self):
-        assert snapctl("extract", self.file, "--only=app/3", "--value-only").lines == [self.member.get("app/3")]
+        assert snapctl("get", self.file, "--only=app/3", "--value-only").lines == [self.member.get("app/3")]
 
     def test_the_snapshot_is_unchanged(self):
         assert self.file.read_bytes() == self.saved

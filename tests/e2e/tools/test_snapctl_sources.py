@@ -37,7 +37,7 @@ def test_standard_input_is_read_like_a_file_and_leaves_nothing(lab, saved):
     (member, image), scratch = saved, lab.dir / "scratch"
     scratch.mkdir()
     file, piped = lab.write("backup.db", image), {"stdin": image, "env": {"TMPDIR": scratch}, "cwd": scratch}
-    for tool, *words in [(snapctl, "status"), (snapctl, "hashkv"), (snapctl, "verify"), (snapctl, "extract"), (snapctl, "history"),
+    for tool, *words in [(snapctl, "status"), (snapctl, "hashkv"), (snapctl, "verify"), (snapctl, "get"), (snapctl, "history"),
                          (snapctl, "diff", file), (snapctl, "undelete", "--only=account", "--to", member.endpoint, "--from"),
                          (boltctl, "check"), (boltctl, "stats")]:
         assert tool(*words, "-", **piped).out == tool(*words, file).out
@@ -62,7 +62,7 @@ def test_no_command_accepts_a_wrong_or_partial_checksum(lab):
     member.ctl("snapshot", "save", file)
     for image in file.read_bytes().replace(b"amount=1", b"amount=9"), file.read_bytes()[:-5]:
         file.write_bytes(image)
-        for words in ["cut", file, lab.dir / "cut.db"], ["cut", file, "-"], ["extract", file], ["history", file], ["hashkv", file]:
+        for words in ["cut", file, lab.dir / "cut.db"], ["cut", file, "-"], ["get", file], ["history", file], ["hashkv", file]:
             assert snapctl(*words, code=4).out == ""
         undelete(member, "--only=account", "--from", file, code=4)
         assert not (lab.dir / "cut.db").exists()
@@ -75,7 +75,7 @@ def test_a_lost_meta_page_shows_in_every_exit_code(lab):
     flip_bit(member.db, 40)
     for command, *words in ["cut", lab.dir / "cut.db"], ["restore", "--data-dir", lab.dir / "data"], ["status"], ["hashkv"], ["verify"]:
         assert "meta page 0" in snapctl(command, member.data, *words, "-o", "json", code=1).out
-    for command, *words in ["extract", "--only=absent"], ["history"], ["diff", member.data]:
+    for command, *words in ["get", "--only=absent"], ["history"], ["diff", member.data]:
         assert "meta page 0" in snapctl(command, member.data, *words, code=4).err
 
 
@@ -84,7 +84,7 @@ def test_a_page_with_a_wrong_checksum_is_never_printed(lab):
     member.put("account", "amount=1000" + " " * 3000)
     member.stop()
     member.db.write_bytes(member.db.read_bytes().replace(b"amount=1", b"amount=9"))
-    for command, *words in ["extract"], ["history"], ["hashkv"], ["status"], ["diff", member.data], ["cut", "-"]:
+    for command, *words in ["get"], ["history"], ["hashkv"], ["status"], ["diff", member.data], ["cut", "-"]:
         assert snapctl(command, member.data, *words, code=4).out == ""
 
 
@@ -183,12 +183,12 @@ def test_an_endpoint_gives_the_same_keys_and_history_as_its_snapshot(lab, kind):
         if compacted:
             member.ctl("compact", "--physical", compacted)
         snapctl("save", file, "--endpoints", member.endpoint)
-        for words in ["extract"], ["history", "--changes"]:
+        for words in ["get"], ["history", "--changes"]:
             live, stored = (snapctl(*words, source, "--prefix=app/", "-o", "json").out for source in (member.endpoint, file))
             assert live == stored
     assert "was compacted" in snapctl("history", member.endpoint, "app/b", code=1).err
     assert "endpoint" in snapctl("history", member.data, code=5).err
-    assert "--only" in snapctl("extract", file, "--key=app/a", code=2).err
+    assert "--only" in snapctl("get", file, "--key=app/a", code=2).err
 
 
 def test_no_advice_reads_a_consumed_pipe():

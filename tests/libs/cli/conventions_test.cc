@@ -86,9 +86,7 @@ TEST_CASE("the first screen lists tasks, --help-all lists the rest, and aliases 
       .alias("oldname")
       .option("--limit,-z,--oldflag", "N", "", &text)
       .option("--rare", "N", "", &text)
-      .option("--oldhidden", "N", "", &text)
       .advanced("--rare")
-      .hide("--oldhidden")
       .run(succeed);
   root.command("surgery", "cut").run(succeed);
   const auto printed = [&](const std::vector<std::string>& words, int code = 0) {
@@ -105,10 +103,10 @@ TEST_CASE("the first screen lists tasks, --help-all lists the rest, and aliases 
   CHECK(printed({"--help-all"}).find("surgery") != std::string::npos);
   CHECK(printed({"get", "--help"}).find("--rare") == std::string::npos);
   CHECK(printed({"get", "--help-all"}).find("--rare") != std::string::npos);
-  CHECK(printed({"oldname", "-z", "1", "--oldflag=1", "--oldhidden=1"}).empty());
+  CHECK(printed({"oldname", "-z", "1", "--oldflag=1"}).empty());
   std::string all = printed({"--help-all"}) + printed({"get", "--help-all"});
   for (const Document& document : documents(root)) all += document.text;
-  for (const char* alias : {"oldname", "oldflag", "oldhidden", "-z"})
+  for (const char* alias : {"oldname", "oldflag", "-z"})
     CHECK_MESSAGE(all.find(alias) == std::string::npos, alias);
 }
 

@@ -50,7 +50,7 @@ class TestPackages(Scenario):
 
     def test_the_archiver_and_the_drill_work(self):
         self.guest.follow("archive-service")
-        self.guest.repeat("snapctl extract /var/backups/truss | grep hello")
+        self.guest.repeat("snapctl get /var/backups/truss | grep hello")
         self.guest.shell("systemctl start truss-drill.service")
 
     def test_the_services_return_after_a_reboot(self):

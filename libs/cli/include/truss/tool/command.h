@@ -35,11 +35,10 @@ struct Argument {
 enum class Listed : std::uint8_t {
   kAlways,
   kAdvanced,  ///< in --help-all, the man page and the completions
-  kNever,
 };
 
 struct Option {
-  /// `-o,--output`. Every name after the first long name is an alias that no document lists.
+  /// `-o,--output`. Every name after the first long name is an alias that the help omits.
   std::string names;
   std::string value_name;  ///< `KEY`; empty: a flag, which takes no value (but `--flag=false`)
   std::string help;
@@ -114,12 +113,10 @@ class Command {
   Command& add(Option option);
   /// Lists the options `names` (such as `--self,--limits`) in --help-all, but not in --help.
   Command& advanced(const std::string& names);
-  /// Removes the options `names` from all documents. The options keep working.
-  Command& hide(const std::string& names);
   /// Makes repeated values of the options `names` add up: they are joined with commas. A vector
   /// target adds up without this call. For any other option, the last value wins, with a warning.
   Command& comma_list(const std::string& names);
-  /// Before the command runs, warns about each of `names` (such as `--keep,--scratch`) that the
+  /// Before the command runs, warns about each of `names` (such as `--plot,--scratch`) that the
   /// user gave, if `when` is null or returns true. `reason` completes "--NAME has no effect".
   Command& ignores(std::string names, std::string reason, std::function<bool()> when = {});
   /// Calls ignores() for options that have no effect if the option `other` is given.
@@ -134,7 +131,7 @@ class Command {
   Command& example(std::string what, std::string command);
   /// Adds a subcommand; the reference lives as long as this does.
   Command& command(std::string name, std::string summary);
-  /// Adds another name for this command. No document lists it.
+  /// Adds another name for this command, which the list of commands omits.
   Command& alias(std::string name);
   /// Adds a task to the first screen, which --help then prints in place of the complete help.
   /// `usage` starts with the name of a subcommand.

@@ -160,7 +160,8 @@ TEST_CASE("a cluster stays forced if the power fails as soon as the member has s
   CHECK(*f.cluster[f.survivor].put("more", "2"));
 }
 
-TEST_CASE("--force-new-cluster on a removed member changes nothing and names walctl remember") {
+TEST_CASE(
+    "--force-new-cluster on a removed member changes nothing and names walctl reset-members") {
   std::uint64_t snapshot_count = 0;
   SUBCASE("the removal is in the log") {}
   SUBCASE("the removal is in a snapshot") { snapshot_count = 1; }

@@ -46,7 +46,7 @@ struct DataDir {
   std::string rejoin_as_learner() const { return join_path(member, "rejoin-as-learner"); }
   /// A database that `--rejoin` has moved aside.
   std::string discarded_db() const { return join_path(member, "db.discarded"); }
-  /// What `walctl remember --undo` needs.
+  /// What `walctl reset-members --undo` needs.
   std::string remember_undo() const { return join_path(member, "remember.undo"); }
   /// The member records that `walctl migrate` has replaced.
   std::string replaced_members() const { return join_path(member, "members.broken"); }
