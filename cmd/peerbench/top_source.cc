@@ -81,7 +81,7 @@ Result<top::Report> TopSource::ask(const std::string& address) {
   const Error& error = report.error();
   if (error.code == Code::kUnimplemented) {
     add_other_members();
-    return fail(Code::kUnimplemented, address + " is not a member of Truss 0.5 or later");
+    return fail(Code::kUnimplemented, address + " is not a Truss member");
   }
   client_.reset();
   if (!lacks_credentials(error))

@@ -47,10 +47,6 @@ void NullPeerQueries::slot_keys(const std::string&, ClusterId, const SlotKeysReq
                                 Callback<SlotKeys> done) {
   done(nobody());
 }
-void NullPeerQueries::stored_records(const std::string&, ClusterId, const StoredRecords&, Duration,
-                                     Callback<StoredRecords> done) {
-  done(nobody());
-}
 void NullPeerQueries::resolve(const std::string& url, Duration, Callback<std::string> done) {
   done(url);
 }

@@ -73,13 +73,6 @@ constexpr auto kSlotKeysLayout = [](auto& keys, auto& field) {
   field(1, keys.keys, kStoredKeyLayout, SlotKeys::kMost);
   field(2, keys.more);
 };
-constexpr auto kStoredRecordLayout = [](auto& record, auto& field) {
-  field(1, record.key);
-  field(2, record.value);
-};
-constexpr auto kStoredRecordsLayout = [](auto& records, auto& field) {
-  field(1, records.records, kStoredRecordLayout, StoredRecords::kMost);
-};
 
 template <class T, class Layout>
 Result<T> parse_body(std::string_view bytes, const Layout& layout, const char* what) {
@@ -256,14 +249,6 @@ Result<SlotKeys> parse_slot_keys_response(std::string_view bytes) {
   };
   if (answer && std::ranges::any_of(answer->keys, is_too_long)) return malformed("slot keys");
   return answer;
-}
-
-std::string stored_records(const StoredRecords& records) {
-  return encode_proto(records, kStoredRecordsLayout);
-}
-
-Result<StoredRecords> parse_stored_records(std::string_view bytes) {
-  return parse_body<StoredRecords>(bytes, kStoredRecordsLayout, "records");
 }
 
 }  // namespace truss::peer

@@ -177,22 +177,6 @@ void post_slot_keys(const ImplPtr& impl, const net::HttpRequest& request, net::H
   });
 }
 
-void post_stored_records(const ImplPtr& impl, const net::HttpRequest& request,
-                         net::HttpReply reply) {
-  if (!is_whole_post(request, reply) || !names_cluster(impl, request, reply)) return;
-  auto asked = parse_stored_records(request.body);
-  if (!asked) return refuse(std::move(reply), 400, "error unmarshalling request");
-  impl->context->logger.info("received a peer request to read or repair stored records",
-                             {{"remote-addr", request.peer}, {"records", asked->records.size()}});
-  ask(impl, reply,
-      [asked = *std::move(asked)](Transport::Impl&, LocalMember& local, net::HttpReply r) {
-        local.stored_records(asked, [r](Result<StoredRecords> records) mutable {
-          if (!records) return refuse(r, hash_status(records.error()), records.error().message);
-          r.send(200, {{"Content-Type", "application/protobuf"}}, stored_records(*records));
-        });
-      });
-}
-
 void get_downgrade_enabled(const ImplPtr& impl, const net::HttpRequest& request,
                            net::HttpReply reply) {
   const Identity& who = impl->context->identity;
@@ -228,7 +212,6 @@ void install_member_routes(net::Server& server, const ImplPtr& impl) {
   add("/members/hashkv", get_hash_kv);
   add("/members/slots", post_slots);
   add("/members/slots/keys", post_slot_keys);
-  add("/members/slots/records", post_stored_records, kMostRecordBytes);
   add("/downgrade/enabled", get_downgrade_enabled);
 }
 

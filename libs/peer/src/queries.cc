@@ -268,18 +268,6 @@ void Queries::slot_keys(const std::string& url, ClusterId cluster, const SlotKey
       [](const net::HttpResponse& r) { return readable(parse_slot_keys_response(r.body)); });
 }
 
-void Queries::stored_records(const std::string& url, ClusterId cluster,
-                             const StoredRecords& request, Duration timeout,
-                             Callback<StoredRecords> done) {
-  net::HttpCall call = post("/members/slots/records", peer::stored_records(request));
-  call.headers.emplace_back("X-Etcd-Cluster-Id", id_text(cluster.value()));
-  call.repeatable = true;
-  call.max_response_bytes = kMostRecordBytes;
-  impl_->ask<StoredRecords>(
-      url, std::move(call), timeout, std::move(done),
-      [](const net::HttpResponse& r) { return readable(parse_stored_records(r.body)); });
-}
-
 void Queries::call_extension(const std::string& url, const cluster::ExtensionRequest& request,
                              Duration timeout, Callback<std::string> done) {
   net::HttpCall call = post("/members/repair/" + request.name, request.body);

@@ -21,7 +21,6 @@ truss_library(mvcc
     src/store/compaction.cc
     src/store/hash_kv.cc
     src/store/range.cc
-    src/store/stored_records.cc
     src/store/restore.cc
     src/store/slots.cc
     src/store/store.cc

@@ -3,8 +3,9 @@ import zlib
 
 import pytest
 
-from harness import ETCD, truss, wait_for, walctl
+from harness import ETCD, etcd, truss, wait_for, walctl
 from harness.faults import flip_bit, overwrite
+from harness.plugin import EVERY_RELEASE
 
 
 def offset_of(member, text):
@@ -21,7 +22,7 @@ def wait_until_synced(member, text):
     wait_for(covered, f"{member} to sync {text}")
 
 
-@pytest.mark.parametrize("others", [ETCD, truss("3.4")], ids=["etcd", "truss"])
+@pytest.mark.parametrize("others", [ETCD, etcd, truss("3.4")], ids=["etcd", "truss"])
 def test_a_follower_recovers_a_zeroed_end_of_its_wal(lab, others):
     cluster = lab.cluster(others, others, truss("3.4"), flags=["--pre-vote"])
     member = cluster[2]
@@ -36,6 +37,19 @@ def test_a_follower_recovers_a_zeroed_end_of_its_wal(lab, others):
     member.wait_serving()
     assert member.count() == 1
     assert 'truss_storage_repairs_total{file="wal"} 1' in member.http("/metrics").text
+
+
+@pytest.mark.parametrize("release", EVERY_RELEASE)
+def test_etcd_starts_on_a_repaired_wal_without_segment_0_or_a_snapshot(lab, release):
+    member = lab.member(truss(release))
+    member.put("key", "value")
+    member.stop()
+    overwrite(member.wal_files[-1], 40, b"?")
+    member.start().wait_for_log("repaired a corrupt WAL")
+    member.stop()
+    assert not list(member.data.glob("member/snap/*.snap")) and not list(member.data.glob("member/wal/0000000000000000-*.wal"))
+    member.kind = etcd(release)
+    assert member.start().items() == {"key": "value"}
 
 
 def cluster_with_entries_only_in_the_wal(lab):

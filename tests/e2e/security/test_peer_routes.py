@@ -4,12 +4,10 @@ import struct
 import pytest
 
 from e2e.security.exposure import MIB, peer_headers
-from e2e.security.protobuf import number, part
+from e2e.security.protobuf import number
 
 pytestmark = pytest.mark.asan
-RECORDS = "/members/slots/records"
-REVISION_2 = struct.pack(">QcQ", 2, b"_", 0)
-REQUESTS = {"/members/slots": number(1, 2), "/members/slots/keys": number(1, 2), RECORDS: part(1, part(1, REVISION_2))}
+REQUESTS = {"/members/slots": number(1, 2), "/members/slots/keys": number(1, 2)}
 
 
 @pytest.fixture(scope="module")
@@ -37,12 +35,6 @@ def announce_database(member, size):
 def test_own_routes_require_the_cluster_id(member, path):
     assert member.peer_http(path, REQUESTS[path]).status == 412
     assert member.peer_http(path, REQUESTS[path], headers=peer_headers(member)).status == 200
-
-
-def test_offered_value_is_not_taken(member):
-    record = part(1, b"k") + number(2, 2) + number(3, 2) + number(4, 1) + part(5, b"other")
-    response = member.peer_http(RECORDS, part(1, part(1, REVISION_2) + part(2, record)), headers=peer_headers(member))
-    assert (response.status, member.get("k")) == (200, "intact")
 
 
 def test_announced_database_reserves_little(member):

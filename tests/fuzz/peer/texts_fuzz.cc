@@ -59,9 +59,6 @@ void check_bodies(ByteView bytes) {
   if (const auto keys = parse_slot_keys_response(bytes)) {
     TRUSS_CHECK(parse_slot_keys_response(slot_keys_response(*keys)).value() == *keys);
   }
-  if (const auto records = parse_stored_records(bytes)) {
-    TRUSS_CHECK(parse_stored_records(stored_records(*records)).value() == *records);
-  }
   if (const auto probe = parse_probe_json(bytes)) {
     TRUSS_CHECK(parse_probe_json(probe_json(probe->now)).value().now == probe->now);
   }

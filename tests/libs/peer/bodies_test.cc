@@ -105,11 +105,6 @@ TEST_CASE("hashes by slot: whole or none, and lists of bounded length") {
   CHECK_FALSE(parse_slot_keys_request(
       slot_keys_request({7, std::vector<std::uint32_t>(cluster::kSlots + 1)})));
 
-  cluster::StoredRecords records{{{"r", "v"}, {"s", ""}}};
-  CHECK(parse_stored_records(stored_records(records)).value() == records);
-  records.records.resize(cluster::StoredRecords::kMost + 1);
-  CHECK_FALSE(parse_stored_records(stored_records(records)));
-
   cluster::SlotKeys keys{{{"k", 1, 2, 3, 4}, {"", 0, 5, 0}}, true};
   CHECK(parse_slot_keys_response(slot_keys_response(keys)).value() == keys);
   keys.keys.front().key.assign(129, 'k');

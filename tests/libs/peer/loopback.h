@@ -111,9 +111,6 @@ class FakeMember final : public LocalMember {
   void slot_keys(SlotKeysRequest request, Done<SlotKeys> done) override {
     done(SlotKeys{{{"k", 1, request.revision, request.slots.front()}}, false});
   }
-  void stored_records(StoredRecords request, Done<StoredRecords> done) override {
-    done(std::move(request));
-  }
   void downgrade_enabled(Done<bool> done) override { done(false); }
   Result<std::unique_ptr<snap::DbReceiver>> receive_db(
       std::optional<std::uint64_t> size_bytes) override {

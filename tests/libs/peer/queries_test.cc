@@ -61,13 +61,6 @@ TEST_CASE("questions are answered") {
   a.queries.slot_keys(a.station.url, own, {9, {5}}, seconds(10),
                       [&](Result<SlotKeys> answer) { keys.set_value(std::move(answer)); });
   CHECK(keys.get_future().get().value() == SlotKeys{{{"k", 1, 9, 5}}, false});
-  StoredRecords large;
-  large.records.push_back({"r", std::string(StoredRecords::kMostBytes * 3, 'v')});
-  std::promise<Result<StoredRecords>> records;
-  a.queries.stored_records(
-      a.station.url, own, large, seconds(10),
-      [&](Result<StoredRecords> answer) { records.set_value(std::move(answer)); });
-  CHECK(records.get_future().get().value() == large);
 }
 
 TEST_CASE("refusals keep their meaning and their words") {

@@ -9,10 +9,6 @@ constexpr const char* kEndsAlarmText = " ends-alarm";
 
 }  // namespace
 
-std::string SlowWatchersRequest::encode() const { return asks_about_alarm ? kEndsAlarmText : ""; }
-
-SlowWatchersRequest SlowWatchersRequest::decode(ByteView text) { return {text == kEndsAlarmText}; }
-
 std::string SlowWatchersResponse::encode() const {
   return std::to_string(slow_watchers) + (ends_alarm ? kEndsAlarmText : "");
 }

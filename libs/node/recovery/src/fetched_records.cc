@@ -119,7 +119,7 @@ void FetchedRecords::resume(const Read& read, const RecordQuery& query, RecordSo
   listing.checksums = true;
   read(listing, [this, read, query, done = std::move(done)](Result<RecordChunk> chunk) mutable {
     if (!chunk) return fetch(read, query, std::move(done));
-    // Release 0.4.0 ignores the request for checksums, and sends the values.
+    // A peer that cannot verify its records sends no listing, and reports them as unavailable.
     if (!chunk->checksums) return done(std::move(chunk));
     fill_in_values(query.from, *chunk);
     if (chunk->next > query.from) return done(std::move(chunk));

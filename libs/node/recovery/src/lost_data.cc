@@ -81,7 +81,7 @@ std::string give_up_advice(const Settings& config) {
 }
 
 /// The file holds `KIND LEADER INDEX END-INDEX END-TERM` in hexadecimal, or is empty for a
-/// wiped directory. Earlier releases omit the last two fields.
+/// wiped directory. A file from an earlier release lacks the last two fields.
 Result<std::optional<LostData>> load_lost_data(FileSystem& files, const Settings& config) {
   const auto text = read_file(files, config.dir().lost_data(), kMaxMarkerBytes);
   if (!text && text.error().code == Code::kNotFound) return std::nullopt;

@@ -124,7 +124,7 @@ Result<SourceCheck::Finding> SourceCheck::examine(const RecordSource& source) {
   return finding;
 }
 
-/// Earlier releases and members that have not started reject the request, and so state nothing.
+/// etcd and members that have not started reject the request, and so state nothing.
 Result<commit_check::Response> SourceCheck::ask(const Member& peer, raft::Index index) {
   const wal::Identity& own = *fault_.wal.identity;
   const commit_check::Request request{.from = own.node_id, .index = index};

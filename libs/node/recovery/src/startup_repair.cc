@@ -126,7 +126,7 @@ class StartupRepair {
       return text + "; restore from a snapshot (see docs/guides/disaster-recovery.md)";
     }
     text +=
-        "; members of etcd and of earlier releases do not serve repairs. If the rest of the "
+        "; etcd members do not serve repairs. If the rest of the "
         "cluster is healthy, run `mv " +
         shell_word(dir_.member) + " " + shell_word(dir_.member) + ".corrupt";
     if (!config_.wal_dir.empty())

@@ -127,9 +127,10 @@ void WalRepair::keep_bootstrap_recognizable() {
   if (!snapshot_.empty() || refers_to_snapshots()) return;
   auto entries = bootstrap_entries(*config_, ClusterId(log_.identity->cluster_id));
   // The sync record must show entry 1, because a restored member's log begins after these entries.
-  only_bootstrap_ = log_.end_known && log_.record && log_.record->log.term_at(raft::Index(1)) &&
-                    entries.size() == log_.last.index.value();
-  if (only_bootstrap_) {
+  const bool only_bootstrap = log_.end_known && log_.record &&
+                              log_.record->log.term_at(raft::Index(1)) &&
+                              entries.size() == log_.last.index.value();
+  if (only_bootstrap) {
     log_.entries = std::move(entries);
   } else if (!is_single_member()) {
     log_.end_known = false;
@@ -177,12 +178,8 @@ void WalRepair::choose_start_snapshot() {
   }
   // No other log exists that could disagree about the term.
   if (!term && gives_up() && is_single_member() && !log_.state.empty()) term = log_.state.term;
-  const bool can_snapshot = term && (offline_ || database_knows_members());
-  // Releases before 0.4.0 refuse a WAL that has neither segment 0 nor a snapshot.
-  const bool needs_first = !offline_ && snapshot_.empty() && applied_ > raft::Index() &&
-                           can_snapshot && !only_bootstrap_;
-  if (snapshot_leads_to_database() && !needs_first) return;
-  if (!can_snapshot) {
+  if (snapshot_leads_to_database()) return;
+  if (!term || (!offline_ && !database_knows_members())) {
     const std::string why =
         "the term or the member list at entry " + std::to_string(applied_.value()) + " is lost";
     return obstruct(term ? Obstacle::kNoMemberList : Obstacle::kDatabaseTooOld,

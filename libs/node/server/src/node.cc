@@ -250,7 +250,7 @@ Result<> Node::load_storage(const Opened& opened) {
       std::make_unique<ThisMember>(configured_, env_, opened.self, opened.cluster, opened.level);
   removal_ = std::make_unique<Removal>(*member_, *upkeep_executor_);
   member_->membership.load(opened.membership);
-  // Earlier releases need a `.snap` file, and so does the purging of the WAL.
+  // etcd before 3.8 needs a `.snap` file, and so does the purging of the WAL.
   member_->status.snapshot_wanted = opened.snapshot && opened.snapshot->data.empty();
   // The WAL thread counts only the bytes of this run, so short runs would never reach its bound.
   std::uint64_t loaded_bytes = 0;

@@ -122,13 +122,6 @@ void WireQueries::slot_keys(const std::string& url, ClusterId, const SlotKeysReq
   });
 }
 
-void WireQueries::stored_records(const std::string& url, ClusterId, const StoredRecords& request,
-                                 Duration timeout, Callback<StoredRecords> done) {
-  ask<StoredRecords>(url, timeout, std::move(done), [request](Server& s, auto answer) {
-    s.for_peers().stored_records(request, std::move(answer));
-  });
-}
-
 void WireQueries::call_extension(const std::string& url, const cluster::ExtensionRequest& request,
                                  Duration timeout, Callback<std::string> done) {
   if (stopped_) return done(fail(Code::kCanceled, "stopped"));

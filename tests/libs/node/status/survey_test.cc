@@ -26,8 +26,7 @@ struct FakePeers {
     done(responses[call.url]);
   }
   void act_as_etcd(const std::string& id) {
-    responses["http://peer/members/report"] =
-        responses["http://peer/members/slots"] = {404, {}, ""};
+    responses["http://peer/members/report"] = {404, {}, ""};
     responses["http://peer/version"] = {
         200, {}, R"({"etcdserver":"3.6.14","etcdcluster":"3.6.0"})"};
     responses["http://client/metrics"] = {
@@ -60,14 +59,12 @@ TEST_CASE_FIXTURE(FakePeers, "a survey accepts only the report of the member tha
   CHECK(run().empty());
 }
 
-TEST_CASE_FIXTURE(FakePeers, "a survey tells etcd from an earlier Truss release") {
+TEST_CASE_FIXTURE(FakePeers, "a survey makes a report for an etcd member") {
   act_as_etcd("b");
   const truss::top::MemberStatus status = run().at(0).status;
   CHECK(status.software == "etcd");
   CHECK(status.etcd_version == "3.6.14");
   CHECK(status.database_bytes == 2'048'000);
-  responses["http://peer/members/slots"].status = 405;
-  CHECK(run().at(0).status.software == "truss");
 }
 
 TEST_CASE_FIXTURE(FakePeers, "the metrics of another member are ignored and not requested again") {

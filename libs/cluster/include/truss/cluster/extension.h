@@ -16,7 +16,7 @@ namespace truss::cluster {
 inline constexpr std::size_t kMaxExtensionRequestBytes = 64 << 10;
 inline constexpr std::size_t kMaxExtensionResponseBytes = 64 << 20;
 
-/// `POST /members/repair/<name>`. Earlier releases expect this path for every extension.
+/// `POST /members/repair/<name>`. Every extension has this path, even if it repairs nothing.
 struct ExtensionRequest {
   ClusterId cluster;
   std::string name;

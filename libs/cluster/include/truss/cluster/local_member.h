@@ -59,11 +59,6 @@ class LocalMember {
     static_cast<void>(request);
     done(fail(Code::kUnavailable, "this member does not store key-value data"));
   }
-  /// Returns or repairs this member's copies of database records (see StoredRecords).
-  virtual void stored_records(StoredRecords request, Done<StoredRecords> done) {
-    static_cast<void>(request);
-    done(fail(Code::kUnavailable, "this member does not store key-value data"));
-  }
   /// Handles a request that Truss adds to the peer protocol (see extension.h).
   virtual void call_extension(ExtensionRequest, ExtensionReply done) {
     done(fail(Code::kUnavailable, "this member does not store key-value data"));

@@ -29,7 +29,7 @@ struct PeerVersions {
   /// `3.6.0`, from level 3.6 on; empty: unknown. nullopt: the field isn't there.
   std::optional<std::string> storage;
   bool disk_full = false;  ///< it lives on its reserve of disk space; etcd never says so
-  /// etcd and Truss before 0.4.0 report neither a condition nor a delay.
+  /// etcd reports neither a condition nor a delay.
   Condition condition = Condition::kHealthy;
   Duration delay{};  ///< the longest recent delay of its disks, CPU or links
 };
@@ -96,11 +96,7 @@ class PeerQueries {
   /// `POST /members/slots/keys`: the keys of some of them.
   virtual void slot_keys(const std::string& url, ClusterId cluster, const SlotKeysRequest& request,
                          Duration timeout, Callback<SlotKeys> done) = 0;
-  /// `POST /members/slots/records`: see StoredRecords.
-  virtual void stored_records(const std::string& url, ClusterId cluster,
-                              const StoredRecords& request, Duration timeout,
-                              Callback<StoredRecords> done) = 0;
-  /// See extension.h. Errors: kNotFound from etcd and from releases without extensions.
+  /// See extension.h. Errors: kNotFound from etcd.
   virtual void call_extension(const std::string& url, const ExtensionRequest&, Duration,
                               Callback<std::string> done) {
     done(fail(Code::kUnavailable, url + " is unreachable"));
@@ -133,8 +129,6 @@ class NullPeerQueries final : public PeerQueries {
                    Callback<SlotHashes>) override;
   void slot_keys(const std::string&, ClusterId, const SlotKeysRequest&, Duration,
                  Callback<SlotKeys>) override;
-  void stored_records(const std::string&, ClusterId, const StoredRecords&, Duration,
-                      Callback<StoredRecords>) override;
   void resolve(const std::string& url, Duration, Callback<std::string> done) override;
   void stop() override {}
 };

@@ -55,26 +55,4 @@ struct SlotKeys {
   friend bool operator==(const SlotKeys&, const SlotKeys&) = default;
 };
 
-/// The record of a live key, as stored in the database.
-struct StoredRecord {
-  std::string key;    ///< the encoded revision
-  std::string value;  ///< an encoded KeyValue
-
-  friend bool operator==(const StoredRecord&, const StoredRecord&) = default;
-};
-
-/// The request and response for repairing records. In a request, a record without a value asks the
-/// member for its copy, and a record with a value asks the member to compare its copy with the
-/// majority's. The response contains the requested records, and the keys (without values) of the
-/// records that the member replaced.
-struct StoredRecords {
-  static constexpr std::size_t kMost = 256;
-  /// Maximum response size, unless the response has only one record.
-  static constexpr std::size_t kMostBytes = 2u << 20;
-
-  std::vector<StoredRecord> records;
-
-  friend bool operator==(const StoredRecords&, const StoredRecords&) = default;
-};
-
 }  // namespace truss::cluster

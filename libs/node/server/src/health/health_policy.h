@@ -10,8 +10,8 @@
 /// whether the member should lead, serve clients and admit writes.
 namespace truss::server {
 
-/// What another voter last said about itself. A member of etcd or of an earlier release counts as
-/// healthy as long as it responds and does not report a full disk.
+/// What another voter last said about itself. An etcd member counts as healthy as long as it
+/// responds.
 struct PeerHealth {
   raft::NodeId id;
   bool known = false;  ///< a query has been answered or has failed

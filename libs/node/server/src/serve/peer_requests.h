@@ -38,9 +38,6 @@ class PeerRequests final : public cluster::LocalMember {
   void slot_keys(SlotKeysRequest request, Done<SlotKeys> done) override {
     p_.slots.keys(std::move(request), std::move(done));
   }
-  void stored_records(StoredRecords request, Done<StoredRecords> done) override {
-    p_.slots.records(std::move(request), std::move(done));
-  }
   void call_extension(ExtensionRequest request, PeerRpcService::Reply done) override {
     // Renewals must not wait for the repair executor, which may block on the disk.
     if (request.name == kRenewalsExtension && request.cluster == p_.member.cluster) {

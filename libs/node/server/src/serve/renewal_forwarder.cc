@@ -17,8 +17,8 @@ constexpr Duration kBatchSpacing = std::chrono::milliseconds(2);
 /// A rejection may have come from a proxy, so batches are tried again after this time.
 constexpr Duration kRetryBatchesAfter = std::chrono::seconds(10);
 
-/// Errors: kUnimplemented if the leader takes no batches, as etcd and Truss before 0.6.0. Any other
-/// error calls for another attempt.
+/// Errors: kUnimplemented if the leader runs etcd, which takes no batches. Any other error
+/// calls for another attempt.
 Result<RenewalBatch> read_batch_response(const Result<std::string>& body, std::size_t count) {
   const Code code = body ? Code::kOk : body.error().code;
   if (code == Code::kUnavailable || code == Code::kCanceled) return Unexpected(body.error());

@@ -20,14 +20,6 @@ void SlotRequests::keys(SlotKeysRequest request, ResponseCallback<SlotKeys> done
   });
 }
 
-void SlotRequests::records(StoredRecords request, ResponseCallback<StoredRecords> done) {
-  executor_.post([this, request = std::move(request), done = std::move(done)]() mutable {
-    // A leader of an earlier release also sends the majority's values, which are ignored.
-    std::erase_if(request.records, [](const StoredRecord& r) { return !r.value.empty(); });
-    done(store_.stored_records(request));
-  });
-}
-
 /// Returns the slot hashes at `revision`, or a result without slots while they are being computed.
 /// No scan starts during a compaction, which computes the hashes anyway. A scan for a newer
 /// revision replaces one for an older revision.

@@ -22,8 +22,6 @@ class SlotRequests {
 
   void hashes(std::int64_t revision, ResponseCallback<SlotHashes> done);
   void keys(SlotKeysRequest request, ResponseCallback<SlotKeys> done);
-  /// Ignores the values that a leader of an earlier release offers as those of the majority.
-  void records(StoredRecords request, ResponseCallback<StoredRecords> done);
 
  private:
   Result<SlotHashes> find(std::int64_t revision);

@@ -52,15 +52,13 @@ QuotaCompactor::QuotaCompactor(Dependencies dependencies)
       member_(dependencies.member),
       shrinker_({member_, p_.executor, p_.backend, p_.store}) {
   if (member_.config.auto_disarm && auto_defrag()) p_.quota.expect_shrinking(p_.store);
-  p_.peer_rpc.handle(kSlowWatchersExtension,
-                     [this](const std::string& request, PeerRpcService::Reply reply) {
-                       reply(answer_peer(request));
-                     });
+  p_.peer_rpc.handle(
+      kSlowWatchersExtension,
+      [this](const std::string&, PeerRpcService::Reply reply) { reply(answer_peer()); });
 }
 
-std::string QuotaCompactor::answer_peer(const std::string& request) const {
-  const bool ends_alarm = SlowWatchersRequest::decode(request).asks_about_alarm && can_end_alarm_;
-  return SlowWatchersResponse{p_.store.watch_stats().slow_watchers, ends_alarm}.encode();
+std::string QuotaCompactor::answer_peer() const {
+  return SlowWatchersResponse{p_.store.watch_stats().slow_watchers, can_end_alarm_}.encode();
 }
 
 void QuotaCompactor::review() {
@@ -154,8 +152,7 @@ bool QuotaCompactor::watchers_are_current() const {
          std::ranges::all_of(member_.other_members(), is_current);
 }
 
-/// An etcd member does not respond to the query, and never clears its alarm. A member of release
-/// 0.7.0 with --auto-disarm proposes the compaction itself.
+/// An etcd member does not respond to the query, and never clears its alarm.
 bool QuotaCompactor::peers_disarm() const {
   return std::ranges::all_of(p_.alarm.peers_with_quota_alarm(),
                              [this](raft::NodeId peer) { return report_of(peer).can_end_alarm; });
@@ -196,10 +193,9 @@ void QuotaCompactor::query_peers() {
     const auto response = body ? SlowWatchersResponse::decode(*body) : std::nullopt;
     return response ? PeerReport{response->slow_watchers == 0, response->ends_alarm} : PeerReport{};
   };
-  const std::string request = SlowWatchersRequest{.asks_about_alarm = true}.encode();
   for (const Member& peer : member_.other_members()) {
     if (!asked_peers_.insert(peer.id).second) continue;
-    p_.peer_rpc.ask(peer, {member_.cluster, kSlowWatchersExtension, request},
+    p_.peer_rpc.ask(peer, {member_.cluster, kSlowWatchersExtension, kSlowWatchersRequest},
                     member_.poll_timeout(),
                     [this, decode, id = peer.id](const Result<std::string>& response) {
                       p_.executor.post([this, id, decoded = decode(response)] {

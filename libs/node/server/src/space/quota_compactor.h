@@ -63,7 +63,7 @@ class QuotaCompactor {
   };
 
   bool auto_defrag() const { return member_.config.auto_defrag_bytes > 0; }
-  std::string answer_peer(const std::string& request) const;
+  std::string answer_peer() const;
   void drop_outdated_findings();
   QuotaState observe() const;
   PeerReport report_of(raft::NodeId peer) const;

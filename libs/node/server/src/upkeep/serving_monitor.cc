@@ -22,9 +22,7 @@ bool lists_fault(const std::vector<ActiveFault>& faults, Fault fault) {
 
 PeerHealth health_in(raft::NodeId id, const std::optional<PeerVersions>& response) {
   if (!response) return {.id = id, .known = true};
-  // Earlier releases report a full disk, but no condition.
-  const Condition condition = response->disk_full ? Condition::kFailing : response->condition;
-  return {id, true, true, condition, response->disk_full, response->delay};
+  return {id, true, true, response->condition, response->disk_full, response->delay};
 }
 
 }  // namespace

@@ -74,8 +74,7 @@ std::string software_text(const MemberStatus& status) {
   if (status.software.empty()) return {};
   const std::string etcd = "etcd " + status.etcd_version;
   if (status.software != "truss") return etcd;
-  return "Truss " + (status.truss_version.empty() ? "before 0.5" : status.truss_version) + " (" +
-         etcd + ")";
+  return "Truss " + status.truss_version + " (" + etcd + ")";
 }
 
 std::string state_text(const MemberStatus& status) {

@@ -1,5 +1,5 @@
 // One Round queries all targets concurrently. ask() requests a member's report from each of its
-// peer URLs in turn. After a 404, ask_without_report() builds a partial report from three other
+// peer URLs in turn. After a 404, ask_etcd() builds a partial report from three other
 // requests: /version, a route that tells Truss from etcd, and /metrics.
 
 #include "survey.h"
@@ -83,7 +83,7 @@ void Survey::ask(const RoundPtr& round, const Target& target, std::size_t attemp
   get(round, url + std::string(kMemberReportPath),
       kReportTimeout / static_cast<std::int64_t>(target.peer_urls.size()),
       [this, round, target, url, attempt](const Result<net::HttpResponse>& response) {
-        if (has_status(response, 404)) return ask_without_report(round, target, url);
+        if (has_status(response, 404)) return ask_etcd(round, target, url);
         if (has_status(response, 200)) {
           auto report = top::parse_member_report(response->body);
           if (report && report->id == target.id) {
@@ -96,20 +96,15 @@ void Survey::ask(const RoundPtr& round, const Target& target, std::size_t attemp
       });
 }
 
-void Survey::ask_without_report(const RoundPtr& round, const Target& target,
-                                const std::string& url) {
+void Survey::ask_etcd(const RoundPtr& round, const Target& target, const std::string& url) {
   top::MemberStatus* const status = &round->reports[target.id].status;
   get(round, url + "/version", kFollowUpTimeout, [status](const auto& response) {
     if (!has_status(response, 200)) return;
     const auto versions = peer::parse_versions(response->body);
     if (!versions) return;
+    status->software = "etcd";
     status->etcd_version = versions->server;
     status->state = "running";
-  });
-  // Only Truss has this route, which does not accept GET.
-  get(round, url + "/members/slots", kFollowUpTimeout, [status](const auto& response) {
-    if (has_status(response, 405)) status->software = "truss";
-    if (has_status(response, 404)) status->software = "etcd";
   });
   request_metrics(round, target);
 }

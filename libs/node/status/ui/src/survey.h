@@ -16,8 +16,8 @@ namespace truss::ui {
 /// The route of the peer port that returns a top::MemberReport.
 inline constexpr std::string_view kMemberReportPath = "/members/report";
 
-/// Asks the other members about themselves. etcd and earlier Truss releases have no report, so the
-/// survey makes one from their /version and, if their client port allows it, their /metrics.
+/// Asks the other members about themselves. An etcd member has no report, so the survey makes one
+/// from its /version and, if its client port allows it, its /metrics.
 ///
 /// Thread: one, on which `Fetch` must also run its callback.
 class Survey {
@@ -46,7 +46,7 @@ class Survey {
   void get(const RoundPtr& round, std::string url, Duration timeout, Handler handler);
   /// `attempt` is the number of the target's peer URLs that have failed in this round.
   void ask(const RoundPtr& round, const Target& target, std::size_t attempt);
-  void ask_without_report(const RoundPtr& round, const Target& target, const std::string& url);
+  void ask_etcd(const RoundPtr& round, const Target& target, const std::string& url);
   void request_metrics(const RoundPtr& round, const Target& target);
 
   const Clock& clock_;

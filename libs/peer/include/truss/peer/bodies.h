@@ -63,10 +63,5 @@ std::string slot_keys_request(const SlotKeysRequest& request);
 Result<SlotKeysRequest> parse_slot_keys_request(std::string_view bytes);
 std::string slot_keys_response(const SlotKeys& answer);
 Result<SlotKeys> parse_slot_keys_response(std::string_view bytes);
-/// Of one question or answer; a single record may be as large as a request of a client.
-inline constexpr std::size_t kMostRecordBytes = 16u << 20;
-/// Question and answer alike. Format: Protobuf {1 {1 key, 2 value}…}.
-std::string stored_records(const StoredRecords& records);
-Result<StoredRecords> parse_stored_records(std::string_view bytes);
 
 }  // namespace truss::peer

@@ -45,8 +45,6 @@ class Queries final : public cluster::PeerQueries {
                    Duration timeout, Callback<SlotHashes> done) override;
   void slot_keys(const std::string& url, ClusterId cluster, const SlotKeysRequest& request,
                  Duration timeout, Callback<SlotKeys> done) override;
-  void stored_records(const std::string& url, ClusterId cluster, const StoredRecords& request,
-                      Duration timeout, Callback<StoredRecords> done) override;
   void call_extension(const std::string& url, const cluster::ExtensionRequest& request,
                       Duration timeout, Callback<std::string> done) override;
   void resolve(const std::string& url, Duration timeout, Callback<std::string> done) override;

@@ -22,7 +22,6 @@ using cluster::SlotHashes;
 using cluster::SlotKeys;
 using cluster::SlotKeysRequest;
 using cluster::SnapshotSource;
-using cluster::StoredRecords;
 using cluster::TransportSink;
 
 /// Who this member is in the eyes of its peers.

@@ -16,7 +16,7 @@ namespace truss::mvcc {
 /// members compare to locate differences. Records must be added in revision order.
 inline void add_record(cluster::SlotHashes& hashes, ByteView key,
                        const bolt::SkimmedRecord& record) {
-  if (key.empty()) return;  // an empty key marks a revision bump; Truss 0.2.0 members skip it too
+  if (key.empty()) return;  // an empty key marks a revision bump
   std::uint32_t& slot = hashes.slots[crc32c(key) % cluster::kSlots];
   slot = record.crc(slot);
 }

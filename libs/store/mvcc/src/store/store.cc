@@ -172,4 +172,12 @@ Result<RangeResult> Store::range(const RangeRequest& request) {
   return impl_->range(request, 0, Impl::Values::kInPlace);
 }
 
+Result<bool> Store::is_newest_at(ByteView key, Revision revision, std::int64_t at) const {
+  const std::shared_lock lock(impl_->mutex);
+  if (impl_->compacted > at) return fail(Code::kAborted, "the revision was compacted meanwhile");
+  const KeyEntry* entry = impl_->index.find(key);
+  const KeyEntry::Item* newest = entry == nullptr ? nullptr : entry->newest_at(at);
+  return newest != nullptr && newest->revision() == revision;
+}
+
 }  // namespace truss::mvcc

@@ -226,34 +226,6 @@ TEST_CASE("a compaction reveals a divergence in a running member") {
   CHECK(logged(cluster, cluster.id(name), "stray"));
 }
 
-TEST_CASE("a member keeps an intact record, whatever an older leader and the majority say") {
-  PeerCluster cluster;
-  REQUIRE(!cluster.leader().empty());
-  const std::int64_t revision = put(cluster, "k", "sound");
-  cluster.world.run_for(std::chrono::seconds(1));
-  const std::string name = cluster.follower();
-  std::string expected = "sound";
-  SUBCASE("the majority has the same value") {}
-  SUBCASE("the majority has another value") {
-    edit(cluster, name, {revision, "k", "other"});
-    expected = "other";
-  }
-  const schema::RevisionKey at({revision, 0});
-  const SharedBytes forged = schema::encode_key_value({.key = "k",
-                                                       .create_revision = revision,
-                                                       .mod_revision = revision,
-                                                       .version = 1,
-                                                       .value = "forged"});
-  StoredRecords offered;
-  offered.records.push_back({std::string(at.view()), std::string(forged.view())});
-  REQUIRE(cluster.run_until([&] { return cluster[name]->members()->size() == 3; }));
-  bool answered = false;
-  cluster[name]->for_peers().stored_records(
-      offered, [&](const Result<StoredRecords>& taken) { answered = taken.has_value(); });
-  REQUIRE(cluster.run_until([&] { return answered; }));
-  CHECK(value(cluster, name, "k") == expected);
-}
-
 TEST_CASE("when two members differ, neither is blamed") {
   PeerCluster cluster(2);
   REQUIRE(!cluster.leader().empty());

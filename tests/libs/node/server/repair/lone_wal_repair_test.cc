@@ -116,7 +116,7 @@ TEST_CASE_FIXTURE(LoneMember, "the only member combines the good parts of its WA
   check_serves("a", {"applied", "k12", "k13", "k23"});
 }
 
-TEST_CASE_FIXTURE(LoneMember, "a repaired WAL begins at a snapshot, as earlier releases require") {
+TEST_CASE_FIXTURE(LoneMember, "a repaired WAL that has all entries needs no snapshot") {
   cluster.stop("a");
   SimFileSystem& disk = cluster.disk("a");
   const auto has_snapshot = [&] {
@@ -128,7 +128,9 @@ TEST_CASE_FIXTURE(LoneMember, "a repaired WAL begins at a snapshot, as earlier r
   CHECK(cluster["a"].logger().contains("repaired a corrupt WAL"));
   check_serves("a", {"applied"});
   cluster.stop("a");
-  CHECK(has_snapshot());
+  CHECK_FALSE(has_snapshot());
+  start({"a"});
+  check_serves("a", {"applied"});
 }
 
 TEST_CASE_FIXTURE(LoneMember,

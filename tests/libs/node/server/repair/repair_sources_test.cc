@@ -120,7 +120,7 @@ TEST_CASE("database repair: a state just before the oldest WAL segment is not us
   }
 }
 
-TEST_CASE("database repair messages keep the encoding of earlier releases") {
+TEST_CASE("database repair messages keep the encoding of release 0.9.0") {
   const auto body = [](const std::string& bytes) {
     return to_hex(bytes.substr(0, bytes.size() - 4));
   };

@@ -17,7 +17,7 @@ namespace {
 struct WithoutV2Data {
   WithoutV2Data() {
     cluster.wire.change_snapshot = [](raft::Snapshot& snapshot) {
-      CHECK(snap::parse_v2_store(snapshot.data.view()));  // Older members need the data.
+      CHECK(snap::parse_v2_store(snapshot.data.view()));  // etcd before 3.8 needs the data.
       snapshot.data = {};
     };
     leader = cluster.leader();

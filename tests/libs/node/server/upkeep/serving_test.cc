@@ -173,9 +173,6 @@ TEST_CASE("serving: a failing member keeps its clients unless a majority is clea
       rig.health.report(Fault::kCpuStarved, Condition::kHealthy, {.delay = 700ms});
     };
   }
-  SUBCASE("a peer of an earlier release has a full disk") {
-    spoil = [](ServingRig& rig) { rig.set_peer(2, Condition::kHealthy, {}, true); };
-  }
   SUBCASE("a peer is unreachable") {
     spoil = [](ServingRig& rig) { rig.wire.isolate(ServingRig::url(2)); };
   }

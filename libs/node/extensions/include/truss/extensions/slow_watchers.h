@@ -12,18 +12,13 @@ namespace truss::extensions {
 
 inline constexpr const char* kSlowWatchersExtension = "slow-watchers";
 
-/// Format: the text ` ends-alarm` if the flag is set, and otherwise nothing.
-struct SlowWatchersRequest {
-  bool asks_about_alarm = false;  ///< Release 0.7.0 neither sets nor reads this flag.
-
-  std::string encode() const;
-  static SlowWatchersRequest decode(ByteView text);
-};
+/// The body of every request. Without this text, a member of release 0.9.0 never sets `ends_alarm`.
+inline constexpr const char* kSlowWatchersRequest = " ends-alarm";
 
 /// Format: the number in decimal, followed by ` ends-alarm` if the flag is set.
 struct SlowWatchersResponse {
   std::uint64_t slow_watchers = 0;
-  bool ends_alarm = false;  ///< the member was asked, and can clear its own alarm
+  bool ends_alarm = false;  ///< the member can clear its own alarm
 
   std::string encode() const;
   /// Returns nullopt unless the text begins with a number.

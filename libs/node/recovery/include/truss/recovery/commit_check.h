@@ -44,8 +44,8 @@ using Response = CommitCheckResponse;
 /// forced.
 Origin origin_of(const Settings& config, raft::NodeId id, bool chosen);
 
-/// Whether the peer has received a request, but does not serve it. etcd, earlier releases and
-/// members that have not started do that. After other errors, the request should be repeated.
+/// Whether the peer has received a request, but does not serve it. etcd and members that have not
+/// started do that. After other errors, the request should be repeated.
 bool is_rejection(const Error& error);
 
 /// The committed part of a member's log.

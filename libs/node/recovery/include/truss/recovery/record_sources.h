@@ -43,7 +43,7 @@ struct RepairPeers {
 struct PeerOffers {
   std::vector<RecordSource> sources;  ///< the most advanced first
   std::size_t unreachable = 0;
-  std::size_t unsupported = 0;  ///< etcd, or Truss before 0.4.0
+  std::size_t unsupported = 0;  ///< the number of etcd members
 };
 
 /// Asks all peers to pin their databases. `done` runs on the executor of the PeerRpcService.

@@ -112,7 +112,6 @@ class WalRepair {
   bool snapshot_is_new_ = false;
   bool offline_ = false;  ///< see plan_offline()
   bool is_copy_ = false;
-  bool only_bootstrap_ = false;        ///< the new WAL holds exactly the bootstrap entries
   std::vector<raft::Entry> kept_;      ///< consecutive entries after the snapshot
   std::vector<raft::Entry> stranded_;  ///< entries after the first gap
   Obstacle obstacle_ = Obstacle::kNone;

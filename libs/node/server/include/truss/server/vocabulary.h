@@ -34,8 +34,6 @@ using cluster::PeerVersions;
 using cluster::SlotHashes;
 using cluster::SlotKeys;
 using cluster::SlotKeysRequest;
-using cluster::StoredRecord;
-using cluster::StoredRecords;
 using cluster::Transport;
 using cluster::TransportIdentity;
 using cluster::TransportSink;

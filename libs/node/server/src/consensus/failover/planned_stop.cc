@@ -70,7 +70,7 @@ void PlannedStop::choose_successors(const std::vector<Member>& voters,
     if (is_silent || voter == voters.end()) continue;
     std::optional<Condition> condition;
     if (const auto& report = reports.at(static_cast<std::size_t>(voter - voters.begin()))) {
-      condition = report->disk_full ? Condition::kFailing : report->condition;
+      condition = report->condition;
     }
     const bool keeps_up =
         progress.state == raft::ProgressState::kReplicate && peer.behind < kMaxEntriesBehind;

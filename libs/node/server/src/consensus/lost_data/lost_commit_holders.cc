@@ -25,8 +25,8 @@ Result<std::string> LostCommitHolders::receive_report(ByteView body) {
   return std::string();
 }
 
-/// etcd and earlier releases do not examine their leader, but they respond to an old append with
-/// their commit index. A leader's log only grows, so a delayed response never exceeds it.
+/// An etcd member does not examine its leader, but it responds to an old append with its
+/// commit index. A leader's log only grows, so a delayed response never exceeds it.
 void LostCommitHolders::examine_acknowledgment(const raft::Message& ack) {
   if (ack.reject || !raft_.is_leader()) return;
   const raft::BasicStatus own = raft_.node->basic_status();

@@ -71,7 +71,7 @@ struct Rules {
     }
     if (rejects_leader(s)) return drop();
     // Raft's response would depose this leader. If the check stops this member first, the leader's
-    // side needs no election, in which its members of earlier releases could stop or lose data.
+    // side needs no election, in which its etcd members could lose data.
     if (is_outdated(f)) return s.phase != kAsking || f.now >= s.began + f.heartbeat_interval;
     if (m.type == raft::MessageType::kSnap) return admit_snapshot();
     if (m.type == raft::MessageType::kApp) return admit_append();

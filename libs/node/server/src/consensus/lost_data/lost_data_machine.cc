@@ -189,7 +189,7 @@ struct Rules {
     }
   }
 
-  /// etcd and earlier releases publish a member as soon as it knows a leader. A directory that had
+  /// etcd publishes a member as soon as it knows a leader. A directory that had
   /// seen a later term before this start may therefore be intact, although the member has run.
   void on_earlier_run(raft::NodeId leader) {
     if (s.initial.term <= kBootstrapTerm) return exit_as_wiped(kExitWiped);

@@ -8,8 +8,6 @@
 ///   etcd leader confirms renewals until it notices that it has lost its quorum, and relies on its
 ///   followers to wait for an election timeout.
 /// - The leader sends no entries in return for a heartbeat response that has `reject` set.
-///
-/// Truss releases before 0.5.0 set no mark, and are treated like etcd.
 namespace truss::server {
 
 inline void mark_heartbeat(raft::Message& heartbeat) { heartbeat.log_term = heartbeat.term; }

@@ -246,8 +246,6 @@ class Store {
   Result<cluster::SlotKeys> slot_keys(std::int64_t revision, std::span<const std::uint32_t> slots,
                                       std::size_t most) const;
 
-  /// The records asked for, as far as they are there. Errors: kCorruption.
-  Result<cluster::StoredRecords> stored_records(const cluster::StoredRecords& wanted) const;
   /// Whether `revision` is the last change of `key` up to the revision `at`, so that a compaction
   /// at `at` would not find it superseded. Reads only the index. Errors: kAborted if the store is
   /// compacted beyond `at`.

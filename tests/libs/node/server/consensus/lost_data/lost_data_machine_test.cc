@@ -333,7 +333,7 @@ TEST_CASE("the end of a contest does not remove the marker of a later loss") {
   CHECK_FALSE(has(step(state, Event::kTick, facts), Action::kRemoveLossMarker));
 }
 
-TEST_CASE("requests for lost entries keep the wire format of release 0.4.0") {
+TEST_CASE("requests for lost entries keep the wire format of release 0.9.0") {
   const raft::Message request =
       raft::decode_message(EntryRequest{kEnd, kExactEnd}.encode()).value();
   CHECK(request.commit == kEnd);
