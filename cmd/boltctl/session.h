@@ -9,11 +9,11 @@
 #include "truss/bolttool/typed_names.h"
 #include "truss/tool/console.h"
 #include "truss/tool/exit_code.h"
-#include "truss/tool/json_writer.h"
 #include "truss/tool/progress.h"
 #include "truss/tool/report.h"
 #include "truss/tool/session.h"
 #include "truss/tool/unlocked_files.h"
+#include "truss/tool/values.h"
 #include "truss/waltool/advice.h"
 
 namespace truss::boltctl {

@@ -4,9 +4,9 @@
 
 #include <algorithm>
 
+#include "truss/common/json_writer.h"
 #include "truss/common/parse_number.h"
 #include "truss/net/server.h"
-#include "truss/tool/json_writer.h"
 #include "truss/tool/systemd.h"
 
 namespace truss::snapctl {
@@ -25,7 +25,7 @@ net::ServerOptions metrics_server_options() {
 
 std::string health_json(const std::string& problem) {
   std::string out;
-  tool::JsonWriter json(out);
+  JsonWriter json(out);
   json.begin_object();
   json.field("health", problem.empty() ? std::string("true") : std::string("false"))
       .field("reason", problem);
@@ -98,7 +98,7 @@ void SystemdNotifier::run() {
     if (timeout_us > 0 && monitor_.is_responsive()) send_to_systemd(socket, "WATCHDOG=1");
     const std::string problem = monitor_.health_problem();
     const std::string status =
-        "STATUS=" + (problem.empty() ? "the backup is current" : tool::printable(problem));
+        "STATUS=" + (problem.empty() ? "the backup is current" : printable(problem));
     if (status != reported && send_to_systemd(socket, status)) reported = status;
   }
 }

@@ -11,7 +11,6 @@
 #include "truss/snaptool/key_source.h"
 #include "truss/snaptool/member_options.h"
 #include "truss/tool/command.h"
-#include "truss/tool/json_writer.h"
 #include "truss/tool/names.h"
 #include "truss/tool/piped_input.h"
 #include "truss/tool/progress.h"

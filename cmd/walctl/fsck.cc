@@ -3,9 +3,9 @@
 
 #include "session.h"
 #include "truss/common/join.h"
-#include "truss/tool/json_writer.h"
 #include "truss/tool/next.h"
 #include "truss/tool/report.h"
+#include "truss/tool/values.h"
 #include "truss/waltool/judge.h"
 #include "truss/waltool/member_start.h"
 #include "truss/waltool/operation.h"

@@ -3,9 +3,9 @@
 
 #include "session.h"
 #include "truss/tool/exit_code.h"
-#include "truss/tool/json_writer.h"
 #include "truss/tool/next.h"
 #include "truss/tool/unfinished.h"
+#include "truss/tool/values.h"
 #include "truss/waltool/backup_repair.h"
 #include "truss/waltool/member_start.h"
 #include "truss/waltool/repair.h"

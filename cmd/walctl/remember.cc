@@ -10,8 +10,8 @@
 #include "truss/cluster/revision_bump.h"
 #include "truss/common/url.h"
 #include "truss/tool/exit_code.h"
-#include "truss/tool/json_writer.h"
 #include "truss/tool/lock_holder.h"
+#include "truss/tool/values.h"
 
 namespace truss::walctl {
 namespace {

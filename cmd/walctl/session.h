@@ -6,9 +6,9 @@
 
 #include "commands.h"
 #include "truss/tool/command.h"
-#include "truss/tool/json_writer.h"
 #include "truss/tool/report.h"
 #include "truss/tool/session.h"
+#include "truss/tool/values.h"
 #include "truss/waltool/data_dir.h"
 #include "truss/waltool/entries.h"
 #include "truss/waltool/evidence.h"

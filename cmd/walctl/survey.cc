@@ -11,9 +11,9 @@
 #include "truss/common/join.h"
 #include "truss/datadir/data_dir.h"
 #include "truss/tool/exit_code.h"
-#include "truss/tool/json_writer.h"
 #include "truss/tool/next.h"
 #include "truss/tool/report.h"
+#include "truss/tool/values.h"
 #include "truss/waltool/unread_input.h"
 
 namespace truss::walctl {

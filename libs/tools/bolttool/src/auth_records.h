@@ -4,7 +4,7 @@
 #include <string>
 
 #include "truss/bolt/bolt.h"
-#include "truss/tool/json_writer.h"
+#include "truss/tool/values.h"
 
 namespace truss::bolttool {
 

@@ -5,7 +5,7 @@
 #include "salvager.h"
 #include "truss/bolt/verify.h"
 #include "truss/common/join.h"
-#include "truss/tool/json_writer.h"
+#include "truss/tool/values.h"
 
 namespace truss::bolttool {
 

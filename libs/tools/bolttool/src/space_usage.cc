@@ -10,7 +10,7 @@
 #include "truss/schema/key_value.h"
 #include "truss/schema/records.h"
 #include "truss/schema/revision.h"
-#include "truss/tool/json_writer.h"
+#include "truss/tool/values.h"
 
 namespace truss::bolttool {
 namespace {

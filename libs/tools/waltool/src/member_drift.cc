@@ -5,9 +5,9 @@
 #include "db_members.h"
 #include "truss/bolt/bolt.h"
 #include "truss/cluster/member_json.h"
+#include "truss/common/json_writer.h"
 #include "truss/schema/membership.h"
 #include "truss/schema/meta.h"
-#include "truss/tool/json_writer.h"
 #include "truss/waltool/history_match.h"
 #include "truss/waltool/repair.h"
 #include "truss/waltool/start.h"
@@ -107,7 +107,7 @@ std::string drift_text(const Evidence& evidence, const MemberDrift& drift) {
     out += (out.empty() ? "" : "; ") + std::string(before) + " member " + schema::member_key(id);
     const cluster::Member* listed = evidence.db ? evidence.db->find_member(id) : nullptr;
     if (listed != nullptr && !listed->peer_urls.empty())
-      out += " (" + tool::printable(listed->peer_urls.front()) + ")";
+      out += " (" + printable(listed->peer_urls.front()) + ")";
     out += behind;
   };
   for (const std::uint64_t id : drift.gone)

@@ -5,7 +5,7 @@
 #include <tuple>
 
 #include "number.h"
-#include "truss/tool/json_writer.h"
+#include "truss/tool/values.h"
 
 namespace truss::waltool {
 namespace {

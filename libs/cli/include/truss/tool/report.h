@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "truss/common/bytes.h"
-#include "truss/tool/json_writer.h"
 #include "truss/tool/output.h"
+#include "truss/tool/values.h"
 
 namespace truss::tool {
 

@@ -3,9 +3,12 @@
 #include <string>
 
 #include "truss/common/bytes.h"
-#include "truss/tool/json_writer.h"
+#include "truss/common/json_writer.h"
 
 namespace truss::tool {
+
+using truss::JsonWriter;
+using truss::printable;
 
 /// Whether values that clients stored are shown, or only how long they are: `--redact`, for output
 /// that others are to see.

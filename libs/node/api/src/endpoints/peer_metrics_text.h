@@ -2,11 +2,14 @@
 
 #include <vector>
 
-#include "truss/api/peer_metrics.h"
+#include "truss/cluster/peer_metrics.h"
 #include "truss/common/metrics_text.h"
 #include "truss/server/vocabulary.h"
 
 namespace truss::api {
+
+using cluster::PeerMetrics;
+using cluster::SnapshotTraffic;
 
 /// The families `etcd_network_*` of the peers of `self`. What never happened has no sample, as in
 /// etcd.

@@ -6,7 +6,7 @@
 #include "format/object.h"
 #include "read/problems.h"
 #include "truss/common/field_reader.h"
-#include "truss/tool/json_writer.h"
+#include "truss/common/json_writer.h"
 
 // A timeline is a gapless history of base backups and numbered segments (later changes). A base
 // backup has the number of the segment to read after it. read_catalog() lists each timeline and
@@ -302,7 +302,7 @@ std::vector<ObjectHeader> Catalog::withdrawals() const {
 std::string Catalog::alert() const {
   if (!last_segment || last_segment->alert.empty()) return "";
   return "the archiver cannot continue this archive after revision " +
-         std::to_string(last_segment->revision) + ": " + tool::printable(last_segment->alert);
+         std::to_string(last_segment->revision) + ": " + printable(last_segment->alert);
 }
 
 Result<Catalog> read_catalog(Store& store, const std::function<bool()>& stop) {

@@ -6,8 +6,8 @@
 #include <algorithm>
 #include <pugixml.hpp>
 
+#include "truss/common/json_writer.h"
 #include "truss/common/parse_number.h"
-#include "truss/tool/json_writer.h"
 
 namespace truss::archive {
 namespace {
@@ -86,7 +86,7 @@ std::optional<S3Error> s3_error_in(const HttpResponse& response) {
   const pugi::xml_node node = document.child("Error");
   if (success && node.empty()) return std::nullopt;
   const auto text = [&](const char* name) {
-    return tool::printable(ByteView(node.child_value(name)).substr(0, 300));
+    return printable(ByteView(node.child_value(name)).substr(0, 300));
   };
   S3Error error{response.status, text("Code"), text("Message"),
                 response.header("x-amz-bucket-region")};

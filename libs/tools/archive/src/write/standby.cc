@@ -1,7 +1,7 @@
 #include "write/standby.h"
 
 #include "format/object.h"
-#include "truss/tool/json_writer.h"
+#include "truss/common/json_writer.h"
 #include "write/appender.h"
 #include "write/schedule.h"
 
@@ -49,7 +49,7 @@ Result<Standby::Outcome> Standby::wait(ObjectHeader end, Source& source, bool di
   for (;;) {
     if (end.unfenced) context_.warn(unfenced_warning(context_.store));
     if (std::exchange(announced_, end.writer) != end.writer)
-      context_.log("standing by: another archiver, " + tool::printable(end.writer) +
+      context_.log("standing by: another archiver, " + printable(end.writer) +
                    ", is following the cluster");
     const Duration every = writer_interval(end);
     context_.pause(

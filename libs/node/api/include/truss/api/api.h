@@ -7,9 +7,9 @@
 #include <string>
 #include <vector>
 
-#include "truss/api/peer_metrics.h"
 #include "truss/api/usage.h"
 #include "truss/api/view_login.h"
+#include "truss/cluster/peer_metrics.h"
 #include "truss/common/batch_log.h"
 #include "truss/common/clock.h"
 #include "truss/common/executor.h"
@@ -76,7 +76,7 @@ struct Options {
   bool unhealthy_in_defragmentation = false;  ///< as the gRPC health service has it
   std::vector<std::string> command_line;      ///< shown by /debug/vars
   /// Asked at each scrape of /metrics, on a net thread; empty: there are no peers.
-  std::function<std::vector<PeerMetrics>()> peer_metrics;
+  std::function<std::vector<cluster::PeerMetrics>()> peer_metrics;
   /// Returns the loaded certificates at each scrape of /metrics, on a net thread. May be empty.
   std::function<std::vector<net::LoadedCertificate>()> certificates;
   AuditLevel audit_level = AuditLevel::kOff;

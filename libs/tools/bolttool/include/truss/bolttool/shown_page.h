@@ -7,7 +7,7 @@
 #include "truss/bolttool/page_header.h"
 #include "truss/bolttool/page_place.h"
 #include "truss/display/value_display.h"
-#include "truss/tool/json_writer.h"
+#include "truss/tool/values.h"
 
 namespace truss::bolttool {
 
