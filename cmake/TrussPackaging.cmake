@@ -53,8 +53,6 @@ set(CPACK_DEBIAN_LIBRARIES_PACKAGE_NAME truss-libs)
 set(CPACK_DEBIAN_LIBRARIES_PACKAGE_SECTION libs)
 set(CPACK_COMPONENT_LIBRARIES_DESCRIPTION "manual and shared libraries for Truss
 The manual, and the libraries that truss-member and truss-tools both use.")
-# These packages used to contain some pages of the manual.
-set(CPACK_DEBIAN_LIBRARIES_PACKAGE_REPLACES "truss-member (<< 0.7.0), truss-tools (<< 0.7.0)")
 
 set(same_libraries "truss-libs (= ${TRUSS_PACKAGE_VERSION})")
 set(CPACK_DEBIAN_MEMBER_PACKAGE_NAME truss-member)

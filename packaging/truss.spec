@@ -32,7 +32,7 @@ cp -a '%{staged}/.' '%{buildroot}'
 if command -v systemd-sysusers >/dev/null; then systemd-sysusers truss.conf || true; fi
 if [ -d /run/systemd/system ]; then systemctl daemon-reload || true; fi
 
-# The package does not own the names snapctl and boltctl. An earlier release's files still have them until the transaction ends.
+# The package does not own the names snapctl and boltctl, so it links them when the transaction has installed all other packages.
 %posttrans
 /usr/share/truss/short-names update
 

@@ -1,14 +1,13 @@
 #!/bin/bash
-# other-packages.sh BUILD_DIR [OLD_PACKAGES]: installs, upgrades and removes Truss on a Debian system with the real snapd and bolt,
+# other-packages.sh BUILD_DIR: installs, reinstalls and removes Truss on a Debian system with the real snapd and bolt,
 # as Debian packages, as an RPM and from the tarball. No service is started. Needs root, debootstrap, rpm and Debian's registry.
-# OLD_PACKAGES is a directory with the Debian packages of 0.7.0. Without it, the test repacks today's files in that release's layout.
 # The system is created once in TRUSS_SCRATCH_ROOT, and each scenario changes only an overlay.
 here=$(cd "$(dirname "$0")" && pwd)
 source "$here/../scripts/checks.sh"
 source "$here/machine.sh"
 [ "$(id -u)" = 0 ] || skip "packages are installed by root"
 need debootstrap rpmbuild unshare ip
-build=$(realpath "$1") old=${2:-}
+build=$(realpath "$1")
 pristine=${TRUSS_SCRATCH_ROOT:-$build/other-packages-root}
 
 # Installs everything that snapd, bolt and Truss depend on, and leaves the first two in /others.
@@ -30,7 +29,7 @@ source "$here/../scripts/isolated.sh"
 source "$here/../scripts/lib.sh"
 root=$WORK/root files=$WORK/layer/packages
 trap 'umount -Rlq "$root"; rm -rf --one-file-system "$WORK"' EXIT
-mkdir -p "$root" "$files"/{new,old}
+mkdir -p "$root" "$files/new"
 
 pack_today() {
   cpack --config "$build/packaging.cmake" -B "$files/new" -D CPACK_COMPONENTS_ALL="libraries;member;tools" -D CPACK_DEBIAN_COMPRESSION_TYPE=zstd &&
@@ -38,22 +37,12 @@ pack_today() {
     "$TRUSS_SOURCE/packaging/pack-archive" "$build" "$files/truss-1-linux-test.tar.gz"
 }
 
-pack_old_layout() {
-  local tree=$WORK/old-tools file
-  cp "$files"/new/truss-{libs,member}_*.deb "$files/old" && dpkg-deb -R "$files"/new/truss-tools_*.deb "$tree" || return
-  "$tree/usr/share/truss/short-names" update
-  find "$tree" -type l | while read -r file; do mv "$(realpath "$file")" "$file"; done
-  rm "$tree"/DEBIAN/{postinst,postrm,triggers,md5sums} "$tree/usr/share/truss/short-names"
-  sed -i 's/^Version: .*/Version: 0.7.0/' "$tree/DEBIAN/control"
-  dpkg-deb -Znone -b "$tree" "$files/old"
-}
-
 # convert_to_rpm NAME DEB...: packs the files of Debian packages, without their scripts, as NAME.rpm. The files remain in NAME.
 convert_to_rpm() {
   local tree=$files/$1 deb
   for deb in "${@:2}"; do dpkg -x "$deb" "$tree"; done
   {
-    printf '%s\n' "Name: $1" "Version: 0.7.0" "Release: 1" "Summary: test" "License: test" "AutoReqProv: no" %description %install "cp -a $tree/. %{buildroot}" %files
+    printf '%s\n' "Name: $1" "Version: 1" "Release: 1" "Summary: test" "License: test" "AutoReqProv: no" %description %install "cp -a $tree/. %{buildroot}" %files
     find "$tree/usr" ! -type d -printf '/usr/%P\n'
   } >"$WORK/spec"
   rpmbuild -bb --quiet -D "_topdir $WORK/rpm" -D "_dbpath $WORK/rpm/db" -D '__os_install_post %{nil}' -D '__check_files %{nil}' -D '_build_id_links none' \
@@ -80,14 +69,11 @@ step() {
 
 cp "$here/other-packages-checks.sh" "$files"
 check "today's files are packed" pack_today
-if [ -n "$old" ]; then cp "$old"/truss-{libs,member,tools}_*.deb "$files/old"; else check "the old layout is packed" pack_old_layout; fi
-check "the old release becomes an RPM" convert_to_rpm truss "$files"/old/*.deb
 for name in snapd bolt; do check "$name becomes an RPM" convert_to_rpm $name "$pristine/others/$name"_*.deb; done
 [ "$failed" = 0 ] || finish
 
 scenario "Debian packages after snapd and bolt"
 step "snapd and bolt are installed" 'dpkg -i /others/*.deb'
-step "the old release is rejected" 'dpkg -i old/truss-{libs,tools}_*.deb 2>&1 | grep "trying to overwrite"'
 step "Truss is installed" 'dpkg -i new/*.deb; names_are_taken'
 step "the member serves a put, which is backed up and restored" 'backup_is_restored truss-'
 step "units, help texts and suggestions reach Truss" 'units_reach_truss; suggestions_use truss-'
@@ -102,10 +88,9 @@ step "the names return when snapd and bolt are removed" 'dpkg -r snapd bolt; nam
 step "the removal deletes the links" 'dpkg -r truss-tools; no_link_remains'
 step "apt installs all three together" 'apt-get install -y --no-install-recommends ./new/truss-tools_*.deb /others/*.deb; names_are_taken'
 
-scenario "Debian packages of 0.7.0"
-step "the upgrade keeps the names and the settings" 'dpkg -i old/*.deb; echo ARCHIVE=/a >>/etc/default/truss-archive; dpkg -i new/*.deb </dev/null; names_are_ours'
+scenario "Debian packages alone"
+step "a reinstallation keeps the names" 'dpkg -i new/*.deb; echo ARCHIVE=/a >>/etc/default/truss-archive; dpkg -i new/*.deb </dev/null; names_are_ours'
 step "the short names back up and restore" 'backup_is_restored ""'
-step "a downgrade works" 'dpkg -i old/*.deb; test ! -L /usr/bin/snapctl; snapctl --version'
 step "a removal during an upgrade deletes the links" 'dpkg -i new/*.deb; dpkg --unpack new/truss-tools_*.deb; dpkg -r truss-tools; no_link_remains'
 step "a redirected link remains" 'dpkg -i new/truss-tools_*.deb; ln -sf true /usr/bin/snapctl; dpkg -P truss-tools; test -L /usr/bin/snapctl; no_link_remains'
 
@@ -116,7 +101,7 @@ step "only the other root loses its links" 'dpkg -i new/*.deb; dpkg_elsewhere -P
   systemctl is-enabled truss-member'
 
 scenario "RPM"
-step "the upgrade keeps the names" 'rpm -U truss.rpm; rpm -U new/*.rpm; names_are_ours'
+step "Truss is installed" 'rpm -U new/*.rpm; names_are_ours'
 step "a reinstallation keeps the names" 'rpm --reinstall new/*.rpm; names_are_ours'
 step "snapd and bolt take the names" 'rpm -U {snapd,bolt}.rpm; names_are_taken'
 step "Truss is removed" 'rpm -e truss; others_are_intact; no_link_remains'
@@ -125,10 +110,10 @@ step "the names return when snapd and bolt are removed" 'rpm -e snapd bolt; name
 step "the removal deletes the links" 'rpm -e truss; no_link_remains'
 
 scenario "tarball"
-unpack=$(block guides/install unpack)
+unpack=$(block guides/install unpack) plain_tar='tar -xf truss-*.tar.gz -C /usr/local --strip-components=1'
 step "tar alone provides both names" 'tar -xf truss-*.tar.gz -C /opt --strip-components=1; PATH=/opt/bin:$PATH; suggestions_use ""; truss-boltctl --version'
-step "the upgrade keeps the names" "cp -r truss/usr/. /usr/local; $unpack; names_are_ours"
+step "the installation replaces the copies with links" "$plain_tar; $unpack; names_are_ours"
 step "the names are released for snapd and bolt" "dpkg -i /others/*.deb; $(block guides/install short-names); names_are_taken"
-step "the upgrade stops hiding snapd and bolt" "cp -r truss/usr/. /usr/local; $unpack; names_are_taken; backup_is_restored truss-"
+step "the installation stops hiding snapd and bolt" "$plain_tar; $unpack; names_are_taken; backup_is_restored truss-"
 step "another program in /usr/local remains" "cp /usr/bin/boltctl /usr/local/bin; $unpack; cmp /usr/{,local/}bin/boltctl"
 finish

@@ -56,7 +56,7 @@ def test_a_dangling_link_to_another_program_is_kept(lab):
         assert links_after(action, prefix) == {"bin/snapctl"}
 
 
-def test_only_an_installation_replaces_the_files_of_an_earlier_release(lab):
+def test_only_an_installation_replaces_the_copies_from_a_tarball(lab):
     prefix = install(lab.dir / "usr/local")
     for link in links_after("update", prefix):
         target = (prefix / link).resolve()
