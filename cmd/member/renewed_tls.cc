@@ -5,12 +5,10 @@
 #include "signals.h"
 #include "truss/common/pem.h"
 #include "truss/net/certificate_subject.h"
-#include "truss/net/revocation.h"
+#include "truss/net/tls_renewal.h"
 
-// RenewedTls holds one TLS context and rebuilds it when its files change. TlsRenewal polls all
-// contexts. `seen_` holds the file contents that were last loaded successfully. `used_` adds the
-// CAs ("authorities") that were removed from the file, which stay trusted until a restart, as in
-// etcd.
+// RenewedTls holds one TLS context, and logs what its net::TlsReloader finds. TlsRenewal polls all
+// contexts.
 namespace truss::member {
 namespace {
 
@@ -36,48 +34,39 @@ RenewedTls::RenewedTls(FileSystem& files, Logger& logger, CertificateExpiry& exp
       check_(std::move(check)) {}
 
 Result<> RenewedTls::load() {
-  if (options_.empty()) return {};      // the context is created on first use
-  const EndAtStopSignal interruptible;  // A file can be a pipe.
-  TRUSS_ASSIGN(const net::TlsFiles fresh, net::TlsFiles::read(files_, options_));
-  return renew(fresh);
+  if (options_.empty() && options_.crl_file.empty()) return {};  // created on first use
+  const EndAtStopSignal interruptible;                           // A file can be a pipe.
+  TRUSS_ASSIGN(const net::TlsFiles contents, net::TlsFiles::read(files_, options_));
+  if (check_) TRUSS_TRY(check_(contents));
+  TRUSS_ASSIGN(auto context, net::TlsContext::make(contents, options_));
+  reloader_.emplace(*context, contents, options_,
+                    net::TlsReloader::UnusableTrust::kRejectCertificates, check_);
+  report(contents);
+  const std::lock_guard lock(mutex_);
+  context_ = std::move(context);
+  return {};
 }
 
 std::shared_ptr<const net::TlsContext> RenewedTls::current() {
   const std::lock_guard lock(mutex_);
   if (context_ == nullptr) context_ = net::TlsContext::make({}, options_).value_or(nullptr);
-  return context_;
+  return context_ == nullptr ? nullptr : net::renewed(context_).context;
 }
 
-// Builds a context from `fresh` and makes it the current one. On an error, nothing changes.
-Result<> RenewedTls::renew(const net::TlsFiles& fresh) {
-  if (check_) TRUSS_TRY(check_(fresh));
-  net::TlsFiles next = fresh;
-  const std::size_t kept = next.keep_authorities(used_);
-  TRUSS_ASSIGN(auto context, net::TlsContext::make(next, options_));
-  if (kept > 0) {
-    logger_.info(
-        "CA certificates that were removed from the trusted CA file stay trusted until the next "
-        "restart",
-        {{"trusted-ca-file", std::string_view(options_.ca_file)},
-         {"authorities", std::uint64_t{kept}}});
-  }
-  if (const std::string digest = net::weak_signature_digest(fresh.certificate); !digest.empty()) {
+// Warns about flaws in the files that are in use, and lists their certificates.
+void RenewedTls::report(const net::TlsFiles& contents) {
+  if (const std::string digest = net::weak_signature_digest(contents.certificate);
+      !digest.empty()) {
     logger_.warn(
         "the certificate has a weak signature, so clients will reject it during verification; "
         "reissue the certificate with SHA-256",
         {{"cert-file", std::string_view(options_.cert_file)},
          {"digest", std::string_view(digest)}});
   }
-  warn_of_skipped_pem(logger_, options_.cert_file, fresh.certificate);
-  warn_of_skipped_pem(logger_, options_.ca_file, fresh.authorities);
-  list(uses_.certificate, options_.cert_file, fresh.certificate);
-  // A CA that is no longer in the file has been retired, so its expiry needs no warning.
-  list(uses_.authorities, options_.ca_file, fresh.authorities);
-  seen_ = fresh;
-  used_ = std::move(next);
-  const std::lock_guard lock(mutex_);
-  context_ = std::move(context);
-  return {};
+  warn_of_skipped_pem(logger_, options_.cert_file, contents.certificate);
+  warn_of_skipped_pem(logger_, options_.ca_file, contents.authorities);
+  list(uses_.certificate, options_.cert_file, contents.certificate);
+  list(uses_.authorities, options_.ca_file, contents.authorities);
 }
 
 // Records the certificates of one file for the expiry warnings.
@@ -86,33 +75,23 @@ void RenewedTls::list(const std::string& use, const std::string& file, const std
 }
 
 void RenewedTls::reload_if_changed() {
-  if (options_.empty()) return;
-  Result<> status = {};
-  if (auto fresh = net::TlsFiles::read(files_, options_); !fresh) {
-    status = Unexpected(std::move(fresh).error());
-  } else if (!(*fresh == seen_)) {
-    status = renew(*fresh);
-    if (status) {
-      logger_.info("reloaded TLS files", {{"cert-file", std::string_view(options_.cert_file)},
-                                          {"trusted-ca-file", std::string_view(options_.ca_file)}});
-    }
-  }
-  const char* message = "failed to reload TLS files; still using the previous certificates";
-  // A revocation must not wait until all files are usable again. If this reload or the previous one
-  // failed, the revocation list is therefore reloaded separately.
-  if (!options_.crl_file.empty() && (!status || !last_error_.empty())) {
-    if (auto revoked = net::reload_revocations(*current(), files_, options_.crl_file); !revoked) {
-      message =
+  if (!reloader_ || !reloader_->reload(files_)) return;
+  report(reloader_->contents());
+  const net::TlsFileStatus& status = reloader_->status();
+  warn_of(status.certificate, "failed to reload TLS files; still using the previous certificates");
+  warn_of(status.authorities,
+          "failed to reload the trusted CA file; rejecting new connections until the file is "
+          "corrected");
+  warn_of(status.revocations,
           "failed to reload the certificate revocation list; rejecting new connections until "
-          "the file is corrected";
-      status = std::move(revoked);
-    }
-  }
-  std::string error = status ? std::string() : std::move(status).error().message;
-  if (error != last_error_ && !error.empty()) {
-    logger_.warn(message, {{"error", std::string_view(error)}});
-  }
-  last_error_ = std::move(error);
+          "the file is corrected");
+  if (!status.all()) return;
+  logger_.info("reloaded TLS files", {{"cert-file", std::string_view(options_.cert_file)},
+                                      {"trusted-ca-file", std::string_view(options_.ca_file)}});
+}
+
+void RenewedTls::warn_of(const Result<>& status, std::string_view message) {
+  if (!status) logger_.warn(message, {{"error", std::string_view(status.error().message)}});
 }
 
 TlsRenewal::TlsRenewal(FileSystem& files, Runtime& runtime, Logger& logger)

@@ -1,8 +1,8 @@
 #pragma once
 
-#include <functional>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -10,7 +10,7 @@
 #include "truss/common/executor.h"
 #include "truss/common/file_system.h"
 #include "truss/common/log.h"
-#include "truss/net/tls.h"
+#include "truss/net/tls_reloader.h"
 
 namespace truss::member {
 
@@ -21,13 +21,12 @@ struct CertificateUses {
   std::string authorities;
 };
 
-/// A TLS context that is reloaded when its certificate, key or CA files change. While the files are
-/// invalid, the previous context stays in use. An added CA is trusted immediately. As in etcd, a
-/// removed CA stays trusted until the member restarts.
+/// A TLS context that is reloaded when its files change. While the certificate or the key is
+/// unusable, the previous pair stays in use. While the CA file or the revocation list is unusable,
+/// no certificate is accepted for a new connection, because any of them may have been excluded.
 class RenewedTls {
  public:
-  /// An extra validation of files that are otherwise usable for TLS. Null accepts all files.
-  using Check = std::function<Result<>(const net::TlsFiles&)>;
+  using Check = net::TlsReloader::Check;
 
   /// `files`, `logger` and `expiry` are borrowed.
   RenewedTls(FileSystem& files, Logger& logger, CertificateExpiry& expiry, net::TlsOptions options,
@@ -41,7 +40,8 @@ class RenewedTls {
   std::shared_ptr<const net::TlsContext> current();
 
  private:
-  Result<> renew(const net::TlsFiles& fresh);
+  void report(const net::TlsFiles& contents);
+  void warn_of(const Result<>& status, std::string_view message);
   void list(const std::string& use, const std::string& file, const std::string& pem);
 
   FileSystem& files_;
@@ -50,12 +50,10 @@ class RenewedTls {
   const net::TlsOptions options_;
   const CertificateUses uses_;
   const Check check_;
-  net::TlsFiles seen_;      ///< the file contents that were last loaded successfully
-  net::TlsFiles used_;      ///< includes CAs that were removed from the file
-  std::string last_error_;  ///< the last error, so that it is logged only once
+  std::optional<net::TlsReloader> reloader_;  ///< nullopt if there are no files
 
   std::mutex mutex_;
-  std::shared_ptr<const net::TlsContext> context_;  ///< guarded by `mutex_`
+  std::shared_ptr<const net::TlsContext> context_;  ///< the first one; guarded by `mutex_`
 };
 
 /// Owns the TLS contexts of one program and checks their files every second, on its own thread.

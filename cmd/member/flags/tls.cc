@@ -28,7 +28,7 @@ constexpr Flag kTlsFlags[] = {
      "refuses to start without that file or without an https URL."},
     {"client-crl-file", kString, "", kHonoured,
      "Certificate revocation list (DER or PEM). Clients that present a listed certificate are "
-     "rejected. By default, revocation is not checked."},
+     "rejected, and lose their open connections. By default, revocation is not checked."},
     {"client-cert-allowed-hostname", kList, "", kHonoured,
      "Comma-separated host names or IP addresses. A client certificate is accepted only if it is "
      "valid for one of them. By default, any name is accepted."},
@@ -53,8 +53,8 @@ constexpr Flag kTlsFlags[] = {
      "--peer-trusted-ca-file. Without peer certificates, anyone who can connect can act as a "
      "member."},
     {"peer-crl-file", kString, "", kHonoured,
-     "Certificate revocation list (DER or PEM). Peers that connect with a listed certificate are "
-     "rejected. By default, revocation is not checked."},
+     "Certificate revocation list (DER or PEM). Connections to and from peers that present a "
+     "listed certificate are rejected or closed. By default, revocation is not checked."},
     {"peer-trusted-ca-file", kString, "", kHonoured,
      "CA certificates (PEM) for verifying other members. If set, every peer that connects to an "
      "https URL must present a certificate signed by one of these CAs. No default."},

@@ -151,7 +151,6 @@ Result<> set_peers(Settings& s, Options& options) {
                    ": KeyFile and CertFile are not presented (--peer-cert-file, --peer-key-file)");
   }
   out.peer_calls = tls;
-  out.peer_calls.crl_file.clear();  // the CRL applies only to incoming connections
   out.peer_calls.demand_certificate = false;
   if (!outgoing_cert.empty()) {
     out.peer_calls.cert_file = outgoing_cert;

@@ -105,7 +105,7 @@ constexpr Flag kGrpcProxy[] = {
      "signed by one of these CAs. By default, clients need no certificate."},
     {"client-crl-file", FlagType::kString, "", kYes,
      "Certificate revocation list (DER or PEM). Clients that present a listed certificate are "
-     "rejected. By default, revocation is not checked."},
+     "rejected, and lose their open connections. By default, revocation is not checked."},
     {"auto-tls", FlagType::kBool, "false", kYes,
      "Generate a self-signed certificate for client connections. Traffic is encrypted, but clients "
      "cannot verify the proxy's identity against a CA."},

@@ -78,6 +78,8 @@ truss_library(net
     src/io/connection_open.cc
     src/io/connection_output.cc
     src/tls/tls_source.cc
+    src/tls/tls_lineage.cc
+    src/tls/tls_reloader.cc
   PUBLIC common
   PRIVATE truss_asio truss_boost PkgConfig::cares PkgConfig::isal PkgConfig::nghttp2 OpenSSL::SSL
     absl::btree absl::flat_hash_map absl::flat_hash_set absl::inlined_vector absl::strings)

@@ -40,7 +40,7 @@ TEST_CASE("tls: peer certificates apply to incoming and outgoing connections") {
   CHECK(one.peers.allowed_common_names == std::vector<std::string>{"a", "b"});
   CHECK(one.peer_calls.cert_file == "c");
   CHECK(one.peer_calls.ca_file == "ca");
-  CHECK(one.peer_calls.crl_file.empty());
+  CHECK(one.peer_calls.crl_file == "revoked");
   CHECK(one.peer_calls.allowed_common_names == one.peers.allowed_common_names);
   CHECK(one.check_peer_addresses);
   const TlsSettings two =

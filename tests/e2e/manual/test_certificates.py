@@ -3,7 +3,7 @@ import shutil
 
 import pytest
 
-from e2e.manual.machines import create_certificates, distribute, machines, on_each, rolling
+from e2e.manual.machines import create_certificates, distribute, machines, on_each
 from e2e.manual.pages import block
 from harness.plugin import Scenario
 from harness.polling import wait_for
@@ -57,9 +57,9 @@ class TestNewClusterWithTls(Scenario):
             self.ca.send(machine, "pki/ca.crt")
             wait_for(lambda machine=machine: accepts(machine, "pki/client"), "the new certificates")
         on_each(self.members, "ca-install")
-        rolling(self.members)
         self.ca.send(self.m1, "pki.old/client.crt", "pki.old/client.key")
-        assert not accepts(self.m1, "pki.old/client")
+        wait_for(lambda: not accepts(self.m1, "pki.old/client"), "the old CA to lose its access")
+        self.m1.repeat("tls-check", until=lambda output: output.count("is healthy") == 3)
 
     def test_revoke(self):
         self.ca.follow("revoke-create")

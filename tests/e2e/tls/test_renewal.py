@@ -1,4 +1,4 @@
-"""A running member picks up a new CA and a new certificate. It trusts a removed CA until it restarts."""
+"""A running member picks up a new CA and a new certificate. It stops trusting a removed CA."""
 import socket
 from urllib.parse import urlsplit
 
@@ -31,7 +31,7 @@ class TestRenewal(Scenario):
 
     def server_name(self):
         connection = socket.create_connection(("127.0.0.1", urlsplit(self.url).port), TIMEOUT)
-        with self.clients["old"].context.wrap_socket(connection, server_hostname="127.0.0.1") as stream:
+        with self.clients["new"].context.wrap_socket(connection, server_hostname="127.0.0.1") as stream:
             return stream.getpeercert()["subject"][0][0][1]
 
     def test_at_first_only_the_old_ca_is_trusted(self):
@@ -42,21 +42,23 @@ class TestRenewal(Scenario):
         wait_for(lambda: "new" in self.served(), "the new CA to be trusted")
         assert self.served() == ["old", "new"]
 
-    def test_a_removed_ca_is_logged_and_stays_trusted(self):
+    def test_a_removed_ca_is_not_trusted(self):
         self.replace("ca.pem", self.new.cert)
-        self.member.wait_for_log("removed from the trusted CA file stay trusted until the next restart")
-        assert self.served() == ["old", "new"]
+        wait_for(lambda: self.served() == ["new"], "the old CA to lose its access")
 
-    def test_an_empty_ca_file_is_logged_and_ignored(self):
+    def test_an_empty_ca_file_is_logged_and_admits_no_client(self):
         self.replace("ca.pem")
-        self.member.wait_for_log("failed to reload TLS files; still using the previous certificates")
-        assert self.served() == ["old", "new"]
+        self.member.wait_for_log("failed to reload the trusted CA file; rejecting new connections.*the file is empty")
+        assert self.served() == []
+
+    def test_a_corrected_ca_file_admits_clients_again(self):
+        self.replace("ca.pem", self.new.cert)
+        wait_for(lambda: self.served() == ["new"], "the new CA to be trusted again")
 
     def test_a_renewed_certificate_is_logged_and_served_without_a_restart(self):
         assert self.server_name() == "before"
         self.install("after", self.new)
-        self.replace("ca.pem", self.new.cert)
-        self.member.wait_for_log(r'(?s)failed to reload TLS files.*"reloaded TLS files"[^\n]*server\.pem')
+        self.member.wait_for_log(r'(?s)failed to reload the trusted CA file.*"reloaded TLS files"[^\n]*server\.pem')
         wait_for(lambda: self.server_name() == "after", "the renewed certificate to be served")
 
     def test_a_certificate_is_reloaded_when_no_other_file_changes(self):

@@ -264,20 +264,6 @@ TEST_CASE("what TLS can't be served with is refused by the name of its file") {
       files.disk, {.cert_file = files.dir / "bom.pem", .key_file = files.dir / "server.key"}));
 }
 
-TEST_CASE("authorities that left their file are kept with the new ones") {
-  TlsFolder files;
-  TlsFiles fresh;
-  fresh.authorities = files.client.certificate_pem();
-  TlsFiles former;
-  former.authorities = files.server.certificate_pem();
-  CHECK(fresh.keep_authorities(former) == 1);
-  CHECK(fresh.keep_authorities(former) == 0);
-  const auto context = TlsContext::make(fresh, {.ca_file = "both"});
-  REQUIRE(context);
-  TlsService service(files, false);
-  CHECK(Caller(service.address, {.tls = *context}).call(kEcho, "x"));
-}
-
 TEST_CASE("a call knows the common name of its client's certificate") {
   TlsFolder files;
   TlsOptions options{.ca_file = files.dir / "server.pem"};

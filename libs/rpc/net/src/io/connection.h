@@ -39,7 +39,8 @@ struct ConnectionHooks {
   std::shared_ptr<BusyConnections> busy;
   /// Bounds the output that waits for the socket. Null: there is no memory limit.
   std::shared_ptr<MemoryAccount> memory;
-  /// Called if the peer is rejected or disconnects before the connection is open.
+  /// Called if the peer is rejected or disconnects before the connection is open, or if its
+  /// certificate is revoked later.
   std::function<void(const Rejection& why)> refused;
   /// Called last, when the socket is closed.
   std::function<void()> closed;
@@ -109,6 +110,7 @@ class Connection final : public Flushable,
   void end_handshake_step(const IoOutcome& how);
   bool after_open(const IoOutcome& how);
   bool opened();
+  void close_when_revoked();
   void request_admission();
   void admitted(const std::string& trouble);
   void turn_away(const Rejection& rejection, const Error& why);

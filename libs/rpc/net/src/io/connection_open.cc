@@ -75,9 +75,19 @@ bool Connection::opened() {
     return false;
   }
   open_ = true;
+  if (stream_->secure()) close_when_revoked();
   own_deadline_.reset();
   if (session_ == nullptr) own_deadline_ = thread_.clock().now() + hooks_.first_byte_timeout;
   return true;
+}
+
+void Connection::close_when_revoked() {
+  stream_->on_revoked([weak = weak_from_this(), thread = loop_owner_](const Rejection& why) {
+    thread->post([weak, why] {
+      const auto self = weak.lock();
+      if (self != nullptr && !self->closed_) self->turn_away(why, {Code::kCanceled, why.detail});
+    });
+  });
 }
 
 void Connection::request_admission() {

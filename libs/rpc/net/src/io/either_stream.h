@@ -30,6 +30,9 @@ class EitherStream final : public ByteStream {
   }
   std::optional<std::string> common_name() const override { return chosen_->common_name(); }
   std::string certificate_name() const override { return chosen_->certificate_name(); }
+  void on_revoked(const std::function<void(const Rejection&)>& revoked) override {
+    chosen_->on_revoked(revoked);
+  }
   bool secure() const override { return chosen_ != nullptr && chosen_->secure(); }
   std::string_view protocol() const override { return chosen_->protocol(); }
 

@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <span>
 #include <string>
@@ -55,6 +56,9 @@ class ByteStream {
   virtual std::optional<std::string> common_name() const { return std::nullopt; }
   /// The display_name_of() that certificate, or an empty string if none was shown.
   virtual std::string certificate_name() const { return {}; }
+  /// Call it once, after open(). `revoked` then runs on any thread, possibly several times, if a
+  /// reloaded revocation list has the other end's certificate.
+  virtual void on_revoked(const std::function<void(const Rejection&)>& /*revoked*/) {}
   /// Whether the bytes pass by TLS.
   virtual bool secure() const { return false; }
   /// What TLS's handshake agreed on (ALPN): `h2`, `http/1.1`; empty: nothing.

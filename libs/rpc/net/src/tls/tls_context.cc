@@ -123,6 +123,14 @@ Result<> check_pair(const TlsOptions& options) {
 
 }  // namespace
 
+std::optional<std::string> TlsContext::Impl::first_revoked(
+    const std::vector<std::string>& serials) const {
+  for (const std::string& serial : serials) {
+    if (revoked && revoked->contains(serial)) return serial;
+  }
+  return std::nullopt;
+}
+
 Result<std::shared_ptr<const TlsContext>> TlsContext::make(const TlsFiles& files,
                                                            const TlsOptions& options) {
   TRUSS_TRY(check_pair(options));
@@ -142,8 +150,7 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::make(const TlsFiles& files
   TRUSS_TRY(set_trusted_cas(impl->ssl.get(), files, options.ca_file));
   if (impl->has_certificate) TRUSS_TRY(set_certificate(impl->ssl.get(), files, options));
   if (!options.crl_file.empty()) {
-    TRUSS_ASSIGN(auto serials, parse_revoked(files.revoked, options.crl_file));
-    impl->revoked.replace(std::move(serials));
+    TRUSS_ASSIGN(impl->revoked, parse_revoked(files.revoked, options.crl_file));
   }
   return std::shared_ptr<const TlsContext>(new TlsContext(std::move(impl)));
 }
@@ -153,7 +160,7 @@ Result<std::shared_ptr<const TlsContext>> TlsContext::load(FileSystem& files,
   TRUSS_TRY(check_pair(options));  // report an incomplete pair before reporting a missing file
   TRUSS_ASSIGN(const TlsFiles texts, TlsFiles::read(files, options));
   TRUSS_ASSIGN(auto context, make(texts, options));
-  context->impl_->source = TlsSource::of(files, options, texts);
+  context->impl_->source = TlsSource::of(*context, files, options, texts);
   return context;
 }
 

@@ -10,10 +10,8 @@
 #include <utility>
 
 #include "tls/certificate.h"
-#include "tls/tls_context.h"
 #include "truss/common/pem.h"
 #include "truss/common/text_file.h"
-#include "truss/net/revocation.h"
 #include "truss/net/tls.h"
 
 namespace truss::net {
@@ -133,29 +131,6 @@ Result<TlsFiles> TlsFiles::read(FileSystem& files, const TlsOptions& options) {
   return out;
 }
 
-/// Appends the unexpired CA certificates of `former` that the new CA file lacks, and returns their
-/// number. As in etcd, a removed CA thus stays trusted until a restart.
-std::size_t TlsFiles::keep_authorities(const TlsFiles& former) {
-  if (authorities.empty() || former.authorities.empty()) return 0;
-  const auto current = parse_authorities(authorities, "");
-  const auto previous = parse_authorities(former.authorities, "");
-  if (!current || !previous) return 0;  // the error is reported when the certificates are loaded
-  std::size_t kept = 0;
-  const OpensslPtr<BIO, BIO_free_all> out(BIO_new(BIO_s_mem()));
-  for (const Certificate& one : *previous) {
-    const bool known = std::any_of(current->begin(), current->end(), [&](const Certificate& other) {
-      return X509_cmp(one.get(), other.get()) == 0;
-    });
-    if (known || has_expired(*one)) continue;
-    PEM_write_bio_X509(out.get(), one.get());
-    ++kept;
-  }
-  char* text = nullptr;
-  const auto size = static_cast<std::size_t>(BIO_get_mem_data(out.get(), &text));
-  if (kept > 0) authorities.append("\n").append(text, size);
-  return kept;
-}
-
 Result<std::vector<Certificate>> parse_certificates(const std::string& text,
                                                     const std::string& path,
                                                     const std::string& go_words) {
@@ -219,15 +194,6 @@ Result<std::set<std::string>> parse_revoked(const std::string& text, const std::
   }
   if (!pem.skipped.empty()) return incomplete(pem.skipped);
   return serials;
-}
-
-Result<> reload_revocations(const TlsContext& context, FileSystem& files, const std::string& path) {
-  auto serials = read_text(files, path).and_then([&](const std::string& text) {
-    return parse_revoked(text, path);
-  });
-  const Result<> status = serials.map([](const auto&) {});
-  context.impl().revoked.replace(std::move(serials));
-  return status;
 }
 
 }  // namespace truss::net

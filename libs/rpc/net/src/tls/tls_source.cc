@@ -5,11 +5,12 @@
 #include "tls/tls_context.h"
 #include "truss/common/host_paths.h"
 #include "truss/common/input_files.h"
+#include "truss/net/tls_renewal.h"
 
 namespace truss::net {
 
-std::unique_ptr<TlsSource> TlsSource::of(FileSystem& files, TlsOptions options,
-                                         const TlsFiles& contents) {
+std::unique_ptr<TlsSource> TlsSource::of(const TlsContext& loaded, FileSystem& files,
+                                         TlsOptions options, const TlsFiles& contents) {
   if (!uses_host_paths(files)) return nullptr;
   for (std::string* path :
        {&options.ca_file, &options.cert_file, &options.key_file, &options.crl_file}) {
@@ -21,32 +22,20 @@ std::unique_ptr<TlsSource> TlsSource::of(FileSystem& files, TlsOptions options,
     *path = std::filesystem::absolute(*path, error).string();
     if (error) return nullptr;
   }
-  return std::make_unique<TlsSource>(std::move(options), contents);
-}
-
-RenewedContext TlsSource::current() {
-  const std::lock_guard lock(mutex_);
-  Result<> status = reload();
-  return {context_, std::move(status)};
+  return std::make_unique<TlsSource>(loaded, std::move(options), contents);
 }
 
 Result<> TlsSource::reload() {
   PosixFileSystem files;
-  TRUSS_ASSIGN(TlsFiles fresh, TlsFiles::read(files, options_));
-  if (fresh == seen_) return {};
-  TlsFiles next = fresh;
-  next.keep_authorities(used_);
-  TRUSS_ASSIGN(context_, TlsContext::make(next, options_));
-  seen_ = std::move(fresh);
-  used_ = std::move(next);
-  return {};
+  const std::lock_guard lock(mutex_);
+  reloader_.reload(files);
+  return reloader_.status().all();
 }
 
 RenewedContext renewed(const std::shared_ptr<const TlsContext>& loaded) {
   const auto& source = loaded->impl().source;
-  RenewedContext result = source != nullptr ? source->current() : RenewedContext();
-  if (result.context == nullptr) result.context = loaded;
-  return result;
+  Result<> status = source != nullptr ? source->reload() : Result<>();
+  return {loaded->impl().lineage->current(loaded).context, std::move(status)};
 }
 
 }  // namespace truss::net

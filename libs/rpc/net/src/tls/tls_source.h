@@ -3,31 +3,29 @@
 #include <memory>
 #include <mutex>
 
-#include "truss/net/tls_renewal.h"
+#include "truss/net/tls_reloader.h"
 
 namespace truss::net {
 
-/// The files from which a context was loaded, and the context of their newest valid contents.
+/// The files from which TlsContext::load() has made a context, which renewed() reads again.
 /// Thread: any.
 class TlsSource {
  public:
   /// Returns null unless the files can be read again without `files`.
-  static std::unique_ptr<TlsSource> of(FileSystem& files, TlsOptions options,
-                                       const TlsFiles& contents);
-  TlsSource(TlsOptions options, const TlsFiles& contents)
-      : options_(std::move(options)), seen_(contents), used_(contents) {}
+  static std::unique_ptr<TlsSource> of(const TlsContext& loaded, FileSystem& files,
+                                       TlsOptions options, const TlsFiles& contents);
+  /// An application may delete its files once it has loaded them, so an unusable file changes
+  /// nothing.
+  TlsSource(const TlsContext& loaded, TlsOptions options, const TlsFiles& contents)
+      : reloader_(loaded, contents, std::move(options), TlsReloader::UnusableTrust::kKeepPrevious) {
+  }
 
-  /// The context is null until the files change.
-  RenewedContext current();
-
- private:
+  /// Errors: why one of the files is unusable.
   Result<> reload();
 
-  const TlsOptions options_;
-  std::mutex mutex_;  ///< guards the members below
-  TlsFiles seen_;     ///< the last valid contents
-  TlsFiles used_;     ///< `seen_` with the CAs of earlier contents
-  std::shared_ptr<const TlsContext> context_;
+ private:
+  std::mutex mutex_;  ///< guards `reloader_`
+  TlsReloader reloader_;
 };
 
 }  // namespace truss::net

@@ -55,6 +55,33 @@ int settle(BIO* bio, const IoOutcome& how, int direction) {
   return -1;
 }
 
+bool is_trusted_ca(X509_STORE_CTX& chain, X509& certificate) {
+  return std::ranges::any_of(
+      stored_certificates(chain, X509_get_subject_name(&certificate)),
+      [&](const Certificate& one) { return X509_cmp(one.get(), &certificate) == 0; });
+}
+
+/// Returns the serial numbers, without a sign, whose revocation excludes the other end. As in etcd,
+/// every certificate that a client sends counts. A server is not told which CAs its client trusts,
+/// so it cannot omit them, and they do not count.
+std::vector<std::string> revocable_serials(X509_STORE_CTX& chain, bool is_of_client) {
+  std::vector<std::string> serials;
+  STACK_OF(X509)* const sent = X509_STORE_CTX_get0_untrusted(&chain);
+  for (int i = 0; i < sk_X509_num(sent); ++i) {
+    X509* const one = sk_X509_value(sent, i);
+    if (!is_of_client && one != X509_STORE_CTX_get0_cert(&chain) && is_trusted_ca(chain, *one))
+      continue;
+    const std::string serial = serial_of(X509_get0_serialNumber(one));
+    serials.push_back(serial.substr(serial.starts_with('-') ? 1 : 0));
+  }
+  return serials;
+}
+
+Rejection revocation_of(const std::string& serial) {
+  return {"transport: certificate serial " + serial + " revoked",
+          "its certificate " + serial + " is revoked"};
+}
+
 }  // namespace
 
 int TlsStream::read_below(BIO* bio, char* into, int size) {
@@ -137,7 +164,9 @@ void TlsStream::attach() {
   SSL_set_ex_data(ssl_.get(), 0, this);
 }
 
-TlsStream::~TlsStream() = default;
+TlsStream::~TlsStream() {
+  if (revocation_.revoked) context_->impl().lineage->unwatch(revocation_);
+}
 
 int judge_peer_certificate(X509_STORE_CTX* chain, void*) {
   auto* ssl =
@@ -145,8 +174,23 @@ int judge_peer_certificate(X509_STORE_CTX* chain, void*) {
   return stream_of(ssl).judge(*chain) ? 1 : 0;
 }
 
-bool TlsStream::judge(X509_STORE_CTX& chain) {
+/// Uses the newest CAs, because the files may have been reloaded since the handshake began.
+bool TlsStream::judge(X509_STORE_CTX& presented) {
   if (context_->impl().skip_verify) return true;
+  const CurrentTrust trust = context_->impl().lineage->current(context_);
+  const OpensslPtr<X509_STORE_CTX, X509_STORE_CTX_free> chain(X509_STORE_CTX_new());
+  const bool is_ready =
+      chain != nullptr &&
+      X509_STORE_CTX_init(chain.get(), SSL_CTX_get_cert_store(trust.context->impl().ssl.get()),
+                          X509_STORE_CTX_get0_cert(&presented),
+                          X509_STORE_CTX_get0_untrusted(&presented)) == 1;
+  TRUSS_CHECK(is_ready, "OpenSSL failed to create a verification context");
+  if (is_valid(*chain) && is_welcome(*chain, trust)) return true;
+  X509_STORE_CTX_set_error(&presented, X509_STORE_CTX_get_error(chain.get()));
+  return false;
+}
+
+bool TlsStream::is_valid(X509_STORE_CTX& chain) {
   const bool is_server = SSL_is_server(ssl_.get()) == 1;
   ChainError trouble = check_chain(chain, is_server ? XKU_SSL_CLIENT : XKU_SSL_SERVER);
   if (!trouble.text.empty()) {
@@ -159,34 +203,35 @@ bool TlsStream::judge(X509_STORE_CTX& chain) {
       return refuse(chain, X509_V_ERR_HOSTNAME_MISMATCH, std::move(wrong_host), {});
     }
   }
-  return is_welcome(chain);
+  return true;
 }
 
 /// What etcd asks of a certificate beyond its being good.
-bool TlsStream::is_welcome(X509_STORE_CTX& chain) {
-  const TlsContext::Impl& rules = context_->impl();
+bool TlsStream::is_welcome(X509_STORE_CTX& chain, const CurrentTrust& trust) {
+  const TlsContext::Impl& rules = trust.context->impl();
   const X509& shown = *X509_STORE_CTX_get0_cert(&chain);
   if (std::string why = certificate_refusal(shown, rules.allowed_common_names, rules.allowed_hosts);
       !why.empty()) {
     return refuse(chain, X509_V_ERR_CERT_REJECTED, std::move(why),
                   "client certificate authentication failed");
   }
-  const auto revoked = rules.revoked.current();
-  if (revoked == nullptr) return true;
-  if (!*revoked) {
-    const std::string& why = revoked->error().message;
-    return refuse(chain, X509_V_ERR_UNABLE_TO_GET_CRL, "the revocation list is unusable: " + why,
-                  why);
+  if (!trust.unusable.empty()) {
+    return refuse(chain, X509_V_ERR_UNABLE_TO_GET_CRL,
+                  "the CA file or the revocation list is unusable: " + trust.unusable,
+                  trust.unusable);
   }
-  STACK_OF(X509)* const sent = X509_STORE_CTX_get0_untrusted(&chain);
-  for (int i = 0; i < sk_X509_num(sent); ++i) {
-    std::string serial = serial_of(X509_get0_serialNumber(sk_X509_value(sent, i)));
-    if (serial.starts_with('-')) serial.erase(0, 1);
-    if (!(*revoked)->contains(serial)) continue;
-    return refuse(chain, X509_V_ERR_CERT_REVOKED, "its certificate " + serial + " is revoked",
-                  "transport: certificate serial " + serial + " revoked");
-  }
-  return true;
+  if (!rules.revoked) return true;
+  revocation_.serials = revocable_serials(chain, SSL_is_server(ssl_.get()) == 1);
+  const auto serial = rules.first_revoked(revocation_.serials);
+  if (!serial) return true;
+  const Rejection why = revocation_of(*serial);
+  return refuse(chain, X509_V_ERR_CERT_REVOKED, why.detail, why.error);
+}
+
+void TlsStream::on_revoked(const std::function<void(const Rejection&)>& revoked) {
+  if (revocation_.serials.empty()) return;
+  revocation_.revoked = [revoked](const std::string& serial) { revoked(revocation_of(serial)); };
+  context_->impl().lineage->watch(revocation_);
 }
 
 bool TlsStream::refuse(X509_STORE_CTX& chain, int error, std::string trouble,

@@ -8,6 +8,7 @@
 
 #include "tls/byte_stream.h"
 #include "tls/openssl_ptr.h"
+#include "tls/tls_lineage.h"
 #include "truss/net/tls.h"
 
 namespace truss::net {
@@ -36,11 +37,12 @@ class TlsStream final : public ByteStream {
   Rejection rejection() const override;
   std::optional<std::string> common_name() const override;
   std::string certificate_name() const override;
+  void on_revoked(const std::function<void(const Rejection&)>& revoked) override;
   bool secure() const override { return true; }
   std::string_view protocol() const override;
 
   /// True if the other end's certificate is good; else trouble() says why not.
-  bool judge(X509_STORE_CTX& chain);
+  bool judge(X509_STORE_CTX& presented);
 
  private:
   /// What OpenSSL reads from and writes to.
@@ -56,7 +58,8 @@ class TlsStream final : public ByteStream {
 
   void attach();
   bool refuse(X509_STORE_CTX& chain, int error, std::string trouble, const std::string& go_error);
-  bool is_welcome(X509_STORE_CTX& chain);
+  bool is_valid(X509_STORE_CTX& chain);
+  bool is_welcome(X509_STORE_CTX& chain, const CurrentTrust& trust);
   IoOutcome outcome(int result);
   std::string go_error(int ssl_error) const;
   IoOutcome encrypt(ByteView bytes);
@@ -71,6 +74,7 @@ class TlsStream final : public ByteStream {
   OpensslPtr<SSL, SSL_free> ssl_;
   std::string trouble_;
   Rejection rejection_;
+  TlsLineage::Watch revocation_;  ///< registered while its function is set
   std::optional<IoOutcome> end_;  ///< of reading, once it is known
   std::string gathered_;          ///< records of one large write, of which the socket has taken
   std::size_t sent_ = 0;          ///< so many bytes

@@ -28,6 +28,9 @@ class TunnelStream final : public ByteStream {
   void end_writing() override { inner_->end_writing(); }
   std::string trouble() const override { return refusal_.empty() ? inner_->trouble() : refusal_; }
   std::optional<std::string> common_name() const override { return inner_->common_name(); }
+  void on_revoked(const std::function<void(const Rejection&)>& revoked) override {
+    inner_->on_revoked(revoked);
+  }
   bool secure() const override { return inner_->secure(); }
   std::string_view protocol() const override { return inner_->protocol(); }
 

@@ -11,9 +11,9 @@ struct RenewedContext {
   Result<> status;                            ///< why the current files are unusable
 };
 
-/// Returns the context for a new connection. If TlsContext::load() has read `loaded` from regular
-/// files of the host, this function reads them again. As in a member, a CA that was removed from
-/// its file stays trusted. Thread: any.
+/// Returns the context for a new connection, which is the newest one that a TlsReloader has made
+/// for `loaded`. If TlsContext::load() has read `loaded` from regular files of the host, this
+/// function first reads them again. Thread: any.
 RenewedContext renewed(const std::shared_ptr<const TlsContext>& loaded);
 
 }  // namespace truss::net
