@@ -4,6 +4,7 @@
 #include <memory>
 #include <utility>
 
+#include "truss/api/web_origin.h"
 #include "truss/cluster/extension.h"
 #include "truss/net/server.h"
 #include "truss/peer/extension_route.h"
@@ -21,6 +22,10 @@ class EarlyPeerPort final : public cluster::ExtensionPort {
 
   Result<> open(cluster::ExtensionService service) override {
     peer::install_only_extension_route(*listeners_, std::move(service));
+    listeners_->set_http_filter(
+        [](const net::HttpRequest& request, net::HttpReply& reply, net::Metadata&) {
+          return api::reject_web_page_at_peer_port(request, reply);
+        });
     listeners_->start();
     return {};
   }

@@ -8,12 +8,13 @@ using enum FlagUse;
 using enum server::CompatLevel;
 
 constexpr Flag kAccessFlags[] = {
-    {"cors", kUrlsOrStar, "*", kHonoured,
-     "Comma-separated origins that browsers may send HTTP requests from (CORS). With *, any web "
-     "page can call this member from a browser that can reach it."},
+    {"cors", kUrlsOrStar, "", kHonoured,
+     "Comma-separated origins of the web pages that may call this member (CORS), such as "
+     "https://console.example.com:443. By default, no other site may. With *, any web page can "
+     "read and write keys from a browser that can reach this member."},
     {"host-whitelist", kList, "*", kHonoured,
      "Comma-separated host names that are accepted in the Host header of HTTP requests without "
-     "TLS. * accepts any name, which gives no protection against DNS rebinding."},
+     "TLS. * accepts any name, so DNS rebinding lets a web page read metrics and status pages."},
     {"auth-token", kString, "simple", kHonoured,
      "Type of authentication token: simple, or jwt,sign-method=RS256,priv-key=FILE with optional "
      "pub-key=FILE and ttl=5m. Anyone who can read the JWT private key can forge tokens."},

@@ -66,5 +66,6 @@ truss_library(api
     src/services/watch_sender.cc
     src/services/kv_admission.cc
     src/services/kv_writes.cc
+    src/endpoints/web_origin.cc
   PUBLIC server net absl::flat_hash_map absl::hash
   PRIVATE proto mvcc snap)

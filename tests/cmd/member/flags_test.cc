@@ -172,7 +172,7 @@ TEST_CASE("flags: the last repeat wins; variables fill in; unknown ones are warn
   CHECK(s.text("name") == "b");
   CHECK(s.number("max-wals") == 16);
   CHECK(s.text("data-dir") == "/d");
-  CHECK(s.text("cors") == "*");
+  CHECK(s.text("cors").empty());
   REQUIRE(s.warnings.size() == 1);
   CHECK(s.warnings[0].message == "unrecognized environment variable");
   CHECK(s.warnings[0].value == "ETCD_WHAT");  // its value may be a secret

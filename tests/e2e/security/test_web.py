@@ -1,9 +1,10 @@
 """Requests that a web page can make a browser send, and logins to the status page /ui."""
 import pytest
 
+from e2e.proxy.proxies import start_proxy
 from e2e.security.exposure import NOT_SANITIZED, cpu_cost, member_with_metrics
 from e2e.security.plain_http import UPGRADE, connect, head, receive_until, status_of
-from harness import TRUSS, b64, http, wait_for
+from harness import TRUSS, ClientTls, b64, http, wait_for
 
 PUT = {"key": b"k", "value": b"v"}
 
@@ -12,8 +13,66 @@ def status_page(url, name, password):
     return http(url + "/ui", headers={"Authorization": "Basic " + b64(f"{name}:{password}")})
 
 
+def page_at(host):
+    """Returns the headers of a page whose own address leads to the server."""
+    return {"Host": host, "Origin": f"http://{host}"}
+
+
+@pytest.mark.asan
+class TestDefaultOrigins:
+    REJECTED = ({"Origin": "https://page.example"}, {"Origin": "null"}, {"Origin": "http://127.0.0.1:1"}, {"Origin": "*"},
+                page_at("rebound.example:2379"), page_at("localhost.example"), page_at("127.0.0.1.example:2379"))
+    ALLOWED = ({}, {"Host": "rebound.example"}, page_at("10.1.2.3:2379"), page_at("[::1]:2379"), page_at("localhost:2379"),
+               page_at("DB.example:8080"))
+
+    @pytest.fixture(scope="class")
+    def server(self, class_lab):
+        return member_with_metrics(class_lab, "--enable-ui", "--enable-pprof", "--advertise-client-urls=http://db.example:2379")
+
+    @staticmethod
+    def statuses(server, headers, key):
+        member, metrics = server
+        pages = [member.client_url + path for path in ("/ui", "/top", "/metrics", "/debug/vars", "/debug/pprof/cmdline")]
+        return {member.http("/v3/kv/put", {"key": key, "value": b"v"}, headers=headers).status,
+                status_of(member.client_port, head("/v3/kv/put", headers, "OPTIONS")),
+                status_of(member.client_port, head("/v3/watch", UPGRADE | headers, "GET")),
+                *(http(url, headers=headers).status for url in [*pages, metrics + "/ui", metrics + "/metrics"])}
+
+    @pytest.mark.parametrize("headers", REJECTED, ids=str)
+    def test_a_web_page_is_rejected(self, server, headers):
+        assert self.statuses(server, headers, b"rejected") == {403}
+        assert server[0].get("rejected") is None
+
+    @pytest.mark.parametrize("headers", ALLOWED, ids=str)
+    def test_other_clients_are_served_without_cors_headers(self, server, headers):
+        assert self.statuses(server, headers, b"allowed") == {200, 101}
+        assert "access-control" not in str(server[0].http("/version", headers=headers).headers).lower()
+
+
 @pytest.mark.asan
 class TestBrowsers:
+    @pytest.mark.parametrize("cors, granted", [("*", "*"), ("https://page.example:443", "https://page.example")])
+    def test_a_listed_origin_may_read_the_response(self, lab, cors, granted):
+        response = lab.member(TRUSS, f"--cors={cors}").http("/v3/kv/put", PUT, headers={"Origin": "https://page.example"})
+        assert (response.status, response.headers["Access-Control-Allow-Origin"]) == (200, granted)
+
+    def test_a_whitelisted_host_is_no_origin(self, lab):
+        member = lab.member(TRUSS, "--host-whitelist=127.0.0.1,a.example,b.example", "--cors=http://b.example:80")
+        assert [member.http("/v3/kv/put", PUT, headers=page_at(host)).status for host in ("a.example", "b.example")] == [403, 200]
+
+    def test_any_own_name_counts_with_tls(self, lab):
+        ca, url, member = lab.certificates.ca("ca"), f"https://127.0.0.1:{lab.port()}", lab.member(start=False)
+        member.start(f"--listen-client-urls={member.client_url},{url}", *lab.certificates.issue("server", ca).flags())
+        for origin, expected in ("https://db.example", 200), ("https://page.example", 403):
+            assert http(url + "/v3/kv/put", PUT, headers={"Host": "db.example", "Origin": origin}, tls=ClientTls(ca).context).status == expected
+
+    def test_the_grpc_proxy_serves_no_web_page(self, lab):
+        metrics = f"http://127.0.0.1:{lab.port()}"
+        proxy = start_proxy(lab, TRUSS, "grpc-proxy", f"--endpoints={lab.member().client_url}", f"--metrics-addr={metrics}")
+        for url in f"http://{proxy.address}/metrics", metrics + "/health":
+            assert [http(url, headers=headers).status for headers in ({"Origin": "https://page.example"}, page_at("rebound.example"))] == [403, 403]
+            assert [http(url, headers=headers).status for headers in ({}, page_at("localhost"))] == [200, 200]
+
     @pytest.mark.parametrize("origin", ["http://other.example", "null", "http://console.example"])
     def test_foreign_origin(self, lab, origin):
         member, metrics = member_with_metrics(lab, "--cors=https://console.example:443")

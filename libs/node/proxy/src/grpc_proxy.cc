@@ -11,7 +11,9 @@
 #include "messages.h"
 #include "registry.h"
 #include "shared_watches.h"
+#include "truss/api/http_text.h"
 #include "truss/api/process_metrics.h"
+#include "truss/api/web_origin.h"
 #include "truss/common/clock.h"
 #include "truss/net/io_thread.h"
 #include "truss/proto/rpc.pb.h"
@@ -200,7 +202,17 @@ void GrpcProxy::install(net::Server& server) {
   install_http(server);
 }
 
-void GrpcProxy::install_http(net::Server& server) { impl_->http.install(server); }
+void GrpcProxy::install_http(net::Server& server) {
+  server.set_http_filter(
+      [advertised = std::vector{impl_->options.advertise_client_url}](
+          const net::HttpRequest& request, net::HttpReply& reply, net::Metadata&) {
+        if (!api::is_from_other_origin(request, advertised)) return false;
+        api::http_error(reply, 403,
+                        "the gRPC proxy does not accept requests from web pages (Origin header)");
+        return true;
+      });
+  impl_->http.install(server);
+}
 
 void GrpcProxy::start() {
   impl_->thread.post([&me = *impl_] {

@@ -7,8 +7,6 @@
 
 #include "endpoints/http_endpoints.h"
 
-#include <arpa/inet.h>
-
 #include <algorithm>
 #include <string>
 #include <string_view>
@@ -19,9 +17,9 @@
 #include "endpoints/probes.h"
 #include "endpoints/process_stats.h"
 #include "truss/api/http_text.h"
+#include "truss/api/web_origin.h"
 #include "truss/common/json_writer.h"
 #include "truss/common/spelling.h"
-#include "truss/common/url.h"
 #include "truss/mvcc/store.h"
 #include "truss/net/gzip.h"
 #include "truss/net/http.h"
@@ -33,36 +31,11 @@ namespace {
 using server::AlarmType;
 using server::CompatLevel;
 
-/// Whether a --cors or --host-whitelist list contains `name` or allows everything.
+/// Whether a --host-whitelist list contains `name` or allows everything.
 bool allows(const std::vector<std::string>& list, std::string_view name) {
   return list.empty() || std::any_of(list.begin(), list.end(), [&](const auto& item) {
            return item == "*" || equals_ignoring_case(item, name);
          });
-}
-
-/// Returns the host part of `host`, `host:port`, `[address]:port` or a URL.
-std::string_view host_name(std::string_view authority) {
-  return split_host_port(split_url(authority).rest).host;
-}
-
-/// Whether `host` is an IP address or `localhost`, which DNS rebinding cannot affect.
-bool is_ip_or_localhost(std::string_view host) {
-  const std::string text(host);
-  in6_addr address{};
-  return text.empty() || text == "localhost" || inet_pton(AF_INET, text.c_str(), &address) == 1 ||
-         inet_pton(AF_INET6, text.c_str(), &address) == 1;
-}
-
-/// Whether the request comes from a web page whose origin is neither in `cors` nor the member's own
-/// address.
-bool has_foreign_origin(const net::HttpRequest& request, const std::vector<std::string>& cors) {
-  const std::string_view origin = request.header("origin");
-  if (origin.empty() || allows(cors, origin)) return false;
-  // Browsers omit the default port, but --cors requires a port.
-  if (allows(cors, std::string(origin) + (origin.starts_with("https:") ? ":443" : ":80")))
-    return false;
-  // WebSocket libraries send the server's own address as the origin.
-  return !equals_ignoring_case(split_url(origin).rest, request.header("host"));
 }
 
 std::string_view alarm_name(AlarmType type) {
@@ -140,15 +113,18 @@ bool HttpEndpoints::is_listed_host(const net::HttpRequest& request) const {
 }
 
 bool HttpEndpoints::is_peer_host(std::string_view host) const {
-  const auto lists_host = [host](const std::vector<std::string>& urls) {
-    return std::any_of(urls.begin(), urls.end(), [host](const std::string& url) {
-      return equals_ignoring_case(host_name(url), host);
-    });
-  };
   const auto members = context_.server.members();
-  return lists_host(context_.server.config().advertise_peer_urls) ||
+  return has_host(context_.server.config().advertise_peer_urls, host) ||
          std::any_of(members->begin(), members->end(),
-                     [&](const auto& m) { return lists_host(m.peer_urls); });
+                     [&](const auto& m) { return has_host(m.peer_urls, host); });
+}
+
+/// Whether the request comes from a web page that is neither the member's own nor listed in --cors.
+bool HttpEndpoints::has_foreign_origin(const net::HttpRequest& request) const {
+  const server::Config& config = context_.server.config();
+  return is_from_other_origin(request, config.advertise_client_urls) &&
+         is_from_other_origin(request, config.advertise_peer_urls) &&
+         !lists_origin(context_.options.cors, request.header("origin"));
 }
 
 /// Also accepts IP addresses, because probes and scrapers use them and etcd does not require them
@@ -157,15 +133,11 @@ bool HttpEndpoints::filter_metrics(const net::HttpRequest& request, net::HttpRep
   if (!is_listed_host(request) && !is_ip_or_localhost(host_name(request.header("host")))) {
     return reject_host(request, reply);
   }
-  return has_foreign_origin(request, context_.options.cors) && reject_origin(request, reply);
+  return has_foreign_origin(request) && reject_origin(request, reply);
 }
 
 bool HttpEndpoints::filter_peers(const net::HttpRequest& request, net::HttpReply& reply) const {
-  if (!request.header("origin").empty()) {
-    // Do not use 403, which tells a member that it was removed from the cluster.
-    http_error(reply, 400, "the peer port does not accept requests from web pages (Origin header)");
-    return true;
-  }
+  if (reject_web_page_at_peer_port(request, reply)) return true;
   const std::string_view host = host_name(request.header("host"));
   if (is_listed_host(request) || is_ip_or_localhost(host) || is_peer_host(host)) return false;
   return reject_host(request, reply);
@@ -183,7 +155,7 @@ bool HttpEndpoints::would_mistake_user(const net::HttpRequest& request) const {
 bool HttpEndpoints::filter(const net::HttpRequest& request, net::HttpReply& reply,
                            net::Metadata& extra) {
   if (!is_listed_host(request)) return reject_host(request, reply);
-  if (has_foreign_origin(request, context_.options.cors)) return reject_origin(request, reply);
+  if (has_foreign_origin(request)) return reject_origin(request, reply);
   if (would_mistake_user(request)) {
     http_error(reply, 400,
                "CommonName of client sending a request against gateway will be ignored and not "
@@ -191,8 +163,8 @@ bool HttpEndpoints::filter(const net::HttpRequest& request, net::HttpReply& repl
     return true;
   }
   const auto& cors = context_.options.cors;
-  const std::string origin = allows(cors, "*") ? "*" : std::string(request.header("origin"));
-  if (origin == "*" || allows(cors, origin)) {
+  const std::string origin = lists_origin(cors, "*") ? "*" : std::string(request.header("origin"));
+  if (lists_origin(cors, origin)) {
     extra.emplace_back("Access-Control-Allow-Headers", "accept, content-type, authorization");
     extra.emplace_back("Access-Control-Allow-Methods", "POST, GET, OPTIONS, PUT, DELETE");
     extra.emplace_back("Access-Control-Allow-Origin", origin);

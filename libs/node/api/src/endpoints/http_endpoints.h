@@ -21,6 +21,7 @@ class HttpEndpoints {
  private:
   bool is_listed_host(const net::HttpRequest& request) const;
   bool is_peer_host(std::string_view host) const;
+  bool has_foreign_origin(const net::HttpRequest& request) const;
   bool filter_metrics(const net::HttpRequest& request, net::HttpReply& reply) const;
   bool filter_peers(const net::HttpRequest& request, net::HttpReply& reply) const;
   void add_metrics_routes(net::Server& net);

@@ -45,10 +45,10 @@ enum class AuditLevel : std::uint8_t { kOff, kWrites, kAll };
 /// net::Server needs a `stream_high_water` no higher, or a paused stream would never resume.
 inline constexpr std::size_t kUnsentWhenShort = 64 << 10;
 
-/// What the client side of a member may be told. Defaults are etcd's.
+/// What the client side of a member may be told. Defaults are etcd's, except for `cors`.
 struct Options {
   bool enable_grpc_gateway = true;                  ///< the JSON gateway under /v3/
-  std::vector<std::string> cors = {"*"};            ///< origins; empty or "*": any
+  std::vector<std::string> cors;                    ///< allowed foreign origins; "*": any
   std::vector<std::string> host_whitelist = {"*"};  ///< of plain HTTP; empty or "*": any
   std::string auth_token = "simple";  ///< kind of the users' tokens, see auth::make_tokens()
   Duration auth_token_ttl = std::chrono::seconds(300);  ///< of simple ones
