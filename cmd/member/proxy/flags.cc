@@ -61,7 +61,9 @@ constexpr Flag kGrpcProxy[] = {
      "least 1 if --resolver-prefix is set."},
     {"namespace", FlagType::kString, "", kYes,
      "Prefix that the proxy adds to every key in requests and removes from responses, so that its "
-     "clients see only keys with that prefix. By default, there is no prefix."},
+     "clients see only keys with that prefix. Calls that could reach other keys, such as snapshots "
+     "and "
+     "the Lock and Election services, are then rejected. By default, there is no prefix."},
     {"data-dir", FlagType::kString, "default.proxy", kYes,
      "Directory in which --auto-tls stores the generated certificate and private key."},
     {"dial-keepalive-time", FlagType::kDuration, "0s", kYes,

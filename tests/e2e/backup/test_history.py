@@ -7,7 +7,7 @@ import pytest
 from e2e.backup import s3
 from e2e.backup.archive import Archive, against_etcd, compact, freeze, leases, new_member, records, transact, twin_of, utc
 from e2e.backup.relay import SentinelDropper
-from harness import BIN, TRUSS, b64, etcd, is_listening, wait_for
+from harness import BIN, ETCD, TRUSS, b64, etcd, is_listening, wait_for
 
 
 def start_proxy(lab, member, *flags, kind=None):
@@ -461,7 +461,7 @@ def test_stalls_and_compactions_do_not_end_a_timeline(lab, member, archive):
 @against_etcd(everyday=False)
 @pytest.mark.parametrize("key", ["tenant/a", "elsewhere"])
 def test_a_proxy_with_a_namespace_is_rejected(lab, member, archive, key):
-    proxy = start_proxy(lab, member, "--namespace=tenant/")
+    proxy = start_proxy(lab, member, "--namespace=tenant/", kind=ETCD if member.kind.is_truss else None)
     archiver = archive.follow(proxy)
     member.put(key, "1")
     wait_for(lambda: "--namespace" in archive.command("status", code=None).out, "the archive to record the rejection")
@@ -471,6 +471,14 @@ def test_a_proxy_with_a_namespace_is_rejected(lab, member, archive, key):
     result, found = archive.extract()
     assert found == {} and "--namespace" in result.err
     assert "do not match its snapshot" in archive.snapctl(*Archive(lab).archiver_words([proxy]), code=2).err
+    archive.finish(archive.follow(f"{proxy},{member.endpoint}"))
+    assert archive.records() == records(member)
+
+
+def test_a_proxy_that_rejects_snapshots_is_skipped(lab, member, archive):
+    proxy = start_proxy(lab, member, "--namespace=tenant/")
+    member.put("elsewhere", "1")
+    assert "runs with --namespace" in archive.snapctl(*archive.archiver_words([proxy]), code=None).err
     archive.finish(archive.follow(f"{proxy},{member.endpoint}"))
     assert archive.records() == records(member)
 

@@ -17,22 +17,23 @@ struct ForwardedMethod {
 };
 constexpr std::string_view kServerStream = "server_stream";
 
+/// These methods name and return no key.
 constexpr ForwardedMethod kForwarded[] = {
-    {"/etcdserverpb.Lease/LeaseGrant"},
-    {"/etcdserverpb.Lease/LeaseRevoke"},
-    {"/etcdserverpb.Lease/LeaseLeases"},
+    {"/etcdserverpb.Lease/LeaseGrant"},       {"/etcdserverpb.Lease/LeaseRevoke"},
+    {"/etcdserverpb.Lease/LeaseLeases"},      {"/etcdserverpb.Cluster/MemberRemove"},
+    {"/etcdserverpb.Cluster/MemberPromote"},  {"/etcdserverpb.Maintenance/Alarm"},
+    {"/etcdserverpb.Maintenance/Status"},     {"/etcdserverpb.Maintenance/Defragment"},
+    {"/etcdserverpb.Maintenance/MoveLeader"}, {"/etcdserverpb.Maintenance/Downgrade"},
+};
+
+/// These methods are not confined to a namespace. The member chooses the keys of locks and
+/// elections, snapshots and hashes cover all keys, and the cluster sends all keys to a peer URL.
+constexpr ForwardedMethod kUnconfined[] = {
     {"/etcdserverpb.Cluster/MemberAdd"},
-    {"/etcdserverpb.Cluster/MemberRemove"},
     {"/etcdserverpb.Cluster/MemberUpdate"},
-    {"/etcdserverpb.Cluster/MemberPromote"},
-    {"/etcdserverpb.Maintenance/Alarm"},
-    {"/etcdserverpb.Maintenance/Status"},
-    {"/etcdserverpb.Maintenance/Defragment"},
     {"/etcdserverpb.Maintenance/Hash"},
     {"/etcdserverpb.Maintenance/HashKV"},
     {"/etcdserverpb.Maintenance/Snapshot", kServerStream},
-    {"/etcdserverpb.Maintenance/MoveLeader"},
-    {"/etcdserverpb.Maintenance/Downgrade"},
     {"/v3lockpb.Lock/Lock"},
     {"/v3lockpb.Lock/Unlock"},
     {"/v3electionpb.Election/Campaign"},
@@ -78,6 +79,21 @@ pb::MemberListResponse proxies(const GrpcProxyOptions& options, const Registry& 
   return out;
 }
 
+class RejectedCall final : public net::StreamHandler {
+ public:
+  void on_message(SharedBytes) override {}
+};
+
+/// Ends the call without forwarding it.
+std::shared_ptr<net::StreamHandler> reject_unconfined(std::string_view path, Traffic::Port port) {
+  port.finish({Code::kUnimplemented,
+               "this proxy runs with --namespace, and rejects " +
+                   std::string(path.substr(path.rfind('.') + 1)) +
+                   " because that call can reach keys outside the namespace; connect to a member "
+                   "instead"});
+  return std::make_shared<RejectedCall>();
+}
+
 }  // namespace
 
 void install_forwarded_methods(net::Server& server, Traffic& traffic, Upstream& upstream,
@@ -85,6 +101,13 @@ void install_forwarded_methods(net::Server& server, Traffic& traffic, Upstream& 
   for (const ForwardedMethod& passed : kForwarded) {
     traffic.serve(server, passed.path, passed.type,
                   [&upstream, path = passed.path](const auto& call, Traffic::Port port) {
+                    return forward_call(upstream, path, call, std::move(port));
+                  });
+  }
+  for (const ForwardedMethod& method : kUnconfined) {
+    traffic.serve(server, method.path, method.type,
+                  [&upstream, &space, path = method.path](const auto& call, Traffic::Port port) {
+                    if (!space.whole()) return reject_unconfined(path, std::move(port));
                     return forward_call(upstream, path, call, std::move(port));
                   });
   }

@@ -7,7 +7,8 @@ namespace truss::proxy {
 
 /// Installs the methods that are forwarded to the cluster: Cluster, Maintenance, Auth,
 /// Lock, Election, and all of Lease except LeaseKeepAlive. Only the keys in a response to
-/// LeaseTimeToLive are rewritten. `auth_changed` is called after each call to the Auth service.
+/// LeaseTimeToLive are rewritten. With a namespace, the methods that could reach other keys are
+/// rejected. `auth_changed` is called after each call to the Auth service.
 void install_forwarded_methods(net::Server& server, Traffic& traffic, Upstream& upstream,
                                const KeySpace& space, const std::function<void()>& auth_changed);
 
