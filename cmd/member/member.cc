@@ -109,6 +109,29 @@ Result<> check_writable(const std::string& dir) {
                   "its files, with permission to read and write them");
 }
 
+/// An alarm outlives a restart and a raised quota, and the line that announced it is then in an
+/// earlier log.
+void log_active_alarms(server::Server& server, Logger& logger) {
+  const server::Status status = server.maintenance().status();
+  for (const server::AlarmMember& alarm : server.maintenance().alarms()) {
+    const std::string from = server::id_text(alarm.member);
+    if (alarm.alarm == server::AlarmType::kNoSpace) {
+      logger.warn(
+          "an alarm is active, so the cluster rejects writes that need space; when every member "
+          "has free space and is below its quota, run `etcdctl alarm disarm`",
+          {{"alarm", "NOSPACE"},
+           {"from", from},
+           {"db-size-bytes", status.db_size_bytes},
+           {"quota-size-bytes", status.quota_bytes}});
+    } else if (alarm.alarm == server::AlarmType::kCorrupt) {
+      logger.warn(
+          "an alarm is active, so the cluster rejects requests for keys; replace the members whose "
+          "data differs, and then run `etcdctl alarm disarm`",
+          {{"alarm", "CORRUPT"}, {"from", from}});
+    }
+  }
+}
+
 }  // namespace
 
 Member::Member(Options given, InputFiles& input_files, Logger& log)
@@ -341,6 +364,7 @@ void Member::serve() {
   }
   logger.info("ready to serve client requests", {});
   log_doors();
+  log_active_alarms(*server, logger);
   if (options.server.initial_cluster.size() > 1 && server->members()->size() == 1) {
     logger.warn(
         "this member is running as a one-member cluster. The other members in --initial-cluster "

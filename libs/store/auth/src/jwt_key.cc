@@ -93,8 +93,12 @@ int curve_of(const EVP_PKEY* key) {
 Result<> check_kind(const SignMethod& method, const std::shared_ptr<EVP_PKEY>& key,
                     std::string_view which) {
   const std::string name(method.name);
-  if (key == nullptr)
-    return fail(Code::kInvalidArgument, std::string(which) + " does not contain a PEM-encoded key");
+  if (key == nullptr) {
+    return fail(Code::kInvalidArgument,
+                std::string(which) +
+                    " does not contain a PEM-encoded key; the key must have no password, and must "
+                    "not be in OpenSSH's format");
+  }
   if (EVP_PKEY_get_base_id(key.get()) != key_type(method) ||
       (method.curve != 0 && curve_of(key.get()) != method.curve)) {
     return fail(Code::kInvalidArgument,

@@ -125,21 +125,38 @@ Result<std::string> JwtTokens::assign(std::string_view user, std::uint64_t auth_
 }
 
 std::optional<AuthInfo> JwtTokens::info(std::string_view token) {
+  auto who = verify(token);
+  if (who) return *std::move(who);
+  log_rejection(who.error());
+  return std::nullopt;
+}
+
+/// The client gets only `invalid auth token`, which it needs to recognize. The message is etcd's.
+void JwtTokens::log_rejection(const JwtRejection& rejection) {
+  std::unique_lock lock(mutex_);
+  const auto suppressed = rejection_lines_[rejection.kind].admit(clock_.now());
+  lock.unlock();
+  if (!suppressed) return;
+  logger_.warn("failed to parse a JWT token",
+               {{"error", std::string_view(rejection.reason)}, {"suppressed", *suppressed}});
+}
+
+tl::expected<AuthInfo, JwtRejection> JwtTokens::verify(std::string_view token) {
   const WallTime now = clock_.wall();
   std::shared_ptr<const JwtKey> key;
   {
     const std::lock_guard lock(mutex_);
     const auto it = verified_.find(token);
     if (it != verified_.end()) {
-      const auto& expires = it->second.expires;
+      const auto expires = it->second.expires;
       if (!expires || unix_seconds(now) < *expires) return it->second.who;
       verified_.erase(it);
-      return std::nullopt;
+      return tl::unexpected(expired_jwt(*expires, now));
     }
     key = key_;
   }
   auto claims = read_jwt(*key, token, now);
-  if (!claims) return std::nullopt;
+  if (!claims) return tl::unexpected(std::move(claims).error());
   const std::lock_guard lock(mutex_);
   if (key == key_) {
     clear_if_full(verified_);

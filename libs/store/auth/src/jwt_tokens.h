@@ -1,5 +1,6 @@
 #pragma once
 
+#include <map>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -11,6 +12,7 @@
 #include "truss/common/executor.h"
 #include "truss/common/file_system.h"
 #include "truss/common/log.h"
+#include "truss/common/log_rate_limit.h"
 
 namespace truss::auth {
 
@@ -54,6 +56,8 @@ class JwtTokens final : public TokenProvider {
   void reload();
   void schedule_reload();
   std::shared_ptr<const JwtKey> key();
+  tl::expected<AuthInfo, JwtRejection> verify(std::string_view token);
+  void log_rejection(const JwtRejection& rejection);
 
   FileSystem& files_;
   Clock& clock_;
@@ -66,6 +70,8 @@ class JwtTokens final : public TokenProvider {
   /// Caches verified tokens, because verifying or signing a token costs more than a put.
   TextMap<JwtClaims> verified_;
   TextMap<Issued> issued_;  ///< the last token issued to each user
+  /// Each kind has its own limit, so that routine expiries do not hide a wrong key.
+  std::map<JwtRejection::Kind, LogRateLimit> rejection_lines_;
   std::unique_ptr<Executor> loop_;
 };
 

@@ -202,6 +202,31 @@ TEST_CASE("truncated, extended and malformed tokens are rejected") {
   CHECK(tokens->info(good));
 }
 
+TEST_CASE("the log names the cause of each rejected JWT, however often another cause occurs") {
+  World world;
+  world.write("/secret", "one");
+  world.write("/other", "two");
+  const auto issue = [&](const std::string& options) {
+    return world.make("jwt," + options).value()->assign("alice", 3, "", 0).value();
+  };
+  const auto tokens = world.make("jwt,sign-method=HS256,priv-key=/secret").value();
+  const std::string good = issue("sign-method=HS256,priv-key=/secret,ttl=10s");
+  CHECK(tokens->info(good));
+  CHECK_FALSE(world.logger.contains("failed to parse a JWT token"));
+
+  world.runtime.run_for(std::chrono::seconds(11));
+  CHECK_FALSE(tokens->info(good));
+  CHECK(world.logger.contains("the token expired"));
+  for (int i = 0; i < 100; ++i) CHECK_FALSE(tokens->info(good));
+  CHECK_FALSE(tokens->info(issue("sign-method=HS256,priv-key=/other")));
+  CHECK(world.logger.contains("signature does not match this member's key"));
+  CHECK_FALSE(tokens->info(issue("sign-method=HS512,priv-key=/secret")));
+  CHECK(world.logger.contains("signing method is not HS256"));
+  CHECK_FALSE(tokens->info("simple.12"));
+  CHECK(world.logger.contains("is not a JWT"));
+  CHECK_FALSE(world.logger.contains(good.substr(good.rfind('.'))));
+}
+
 TEST_CASE("changed key files are reloaded, and invalid ones leave the old keys in use") {
   World world;
   world.write("/secret", "one");

@@ -74,7 +74,12 @@ Result<raft::NodeId> match_members(const Config& config, const PeerMembers& clus
     }
   }
   const auto mismatch = [&](const std::string& why) {
-    return invalid("error validating peerURLs " + text_of(cluster) + ": " + why);
+    const std::string urls = join_words(config.initial_cluster.at(config.name), ",");
+    return invalid(
+        "error validating peerURLs " + text_of(cluster) + ": " + why +
+        "; the cluster does not list this member's peer URLs, so run `etcdctl member add " +
+        config.name + " --peer-urls=" + urls +
+        "` first, or use the URLs that `etcdctl member list` shows for this member");
   };
   if (cluster.members.size() != config.initial_cluster.size()) {
     return mismatch("member count is unequal");

@@ -218,12 +218,18 @@ TEST_CASE("a joiner refuses with etcd's words, and leaves no directory behind") 
         "couldn't find local name \"x\" in the initial cluster configuration");
   CHECK(try_to_join(fake_cluster(), [](Config& c) { c.initial_cluster["b"] = {"http://a:1"}; }) ==
         "initial cluster a=http://a:1,b=http://a:1,d=http://d:1 has duplicate url");
+  const auto advice = [](const std::string& arguments) {
+    return "; the cluster does not list this member's peer URLs, so run `etcdctl member add " +
+           arguments + "` first, or use the URLs that `etcdctl member list` shows for this member";
+  };
   const auto never_added = [](Config& c) { c.initial_cluster[c.name = "b"] = {"http://b:1"}; };
-  CHECK(try_to_join(fake_cluster(), never_added) ==
-        "error validating peerURLs " + listing + ": member count is unequal");
+  CHECK(try_to_join(fake_cluster(), never_added) == "error validating peerURLs " + listing +
+                                                        ": member count is unequal" +
+                                                        advice("b --peer-urls=http://b:1"));
   CHECK(try_to_join(fake_cluster(), [](Config& c) { c.initial_cluster["d"] = {"http://x:1"}; }) ==
         "error validating peerURLs " + listing +
-            ": PeerURLs: no match found for existing member (2, [http://d:1])");
+            ": PeerURLs: no match found for existing member (2, [http://d:1])" +
+            advice("d --peer-urls=http://x:1"));
   FakePeer nobody = fake_cluster();
   nobody.members.members.clear();
   CHECK(try_to_join(nobody).find("failed to get raft cluster member(s)") != std::string::npos);
