@@ -37,10 +37,14 @@ check_member() {
   stop_server KILL
 }
 
+listens_on_all_addresses() { grep -qE ' 0+:094B 0+:0000 0A ' "/proc/$SERVER_PID"/net/tcp{,6}; }
+listens_only_on_loopback() { ! listens_on_all_addresses && grep -q ' 0100007F:094B ' "/proc/$SERVER_PID/net/tcp"; }
+
 start --
-check "no arguments: it listens on all addresses" grep -qE ' 0+:094B 0+:0000 0A ' "/proc/$SERVER_PID"/net/tcp{,6}
+check "no arguments: it listens only on loopback" listens_only_on_loopback
 check_member "no arguments" /var/lib/truss
-start ETCD_DATA_DIR=/var/lib/etcd ETCD_LISTEN_CLIENT_URLS=http://127.0.0.1:2379 --
+start ETCD_DATA_DIR=/var/lib/etcd ETCD_LISTEN_CLIENT_URLS=http://0.0.0.0:2379 --
+check "variables: it listens on all addresses" listens_on_all_addresses
 check_member "variables" /var/lib/etcd
 start -- --data-dir /etcd-data/flags
 check_member "flags" /etcd-data/flags
