@@ -136,7 +136,8 @@ int run(const member::DiscoveryOptions& discovery, member::Options options, bool
   const int signal = member::wait_for_stop_signal();
   if ((*started)->discards_database && !(*started)->removed) {
     discard_database(*std::move(started), logger);
-    options.server.force_new_cluster = false;
+    options.server.force_is_spent |= std::exchange(options.server.force_new_cluster, false);
+    options.server.bump_revision = 0;
     return run(discovery, std::move(options), /*restarted=*/true, inputs, logger);
   }
   if ((*started)->removed) {

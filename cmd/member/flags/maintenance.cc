@@ -115,7 +115,9 @@ constexpr Flag kMaintenanceFlags[] = {
     {"force-new-cluster", kBool, "false", kHonoured,
      "Keep this member's data and remove all other members, creating a one-member cluster. Use it "
      "for a single start after quorum loss: if the old members still run, the two clusters "
-     "diverge. Add --bump-revision and --mark-compacted. See docs/guides/disaster-recovery.md."},
+     "diverge. If it stays set, it has no further effect, and the member refuses to start once the "
+     "cluster has other voters. Add --bump-revision and --mark-compacted. See "
+     "docs/guides/disaster-recovery.md."},
     {"bump-revision", kUint, "0", kHonoured,
      "With --force-new-cluster, raise the revision by this number, such as 1000000000, so that new "
      "writes do not reuse the revisions of lost writes. Requires --mark-compacted."},

@@ -6,6 +6,7 @@ truss_library(server
     src/start/bootstrap.cc
     src/start/cluster_inquiry.cc
     src/start/force_new_cluster.cc
+    src/start/forced_marker.cc
     src/start/initial_check.cc
     src/start/joining.cc
     src/serve/downgrade_requests.cc

@@ -23,17 +23,21 @@ std::vector<raft::SnapshotMark> snap_files_after(raft::Index index, const DataDi
 /// Whether the member would elect itself on what is left. A WAL that ends among the bootstrap
 /// entries, which have term 1, does not show all initial members.
 bool would_start_alone(raft::NodeId self, const WalSummary& summary, const DbSummary& db) {
+  const cluster::MemberIds voters = voters_after_replay(summary, db);
+  return summary.state.term > raft::Term(1) && voters.size() == 1 && voters.contains(self.value());
+}
+
+}  // namespace
+
+cluster::MemberIds voters_after_replay(const WalSummary& summary, const DbSummary& db) {
   cluster::MemberIds members = cluster::member_ids(db.membership.members);
   for (const ConfChangeAt& at : summary.conf_changes) {
     if (at.index.value() > db.meta.consistent_index) cluster::replay_change(at.change, members);
   }
   const auto is_learner = [](const auto& member) { return member.second; };
   std::erase_if(members, is_learner);
-  return summary.state.term > raft::Term(1) && members.size() == 1 &&
-         members.contains(self.value());
+  return members;
 }
-
-}  // namespace
 
 Result<DbSummary> last_readable_summary(FileSystem& files, const std::string& path) {
   if (auto newest = read_db_summary(files, path)) return newest;

@@ -49,18 +49,6 @@ Result<StartingDb> read_starting_db(const DataDir& dir, const Settings& config, 
   return StartingDb{std::move(summary), root.meta.txid, root.older};
 }
 
-/// Whether another process has the database or the WAL open.
-bool is_directory_in_use(const DataDir& dir, FileSystem& files) {
-  const auto locked = [&](const std::string& path, LockKind kind) {
-    const auto file = files.open(path, {.write = true});
-    const Result<> lock = file ? (*file)->try_lock(kind, true) : Result<>();
-    return !lock && lock.error().code == Code::kUnavailable;
-  };
-  const auto segments = wal::list_segments(files, dir.wal);
-  return locked(dir.db, LockKind::kFlock) ||
-         (segments && locked(join_path(dir.wal, segments->back().file_name()), LockKind::kOfd));
-}
-
 /// Whether `log` can be a backup of the history that `sync_record` describes, on which no program
 /// has run since. Such a backup ends at or before the takeover, and agrees with the sync record's
 /// terms. etcd begins a new term when it runs again, which breaks one of these conditions unless
@@ -363,6 +351,17 @@ bool may_be_copy_of_only_member(const WalSummary& log, const DbSummary& db, raft
   if (log.segments.empty() || std::ssize(members) + pending != 1) return false;
   if (!members.empty() && members.front().id != self) return false;
   return log.faults.empty() || wal::may_result_from_copying(log.faults[0], log.segments.size());
+}
+
+bool is_directory_in_use(const DataDir& dir, FileSystem& files) {
+  const auto locked = [&](const std::string& path, LockKind kind) {
+    const auto file = files.open(path, {.write = true});
+    const Result<> lock = file ? (*file)->try_lock(kind, true) : Result<>();
+    return !lock && lock.error().code == Code::kUnavailable;
+  };
+  const auto segments = wal::list_segments(files, dir.wal);
+  return locked(dir.db, LockKind::kFlock) ||
+         (segments && locked(join_path(dir.wal, segments->back().file_name()), LockKind::kOfd));
 }
 
 std::optional<wal::Salvage> salvage_without_record(const WalSummary& summary) {

@@ -4,6 +4,7 @@
 #include <functional>
 #include <future>
 
+#include "start/forced_marker.h"
 #include "start/initial_check.h"
 #include "truss/apply/quota.h"
 #include "truss/common/await.h"
@@ -181,8 +182,14 @@ LostDataGuard::History history_of(const Opened& opened, bool restored) {
 }  // namespace
 
 Result<std::unique_ptr<Server>> Server::start(Config config, Environment environment) {
+  TRUSS_TRY(review_force_flag(config, environment));
+  const bool force_is_spent = config.force_is_spent;
   auto node = std::make_unique<Node>(std::move(config), environment);
-  TRUSS_TRY(node->open());
+  if (Result<> opened = node->open(); !opened) {
+    // The advice in the message may be to use the flag.
+    if (force_is_spent) opened.error().message += std::string("; note that ") + kSpentForceAdvice;
+    return Unexpected(std::move(opened).error());
+  }
   return node;
 }
 
@@ -214,6 +221,7 @@ Result<> Node::open() {
   const auto load = [this](const Opened& directory) { return load_storage(directory); };
   TRUSS_ASSIGN(Opened opened,
                open_data_dir(configured_, inquiry, env_, *wal_allocator_, peer_rpc_, load));
+  TRUSS_TRY(record_force_flag(configured_, env_.files));
   member_->membership_log.start(opened.fresh, opened.membership.members, opened.fetched);
   log_checkpoint(opened, env_.logger);
   const auto index = loaded_index(opened);

@@ -409,7 +409,7 @@ Result<Opened> reopen(OpenPlan plan, bool force, const Config& config, ClusterIn
   tidy(dir, from.index, files, logger);
   TRUSS_TRY(resume_bootstrap(config, inquiry, opened));
   if (force) {
-    TRUSS_TRY(force_new_cluster(config, opened, logger));
+    TRUSS_TRY(force_new_cluster(config, env, wal_options(config, opened.level, allocator), opened));
     // The operator has chosen this member's data, and there is no leader left to catch up with.
     opened.loss.reset();
     TRUSS_TRY(clear_lost_data(files, config));
@@ -434,7 +434,7 @@ Result<Opened> open_data_dir(const Config& config, ClusterInquiry& inquiry, cons
                              const std::function<Result<>(const Opened&)>& load) {
   const DataDir dir = config.dir();
   TRUSS_ASSIGN(const bool vacant, is_vacant(dir, env.files));
-  const bool bumps = config.force_new_cluster && config.bump_revision > 0;
+  const bool bumps = config.bumps_revision();
   if (vacant && bumps) {
     return fail(Code::kFailedPrecondition,
                 dir.data +

@@ -28,12 +28,14 @@ Result<cluster::MemberIds> find_members(const Opened& opened) {
   return members;
 }
 
-/// Whether the snapshot or an entry removes this member. A removed ID can never be added again.
+/// Whether the snapshot or a committed entry removes this member. A removed ID can never be added
+/// again.
 Result<bool> was_removed(const Opened& opened) {
   const auto& removed = opened.membership.removed;
   if (std::find(removed.begin(), removed.end(), opened.self) != removed.end()) return true;
   for (const raft::Entry& entry : opened.entries) {
-    if (entry.type != raft::EntryType::kConfChange) continue;
+    if (entry.type != raft::EntryType::kConfChange || entry.index > opened.hard_state.commit)
+      continue;
     TRUSS_ASSIGN(const raft::ConfChange change, raft::decode_conf_change(entry.data.view()));
     if (change.type == raft::ConfChangeType::kRemoveNode && change.node_id == opened.self)
       return true;
@@ -41,30 +43,48 @@ Result<bool> was_removed(const Opened& opened) {
   return false;
 }
 
-/// The only voter commits an entry by syncing it, and may have responded to the client before it
-/// stored the commit index. Its entries up to the next membership change are therefore committed.
-void commit_own_entries(const cluster::MemberIds& members, Opened& opened) {
-  // This member is the only voter unless it is a learner, or another member is not one.
-  const auto rules_out_sole_voter = [&](const auto& member) {
-    const auto& [id, is_learner] = member;
-    return (id == opened.self.value()) == is_learner;
-  };
-  if (!members.contains(opened.self.value()) || std::ranges::any_of(members, rules_out_sole_voter))
-    return;
-  for (const raft::Entry& entry : opened.entries) {
-    if (entry.index <= opened.hard_state.commit) continue;
-    if (entry.type != raft::EntryType::kNormal) return;
-    opened.hard_state.commit = entry.index;
+/// Turns the membership changes above the commit index into empty entries, and returns whether
+/// there were any.
+bool cancel_pending_changes(Opened& opened) {
+  bool found = false;
+  for (raft::Entry& entry : opened.entries) {
+    if (entry.index <= opened.hard_state.commit || entry.type == raft::EntryType::kNormal) continue;
+    entry = {entry.term, entry.index, raft::EntryType::kNormal, {}};
+    found = true;
   }
+  return found;
+}
+
+/// Replaces the WAL atomically. Appending a changed entry would discard all later ones, and a power
+/// failure could strike before they were written again.
+Result<> replace_wal(const Environment& env, const wal::Options& options, Opened& opened) {
+  wal::Rewrite log{{opened.self, opened.cluster.value()}, {}, opened.entries, opened.hard_state};
+  if (opened.snapshot) {
+    const raft::SnapshotMetadata& snapshot = opened.snapshot->metadata;
+    log.snapshot.mark = {snapshot.index, snapshot.term};
+    if (opened.level >= CompatLevel::k35) log.snapshot.conf_state = snapshot.conf_state;
+  }
+  opened.wal->close();
+  TRUSS_TRY(wal::rewrite(env.files, opened.dir.wal, log, {}));
+  TRUSS_ASSIGN(wal::OpenedWal reopened, wal::open_and_read(env.files, env.process, opened.dir.wal,
+                                                           log.snapshot.mark, options));
+  opened.wal = std::move(reopened.wal);
+  return {};
+}
+
+/// A member may have acknowledged a write before it stored the commit index that covers it.
+void commit_all_entries(Opened& opened) {
+  if (opened.entries.empty()) return;
+  const raft::Entry& last = opened.entries.back();
+  // A power failure can keep entries, but tear the hard state that follows them.
+  opened.hard_state = wal::merge_states(opened.hard_state, {last.term, raft::kNoNode, last.index});
 }
 
 }  // namespace
 
-Result<> force_new_cluster(const Config& config, Opened& opened, Logger& logger) {
+Result<> force_new_cluster(const Config& config, const Environment& env,
+                           const wal::Options& options, Opened& opened) {
   TRUSS_ASSIGN(const auto members, find_members(opened));
-  commit_own_entries(members, opened);
-  std::erase_if(opened.entries,
-                [&](const raft::Entry& e) { return e.index > opened.hard_state.commit; });
   TRUSS_ASSIGN(const bool removed, was_removed(opened));
   if (removed) {
     return fail(Code::kFailedPrecondition,
@@ -72,6 +92,8 @@ Result<> force_new_cluster(const Config& config, Opened& opened, Logger& logger)
                     " was removed from its cluster; do not delete " + config.data_dir +
                     ", which may be the last copy of the data; " + last_copy_advice(config));
   }
+  if (cancel_pending_changes(opened)) TRUSS_TRY(replace_wal(env, options, opened));
+  commit_all_entries(opened);
   std::vector<raft::ConfChange> changes;
   // A configuration must always have a voter, so this member is added before the others are
   // removed.
@@ -97,9 +119,9 @@ Result<> force_new_cluster(const Config& config, Opened& opened, Logger& logger)
   }
   opened.wal->save(opened.hard_state, forced);
   for (raft::Entry& entry : forced) opened.entries.push_back(std::move(entry));
-  logger.info("forcing a new cluster", {{"member-id", std::string_view(id_text(opened.self))},
-                                        {"entries", std::uint64_t{changes.size()}}});
-  if (config.bump_revision == 0) logger.warn(cluster::revision_reuse_warning(), {});
+  env.logger.info("forcing a new cluster", {{"member-id", std::string_view(id_text(opened.self))},
+                                            {"entries", std::uint64_t{changes.size()}}});
+  if (config.bump_revision == 0) env.logger.warn(cluster::revision_reuse_warning(), {});
   return {};
 }
 

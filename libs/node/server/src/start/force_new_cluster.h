@@ -4,20 +4,20 @@
 
 namespace truss::server {
 
-/// Makes this member the only one of its cluster, and keeps its data. It drops the entries above
-/// the commit index, and appends committed entries that add this member if it is missing, promote
-/// it if it is a learner, and remove all other members. Source: etcdserver.createConfigChangeEnts.
-/// The promotion is specific to Truss: a learner that is alone could never lead.
+/// Makes this member the only one of its cluster, and keeps its data. It commits the whole log, and
+/// appends committed entries that add this member if it is missing, promote it if it is a learner,
+/// and remove all other members. Source: etcdserver.createConfigChangeEnts. The promotion is
+/// specific to Truss: a learner that is alone could never lead.
 ///
-/// The only voter of a cluster keeps its entries. For other members, only the commit index in
-/// `opened` counts. open_data_dir() has raised it to the database's consistent index, because the
-/// new entries must not take indexes that the database would skip. A follower may know of a
-/// committed entry that is not on its disk yet; the raft loop stores it within two ticks.
+/// etcd drops the entries above the stored commit index, although they may have been acknowledged.
+/// This function keeps them, and turns only the membership changes among them into empty entries.
+/// It then opens `opened.wal` again, with `options`.
 ///
 /// Errors: kCorruption for an undecodable membership entry; kFailedPrecondition, before anything is
-/// written, if this member was removed from its cluster.
+/// written, if this member was removed from its cluster; I/O.
 /// Durability: the new entries and their commit index are on disk.
-Result<> force_new_cluster(const Config& config, Opened& opened, Logger& logger);
+Result<> force_new_cluster(const Config& config, const Environment& env,
+                           const wal::Options& options, Opened& opened);
 
 /// Raises the revision by `config.bump_revision` after force_new_cluster(), and closes the
 /// directory. The database first applies all entries. The WAL is then replaced by one that starts

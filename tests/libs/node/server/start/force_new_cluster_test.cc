@@ -3,6 +3,7 @@
 #include "peer_cluster.h"
 #include "truss/common/testing/sweep.h"
 #include "truss/recovery/opening.h"
+#include "truss/recovery/wal_summary.h"
 #include "truss/wal/maintenance.h"
 
 /// --force-new-cluster, and directories whose commit index lags behind what the db has applied.
@@ -184,6 +185,49 @@ TEST_CASE(
   CHECK_MESSAGE(error.find("do not delete /data") != std::string::npos, error);
   CHECK_MESSAGE(error.find("docs/guides/disaster-recovery.md") != std::string::npos, error);
   CHECK(marks_of(cluster.disk(removed)).commit == before.commit);
+}
+
+TEST_CASE("--force-new-cluster keeps the writes around a pending removal, after any crash") {
+  std::uint64_t snapshot_count = 0;
+  SUBCASE("the log is complete") {}
+  SUBCASE("the log begins at a snapshot") { snapshot_count = 2; }
+  PeerCluster cluster(3, [&](Config& config) { config.snapshot_count = snapshot_count; });
+  const std::string leader = cluster.leader();
+  cluster.settle();
+  const raft::NodeId id = cluster.id(leader);
+  cluster.wire.route = [](const auto&, const auto&, const raft::Message& m) {
+    return m.type == raft::MessageType::kApp ? std::nullopt : std::optional(Duration());
+  };
+  const auto ignore = [](const Result<ApplyResponse>&) {};
+  cluster[leader]->kv().propose(Op::kPut, SimServer::put_body("before", "v"), ignore);
+  cluster[leader]->cluster().remove(id, ignore);
+  cluster.world.run_for(std::chrono::milliseconds(100));
+  cluster[leader]->kv().propose(Op::kPut, SimServer::put_body("after", "v"), ignore);
+  cluster.world.run_for(std::chrono::milliseconds(100));
+  for (const char* name : {"a", "b", "c"}) cluster.power_off(name);
+  const auto summary = recovery::summarize_wal(cluster.disk(leader), kWal).value();
+  REQUIRE(summary.conf_changes.back().index > summary.state.commit);
+
+  std::vector<std::unique_ptr<SimFileSystem>> crashes;
+  truss::testing::CrashSweep sweep({.seed = 1, .copies_per_point = 2}, [&](SimFileSystem& crashed) {
+    crashes.push_back(crashed.clone());
+    return std::string();
+  });
+  sweep.attach(cluster.disk(leader));
+  cluster.config(leader).force_new_cluster = true;
+  REQUIRE_MESSAGE(cluster.start(leader), cluster.error(leader));
+  cluster.kill(leader);
+  cluster.replace_disk(leader, std::make_unique<SimFileSystem>());
+  REQUIRE(crashes.size() > 10);
+  for (auto& disk : crashes) {
+    cluster.replace_disk(leader, std::move(disk));
+    REQUIRE_MESSAGE(cluster.start(leader), cluster.error(leader));
+    REQUIRE(cluster[leader].run_until_ready());
+    CHECK(cluster[leader]->members()->size() == 1);
+    CHECK(cluster[leader].get("before") == "v");
+    CHECK(cluster[leader].get("after") == "v");
+    cluster.kill(leader);
+  }
 }
 
 TEST_CASE("--bump-revision survives a crash at any point, and new members receive it") {

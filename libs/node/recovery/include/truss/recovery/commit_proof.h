@@ -4,6 +4,7 @@
 #include <string>
 
 #include "truss/apply/db_summary.h"
+#include "truss/cluster/membership.h"
 #include "truss/recovery/settings.h"
 #include "truss/recovery/wal_summary.h"
 #include "truss/wal/salvage.h"
@@ -12,6 +13,10 @@
 /// other files can tell them apart: a `.snap` file and a database both name a committed entry, and
 /// no leader can have sent them. Thread: one that may block.
 namespace truss::recovery {
+
+/// Returns the voters of `db` after the WAL's later membership changes, committed or not. Does no
+/// I/O.
+cluster::MemberIds voters_after_replay(const WalSummary& summary, const DbSummary& db);
 
 /// Describes the last transaction of a database whose keys may be corrupt or, if that transaction
 /// is unreadable, the previous one. Errors: neither is readable.

@@ -55,6 +55,8 @@ Inspection inspect_directory(const Settings& config, const Services& env,
 
 /// Whether the files name no other member, and the WAL ends as a copy of a running member can.
 bool may_be_copy_of_only_member(const WalSummary& log, const DbSummary& db, raft::NodeId self);
+/// Whether another process has the database or the WAL open.
+bool is_directory_in_use(const DataDir& dir, FileSystem& files);
 /// Returns nullopt unless the WAL shows its owner and its end without the sync record.
 std::optional<wal::Salvage> salvage_without_record(const WalSummary& summary);
 

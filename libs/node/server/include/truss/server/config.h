@@ -23,6 +23,9 @@ struct Config : recovery::Settings {
   std::vector<std::string> advertise_client_urls = {"http://localhost:2379"};
   /// With `force_new_cluster`: raise the revision by this much, and compact all earlier revisions.
   std::uint64_t bump_revision = 0;
+  /// --force-new-cluster is set, but has already taken effect. `force_new_cluster` is then false.
+  bool force_is_spent = false;
+  bool bumps_revision() const { return (force_new_cluster || force_is_spent) && bump_revision > 0; }
 
   std::optional<bool> pre_vote;  ///< nullopt: on
   bool initial_election_tick_advance = true;

@@ -254,8 +254,8 @@ void RaftLoop::on_persisted(WalThread::Job& job) {
 }
 
 /// The commit index usually reaches the disk with the next entries. If it has not changed for a
-/// tick, it gets a sync of its own, because --force-new-cluster drops the entries beyond the stored
-/// commit index.
+/// tick, it gets a sync of its own, because LostCommitGuard protects only the entries up to the
+/// stored commit index, and etcd's --force-new-cluster drops the later ones.
 void RaftLoop::sync_commit_index() {
   const raft::Index commit = status_.committed_index();
   const bool quiet = std::exchange(commit_at_tick_, commit) == commit;

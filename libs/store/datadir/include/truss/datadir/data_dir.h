@@ -39,6 +39,8 @@ struct DataDir {
   std::string lost_commit() const { return join_path(member, "lost-commit"); }
   /// The operator has declared this member's data to be the cluster's.
   std::string authoritative() const { return join_path(member, "authoritative"); }
+  /// `--force-new-cluster` has taken effect, and has been set at every start since.
+  std::string forced() const { return join_path(member, "forced"); }
   /// An earlier release has raised an alarm because the disk was full.
   std::string disk_full() const { return join_path(member, "disk-full"); }
   /// `--rejoin` is in progress.
