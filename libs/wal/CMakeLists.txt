@@ -1,7 +1,6 @@
 truss_library(wal
   SOURCES
     src/checked_read.cc
-    src/copy.cc
     src/entry_runs.cc
     src/frame_buffer.cc
     src/inspect/frame.cc
@@ -21,6 +20,7 @@ truss_library(wal
     src/summary.cc
     src/sync_record.cc
     src/sync_recorder.cc
+    src/takeover.cc
     src/wal.cc
     src/wal_create.cc
     src/wal_open.cc

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cstdint>
 
-#include "truss/wal/copy.h"
+#include "unfinished_write.h"
 
 /// Derives a Salvage, which is what a corrupt WAL provably contained, from a scan. "The record" is
 /// always the sync record, a file that says how far the WAL had been synced. A "run" is a series of
@@ -25,7 +25,7 @@ std::uint64_t sequence_of(const LogSummary& log, const inspect::Fault& fault) {
 /// leave. A fault before the synced position cannot be one.
 bool may_be_torn(const LogSummary& log, const inspect::Fault& fault, const Salvage& out) {
   if (out.record && Position{sequence_of(log, fault), fault.begin} < out.record->end) return false;
-  return may_result_from_copying(fault, log.segments.size());
+  return may_be_unfinished_write(fault, log.segments.size());
 }
 
 /// Lists the corrupt segments, and describes the first fault that cannot be a torn write. A fault
@@ -40,7 +40,7 @@ void add_faults(const LogSummary& log, VerifiedLog& verified, Salvage& out) {
     if (out.corruption.empty())
       out.corruption =
           segment.path + ": " + fault.detail + " at offset " + std::to_string(fault.begin);
-    if (!fault.resumed && may_result_from_copying(fault, log.segments.size()))
+    if (!fault.resumed && may_be_unfinished_write(fault, log.segments.size()))
       verified.add_loss(segment.name.sequence, fault);
   }
 }

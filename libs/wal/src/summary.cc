@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "truss/raft/codec.h"
-#include "truss/wal/copy.h"
+#include "unfinished_write.h"
 
 namespace truss::wal {
 namespace {
@@ -247,7 +247,7 @@ class Summarizer {
       verified_.end_fault = out_.faults.size();
     if (fault.kind == FaultKind::kUnreadable || fault.corrected) return;
     // Only the sync record can show that such an end is a loss, so salvage() decides.
-    if (!fault.resumed && may_result_from_copying(fault, names_.size())) return;
+    if (!fault.resumed && may_be_unfinished_write(fault, names_.size())) return;
     verified_.add_loss(names_[fault.segment].sequence, fault);
     lacks_one_record_ = fault.kind == FaultKind::kBitFlip && fault.resumed && !run_ended_;
     run_ended_ |= !fault.no_entries;

@@ -8,10 +8,10 @@ namespace truss::wal {
 inline constexpr std::size_t kWordBytes = sizeof(std::uint64_t);
 /// Ten fixed fields, the terms and the CRC.
 inline constexpr std::size_t kSyncRecordBytes = (10 + 2 * LogTerms::kMaxTerms + 1) * kWordBytes;
-/// The identity of the file, which follows the record: its inode, its creation time and a CRC.
-inline constexpr std::size_t kSyncFileIdentityBytes = 3 * kWordBytes;
+/// Two words and their CRC. One unused pair follows the record, and then the takeover mark.
+inline constexpr std::size_t kWordPairBytes = 3 * kWordBytes;
 /// The takeover mark, which follows the identity: the index and term of an entry, and a CRC.
-inline constexpr std::size_t kTakeoverOffset = kSyncRecordBytes + kSyncFileIdentityBytes;
+inline constexpr std::size_t kTakeoverOffset = kSyncRecordBytes + kWordPairBytes;
 /// The resume point, which follows the takeover mark: its four fields and a CRC.
 inline constexpr std::size_t kResumePointOffset = kTakeoverOffset + 3 * kWordBytes;
 inline constexpr std::size_t kResumePointBytes = 5 * kWordBytes;

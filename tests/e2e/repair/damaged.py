@@ -31,7 +31,7 @@ class State:
 
 
 class Image:
-    """The files of a stopped member. put_back() keeps the inodes by which Truss tells its own directory from a copy."""
+    """The files of a stopped member. put_back() keeps the inodes, which `member/wal-location` records."""
 
     def __init__(self, member, wal="wal"):
         self.data, self.root = member.data, member.data / "member"

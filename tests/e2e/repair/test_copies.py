@@ -1,4 +1,4 @@
-"""The only member starts on a copy that lacks its last writes, as etcd does. It stops if the original lacks them."""
+"""The only member refuses a directory that lacks its last writes, also in a copy, until --force-new-cluster accepts the loss."""
 import os
 import shutil
 
@@ -9,6 +9,7 @@ from harness.faults import flip_bit, overwrite
 
 SMALL = 1 << 16  # The tests' entries fit into this part of a segment.
 VALUE = "v" * 2000
+COPY_ADVICE = "a copy of a running member needs --force-new-cluster once"
 
 
 def read_wal(member):
@@ -73,30 +74,26 @@ LOSSES = {
 }
 
 
+@pytest.mark.parametrize("copied", [False, True])
 @pytest.mark.parametrize("name", LOSSES)
-def test_the_original_stops_and_its_copy_starts(lab, name):
+def test_lost_writes_stop_the_member_until_it_is_forced(lab, name, copied):
     member, end = killed_member(lab)
     LOSSES[name](member.wal_files[-1], end)
+    if copied:
+        move_to_a_copy(member)
     before = contents(member)
     assert walctl("fsck", member.data, code=12).out.startswith("LOST")
     assert member.launch().wait() == 1
-    assert " lost, and no other member has a copy" in member.last_line
+    assert " lost, and no other member has a copy" in member.last_line and COPY_ADVICE in member.last_line
     assert contents(member) == before
-    move_to_a_copy(member)
-    member.start().wait_for_log("older than its sync record")
-    assert set(member.items()) == {"applied", "kept"}
+    assert set(member.start("--force-new-cluster").items()) == {"applied", "kept"}
+    assert member.restart().count() == 2
 
 
-def test_a_copy_becomes_an_original_when_it_starts(lab):
+def test_a_complete_copy_of_a_killed_member_starts(lab):
     member, _ = killed_member(lab)
     move_to_a_copy(member)
-    member.start("--backend-batch-interval=1h")
-    older = read_wal(member)
-    member.put("last", VALUE)
-    member.kill()
-    overwrite(member.wal_files[-1], 0, older)
-    assert member.launch().wait() == 1
-    assert member.start("--force-new-cluster").count() == 5
+    assert member.start().count() == 5
 
 
 def test_a_copy_with_a_flipped_bit_is_refused(lab):
@@ -106,7 +103,7 @@ def test_a_copy_with_a_flipped_bit_is_refused(lab):
     assert member.launch().wait() == 1
 
 
-def test_a_copy_whose_database_was_copied_last_starts(lab):
+def test_a_copy_whose_database_was_copied_last_must_be_forced(lab):
     member = lab.member(truss("3.4"))
     member.put("first", VALUE)
     copy = lab.unique_path("copy")
@@ -115,7 +112,8 @@ def test_a_copy_whose_database_was_copied_last_starts(lab):
     member.stop()
     shutil.copytree(member.data / "member/snap", copy / "member/snap")
     member.data = copy
-    member.start().put("third", VALUE)
+    assert member.launch().wait() == 1 and COPY_ADVICE in member.last_line
+    member.start("--force-new-cluster").put("third", VALUE)
     assert member.restart().count() == 3
 
 

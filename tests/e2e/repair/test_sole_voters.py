@@ -143,9 +143,6 @@ def check_seed(lab, voters, seed):
         print("outcome: the member serves corrupt data")
         return
     outcome = "repaired" if fsck.code else "needs no repair"
-    if repair.code == 5 and read("hashkv", served).json["revision"] < voter.acknowledged:
-        outcome = "the member starts without acknowledged writes, which only --discard-lost gives up"
-        repair = walctl("repair", "--discard-lost", member.data, *voter.flags, code=None)
     assert repair.code == 0, repair.output
     if fsck.code != 0:
         walctl("fsck", member.data, *voter.flags)

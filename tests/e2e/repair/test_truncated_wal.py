@@ -117,21 +117,25 @@ def check_only_walctl_refuses(lab, data, kept, kind=ETCD):
     assert repaired.verdict() == "CLEAN" and lab.member(kind, *QUICK, data=repaired.path).count() == kept
 
 
-@pytest.mark.parametrize("loss", [None, *LOSSES])
-def test_repair_protects_a_commit_that_may_be_part_of_a_torn_write(lab, original, loss):
+def with_torn_commit(lab, original):
     """etcd 3.4 commits a sole voter's entry in the write that appends it."""
     data = original.copy(lab.dir / "data")
     overwrite(data.wal, (data.used_bytes() // SECTOR - 2) * SECTOR, bytes(SECTOR))
-    if loss:
-        LOSSES[loss](data)
-    check_only_walctl_refuses(lab, data, kept=30)
+    return data
 
 
+def test_repair_protects_a_commit_that_may_be_part_of_a_torn_write(lab, original):
+    check_only_walctl_refuses(lab, with_torn_commit(lab, original), kept=30)
+
+
+@pytest.mark.parametrize("level", ["3.4", "3.6"])
 @pytest.mark.parametrize("loss", LOSSES)
-def test_repair_protects_a_commit_of_level_3_6_without_the_database(lab, loss):
-    data = without_last_entries(lab)
+def test_a_commit_after_unreadable_records_is_no_torn_write_without_the_database(lab, original, loss, level):
+    data, kept = (with_torn_commit(lab, original), 30) if level == "3.4" else (without_last_entries(lab), 2)
     LOSSES[loss](data)
-    check_only_walctl_refuses(lab, data, kept=2, kind=TRUSS)
+    member = refusing_member(lab, data, "no crash causes both")
+    walctl("repair", "--discard-lost", data.path)
+    assert member.start().count() == kept
 
 
 def with_stale_snapshot(lab, starts):
@@ -168,3 +172,23 @@ def test_a_later_snapshot_of_an_earlier_term_proves_nothing(lab):
     assert lab.member(TRUSS, *QUICK, data=data.path).count() == 1
     walctl("repair", repaired.path)
     assert repaired.verdict() == "CLEAN" and lab.member(ETCD, *QUICK, data=repaired.path).count() == 1
+
+
+@pytest.mark.parametrize("snapshot_count", [12, 1000])
+@pytest.mark.parametrize("emptied", [False, True])
+def test_a_wal_that_breaks_off_is_no_torn_write_without_a_database(lab, snapshot_count, emptied):
+    source = lab.member(ETCD, *QUICK, f"--snapshot-count={snapshot_count}")
+    put_keys(source, "key", 1, 30)
+    source.put("last", "value")
+    source.kill()
+    complete = DataDir(source.data)
+    os.truncate(complete.wal, WAL_BYTES)
+    os.truncate(complete.db, 0) if emptied else complete.db.unlink()
+    data = complete.copy(lab.dir / "data")
+    os.truncate(data.wal, data.wal.read_bytes().index(b"last"))
+    member, discarded = refusing_member(lab, data, "no crash causes both"), data.copy(lab.dir / "discarded")
+    assert data.verdict() == "UNKNOWN"
+    walctl("repair", "--discard-lost", discarded.path)
+    assert lab.member(TRUSS, *QUICK, data=discarded.path).count() == 30
+    assert member.start(*FORCE).count() == 30
+    assert lab.member(TRUSS, *QUICK, data=complete.path).count() == 31

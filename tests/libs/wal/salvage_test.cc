@@ -4,7 +4,7 @@
 #include <map>
 
 #include "test_log.h"
-#include "truss/wal/copy.h"
+#include "truss/wal/takeover.h"
 
 using namespace truss;
 using namespace truss::wal;
@@ -100,14 +100,11 @@ TEST_CASE_FIXTURE(RecordedLog, "the sync record describes the last sync") {
 }
 
 TEST_CASE_FIXTURE(RecordedLog, "a misdirected write beyond the sync record does not disable it") {
-  const IdentifyFile original = [](const std::string&) { return FileIdentity{.inode = 1}; };
-  const IdentifyFile copy = [](const std::string&) { return FileIdentity{.inode = 2}; };
-  REQUIRE(mark_as_original(fs, dir, original));
+  REQUIRE(mark_takeover(fs, dir, true));
   overwrite(kSyncRecordName, "misdirected", 4096);
   REQUIRE(read_sync_record(fs, dir));
   CHECK(read_sync_record(fs, dir)->log.last() == last());
-  CHECK_FALSE(is_copy(fs, dir, original));
-  CHECK(is_copy(fs, dir, copy));
+  CHECK(read_takeover(fs, dir) == last());
 }
 
 TEST_CASE_FIXTURE(RecordedLog, "a stale copy of records beyond the end does not shorten the log") {

@@ -85,6 +85,27 @@ std::optional<std::string> find_later_commit(const DataDir& dir, FileSystem& fil
   return std::nullopt;
 }
 
+bool is_database_missing(const DataDir& dir, FileSystem& files) {
+  const auto file = files.open(dir.db, {});
+  if (!file) return file.error().code == Code::kNotFound;
+  const auto head = bolt::read_head(**file);
+  return head && !bolt::choose_meta(*head, dir.db);
+}
+
+std::optional<std::string> find_cut_without_database(const DataDir& dir, FileSystem& files,
+                                                     const WalSummary& summary) {
+  const auto is_cut = [&](const auto& fault) {
+    return fault.segment + 1 == summary.segments.size() && (fault.reads_as_end || !fault.resumed);
+  };
+  if (std::ranges::none_of(summary.faults, is_cut) || !is_database_missing(dir, files) ||
+      !summary.identity || !would_start_alone(summary.identity->node_id, summary, {})) {
+    return std::nullopt;
+  }
+  return dir.wal + ": the log breaks off after entry " +
+         std::to_string(summary.readable.entries.last().value()) + ", and " + dir.db +
+         " is missing or unreadable; no crash causes both, so acknowledged writes may be lost";
+}
+
 bool commits_torn_entry(const WalSummary& summary, const DbSummary& db) {
   const raft::Index end = std::max({summary.readable.entries.last(), summary.readable.state.commit,
                                     raft::Index(db.meta.consistent_index)});

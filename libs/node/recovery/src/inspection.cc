@@ -12,7 +12,7 @@
 #include "truss/recovery/wal_coverage.h"
 #include "truss/recovery/wal_location.h"
 #include "truss/snap/snapshotter.h"
-#include "truss/wal/copy.h"
+#include "truss/wal/takeover.h"
 
 /// inspect_directory() first tries examine(), which is enough for an intact directory. If that
 /// fails or finds an anomaly in the WAL, Inspector::run() gathers further facts in this order:
@@ -103,6 +103,8 @@ class Inspector {
     if (is_usable(found_.table_inputs(config_))) return;
     ReplayableWal replayable = replayable_wal(env_.files, dir_.wal, summary(),
                                               found_.stale_record ? std::nullopt : sync_record_);
+    found_.is_cut_without_database =
+        find_cut_without_database(dir_, env_.files, summary()).has_value();
     // An intact WAL must not be rewritten to fit a database that came from somewhere else.
     if (db && !found_.opening) {
       found_.belongs = check_database_belongs(db->summary, replayable, dir_, env_.files);
@@ -145,11 +147,6 @@ class Inspector {
     if (auto proof = proof_of_truncation(db, remains))
       return refuse_truncated(*std::move(proof), std::move(remains));
     add_torn_commit(db, remains.log);
-    remains.looks_copied =
-        (remains.log.record || found_.stale_record) &&
-        (db.is_foreign() || wal::is_copy(env_.files, dir_.wal, env_.identify_file)) &&
-        remains.log.identity &&
-        may_be_copy_of_only_member(summary(), db.summary, remains.log.identity->node_id);
     found_.wal_repair = WalRepair::plan(std::move(remains), config_);
   }
 
@@ -178,8 +175,11 @@ class Inspector {
     // intact database is therefore a leftover, as when a backup was copied over the directory.
     const bool intact_db =
         db.summary.meta.consistent_index > 0 && !db.older && remains.salvageable == raft::Index();
-    if (intact_db && (summary().faults.empty() || log.corruption.empty())) return std::nullopt;
-    return find_later_commit(dir_, env_.files, summary(), log, db.summary);
+    std::optional<std::string> proof;
+    if (!intact_db || (!summary().faults.empty() && !log.corruption.empty()))
+      proof = find_later_commit(dir_, env_.files, summary(), log, db.summary);
+    if (proof || config_.unsafe_no_fsync) return proof;
+    return find_cut_without_database(dir_, env_.files, summary());
   }
 
   /// Plans a repair that is never written, and only says what --force-new-cluster would keep.
@@ -342,17 +342,6 @@ TableInputs::Wal kind_of(const std::optional<WalRepair>& repair) {
 
 }  // namespace
 
-/// Whether the files name no other member, and the WAL ends as a copy of a running member's can.
-bool may_be_copy_of_only_member(const WalSummary& log, const DbSummary& db, raft::NodeId self) {
-  const std::vector<Member>& members = db.membership.members;
-  const auto pending = std::ranges::count_if(log.conf_changes, [&](const ConfChangeAt& at) {
-    return at.index.value() > db.meta.consistent_index;
-  });
-  if (log.segments.empty() || std::ssize(members) + pending != 1) return false;
-  if (!members.empty() && members.front().id != self) return false;
-  return log.faults.empty() || wal::may_result_from_copying(log.faults[0], log.segments.size());
-}
-
 bool is_directory_in_use(const DataDir& dir, FileSystem& files) {
   const auto locked = [&](const std::string& path, LockKind kind) {
     const auto file = files.open(path, {.write = true});
@@ -375,7 +364,6 @@ TableInputs Inspection::table_inputs(const Settings& config) const {
           .marker = marker,
           .in_use = in_use,
           .rewrite_interrupted = rewrite_interrupted,
-          .is_copy = wal_repair && wal_repair->is_copy(),
           .record_is_ahead = record_is_ahead,
           .restored_backup = restored_backup,
           .foreign_database = !belongs,

@@ -200,14 +200,16 @@ Result<> check_origin(const DataDir& dir, FileSystem& files, const wal::ReadResu
 }
 
 /// Whether a file names an entry after the end of the WAL, while the WAL is torn or the database is
-/// lost or corrupt. The inspection then decides whether entries are lost (see commit_proof.h).
+/// lost or corrupt, or whether a torn WAL has no database. The inspection then decides whether
+/// entries are lost (see commit_proof.h).
 bool may_be_truncated(const DataDir& dir, FileSystem& files, const wal::ReadResult& log,
                       const OpenPlan& plan) {
   const bool damaged = log.report.stray_bytes > 0 || plan.db.meta.consistent_index == 0 ||
                        (plan.root && plan.root->older);
   if (damaged && highest_index_outside_wal(dir, files) > log.report.last_index) return true;
   return log.report.stray_bytes > 0 &&
-         commits_torn_entry(summarize_wal(files, dir.wal).value_or(WalSummary()), plan.db);
+         (is_database_missing(dir, files) ||
+          commits_torn_entry(summarize_wal(files, dir.wal).value_or(WalSummary()), plan.db));
 }
 
 Result<> check_log(const DataDir& dir, const Settings& config, FileSystem& files,

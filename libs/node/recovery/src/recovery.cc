@@ -74,15 +74,13 @@ class Rehearsal {
   void enter(const Row& row) {
     // A start is listed if it is the first row. It is also listed if it reports lost data and
     // follows an interrupted repair, whose own row does not show that loss.
-    const bool ordinary =
-        row.action == Action::kStart && row.id != Case::kCopy && row.id != Case::kCatchingUp;
+    const bool ordinary = row.action == Action::kStart && row.id != Case::kCatchingUp;
     if (out_.cases.empty() || row.action != Action::kStart ||
         (!ordinary && out_.cases.back() == Case::kInterruptedRepair))
       out_.cases.push_back(row.id);
     if (row.action != Action::kStart) out_.outcome = std::max(out_.outcome, kRepairs);
   }
   Result<bool> start(const Inspection& found) {
-    if (found.wal_repair) record_result(*found.wal_repair);
     if (found.marker == TableInputs::Marker::kBehind && out_.outcome <= kRepairs)
       conclude(kNeedsPeers, "the member has lost data earlier");
     return true;
@@ -159,8 +157,6 @@ class Recovery {
   /// Returns false if the start has failed. `found` then includes that failure.
   Result<bool> start(Inspection& found) {
     TRUSS_TRY(remove_stale_record(found));
-    if (found.wal_repair) warn_of_copy(*found.wal_repair);
-    found.wal_repair.reset();  // It holds another copy of the entries.
     if (config_.force_new_cluster) {
       // Later snapshots describe the history that the operator has given up.
       const raft::Index applied(found.opening->db.meta.consistent_index);
@@ -191,7 +187,6 @@ class Recovery {
     WalRepair& repair = *found.wal_repair;
     TRUSS_TRY(repair.query_peers(env_, peer_rpc_, found.restored_backup));
     if (repair.obstacle() != WalRepair::Obstacle::kNone) return {};
-    if (repair.is_copy()) warn_of_copy(repair);
     TRUSS_TRY(repair.write(env_));
     ++peer_rpc_.counts().wal_repairs;
     progress_.wal_rewritten = true;
@@ -221,7 +216,10 @@ class Recovery {
   /// if the member would refuse to start afterwards, whatever its peers have.
   Result<> check_start_after_repair(const Inspection& found) {
     const ReplayableWal& wal = found.database_fault->wal;
-    if (wal.intact && highest_index_outside_wal(config_.dir(), env_.files) <= wal.last) return {};
+    if (wal.intact && !found.is_cut_without_database &&
+        highest_index_outside_wal(config_.dir(), env_.files) <= wal.last) {
+      return {};
+    }
     Rehearsal rehearsal(config_, env_, peer_rpc_, false);
     Result<Inspection> after = rehearsal.after_database_repair(found);
     if (!after) return {};  // The repair then succeeds with the help of peers, or changes nothing.
@@ -244,15 +242,6 @@ class Recovery {
     }
     TRUSS_TRY(env_.files.remove(join_path(dir.wal, wal::kSyncRecordName)));
     return env_.files.sync_dir(dir.wal);
-  }
-
-  void warn_of_copy(const WalRepair& repair) {
-    env_.logger.warn(
-        "the data directory is a copy or a restored backup whose WAL is older than its sync "
-        "record; "
-        "starting without the later writes",
-        {{"path", config_.dir().wal},
-         {"lost", repair.has_lost() ? repair.lost_text() : "no entries"}});
   }
 
   const Settings& config_;

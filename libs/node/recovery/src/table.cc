@@ -12,8 +12,6 @@ using Marker = TableInputs::Marker;
 using Opening = TableInputs::Opening;
 using Wal = TableInputs::Wal;
 
-/// Whether the member may start without its lost entries.
-bool gives_up(const TableInputs& f) { return f.is_copy || f.force_new_cluster; }
 bool may_repair_database(const TableInputs& f) { return f.corrupt_database && f.auto_repair; }
 
 // The first row that applies is chosen, so each condition omits the cases of the rows above it. A
@@ -43,11 +41,6 @@ constexpr auto kTable = std::to_array<Row>({
     {Case::kCatchingUp, "catching-up", "Usable. `member/lost-data` records an earlier loss.",
      "Starts, and serves once it has caught up.", kStart,
      [](const TableInputs& f) { return is_usable(f) && f.marker == Marker::kBehind; }},
-    {Case::kCopy, "copy",
-     "Usable, but the directory is a copy of the only member's directory, and lacks the last "
-     "synced entries.",
-     "Starts without those entries, and warns.", kStart,
-     [](const TableInputs& f) { return is_usable(f) && f.wal != Wal::kNeedsNoRepair; }},
     {Case::kStaleSyncRecord, "stale-sync-record",
      "Usable, but `wal/last-sync` is ahead of the WAL. Either etcd has run since that file was "
      "written, or the member has no peers and etcd wrote the database last.",
@@ -86,10 +79,10 @@ constexpr auto kTable = std::to_array<Row>({
        return f.repairs_used_up && (can_rewrite(f) || may_repair_database(f));
      }},
     {Case::kRepairOff, "repair-off", "A repair is needed, and `--auto-repair=false` is set.",
-     "Exits. With `--force-new-cluster`, or in a copy, the member may still write a new WAL.",
-     kRefuse,
+     "Exits. With `--force-new-cluster`, the member may still write a new WAL.", kRefuse,
      [](const TableInputs& f) {
-       return !f.auto_repair && (f.wal == Wal::kNeedsNoRepair ? f.corrupt_database : !gives_up(f));
+       return !f.auto_repair &&
+              (f.wal == Wal::kNeedsNoRepair ? f.corrupt_database : !f.force_new_cluster);
      }},
 
     {Case::kCoveredWal, "covered-wal",
@@ -98,10 +91,9 @@ constexpr auto kTable = std::to_array<Row>({
      "Writes a new WAL. Nothing is lost.", kRewriteWal,
      [](const TableInputs& f) { return can_rewrite(f) && f.wal == Wal::kCovered; }},
     {Case::kAbandonedEntries, "abandoned-entries",
-     "Entries are lost, and the database is intact. Either `--force-new-cluster` is set, or the "
-     "directory is a copy of the only member's, and its database is ahead of its WAL.",
+     "Entries are lost, the database is intact, and `--force-new-cluster` is set.",
      "Writes a new WAL without the lost entries and all later ones.", kRewriteWal,
-     [](const TableInputs& f) { return can_rewrite(f) && gives_up(f); }},
+     [](const TableInputs& f) { return can_rewrite(f) && f.force_new_cluster; }},
     {Case::kLostEntries, "lost-entries",
      "Entries are lost, the database is intact, and the member has peers.",
      "Asks whether the peers have the entries. If a peer has them or a voter does not respond, the "
@@ -112,7 +104,8 @@ constexpr auto kTable = std::to_array<Row>({
      "[Repairs the database](#repair-of-the-database), or exits if no good copy exists.",
      kRepairDatabase, may_repair_database},
 
-    {Case::kNoCopy, "no-copy", "Entries are lost, and no other member has them.",
+    {Case::kNoCopy, "no-copy",
+     "Entries are lost, and no other member has them, as in a copy of a running sole voter.",
      "Exits. Restore a backup, or use `--force-new-cluster`.", kRefuse,
      [](const TableInputs& f) { return f.wal == Wal::kNoCopy; }},
     {Case::kUnrepairableWal, "unrepairable-wal",
@@ -131,13 +124,13 @@ constexpr auto kTable = std::to_array<Row>({
 
 bool is_usable(const TableInputs& inputs) {
   return inputs.opening != TableInputs::Opening::kFails &&
-         (inputs.wal == TableInputs::Wal::kNeedsNoRepair || inputs.is_copy);
+         inputs.wal == TableInputs::Wal::kNeedsNoRepair;
 }
 
 bool can_rewrite(const TableInputs& inputs) {
   return (inputs.wal == TableInputs::Wal::kCovered ||
           inputs.wal == TableInputs::Wal::kLostEntries) &&
-         (inputs.auto_repair || rows::gives_up(inputs));
+         (inputs.auto_repair || inputs.force_new_cluster);
 }
 
 std::span<const Row> recovery_table() { return rows::kTable; }

@@ -21,7 +21,7 @@
 /// `log_` is what is left of the old WAL. `log_.last` is its end before the corruption, and
 /// `log_.end_known` is false if it may have had later entries or votes. has_lost() means that the
 /// new WAL lacks something that may have been acknowledged. gives_up() means that the member may
-/// start anyway, because of --force-new-cluster or because it is a copy of the only member.
+/// start anyway, because of --force-new-cluster.
 /// write() carries out the plan. See docs/decisions/0023-wal-repair.md.
 namespace truss::recovery {
 
@@ -34,11 +34,9 @@ WalRepair::WalRepair(Remains remains, const Settings& config)
       snapshot_(std::move(remains.snapshot)) {}
 
 std::optional<WalRepair> WalRepair::plan(Remains remains, const Settings& config) {
-  const bool looks_copied = remains.looks_copied;
   const std::optional<wal::Identity> recorded_identity = remains.recorded_identity;
   WalRepair repair(std::move(remains), config);
   if (!repair.diagnose()) return std::nullopt;
-  repair.is_copy_ = looks_copied && !config.force_new_cluster && repair.is_single_member();
   if (!repair.log_.identity) repair.log_.identity = recorded_identity;
   repair.plan_contents();
   return repair;
@@ -339,7 +337,12 @@ void WalRepair::obstruct(Obstacle obstacle, std::string why) {
 }
 
 Error WalRepair::refusal(const std::string& why) const {
-  return {Code::kCorruption, log_.corruption + "; the WAL was not changed: " + why};
+  std::string message = log_.corruption + "; the WAL was not changed: " + why;
+  if (!offline_ && !gives_up() && log_.identity && !lacks_database() && has_lost() &&
+      is_single_member()) {
+    message += "; a copy of a running member needs --force-new-cluster once";
+  }
+  return {Code::kCorruption, std::move(message)};
 }
 
 std::string replace_advice(const Settings& config) {

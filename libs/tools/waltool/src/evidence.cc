@@ -8,7 +8,6 @@
 #include "truss/snap/snap_file.h"
 #include "truss/tool/next.h"
 #include "truss/tool/unlocked_files.h"
-#include "truss/wal/copy.h"
 #include "truss/wal/frame.h"
 #include "truss/wal/sync_record.h"
 
@@ -18,15 +17,6 @@
 // running member can look like corruption. It detects those cases and reads everything again.
 namespace truss::waltool {
 namespace {
-
-/// Whether the directory may be a copy of a running single-member cluster, by the rule that the
-/// member uses. Returns false for a database without members, because the member's flags then
-/// decide.
-bool is_copy_of_only_member(FileSystem& fs, const DataDir& dir, const Evidence& e) {
-  return e.db && e.identity && (e.db->foreign || wal::is_copy(fs, dir.wal, identify_file)) &&
-         !e.db->membership.members.empty() &&
-         recovery::may_be_copy_of_only_member(e, *e.db, e.identity->node_id);
-}
 
 /// Whether the last intact entry was written after the sync record, by a program that has truncated
 /// the WAL and continued it. Otherwise a longer WAL holds entries that a leader has replaced.
@@ -59,14 +49,14 @@ void drop_replaced_entries(const wal::SyncRecord& record, Evidence& e) {
 }
 
 /// Adds what the sync record proves: the state and the entries that were on disk.
-void add_sync_record(FileSystem& fs, const DataDir& dir, bool is_stale, Evidence& e) {
+void add_sync_record(bool is_stale, Evidence& e) {
   const wal::SyncRecord& record = *e.synced;
   const SegmentFacts& tail = e.segments.back();
   const wal::Position end{tail.name.sequence, tail.used_bytes};
   // Ignore a record that the WAL has outgrown, or that belongs to another member.
   if (end > record.end || e.state.term > record.state.term) return;
   if (e.identity && e.identity != record.identity) return;
-  if (is_stale || is_copy_of_only_member(fs, dir, e)) {
+  if (is_stale) {
     e.ends_before_sync = end < record.end && e.faults.empty();
     return;
   }
@@ -174,7 +164,7 @@ Result<Evidence> with_log(FileSystem& fs, const DataDir& dir,
     TRUSS_ASSIGN(summary,
                  recovery::summarize_wal(fs, dir.wal, *order, {.progress = progress}, false));
   }
-  if (out.synced) add_sync_record(fs, dir, record_is_stale, out);
+  if (out.synced) add_sync_record(record_is_stale, out);
   // An entry is synced before it is applied.
   if (applied > out.entries.last()) out.synced_through = std::max(out.synced_through, applied);
   // A member that holds lost writes has not accepted the leader's database, which lacks them.

@@ -7,6 +7,7 @@
 #include "judgement_text.h"
 #include "repair_plan.h"
 #include "truss/waltool/start.h"
+#include "truss/waltool/torn_write.h"
 
 namespace truss::waltool {
 namespace {
@@ -319,6 +320,7 @@ class Judge {
     if (missing && e_.database.goes_unnoticed() && e_.faults.empty() && is_all_applied())
       return kWrongDatabase;
     if (missing && e_.db_lost()) return kCorruptDatabase;
+    if (out_.lost.empty() && is_cut_without_database(e_)) return kCutWithoutDatabase;
     const bool forced = std::ranges::any_of(e_.conf_changes, is_forced, &ConfChangeAt::change);
     return forced && e_.db_is(DatabaseCondition::kWrongValues) ? kForcedCluster : kNone;
   }

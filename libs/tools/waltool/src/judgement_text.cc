@@ -137,6 +137,10 @@ class Explanation {
         return say(
             "the WAL cannot replace the database, because it may lack the last writes before "
             "--force-new-cluster");
+      case kCutWithoutDatabase:
+        return say(
+            "the WAL breaks off and the database is missing or unreadable; no crash causes both, "
+            "so acknowledged writes may be lost");
     }
   }
 
@@ -155,7 +159,7 @@ class Explanation {
       say(std::string("etcd cannot start on this directory") +
           (e_.db && e_.db_lost() ? ", or serves corrupt data: " : ": ") + out_.refusal);
     if (e_.faults.empty() && e_.ends_before_sync)
-      say("the WAL is older than its sync record, as in a copy or a restored backup; "
+      say("the WAL is older than its sync record, as in a restored backup; "
           "the member starts without any entries after " +
           number(e_.entries.last()) + ", unless other members still have them");
     for (const SnapFacts* snap : reasons_.unusable_snaps) {

@@ -32,6 +32,7 @@ struct Reasons {
     kWrongDatabase,    ///< the database loads, but is wrong, and the WAL cannot rebuild it
     kCorruptDatabase,  ///< the database does not load, and the WAL cannot rebuild it
     kForcedCluster,
+    kCutWithoutDatabase,
   };
 
   Rule rule = Rule::kIntact;

@@ -7,10 +7,10 @@
 namespace truss::waltool {
 namespace {
 
-bool starts_alone_after_torn_write(const Evidence& e) {
-  return e.member && e.member->outcome <= Outcome::kRepairs && !e.faults.empty() &&
-         !e.ends_before_sync && (!e.hole || !e.hole->synced) &&
-         known_members(e).other_voters() == 0;
+bool is_alone_after_torn_write(const Evidence& e) {
+  const bool starts = e.member && e.member->outcome <= Outcome::kRepairs;
+  return (starts || is_cut_without_database(e)) && !e.faults.empty() && !e.ends_before_sync &&
+         (!e.hole || !e.hole->synced) && known_members(e).other_voters() == 0;
 }
 
 /// Removes the records after the first fault, if a member stops reading there.
@@ -27,11 +27,16 @@ Evidence without_torn_records(Evidence e) {
 
 }  // namespace
 
+bool is_cut_without_database(const Evidence& evidence) {
+  return evidence.member_ends_at(Case::kNoCopy) && !evidence.faults.empty() && !evidence.db;
+}
+
 std::optional<Judgement> discard_torn_write(const Evidence& evidence, const Judgement& refused) {
   if (refused.repair.kind != RepairKind::kRefused || !refused.mismatches.empty() ||
-      !starts_alone_after_torn_write(evidence))
+      !is_alone_after_torn_write(evidence))
     return std::nullopt;
   Evidence rest = without_torn_records(evidence);
+  if (is_cut_without_database(evidence)) rest.member.reset();
   const raft::Index end = std::max(rest.entries.last(), rest.state.commit);
   const auto is_later = [end](const SnapFacts& snap) { return snap.mark.index > end; };
   std::erase_if(rest.snaps, is_later);

@@ -18,11 +18,11 @@
 #include "truss/recovery/wal_location.h"
 #include "truss/snap/snap_file.h"
 #include "truss/snap/snapshotter.h"
-#include "truss/wal/copy.h"
 #include "truss/wal/log_reader.h"
 #include "truss/wal/maintenance.h"
 #include "truss/wal/segment.h"
 #include "truss/wal/sync_record.h"
+#include "truss/wal/takeover.h"
 
 /// Opens the data directory when the server starts. open_data_dir() takes one of three paths:
 /// - found() founds (bootstraps) a new cluster in a vacant directory, which holds no member's data.
@@ -323,14 +323,13 @@ Result<> heal_db(const OpenPlan& plan, const DataDir& dir, FileSystem& files, Lo
 }
 
 /// Syncs the WAL, and records its origin and location. A later start can then distinguish lost data
-/// from a copied or a moved WAL. Failures are only logged, because a full disk must not prevent
-/// this start.
-/// \param taken_over  another program, such as etcd, has written the database last
+/// from a restored backup or a moved WAL. Failures are only logged, because a full disk must not
+/// prevent this start. \param taken_over  another program, such as etcd, has written the database
+/// last
 void record_wal_origin(const Opened& opened, bool taken_over, const Environment& env) {
   opened.wal->record_syncs();
   for (const Result<>& recorded :
-       {wal::mark_as_original(env.files, opened.dir.wal, env.identify_file),
-        wal::mark_takeover(env.files, opened.dir.wal, taken_over),
+       {wal::mark_takeover(env.files, opened.dir.wal, taken_over),
         record_wal_location(opened.dir, {opened.self, opened.cluster.value()},
                             env.for_recovery())}) {
     if (recorded) continue;

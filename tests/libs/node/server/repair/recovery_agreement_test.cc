@@ -5,8 +5,8 @@
 #include "disk_tools.h"
 #include "truss/bolt/meta_pages.h"
 #include "truss/bolt/page.h"
-#include "truss/wal/copy.h"
 #include "truss/wal/sync_record.h"
+#include "truss/wal/takeover.h"
 #include "wal_cluster.h"
 
 /// `walctl fsck` must predict what the member does with a damaged directory.

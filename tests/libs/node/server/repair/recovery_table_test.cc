@@ -9,8 +9,8 @@
 #include "truss/recovery/table.h"
 #include "truss/snap/snap_file.h"
 #include "truss/test_support/source_dir.h"
-#include "truss/wal/copy.h"
 #include "truss/wal/sync_record.h"
+#include "truss/wal/takeover.h"
 #include "wal_cluster.h"
 
 /// One damaged directory for each row of the recovery table.
@@ -39,16 +39,10 @@ std::string segment_name(std::uint64_t sequence) {
 
 /// Member "a" is stopped. Its database and its WAL both hold "applied" and "k0" to "k23".
 struct Directory : WalCluster {
-  explicit Directory(std::size_t size) : WalCluster(size) {
-    fill_and_stop();
-    REQUIRE(wal::mark_as_original(disk(), kWalDir, identify()));
-  }
+  explicit Directory(std::size_t size) : WalCluster(size) { fill_and_stop(); }
 
   SimFileSystem& disk() { return cluster.disk("a"); }
   Config& config() { return cluster.config("a"); }
-  IdentifyFile identify() {
-    return [this](const std::string&) { return FileIdentity{inode}; };
-  }
 
   /// Zeroes the end of the WAL, which alone holds the key "last".
   void lose_last_entry() {
@@ -114,11 +108,9 @@ struct Directory : WalCluster {
     NullLogger logger;
     SystemProcess process;
     Services env{runtime, disk(), logger, process};
-    env.identify_file = identify();
+    env.identify_file = [](const std::string&) { return FileIdentity{1}; };
     return forecast_start(config(), env, false);
   }
-
-  std::uint64_t inode = 1;
 };
 
 struct Example {
@@ -148,12 +140,6 @@ const std::map<std::string, Example>& examples() {
       {"catching-up",
        {kNeedsPeers,
         [](Directory& d) { REQUIRE(record_lost_entries(d.disk(), d.config(), {}, {})); }, 3}},
-      {"copy",
-       {kStartsIncomplete,
-        [](Directory& d) {
-          d.lose_last_entry();
-          ++d.inode;
-        }}},
       {"stale-sync-record", {kStarts, [](Directory& d) { d.undo_a_run(); }, 3}},
       {"received-database", {kStarts, [](Directory& d) { d.leave_received_database(); }}},
       {"corrupt-transaction", {kStarts, [](Directory& d) { d.corrupt_last_transaction(); }}},

@@ -33,6 +33,15 @@ std::optional<std::string> find_later_commit(const DataDir& dir, FileSystem& fil
                                              const WalSummary& summary, const wal::Salvage& log,
                                              const DbSummary& db);
 
+/// Whether the database file does not exist or has no valid meta page.
+bool is_database_missing(const DataDir& dir, FileSystem& files);
+
+/// Returns a sentence if a sole voter's WAL ends inside a record, and its database is missing. A
+/// member creates its database before its first election, and no crash removes it. Whatever did has
+/// damaged the directory, so the end of the WAL does not count as a torn write.
+std::optional<std::string> find_cut_without_database(const DataDir& dir, FileSystem& files,
+                                                     const WalSummary& summary);
+
 /// Whether a hard state after an apparently torn write commits an entry that a sole voter has
 /// neither in `db` nor before that write. This proves a loss only from level 3.6 on, because
 /// earlier releases of etcd commit a sole voter's entries in the write that appends them. Does no

@@ -42,6 +42,7 @@ struct Inspection {
   /// This member has peers, and its files may be a backup from before Truss took over from etcd, on
   /// which no program has run since. The sync record is then not treated as stale.
   bool restored_backup = false;
+  bool is_cut_without_database = false;  ///< see find_cut_without_database()
   Result<> belongs{};   ///< an error if the database has not resulted from this WAL
   Result<> admitted{};  ///< an error if the member has used up its repairs
   std::optional<WalRepair> wal_repair{};          ///< set if the WAL or a `.snap` file is corrupt
@@ -53,8 +54,6 @@ struct Inspection {
 Inspection inspect_directory(const Settings& config, const Services& env,
                              const RecoveryProgress& progress);
 
-/// Whether the files name no other member, and the WAL ends as a copy of a running member can.
-bool may_be_copy_of_only_member(const WalSummary& log, const DbSummary& db, raft::NodeId self);
 /// Whether another process has the database or the WAL open.
 bool is_directory_in_use(const DataDir& dir, FileSystem& files);
 /// Returns nullopt unless the WAL shows its owner and its end without the sync record.

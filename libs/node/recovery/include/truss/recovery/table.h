@@ -34,7 +34,6 @@ struct TableInputs {
   Marker marker = Marker::kNone;
   bool in_use = false;
   bool rewrite_interrupted = false;
-  bool is_copy = false;           ///< the directory is a copy of the only member's
   bool record_is_ahead = false;   ///< a stale sync record describes entries that the WAL lacks
   bool restored_backup = false;   ///< the files may be a backup from before Truss replaced etcd
   bool foreign_database = false;  ///< the database has not resulted from this WAL
@@ -52,7 +51,6 @@ enum class Case : std::uint8_t {
   kInterruptedRepair,
   kWiped,
   kCatchingUp,
-  kCopy,
   kStaleSyncRecord,
   kReceivedDatabase,
   kCorruptTransaction,

@@ -24,8 +24,6 @@ class WalRepair {
     wal::Salvage log;
     DbSummary db;
     raft::Snapshot snapshot;  ///< the newest readable one that the database covers, or empty
-    /// The files seem to be a copy of the only member's directory; see is_copy().
-    bool looks_copied = false;
     std::optional<wal::Identity> recorded_identity{};  ///< from `member/wal-location`
     /// If `db` is to replace a corrupt database, the last entry that the corrupt one may contain.
     raft::Index salvageable{};
@@ -58,11 +56,8 @@ class WalRepair {
   Error refusal() const { return refusal(why_); }
   Error refusal(const std::string& why) const;
 
-  /// Whether this is a copy of the only member's directory. Such a copy lacks the last writes, and
-  /// so does a backup. Without peers, it is the best state that exists.
-  bool is_copy() const { return is_copy_; }
   /// Whether the member may start without its lost entries.
-  bool gives_up() const { return is_copy_ || config_->force_new_cluster; }
+  bool gives_up() const { return config_->force_new_cluster; }
   /// Whether the corrupt database has writes that giving up the lost entries would discard.
   bool salvage_keeps_more() const { return kept_end().index < salvageable_; }
   /// Whether the new WAL lacks anything that the member may have acknowledged.
@@ -110,8 +105,7 @@ class WalRepair {
   wal::Salvage log_;
   raft::Snapshot snapshot_;  ///< the new WAL begins after it; empty for the first entry
   bool snapshot_is_new_ = false;
-  bool offline_ = false;  ///< see plan_offline()
-  bool is_copy_ = false;
+  bool offline_ = false;               ///< see plan_offline()
   std::vector<raft::Entry> kept_;      ///< consecutive entries after the snapshot
   std::vector<raft::Entry> stranded_;  ///< entries after the first gap
   Obstacle obstacle_ = Obstacle::kNone;

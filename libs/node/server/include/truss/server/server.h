@@ -46,8 +46,7 @@ struct Environment {
       download_database{};
   /// Asks the owner to stop the server, delete its database and start it again. It must only post.
   std::function<void()> discard_database = nullptr;
-  /// Identifies a path in `files`. If it is null, no directory is recognized as a copy, and a
-  /// missing WAL is never replaced.
+  /// Identifies a path in `files`. If it is null, a missing WAL is never replaced.
   IdentifyFile identify_file = nullptr;
   /// Starts the member again in this process, as after a crash. Returns only if it cannot.
   std::function<void(std::string_view why)> restart = nullptr;

@@ -9,6 +9,9 @@
 /// to repair such a directory. Thread: any. Does no I/O.
 namespace truss::waltool {
 
+/// Whether a sole voter refuses the end of its WAL as a torn write, because it has no database.
+bool is_cut_without_database(const Evidence& evidence);
+
 /// Returns `refused` with a repair that gives up what such a member gives up, for --discard-lost.
 /// Returns nullopt if there is no such repair, or if `refused` already has a repair.
 std::optional<Judgement> discard_torn_write(const Evidence& evidence, const Judgement& refused);
