@@ -114,9 +114,10 @@ constexpr Flag kClusteringFlags[] = {
      "Whether --auto-compaction-retention is a length of time (periodic) or a number of revisions "
      "(revision)."},
     {"v2-deprecation", kString, "", kHonoured,
-     "Phase of etcd's removal of the v2 store. Truss has no v2 store, so it validates the value "
-     "and then ignores it. No default.",
-     k35, k37},
+     "Truss has no v2 store, and refuses to run on data with v2 keys. The values "
+     "write-only-drop-data and write-only-skip-check permit that, and delete those keys for good. "
+     "etcd's other values have no effect. No default.",
+     k34, k37},
     {"enable-v2", kBool, "false", kRefused,
      "Enables the v2 API in etcd. Truss refuses to start if this flag is true.", k34, k35},
     {"experimental-enable-v2v3", kString, "", kRefused,

@@ -136,6 +136,8 @@ Result<> set_cluster(const Settings& s, server::Config& config) {
   config.initial_cluster_token = s.text("initial-cluster-token");
   config.new_cluster = s.text("initial-cluster-state") == "new";
   config.force_new_cluster = s.flag("force-new-cluster");
+  const std::string v2_phase = s.text("v2-deprecation");
+  config.drop_v2_keys = v2_phase == "write-only-drop-data" || v2_phase == "write-only-skip-check";
   config.bump_revision = s.number("bump-revision");
   const auto bump = cluster::check_revision_bump(config.bump_revision, s.flag("mark-compacted"));
   if (!bump) return refused(bump.error().message);

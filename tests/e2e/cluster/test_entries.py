@@ -19,6 +19,7 @@ class TestEntries(Scenario):
         self.cluster = self.lab.cluster(etcd(self.variant), truss(self.variant), start=False)
         self.etcd, self.truss = self.cluster
         self.etcd.flags += ["--enable-v2"] * self.has_v2
+        self.truss.flags += ["--v2-deprecation=write-only-drop-data"] * self.has_v2
         self.cluster.start()
 
     def logged_kinds(self):

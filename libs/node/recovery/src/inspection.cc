@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "truss/apply/v2_keys.h"
 #include "truss/bolt/verify.h"
 #include "truss/cluster/revision_bump.h"
 #include "truss/recovery/commit_proof.h"
@@ -147,10 +148,23 @@ class Inspector {
     if (auto proof = proof_of_truncation(db, remains))
       return refuse_truncated(*std::move(proof), std::move(remains));
     add_torn_commit(db, remains.log);
+    const Result<> keeps_v2_keys = check_v2_keys(remains);
     found_.wal_repair = WalRepair::plan(std::move(remains), config_);
+    if (found_.wal_repair && !keeps_v2_keys)
+      found_.wal_repair->obstruct(WalRepair::Obstacle::kV2Keys, keeps_v2_keys.error().message);
   }
 
  private:
+  /// A repair may begin the new WAL after the entries or the snapshot that hold v2 keys.
+  Result<> check_v2_keys(const WalRepair::Remains& remains) const {
+    if (config_.drop_v2_keys) return {};
+    TRUSS_TRY(reject_v2_keys(remains.snapshot, dir_.snap));
+    const std::span<const raft::Entry> entries(remains.log.entries);
+    const auto first =
+        std::ranges::upper_bound(entries, remains.snapshot.metadata.index, {}, &raft::Entry::index);
+    return reject_v2_keys(std::span(first, entries.end()), dir_.wal);
+  }
+
   /// A sync record is the best evidence, unless etcd has run since, which begins a new term.
   bool has_current_record(const wal::Salvage& log) const {
     return sync_record_ && sync_record_->state.term >= log.state.term;

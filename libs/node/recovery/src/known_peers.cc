@@ -21,7 +21,8 @@ struct Roster {
 
 Result<Roster> roster_in(const DataDir& dir, FileSystem& files, raft::SnapshotMark mark) {
   TRUSS_ASSIGN(const auto snapshot, snap::read_snap_file(files, dir.snap, mark));
-  TRUSS_ASSIGN(const auto document, snap::parse_v2_store(snapshot.data.view()));
+  TRUSS_ASSIGN(const auto document,
+               snap::parse_v2_store(snapshot.data.view(), snap::V2Keys::kIgnore));
   Roster roster{{}, {document.removed.begin(), document.removed.end()}, snapshot.metadata.index};
   for (const Member& member : document.members) roster.members[member.id] = member;
   return roster;

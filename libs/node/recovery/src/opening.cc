@@ -234,7 +234,7 @@ Result<> check_log(const DataDir& dir, const Settings& config, FileSystem& files
     }
   }
   TRUSS_TRY(raise_level(config.compat, log.entries, dir.wal, plan));
-  if (plan.level < CompatLevel::k36) return {};
+  if (config.drop_v2_keys) return {};
   return reject_v2_keys(log.entries, dir.wal);
 }
 
@@ -301,7 +301,9 @@ Result<> examine_rest(const DataDir& dir, const Settings& config, FileSystem& fi
   TRUSS_TRY(check_reach(dir, files, plan));
   std::string version;
   if (plan.snapshot && !plan.snapshot->data.empty()) {
-    TRUSS_ASSIGN(const auto document, snap::parse_v2_store(plan.snapshot->data.view()));
+    if (!config.drop_v2_keys) TRUSS_TRY(reject_v2_keys(*plan.snapshot, dir.snap));
+    TRUSS_ASSIGN(const auto document,
+                 snap::parse_v2_store(plan.snapshot->data.view(), snap::V2Keys::kIgnore));
     version = document.version;
     if (version.empty() && config.compat == CompatLevel::k35) forget_restored_versions(plan);
   }

@@ -75,7 +75,8 @@ Result<> check_received(FileSystem& files, const std::string& path, const raft::
   const auto refuse = [&](const std::string& why) {
     return fail(Code::kFailedPrecondition, path + ": " + why);
   };
-  TRUSS_ASSIGN(const auto document, snap::parse_v2_store(snapshot.data.view()));
+  TRUSS_ASSIGN(const auto document,
+               snap::parse_v2_store(snapshot.data.view(), snap::V2Keys::kIgnore));
   TRUSS_TRY(verify_received(files, path));
   TRUSS_ASSIGN(const DbSummary facts, read_db_summary(files, path));
   const std::uint64_t index = facts.meta.consistent_index;

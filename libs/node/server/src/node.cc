@@ -7,6 +7,7 @@
 #include "start/forced_marker.h"
 #include "start/initial_check.h"
 #include "truss/apply/quota.h"
+#include "truss/apply/v2_keys.h"
 #include "truss/common/await.h"
 #include "truss/common/own_files.h"
 #include "truss/extensions/origin.h"
@@ -260,6 +261,11 @@ Result<> Node::load_storage(const Opened& opened) {
   member_->membership.load(opened.membership);
   // etcd before 3.8 needs a `.snap` file, and so does the purging of the WAL.
   member_->status.snapshot_wanted = opened.snapshot && opened.snapshot->data.empty();
+  // After that snapshot, the member starts without --v2-deprecation.
+  if (config().drop_v2_keys && opened.snapshot && !reject_v2_keys(*opened.snapshot, "")) {
+    env_.logger.warn("deleting the v2 keys of the raft snapshot, as --v2-deprecation permits", {});
+    member_->status.snapshot_wanted = true;
+  }
   // The WAL thread counts only the bytes of this run, so short runs would never reach its bound.
   std::uint64_t loaded_bytes = 0;
   for (const raft::Entry& entry : opened.entries) loaded_bytes += entry.data.size();

@@ -130,7 +130,6 @@ bool has_v2_users(const Json& node) {
 
 Result<> refuse_foreign_keys(const Json& root) {
   const Json children = root["Children"];
-  if (!children.is_object()) return bad("/", "the root is not a directory");
   for (const auto& [name, child] : children.fields()) {
     const bool foreign = name == "2" ? has_v2_users(child) : holds_file(child);
     if (name == "0" || !foreign) continue;
@@ -145,11 +144,12 @@ Result<> refuse_foreign_keys(const Json& root) {
 
 }  // namespace
 
-Result<V2Membership> parse_v2_store(ByteView json) {
+Result<V2Membership> parse_v2_store(ByteView json, V2Keys keys) {
   TRUSS_ASSIGN(const Json document, parse(json, "document"));
   const Json root = document["Root"];
   if (!root.exists()) return bad("document", "the Root field is missing");
-  TRUSS_TRY(refuse_foreign_keys(root));
+  if (!root["Children"].is_object()) return bad("/", "the root is not a directory");
+  if (keys == V2Keys::kReject) TRUSS_TRY(refuse_foreign_keys(root));
 
   V2Membership membership;
   const Json cluster = root["Children"]["0"]["Children"];

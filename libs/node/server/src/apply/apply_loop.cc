@@ -252,6 +252,7 @@ void ApplyLoop::apply_normal(const raft::Entry& entry, const Result<LogRequest>&
     return;
   }
   if (!request) diverged(entry, request.error().message);
+  if (const auto* legacy = std::get_if<LegacyRequest>(&request->op)) record_legacy(entry, *legacy);
   const MonoTime start = member_.clock().now();
   const bool succeeded = apply_request(*request, unapplied);
   const Duration took = member_.clock().now() - start;
@@ -303,7 +304,6 @@ void ApplyLoop::record_slow(const raft::Entry& entry, const LogRequest& request,
 /// Returns whether the request succeeded.
 bool ApplyLoop::apply_request(const LogRequest& request, bool unapplied) {
   if (!MembershipApplier::handles(request)) return !unapplied || apply_to_data(request);
-  if (const auto* legacy = std::get_if<LegacyRequest>(&request.op)) record_legacy(*legacy);
   const std::string before = membership_.version();
   const std::string version = version_set_by(request);
   if (!version.empty()) check_version(version);
@@ -407,10 +407,16 @@ void ApplyLoop::on_became_leader() {
   p_.listener.leads();
 }
 
-void ApplyLoop::record_legacy(const LegacyRequest& request) {
+/// An etcd member that serves the v2 API can write a v2 key at any time. This member's next
+/// snapshot would delete it, also on every member that receives the snapshot.
+void ApplyLoop::record_legacy(const raft::Entry& entry, const LegacyRequest& request) {
   legacy_seen_ = true;
-  if (!writes_v2_key(request) || std::exchange(v2_key_seen_, true)) return;
-  logger_.warn("ignoring v2 API keys in the raft log: Truss does not store or serve them",
+  if (!writes_v2_key(request)) return;
+  if (!member_.config.drop_v2_keys) member_.env.process.fatal(v2_write_advice(entry, request.path));
+  if (std::exchange(v2_key_seen_, true)) return;
+  // After that snapshot, the member starts without --v2-deprecation.
+  status_.snapshot_wanted = true;
+  logger_.warn("deleting the v2 keys of the raft log, as --v2-deprecation permits",
                {{"first", std::string_view(request.path)}});
 }
 

@@ -113,7 +113,7 @@ class ApplyLoop final : public StateMachine {
   void apply_conf_change(const raft::Entry& entry, bool unapplied);
   void record_peer(const raft::ConfChange& change, const Member& peer);
   void replace_peers(const std::vector<Member>& before);
-  void record_legacy(const LegacyRequest& request);
+  void record_legacy(const raft::Entry& entry, const LegacyRequest& request);
   void snapshot_if_due();
   void bound_replay_time(Duration took);
 

@@ -2,6 +2,7 @@
 #include <iterator>
 
 #include "apply/apply_loop.h"
+#include "truss/apply/v2_keys.h"
 #include "truss/common/check.h"
 #include "truss/snap/v2_store.h"
 
@@ -182,7 +183,9 @@ Result<> ApplyLoop::load_installed(const raft::Snapshot& snapshot) {
   p_.store.set_lease_links(&p_.lessor);
   TRUSS_TRY(p_.alarms.load(p_.backend));
   TRUSS_TRY(p_.auth_store.recover());
-  TRUSS_ASSIGN(const auto document, snap::parse_v2_store(snapshot.data.view()));
+  TRUSS_ASSIGN(const auto document,
+               snap::parse_v2_store(snapshot.data.view(), snap::V2Keys::kIgnore));
+  if (!reject_v2_keys(snapshot, "")) status_.snapshot_wanted = true;
   membership_.load(document);
   return membership_.recover(p_.backend);
 }

@@ -2,6 +2,7 @@
 
 #include "requests/once_callback.h"
 #include "snapshots/snapshot_reader.h"
+#include "truss/apply/v2_keys.h"
 #include "truss/common/check.h"
 #include "truss/recovery/received_snapshot.h"
 #include "truss/snap/snap_file.h"
@@ -76,6 +77,7 @@ void Snapshots::receive(raft::Message message, std::string path, DoneCallback do
         message.snapshot.metadata.index <= member_.status.committed_index();
     const auto check = [&]() -> Result<> {
       TRUSS_TRY(add_missing_v2_data(member_.env.files, path, message.snapshot));
+      if (!member_.config.drop_v2_keys) TRUSS_TRY(reject_v2_keys(message.snapshot, path));
       return check_received(member_.env.files, path, message.snapshot, member_.level);
     };
     const auto valid = ignored_by_raft ? Result<>() : check();

@@ -270,7 +270,8 @@ void raise_commit(std::uint64_t applied, wal::ReadResult& log, Logger& logger) {
 Result<> load_membership(const DbSummary& db, Opened& opened, Logger& logger) {
   if (!opened.snapshot) return {};
   if (!opened.snapshot->data.empty()) {
-    TRUSS_ASSIGN(opened.membership, snap::parse_v2_store(opened.snapshot->data.view()));
+    TRUSS_ASSIGN(opened.membership,
+                 snap::parse_v2_store(opened.snapshot->data.view(), snap::V2Keys::kIgnore));
     return {};
   }
   raft::SnapshotMetadata& snapshot = opened.snapshot->metadata;

@@ -356,7 +356,7 @@ TEST_CASE("raising a directory puts its v2 requests behind a snapshot, for 3.7's
   CHECK(disk.list("/data/member/snap")->size() == 2);
 }
 
-TEST_CASE("v2 keys in a log: passed over with a word up to 3.5, refused from 3.6 on as etcd does") {
+TEST_CASE("v2 keys in a log are refused at every level, until the operator gives them up") {
   SimFileSystem disk;
   make_directory(disk, at_level(CompatLevel::k35));
   append_v2_put(disk, "/2/enabled");  // an etcd asked about v2 users leaves that
@@ -365,21 +365,22 @@ TEST_CASE("v2 keys in a log: passed over with a word up to 3.5, refused from 3.6
     make_directory(*copy, at_level(CompatLevel::k36));
   }
   append_v2_put(disk, "/1/old");
-  const auto refuse = [&] {
-    check_refused(disk, at_level(CompatLevel::k36),
-                  {"/data/member/wal", "log entry", "the v2 key /1/old", "snapshot save"});
-  };
-  refuse();
+  for (const CompatLevel level : {CompatLevel::k35, CompatLevel::k36}) {
+    check_refused(disk, at_level(level),
+                  {"/data/member/wal", "the v2 key /1/old", "write-only-drop-data"});
+  }
   {
     SimRuntime world(12);
-    SimServer server(world, disk, small_config());
+    Config config = small_config();
+    config.drop_v2_keys = true;
+    SimServer server(world, disk, config);
     REQUIRE_MESSAGE(server.started(), server.error());
     REQUIRE(server.run_until_ready());
-    CHECK(server->level() == CompatLevel::k35);
-    CHECK(server.logger().contains("ignoring v2 API keys"));
+    CHECK(server.logger().contains("deleting the v2 keys"));
+    world.run_for(std::chrono::seconds(1));
     server->stop();
   }
-  refuse();  // now that the db has applied it, too
+  make_directory(disk, at_level(CompatLevel::k35));
 }
 
 TEST_CASE("a member that learns of its own removal from its log says so after a second") {

@@ -40,6 +40,7 @@ struct Settings {
   std::string initial_cluster_token = "etcd-cluster";
   bool new_cluster = true;         ///< `--initial-cluster-state`: new, otherwise existing
   bool force_new_cluster = false;  ///< make this member the only one, keeping its data
+  bool drop_v2_keys = false;       ///< start although the files hold v2 keys, which are then lost
 
   /// Release to present; nullopt keeps the directory's level (3.6 for a new directory).
   std::optional<CompatLevel> compat;

@@ -36,6 +36,7 @@ class WalRepair {
     kDatabaseTooOld,  ///< the database of a peer would remove this obstacle
     kNoMemberList,
     kDatabaseCorrupt,
+    kV2Keys,  ///< the new WAL could lack them
     kNoCopy,  ///< entries are lost, and no other member has them
   };
 

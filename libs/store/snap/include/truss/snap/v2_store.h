@@ -27,10 +27,14 @@ struct V2Membership {
 /// CurrentIndex, Stats, CurrentVersion.
 std::string write_v2_store(const V2Membership& membership);
 
+/// What parse_v2_store() does with keys, users and roles of the v2 API.
+enum class V2Keys : std::uint8_t { kReject, kIgnore };
+
 /// Reads members, removed ids and version; everything else may be absent.
 /// *Errors:* kCorruption with the path inside the document: bad JSON, an id that is not hex, a
 /// member without raftAttributes or with an unknown child; kFailedPrecondition for keys under any
-/// top-level directory but `/0` (v2 keys or v2 auth, which are not served).
-Result<V2Membership> parse_v2_store(ByteView json);
+/// top-level directory but `/0` (v2 keys or v2 auth, which are not served), unless `keys` is
+/// kIgnore.
+Result<V2Membership> parse_v2_store(ByteView json, V2Keys keys = V2Keys::kReject);
 
 }  // namespace truss::snap
