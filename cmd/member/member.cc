@@ -252,13 +252,17 @@ Result<> Member::start_server() {
     discards_database = true;
     raise_stop_signal();
   };
+  const auto is_deleted = [this](const std::string& path) {
+    return deletion_check.is_deleted(path);
+  };
   const datadir::DataDir paths = options.server.dir();
   for (const std::string& dir : {paths.snap, paths.wal}) TRUSS_TRY(check_writable(dir));
   TRUSS_ASSIGN(
-      server, server::Server::start(
-                  options.server, {runtime, data_files, random, logger, process, peers, queries,
-                                   *tokens, &data_files, free_bytes_in, &early_peer_port, download,
-                                   discard_database, identify_file, restart, &logger, has_quorum}));
+      server,
+      server::Server::start(
+          options.server, {runtime, data_files, random, logger, process, peers, queries, *tokens,
+                           &data_files, free_bytes_in, &early_peer_port, download, discard_database,
+                           identify_file, restart, &logger, has_quorum, is_deleted}));
   for (const std::string& dir : {paths.member, paths.snap, paths.wal}) pinned_directories.pin(dir);
   warn_if_open(files, options.server.data_dir, logger);
   warn_if_open(files, options.server.wal_dir, logger);

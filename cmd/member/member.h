@@ -19,6 +19,7 @@
 #include "truss/common/log.h"
 #include "truss/common/process.h"
 #include "truss/common/random.h"
+#include "truss/disk/deletion_check.h"
 #include "truss/disk/gradual_removal.h"
 #include "truss/disk/pinned_directories.h"
 #include "truss/disk/reserving_files.h"
@@ -48,6 +49,7 @@ struct Member {
   InputFiles& inputs;  ///< reads certificates, keys and passwords; outlives this object
   PosixFileSystem files;
   disk::GradualRemoval gradual_removal{files, runtime};
+  disk::DeletionCheck deletion_check;
   disk::PinnedDirectories pinned_directories{gradual_removal};
   disk::PosixVolumes volumes;
   /// Only the WAL and the database use the disk reserve.

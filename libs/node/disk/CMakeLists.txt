@@ -1,5 +1,6 @@
 truss_library(disk
   SOURCES
+    src/deletion_check.cc
     src/gradual_removal.cc
     src/growth_reserve.cc
     src/pinned_directories.cc

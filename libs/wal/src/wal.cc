@@ -273,6 +273,7 @@ raft::Index Wal::last_index() const { return impl_->last_index; }
 raft::Index Wal::durable_index() const { return impl_->durable_index; }
 raft::Index Wal::durable_commit() const { return impl_->durable_commit; }
 bool Wal::dirty() const { return impl_->dirty(); }
+const std::string& Wal::tail_path() const { return impl_->tail().path; }
 std::uint64_t Wal::syncs() const { return impl_->syncs; }
 std::uint64_t Wal::bytes_written() const { return impl_->bytes_written; }
 

@@ -15,6 +15,10 @@ Error lease_not_found() { return make(Code::kNotFound, "requested lease not foun
 Error disk_dead() {
   return make(Code::kUnavailable, "the disk of the write-ahead log does not answer");
 }
+Error wal_deleted() {
+  return make(Code::kUnavailable,
+              "this member's write-ahead log has been deleted, so it rejects writes");
+}
 Error no_leader() { return make(Code::kUnavailable, "no leader"); }
 Error not_leader() { return make(Code::kFailedPrecondition, "not leader"); }
 Error abandoned(const Requester& requester, MonoTime now) {

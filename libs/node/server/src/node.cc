@@ -242,6 +242,7 @@ Result<> Node::open() {
   TRUSS_TRY(peer_rpc_.member_starts(member_->cluster));
   watch_space();
   keep_checkpoint(index.get());
+  wal_->start();
   connect_peers();
   raft_->start();
   upkeep_->start();

@@ -16,6 +16,7 @@ struct FaultWords {
 
 /// In the order of `Fault`.
 constexpr std::array<FaultWords, kFaults.size()> kFaultWords = {{
+    {"deleted_wal", "deleted WAL"},
     {"corruption", "corrupt data"},
     {"recovery", "recovery from lost or corrupt data"},
     {"disk_full", "full disk"},
@@ -36,6 +37,13 @@ bool is_merely_late(const ServingStatus& status) {
   return std::ranges::all_of(status.faults, [](const ActiveFault& active) {
     return is_delay_fault(active.fault) || active.condition != Condition::kFailing;
   });
+}
+
+bool is_unhealthy(const ServingStatus& status) {
+  return status.state == ServingState::kNotServing ||
+         std::ranges::any_of(status.faults, [](const ActiveFault& active) {
+           return active.fault == Fault::kDeletedWal && active.condition == Condition::kFailing;
+         });
 }
 
 std::string_view state_name(ServingState state) {

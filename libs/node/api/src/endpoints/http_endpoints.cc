@@ -96,7 +96,7 @@ bool reject_origin(const net::HttpRequest& request, net::HttpReply& reply) {
 /// disk as the reason for not serving.
 bool fails_health_check(const server::ServingStatus& status,
                         const std::vector<std::string>& excluded) {
-  if (status.state != server::ServingState::kNotServing) return false;
+  if (!server::is_unhealthy(status)) return false;
   if (std::ranges::find(excluded, "NOSPACE") == excluded.end()) return true;
   return std::ranges::any_of(status.faults, [](const server::ActiveFault& fault) {
     return fault.fault != server::Fault::kDiskFull &&

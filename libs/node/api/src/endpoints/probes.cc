@@ -64,7 +64,7 @@ class Probe : public std::enable_shared_from_this<Probe> {
   bool fails_as_not_serving() {
     if (!whole_ || std::ranges::find(excluded_, "serving") != excluded_.end()) return false;
     const server::ServingStatus status = context_.server.maintenance().status().serving;
-    if (status.state != server::ServingState::kNotServing) return false;
+    if (!server::is_unhealthy(status)) return false;
     checks_ = {"serving"};
     record(not_serving_text(status));
     return true;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "consensus/proposals/deleted_wal.h"
 #include "truss/apply/log_request.h"
 #include "truss/server/errors.h"
 
@@ -55,6 +56,8 @@ void Proposer::await_turn(WriteRequest& write) {
 }
 
 void Proposer::hand_to_raft(LocalProposal&& proposal, MonoTime since, ApplyCallback&& done) {
+  if (member_.status.wal_deleted && is_write(proposal.data.view()))
+    return done(Unexpected(errors::wal_deleted()));
   const std::uint64_t id = proposal.id;
   if (!p_.waiters.add(id, since, std::move(done), std::move(proposal.requester.origin))) return;
   if (!p_.raft.mailbox().propose(std::move(proposal))) {
@@ -73,6 +76,7 @@ void Proposer::submit(std::uint64_t id, SharedBytes data, ApplyCallback&& done, 
 
 void Proposer::propose(raft::ConfChange change, ApplyCallback&& done, const Requester& requester) {
   if (member_.stopping) return done(Unexpected(errors::stopped()));
+  if (member_.status.wal_deleted) return done(Unexpected(errors::wal_deleted()));
   change.id = member_.request_ids.next();
   if (!p_.waiters.add(change.id, member_.clock().now(), std::move(done))) return;
   p_.raft.propose(std::move(change), requester);

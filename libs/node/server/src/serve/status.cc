@@ -55,6 +55,7 @@ Status MaintenanceRequests::status() const {
   s.quota_bytes = p_.quota.limit_bytes();
   if (s.leader == raft::kNoNode) s.errors.push_back(errors::no_leader().message);
   if (member_.status.disk_dead) s.errors.push_back(errors::disk_dead().message);
+  if (member_.status.wal_deleted) s.errors.push_back(errors::wal_deleted().message);
   s.disk_free_bytes = member_.status.disk_free_bytes;
   s.disk_reserve_bytes = member_.status.disk_reserve_bytes;
   s.serving = member_.health.status();

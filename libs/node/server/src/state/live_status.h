@@ -26,6 +26,8 @@ struct LiveStatus {
   std::atomic<bool> may_serve{false};  ///< see lost_data::Permissions
   /// An append has waited for the disk of the log for two election time-outs or more.
   std::atomic<bool> disk_dead{false};
+  /// The open WAL segment is no longer in its directory, so a restart would lose every new entry.
+  std::atomic<bool> wal_deleted{false};
   std::atomic<bool> disk_low{false};   ///< see DiskSpace
   std::atomic<bool> disk_full{false};  ///< see DiskSpace
   std::atomic<std::uint64_t> disk_free_bytes{0};

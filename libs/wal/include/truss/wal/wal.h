@@ -170,6 +170,8 @@ class Wal {
   raft::Index durable_commit() const;
   /// True if append() left something that is not on disk yet.
   bool dirty() const;
+  /// The path under which the last segment was opened or created. Not after close().
+  const std::string& tail_path() const;
   /// Counts since create() or open(): fdatasyncs of the log, bytes written to it.
   std::uint64_t syncs() const;
   std::uint64_t bytes_written() const;

@@ -15,6 +15,7 @@ Error request_too_large();  ///< InvalidArgument
 Error lease_not_found();    ///< NotFound
 Error no_leader();          ///< Unavailable
 Error disk_dead();          ///< Unavailable; ours, etcd has none
+Error wal_deleted();        ///< Unavailable; only Truss has this error
 Error not_leader();         ///< FailedPrecondition
 /// The error for a request that was dropped because `requester` has left.
 Error abandoned(const Requester& requester, MonoTime now);

@@ -54,6 +54,9 @@ struct Environment {
   NamingLogger* names = nullptr;
   /// Whether another member's client API serves a linearizable read. It blocks, and may be null.
   std::function<bool(const std::string& client_url, ClusterId cluster)> has_quorum{};
+  /// Whether the WAL segment that was opened as `path` has been deleted since the first call for
+  /// it. It blocks, is called on the WAL's executor once the server runs, and may be null.
+  std::function<bool(const std::string& path)> is_deleted{};
 
   recovery::Services for_recovery() const {
     return {runtime,       files,      logger,         process,

@@ -17,6 +17,7 @@ using cluster::Condition;
 /// A local cause that can keep a member from doing its job. Causes come before their effects, so
 /// the first of several faults is the one to fix.
 enum class Fault : std::uint8_t {
+  kDeletedWal,
   kCorruption,
   kRecovery,
   kDiskFull,
@@ -27,9 +28,10 @@ enum class Fault : std::uint8_t {
   kApplyBacklog,
 };
 
-inline constexpr std::array kFaults = {Fault::kCorruption, Fault::kRecovery,     Fault::kDiskFull,
-                                       Fault::kSlowWal,    Fault::kSlowDatabase, Fault::kCpuStarved,
-                                       Fault::kSlowLink,   Fault::kApplyBacklog};
+inline constexpr std::array kFaults = {
+    Fault::kDeletedWal, Fault::kCorruption, Fault::kRecovery,
+    Fault::kDiskFull,   Fault::kSlowWal,    Fault::kSlowDatabase,
+    Fault::kCpuStarved, Fault::kSlowLink,   Fault::kApplyBacklog};
 
 /// Whether the fault is a matter of degree, which the peers can share to a lesser extent.
 constexpr bool is_delay_fault(Fault fault) { return fault >= Fault::kSlowWal; }
@@ -65,6 +67,8 @@ struct ServingStatus {
 /// Whether the member can still respond correctly, although late: all its failing faults are
 /// delays.
 bool is_merely_late(const ServingStatus& status);
+/// Whether health checks must fail: the member turns clients away, or can never store a write.
+bool is_unhealthy(const ServingStatus& status);
 /// The name of a fault in metrics and log fields, such as `slow_wal`.
 std::string_view fault_name(Fault fault);
 /// The name of a state in metrics and log fields, such as `not_serving`.

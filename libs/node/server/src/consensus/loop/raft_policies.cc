@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "consensus/proposals/deleted_wal.h"
+
 /// A policy is a class that adds one behavior to plain raft. This file passes each event of
 /// RaftLoop to the policies, and defines their order. Each admit*() function returns whether the
 /// message proceeds now. If it does not, a policy has dropped it, or holds it for a release_*()
@@ -61,6 +63,7 @@ bool RaftPolicies::admit_inbound(raft::Message& message) {
   }
   // 3. The limits come last. The disk space is the last limit, because `disk_admission` counts what
   //    it admits, so raft must then get the message.
+  if (raft_.member.status.wal_deleted && carries_write(message)) return false;
   if (ignored || (message.type == kProp && !admit_forwarded(message))) return false;
   return message.type != kApp || admit_append(message);
 }

@@ -17,6 +17,7 @@ namespace truss::server {
 namespace {
 
 constexpr Duration kSlowSync = std::chrono::seconds(1);
+constexpr Duration kDeletionCheck = std::chrono::seconds(1);
 constexpr Duration kPauseOnFullDisk = std::chrono::milliseconds(50);
 
 /// A start reads all entries after the last snapshot from the disk into memory, so their size must
@@ -53,6 +54,26 @@ WalThread::WalThread(Parts parts)
   snapshotter_.measure(clock_, status_.snap_metrics);
 }
 
+/// The first check runs before the start returns, so that it sees the directory in its place.
+void WalThread::start() {
+  if (owner_.env.is_deleted) watch_for_deletion();
+}
+
+void WalThread::watch_for_deletion() {
+  const bool deleted = owner_.env.is_deleted(wal_->tail_path());
+  if (status_.wal_deleted.exchange(deleted) != deleted) {
+    owner_.health.report(Fault::kDeletedWal, deleted ? Condition::kFailing : Condition::kHealthy);
+    if (deleted) {
+      logger_.error(
+          "the WAL has been deleted, so this member rejects writes, and loses its data when it "
+          "stops; unless the other members are healthy, run `etcdctl snapshot save` on it now; "
+          "then replace the member or restore that snapshot (see docs/guides/troubleshooting.md)",
+          {{"path", wal_->tail_path()}});
+    }
+  }
+  executor_.post_at(clock_.now() + kDeletionCheck, [this] { watch_for_deletion(); });
+}
+
 void WalThread::append(Job job) {
   {
     std::lock_guard lock(mutex_);
@@ -83,6 +104,8 @@ void WalThread::when_synced(std::uint64_t index, Task done) {
 
 void WalThread::save_snapshot(raft::Snapshot snapshot, Task done) {
   executor_.post([this, snapshot = std::move(snapshot), done = std::move(done)]() mutable {
+    // A failure would end the process, which may hold the last copy of the data.
+    if (status_.wal_deleted) return;
     if (const auto written = try_write_snapshot(snapshot); !written) {
       return logger_.warn("skipped a raft snapshot because the disk is full",
                           {{"error", written.error().message}});

@@ -51,13 +51,17 @@ class WalThread final : public mvcc::WalGate {
   /// Once, before the first append().
   void deliver_to(Listener& listener) { listener_ = &listener; }
 
+  /// From now on, maintains LiveStatus::wal_deleted. Once, before the first append().
+  void start();
+
   void append(Job job);
   /// Takes over a state of which only the commit index moved, while no job is under way: it goes to
   /// the log with whatever comes next, and wakes nobody.
   void note(const raft::HardState& state);
   void when_synced(std::uint64_t index, Task done) override;
   /// `.snap` file, then SNAPSHOT record, then release of the segments before it; then `done`, on
-  /// the WAL thread. The db must cover the snapshot already. Does nothing if the disk is full.
+  /// the WAL thread. The db must cover the snapshot already. Does nothing if the disk is full, or
+  /// the WAL is deleted.
   void save_snapshot(raft::Snapshot snapshot, Task done);
   /// The db has gone over to the received snapshot at `index`: releases the segments before it and
   /// deletes databases received before it.
@@ -79,6 +83,7 @@ class WalThread final : public mvcc::WalGate {
     Task done;
   };
 
+  void watch_for_deletion();
   void schedule();
   void turn();
   void sync();
@@ -96,7 +101,7 @@ class WalThread final : public mvcc::WalGate {
   Executor& executor_;
   Clock& clock_;
   Process& process_;
-  const ThisMember& owner_;
+  ThisMember& owner_;
   Logger& logger_;
   LiveStatus& status_;
   std::unique_ptr<wal::Wal> wal_;
