@@ -193,3 +193,32 @@ def test_a_wal_repair_soon_after_the_bootstrap_does_not_count_as_a_restore(lab, 
     assert not (holder.data / "member/authoritative").exists()
     lose_writes(lab, cluster)
     assert_stops(holder, REPORT)
+
+
+@pytest.mark.parametrize("old_kind", [truss("3.4"), ETCD], ids=str)
+@pytest.mark.parametrize("history", ["recreated", "restored"])
+def test_a_resumed_leader_of_a_former_cluster_does_not_stop_the_majority(lab, history, old_kind):
+    cluster = lab.cluster(old_kind, truss("3.4"), truss("3.4"))
+    old, *majority = cluster
+    for member in [*majority, old] * 2:
+        cluster.make_leader(member)
+    old.put("shared", "value")
+    snapctl("save", lab.dir / "saved.db", "--endpoints", old.endpoint)
+    for number in range(40):
+        old.put(f"old{number}", "value")
+    old.pause()
+    for member in majority:
+        member.kill()
+        member.wipe()
+        if history == "restored":
+            snapctl("restore", lab.dir / "saved.db", *member.identity_flags)
+    for member in majority:
+        member.launch()
+    for member in majority:
+        member.wait_serving()
+    majority[0].put("new", "value")
+    old.resume()
+    wait_for(lambda: not old.running or not old.is_leader(), "the old leader to step down")
+    for member in majority:
+        member.wait_serving()
+        assert member.get("new") == "value" and not (member.data / "member/lost-data").exists()

@@ -47,6 +47,7 @@ bool RaftPolicies::admit_inbound(raft::Message& message) {
   // 1. Safety comes first, because a member that may have lost data must not act on the message. A
   //    leadership transfer to this member waits for the first heartbeat, which can reveal a loss.
   if (!early_transfer.admit(message, raft_.term())) return false;
+  if (lost_data.reveals_loss(message) && lost_commit.intercepts(message)) return false;
   if (lost_data.intercepts(message) || lost_commit.intercepts(message)) return false;
   // 2. The observers precede the limits, because a message that is dropped for lack of memory or
   //    disk space still shows that its sender is alive. `faults` keeps a member with a full

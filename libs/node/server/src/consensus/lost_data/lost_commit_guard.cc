@@ -19,6 +19,10 @@ bool is_snapshot_message(const raft::Message& message) {
   return message.type == raft::MessageType::kSnap;
 }
 
+bool is_in_every_quorum(const raft::ConfState& conf, raft::NodeId id) {
+  return conf.voters.size() <= 2 && std::ranges::count(conf.voters, id) > 0;
+}
+
 /// Returns the response if it comes from this leader, or from one of its followers.
 std::optional<commit_check::Response> response_for(lost_commit::Leadership with,
                                                    const Result<std::string>& body) {
@@ -53,9 +57,16 @@ bool LostCommitGuard::intercepts(const raft::Message& message) {
   if (message.from == member_.id || raft::is_storage_thread(message.from)) return false;
   const bool from_leader =
       message.type == kApp || message.type == kHeartbeat || message.type == kSnap;
-  for (const auto& [with, check] : checks_) {
-    if (!rejects_leader(check.state)) continue;
+  const bool elects =
+      asks_vote(message) || message.type == kVoteResp || message.type == kPreVoteResp;
+  for (auto& [with, check] : checks_) {
     const bool is_sender = with == lost_commit::Leadership{message.from, message.term};
+    if (check.probe.is_answered_by(message)) {
+      if (is_sender) handle(check, lost_commit::Event::kProbeResponse, observe(no_message_));
+      return true;
+    }
+    if (elects && check.deferred) return true;
+    if (!rejects_leader(check.state)) continue;
     if (is_outvoted(check.state) && !(is_sender && from_leader)) return true;
     if (is_sender && message.type == kReadIndexResp) return true;
     if (asks_vote(message) && rejects_candidate(check.state, observe(message))) return true;
@@ -74,13 +85,15 @@ bool LostCommitGuard::admit_from_leader(const raft::Message& message) {
   const auto found = checks_.find({message.from, message.term});
   if (found != checks_.end()) return handle(found->second, lost_commit::Event::kMessage, facts);
   // Only a member without a leader could win the election after an outdated leader's deposition.
-  if (is_outdated(facts) && raft_.soft.leader != raft::kNoNode) return true;
+  if (is_outdated(facts) && raft_.soft.leader != raft::kNoNode && !facts.reveals_loss) return true;
   return handle(begin_check(facts), lost_commit::Event::kMessage, facts);
 }
 
 void LostCommitGuard::tick() {
   const lost_commit::Observations facts = observe(no_message_);
-  std::erase_if(checks_, [&](const auto& entry) { return has_expired(entry.second.state, facts); });
+  std::erase_if(checks_, [&](const auto& entry) {
+    return !entry.second.deferred && has_expired(entry.second.state, facts);
+  });
   bool has_conflict = false;
   for (auto& [with, check] : checks_) {
     if (with.term < facts.term) check.held.clear();
@@ -96,12 +109,14 @@ LostCommitGuard::Check& LostCommitGuard::begin_check(const lost_commit::Observat
     checks_.erase(std::ranges::min_element(
         checks_, {}, [](const auto& entry) { return entry.second.state.last_heard; }));
   }
-  lost_commit::State state{.with = {facts.message.from, facts.message.term},
-                           .began = facts.now,
-                           .entry = log_.last,
-                           .must_have_entry = !is_outdated(facts) && facts.knows_commit_term,
-                           .only_restore = !is_outdated(facts) && restore_.is_current(),
-                           .is_first = !std::exchange(has_met_leader_, true)};
+  lost_commit::State state{
+      .with = {facts.message.from, facts.message.term},
+      .began = facts.now,
+      .entry = log_.last,
+      .must_have_entry = !is_outdated(facts) && facts.knows_commit_term,
+      .only_restore = !is_outdated(facts) && restore_.is_current(),
+      .is_first = !std::exchange(has_met_leader_, true),
+      .is_established = facts.restored || log_.last.index > raft_.commit_at_start};
   if (const auto request = last_request()) {
     state.entry.index = request->index;
     state.checksum = crc32c(request->data.view());
@@ -130,7 +145,9 @@ lost_commit::Observations LostCommitGuard::observe(const raft::Message& message)
           .last_index = own.last_index,
           .origin = origin_,
           .restored = lost_data_.state().restored,
-          .knows_commit_term = !is_catching_up(lost_data_.state()) && !is_inferred};
+          .knows_commit_term = !is_catching_up(lost_data_.state()) && !is_inferred,
+          .can_probe = !is_in_every_quorum(raft_.conf, member_.id),
+          .reveals_loss = lost_data_.reveals_loss(message)};
 }
 
 /// An action may cause a further event, so the new state is adopted first.
@@ -144,6 +161,9 @@ bool LostCommitGuard::handle(Check& check, lost_commit::Event event,
   const lost_commit::Step next = step(check.state, event, facts);
   check.state = next.state;
   for (const lost_commit::Action action : next.actions) perform(check, action, facts.message);
+  if (check.deferred && check.state.phase != lost_commit::Phase::kAsking) {
+    raft_.step(*std::exchange(check.deferred, std::nullopt));
+  }
   return next.admit && !rejects_leader(check.state);
 }
 
@@ -188,6 +208,11 @@ void LostCommitGuard::perform(Check& check, lost_commit::Action action,
       response[0].term = with.term;
       return member_.env.transport.send(std::move(response));
     }
+    case kProbe:
+      return check.probe.send(member_, with.leader);
+    case kDefer:
+      check.deferred = message;
+      return;
     case kReport:
       return report(check.state);
     case kTurnClientsAway:
@@ -362,7 +387,9 @@ raft::NodeId LostCommitGuard::checked_leader() const {
   const raft::BasicStatus own = raft_.node->basic_status();
   const lost_commit::Leadership current{own.soft_state.leader, own.hard_state.term};
   for (const auto& [with, check] : checks_) {
-    const bool in_doubt = with == current && check.state.phase != lost_commit::Phase::kFollowing;
+    const bool in_doubt =
+        with == current && (check.state.phase != lost_commit::Phase::kFollowing ||
+                            (check.state.is_doubted && !check.state.is_confirmed));
     if (in_doubt || is_outvoted(check.state)) return raft::kNoNode;
   }
   return current.leader;

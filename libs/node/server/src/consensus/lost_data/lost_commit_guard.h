@@ -10,6 +10,7 @@
 #include "consensus/lost_data/lost_commit_machine.h"
 #include "consensus/lost_data/lost_data_guard.h"
 #include "consensus/lost_data/lost_data_peers.h"
+#include "consensus/lost_data/quorum_probe.h"
 #include "consensus/lost_data/restore_point.h"
 #include "truss/recovery/commit_check.h"
 #include "truss/recovery/lost_commit.h"
@@ -30,6 +31,8 @@ namespace truss::server {
 /// - Raft never sees a message that conflicts with the committed log.
 /// - Raft sees a leader's snapshot only after that leader has responded, or cannot respond, and
 ///   after the databases have been compared.
+/// - While a heartbeat that suggests a loss of data waits for that response, this member takes part
+///   in no election.
 ///
 /// Executor: raft.
 class LostCommitGuard {
@@ -60,7 +63,9 @@ class LostCommitGuard {
  private:
   struct Check {
     lost_commit::State state;
-    std::vector<raft::Message> held{};  ///< a snapshot, if there is one, and then appends
+    std::vector<raft::Message> held{};        ///< a snapshot, if there is one, and then appends
+    std::optional<raft::Message> deferred{};  ///< a heartbeat that suggests a loss of data
+    QuorumProbe probe{};
   };
 
   bool admit_from_leader(const raft::Message& message);

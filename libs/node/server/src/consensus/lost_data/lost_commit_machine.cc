@@ -35,6 +35,7 @@ struct Rules {
       case Event::kNoResponse: on_no_response(); break;
       case Event::kSameHistory: on_compared(false); break;
       case Event::kForked: on_compared(true); break;
+      case Event::kProbeResponse: s.has_quorum = s.is_confirmed = true; break;
     }
     // clang-format on
     return false;
@@ -42,7 +43,7 @@ struct Rules {
 
   /// Runs after each event.
   void finish() {
-    if (s.phase == kConflicting && s.has_quorum) {
+    if (s.phase == kConflicting && has_present_quorum()) {
       s.phase = kOutvoted;
       s.attempts_left = kAttempts;
       s.next_attempt = f.now;
@@ -50,6 +51,10 @@ struct Rules {
       if (f.origin != Origin::kChosen) act(kTurnClientsAway);
     }
     if (rejects_leader(s) && !is_outvoted(s) && !std::exchange(s.reported, true)) act(kReport);
+    if (awaits_confirmation() && f.now >= s.next_probe) {
+      s.next_probe = f.now + 2 * f.heartbeat_interval;
+      act(kProbe);
+    }
     if (s.attempts_left == 0 || s.asking || f.now < s.next_attempt || !f.can_ask) return;
     --s.attempts_left;
     s.asking = true;
@@ -63,13 +68,21 @@ struct Rules {
     s.last_heard = f.now;
     s.has_quorum |= commit_check::shows_quorum(m);
     if (s.phase == kGuardingRestore && s.has_quorum) s.phase = kFollowing;
+    if (f.reveals_loss && s.is_established && s.phase < kConflicting &&
+        !std::exchange(s.is_doubted, true)) {
+      postpone_probe();
+    }
     if (may_find_conflict() && !is_outdated(f)) {
       if (const auto found = commit_check::find_conflict(f.log, m)) {
         if (found->committed || f.knows_commit_term) reject(kConflicting, found->index);
         return false;
       }
     }
-    if (rejects_leader(s)) return drop();
+    if (rejects_leader(s) || awaits_confirmation()) return drop();
+    if (f.reveals_loss && s.phase == kAsking) {
+      act(kDefer);
+      return false;
+    }
     // Raft's response would depose this leader. If the check stops this member first, the leader's
     // side needs no election, in which its etcd members could lose data.
     if (is_outdated(f)) return s.phase != kAsking || f.now >= s.began + f.heartbeat_interval;
@@ -168,22 +181,23 @@ struct Rules {
   void reject(Phase phase, raft::Index conflict) {
     s.phase = phase;
     s.conflict = conflict;
+    postpone_probe();
     postpone_invitation();
     act(kReject);
   }
 
   void judge_conflict() {
     using commit_check::Cause;
-    const bool is_confirmed = f.response.leads || f.response.leader == s.with.leader;
+    const bool is_vouched_for = f.response.leads || f.response.leader == s.with.leader;
     // A newly restored member may meet a former peer that cannot state its origin, such as etcd.
     // The former peers of a forced member are removed, so LostDataGuard drops their messages.
-    const bool may_be_former = f.restored && !is_confirmed && f.response.origin == Origin::kOther;
+    const bool may_be_former = f.restored && !is_vouched_for && f.response.origin == Origin::kOther;
     const bool is_current =
-        (f.leader_is_member || is_confirmed) && !may_be_former && !f.leader_is_removed;
+        (f.leader_is_member || is_vouched_for) && !may_be_former && !f.leader_is_removed;
     const Cause cause = commit_check::cause_of_conflict(f.origin, f.response.origin, is_current);
     if (cause == Cause::kFormerCluster) {
       s.phase = kFormerCluster;
-    } else if (s.has_quorum) {
+    } else if (s.phase == kOutvoted || has_present_quorum()) {
       s.phase = kStopped;
       act(cause == Cause::kNotRestored ? kExitNotRestored : kStop);
     }
@@ -198,6 +212,14 @@ struct Rules {
   }
   void postpone_invitation() {
     s.next_invitation = f.now + kTimeoutsBetweenInvitations * f.election_timeout;
+  }
+  /// The other members acknowledge the leader's heartbeats until they have finished their checks.
+  void postpone_probe() { s.next_probe = f.now + f.election_timeout / 2; }
+  bool has_present_quorum() const { return s.has_quorum && (s.is_confirmed || !f.can_probe); }
+  bool awaits_confirmation() const {
+    const bool matters =
+        s.phase == kConflicting ? s.has_quorum : s.phase < kConflicting && s.is_doubted;
+    return matters && f.can_probe && !s.is_confirmed;
   }
   /// A member that has committed only a bootstrap or a restore has no write to lose.
   bool may_find_conflict() const {

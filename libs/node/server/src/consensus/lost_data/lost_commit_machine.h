@@ -13,7 +13,12 @@
 /// The rule: a member drops the messages of a leader that conflicts with its committed entries. It
 /// stops only if that leader has committed an entry of its own term. An election proves nothing,
 /// because the terms of two histories are not comparable. A commit needs a quorum that has accepted
-/// the leader's log, so a majority that sees the conflict never stops.
+/// the leader's log, so a majority that sees the conflict never stops. A leader that was suspended
+/// made its commits long ago, so it must also confirm that it has a quorum now (see QuorumProbe).
+///
+/// Such a leader's heartbeats can also suggest that the member has lost acknowledged entries. They
+/// reach LostDataGuard only if the leader shows no conflict. A member that has been serving or was
+/// restored demands the confirmation too, because it would have to exit.
 ///
 /// All functions are pure. LostCommitGuard supplies the events and carries out the actions.
 namespace truss::server::lost_commit {
@@ -58,17 +63,23 @@ struct State {
   bool must_have_entry = false;  ///< the leader is wrong even if it merely lacks that entry
   bool only_restore = false;     ///< the member was restored, and no key has been written since
   bool is_first = false;         ///< this is the first leader since the member's start
+  bool is_established = false;   ///< the member was restored, or had committed since its start
 
   Phase phase = Phase::kAsking;
-  bool has_quorum = false;  ///< the leader has committed an entry of its own term
-  raft::Index conflict{};   ///< a committed entry that the leader lacks or contradicts
-  raft::Index compared{};   ///< the snapshot whose database has shown no fork
+  bool has_quorum = false;    ///< the leader has committed an entry of its own term
+  bool is_confirmed = false;  ///< the leader has shown that it still has a quorum
+  /// The leader expects entries that this established member lacks. Its messages are dropped until
+  /// it is confirmed.
+  bool is_doubted = false;
+  raft::Index conflict{};  ///< a committed entry that the leader lacks or contradicts
+  raft::Index compared{};  ///< the snapshot whose database has shown no fork
   int attempts_left = 0;
   bool asking = false;               ///< a kAsk is in flight
   bool asks_before_snapshot = true;  ///< the leader has neither responded nor sent a snapshot
   bool reported = false;
   MonoTime next_attempt{};
   MonoTime next_invitation{};
+  MonoTime next_probe{};
   MonoTime last_heard{};
 };
 
@@ -82,6 +93,7 @@ enum class Event : std::uint8_t {
   // These events complete kCompare.
   kSameHistory,
   kForked,
+  kProbeResponse,  ///< completes kProbe
 };
 
 /// What the member observes at the time of an event.
@@ -97,8 +109,10 @@ struct Observations {
   bool restored = false;           ///< the log began at a restore when the member started
   bool knows_commit_term = false;  ///< its entries were committed in `term` or earlier
   bool holds_messages = false;
-  bool can_compare = false;  ///< the log has been replayed, and no comparison is running
-  bool can_ask = true;       ///< false while the replay may yet add the leader and its URL
+  bool can_compare = false;   ///< the log has been replayed, and no comparison is running
+  bool can_ask = true;        ///< false while the replay may yet add the leader and its URL
+  bool can_probe = false;     ///< the other voters can form a quorum without this member
+  bool reveals_loss = false;  ///< see lost_data::reveals_loss()
 
   // These fields are set for the events that complete kAsk.
   commit_check::Response response{};
@@ -116,6 +130,8 @@ enum class Action : std::uint8_t {
   kDropHeld,  ///< drop the postponed messages
   kReject,    ///< stop following the leader, and remove the databases that it has sent
   kInvite,    ///< respond to one heartbeat, so that the leader sends an append or a snapshot
+  kProbe,     ///< ask the leader to confirm its quorum
+  kDefer,     ///< postpone the revealing heartbeat, and all elections, until kAsking has ended
   kReport,
   kTurnClientsAway,
   // These actions end the process.

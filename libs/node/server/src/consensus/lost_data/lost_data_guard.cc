@@ -6,7 +6,6 @@
 #include "consensus/lost_data/lost_data_peers.h"
 #include "truss/apply/log_request.h"
 #include "truss/cluster/revision_bump.h"
-#include "truss/common/coding.h"
 #include "truss/datadir/data_dir.h"
 #include "truss/recovery/peer_poll.h"
 
@@ -118,8 +117,7 @@ LostDataGuard::LostDataGuard(RaftContext& raft, Removal& removal, History histor
 bool LostDataGuard::intercepts(const raft::Message& message) {
   using enum raft::MessageType;
   if (message.type == kReadIndexResp) {
-    const bool is_probe = !probe_context_.empty() && message.entries.size() == 1 &&
-                          message.entries.front().data == probe_context_;
+    const bool is_probe = probe_.is_answered_by(message);
     if (is_probe) handle(lost_data::Event::kProbeResponse, observe(message));
     return is_probe;
   }
@@ -127,6 +125,12 @@ bool LostDataGuard::intercepts(const raft::Message& message) {
       message.type == kApp || message.type == kHeartbeat || message.type == kSnap;
   if (from_leader) return !handle(lost_data::Event::kMessage, observe(message)).follow;
   return asks_vote(message) && !handle(lost_data::Event::kMessage, observe(message)).vote;
+}
+
+bool LostDataGuard::reveals_loss(const raft::Message& message) const {
+  // This runs for every message, so the cheap part of the condition comes first.
+  return message.type == raft::MessageType::kHeartbeat && message.commit > log_.last_index() &&
+         lost_data::reveals_loss(state_, observe(message));
 }
 
 void LostDataGuard::report_removal() {
@@ -231,7 +235,7 @@ void LostDataGuard::perform(lost_data::Action action, const lost_data::Observati
     case kLeave:
       return report_removal();
     case kReportLoss:
-      probe_context_ = {};  // The response to an earlier probe proves nothing about this loss.
+      probe_ = {};  // The response to an earlier probe proves nothing about this loss.
       return logger.error(
           "this member has lost data, or cannot rule that out; it does not vote or serve clients "
           "until it has caught up with a leader (see docs/reference/failure-behavior.md)",
@@ -354,22 +358,11 @@ void LostDataGuard::on_member_lists(lost_data::Event event,
 
 // --- Requests to the leader ------------------------------------------------------------------
 
-/// Asks the leader for a read index. A response proves that the leader has a quorum without this
-/// member, which ignores its heartbeats meanwhile.
 void LostDataGuard::probe(raft::NodeId leader) {
   const MonoTime now = member_.clock().now();
   if (now < next_probe_) return;
   next_probe_ = now + 2 * member_.config.heartbeat_interval;
-  if (probe_context_.empty()) {
-    probe_context_ =
-        SharedBytes::build(8, [&](char* bytes) { store_be64(bytes, member_.env.random.next()); });
-  }
-  std::vector<raft::Message> request(1);
-  request[0].type = raft::MessageType::kReadIndex;
-  request[0].from = member_.id;
-  request[0].to = leader;
-  request[0].entries.emplace_back().data = probe_context_;
-  member_.env.transport.send(std::move(request));
+  probe_.send(member_, leader);
 }
 
 /// Asks the leader to transfer its leadership, because only a new leader resends acknowledged

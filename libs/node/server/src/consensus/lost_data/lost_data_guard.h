@@ -7,6 +7,7 @@
 
 #include "consensus/context/raft_context.h"
 #include "consensus/lost_data/lost_data_machine.h"
+#include "consensus/lost_data/quorum_probe.h"
 #include "members/removal.h"
 #include "truss/recovery/commit_check.h"
 #include "truss/recovery/log_gap.h"
@@ -53,6 +54,9 @@ class LostDataGuard {
   const lost_data::State& state() const { return state_; }
   /// Returns true if raft must not process `message` now. Call it for every message.
   bool intercepts(const raft::Message& message);
+  /// Whether intercepts() would take `message` as the first evidence of a loss. A leader of another
+  /// history sends the same message, so LostCommitGuard must admit it first.
+  bool reveals_loss(const raft::Message& message) const;
   void tick() { handle(lost_data::Event::kTick, observe()); }
   /// Call this when the durable log has changed.
   void on_append() {
@@ -93,7 +97,7 @@ class LostDataGuard {
   std::vector<raft::Message> held_;  ///< messages that wait for the result of a query to the peers
   std::string restored_peer_;        ///< the URL of the peer that caused Event::kRestoredPeer
   bool reported_unknown_member_ = false;  ///< whether a report about an unknown member was logged
-  SharedBytes probe_context_;             ///< identifies the response to probe()
+  QuorumProbe probe_;
   MonoTime next_probe_;
   MonoTime next_transfer_;
   std::size_t transfers_ = 0;  ///< the number of transfer requests; rotates the successor

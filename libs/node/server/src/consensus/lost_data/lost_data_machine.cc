@@ -432,6 +432,14 @@ bool is_catching_up(const State& state) {
   return state.phase == kUnknownLoss || state.phase == kBoundedLoss || state.phase == kExactLoss;
 }
 
+bool reveals_loss(const State& state, const Observations& facts) {
+  const raft::Message& message = facts.message;
+  const bool is_ignored =
+      facts.sender_is_removed || state.forced || (state.restored && message.term < facts.term);
+  return state.phase == kTrusted && !is_ignored && message.type == raft::MessageType::kHeartbeat &&
+         message.commit > facts.last_index;
+}
+
 bool restores_log(const State& state) {
   return state.phase == kExactLoss && state.loss_marker->leader == raft::kNoNode;
 }

@@ -193,6 +193,8 @@ Step step(const State& state, Event event, const Observations& facts);
 
 /// Whether the phase is kUnknownLoss, kBoundedLoss or kExactLoss.
 bool is_catching_up(const State& state);
+/// Whether `facts.message` is a heartbeat that can make a trusted member record a loss or exit.
+bool reveals_loss(const State& state, const Observations& facts);
 /// Whether the log is still a prefix of the one that the member had, and can be restored to it.
 bool restores_log(const State& state);
 /// Returns the most recent entry that the member can ever have had, if its log ends at `end` now.

@@ -208,6 +208,51 @@ TEST_CASE_FIXTURE(ReplacedAndCompacted,
   check_no_alarm(cluster, majority);
 }
 
+TEST_CASE("stale member: a resumed leader does not stop the majority of a new cluster") {
+  for (int variant = 0; variant < 16; ++variant) {
+    const bool has_higher_term = (variant & 1) != 0;
+    const bool majority_restarts = (variant & 2) != 0;
+    const bool majority_has_longer_log = (variant & 4) != 0;
+    const bool is_slow = (variant & 8) != 0;
+    CAPTURE(variant);
+    Replaced r;
+    PeerCluster& cluster = r.cluster;
+    const auto move_leader = [&](raft::NodeId next) {
+      cluster[cluster.leader()]->cluster().move_leader(next, [](const Result<>&) {});
+      cluster.world.run_for(seconds(1));
+    };
+    for (int i = 0; has_higher_term && i < 4; ++i) move_leader(cluster.id(cluster.follower()));
+    move_leader(r.stale_id);
+    put_keys(cluster, "old", 40);
+    REQUIRE(r.leads("c"));
+    cluster["c"].pause(true);
+    cluster.wire.isolate(PeerCluster::url("c"));
+    for (const std::string& name : r.majority) cluster.kill(name);
+    for (const std::string& name : r.majority) cluster.wipe(name);
+    r.start_majority();
+    for (int i = 0; i < (majority_has_longer_log ? 80 : 5); ++i) {
+      REQUIRE(*cluster["a"].put("new" + std::to_string(i), "v"));
+    }
+    cluster.world.run_for(seconds(1));
+    if (majority_restarts) {
+      for (const std::string& name : r.majority) cluster.kill(name);
+      for (const std::string& name : r.majority) REQUIRE(cluster.start(name));
+    }
+    if (is_slow) {
+      cluster.wire.query_delay = [](const auto&, const auto&) { return milliseconds(300); };
+    }
+    cluster.wire.heal();
+    cluster["c"].pause(false);
+    cluster.world.run_for(seconds(20));
+    for (const std::string& name : r.majority) {
+      REQUIRE_FALSE(has_exited(cluster, name));
+      CHECK_FALSE(marker(cluster, name));
+      CHECK(*cluster[name].put("after", "v"));
+      CHECK(cluster[name].get("new4") == "v");
+    }
+  }
+}
+
 TEST_CASE("a restored member follows a leader of another origin that has a quorum without it") {
   PeerCluster cluster(3, snapshot_often);
   put_keys(cluster, "shared", 1);
