@@ -8,6 +8,7 @@ from e2e.backup import s3
 from e2e.backup.archive import Archive, against_etcd, compact, freeze, leases, new_member, records, transact, twin_of, utc
 from e2e.backup.relay import SentinelDropper
 from harness import BIN, ETCD, TRUSS, b64, etcd, is_listening, wait_for
+from harness.programs import ETCD_VERSIONS
 
 
 def start_proxy(lab, member, *flags, kind=None):
@@ -458,10 +459,10 @@ def test_stalls_and_compactions_do_not_end_a_timeline(lab, member, archive):
     assert (archiver.log.count("following"), archive.records()) == (1, records(member))
 
 
-@against_etcd(everyday=False)
+@pytest.mark.parametrize("kind", [ETCD, *(pytest.param(etcd(release), marks=pytest.mark.long) for release in ETCD_VERSIONS)], ids=str)
 @pytest.mark.parametrize("key", ["tenant/a", "elsewhere"])
-def test_a_proxy_with_a_namespace_is_rejected(lab, member, archive, key):
-    proxy = start_proxy(lab, member, "--namespace=tenant/", kind=ETCD if member.kind.is_truss else None)
+def test_etcds_proxy_with_a_namespace_is_rejected(lab, member, archive, key):
+    proxy = start_proxy(lab, member, "--namespace=tenant/")
     archiver = archive.follow(proxy)
     member.put(key, "1")
     wait_for(lambda: "--namespace" in archive.command("status", code=None).out, "the archive to record the rejection")
@@ -475,10 +476,10 @@ def test_a_proxy_with_a_namespace_is_rejected(lab, member, archive, key):
     assert archive.records() == records(member)
 
 
-def test_a_proxy_that_rejects_snapshots_is_skipped(lab, member, archive):
+def test_a_truss_proxy_with_a_namespace_is_rejected(lab, member, archive):
     proxy = start_proxy(lab, member, "--namespace=tenant/")
     member.put("elsewhere", "1")
-    assert "runs with --namespace" in archive.snapctl(*archive.archiver_words([proxy]), code=None).err
+    assert "--namespace" in archive.snapctl(*archive.archiver_words([proxy]), code=2).err
     archive.finish(archive.follow(f"{proxy},{member.endpoint}"))
     assert archive.records() == records(member)
 

@@ -136,8 +136,8 @@ Result<> Source::open_sentinel() {
   }
   return fail(Code::kInvalidArgument,
               "the endpoint refuses Election/Observe calls, as etcd's gRPC proxy does when "
-              "authentication is enabled, so a restore behind it could go unnoticed; set "
-              "--endpoints to the members' own addresses");
+              "authentication is enabled and Truss's does with --namespace, so a restore behind it "
+              "could go unnoticed; set --endpoints to the members' own addresses");
 }
 
 Result<Position> Source::revision() {
