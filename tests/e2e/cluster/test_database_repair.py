@@ -78,6 +78,10 @@ def test_three_members_that_cannot_start_repair_each_other(lab):
     forget_first_entries(cluster)
     for member, marker in zip(cluster, MARKERS):
         corrupt(member, marker, VERSION_FIELD)
+    waiting = cluster[0].launch()
+    waiting.wait_for_log("cannot repair the database yet")
+    assert [waiting.peer_http("/members", headers=headers).status for headers in ({}, {"Origin": "https://page.example"})] == [503, 400]
+    waiting.kill()
     cluster.start()
     assert_intact(cluster)
     assert all(" from member " in member.log for member in cluster)

@@ -71,7 +71,7 @@ def test_the_reports_follow_reloads(lab):
     member.wait_for_log("a certificate has expired")
     assert ("peer_ca", "CN=old") in expiries(member) and "A certificate has expired" in status_page(member)
     concatenate(lab, "ca.pem")
-    member.wait_for_log("failed to reload TLS files")
+    member.wait_for_log("failed to reload the trusted CA file")
     assert ("peer_ca", "CN=old") in expiries(member)
     concatenate(lab, "ca.pem", new.cert)
     wait_for(lambda: set(expiries(member)) == {("peer", "CN=peer"), ("peer_ca", "CN=new")}, "the removed CA to leave the metrics")

@@ -197,13 +197,14 @@ def test_a_revoked_member_loses_the_connections_in_both_directions(lab, pki):
 
 def test_a_member_does_not_connect_to_a_peer_of_a_removed_ca(lab, pki):
     cluster = cluster_with(lab, pki, pki.old)
+    third = cluster[2].id
     pki.trust(pki.ca)
     for member in cluster[0], cluster[1]:
         wait_for(lambda member=member: member.log.count("reloaded TLS files") == 2, "both peer contexts to be reloaded")
     cluster[2].kill()
     cluster[2].launch()
     cluster[0].wait_for_log("rejected connection on peer endpoint.*unknown authority")
-    cluster[0].wait_for_log(rf'"remote-peer-id":"{cluster[2].id:x}".*(CA|authority)')
+    cluster[0].wait_for_log(rf'"remote-peer-id":"{third:x}".*(CA|authority)')
 
 
 def test_a_proxy_does_not_reconnect_to_a_member_of_a_removed_ca(lab, pki):
