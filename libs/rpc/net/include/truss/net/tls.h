@@ -57,8 +57,6 @@ struct TlsFiles {
 
   /// Errors: those of reading, as Go words them: `open ca.pem: no such file or directory`.
   [[nodiscard]] static Result<TlsFiles> read(FileSystem& files, const TlsOptions& options);
-  /// Adds the authorities that `former` has and these lack, but for expired ones. Returns how many.
-  std::size_t keep_authorities(const TlsFiles& former);
   bool operator==(const TlsFiles&) const = default;
 };
 
