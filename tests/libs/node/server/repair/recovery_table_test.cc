@@ -200,7 +200,7 @@ const std::map<std::string, Example>& examples() {
 }
 
 void check_lone_start(Directory& d, const std::string& row, const StartForecast& forecast) {
-  SimServer member(d.cluster.world, d.disk(), d.config(), d.identify());
+  SimServer member(d.cluster.world, d.disk(), d.config());
   if (forecast.outcome == kRefuses) {
     CHECK_FALSE(member.started());
     // The member meets a corrupt record while it loads it, and names it in another notation.
