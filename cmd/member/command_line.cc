@@ -7,7 +7,6 @@
 #include "feature_gates.h"
 #include "go_args.h"
 #include "help.h"
-#include "restrictions.h"
 #include "truss/common/bytes.h"
 #include "truss/common/join.h"
 #include "truss/common/version.h"
@@ -155,7 +154,8 @@ std::vector<SetAside> set_aside(const Settings& flags,
 Result<> check_set_aside(const std::vector<SetAside>& ignored, const std::string& path,
                          Settings& of_file) {
   for (const auto& [name, flag, value] : ignored) {
-    if (!restricts_access(*flag, value) || same_value(*flag, value, of_file.text(flag->name)))
+    if (!adds_restriction(*flag, value, of_file) ||
+        same_value(*flag, value, of_file.text(flag->name)))
       continue;
     return refused(name + " has no effect, because the config file " + path +
                    " replaces all flags and variables; set " + place_of(*flag) +

@@ -2,12 +2,13 @@
 
 #include <absl/strings/escaping.h>
 
+#include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 
 #include "config_keys.h"
 #include "config_values.h"
-#include "restrictions.h"
 #include "truss/common/bytes.h"
 #include "truss/common/join.h"
 #include "truss/common/spelling.h"
@@ -15,6 +16,9 @@
 
 namespace truss::member {
 namespace {
+
+/// Maps below a longer path are not searched for misplaced keys, because each key repeats the path.
+constexpr std::size_t kMaxSectionBytes = 256;
 
 /// Returns whether an invalid value only causes a warning, because etcd's file has no such key.
 bool tolerates_invalid_value(const Flag& flag) {
@@ -52,10 +56,16 @@ class ConfigReader {
   }
 
  private:
+  /// Whether a later key or merge has replaced a key. Overriding a merged key is usually
+  /// deliberate.
+  enum class Replaced : std::uint8_t { kNo, kMergedKey, kWrittenKey };
+
   /// The keys around a map, each followed by a dot.
   struct Section {
-    std::string path;     ///< as etcd spells and nests them
-    std::string written;  ///< as the file does
+    std::string path;         ///< as etcd spells and nests them
+    std::string written;      ///< as the file does
+    bool is_unknown = false;  ///< one of the keys is unknown
+    Replaced replaced = Replaced::kNo;
   };
 
   /// A key that etcd ignores, although it was meant to set `flag`.
@@ -63,41 +73,57 @@ class ConfigReader {
     std::string written;
     const Flag* flag;
     YamlNode::Entry entry;
+    Replaced replaced;
   };
 
   /// Keys that differ only in case take effect in sorted order, as in etcd.
   Result<> read_map(const Section& section, const YamlNode& map) {
+    if (section.written.size() > kMaxSectionBytes) return {};
     for (const auto& [key, entry] : map.entries) TRUSS_TRY(read_key(section, key, entry));
+    for (const auto& [key, entry] : map.replaced) {
+      Section earlier = section;
+      if (section.replaced == Replaced::kNo)
+        earlier.replaced = entry.is_merged ? Replaced::kMergedKey : Replaced::kWrittenKey;
+      TRUSS_TRY(read_key(earlier, key, entry));
+    }
     return {};
   }
 
   Result<> read_key(const Section& section, const std::string& key, const YamlNode::Entry& entry) {
-    const std::string written = section.written + key;
-    // A key that contains a dot would pass for a path.
-    const std::string path = key.find('.') == std::string::npos ? ascii_lower(written) : "";
     const YamlNode& value = *entry.value;
-    if (const std::string inner = meant_section(section.path, key); !inner.empty()) {
-      if (inner != path) warn_of_unknown(written, inner);
-      if (inner == path && value.kind != YamlNode::Kind::kMap &&
+    if (section.is_unknown && entry.defines_anchor) return {};  // It is meant to be used elsewhere.
+    const bool is_read = !section.is_unknown && section.replaced == Replaced::kNo;
+    const std::string written = section.written + key;
+    // A key that contains a dot would pass for a path, so it is quoted.
+    const bool has_dot = key.find('.') != std::string::npos;
+    const std::string path = has_dot || !is_read ? "" : ascii_lower(written);
+    Section inner = section;
+    inner.written = (has_dot ? truss::quoted(written) : written) + ".";
+    if (const std::string meant = meant_section(section.path, key); !meant.empty()) {
+      if (meant == path && value.kind != YamlNode::Kind::kMap &&
           value.kind != YamlNode::Kind::kNull) {
         return refused_at(
             entry.line, "key " + written +
                             ": expected a map; indent its keys on the next lines, without dashes");
       }
-      // The quotes keep the keys inside from passing for a path.
-      return read_map({inner + ".", (path.empty() ? truss::quoted(written) : written) + "."},
-                      value);
+      if (meant != path && is_read) warn_of_unknown(written, meant);
+      inner.path = meant + ".";
+      return read_map(inner, value);
     }
     if (const Flag* flag = flag_at(path)) return read_setting(*flag, written, value);
     if (const Flag* flag = meant_flag(section.path, key)) {
-      strays_.push_back({written, flag, entry});
-    } else {
+      strays_.push_back({written, flag, entry, section.replaced});
+    } else if (is_read) {
       warn_of_unknown(written, "");
     }
-    return {};
+    // An unknown map may be a misspelled section. Its path tells the two kinds of TLS keys apart.
+    if (ascii_lower(key).find("peer") != std::string::npos) inner.path = "peer-transport-security.";
+    inner.is_unknown = true;
+    return entry.defines_anchor ? Result<>() : read_map(inner, value);
   }
 
   Result<> read_setting(const Flag& flag, const std::string& written, const YamlNode& node) {
+    mentioned_.insert(&flag);
     if (is_later(flag)) return warn_of_unknown(written, ""), Result<>();
     if (is_obsolete(flag, level_)) {
       settings_.warnings.push_back(obsolete_warning(flag, written));
@@ -110,8 +136,10 @@ class ConfigReader {
           {"ignored a config file key, as etcd does: " + value.error().message, "key", written});
     } else if (!value->empty()) {
       values_[&flag] = *std::move(value);
-    } else if (node.kind != YamlNode::Kind::kNull || takes_list(flag)) {
-      values_.erase(&flag);  // The same key may have come before, in another case.
+    } else if (values_.contains(&flag)) {
+      return refused_at(
+          node.line,
+          "key " + written + " is empty, and is also set in another case; keep only one of them");
     }
     return {};
   }
@@ -149,7 +177,8 @@ class ConfigReader {
     const auto value = config_value(flag, stray.written, node);
     const std::string text = value ? join_words(*value, ",") : node.text;
     const bool is_unreadable = !value && node.kind != YamlNode::Kind::kScalar;
-    const bool restricts = restricts_access(flag, is_unreadable ? "true" : text);
+    const bool restricts = adds_restriction(flag, is_unreadable ? "true" : text, settings_);
+    if (stray.replaced != Replaced::kNo) return check_replaced(stray, text, restricts);
     const bool matters =
         restricts || misspells(stray.written, place) || is_essential(flag, settings_);
     if (matters && would_change(flag, value)) {
@@ -159,6 +188,21 @@ class ConfigReader {
     }
     warn_of_unknown(stray.written, place);
     return {};
+  }
+
+  /// Fails if the replaced value `text` was the only data directory, or a restriction that no
+  /// longer applies. A merged restriction is lifted on purpose if the file repeats its key.
+  Result<> check_replaced(const StrayKey& stray, const std::string& text, bool restricts) const {
+    const Flag& flag = *stray.flag;
+    const auto given = values_.find(&flag);
+    const bool is_set =
+        given != values_.end() && !same_value(flag, given->second.front(), flag.default_value);
+    const bool is_lifted = stray.replaced == Replaced::kMergedKey && mentioned_.contains(&flag);
+    const bool is_needed = restricts ? !is_lifted : flag.name == "data-dir" && !text.empty();
+    if (is_set || !is_needed) return {};
+    return refused_at(stray.entry.line, "the key " + place_of(flag) +
+                                            " has no effect, because a repeated key or a merge "
+                                            "(<<) replaces it; keep only one of them");
   }
 
   static std::string advice_for(const std::string& place) {
@@ -176,6 +220,7 @@ class ConfigReader {
   Settings& settings_;
   const std::optional<server::CompatLevel> level_;
   std::map<const Flag*, ConfigValue> values_;  ///< no value is empty
+  std::set<const Flag*> mentioned_;            ///< also those with an empty value
   std::vector<StrayKey> strays_;
 };
 

@@ -4,6 +4,7 @@
 #include <initializer_list>
 #include <map>
 
+#include "go_args.h"
 #include "truss/common/spelling.h"
 
 namespace truss::member {
@@ -153,9 +154,20 @@ bool misspells(std::string_view written, std::string_view path) {
   return corrected == path && !equals_ignoring_case(written, path);
 }
 
+bool adds_restriction(const Flag& flag, std::string_view text, const Settings& in_place) {
+  if (flag.name == "client-cert-auth" && in_place.given("trusted-ca-file")) return false;
+  if (flag.name == "peer-client-cert-auth" && in_place.given("peer-trusted-ca-file") &&
+      any_url_is_secure(in_place, {"listen-peer-urls"}))
+    return false;
+  if (flag.name.ends_with("client-cert-auth")) return parse_go_bool(text).value_or(true);
+  return !text.empty() &&
+         (flag.name.ends_with("trusted-ca-file") || flag.name.ends_with("-crl-file") ||
+          flag.name.find("-cert-allowed-") != std::string_view::npos);
+}
+
 bool is_essential(const Flag& flag, const Settings& in_place) {
   if (in_place.given(flag.name)) return false;
-  if (flag.name == "data-dir" || flag.name == "wal-dir") return true;
+  if (flag.name == "data-dir") return true;
   if (flag.name.ends_with("cert-file") || flag.name.ends_with("auto-tls"))
     return lacks_certificate(in_place, flag.name.starts_with("peer-"));
   return (flag.name == "discovery-token" || flag.name == "discovery-endpoints") &&

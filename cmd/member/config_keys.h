@@ -32,6 +32,10 @@ std::string meant_section(const std::string& section, const std::string& key);
 /// characters outside ASCII, such as a no-break space.
 bool misspells(std::string_view written, std::string_view path);
 
+/// Returns whether the value restricts who may connect, unless it only demands the certificates
+/// that a trusted CA file in `in_place` already demands.
+bool adds_restriction(const Flag& flag, std::string_view text, const Settings& in_place);
+
 /// Returns whether the member must not start without a misplaced key for this flag, because it
 /// would use another directory, bootstrap a cluster of its own, or lack a certificate.
 /// \param in_place  the settings from the correctly placed keys

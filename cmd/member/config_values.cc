@@ -91,7 +91,9 @@ bool ignores_empty_text(const Flag& flag) {
 
 Result<ConfigValue> single_value(const Flag& flag, const YamlNode& node) {
   if (node.kind == YamlNode::Kind::kMap)
-    return refused("expected a single value, got a map; check the indentation of the next line");
+    return refused(
+        "expected a single value, got a map; put text with braces in single quotes, or check the "
+        "indentation");
   if (node.kind == YamlNode::Kind::kList)
     return refused(
         "expected a single value, got a list; separate several items with commas, without brackets "

@@ -1,6 +1,5 @@
 #include "restrictions.h"
 
-#include "go_args.h"
 #include "settings.h"
 
 namespace truss::member {
@@ -18,13 +17,6 @@ std::string first_demand(const RestrictedListeners& listeners, const net::TlsOpt
 }
 
 }  // namespace
-
-bool restricts_access(const Flag& flag, std::string_view text) {
-  if (flag.name.ends_with("client-cert-auth")) return parse_go_bool(text).value_or(true);
-  return !text.empty() &&
-         (flag.name.ends_with("trusted-ca-file") || flag.name.ends_with("-crl-file") ||
-          flag.name.find("-cert-allowed-") != std::string_view::npos);
-}
 
 Result<> check_restrictions(const RestrictedListeners& listeners, const net::TlsOptions& tls) {
   const std::string kind = listeners.for_peers ? "peer" : "client";

@@ -1,17 +1,10 @@
 #pragma once
 
-#include <string>
-#include <string_view>
-
-#include "flag_table.h"
 #include "truss/common/error.h"
 #include "truss/net/tls.h"
 
 /// A setting that restricts who may connect takes effect, or stops the start.
 namespace truss::member {
-
-/// Returns whether this value of the flag restricts who may connect.
-bool restricts_access(const Flag& flag, std::string_view text);
 
 /// The listeners for clients or for peers, and their settings.
 struct RestrictedListeners {

@@ -336,7 +336,8 @@ bool is_obsolete(const Flag& flag, std::optional<server::CompatLevel> level) {
 }
 
 Warning obsolete_warning(const Flag& flag, const std::string& written) {
-  return {"ignored a setting that exists only in etcd " + releases_of(flag), "setting", written};
+  return {"ignored a setting of an earlier release (etcd " + releases_of(flag) + ")", "setting",
+          written};
 }
 
 Result<> settle(Settings& settings) {

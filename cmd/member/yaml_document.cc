@@ -12,6 +12,9 @@ namespace {
 
 using YamlKind = YamlNode::Kind;
 
+/// A merge copies entries, so each of them counts towards the expanded size again.
+constexpr std::size_t kMergedEntryBytes = 16;
+
 std::string_view yaml_text(const yaml_char_t* text) {
   return text == nullptr ? "" : reinterpret_cast<const char*>(text);
 }
@@ -29,7 +32,7 @@ std::string_view syntax_advice(std::string_view problem) {
   for (const auto& [part, advice] : kAdvice) {
     if (problem.find(part) != std::string_view::npos) return advice;
   }
-  return "check the indentation, colons and quotes up to this line";
+  return "check the indentation, colons and quotes up to this line, and look for no-break spaces";
 }
 
 /// The events of libyaml's parser, one at a time.
@@ -155,9 +158,9 @@ class YamlBuilder {
                                             " levels deep; check the brackets");
     }
     if (bytes_ <= YamlDocument::kMaxBytes) return {};
-    return refused_at(events_.line(), "the aliases expand to more than " +
+    return refused_at(events_.line(), "the aliases and merges expand to more than " +
                                           std::to_string(YamlDocument::kMaxBytes >> 20) +
-                                          " MiB; use fewer aliases");
+                                          " MiB; use fewer of them");
   }
 
   Result<const YamlNode*> read_alias(std::size_t depth) {
@@ -213,18 +216,29 @@ class YamlBuilder {
           "a key is empty, a list or a map; check for a template variable that was not filled in");
     }
     TRUSS_TRY(events_.advance());
+    const bool defines_anchor = !is(YAML_ALIAS_EVENT) && !anchor_name().empty();
     TRUSS_ASSIGN(const YamlNode* value, read_node(depth));
     if (key->plain && key->text == "<<") return merge(*value, line, map);
-    map.entries[key->text] = {line, value};
+    insert(key->text, {line, value, defines_anchor}, map);
     return {};
   }
 
-  static Result<> merge(const YamlNode& value, std::size_t line, YamlNode& into) {
+  static void insert(const std::string& key, const YamlNode::Entry& entry, YamlNode& map) {
+    const auto [place, is_new] = map.entries.try_emplace(key, entry);
+    if (!is_new) map.replaced.emplace_back(key, std::exchange(place->second, entry));
+  }
+
+  Result<> merge(const YamlNode& value, std::size_t line, YamlNode& into) {
     const auto sources = value.kind == YamlKind::kList ? value.items : std::vector{&value};
     for (auto source = sources.rbegin(); source != sources.rend(); ++source) {
       if ((*source)->kind != YamlKind::kMap)
         return refused_at(line, "<< can merge only maps; give it a map or a list of maps");
-      for (const auto& [key, entry] : (*source)->entries) into.entries[key] = entry;
+      TRUSS_TRY(
+          count(kMergedEntryBytes * ((*source)->entries.size() + (*source)->replaced.size()), 0));
+      for (const auto& [key, entry] : (*source)->entries)
+        insert(key, {entry.line, entry.value, entry.defines_anchor, true}, into);
+      into.replaced.insert(into.replaced.end(), (*source)->replaced.begin(),
+                           (*source)->replaced.end());
     }
     return {};
   }

@@ -6,6 +6,7 @@
 #include <map>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "truss/common/error.h"
@@ -18,6 +19,8 @@ struct YamlNode {
   struct Entry {
     std::size_t line = 0;  ///< of the key
     const YamlNode* value = nullptr;
+    bool defines_anchor = false;
+    bool is_merged = false;
   };
 
   Kind kind = Kind::kNull;
@@ -27,6 +30,8 @@ struct YamlNode {
   bool plain = false;
   std::vector<const YamlNode*> items;
   std::map<std::string, Entry> entries;
+  /// The entries that a repeated key or a merge has replaced.
+  std::vector<std::pair<std::string, Entry>> replaced;
 };
 
 /// A YAML document as etcd's parser (go-yaml v2) resolves it. The entries of a map take effect from

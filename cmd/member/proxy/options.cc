@@ -6,8 +6,6 @@
 #include <algorithm>
 #include <limits>
 
-#include "restrictions.h"
-
 namespace truss::member {
 namespace {
 
@@ -67,7 +65,10 @@ Result<> set_client_tls(const ProxyFlags& flags, GrpcProxySettings& out) {
     return refused("KeyFile and CertFile must both be present[key: " + tls.key_file +
                    ", cert: " + tls.cert_file + "]");
   }
-  return check_restrictions({.any_uses_tls = out.auto_tls || !tls.empty()}, tls);
+  if (tls.crl_file.empty() || !tls.ca_file.empty()) return {};
+  return refused(
+      "--client-crl-file needs --trusted-ca-file, --cert-file and --key-file to verify client "
+      "certificates; set them, or remove the setting");
 }
 
 void set_cluster(const ProxyFlags& flags, const std::vector<discovery::ClientEndpoint>& discovered,

@@ -167,20 +167,48 @@ TEST_CASE("config file: nesting and aliases have limits") {
     deep += head + " [" + alias + "]\n";
   }
   CHECK(rejection_of(wide).find("more than 4 MiB") != std::string::npos);
+  std::string merged = "x: &x {";
+  for (int i = 0; i < 100'000; ++i) merged += "a,";
+  CHECK(rejection_of(merged + "}\n<<: {<<: {<<: [*x, *x]}}").find("more than 4 MiB") !=
+        std::string::npos);
   CHECK(rejection_of(deep).find("32 levels") != std::string::npos);
 }
 
 TEST_CASE("config file: a later key or merge replaces the whole earlier value") {
   const auto s = read_config(
-      "wal-dir: /w\nclient-transport-security: {trusted-ca-file: /ca}\nname: a\nmax-wals: 1\n"
+      "wal-dir: /w\nclient-transport-security: {key-file: /k}\nname: a\nmax-wals: 1\n"
       "wal-dir:\nclient-transport-security: {cert-file: /c}\n<<: {name: b}\n"
       "x: &n 2\ny: &n 3\nmax-wals: *n\n");
   REQUIRE(s);
   CHECK_FALSE(s->given("wal-dir"));
-  CHECK_FALSE(s->given("trusted-ca-file"));
+  CHECK_FALSE(s->given("key-file"));
   CHECK(s->text("cert-file") == "/c");
   CHECK(s->text("name") == "b");
   CHECK(s->number("max-wals") == 3);
+}
+
+TEST_CASE("config file: a replacement must not drop a restriction or the data directory") {
+  const std::string strict = "client-transport-security: {trusted-ca-file: /ca}\n";
+  const std::string open = "client-transport-security: {cert-file: /c}\n";
+  for (const std::string& text :
+       {strict + open, strict + "<<: {" + open + "}", "<<: {" + strict + "}\n" + open,
+        strict + "client-transport-security:",
+        strict + "client-transport-security: {trusted-ca-file: ''}",
+        std::string(
+            "client-transport-security: {client-cert-auth: true, <<: {client-cert-auth: false}}"),
+        std::string("data-dir: /d\ndata-dir:"), std::string("<<: {data-dir: /d}\ndata-dir: ''")}) {
+    CHECK_MESSAGE(rejection_of(text).find("a merge (<<) replaces it") != std::string::npos, text);
+  }
+  CHECK(rejection_of("Data-Dir: /d\ndata-dir: ''").find("in another case") != std::string::npos);
+  for (const std::string& text :
+       {open + strict, strict + strict,
+        "<<: {" + strict + "}\nclient-transport-security: {trusted-ca-file: ''}",
+        std::string(
+            "client-transport-security: {<<: {client-cert-auth: true}, client-cert-auth: no}"),
+        std::string("data-dir:\ndata-dir: /d\ndata-dir: /e"),
+        std::string("max-wals: [x]\nmax-wals: 1")}) {
+    CHECK_MESSAGE(rejection_of(text).empty(), text);
+  }
 }
 
 TEST_CASE("config file: an empty text replaces a default that is text") {
@@ -240,8 +268,13 @@ TEST_CASE("config file: a key without effect stops the start if the member must 
         "line 2: the key \"client-cert-auth\" has no effect; write it as client-cert-auth in the "
         "section client-transport-security, or remove it");
   for (const char* const text :
-       {"data_dir: /d", "Max_Wals: 9", "max_wals: many", "clientCertAuth: yes", "allowed-cn: [a]",
-        "allowed-hostname: a", "peer-trusted-ca-file: /ca",
+       {"data_dir: /d",
+        "Max_Wals: 9",
+        "max_wals: many",
+        "clientCertAuth: yes",
+        "allowed-cn: [a]",
+        "allowed-hostname: a",
+        "peer-trusted-ca-file: /ca",
         "client-transport-security.client-cert-auth: true",
         "client_transport_security: {cert-file: /c}",
         "clientTransportSecurity: {trusted-ca-file: /ca}",
@@ -249,7 +282,15 @@ TEST_CASE("config file: a key without effect stops the start if the member must 
         "client-transport-security: {crl-file: /r}",
         "peer-transport-security: {peer-client-cert-auth: true}",
         "client-transport-security: {peer-transport-security: {allowed-cn: [a]}}",
-        "socket-options: {data-dir: /d}", "discovery-endpoints: ['http://a:1']",
+        "socket-options: {data-dir: /d}",
+        "etcd: {data-dir: /d}",
+        "tls: {client-cert-auth: true}",
+        "x: &t {trusted-ca-file: /ca}\nclient-transport-securty: *t",
+        "auto-tls: {trusted-ca-file: /ca}",
+        "client-transport-security: {trusted-ca-file: /ca}\npeer-transport-securty: "
+        "{trusted-ca-file: /ca}",
+        "peer-transport-security: {peer-client-cert-auth: true, trusted-ca-file: /ca}",
+        "discovery-endpoints: ['http://a:1']",
         "listen-client-urls: https://127.0.0.1:1\ncert-file: /c"}) {
     CHECK_MESSAGE(rejection_of(text).find("has no effect") != std::string::npos, std::string(text));
   }
@@ -257,12 +298,26 @@ TEST_CASE("config file: a key without effect stops the start if the member must 
 
 TEST_CASE("config file: other keys without effect only warn") {
   for (const char* const text :
-       {"max_wals: 5", "data_dir:", "data_dir: /d\ndata-dir: /d", "enable_v2: true", "maxWals: 9",
-        "grpc_keepalive_timeout: 20000000000", "client-cert-auth: false", "client_cert_auth: no",
-        "trusted-ca-file: ''", "allowed-cn: []", "cert-file: /c", "socket-reuse-port: true",
-        "peer-skip-client-san-verification: true", "socket-options.reuse-port: true",
+       {"max_wals: 5",
+        "data_dir:",
+        "data_dir: /d\ndata-dir: /d",
+        "enable_v2: true",
+        "maxWals: 9",
+        "grpc_keepalive_timeout: 20000000000",
+        "client-cert-auth: false",
+        "client_cert_auth: no",
+        "trusted-ca-file: ''",
+        "allowed-cn: []",
+        "cert-file: /c",
+        "socket-reuse-port: true",
+        "peer-skip-client-san-verification: true",
+        "socket-options.reuse-port: true",
         "client-transport-security: {tls-min-version: TLS1.3}",
         "x-tls: &tls {client-cert-auth: true}",
+        "x: {tls: &tls {client-cert-auth: true}, data-dir: &d /d}",
+        "x: {name: a, wal-dir: /w}",
+        "listen-peer-urls: https://127.0.0.1:1\npeer-transport-security: {peer-client-cert-auth: "
+        "true, trusted-ca-file: /ca}",
         "client-cert-auth: true\nclient-transport-security: {client-cert-auth: yes}",
         "initial-cluster: a=http://a:1\ndiscovery-token: t"}) {
     CAPTURE(std::string(text));
@@ -332,7 +387,8 @@ TEST_CASE("config file: a restriction beside it stops the start, unless the file
     return std::holds_alternative<Settings>(
         read_settings({"--config-file", file.path(), flag}, {variable}, files));
   };
-  CHECK_FALSE(starts("--client-cert-auth", ""));
+  CHECK_FALSE(starts("--peer-client-cert-auth", ""));
+  CHECK(starts("--client-cert-auth", ""));
   CHECK_FALSE(starts("--trusted-ca-file=/other", ""));
   CHECK_FALSE(starts("--name=a", "ETCD_PEER_CERT_ALLOWED_CN=a"));
   CHECK_FALSE(starts("--name=a", "ETCD_CLIENT_CRL_FILE=/r"));

@@ -23,7 +23,7 @@ COMPARED = ["name", "data-dir", "wal-dir", "heartbeat-interval", "election-timeo
             "initial-advertise-peer-urls", "listen-peer-urls", "advertise-client-urls", "listen-client-urls", "host-whitelist", "initial-cluster",
             "initial-cluster-token", "quota-backend-bytes", "corrupt-check-time-interval", "auto-compaction-retention"]
 # etcd starts with these mistakes, but not with the settings that the file's author meant.
-STRICTER = re.compile(r"line \d+: .*(has no effect|an item is empty|which YAML treats as text|a second YAML document|<document start>)"
+STRICTER = re.compile(r"line \d+: .*(has no effect|is empty|which YAML treats as text|a second YAML document|<document start>)"
                       r"|needs --trusted-ca-file|would not keep any client out|no such file or directory")
 SYNTAX_OR_SHAPE = re.compile(r"error converting YAML|error unmarshaling JSON")
 
