@@ -66,6 +66,9 @@ bool LostCommitGuard::intercepts(const raft::Message& message) {
       return true;
     }
     if (elects && check.deferred) return true;
+    // The sender of a transfer relies on entries that this member may have lost.
+    const bool is_doubted = is_sender && check.state.is_doubted && !check.state.is_confirmed;
+    if (message.type == kTimeoutNow && (check.deferred || is_doubted)) return true;
     if (!rejects_leader(check.state)) continue;
     if (is_outvoted(check.state) && !(is_sender && from_leader)) return true;
     if (is_sender && message.type == kReadIndexResp) return true;
