@@ -8,9 +8,9 @@ PERMISSIONS = ["--v2-deprecation=write-only-drop-data", "--v2-deprecation=write-
 ADVICE = "start once with --v2-deprecation=write-only-drop-data or write-only-skip-check"
 
 
-def put_v2_key(member):
+def put_v2_key(member, status=201):
     form = {"Content-Type": "application/x-www-form-urlencoded"}
-    assert member.http("/v2/keys/network", "value=10.0.0.0", method="PUT", headers=form).status == 201
+    assert member.http("/v2/keys/network", "value=10.0.0.0", method="PUT", headers=form).status == status
 
 
 def etcd_with_v2_key(lab, place):
@@ -57,6 +57,16 @@ def test_a_member_that_joins_a_cluster_with_v2_keys_stops(lab):
     assert joiner.launch().wait() == 1 and ADVICE in joiner.last_line
     joiner.launch(PERMISSIONS[0]).wait_for_log("ready to serve client requests")
     assert joiner.get("key19", serializable=True) == "value"
+
+
+def test_one_permitted_start_deletes_all_v2_writes_of_the_log(lab):
+    cluster = etcd_with_v2_key(lab, "WAL")
+    joiner = cluster.add(truss("3.4"), learner=True)
+    joiner.launch(PERMISSIONS[0]).wait_for_log("saved snapshot")
+    put_v2_key(cluster[0], status=200)
+    wait_for(lambda: joiner.log.count("saved snapshot") > 1, "a second snapshot", 30)
+    joiner.stop()
+    joiner.launch().wait_for_log("ready to serve client requests")
 
 
 def test_v2_requests_without_a_key_stop_no_member(lab):

@@ -413,9 +413,9 @@ void ApplyLoop::record_legacy(const raft::Entry& entry, const LegacyRequest& req
   legacy_seen_ = true;
   if (!writes_v2_key(request)) return;
   if (!member_.config.drop_v2_keys) member_.env.process.fatal(v2_write_advice(entry, request.path));
-  if (std::exchange(v2_key_seen_, true)) return;
-  // After that snapshot, the member starts without --v2-deprecation.
+  // After a snapshot that covers the last such entry, the member starts without --v2-deprecation.
   status_.snapshot_wanted = true;
+  if (std::exchange(v2_key_seen_, true)) return;
   logger_.warn("deleting the v2 keys of the raft log, as --v2-deprecation permits",
                {{"first", std::string_view(request.path)}});
 }
