@@ -104,6 +104,10 @@ Result<std::vector<std::string>> carry_out(Session& session, const std::string& 
 /// Replaces a refusal with a repair that gives up the lost entries. Returns false if there is none.
 bool plan_discard(tool::Console& console, const waltool::Evidence& evidence,
                   waltool::Judgement& judgement) {
+  // The member's own repair would leave the records after the cut in the WAL.
+  if (waltool::is_cut_without_database(evidence) && evidence.faults.front().resumed &&
+      plan_torn_discard(console, evidence, judgement))
+    return true;
   if (waltool::may_discard_lost(evidence, judgement)) {
     judgement.repair.kind = waltool::RepairKind::kRecover;
     return true;

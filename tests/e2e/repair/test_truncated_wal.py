@@ -134,7 +134,7 @@ def test_a_commit_after_unreadable_records_is_no_torn_write_without_the_database
     data, kept = (with_torn_commit(lab, original), 30) if level == "3.4" else (without_last_entries(lab), 2)
     LOSSES[loss](data)
     member = refusing_member(lab, data, "no crash causes both")
-    walctl("repair", "--discard-lost", data.path)
+    assert "discards entries" in walctl("repair", "--discard-lost", data.path).err
     assert member.start().count() == kept
 
 
@@ -155,6 +155,11 @@ def with_stale_snapshot(lab, starts):
     return data
 
 
+def remove_torn_record(data):
+    """Without a database, a sole voter accepts no torn write."""
+    overwrite(data.wal, data.wal.read_bytes().rindex(TORN_RECORD), bytes(len(TORN_RECORD)))
+
+
 def test_a_snapshot_that_is_ahead_of_an_intact_database_does_not_stop_the_member(lab):
     data = with_stale_snapshot(lab, starts=1)
     no_database = data.copy(lab.dir / "no-database")
@@ -162,12 +167,14 @@ def test_a_snapshot_that_is_ahead_of_an_intact_database_does_not_stop_the_member
     no_database.db.unlink()
     member = refusing_member(lab, no_database, reason="move it aside")
     no_database.snaps[-1].unlink()
+    remove_torn_record(no_database)
     assert member.start().count() == 1
 
 
 def test_a_later_snapshot_of_an_earlier_term_proves_nothing(lab):
     data = with_stale_snapshot(lab, starts=2)
     data.db.unlink()
+    remove_torn_record(data)
     repaired = data.copy(lab.dir / "repaired")
     assert lab.member(TRUSS, *QUICK, data=data.path).count() == 1
     walctl("repair", repaired.path)

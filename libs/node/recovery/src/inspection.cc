@@ -184,13 +184,14 @@ class Inspector {
   std::optional<std::string> proof_of_truncation(const StartingDb& db,
                                                  const WalRepair::Remains& remains) {
     const wal::Salvage& log = remains.log;
-    if (config_.force_new_cluster || !log.end_known || has_current_record(log)) return std::nullopt;
+    if (config_.force_new_cluster || has_current_record(log)) return std::nullopt;
+    if (!log.end_known && !log.corruption.empty()) return std::nullopt;
     // A member commits its database before it takes a snapshot. A `.snap` file that is ahead of an
     // intact database is therefore a leftover, as when a backup was copied over the directory.
     const bool intact_db =
         db.summary.meta.consistent_index > 0 && !db.older && remains.salvageable == raft::Index();
     std::optional<std::string> proof;
-    if (!intact_db || (!summary().faults.empty() && !log.corruption.empty()))
+    if (log.end_known && (!intact_db || (!summary().faults.empty() && !log.corruption.empty())))
       proof = find_later_commit(dir_, env_.files, summary(), log, db.summary);
     if (proof || config_.unsafe_no_fsync) return proof;
     return find_cut_without_database(dir_, env_.files, summary());
