@@ -4,7 +4,7 @@ import types
 
 import pytest
 
-from harness import ETCD, ClientTls, run, truss
+from harness import ETCD, TRUSS, ClientTls, run, truss
 
 
 @pytest.fixture(scope="module")
@@ -35,3 +35,13 @@ def test_a_restart_keeps_the_certificate(cluster):
     before = certificate.read_text()
     cluster[0].restart()
     assert certificate.read_text() == before
+
+
+@pytest.mark.parametrize("emptied", [["cert.pem"], ["key.pem"], ["cert.pem", "key.pem"]], ids="+".join)
+def test_files_that_a_power_failure_left_empty_are_replaced(lab, emptied):
+    member = lab.member(TRUSS, "--auto-tls")
+    member.put("key", "value")
+    member.kill()
+    for name in emptied:
+        (member.data / "fixtures/client" / name).write_bytes(b"")
+    assert member.start().get("key") == "value"

@@ -11,6 +11,7 @@
 #include "tls/openssl_ptr.h"
 #include "tls/tls_files.h"
 #include "truss/common/check.h"
+#include "truss/common/file_writes.h"
 #include "truss/common/own_files.h"
 
 namespace truss::net {
@@ -80,12 +81,6 @@ std::string pem(Write write) {
   return {text, size};
 }
 
-Result<> write_text(FileSystem& files, const std::string& path, const std::string& text,
-                    std::uint32_t mode) {
-  TRUSS_ASSIGN(const auto file, create_anew(files, path, {.mode = mode}));
-  return file->pwrite(text, 0);
-}
-
 /// Whether the subject and the issuer are both `O=etcd`, as in the certificates of --auto-tls.
 bool is_generated(const X509* certificate) {
   const auto is_etcd = [](const X509_NAME* name) {
@@ -96,10 +91,12 @@ bool is_generated(const X509* certificate) {
   return is_etcd(X509_get_subject_name(certificate)) && is_etcd(X509_get_issuer_name(certificate));
 }
 
-/// Whether the existing files are kept. Only an expired certificate that --auto-tls generated is
-/// replaced; one that an operator has installed is kept.
+/// Whether the existing files are kept. An empty file, which etcd leaves after a power failure, and
+/// an expired certificate that --auto-tls generated are replaced. An operator's files are kept.
 bool is_reusable(FileSystem& files, const CertificateFiles& paths) {
-  if (!exists(files, paths.certificate) || !exists(files, paths.key)) return false;
+  for (const std::string& path : {paths.certificate, paths.key}) {
+    if (files.stat(path).value_or(FileInfo()).size == 0) return false;
+  }
   const auto text = read_file(files, paths.certificate);
   if (!text) return true;  // the error is reported when the file is loaded
   const auto certificate = parse_certificates(*text, paths.certificate);
@@ -128,8 +125,13 @@ Result<CertificateFiles> self_signed_certificate(FileSystem& files, const std::s
   if (is_reusable(files, out)) return out;
   TRUSS_TRY(make_dirs(files, directory));
   const TlsFiles made = self_signed(hosts, years);
-  TRUSS_TRY(write_text(files, out.certificate, made.certificate, 0644));
-  TRUSS_TRY(write_text(files, out.key, made.key, 0600));
+  // The key is missing until the end, so that a crash never leaves a pair that does not match.
+  if (exists(files, out.key)) {
+    TRUSS_TRY(files.remove(out.key));
+    TRUSS_TRY(files.sync_dir(directory));
+  }
+  TRUSS_TRY(replace_file(files, out.certificate, made.certificate, {.mode = 0644}));
+  TRUSS_TRY(replace_file(files, out.key, made.key));
   out.made = true;
   return out;
 }
