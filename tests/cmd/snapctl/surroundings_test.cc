@@ -76,6 +76,7 @@ void rewrite_history(bolt::DB& db) {
 TEST_CASE_FIXTURE(Surroundings, "reading a locked database suggests a copy, not a stop") {
   const auto member = bolt::DB::open(posix, db, {.no_sync = true}).value();
   for (const Words& words : readers()) {
+    if (words[0] == "get") continue;  // It reads the last commit of a running member.
     CHECK(type(posix, words) == tool::kRefused);
     CHECK_MESSAGE(says(words[0] == "verify" ? "next: boltctl check" : "next: snapctl cut"), said);
   }

@@ -166,7 +166,9 @@ def test_fsck_does_not_claim_a_loss_if_only_the_wal_was_rolled_back(lab):
     member.stop()
     shutil.rmtree(member.data / "member/wal")
     shutil.copytree(backup / "member/wal", member.data / "member/wal")
-    assert "starts, but may lack its last writes" in walctl("fsck", member.data, code=11).out
+    assert member.launch().wait() == 1 and "a copy of a running member needs --force-new-cluster once" in member.last_line
+    assert "it needs `walctl repair` first" in walctl("fsck", member.data, code=11).out
+    walctl("repair", member.data)
     assert member.start().count() == 5
 
 

@@ -89,7 +89,7 @@ def test_unapplied_entries_are_checked_for_permission(lab, method):
 def test_a_directory_can_be_recovered_again_and_again(lab):
     member = lab.member(TRUSS, *QUICK).restart()
     for count, method in enumerate(["remember", "remember", "force", "force", "remember"], 1):
-        member.put(f"key{count}")
+        member.restart().put(f"key{count}")  # After a start without it, --force-new-cluster acts again.
         member.kill()
         recover(member, method)
         assert (member.count(), member.revision()) == (count, 1 + count + count * BILLION)

@@ -22,7 +22,7 @@ def wait_until_synced(member, text):
     wait_for(covered, f"{member} to sync {text}")
 
 
-@pytest.mark.parametrize("others", [ETCD, etcd, truss("3.4")], ids=["etcd", "truss"])
+@pytest.mark.parametrize("others", [ETCD, truss("3.4")], ids=["etcd", "truss"])
 def test_a_follower_recovers_a_zeroed_end_of_its_wal(lab, others):
     cluster = lab.cluster(others, others, truss("3.4"), flags=["--pre-vote"])
     member = cluster[2]

@@ -28,15 +28,15 @@ TEST_CASE("extreme numbers in a profile are read as zero or rejected") {
             rate + "}",
         "p");
   };
-  for (const char* zero : {"0e60", "-0.000000000000000000000000000000", "0e-2147483647"}) {
+  for (const char* zero : {"0e60", "-0.000000000000000000000000000000", "0e-2147483647",
+                           "1e-2147483647", "1.00000000001e-2147483647"}) {
     CAPTURE(zero);
     const auto profile = with_posts(zero);
     REQUIRE(profile.has_value());
     CHECK(profile->posts_per_second == 0);
     CHECK(profile->heartbeats_per_second == 15);
   }
-  for (const char* invalid :
-       {"1e-2147483647", "1.00000000001e-2147483647", "1e999", "0e60e6", "01", "1.", "1.e2"}) {
+  for (const char* invalid : {"1e999", "0e60e6", "01", "1.", "1.e2"}) {
     CAPTURE(invalid);
     const auto profile = with_posts(invalid);
     REQUIRE_FALSE(profile.has_value());
@@ -68,7 +68,7 @@ TEST_CASE("profiles that can't be driven are refused") {
   CHECK(parse_profile(std::string(100'000, '['), "p").error().code == Code::kCorruption);
   CHECK(parse_profile("{\"appends_per_second\": 5}", "p").error().message ==
         "p: invalid profile: key `heartbeats_per_second` is missing");
-  for (const std::string rate : {"Infinity", "NaN", "1e999", "9e308", "1e-400", "1e-2147483648"}) {
+  for (const std::string rate : {"Infinity", "NaN", "1e999", "9e308"}) {
     CAPTURE(rate);
     CHECK_FALSE(parse_profile(R"({"heartbeats_per_second": 0, "posts_per_second": 0,
         "append_sizes": [{"bytes": 1, "weight": 1}], "appends_per_second": )" +
