@@ -12,7 +12,7 @@ namespace truss::server {
 /// Explains to an operator why a spent flag does nothing, and how to use it again.
 inline constexpr const char* kSpentForceAdvice =
     "--force-new-cluster has already taken effect, and has been set at every start since; start "
-    "the member once without it, which counts even if that start fails or finds no quorum, and set "
+    "the member once without it, which counts even if that start finds no quorum, and set "
     "it again only for another recovery";
 
 /// Decides what the flag means for this start, before anything reads `config`. If the flag is
