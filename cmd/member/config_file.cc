@@ -65,6 +65,7 @@ class ConfigReader {
     std::string path;         ///< as etcd spells and nests them
     std::string written;      ///< as the file does
     bool is_unknown = false;  ///< one of the keys is unknown
+    bool is_merged = false;   ///< one of the keys comes from a merge
     Replaced replaced = Replaced::kNo;
   };
 
@@ -99,6 +100,7 @@ class ConfigReader {
     const std::string path = has_dot || !is_read ? "" : ascii_lower(written);
     Section inner = section;
     inner.written = (has_dot ? truss::quoted(written) : written) + ".";
+    inner.is_merged = section.is_merged || entry.is_merged;
     if (const std::string meant = meant_section(section.path, key); !meant.empty()) {
       if (meant == path && value.kind != YamlNode::Kind::kMap &&
           value.kind != YamlNode::Kind::kNull) {
@@ -110,7 +112,10 @@ class ConfigReader {
       inner.path = meant + ".";
       return read_map(inner, value);
     }
-    if (const Flag* flag = flag_at(path)) return read_setting(*flag, written, value);
+    if (const Flag* flag = flag_at(path)) {
+      if (!inner.is_merged) written_.insert(flag);
+      return read_setting(*flag, written, value);
+    }
     if (const Flag* flag = meant_flag(section.path, key)) {
       strays_.push_back({written, flag, entry, section.replaced});
     } else if (is_read) {
@@ -123,7 +128,6 @@ class ConfigReader {
   }
 
   Result<> read_setting(const Flag& flag, const std::string& written, const YamlNode& node) {
-    mentioned_.insert(&flag);
     if (is_later(flag)) return warn_of_unknown(written, ""), Result<>();
     if (is_obsolete(flag, level_)) {
       settings_.warnings.push_back(obsolete_warning(flag, written));
@@ -178,7 +182,10 @@ class ConfigReader {
     const std::string text = value ? join_words(*value, ",") : node.text;
     const bool is_unreadable = !value && node.kind != YamlNode::Kind::kScalar;
     const bool restricts = adds_restriction(flag, is_unreadable ? "true" : text, settings_);
-    if (stray.replaced != Replaced::kNo) return check_replaced(stray, text, restricts);
+    if (stray.replaced != Replaced::kNo) {
+      const bool is_needed = restricts || (flag.name == "data-dir" && !text.empty());
+      return is_needed && would_change(flag, value) ? check_replaced(stray, restricts) : Result<>();
+    }
     const bool matters =
         restricts || misspells(stray.written, place) || is_essential(flag, settings_);
     if (matters && would_change(flag, value)) {
@@ -190,16 +197,16 @@ class ConfigReader {
     return {};
   }
 
-  /// Fails if the replaced value `text` was the only data directory, or a restriction that no
-  /// longer applies. A merged restriction is lifted on purpose if the file repeats its key.
-  Result<> check_replaced(const StrayKey& stray, const std::string& text, bool restricts) const {
+  /// Fails unless a restriction or a data directory has evidently been replaced on purpose.
+  Result<> check_replaced(const StrayKey& stray, bool restricts) const {
     const Flag& flag = *stray.flag;
     const auto given = values_.find(&flag);
     const bool is_set =
         given != values_.end() && !same_value(flag, given->second.front(), flag.default_value);
-    const bool is_lifted = stray.replaced == Replaced::kMergedKey && mentioned_.contains(&flag);
-    const bool is_needed = restricts ? !is_lifted : flag.name == "data-dir" && !text.empty();
-    if (is_set || !is_needed) return {};
+    const bool was_merged = stray.replaced == Replaced::kMergedKey;
+    // YAML lets a written key win over a merge. In etcd, a later merge wins.
+    if (written_.contains(&flag) ? is_set || (was_merged && restricts) : is_set && was_merged)
+      return {};
     return refused_at(stray.entry.line, "the key " + place_of(flag) +
                                             " has no effect, because a repeated key or a merge "
                                             "(<<) replaces it; keep only one of them");
@@ -220,7 +227,7 @@ class ConfigReader {
   Settings& settings_;
   const std::optional<server::CompatLevel> level_;
   std::map<const Flag*, ConfigValue> values_;  ///< no value is empty
-  std::set<const Flag*> mentioned_;            ///< also those with an empty value
+  std::set<const Flag*> written_;              ///< set without a merge, possibly to an empty value
   std::vector<StrayKey> strays_;
 };
 

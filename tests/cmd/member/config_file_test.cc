@@ -196,7 +196,10 @@ TEST_CASE("config file: a replacement must not drop a restriction or the data di
         strict + "client-transport-security: {trusted-ca-file: ''}",
         std::string(
             "client-transport-security: {client-cert-auth: true, <<: {client-cert-auth: false}}"),
-        std::string("data-dir: /d\ndata-dir:"), std::string("<<: {data-dir: /d}\ndata-dir: ''")}) {
+        std::string("data-dir: /d\ndata-dir:"), std::string("data-dir: /d\n<<: {data-dir: /e}"),
+        "<<: {" + strict + "}\n<<: {client-transport-security: {trusted-ca-file: ''}}",
+        std::string("peer-transport-security: {allowed-cn: [a], <<: {allowed-cn: [a, b]}}"),
+        std::string("<<: {data-dir: /d}\ndata-dir: ''")}) {
     CHECK_MESSAGE(rejection_of(text).find("a merge (<<) replaces it") != std::string::npos, text);
   }
   CHECK(rejection_of("Data-Dir: /d\ndata-dir: ''").find("in another case") != std::string::npos);
@@ -206,6 +209,8 @@ TEST_CASE("config file: a replacement must not drop a restriction or the data di
         std::string(
             "client-transport-security: {<<: {client-cert-auth: true}, client-cert-auth: no}"),
         std::string("data-dir:\ndata-dir: /d\ndata-dir: /e"),
+        std::string("<<: [{data-dir: /d}, {data-dir: /e}]"),
+        std::string("data-dir: /d\n<<: {data-dir: /d}"),
         std::string("max-wals: [x]\nmax-wals: 1")}) {
     CHECK_MESSAGE(rejection_of(text).empty(), text);
   }
