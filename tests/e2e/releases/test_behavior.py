@@ -43,7 +43,7 @@ def test_values_and_effects_match_the_previous_release(lab, previous_programs, s
 
 @pytest.mark.long
 def test_repairs_match_the_previous_release_and_etcd_starts_on_them(lab, previous_programs):
-    comparison = Comparison(lab, previous_programs, BIN)
+    comparison = Comparison(lab, previous_programs, BIN, new_advice="; a copy of a running member needs --force-new-cluster once")
     for seed in range(50 * int(os.environ.get("TRUSS_SOAK_PERCENT", "100"))):
         comparison.compare(seed)
     print(comparison.summary())
