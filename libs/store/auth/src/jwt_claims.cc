@@ -62,17 +62,13 @@ std::optional<std::array<std::string_view, 3>> split(std::string_view token) {
                     token.substr(last + 1)};
 }
 
-tl::unexpected<JwtRejection> rejected(JwtRejection::Kind kind, std::string reason) {
-  return tl::unexpected(JwtRejection{kind, std::move(reason)});
-}
-
 std::string seconds_text(double seconds) { return std::to_string(std::llround(seconds)) + " s"; }
 
 }  // namespace
 
-JwtRejection expired_jwt(std::int64_t expires, WallTime now) {
+Error expired_jwt(std::int64_t expires, WallTime now) {
   return {
-      JwtRejection::Kind::kExpired,
+      Code::kDeadlineExceeded,
       "the token expired " + seconds_text(seconds_of(now) - static_cast<double>(expires)) +
           " ago; the client must log in again. If the token is new, compare the members' clocks"};
 }
@@ -88,26 +84,24 @@ Result<std::string> make_jwt(const JwtKey& key, const AuthInfo& who, std::int64_
   return token + '.' + base64_url(signature);
 }
 
-tl::expected<JwtClaims, JwtRejection> read_jwt(const JwtKey& key, std::string_view token,
-                                               WallTime now) {
-  using Kind = JwtRejection::Kind;
+Result<JwtClaims> read_jwt(const JwtKey& key, std::string_view token, WallTime now) {
   const auto parts = split(token);
   const auto method = parts ? parse_part((*parts)[0])["alg"].text() : std::nullopt;
   if (!parts || !method) {
-    return rejected(Kind::kMalformed,
-                    "the token is not a JWT; check that all members have the same --auth-token");
+    return fail(Code::kInvalidArgument,
+                "the token is not a JWT; check that all members have the same --auth-token");
   }
   if (*method != key.method().name) {
-    return rejected(Kind::kMethod,
-                    "the token's signing method is not " + std::string(key.method().name) +
-                        "; check that all members have the same sign-method in --auth-token");
+    return fail(Code::kUnimplemented,
+                "the token's signing method is not " + std::string(key.method().name) +
+                    "; check that all members have the same sign-method in --auth-token");
   }
   const auto signature = from_base64_url((*parts)[2]);
   const std::string_view signed_part = token.substr(0, token.rfind('.'));
   if (!signature || !key.verify(signed_part, *signature)) {
-    return rejected(Kind::kSignature,
-                    "the token's signature does not match this member's key; check that all "
-                    "members have the same keys in --auth-token");
+    return fail(Code::kUnauthenticated,
+                "the token's signature does not match this member's key; check that all "
+                "members have the same keys in --auth-token");
   }
 
   const Json claims = parse_part((*parts)[1]);
@@ -116,17 +110,17 @@ tl::expected<JwtClaims, JwtRejection> read_jwt(const JwtKey& key, std::string_vi
   const TimeClaim expires = time_of(claims["exp"]);
   const TimeClaim not_before = time_of(claims["nbf"]);
   if (!user || !revision || !expires.good || !not_before.good) {
-    return rejected(Kind::kClaims,
-                    "the token needs a string in the claim username, and numbers in revision and "
-                    "in any exp or nbf; correct the program that issued it");
+    return fail(Code::kFailedPrecondition,
+                "the token needs a string in the claim username, and numbers in revision and "
+                "in any exp or nbf; correct the program that issued it");
   }
   if (expires.seconds && seconds_of(now) >= *expires.seconds)
-    return tl::unexpected(expired_jwt(static_cast<std::int64_t>(*expires.seconds), now));
+    return Unexpected(expired_jwt(static_cast<std::int64_t>(*expires.seconds), now));
   if (not_before.seconds && seconds_of(now) < *not_before.seconds) {
-    return rejected(Kind::kNotYetValid,
-                    "the token becomes valid only in " +
-                        seconds_text(*not_before.seconds - seconds_of(now)) +
-                        "; compare the clocks of this member and the token's issuer");
+    return fail(Code::kOutOfRange,
+                "the token becomes valid only in " +
+                    seconds_text(*not_before.seconds - seconds_of(now)) +
+                    "; compare the clocks of this member and the token's issuer");
   }
   JwtClaims out;
   // Clamp the revision to at least 1, because 0 would mean the current revision. No member issues a

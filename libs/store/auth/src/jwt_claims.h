@@ -22,26 +22,12 @@ struct JwtClaims {
 /// Creates a signed token. Errors: as for JwtKey::sign().
 Result<std::string> make_jwt(const JwtKey& key, const AuthInfo& who, std::int64_t expires);
 
-/// Why a token is not accepted.
-struct JwtRejection {
-  enum class Kind : std::uint8_t {
-    kMalformed,
-    kMethod,
-    kSignature,
-    kClaims,
-    kExpired,
-    kNotYetValid
-  };
-  Kind kind;
-  std::string reason;  ///< for the log; it quotes no part of the token
-};
-
 /// Returns the rejection of a token that has expired at `expires`, in Unix seconds.
-JwtRejection expired_jwt(std::int64_t expires, WallTime now);
+Error expired_jwt(std::int64_t expires, WallTime now);
 
 /// Returns the token's claims if it was signed by `key` with the key's signing method and is valid
-/// at `now`.
-tl::expected<JwtClaims, JwtRejection> read_jwt(const JwtKey& key, std::string_view token,
-                                               WallTime now);
+/// at `now`. Errors: each cause has its own code. The message is for the log, and quotes no part of
+/// the token.
+Result<JwtClaims> read_jwt(const JwtKey& key, std::string_view token, WallTime now);
 
 }  // namespace truss::auth

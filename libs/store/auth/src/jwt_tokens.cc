@@ -132,16 +132,16 @@ std::optional<AuthInfo> JwtTokens::info(std::string_view token) {
 }
 
 /// The client gets only `invalid auth token`, which it needs to recognize. The message is etcd's.
-void JwtTokens::log_rejection(const JwtRejection& rejection) {
+void JwtTokens::log_rejection(const Error& rejection) {
   std::unique_lock lock(mutex_);
-  const auto suppressed = rejection_lines_[rejection.kind].admit(clock_.now());
+  const auto suppressed = rejection_lines_[rejection.code].admit(clock_.now());
   lock.unlock();
   if (!suppressed) return;
   logger_.warn("failed to parse a JWT token",
-               {{"error", std::string_view(rejection.reason)}, {"suppressed", *suppressed}});
+               {{"error", std::string_view(rejection.message)}, {"suppressed", *suppressed}});
 }
 
-tl::expected<AuthInfo, JwtRejection> JwtTokens::verify(std::string_view token) {
+Result<AuthInfo> JwtTokens::verify(std::string_view token) {
   const WallTime now = clock_.wall();
   std::shared_ptr<const JwtKey> key;
   {
@@ -151,12 +151,12 @@ tl::expected<AuthInfo, JwtRejection> JwtTokens::verify(std::string_view token) {
       const auto expires = it->second.expires;
       if (!expires || unix_seconds(now) < *expires) return it->second.who;
       verified_.erase(it);
-      return tl::unexpected(expired_jwt(*expires, now));
+      return Unexpected(expired_jwt(*expires, now));
     }
     key = key_;
   }
   auto claims = read_jwt(*key, token, now);
-  if (!claims) return tl::unexpected(std::move(claims).error());
+  if (!claims) return Unexpected(std::move(claims).error());
   const std::lock_guard lock(mutex_);
   if (key == key_) {
     clear_if_full(verified_);

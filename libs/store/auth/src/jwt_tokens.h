@@ -56,8 +56,8 @@ class JwtTokens final : public TokenProvider {
   void reload();
   void schedule_reload();
   std::shared_ptr<const JwtKey> key();
-  tl::expected<AuthInfo, JwtRejection> verify(std::string_view token);
-  void log_rejection(const JwtRejection& rejection);
+  Result<AuthInfo> verify(std::string_view token);
+  void log_rejection(const Error& rejection);
 
   FileSystem& files_;
   Clock& clock_;
@@ -71,7 +71,7 @@ class JwtTokens final : public TokenProvider {
   TextMap<JwtClaims> verified_;
   TextMap<Issued> issued_;  ///< the last token issued to each user
   /// Each kind has its own limit, so that routine expiries do not hide a wrong key.
-  std::map<JwtRejection::Kind, LogRateLimit> rejection_lines_;
+  std::map<Code, LogRateLimit> rejection_lines_;
   std::unique_ptr<Executor> loop_;
 };
 
