@@ -141,6 +141,7 @@ void Wal::Impl::make_room(std::span<const raft::Entry> entries) {
 }
 
 bool Wal::Impl::cut() {
+  if (may_cut && !may_cut()) return false;
   auto ready = next.take();
   if (!ready && claims != nullptr && is_out_of_space(ready.error())) return false;
   // The truncation frees the old tail's disk reserve, so the new one must survive a power failure.
@@ -268,6 +269,8 @@ void Wal::close() {
   impl_->held.clear();
   impl_->closed = true;
 }
+
+void Wal::cut_only_if(std::function<bool()> may_cut) { impl_->may_cut = std::move(may_cut); }
 
 raft::Index Wal::last_index() const { return impl_->last_index; }
 raft::Index Wal::durable_index() const { return impl_->durable_index; }

@@ -42,6 +42,7 @@ struct Wal::Impl {
   Preallocator next;
   SpaceClaims* const claims = dynamic_cast<SpaceClaims*>(&fs);  ///< null: a full disk is fatal
   SyncRecorder recorder;
+  std::function<bool()> may_cut;  ///< may be null
 
   raft::Index last_index;
   raft::Index saved_snapshot;  ///< of the last save_snapshot()

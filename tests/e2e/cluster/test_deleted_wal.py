@@ -53,6 +53,35 @@ def test_an_operator_can_log_in_and_save_a_snapshot_after_all_members_lost_their
         assert "before" in snapctl("get", lab.dir / "saved.db", "before").out
 
 
+def test_a_write_that_can_never_commit_does_not_block_the_login(lab):
+    cluster = lab.cluster(TRUSS, TRUSS, TRUSS)
+    cluster[0].put("before", "value")
+    cluster[0].enable_auth()
+    leader, followers = cluster.leader(), cluster.followers()
+    for member in followers:
+        shutil.rmtree(member.data)
+    for member in followers:
+        member.wait_for_log(DELETED)
+    leader.ctl("--user=root:secret", "--command-timeout=1s", "put", "pending", "value", code=1)
+    shutil.rmtree(leader.data)
+    leader.wait_for_log(DELETED)
+    for member in cluster:
+        assert "authentication failed" in member.ctl("--user=root:wrong", "snapshot", "save", lab.dir / "saved.db", code=None).err
+        member.ctl("--user=root:secret", "snapshot", "save", lab.dir / "saved.db")
+        assert "before" in snapctl("get", lab.dir / "saved.db", "before").out
+
+
+def test_a_busy_member_survives_the_deletion(lab):
+    member = lab.member(TRUSS, flags=["--snapshot-count=1"])
+    member.put("before", "value")
+    shutil.rmtree(member.data)
+    with pytest.raises(GatewayError, match="write-ahead log has been deleted"):
+        for _ in range(100_000):
+            member.put("after", "value")
+    member.ctl("snapshot", "save", lab.dir / "saved.db")
+    assert "before" in snapctl("get", lab.dir / "saved.db", "before").out
+
+
 def test_the_cluster_continues_without_a_leader_whose_wal_was_deleted(lab):
     cluster = lab.cluster(TRUSS, TRUSS, TRUSS)
     leader, (first, second) = cluster.leader(), cluster.followers()

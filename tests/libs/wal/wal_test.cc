@@ -154,6 +154,19 @@ TEST_CASE("a full segment is cut: exact length, chained header, state carried ov
   CHECK(tail_only.metadata == "meta");
 }
 
+TEST_CASE("a full segment grows while its owner forbids the cut") {
+  TestLog log;
+  log.create();
+  bool may_cut = false;
+  log.wal->cut_only_if([&] { return may_cut; });
+  log.save(entries(1, 20, 1000), hard_state(2, 7, 2));
+  CHECK(log.files() == Names{kFirstSegment});
+  may_cut = true;
+  log.save(entries(21, 1, 10));
+  CHECK(log.files() == Names{kFirstSegment, "0000000000000001-0000000000000016.wal"});
+  CHECK(log.reopen().entries.size() == 21);
+}
+
 TEST_CASE("a cut before the first state writes none") {
   TestLog log;
   log.create();

@@ -56,7 +56,7 @@ void AuthStore::disable() {
 
 /// The password was verified before the entry was proposed.
 Result<std::string> AuthStore::authenticate(const AuthenticateRequest& request,
-                                            std::uint64_t raft_index) {
+                                            std::uint64_t raft_index) const {
   if (!enabled()) return reject(errors::auth_not_enabled());
   const auto all = state();
   const Account* account = all->user(request.name);

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <span>
 #include <string>
@@ -155,6 +156,10 @@ class Wal {
   /// Removes the resume point from the sync record and stores no other, so that the next start
   /// reads the whole WAL (see resume.h).
   void forget_resume_point();
+
+  /// From now on, calls `may_cut` before it begins a new segment. While that returns false, the
+  /// last segment grows beyond Options::segment_bytes.
+  void cut_only_if(std::function<bool()> may_cut);
 
   /// Unlocks the segments that hold nothing above `index`, so that purge() may take them. The one
   /// that holds `index` stays.

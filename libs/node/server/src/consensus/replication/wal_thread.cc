@@ -56,10 +56,20 @@ WalThread::WalThread(Parts parts)
 
 /// The first check runs before the start returns, so that it sees the directory in its place.
 void WalThread::start() {
-  if (owner_.env.is_deleted) watch_for_deletion();
+  if (!owner_.env.is_deleted) return;
+  wal_->cut_only_if([this] { return !check_deletion(); });
+  watch_for_deletion();
 }
 
 void WalThread::watch_for_deletion() {
+  check_deletion();
+  executor_.post_at(clock_.now() + kDeletionCheck, [this] { watch_for_deletion(); });
+}
+
+/// Returns whether the WAL has been deleted. Every step that needs a new file calls this first,
+/// because its failure would end the process, which may hold the last copy of the data.
+bool WalThread::check_deletion() {
+  if (!owner_.env.is_deleted) return false;
   const bool deleted = owner_.env.is_deleted(wal_->tail_path());
   if (status_.wal_deleted.exchange(deleted) != deleted) {
     owner_.health.report(Fault::kDeletedWal, deleted ? Condition::kFailing : Condition::kHealthy);
@@ -71,7 +81,7 @@ void WalThread::watch_for_deletion() {
           {{"path", wal_->tail_path()}});
     }
   }
-  executor_.post_at(clock_.now() + kDeletionCheck, [this] { watch_for_deletion(); });
+  return deleted;
 }
 
 void WalThread::append(Job job) {
@@ -104,8 +114,7 @@ void WalThread::when_synced(std::uint64_t index, Task done) {
 
 void WalThread::save_snapshot(raft::Snapshot snapshot, Task done) {
   executor_.post([this, snapshot = std::move(snapshot), done = std::move(done)]() mutable {
-    // A failure would end the process, which may hold the last copy of the data.
-    if (status_.wal_deleted) return;
+    if (check_deletion()) return;
     if (const auto written = try_write_snapshot(snapshot); !written) {
       return logger_.warn("skipped a raft snapshot because the disk is full",
                           {{"error", written.error().message}});

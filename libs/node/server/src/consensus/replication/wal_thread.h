@@ -84,6 +84,7 @@ class WalThread final : public mvcc::WalGate {
   };
 
   void watch_for_deletion();
+  bool check_deletion();
   void schedule();
   void turn();
   void sync();

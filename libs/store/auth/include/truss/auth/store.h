@@ -117,7 +117,8 @@ class AuthStore {
   /// Issues a token for a user whose password has been verified. `raft_index` is the index of the
   /// entry that contains the request.
   /// Errors: auth_not_enabled, auth_failed, and any error from TokenProvider::assign().
-  Result<std::string> authenticate(const AuthenticateRequest& request, std::uint64_t raft_index);
+  Result<std::string> authenticate(const AuthenticateRequest& request,
+                                   std::uint64_t raft_index) const;
 
   /// Errors: user_empty, user_already_exist; no_password_user if the password can't be used.
   Result<> user_add(const UserAddRequest& request);
