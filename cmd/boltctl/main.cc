@@ -10,6 +10,7 @@
 
 #include "commands.h"
 #include "truss/common/resource_limits.h"
+#include "truss/tool/arguments.h"
 #include "truss/tool/bus_error.h"
 #include "truss/tool/lockless_readers.h"
 #include "truss/tool/piped_input.h"
@@ -52,6 +53,7 @@ std::string resident() {
 }  // namespace
 
 int main(int argc, char** argv) {
+  const std::vector<std::string> words = tool::take_arguments({argv, argv + argc});
   tool::end_on_bus_error("boltctl");
   PosixFileSystem disk;
   tool::LocklessReaders readers(disk);
@@ -62,5 +64,5 @@ int main(int argc, char** argv) {
   tool::Console console = tool::system_console();
   const boltctl::Commands commands(
       {files, clock, threads, keep_owner, resident, sleep, second_name, same_file});
-  return tool::run_tool(commands.root(), {argv + 1, argv + argc}, console);
+  return tool::run_tool(commands.root(), words, console);
 }

@@ -24,6 +24,7 @@
 #include "truss/common/go_bool.h"
 #include "truss/mvcc/checkpoint.h"
 #include "truss/recovery/lost_data.h"
+#include "truss/tool/arguments.h"
 #include "truss/tool/program_names.h"
 
 namespace {
@@ -166,12 +167,11 @@ int run(const member::DiscoveryOptions& discovery, member::Options options, bool
 }  // namespace
 
 int main(int argc, char** argv) {
-  const std::vector<std::string> words(argv + 1, argv + argc);
+  const std::vector<std::string> words = tool::take_arguments({argv, argv + argc});
   member::ignore_unused_signals();
   member::fill_standard_descriptors();
   member::raise_descriptor_limit();
   raise_thread_stack_size();
-  member::hide_passwords({argv, argv + argc});
   member::forbid_cores();
   if (const auto checked = check_system_ca_file(); !checked)
     return member::leave(of_settings(member::refusal(checked.error())));

@@ -2,7 +2,6 @@
 
 #include <sys/resource.h>
 
-#include <algorithm>
 #include <cstdint>
 #include <cstdlib>
 #include <fstream>
@@ -12,31 +11,6 @@
 
 namespace truss::member {
 namespace {
-
-constexpr auto kNowhere = std::string_view::npos;
-
-/// Overwrites the password in `NAME:PASSWORD`.
-void hide_after_colon(char* first, char* last) {
-  char* const colon = std::find(first, last, ':');
-  if (colon != last) std::fill(colon + 1, last, '*');
-}
-
-/// Overwrites the password in each `SCHEME://NAME:PASSWORD@HOST` in `word`.
-void hide_in_urls(char* word) {
-  const std::string_view text = word;
-  for (auto at = text.find("://"); at != kNowhere; at = text.find("://", at)) {
-    at += 3;
-    const auto user_end = text.substr(at, text.find('/', at) - at).rfind('@');
-    if (user_end != kNowhere) hide_after_colon(word + at, word + at + user_end);
-  }
-}
-
-void hide_in_value(std::string_view flag, char* value) {
-  if (!flag.starts_with('-')) return;
-  char* const end = value + std::string_view(value).size();
-  if (flag.ends_with("-discovery-password")) std::fill(value, end, '*');
-  if (flag.ends_with("-discovery-user")) hide_after_colon(value, end);
-}
 
 /// Formats a directory's mode like `drwxr-xr-x`.
 std::string directory_mode_text(std::uint32_t mode) {
@@ -48,18 +22,6 @@ std::string directory_mode_text(std::uint32_t mode) {
 }
 
 }  // namespace
-
-void hide_passwords(std::span<char*> arguments) {
-  std::string_view before;
-  for (char* const word : arguments) {
-    hide_in_value(before, word);
-    const std::string_view text = word;
-    const auto equals = text.find('=');
-    if (equals != kNowhere) hide_in_value(text.substr(0, equals), word + equals + 1);
-    hide_in_urls(word);
-    before = text;
-  }
-}
 
 void forbid_cores() {
   const char* const traceback = std::getenv("GOTRACEBACK");

@@ -1,6 +1,5 @@
 #pragma once
 
-#include <span>
 #include <string>
 
 #include "truss/common/file_system.h"
@@ -8,10 +7,6 @@
 
 /// Protects passwords, keys and data from other users of the machine.
 namespace truss::member {
-
-/// Overwrites passwords in the program's arguments with asterisks, so that `ps`, /debug/vars and
-/// /debug/pprof/cmdline do not show them. Copy the arguments first.
-void hide_passwords(std::span<char*> arguments);
 
 /// Prevents a crash from writing memory to a core file, unless GOTRACEBACK=crash is set, as in
 /// etcd. Call it before starting any thread.

@@ -3,17 +3,18 @@
 
 #include "commands.h"
 #include "truss/common/input_files.h"
+#include "truss/tool/arguments.h"
 #include "truss/tool/next.h"
 
 int main(int argc, char** argv) {
   using namespace truss;
+  const std::vector<std::string> words = tool::take_arguments({argv, argv + argc});
   PosixFileSystem disk;
   InputFiles files(disk);
   ThreadRuntime runtime;
   tool::Console console = tool::system_console();
-  const std::vector<std::string> words(argv + 1, argv + argc);
   std::vector<std::string> typed = {"peerbench"};
-  typed.insert(typed.end(), words.begin(), words.end());
+  typed.insert(typed.end(), argv + 1, argv + argc);  // Reports must not show the secrets either.
   const auto variable = [](const std::string& name) {
     const char* const value = std::getenv(name.c_str());
     return std::string(value != nullptr ? value : "");

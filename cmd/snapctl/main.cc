@@ -5,6 +5,7 @@
 
 #include "commands.h"
 #include "truss/common/resource_limits.h"
+#include "truss/tool/arguments.h"
 #include "truss/tool/bus_error.h"
 #include "truss/tool/lockless_readers.h"
 #include "truss/tool/piped_input.h"
@@ -25,6 +26,7 @@ std::string variable(const std::string& name) {
 
 int main(int argc, char** argv) {
   using namespace truss;
+  const std::vector<std::string> words = tool::take_arguments({argv, argv + argc});
   tool::end_on_bus_error("snapctl");
   tool::Console console = tool::system_console();
   PosixFileSystem disk;
@@ -35,5 +37,5 @@ int main(int argc, char** argv) {
   const unsigned processors = std::min(usable_cpus(), kMaxThreads);
   const auto wait = [](Duration time) { std::this_thread::sleep_for(time); };
   const snapctl::Commands commands({files, clock, processors, wait, variable, &names, &files});
-  return tool::run_tool(commands.root(), {argv + 1, argv + argc}, console);
+  return tool::run_tool(commands.root(), words, console);
 }

@@ -1,5 +1,6 @@
 truss_library(tool
   SOURCES
+    src/arguments.cc
     src/bus_error.cc
     src/child_process.cc
     src/command.cc

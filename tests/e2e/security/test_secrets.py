@@ -2,8 +2,10 @@
 import re
 from pathlib import Path
 
+import pytest
+
 from e2e.security.exposure import MIB, NOT_SANITIZED, grows_less_than
-from harness import TRUSS, truss, wait_for
+from harness import BIN, TRUSS, truss, wait_for
 
 pytestmark = NOT_SANITIZED
 SECRET = "pw-Qx7secretU"
@@ -24,6 +26,17 @@ def test_command_line(lab):
     for shown in member.http("/debug/vars").text, member.http("/debug/pprof/cmdline").text, proc(member, "cmdline"):
         assert "--discovery-user=me:" in shown and SECRET not in shown
     assert SECRET not in member.log
+
+
+@pytest.mark.parametrize("words", [("snapctl", "archive", "--to=archive", "--every=100ms"), ("peerbench", "top", "--follow")], ids=lambda words: words[0])
+def test_a_tool_hides_the_password_with_which_it_logs_in(lab, words):
+    member = lab.member()
+    member.call("auth/user/add", name="root", password=SECRET)
+    member.call("auth/user/grant", user="root", role="root")
+    member.call("auth/enable")
+    tool = lab.spawn(BIN / words[0], *words[1:], "--endpoints", member.endpoint, "--user", f"root:{SECRET}", cwd=lab.dir)
+    wait_for(lambda: list(lab.dir.glob("archive/*/*.base")) or "leader" in tool.log, "the result of an authenticated request")
+    assert "root:*" in proc(tool, "cmdline") and SECRET not in proc(tool, "cmdline")
 
 
 def test_no_cores_unless_asked_for(lab):
