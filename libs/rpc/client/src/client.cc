@@ -84,6 +84,7 @@ Result<std::optional<Header>> Client::put_guarded(const std::vector<GuardedPut>&
     pb::PutRequest* to = request.add_success()->mutable_request_put();
     to->set_key(put.key);
     to->set_value(put.value);
+    to->set_lease(put.lease);
   }
   TRUSS_ASSIGN(const auto answer, unary<pb::TxnResponse>(*this, "/etcdserverpb.KV/Txn", request));
   if (!answer.succeeded()) return std::nullopt;

@@ -134,6 +134,7 @@ class Client {
     std::string key;
     std::string value;
     std::int64_t mod_revision = 0;
+    std::int64_t lease = 0;  ///< 0 for none
   };
   /// All of them in one transaction; nullopt, and nothing done, if a guard didn't hold.
   [[nodiscard]] Result<std::optional<Header>> put_guarded(const std::vector<GuardedPut>& puts);
