@@ -59,20 +59,17 @@ void RangeOptions::add_with_argument_to(tool::Command& command) {
   add_to(command.arguments("KEY", "select this key, like --only", &arguments, 0));
 }
 
-Result<std::vector<snaptool::KeyRange>> RangeOptions::ranges() const {
+std::vector<snaptool::KeyRange> RangeOptions::ranges() const {
   std::vector<snaptool::KeyRange> out;
   for (const std::string& prefix : prefixes) out.push_back(snaptool::prefix_range(prefix));
   for (const auto* list : {&keys, &arguments}) {
-    for (const std::string& key : *list) {
-      if (key.empty()) return fail(Code::kInvalidArgument, "the selected key is empty");
-      out.push_back(snaptool::single_key(key));
-    }
+    for (const std::string& key : *list) out.push_back(snaptool::single_key(key));
   }
   return out;
 }
 
 Result<snaptool::KeySet> RangeOptions::range() const {
-  TRUSS_ASSIGN(auto selected, ranges());
+  auto selected = ranges();
   return selected.empty() ? snaptool::KeySet() : snaptool::KeySet::of(std::move(selected));
 }
 
@@ -81,12 +78,19 @@ void UnmatchedSelectors::see(ByteView key) {
   if (const auto found = keys_.find(key); found != keys_.end()) keys_.erase(found);
 }
 
-void UnmatchedSelectors::warn(tool::Console& console) const {
+std::vector<std::string> UnmatchedSelectors::messages() const {
+  std::vector<std::string> out;
+  out.reserve(prefixes_.size() + keys_.size());
   for (const std::string& prefix : prefixes_)
-    console.err << "snapctl: warning: found no key with the prefix " << tool::printable(prefix)
-                << "\n";
+    out.push_back("found no key with the prefix " + tool::printable(prefix));
   for (const std::string& key : keys_)
-    console.err << "snapctl: warning: did not find the key " << tool::printable(key) << "\n";
+    out.push_back("did not find the key " + tool::printable(key));
+  return out;
+}
+
+void UnmatchedSelectors::warn(tool::Console& console) const {
+  for (const std::string& message : messages())
+    console.err << "snapctl: warning: " << message << "\n";
 }
 
 void write_key_value(tool::JsonWriter& json, const schema::KeyValueView& kv, tool::Values values) {

@@ -61,9 +61,9 @@ struct RangeOptions {
   void add_to(tool::Command& command);
   /// Also adds KEY. Call it after the command's other arguments are added.
   void add_with_argument_to(tool::Command& command);
-  /// Returns one range for each selector. *Errors:* kInvalidArgument for an empty key.
-  Result<std::vector<snaptool::KeyRange>> ranges() const;
-  /// Returns all keys if there is no selector. *Errors:* as for ranges().
+  /// Returns one range for each selector.
+  std::vector<snaptool::KeyRange> ranges() const;
+  /// Returns all keys if there is no selector.
   Result<snaptool::KeySet> range() const;
 };
 
@@ -76,6 +76,8 @@ class UnmatchedSelectors {
   }
   /// Records that the source has `key`.
   void see(ByteView key);
+  /// Returns one sentence for each selector that has matched nothing.
+  std::vector<std::string> messages() const;
   /// Prints one warning for each selector that has matched nothing.
   void warn(tool::Console& console) const;
 

@@ -16,7 +16,6 @@
 
 #include "truss/archive/history.h"
 #include "truss/snaptool/records.h"
-#include "truss/tool/given.h"
 #include "truss/tool/next.h"
 
 namespace truss::snapctl {
@@ -30,11 +29,10 @@ Result<> SelectedKeys::open() {
 }
 
 Result<> SelectedKeys::check_arguments() {
-  TRUSS_ASSIGN(ranges_, args_.range.ranges());
+  ranges_ = args_.range.ranges();
   if (ranges_.empty() && args_.namespaces.empty())
     return fail(Code::kInvalidArgument,
-                "KEY, --namespace, --prefix or --only is required to select the keys, and must not "
-                "be empty");
+                "KEY, --namespace, --prefix or --only is required to select the keys");
   // The other commands take their source as an argument, so a user may pass one here by mistake.
   for (const std::string& word : args_.range.arguments) {
     if (snaptool::names_endpoint(word) || exists(session_.files, word))
@@ -44,15 +42,7 @@ Result<> SelectedKeys::check_arguments() {
                       "a backup to --from, and a key of that name to --only");
   }
   if (!ranges_.empty()) named_ = snaptool::KeySet::of(ranges_);
-  // An unset shell variable must select neither other keys nor another source.
-  if (std::ranges::count(args_.namespaces, "") > 0)
-    return fail(Code::kInvalidArgument, "--namespace must not be empty");
-  for (const std::string name : {"--prefix", "--only"}) {
-    const auto is_empty = [](const tool::GivenValue& given) { return given.value.empty(); };
-    if (!std::ranges::is_partitioned(tool::given_values(name), is_empty))
-      return fail(Code::kInvalidArgument,
-                  "an empty " + name + " would cancel the values before it; remove it");
-  }
+  // An unset shell variable must not select another source.
   if (args_.source.empty() && tool::was_given("--from"))
     return fail(Code::kInvalidArgument, "--from is empty; omit it to use the cluster's history");
   if (args_.source.empty() && !args_.at.empty())

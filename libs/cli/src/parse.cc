@@ -6,6 +6,7 @@
 #include <ostream>
 
 #include "help.h"
+#include "selectors.h"
 #include "truss/common/bytes.h"
 #include "truss/common/join.h"
 #include "truss/common/parse_number.h"
@@ -82,18 +83,21 @@ Result<> store(const Option& option, const std::string& text) {
 
 bool is_flag(const Option& option) { return std::holds_alternative<bool*>(option.to); }
 
+/// Returns `--key` for `--key=a`, and `-k` for `-ka`.
+std::string option_name(const std::string& word) {
+  return word.substr(0, word.starts_with("--") ? word.find('=') : 2);
+}
+
+bool accepts(const Command& command, const std::string& name) {
+  return std::ranges::any_of(command.options(), [&](const Option& option) {
+    return std::ranges::count(split(option.names, ','), name) > 0;
+  });
+}
+
 bool adds_up(const Option& option) {
   const auto* target = std::get_if<Target>(&option.to);
   return option.comma_list ||
          (target != nullptr && std::holds_alternative<std::vector<std::string>*>(*target));
-}
-
-/// Returns the values of a list that take effect. A script passes an empty value for a selector
-/// that it does not use, so that value selects nothing, and cancels the option's earlier values.
-std::vector<std::string> effective_values(const Option& option, std::vector<std::string> values) {
-  if (option.long_name() == "prefix" || option.long_name() == "only")
-    values.erase(values.begin(), std::find(values.rbegin(), values.rend(), "").base());
-  return values;
 }
 
 /// CLI11 gives some words a meaning that a key or a file's name must not have: it splits `[a,b]`,
@@ -159,6 +163,9 @@ class Parser {
       return usage_error(console, "missing command; expected one of: " +
                                       join_words(names_below(*chosen_.command), ", "));
     }
+    if (const std::string name = empty_selector(named_values()); !name.empty())
+      return usage_error(console,
+                         name + " is empty, so it selects nothing; give it a value, or omit it");
     return -1;
   }
 
@@ -180,7 +187,7 @@ class Parser {
     for (std::size_t i = 0; i < words.size(); ++i) {
       const std::string& word = words[i];
       options_ended = options_ended || word == "--";
-      const std::string name = word.substr(0, word.starts_with("--") ? word.find('=') : 2);
+      const std::string name = option_name(word);
       const Option* option = options_ended ? nullptr : accepted_option(name);
       out.push_back({option == nullptr ? "" : "--" + option->long_name(), {word}});
       if (option != nullptr && !is_flag(*option) && word == name && i + 1 < words.size())
@@ -193,11 +200,9 @@ class Parser {
   void warn_of_replaced(const std::vector<std::string>& words, Console& console) const {
     for (const auto& node : nodes_) {
       for (const Option& option : node->what.command->options()) {
-        const auto values = unshielded(node->app->get_option("--" + option.long_name())->results());
-        if (std::ssize(effective_values(option, values)) + std::ranges::count(values, "") <
-            std::ssize(values))
-          console.err << root_.name() << ": warning: an empty " << spelling(option, words)
-                      << " cancels the values that this option was given before\n";
+        const std::string name = "--" + option.long_name();
+        const auto values =
+            effective_values(name, unshielded(node->app->get_option(name)->results()));
         if (adds_up(option) ||
             std::ranges::adjacent_find(values, std::not_equal_to()) == values.end())
           continue;
@@ -236,6 +241,19 @@ class Parser {
     bool help = false;
     bool help_all = false;
   };
+
+  /// Returns each value that the user gave to an option or to a positional argument.
+  std::vector<NamedValue> named_values() const {
+    std::vector<NamedValue> out;
+    for (const auto& node : nodes_) {
+      for (const CLI::Option* option : node->app->parse_order()) {
+        if (std::ranges::count(out, option->get_name(), &NamedValue::name) > 0) continue;
+        for (const std::string& value : option->results())
+          out.push_back({option->get_name(), unshielded(value)});
+      }
+    }
+    return out;
+  }
 
   bool takes_value(const std::string& word) const {
     for (const auto& node : nodes_) {
@@ -310,9 +328,13 @@ class Parser {
     std::visit(
         [&](auto* to) {
           using Words = std::remove_pointer_t<decltype(to)>;
-          CLI::Option* added = app.add_option_function<Words>(
-              argument.name, [to](const Words& given) { *to = unshielded(given); }, argument.help);
-          if constexpr (std::is_same_v<decltype(to), std::vector<std::string>*>) {
+          const auto take = [to, &argument](const Words& given) {
+            *to = unshielded(given);
+            if constexpr (std::is_same_v<Words, std::vector<std::string>>)
+              *to = effective_values(argument.name, *to);
+          };
+          CLI::Option* added = app.add_option_function<Words>(argument.name, take, argument.help);
+          if constexpr (std::is_same_v<Words, std::vector<std::string>>) {
             added->expected(static_cast<int>(argument.at_least), 1 << 20);
           }
           added->required(argument.at_least > 0);
@@ -329,13 +351,17 @@ class Parser {
       if (auto done = store(option, text); !done)
         throw CLI::ValidationError("--" + option.long_name(), done.error().message);
     };
+    const std::string name = "--" + option.long_name();
     CLI::Option* added = app.add_option_function<std::vector<std::string>>(
-        option.names, [take, &option](const std::vector<std::string>& texts) {
-          if (option.comma_list) return take(join_words(unshielded(texts), ","));
-          for (const std::string& text : effective_values(option, unshielded(texts))) take(text);
+        option.names, [take, name, &option](const std::vector<std::string>& texts) {
+          const std::vector<std::string> values = effective_values(name, unshielded(texts));
+          if (option.comma_list) return take(join_words(values, ","));
+          for (const std::string& text : values) take(text);
         });
+    // The last value of a selector may be empty, and must then not replace an earlier one.
+    const bool takes_all = adds_up(option) || !selected_by(name).empty();
     added->allow_extra_args(false)->multi_option_policy(
-        adds_up(option) ? CLI::MultiOptionPolicy::TakeAll : CLI::MultiOptionPolicy::TakeLast);
+        takes_all ? CLI::MultiOptionPolicy::TakeAll : CLI::MultiOptionPolicy::TakeLast);
     if (!option.choices.empty()) added->check(CLI::IsMember(option.choices));
   }
 
@@ -368,16 +394,23 @@ class Parser {
     return out;
   }
 
-  /// Names the other commands that have the option `name`, if they are few.
-  std::string commands_with(const std::string& name) const {
-    constexpr std::size_t kMostNamed = 3;
-    std::vector<std::string> found;
-    for (const Located& other : all_commands(root_)) {
-      for (const Option& option : other.command->options())
-        if ("--" + option.long_name() == name) found.push_back("`" + other.words() + "`");
+  /// Explains a word with a dash that the parser did not accept at its position.
+  std::string unexpected_option(const std::string& word) const {
+    const std::string name = option_name(word);
+    for (const auto& node : nodes_) {
+      const Command& command = *node->what.command;
+      if (node->app != &app_ && node->app->parsed() && accepts(command, name))
+        return name + " is an option of `" + Located{&command, node->what.path}.words() +
+               "`; put it after `" + command.name() + "`";
     }
-    if (found.empty() || found.size() > kMostNamed) return {};
-    return " (it is an option of " + join_words(found, ", ") + ")";
+    const std::string typed_name = word.substr(0, word.find('='));
+    std::vector<std::string> owners;
+    for (const Located& other : all_commands(root_)) {
+      if (accepts(*other.command, typed_name)) owners.push_back("`" + other.words() + "`");
+    }
+    return "no such option: " + typed_name +
+           (owners.empty() ? "" : " (it is an option of " + join_words(owners, ", ") + ")") +
+           suggestion(typed_name, known_options());
   }
 
   /// What is to be said of the first of the words that mean nothing here.
@@ -390,11 +423,8 @@ class Parser {
              0;
     });
     if (first == words.end()) return otherwise;
-    if (first->starts_with("-")) {
-      const std::string name = first->substr(0, first->find('='));
-      const std::string near = suggestion(name, known_options());
-      return "no such option: " + name + (near.empty() ? commands_with(name) : near);
-    }
+    if (first->starts_with("-") && first < std::ranges::find(words, "--"))
+      return unexpected_option(*first);
     const auto commands = names_below(*chosen_.command);
     if (commands.empty()) return "unexpected argument: " + *first;
     return "no such command: " + *first + suggestion(*first, commands);

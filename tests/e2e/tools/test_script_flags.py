@@ -21,23 +21,28 @@ def undelete(data, *flags, code=0):
 
 
 def test_an_empty_selector_selects_nothing(data):
-    for selectors in ["--prefix", "", "--only", "/app/a"], ["--prefix", "/app/", "--only", ""], ["--prefix", "", "--prefix", "/app/"]:
+    for selectors in ["--prefix", "", "--only", "/app/a"], ["--prefix", "/app/", "--only", ""], ["--prefix", "/app/", "--prefix", ""]:
         for command in "get", "history":
             printed = snapctl(command, data, *selectors).out
             assert "/app/a" in printed and "/secrets" not in printed
-    assert "/secrets" not in walctl("log", data, "--prefix", "", "--prefix", "/app/").out
-    assert "/secrets" not in boltctl("dump", data, "key", "--prefix", "", "--prefix", "/app/").out
+    assert "/secrets" not in walctl("log", data, "--prefix", "/app/", "--prefix", "").out
+    assert "/secrets" not in boltctl("dump", data, "key", "--prefix", "/app/", "--prefix", "").out
     assert snapctl("get", data, "--prefix", "", "--only", "/app/a", "--value-only").out == "old"
 
 
-def test_only_empty_selectors_are_like_none(data):
-    result = snapctl("get", data, "--keys-only", "--prefix", "/app/", "--prefix", "")
-    assert result.lines == ["/app/a", "/secrets/b"] and "an empty --prefix cancels" in result.err
-    assert not snapctl("get", data, "--only", "", code=2).out
+def test_only_empty_selectors_are_an_error(data):
+    for tool, *words in [(snapctl, "get", data, "--prefix"), (snapctl, "get", data, "--at"), (snapctl, "history", data, "--only"),
+                         (snapctl, "history", data, "--since"), (snapctl, "diff", data, data, "--at-a"), (snapctl, "undelete", "--namespace"),
+                         (walctl, "log", data, "--prefix"), (walctl, "history", data), (walctl, "dump", data, "--entry-type"),
+                         (walctl, "dump", data, "--start-snap"), (boltctl, "dump", data, "key", "--prefix"), (boltctl, "scan", data, "--prefix")]:
+        result = tool(*words, "", code=2)
+        assert "is empty, so it selects nothing" in result.err and not result.out
+    for command in "dump", "keys":
+        assert not boltctl(command, data, "", code=None).out
 
 
 def test_an_empty_value_does_not_take_the_next_flag(data):
-    assert snapctl("get", data, "--prefix=", "--keys-only").lines == ["/app/a", "/secrets/b"]
+    assert snapctl("get", data, "/app/a", "--prefix=", "--keys-only").lines == ["/app/a"]
 
 
 def test_the_json_of_keys_only_has_no_value(data):
@@ -66,7 +71,6 @@ def test_two_clusters_are_never_treated_as_one(lab, data):
     a, b = production.endpoint, staging.endpoint
     for flags in ["--to", f"{a},{b}"], ["--endpoints", a, "--endpoints", b], ["--to", b, "--endpoints", a]:
         assert "different clusters" in undelete(data, *flags, code=5).err
-    undelete(data, "--to", b, "--only", "", code=2)
     assert staging.count() == 0
     assert f"ignoring {a}" in undelete(data, "--endpoints", a, f"--to={b}").err
     assert staging.count() == 1

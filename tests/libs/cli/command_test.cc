@@ -126,6 +126,47 @@ TEST_CASE("command: a slip is named, with what was probably meant") {
   CHECK(said({"look", "/x", "--at"}) ==
         "sample: no such option: --at (it is an option of `sample time`)");
   CHECK(said({"time", "/x"}) == "sample: unexpected argument: /x");
+  CHECK(said({"time", "--", "--at"}) == "sample: unexpected argument: --at");
+  CHECK(said({"time", "-k"}) == "sample: no such option: -k (it is an option of `sample look`)");
+  const std::string misplaced = " is an option of `sample look`; put it after `look`";
+  CHECK(said({"--from", "9", "look", "/x"}) == "sample: --from" + misplaced);
+  CHECK(said({"--from=9", "look", "/x"}) == "sample: --from" + misplaced);
+  CHECK(said({"-ka", "look", "/x"}) == "sample: -k" + misplaced);
+}
+
+TEST_CASE("command: an empty selector never widens a selection") {
+  const auto selected = [](const std::vector<std::string>& words) {
+    std::vector<std::string> keys;
+    std::vector<std::string> prefixes;
+    std::string at;
+    std::string types;
+    Command root("sample", "select keys");
+    root.arguments("KEY", "key", &keys, 0)
+        .option("--prefix", "PREFIX", "prefix", &prefixes)
+        .option("--at", "TIME", "time", &at)
+        .option("--entry-type", "LIST", "types", &types)
+        .comma_list("--entry-type")
+        .run([&](Console& console) {
+          for (const std::string& key : keys) console.out << key << ";";
+          for (const std::string& prefix : prefixes) console.out << prefix << "*;";
+          console.out << at << types;
+          return 0;
+        });
+    std::ostringstream out;
+    Console console{out, out};
+    const int code = run_tool(root, words, console);
+    return std::to_string(code) + " " + out.str().substr(0, out.str().find(','));
+  };
+  CHECK(selected({}) == "0 ");
+  CHECK(selected({"--prefix", "/a", "--prefix", ""}) == "0 /a*;");
+  CHECK(selected({"--prefix=", "--prefix", "/a", ""}) == "0 /a*;");
+  CHECK(selected({"--prefix", "", "k"}) == "0 k;");
+  CHECK(selected({"--at", "noon", "--at", ""}) == "0 noon");
+  CHECK(selected({"--entry-type=", "--entry-type=put"}) == "0 put");
+  CHECK(selected({""}) == "2 sample: KEY is empty");
+  CHECK(selected({"--prefix=", "--at", "noon"}) == "2 sample: --prefix is empty");
+  CHECK(selected({"k", "--at", ""}) == "2 sample: --at is empty");
+  CHECK(selected({"--entry-type", ""}) == "2 sample: --entry-type is empty");
 }
 
 TEST_CASE("command: help keeps to the width of a terminal") {
