@@ -52,6 +52,7 @@ truss_library(common
     src/format.cc
     src/spelling.cc
     src/file_writes.cc
+    src/rename_over.cc
   PUBLIC absl::any_invocable tl::expected Threads::Threads
   PRIVATE PkgConfig::isal spdlog::spdlog absl::strings absl::time)
 

@@ -1,5 +1,6 @@
 #include "truss/tool/member_files.h"
 
+#include "truss/common/rename_over.h"
 #include "truss/tool/next.h"
 
 namespace truss::tool {
@@ -14,6 +15,8 @@ Result<> check_access(FileSystem& fs, const std::string& path) {
 }
 
 Result<std::string> db_of(FileSystem& fs, const std::string& path) {
+  if (!exists(fs, path))
+    TRUSS_TRY(recover_replacements(fs, parent_path(path), ReplacedFiles::kKeep));
   TRUSS_ASSIGN(const FileInfo info, fs.stat(path));
   if (!info.directory) return path;
   const datadir::DataDir found = datadir::find(fs, path);

@@ -1,6 +1,7 @@
 #include "truss/common/file_writes.h"
 
 #include "truss/common/own_files.h"
+#include "truss/common/rename_over.h"
 #include "truss/common/zeros.h"
 
 namespace truss {
@@ -28,7 +29,7 @@ Result<> copy_and_sync(FileSystem& fs, const std::string& from, const std::strin
 Result<> commit_file(FileSystem& fs, File& file, const std::string& temporary,
                      const std::string& path) {
   TRUSS_TRY(file.sync());
-  TRUSS_TRY(fs.rename(temporary, path));
+  TRUSS_TRY(rename_over(fs, temporary, path));
   return fs.sync_dir(parent_path(path));
 }
 

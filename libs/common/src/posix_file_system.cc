@@ -1,10 +1,12 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <cstdio>
 #include <memory>
@@ -37,6 +39,17 @@ Result<> check_has_size(const std::string& path) {
                                                     : "device";
   return fail(Code::kFailedPrecondition,
               path + " is a " + kind + "; save the data to a regular file first");
+}
+
+/// An SMB server does not replace a file that any process has open. Linux then deletes that file,
+/// and the rename still fails. A directory can only replace an empty one, so nothing is lost there.
+bool may_destroy_target(const std::string& from, const std::string& to) {
+  constexpr std::array<std::uint32_t, 2> kSmbTypes{0xFF534D42, 0xFE534D42};  // SMB 1, and later
+  struct statfs volume {};
+  struct stat source {};
+  return ::statfs(parent_path(to).c_str(), &volume) == 0 &&
+         std::ranges::count(kSmbTypes, static_cast<std::uint32_t>(volume.f_type)) > 0 &&
+         (::lstat(from.c_str(), &source) != 0 || !S_ISDIR(source.st_mode));
 }
 
 struct CloseDir {
@@ -82,8 +95,12 @@ Result<> PosixFileSystem::make_dir(const std::string& path, std::uint32_t mode) 
   return {};
 }
 
+/// On SMB, this fails with EEXIST instead of replacing a file. rename_over() handles that.
 Result<> PosixFileSystem::rename(const std::string& from, const std::string& to) {
-  if (::rename(from.c_str(), to.c_str()) != 0) return failed("rename", from + " to " + to);
+  const int status = may_destroy_target(from, to) ? ::renameat2(AT_FDCWD, from.c_str(), AT_FDCWD,
+                                                                to.c_str(), RENAME_NOREPLACE)
+                                                  : ::rename(from.c_str(), to.c_str());
+  if (status != 0) return failed("rename", from + " to " + to);
   return {};
 }
 

@@ -3,6 +3,7 @@
 #include "frame_buffer.h"
 #include "segment_files.h"
 #include "truss/common/own_files.h"
+#include "truss/common/rename_over.h"
 #include "truss/raft/codec.h"
 #include "truss/wal/salvage.h"
 
@@ -44,7 +45,7 @@ Result<> retire_segments(FileSystem& fs, const std::string& dir, std::span<const
   for (const SegmentName& name : old) {
     const std::string path = join_path(dir, name.file_name());
     const bool kept = std::ranges::find(keep, name) != keep.end();
-    TRUSS_TRY(kept ? fs.rename(path, path + kCorruptSuffix) : fs.remove(path));
+    TRUSS_TRY(kept ? rename_over(fs, path, path + kCorruptSuffix) : fs.remove(path));
   }
   return fs.sync_dir(dir);
 }

@@ -4,6 +4,7 @@
 
 #include "truss/bolt/meta_pages.h"
 #include "truss/cluster/membership.h"
+#include "truss/common/rename_over.h"
 #include "truss/snap/snap_file.h"
 #include "truss/snap/snapshotter.h"
 
@@ -120,7 +121,7 @@ Result<> set_later_snapshots_aside(const DataDir& dir, FileSystem& files, raft::
   const raft::Index end = std::max(applied, summary.readable.entries.last());
   for (const raft::SnapshotMark& mark : snap_files_after(end, dir, files)) {
     const std::string path = join_path(dir.snap, snap::snap_file_name(mark));
-    TRUSS_TRY(files.rename(path, path + ".broken"));
+    TRUSS_TRY(rename_over(files, path, path + ".broken"));
   }
   return files.sync_dir(dir.snap);
 }

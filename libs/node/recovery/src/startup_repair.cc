@@ -4,6 +4,7 @@
 
 #include "peer_download.h"
 #include "source_check.h"
+#include "truss/common/rename_over.h"
 #include "truss/common/space_claims.h"
 #include "truss/common/visible_text.h"
 #include "truss/recovery/database_rebuild.h"
@@ -283,7 +284,7 @@ class StartupRepair {
       // Once the WAL has the snapshot, this file must survive a crash.
       const std::string received = received_db_path(dir_.snap, snapshot->index);
       const bool is_new = !exists(env_.files, received);
-      TRUSS_TRY(env_.files.rename(std::exchange(path, received), received));
+      TRUSS_TRY(rename_over(env_.files, std::exchange(path, received), received));
       TRUSS_TRY(env_.files.sync_dir(dir_.snap));
       const Result<> recorded = record_snapshot(*snapshot, path, wal_, config_, env_);
       // After an error, the WAL lacks the snapshot. Each round would otherwise leave a database.
@@ -293,7 +294,7 @@ class StartupRepair {
     // The corrupt pages are saved only after the rename, through this handle, because their
     // quarantine file counts toward the limit of repairs. An interrupted attempt must leave none.
     const auto corrupt = open_corrupt({});
-    TRUSS_TRY(env_.files.rename(path, dir_.db));
+    TRUSS_TRY(rename_over(env_.files, path, dir_.db));
     TRUSS_TRY(env_.files.sync_dir(dir_.snap));
     const std::string kept =
         keep_corrupt_pages(quarantine_, corrupt.get(), corruption_).value_or("");

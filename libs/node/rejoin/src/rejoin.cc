@@ -5,6 +5,7 @@
 
 #include "rejoin_support.h"
 #include "truss/client/error_kind.h"
+#include "truss/datadir/replacements.h"
 
 /// Implements --rejoin for a member that has lost its data. prepare() finds the cluster, checks the
 /// preconditions, writes the marker file, removes the old identity, adds a new one, and configures
@@ -41,6 +42,7 @@ Rejoin::Rejoin(server::Config& config, Environment env)
     : config_(config), env_(std::move(env)), dir_(config_.dir()) {}
 
 Result<> Rejoin::prepare(const std::function<Result<>()>& claim_resources) {
+  TRUSS_TRY(datadir::recover_replaced_files(env_.files, dir_));
   if (has_data()) return claim_resources();
   TRUSS_ASSIGN(const auto known, wait_for_cluster());
   if (!known) return claim_resources();

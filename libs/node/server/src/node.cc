@@ -10,6 +10,7 @@
 #include "truss/apply/v2_keys.h"
 #include "truss/common/await.h"
 #include "truss/common/own_files.h"
+#include "truss/datadir/replacements.h"
 #include "truss/extensions/origin.h"
 #include "truss/raft/codec.h"
 #include "truss/recovery/history_comparison.h"
@@ -217,6 +218,7 @@ Node::~Node() {
 }
 
 Result<> Node::open() {
+  TRUSS_TRY(datadir::recover_replaced_files(env_.files, configured_.dir()));
   SpaceMonitor::prepare(configured_, env_);
   ClusterInquiry inquiry(env_.queries, *upkeep_executor_, env_.runtime.clock(), env_.logger);
   const auto load = [this](const Opened& directory) { return load_storage(directory); };

@@ -1,5 +1,8 @@
 #include "truss/datadir/data_dir.h"
 
+#include "truss/common/rename_over.h"
+#include "truss/datadir/replacements.h"
+
 namespace truss::datadir {
 namespace {
 
@@ -51,10 +54,19 @@ DataDir find(FileSystem& fs, const std::string& path) {
   const std::string member = member_directory(fs, path);
   if (member.empty()) return {};
   DataDir out = DataDir::in_member(member);
+  // Nothing is removed here, because the caller may only want to read.
+  for (const std::string& dir : {out.member, out.snap})
+    (void)recover_replacements(fs, dir, ReplacedFiles::kKeep);
   if (!is_directory(fs, out.wal)) out.wal.clear();
   if (!is_directory(fs, out.snap)) out.snap.clear();
   if (!exists(fs, out.db) || is_directory(fs, out.db)) out.db.clear();
   return out;
+}
+
+Result<> recover_replaced_files(FileSystem& fs, const DataDir& dir) {
+  for (const std::string& path : {dir.member, dir.snap, dir.wal})
+    TRUSS_TRY(recover_replacements(fs, path, ReplacedFiles::kRemove));
+  return {};
 }
 
 Result<> make_mark(FileSystem& fs, const std::string& path) {

@@ -9,6 +9,7 @@
 #include "truss/common/coding.h"
 #include "truss/common/crc32c.h"
 #include "truss/common/own_files.h"
+#include "truss/common/rename_over.h"
 #include "truss/snap/snap_file.h"
 
 namespace truss::snap {
@@ -115,7 +116,7 @@ Result<> DbReceiver::record_block(ByteView block) {
     TRUSS_ASSIGN(checksums_, create_anew(fs_, join_path(dir_, kChecksumsName)));
     TRUSS_TRY(
         checksums_->pwrite(TransferHeader{*tag_, *expected_bytes_, block_bytes_}.encode(), 0));
-    TRUSS_TRY(fs_.rename(path_, join_path(dir_, kResumableName)));
+    TRUSS_TRY(rename_over(fs_, path_, join_path(dir_, kResumableName)));
     path_ = join_path(dir_, kResumableName);
   }
   return checksums_->pwrite(TransferHeader::crc_of(block),

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "truss/common/own_files.h"
+#include "truss/common/rename_over.h"
 #include "truss/common/space_claims.h"
 #include "truss/snap/snap_file.h"
 
@@ -65,7 +66,7 @@ Result<std::vector<raft::SnapshotMark>> Snapshotter::list() {
 void Snapshotter::set_aside(const std::string& name, const Error& why) {
   const std::string path = join_path(dir_, name);
   log_.warn("failed to read a snap file", {{"path", path}, {"error", why.message}});
-  if (const auto renamed = fs_.rename(path, path + ".broken"); !renamed) {
+  if (const auto renamed = rename_over(fs_, path, path + ".broken"); !renamed) {
     log_.warn("failed to rename a broken snap file",
               {{"path", path}, {"error", renamed.error().message}});
   }

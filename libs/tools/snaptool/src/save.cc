@@ -7,6 +7,7 @@
 #include "free_pages.h"
 #include "image_sink.h"
 #include "truss/common/own_files.h"
+#include "truss/common/rename_over.h"
 #include "truss/tool/next.h"
 #include "truss/tool/unfinished.h"
 
@@ -39,18 +40,22 @@ bool has_many_free_pages(client::Client& member, std::uint64_t image_bytes) {
   return in_use + std::max(image_bytes / 4, kWorthwhileBytes) <= image_bytes;
 }
 
-void drop_free_pages(FileSystem& fs, const std::string& path, Saved& saved) {
+/// The copy is optional, so it is no error if it cannot be made.
+Result<> drop_free_pages(FileSystem& fs, const std::string& path, Saved& saved) {
   const std::string dense = path + ".dense";
-  if (fs.stat(dense).value_or(FileInfo()).directory) return;
+  if (fs.stat(dense).value_or(FileInfo()).directory) return {};
   const tool::Unfinished unfinished(dense);
   const auto made = copy_without_free_pages(fs, path, dense);
-  if (!made || made->image_bytes >= saved.image_bytes || !fs.rename(dense, path)) {
+  const bool smaller = made && made->image_bytes < saved.image_bytes;
+  const Result<> renamed = smaller ? rename_over(fs, dense, path) : Result<>();
+  if (!smaller || !renamed) {
     (void)fs.remove(dense);
-    return;
+    return !renamed && renamed.error().code == Code::kAborted ? renamed : Result<>();
   }
   saved.dropped_bytes = saved.image_bytes - made->image_bytes;
   saved.image_bytes = made->image_bytes;
   saved.hash = made->hash;
+  return {};
 }
 
 Result<Saved> save_once(FileSystem& fs, client::Client& member, const SaveOptions& options,
@@ -74,14 +79,15 @@ Result<Saved> save_once(FileSystem& fs, client::Client& member, const SaveOption
   TRUSS_ASSIGN(out.hash, compare(sink->hasher(), sink->bytes(), member.endpoint()));
   out.image_bytes = sink->bytes() - snap::kImageHashBytes;
   if (options.drop_free_pages && has_many_free_pages(member, out.image_bytes)) {
-    drop_free_pages(fs, part, out);
+    TRUSS_TRY(drop_free_pages(fs, part, out));
   }
   if (options.drop_free_pages) {
     TRUSS_ASSIGN(const auto file, fs.open(part, {.write = true}));
     TRUSS_ASSIGN(const bool erased, erase_free_pages(*file, out.hash));
     if (erased) TRUSS_TRY(file->sync());
   }
-  TRUSS_TRY(fs.rename(part, options.path));
+  const tool::InterruptGuard steps;
+  TRUSS_TRY(rename_over(fs, part, options.path));
   TRUSS_TRY(fs.sync_dir(parent_path(options.path)));
   return out;
 }

@@ -11,6 +11,7 @@
 #include "truss/common/file_writes.h"
 #include "truss/common/join.h"
 #include "truss/common/own_files.h"
+#include "truss/common/rename_over.h"
 #include "truss/schema/membership.h"
 #include "truss/schema/records.h"
 #include "truss/snap/snap_file.h"
@@ -198,7 +199,7 @@ struct Work {
 
   Result<> put_snap(const snap::V2Membership& document, bool replaced) const {
     const std::string path = snap_path(dir, plan.base);
-    if (replaced) TRUSS_TRY(fs.rename(path, aside(path)));
+    if (replaced) TRUSS_TRY(rename_over(fs, path, aside(path)));
     return save_snapshot(fs, names, dir, plan.base, document).map([](const auto&) {});
   }
 
@@ -297,7 +298,7 @@ Result<> check_no_pending_undo(FileSystem& fs, const DataDir& dir) {
 Result<> restore_snap(FileSystem& fs, const DataDir& dir, const UndoFile& undo) {
   const std::string path = snap_path(dir, undo.base);
   if (undo.replaced_snap) {
-    if (exists(fs, aside(path))) TRUSS_TRY(fs.rename(aside(path), path));
+    if (exists(fs, aside(path))) TRUSS_TRY(rename_over(fs, aside(path), path));
   } else if (exists(fs, path)) {
     TRUSS_TRY(fs.remove(path));
   }
@@ -324,7 +325,7 @@ Result<> check_kept_files(FileSystem& fs, Process& process, const DataDir& dir,
 Result<> restore_db(FileSystem& fs, Process& process, const DataDir& dir, const UndoFile& undo) {
   if (!undo.kept_db.empty()) {
     const std::string kept = join_path(dir.snap, undo.kept_db);
-    if (exists(fs, kept)) TRUSS_TRY(fs.rename(kept, DataDir::in_member(dir.member).db));
+    if (exists(fs, kept)) TRUSS_TRY(rename_over(fs, kept, DataDir::in_member(dir.member).db));
     return fs.sync_dir(dir.snap);
   }
   TRUSS_ASSIGN(const auto db, open_db(fs, process, dir.db));

@@ -6,6 +6,7 @@
 #include "truss/apply/database_membership.h"
 #include "truss/bolt/sound_root.h"
 #include "truss/common/file_writes.h"
+#include "truss/common/rename_over.h"
 #include "truss/common/zeros.h"
 #include "truss/snap/snap_file.h"
 #include "truss/tool/unfinished.h"
@@ -123,7 +124,7 @@ Result<std::string> go_back(FileSystem& fs, tool::Names& names, const DataDir& d
 /// Gives the received db the name of the member's own.
 Result<> adopt(FileSystem& fs, const DataDir& dir, raft::Index index) {
   const std::string received = join_path(dir.snap, snap::snap_db_file_name(index));
-  TRUSS_TRY(fs.rename(received, DataDir::in_member(dir.member).db));
+  TRUSS_TRY(rename_over(fs, received, DataDir::in_member(dir.member).db));
   return fs.sync_dir(dir.snap);
 }
 

@@ -11,6 +11,7 @@
 #include "truss/apply/offline_apply.h"
 #include "truss/common/file_writes.h"
 #include "truss/common/own_files.h"
+#include "truss/common/rename_over.h"
 #include "truss/schema/buckets.h"
 #include "truss/schema/key_value.h"
 #include "truss/schema/meta.h"
@@ -247,7 +248,7 @@ class WalReplayer {
     // etcd's --force-new-cluster can remove applied entries, whose effects only these buckets have.
     if (!losses_.beyond_keys) TRUSS_TRY(copy_other_buckets(fs_, db_, copy_));
     if (applied < last && !apply_to_copy(evidence, {applied + 1, last})) return false;
-    TRUSS_TRY(fs_.rename(copy_, db_));
+    TRUSS_TRY(rename_over(fs_, copy_, db_));
     losses_.revisions.clear();
     return true;
   }
@@ -321,7 +322,7 @@ class WalReplayer {
       return Refill{.why_not = "replaying the WAL does not reproduce the database's revision " +
                                std::to_string(*difference)};
     }
-    TRUSS_TRY(fs_.rename(copy_, db_));
+    TRUSS_TRY(rename_over(fs_, copy_, db_));
     // Without a gap, the replay has only added entries, and a lost end of the history stays lost.
     if (found.first_missing) mark_complete({replay_start->revision + 1, INT64_MAX});
     return Refill{replay_start->index + 1, log.last};
@@ -331,7 +332,7 @@ class WalReplayer {
   Result<> apply_newer(const Evidence& evidence, IndexRange range) {
     TRUSS_TRY(copy_and_sync(fs_, db_, copy_));
     TRUSS_TRY(apply_to_copy(evidence, range));
-    return fs_.rename(copy_, db_);
+    return rename_over(fs_, copy_, db_);
   }
 
  private:

@@ -10,6 +10,7 @@
 #include "truss/cluster/membership.h"
 #include "truss/common/check.h"
 #include "truss/common/join.h"
+#include "truss/common/rename_over.h"
 #include "truss/raft/codec.h"
 #include "truss/recovery/lost_commit.h"
 #include "truss/recovery/lost_data.h"
@@ -294,7 +295,7 @@ Result<> put_in_place(const std::string& received, const DataDir& dir, FileSyste
   if (received.empty()) return {};
   logger.info("installing the snapshot database that was received before the last shutdown",
               {{"path", received}});
-  TRUSS_TRY(files.rename(received, dir.db));
+  TRUSS_TRY(rename_over(files, received, dir.db));
   return files.sync_dir(dir.snap);
 }
 

@@ -1,5 +1,6 @@
 #include "backend/backend_impl.h"
 #include "truss/common/check.h"
+#include "truss/common/rename_over.h"
 
 /// How a database received from the leader takes the place of the present one.
 namespace truss::mvcc {
@@ -20,7 +21,7 @@ void Backend::Impl::run_replace(const std::string& received, const bolt::KnownLe
   if (copy) abandon_copy(Error{Code::kAborted, "the leader has sent a snapshot", 0});
   if (defragmentation && defragmentation->erasure) defragmentation->erasure.emplace();
   const auto attempt = [&]() -> Result<> {
-    TRUSS_TRY(fs.rename(received, options.path));
+    TRUSS_TRY(rename_over(fs, received, options.path));
     TRUSS_TRY(fs.sync_dir(parent_path(options.path)));
     bolt::Options bolt_options = options.bolt;
     bolt_options.reachable = nullptr;  // of the database that was there at the start

@@ -2,6 +2,7 @@
 #include "truss/bolt/walk.h"
 #include "truss/common/check.h"
 #include "truss/common/own_files.h"
+#include "truss/common/rename_over.h"
 
 /// Defragmentation into a new file. DatabaseCopy fills the file in steps between commits, and
 /// switch_to_copy() renames it over the database. Updates other than batch commits are deferred
@@ -71,9 +72,12 @@ Result<> Backend::Impl::switch_to_copy() {
   bolt::Options bolt_options = options.bolt;
   bolt_options.reachable = &used;
   bolt_options.reachable_txid = meta.txid;
-  TRUSS_TRY(fs.rename(copy_path(options), options.path));
+  Result<> renamed = rename_over(fs, copy_path(options), options.path);
+  if (!renamed && renamed.error().code != Code::kAborted) return renamed;
   auto opened =
-      fs.sync_dir(parent_path(options.path)).and_then([&] { return open_db(bolt_options); });
+      renamed.and_then([&] { return fs.sync_dir(parent_path(options.path)); }).and_then([&] {
+        return open_db(bolt_options);
+      });
   if (!opened)
     process.fatal("failed to switch to the defragmented database: " + opened.error().message);
   std::shared_ptr<bolt::DB> fresh = *std::move(opened);
