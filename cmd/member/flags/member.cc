@@ -79,8 +79,8 @@ constexpr Flag kMemberFlags[] = {
      "tracks free database pages.",
      k34, k36},
     {"backend-batch-interval", kDuration, "0s", kHonoured,
-     "Maximum time before applied changes are committed to the database file. 0 means 100ms, "
-     "and up to 5s while small writes keep coming."},
+     "Maximum time before applied changes are committed to the database file. 0 means 100ms. "
+     "A longer interval saves disk writes, but a copy of the file then lacks more writes."},
     {"backend-batch-limit", kInt, "0", kHonoured,
      "Maximum number of operations in one commit to the database file. 0 means 10000."},
     {"auto-defrag", kBool, "true", kHonoured,

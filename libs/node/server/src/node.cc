@@ -26,13 +26,6 @@ constexpr std::uint64_t kMaxReloadedBytes = 4 << 20;
 constexpr std::uint64_t kPagesMovedByCommit = 64;
 constexpr std::int64_t kExpiriesPerSecond = 20'000;  // well below what LeaseClock revokes
 
-/// The reported database size omits uncommitted data, which must thus be a small part of the quota.
-std::uint64_t small_batch_bytes(const Config& config) {
-  constexpr std::int64_t kMost = 512 << 10;
-  const std::int64_t quota = config.quota_backend_bytes;
-  return static_cast<std::uint64_t>(quota > 0 ? std::min(kMost, quota / 256) : kMost);
-}
-
 /// A slow commit holds five times this much. Under a memory limit, that must fit into the quarter
 /// that large reads leave free, beside the raft log and the waiting writes. Those shrink less than
 /// the limit does, so the batches shrink more: from 32 MiB at 1 GiB to 2 MiB at 256 MiB.
@@ -56,11 +49,8 @@ mvcc::BackendOptions backend_options(const ThisMember& member) {
   const Config& config = member.config;
   mvcc::BackendOptions options;
   options.path = member.dir.db;
-  if (config.backend_batch_interval > Duration{}) {
+  if (config.backend_batch_interval > Duration{})
     options.batch_interval = config.backend_batch_interval;
-  } else {
-    options.small_batch_bytes = small_batch_bytes(config);
-  }
   if (config.backend_batch_limit > 0) options.batch_limit = config.backend_batch_limit;
   options.max_batch_bytes = max_batch_bytes(config);
   options.bolt.freelist_type =

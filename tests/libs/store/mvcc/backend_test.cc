@@ -58,35 +58,6 @@ TEST_CASE("a batch is committed after 100 ms, with its consistent index") {
   CHECK(index_in_file(f) == 8);
 }
 
-TEST_CASE("a small batch is committed after a pause, after five seconds, or when it has grown") {
-  using std::chrono::milliseconds;
-  Fixture f;
-  f.backend_options.small_batch_bytes = 64 << 10;
-  f.reopen();
-  std::uint64_t index = 0;
-  const auto write_for = [&](milliseconds time) {
-    for (; time.count() > 0; time -= milliseconds(100)) {
-      put_at(f, ++index, "a", "1");
-      f.world.run_for(milliseconds(100));
-    }
-  };
-  write_for(milliseconds(2000));
-  CHECK(index_in_file(f) == 0);
-  SUBCASE("a pause") {
-    f.world.run_for(milliseconds(1000));
-    CHECK(index_in_file(f) == index);
-  }
-  SUBCASE("five seconds") {
-    write_for(milliseconds(3100));
-    CHECK(index_in_file(f) >= 50);
-  }
-  SUBCASE("growth") {
-    put_at(f, ++index, "a", std::string(64 << 10, 'v'));
-    f.world.run_for(milliseconds(1));
-    CHECK(index_in_file(f) == index);
-  }
-}
-
 TEST_CASE("a batch is committed at 10 000 operations") {
   Fixture f;
   for (int i = 0; i < 9'999; ++i) f.backend->put(BucketId::kCluster, "k" + std::to_string(i), "v");
@@ -288,8 +259,6 @@ TEST_CASE("the file grows small by itself though nobody writes any more, also af
 TEST_CASE("the file shrinks soon after a compaction, with a few small writes or without any") {
   const auto time_to_shrink = [](bool writes) {
     Fixture f;
-    f.backend_options.small_batch_bytes = 512 << 10;
-    f.reopen();
     for (int i = 0; i < 4000; ++i) f.put("k" + std::to_string(i % 50), std::string(1000, 'v'));
     f.backend->force_commit();
     const std::uint64_t size = f.backend->size_bytes();

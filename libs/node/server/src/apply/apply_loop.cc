@@ -257,22 +257,8 @@ void ApplyLoop::apply_normal(const raft::Entry& entry, const Result<LogRequest>&
   const bool succeeded = apply_request(*request, unapplied);
   const Duration took = member_.clock().now() - start;
   status_.apply_times.add(op_of(*request), succeeded, took);
-  bound_replay_time(took);
   if (took > member_.config.warning_apply_duration) record_slow(entry, *request, took);
   origin_.reset();
-}
-
-/// A restart repeats the work since the last database commit. Small requests can be expensive, so
-/// the size of the backend's batch does not bound that work. After each kWorkPerCommit of work,
-/// this function commits the database unless a commit has passed the previously checked index.
-void ApplyLoop::bound_replay_time(Duration took) {
-  constexpr Duration kWorkPerCommit = std::chrono::milliseconds(150);
-  work_since_check_ += took;
-  if (work_since_check_ < kWorkPerCommit || member_.config.backend_batch_interval > Duration{})
-    return;
-  work_since_check_ = {};
-  const raft::Index stored(p_.backend.committed_consistent_index());
-  if (stored <= std::exchange(checked_at_, applied_)) p_.backend.commit([] {});
 }
 
 void ApplyLoop::record_slow(const raft::Entry& entry, const LogRequest& request, Duration took) {

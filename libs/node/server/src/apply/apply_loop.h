@@ -115,7 +115,6 @@ class ApplyLoop final : public StateMachine {
   void replace_peers(const std::vector<Member>& before);
   void record_legacy(const raft::Entry& entry, const LegacyRequest& request);
   void snapshot_if_due();
-  void bound_replay_time(Duration took);
 
   // apply_snapshot.cc
   raft::Snapshot present_snapshot() const;
@@ -156,8 +155,6 @@ class ApplyLoop final : public StateMachine {
   bool v2_key_seen_ = false;                // the warning about v2 keys was logged
   bool lowered_ = false;                    // the cluster version was lowered, so a snapshot is due
   bool paused_ = false;
-  Duration work_since_check_{};  // see bound_replay_time()
-  raft::Index checked_at_;       ///< the applied index at the last check in bound_replay_time()
 
   std::mutex mutex_;  // guards the mailbox below
   std::deque<ApplyJob> jobs_;

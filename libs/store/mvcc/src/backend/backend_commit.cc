@@ -6,42 +6,24 @@
 
 /// How the open batch becomes a bolt transaction: closed, passed through the WAL gate, written.
 namespace truss::mvcc {
-namespace {
-
-/// A small batch is committed after a period of this length without a write.
-constexpr Duration kQuietPeriod = std::chrono::milliseconds(500);
-constexpr Duration kOldestSmallBatch = std::chrono::seconds(5);
-
-}  // namespace
 
 void Backend::Impl::wrote_locked(std::size_t bytes) {
   TRUSS_CHECK(!shut, "write to a closed backend");
-  const bool was_small = is_small_locked();
   open->bytes += bytes;
-  const bool first = ++open->operations == 1;
-  if (first) open->first_write = clock.now();
-  if (first || was_small != is_small_locked()) arm_timer_locked();
+  if (++open->operations == 1) {
+    open->timer = executor.post_at(
+        clock.now() + options.batch_interval,
+        [impl = shared_from_this(), batch = open.get()] { impl->timer_fired(batch); });
+  }
   if (holds > 0 || !is_full_locked()) return;
   close_wanted = true;
   try_close_locked();
-}
-
-void Backend::Impl::arm_timer_locked() {
-  if (open->timer != TimerId::kNone) executor.cancel(open->timer);
-  open->operations_at_timer = open->operations;
-  open->timer = executor.post_at(
-      is_small_locked() ? clock.now() + kQuietPeriod : open->first_write + options.batch_interval,
-      [impl = shared_from_this(), batch = open.get()] { impl->timer_fired(batch); });
 }
 
 void Backend::Impl::timer_fired(const Batch* batch) {
   std::unique_lock lock(mutex);
   open->timer = open.get() == batch ? TimerId::kNone : open->timer;
   if (open.get() != batch || !open->dirty()) return;
-  const bool growing = open->operations > open->operations_at_timer;
-  if (is_small_locked() && growing && clock.now() - open->first_write < kOldestSmallBatch) {
-    return arm_timer_locked();
-  }
   close_wanted = true;
   try_close_locked();
 }

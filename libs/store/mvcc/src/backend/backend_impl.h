@@ -72,8 +72,6 @@ struct Backend::Impl : std::enable_shared_from_this<Backend::Impl> {
 
   // Guarded by `mutex`: the functions named _locked hold it exclusively.
   void wrote_locked(std::size_t bytes);
-  void arm_timer_locked();
-  bool is_small_locked() const { return open->bytes < options.small_batch_bytes; }
   bool can_close_locked() const { return holds == 0 && closed.size() < kMaxClosed; }
   void try_close_locked();
   void start_commit_locked();

@@ -66,8 +66,6 @@ struct Batch {
   std::uint64_t operations = 0;
   std::uint64_t bytes = 0;
   std::uint64_t record_bytes = 0;  ///< the part of `bytes` that is in `records`
-  MonoTime first_write;
-  std::uint64_t operations_at_timer = 0;  ///< when the timer was last set
   std::uint64_t consistent_index = 0;
   std::uint64_t term = 0;
   std::vector<Task> waiters;  ///< run when it is committed

@@ -49,7 +49,7 @@ struct Config : recovery::Settings {
   std::uint32_t max_request_bytes = 1536 * 1024;
   std::uint32_t max_txn_ops = 128;
 
-  Duration backend_batch_interval{};      ///< 0: 100 ms, and up to 5 s for small batches
+  Duration backend_batch_interval{};      ///< 0: 100 ms
   std::uint32_t backend_batch_limit = 0;  ///< operations; 0: 10000
   bool backend_freelist_map = true;       ///< `--backend-bbolt-freelist-type`: map, otherwise array
   std::uint64_t scrub_bytes_per_second = 2 << 20;  ///< 0: no background verification

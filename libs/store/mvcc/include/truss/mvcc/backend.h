@@ -33,9 +33,6 @@ struct BackendOptions {
   bool write_term = false;  ///< keep `term` in bucket meta (levels 3.5 and later)
   /// The maximum rate at which the file is verified in the background. 0 disables that.
   std::uint64_t scrub_bytes_per_second = 0;
-  /// A batch with fewer bytes stays open beyond `batch_interval` while writes keep coming, for at
-  /// most five seconds. The WAL already holds its data, and each commit rewrites about ten pages.
-  std::uint64_t small_batch_bytes = 0;
   /// Read the whole file into the page cache and verify it, in the background, soon after
   /// set_corruption_listener().
   bool warm_cache = false;
@@ -119,11 +116,11 @@ class ReadView {
 
 /// The db file with a batch of writes in memory before it, that readers see at once.
 ///
-/// The apply thread writes into the open batch. It is closed after `batch_interval` (later if it
-/// is small), at `batch_limit` operations or `max_batch_bytes`, or when somebody asks for a commit,
-/// but only between applies; the backend executor, the only bolt writer, commits closed batches one
-/// by one, each with its consistent_index (and term) in the same bolt transaction. At most two
-/// closed batches wait; then the open one grows, and `has_room` tells the apply thread to wait.
+/// The apply thread writes into the open batch. It is closed after `batch_interval`, at
+/// `batch_limit` operations or `max_batch_bytes`, or when somebody asks for a commit, but only
+/// between applies; the backend executor, the only bolt writer, commits closed batches one by one,
+/// each with its consistent_index (and term) in the same bolt transaction. At most two closed
+/// batches wait; then the open one grows, and `has_room` tells the apply thread to wait.
 ///
 /// Durability: nothing before a commit. A failed bolt commit calls Process::fatal.
 /// Thread: as said at each function; `any` includes none of the backend executor's own tasks for

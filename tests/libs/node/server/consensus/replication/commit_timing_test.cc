@@ -13,22 +13,16 @@ std::uint64_t applied_on_disk(SimFileSystem& disk) {
 
 }  // namespace
 
-TEST_CASE("small requests that take long to apply are committed early, to bound the replay") {
+TEST_CASE("by default, the database has each of a stream of small writes 100 ms later") {
   PeerCluster cluster(1, [](Config& c) { c.backend_batch_interval = {}; });
   const std::string name = cluster.leader();
   cluster.world.run_for(std::chrono::seconds(5));
   const std::uint64_t before = applied_on_disk(cluster.disk(name));
-  for (int i = 0; i < 8; ++i) {
-    bool answered = false;
-    cluster[name]->kv().propose(Op::kPut, SimServer::put_body(std::to_string(i), "v"),
-                                [&](const Result<ApplyResponse>&) {
-                                  cluster.world.clock().advance(std::chrono::milliseconds(50));
-                                  answered = true;
-                                });
-    REQUIRE(cluster.run_until([&] { return answered; }));
+  for (std::uint64_t written = 1; written <= 8; ++written) {
+    REQUIRE(*cluster[name].put(std::to_string(written), "v"));
+    cluster.world.run_for(std::chrono::milliseconds(120));
+    CHECK(applied_on_disk(cluster.disk(name)) >= before + written);
   }
-  cluster.world.run_for(std::chrono::milliseconds(20));
-  CHECK(applied_on_disk(cluster.disk(name)) > before);
 }
 
 TEST_CASE("a member that has a long log to replay serves as soon as the replay has finished") {
