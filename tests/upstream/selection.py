@@ -15,7 +15,6 @@ class Selection:
     skipped_by_etcd: list[str]
     alone: list[str]
     scenarios: list[str]
-    commit_like_etcd: list[str] = dataclasses.field(default_factory=list)
 
     @staticmethod
     def of(level: str) -> "Selection":
@@ -23,7 +22,7 @@ class Selection:
 
         def tests(kind: str) -> list[str]:
             return [test for group in tables[kind] if level in group.get("levels", [level]) for test in group["tests"]]
-        return Selection(tests("not_applicable"), tests("skipped_by_etcd"), tests("alone"), tests("scenarios"), tests("commit_like_etcd"))
+        return Selection(tests("not_applicable"), tests("skipped_by_etcd"), tests("alone"), tests("scenarios"))
 
     def applies(self, test: str) -> bool:
         return not _matches(test, self.not_applicable)
@@ -34,10 +33,6 @@ class Selection:
 
     def runs_alone(self, test: str) -> bool:
         return _matches(test, self.alone)
-
-    def variables(self, test: str) -> dict[str, str]:
-        """Returns the settings that the servers of a top-level test get from their environment."""
-        return {"ETCD_BACKEND_BATCH_INTERVAL": "100ms"} if _matches(test, self.commit_like_etcd) else {}
 
     def may_skip_itself(self, test: str) -> bool:
         return _matches(test, self.skipped_by_etcd)

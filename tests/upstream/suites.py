@@ -80,23 +80,20 @@ class Suites:
             raise SystemExit(f"The tests cannot be listed; see {listed.log}. They need permission to create namespaces.")
         return listed.output.split()
 
-    def run(self, suite: str, test: str, log_name: str, without: list[str], give_up: Callable[[str], bool] | None = None,
-            variables: dict[str, str] | None = None) -> Run:
+    def run(self, suite: str, test: str, log_name: str, without: list[str], give_up: Callable[[str], bool] | None = None) -> Run:
         """Runs a test, except for the subtests in `without`, and saves its output and that of its servers.
 
-        The test is killed as soon as `give_up` returns true for the output so far. Its servers inherit `variables`.
+        The test is killed as soon as `give_up` returns true for the output so far.
         """
         flags = ["-test.v", f"-test.timeout={self.timeout}s", f"-test.run={exactly(test)}", f"-test.skip={'|'.join(map(exactly, without))}"]
-        return self._run(suite, flags, self.results / suite / f"{log_name}.log", give_up, variables)
+        return self._run(suite, flags, self.results / suite / f"{log_name}.log", give_up)
 
-    def _run(self, suite: str, flags: list[str], log: Path, give_up: Callable[[str], bool] | None = None,
-             variables: dict[str, str] | None = None) -> Run:
+    def _run(self, suite: str, flags: list[str], log: Path, give_up: Callable[[str], bool] | None = None) -> Run:
         log.parent.mkdir(parents=True, exist_ok=True)
         command = sandbox.command([str(self.build(suite)), *flags], failpoint_endpoint=suite == "robustness")
         with tempfile.TemporaryDirectory() as root, log.open("wb") as output:
             # The servers' logs go to the output because of EXPECT_DEBUG. A failed robustness test keeps its history in RESULTS_DIR.
             env = {"PATH": os.environ["PATH"], "HOME": root, "TMPDIR": root, "EXPECT_DEBUG": "true", "RESULTS_DIR": str(log.with_suffix(""))}
-            env |= variables or {}
             start = time.monotonic()
             process = subprocess.Popen(command, cwd=self._lay_out(Path(root), suite), env=env, stdin=subprocess.PIPE, stdout=output, stderr=output)
             if give_up:

@@ -16,6 +16,7 @@ truss_test(common
     parse_number_test.cc
     pem_test.cc
     prefix_end_test.cc
+    rename_over_test.cc
     resource_limits_test.cc
     text_file_test.cc
     text_test.cc

@@ -29,7 +29,7 @@ server::Config draw_member_settings(Dice& dice) {
   config.max_wals = dice.between(1, 5);
   config.max_snapshots = dice.between(1, 5);
   config.purge_interval = dice.one_of({500ms, 3000ms});
-  // Zero is the default, with which small batches wait for seconds.
+  // Zero is the default of 100 ms.
   config.backend_batch_interval = dice.one_of({0ms, 0ms, 0ms, 20ms, 100ms, 1000ms});
   config.backend_batch_limit = dice.one_of({5, 50, 10'000});
   if (config.backend_batch_limit == 5) {  // like a small container

@@ -2,6 +2,7 @@
 
 #include "sim_cluster.h"
 #include "truss/bolt/bolt.h"
+#include "truss/common/testing/smb_share.h"
 #include "truss/mvcc/watch.h"
 #include "truss/raft/codec.h"
 #include "truss/schema/buckets.h"
@@ -69,6 +70,29 @@ TEST_CASE("a follower far behind gets a snapshot, at every level, and goes on fr
     f.cluster.kill(f.behind);
     f.cluster.start(f.behind);
     CHECK(f.follower().get("k199") == "value of k199");
+    REQUIRE(f.cluster.run_until_same());
+    CHECK(f.cluster.wire.counts().snapshots_begun == 1);
+  }
+}
+
+TEST_CASE("a follower on SMB survives a crash at any step of installing a snapshot") {
+  for (std::uint64_t steps = 1; steps <= 6; ++steps) {
+    CAPTURE(steps);
+    LeftBehind f(short_log(), 60);
+    SimFileSystem& disk = f.cluster.disk(f.behind);
+    bool refused = false;
+    disk.inject([&, smb = truss::testing::refuse_to_replace(disk)](const auto& op) {
+      const auto fault = smb(op);
+      if (fault && op.to.ends_with("/db") && !std::exchange(refused, true)) disk.stop_after(steps);
+      return fault;
+    });
+    f.cluster.wire.heal();
+    REQUIRE(f.cluster.world.run_until([&] { return disk.stopped(); }));
+    SeededRandom random(steps);
+    f.cluster.crash(f.behind, random);
+    f.cluster.disk(f.behind).inject(truss::testing::refuse_to_replace(f.cluster.disk(f.behind)));
+    f.cluster.start(f.behind);
+    CHECK(f.follower().get("k59") == "value of k59");
     REQUIRE(f.cluster.run_until_same());
     CHECK(f.cluster.wire.counts().snapshots_begun == 1);
   }

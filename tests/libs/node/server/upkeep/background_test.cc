@@ -4,6 +4,7 @@
 
 #include "sim_member.h"
 #include "truss/apply/log_request.h"
+#include "truss/common/testing/smb_share.h"
 #include "truss/wal/resume.h"
 #include "truss/wal/segment.h"
 
@@ -221,6 +222,41 @@ TEST_CASE("a defragmentation keeps concurrent writes and compactions") {
     lab.start();
     lab.check_keys();
   }
+}
+
+TEST_CASE("a member on SMB has its database after a crash at any step of two defragmentations") {
+  BackgroundLab lab(1);
+  lab.start();
+  REQUIRE(lab.server->put("kept", "v").value());
+  lab.disk.inject(truss::testing::refuse_to_replace(lab.disk));
+  std::vector<std::unique_ptr<SimFileSystem>> crashed;
+  SeededRandom random(1);
+  lab.disk.observe([&](const SimOp& op) {
+    if (op.kind != OpKind::kRename && op.kind != OpKind::kRemove && op.kind != OpKind::kSyncDir)
+      return;
+    crashed.push_back(lab.disk.clone());
+    crashed.push_back(lab.disk.crashed(random));
+  });
+  for (int round = 0; round < 2; ++round) {
+    bool done = false;
+    (*lab.server)->maintenance().defragment([&](const Result<>& r) { done = r.has_value(); });
+    REQUIRE(lab.world.run_until([&] { return done; }));
+  }
+  lab.disk.observe({});
+  CHECK_FALSE(lab.logged("defragmenting in place"));
+  lab.server.reset();
+  int without_database = 0;
+  for (const auto& disk : crashed) {
+    without_database += exists(*disk, lab.config.dir().db) ? 0 : 1;
+    disk->inject(truss::testing::refuse_to_replace(*disk));
+    SimServer member(lab.world, *disk, lab.config);
+    REQUIRE_MESSAGE(member.started(), member.error());
+    REQUIRE(member.run_until_ready());
+    CHECK(member.get("kept") == "v");
+    CHECK_FALSE(member.logger().contains("the database is missing"));
+    CHECK(disk->list(lab.config.dir().snap).value() == std::vector<std::string>{"db"});
+  }
+  CHECK(without_database >= 2);
 }
 
 TEST_CASE("a defragmentation erases deleted data, with an open snapshot and after a crash") {
