@@ -1,12 +1,14 @@
 // The command undelete, which writes deleted keys back into a running cluster.
 #include "truss/snaptool/undelete.h"
 
+#include <algorithm>
 #include <optional>
 #include <ostream>
 
 #include "archive_options.h"
 #include "session.h"
 #include "sources.h"
+#include "truss/snaptool/deletion_list.h"
 #include "truss/tool/exit_code.h"
 #include "truss/tool/next.h"
 #include "truss/tool/report.h"
@@ -71,15 +73,53 @@ struct AddedKeys {
   std::vector<std::string> first{};
 };
 
+/// Prints one line for each deletion. Of a long list, it prints those with the most keys.
+void print_deletions(std::ostream& out, std::vector<snaptool::Deletion> deletions) {
+  constexpr std::size_t kMaxLines = 50;
+  const std::size_t total = deletions.size();
+  const auto revision = [](const snaptool::Deletion& d) { return d.revisions.first; };
+  std::ranges::sort(deletions, std::greater(),
+                    [&](const snaptool::Deletion& d) { return std::pair(d.keys, revision(d)); });
+  deletions.resize(std::min(total, kMaxLines));
+  std::ranges::sort(deletions, {}, revision);
+  for (const snaptool::Deletion& d : deletions) {
+    const char* const link = d.of_namespace ? " of the namespace "
+                             : d.keys == 1  ? ", "
+                                            : ", such as ";
+    out << "deleted at revision " << snaptool::revision_range_text(d.revisions) << ": " << d.keys
+        << (d.keys == 1 ? " key" : " keys") << link << tool::printable(d.key) << "\n";
+  }
+  if (total > kMaxLines)
+    out << "and " << total - kMaxLines << " smaller or older deletions, which -o json lists\n";
+}
+
+void write_deletions(tool::JsonWriter& json, const std::vector<snaptool::Deletion>& deletions) {
+  json.key("deletions").begin_array();
+  for (const snaptool::Deletion& d : deletions)
+    json.begin_object()
+        .field("firstRevision", d.revisions.first)
+        .field("lastRevision", d.revisions.last)
+        .field("keys", d.keys)
+        .bytes("key", d.key)
+        .field("isNamespace", d.of_namespace)
+        .end_object();
+  json.end_array();
+}
+
 /// Prints each step as text or as a row. JSON is printed at the end.
 class Printer {
  public:
   Printer(const Session& session, std::ostream& out)
       : json_(session.json()), boxed_(session.format() == tool::Format::kTable), out_(out) {}
 
-  void start(const std::vector<snaptool::NamespaceState>& namespaces) {
+  void start(const std::vector<snaptool::NamespaceState>& namespaces,
+             const std::vector<snaptool::Deletion>& deletions) {
     namespaces_ = namespaces;
-    if (json_) return;
+    if (json_) {
+      deletions_ = deletions;
+      return;
+    }
+    print_deletions(out_, deletions);
     for (const snaptool::NamespaceState& state : namespaces)
       out_ << "namespace " << tool::printable(state.key) << ", as of revision " << state.revision
            << "\n";
@@ -108,6 +148,12 @@ class Printer {
         .end_object();
     steps_ += text;
   }
+  /// Ends the output of a run that stops after start().
+  void finish_without_work(bool dry_run) {
+    snaptool::UndeleteCounts counts;
+    counts.refused = true;
+    if (json_) finish(counts, dry_run);
+  }
   void finish(const snaptool::UndeleteCounts& c, bool dry_run) {
     if (boxed_) table_.finish();
     if (json_) {
@@ -129,6 +175,7 @@ class Printer {
             .field("ownerless", c.ownerless)
             .field("unreadable", c.unreadable);
         if (added_) write_added(json, *added_);
+        write_deletions(json, deletions_);
         json.key("namespaces").begin_array();
         for (const snaptool::NamespaceState& state : namespaces_)
           json.begin_object()
@@ -152,9 +199,10 @@ class Printer {
     explain(c.too_large, "too-large",
             "not restored, because they exceed the member's --max-request-bytes");
     explain(c.had_lease, "without their lease",
-            "leases are not restored, so these keys do not expire");
-    explain(c.leased, "leased",
-            "not restored, because they would never expire; these are usually Events");
+            "their lease has ended, so these keys do not expire");
+    explain(
+        c.leased, "leased",
+        "not restored, because their lease has ended; name a key to restore it without a lease");
     explain(c.marked, "marked",
             "not restored, because their only available value has a deletionTimestamp");
     explain(c.terminating, "terminating",
@@ -183,6 +231,7 @@ class Printer {
   }
 
   std::vector<snaptool::NamespaceState> namespaces_;
+  std::vector<snaptool::Deletion> deletions_;
   std::optional<AddedKeys> added_;
   const bool json_;
   const bool boxed_;
@@ -199,12 +248,23 @@ class Printer {
 Result<snaptool::UndeleteCounts> run_undelete(const UndeleteArguments& args, SelectedKeys& selected,
                                               Printer& printer) {
   TRUSS_TRY(selected.open());
-  printer.start(selected.namespaces());
+  printer.start(selected.namespaces(), selected.deletions());
+  if (const std::size_t count = selected.deletions().size(); count > 1) {
+    printer.finish_without_work(args.dry_run);
+    const bool has_namespace =
+        std::ranges::any_of(selected.deletions(), &snaptool::Deletion::of_namespace);
+    return fail(Code::kFailedPrecondition,
+                "the selected keys had " + std::to_string(count) +
+                    " deletions, so nothing was written; choose with --deleted-at REVISION or "
+                    "--deleted-at FIRST..LAST" +
+                    (has_namespace ? ", or use --namespace" : ""));
+  }
   snaptool::UndeleteOptions options{selected.range(), policy(args), args.dry_run, args.unguarded,
-                                    [&](ByteView key) { return !selected.is_named(key); }};
-  if (selected.has_all_named_keys()) {
+                                    [&](ByteView key) { return !selected.is_requested(key); }};
+  options.is_named = [&](ByteView key) { return selected.is_named(key); };
+  if (selected.has_all_requested_keys()) {
     options.on_added = [&selected, &added = printer.track_added()](ByteView key) {
-      if (selected.is_named(key)) added.add(key);
+      if (selected.is_requested(key)) added.add(key);
     };
   }
   return snaptool::undelete(selected.source(), selected.cluster(), options,
@@ -219,10 +279,9 @@ int undelete(Session& session, const UndeleteArguments& args, tool::Console& con
   const auto counts = run_undelete(args, selected, printer);
   if (!counts) {
     const int code = report(console, counts.error());
-    return selected.lacks_namespace() ? tool::kFoundWrong : code;
+    return selected.lacks_keys() ? tool::kFoundWrong : code;
   }
   for (const std::string& note : counts->notes) console.err << "snapctl: " << note << "\n";
-  if (counts->source_has_keys) selected.unmatched().warn(console);
   printer.finish(*counts, args.dry_run);
   const bool wrong = counts->refused || counts->raced > 0;
   if (wrong && !session.json()) {
@@ -235,8 +294,8 @@ int undelete(Session& session, const UndeleteArguments& args, tool::Console& con
         << "snapctl: the condition that protects concurrent writes adds to the request size; raise "
            "--max-request-bytes, or stop the writers of these keys and add --unguarded\n";
   if (counts->source_has_keys && !counts->doomed &&
-      counts->restored + counts->overwritten + counts->changed + counts->raced +
-              counts->too_large ==
+      counts->restored + counts->overwritten + counts->changed + counts->raced + counts->too_large +
+              counts->leased ==
           0 &&
       console.err_is_tty)
     console.err << "snapctl: the cluster already has the selected keys, with the same values\n";
@@ -244,10 +303,14 @@ int undelete(Session& session, const UndeleteArguments& args, tool::Console& con
   if (!counts->source_has_keys) {
     const UndeleteSelection& from = args.selection;
     const bool searched = from.source.empty() || names_member(session, {from.source});
+    const bool among_deleted = searched && from.revision == 0;
     console.err << "snapctl: " << (searched ? "the cluster's history" : from.source)
-                << " holds no matching " << (searched && from.revision == 0 ? "deletion" : "key")
-                << "\n";
-    if (searched) return tool::kFoundWrong;
+                << " holds no matching " << (among_deleted ? "deletion" : "key")
+                << (from.deleted_at
+                        ? " at revision " + snaptool::revision_range_text(*from.deleted_at)
+                        : "")
+                << (among_deleted ? "\n" : "; use a state from before the deletion\n");
+    return tool::kFoundWrong;
   }
   return wrong || counts->doomed || counts->too_large > 0 ? tool::kFoundWrong
                                                           : exit_after_work(session);
@@ -266,18 +329,20 @@ Holder add_undelete_command(tool::Command& root, Session& session) {
       "is written, "
       "unless --if-changed is skip or overwrite. An overwrite succeeds only if the key has not "
       "changed "
-      "since it was compared. Leases are not restored. Keys that the source lacks are listed as "
-      "added, and are never deleted.");
+      "since it was compared. Keys that the source lacks are listed as added, and are never "
+      "deleted. An interrupted run can be repeated.");
   command.describe(
-      "Without --from, the source is the cluster's own history since its last compaction. Every "
-      "selected key that was deleted in that time gets the value that it had before its latest "
-      "deletion. With --rev, the keys of that revision are restored instead.");
+      "Without --from, the source is the cluster's own history since its last compaction. A named "
+      "key gets the value that it had before its latest deletion. If --prefix finds several "
+      "deletions, the command lists them and writes nothing until you choose with --deleted-at.");
+  command.describe(
+      "A key gets its lease back. If that lease has ended, the key stays deleted, unless you name "
+      "it with KEY or --only.");
   command.describe(
       "--namespace restores a Kubernetes namespace with the objects that it had just before it was "
-      "marked for deletion. It fails while the namespace is still terminating. It leaves existing "
-      "keys as they are, and skips Events and other keys with a lease. With any selector, owners "
-      "are "
-      "written first, and values with a deletionTimestamp are never written.");
+      "marked for deletion. It fails while the namespace is still terminating, and it leaves "
+      "existing keys as they are. With any selector, owners are written first, and values with a "
+      "deletionTimestamp are never written.");
   UndeleteSelection& selection = args->selection;
   selection.range.add_with_argument_to(command);
   command.option("--namespace", "NAME",
@@ -289,7 +354,15 @@ Holder add_undelete_command(tool::Command& root, Session& session) {
                  &selection.source, tool::Hint::kFile);
   session.member.add_endpoints_to(command, "--endpoints,--to",
                                   "comma-separated endpoints of the cluster to write the keys to");
+  const auto take_deleted_at = [&selection](const std::string& text) -> Result<> {
+    TRUSS_ASSIGN(selection.deleted_at, snaptool::parse_revision_range(text));
+    return {};
+  };
   command
+      .parsed("--deleted-at", "REVISION",
+              "undo only the deletion at this revision, as `walctl log` and `history` print it, or "
+              "those at FIRST..LAST, inclusive",
+              take_deleted_at)
       .option("--rev", "REVISION",
               "restore the values that the keys had at this revision; 0 means the newest revision "
               "in a backup, or the one before each deletion in a cluster's history",
@@ -319,8 +392,8 @@ Holder add_undelete_command(tool::Command& root, Session& session) {
                "snapctl undelete --only config --from /mnt/backup/etcd --at '10m ago'")
       .exit_code(tool::kFoundWrong,
                  "undelete skipped keys that are too large or that other clients wrote "
-                 "concurrently, found objects that Kubernetes would delete again, or found nothing "
-                 "in the history")
+                 "concurrently, found objects that Kubernetes would delete again, or found no key "
+                 "for a selector")
       .run([&session, args](tool::Console& c) { return undelete(session, *args, c); });
   return args;
 }

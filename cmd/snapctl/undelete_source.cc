@@ -2,7 +2,7 @@
 // database file or an archive. open() works in these steps:
 // 1. check_arguments() validates the selection, and connect() opens the source and the cluster.
 // 2. add_namespace() finds the state of each Kubernetes namespace before its deletion.
-// 3. add_named_keys() adds the keys that are selected by name or prefix.
+// 3. add_requested_keys() adds the keys that are selected by name or prefix.
 // Steps 2 and 3 append to `parts_`, which source() merges into one sequence of keys.
 //
 // `to_` is the cluster that receives the keys. If the source is a running member, `history_` points
@@ -15,6 +15,8 @@
 #include <ostream>
 
 #include "truss/archive/history.h"
+#include "truss/common/join.h"
+#include "truss/snaptool/deletion_list.h"
 #include "truss/snaptool/records.h"
 #include "truss/tool/next.h"
 
@@ -25,7 +27,7 @@ Result<> SelectedKeys::open() {
   TRUSS_TRY(check_arguments());
   TRUSS_TRY(connect());
   for (const std::string& name : args_.namespaces) TRUSS_TRY(add_namespace(name));
-  return named_ ? add_named_keys() : Result<>();
+  return requested_ ? add_requested_keys() : Result<>();
 }
 
 Result<> SelectedKeys::check_arguments() {
@@ -41,14 +43,28 @@ Result<> SelectedKeys::check_arguments() {
                       " looks like an endpoint or a file; give a cluster to --endpoints, "
                       "a backup to --from, and a key of that name to --only");
   }
-  if (!ranges_.empty()) named_ = snaptool::KeySet::of(ranges_);
+  if (!ranges_.empty()) requested_ = snaptool::KeySet::of(ranges_);
+  named_.insert(args_.range.keys.begin(), args_.range.keys.end());
+  named_.insert(args_.range.arguments.begin(), args_.range.arguments.end());
   // An unset shell variable must not select another source.
   if (args_.source.empty() && tool::was_given("--from"))
     return fail(Code::kInvalidArgument, "--from is empty; omit it to use the cluster's history");
   if (args_.source.empty() && !args_.at.empty())
     return fail(Code::kInvalidArgument,
                 "--at requires --from ARCHIVE, because a cluster's history has no times");
-  return {};
+  return args_.deleted_at ? check_deleted_at() : Result<>();
+}
+
+Result<> SelectedKeys::check_deleted_at() const {
+  if (args_.revision != 0 || !args_.at.empty() || !requested_)
+    return fail(
+        Code::kInvalidArgument,
+        "--deleted-at requires KEY, --only or --prefix, and cannot be combined with --rev or --at");
+  if (args_.source.empty() || names_member(session_, {args_.source})) return {};
+  return fail(Code::kInvalidArgument,
+              "--deleted-at searches a running cluster's history; to read the state before that "
+              "deletion from a backup, use --rev " +
+                  std::to_string(args_.deleted_at->first - 1));
 }
 
 Result<> SelectedKeys::connect() {
@@ -60,7 +76,7 @@ Result<> SelectedKeys::connect() {
     files_.push_back(std::move(file));
   }
   const snaptool::KeySet readable =
-      named_ ? *named_ : snaptool::NamespaceSearch(args_.namespaces.front()).scope();
+      requested_ ? *requested_ : snaptool::NamespaceSearch(args_.namespaces.front()).scope();
   TRUSS_ASSIGN(to_, connect_to_write(session_, readable, console_));
   if (source.name.empty()) history_ = &to_;
   if (source.name.empty() || is_file) return {};
@@ -88,21 +104,61 @@ std::string SelectedKeys::older_sources() const {
          "WAL with `walctl history`";
 }
 
-Result<> SelectedKeys::add_named_keys() {
-  if (history_ != nullptr && args_.revision == 0) {
-    TRUSS_ASSIGN(deletions_, snaptool::find_deletions(history_->reader(), *named_));
-    if (deletions_.compacted > 0)
-      console_.err << "snapctl: searched the history after the compaction at revision "
-                   << deletions_.compacted << "; " << older_sources() << "\n";
-    parts_.emplace_back([this] { return snaptool::keys_before(history_->reader(), deletions_); });
-    return {};
-  }
-  if (archived_ && args_.at.empty() && args_.revision == 0)
-    console_.err << "snapctl: reading the newest state in the archive, where the keys may already "
-                    "be deleted; use --at or --rev to choose a point before the deletion\n";
+Result<> SelectedKeys::add_deleted_keys() {
+  snaptool::DeletionFilter filter{args_.deleted_at.value_or(snaptool::RevisionRange())};
+  // A key that the user has named leaves no doubt, so its latest deletion is undone.
+  if (!args_.deleted_at) filter.is_listed = [this](ByteView key) { return !is_named(key); };
+  TRUSS_ASSIGN(deletions_, snaptool::find_deletions(history_->reader(), *requested_, filter));
+  compacted_ = deletions_.compacted;
+  if (args_.deleted_at && args_.deleted_at->first <= compacted_)
+    return missing("cannot undo the deletions at revision " +
+                   snaptool::revision_range_text(*args_.deleted_at));
+  if (!args_.deleted_at && compacted_ > 0)
+    console_.err << "snapctl: searched the history after the compaction at revision " << compacted_
+                 << "; " << older_sources() << "\n";
+  TRUSS_ASSIGN(deletions_.listed, snaptool::join_namespace_deletions(history_->reader(),
+                                                                     std::move(deletions_.listed)));
+  parts_.emplace_back([this] { return snaptool::keys_before(history_->reader(), deletions_); });
+  return {};
+}
+
+// An archive follows its cluster, so its newest state may already lack the keys to restore. For a
+// named key, check_all_matched() notices that.
+Result<> SelectedKeys::check_archive_has_no_deletion() {
+  std::int64_t latest = 0;
+  TRUSS_ASSIGN(const archive::Archive from, args_.place.open(session_, args_.source, console_));
+  TRUSS_TRY(archive::history(from, {*requested_, std::nullopt, args_.place.timeline},
+                             [&](const archive::KeyChange& change) {
+                               if (change.deleted && !is_named(change.kv.key))
+                                 latest = change.revision;
+                               return Result<>();
+                             }));
+  if (latest == 0) return {};
+  return fail(Code::kFailedPrecondition,
+              args_.source +
+                  " has recorded deletions of the selected keys, the latest at revision " +
+                  std::to_string(latest) +
+                  "; choose an earlier state with --at or --rev, or the newest one with --rev 0");
+}
+
+Result<> SelectedKeys::check_all_matched() {
+  const std::vector<std::string> messages = unmatched_.messages();
+  if (messages.empty()) return {};
+  lacks_keys_ = true;
+  const bool among_deleted = history_ != nullptr && args_.revision == 0;
+  return fail(Code::kNotFound,
+              join_words(messages, ", and ") +
+                  (among_deleted ? " among the deleted keys" : " in the source") +
+                  "; nothing was written, so correct or remove each such selector");
+}
+
+Result<> SelectedKeys::add_requested_keys() {
+  if (history_ != nullptr && args_.revision == 0) return add_deleted_keys();
+  if (archived_ && !args_.range.prefixes.empty() && args_.at.empty() && !tool::was_given("--rev"))
+    TRUSS_TRY(check_archive_has_no_deletion());
   TRUSS_ASSIGN(const snaptool::KeyReader reader, reader_at(args_.revision, 0));
   parts_.emplace_back(
-      [this, reader] { return reader(*named_, args_.revision, snaptool::Fields::kAll); });
+      [this, reader] { return reader(*requested_, args_.revision, snaptool::Fields::kAll); });
   return {};
 }
 
@@ -126,10 +182,10 @@ Result<> SelectedKeys::search_history(snaptool::NamespaceSearch& search) {
   return archive::history(files_.back(), search.scope(), add);
 }
 
-// Returns the error for a namespace that the source lacks, with advice if a compaction may be the
+// Returns the error for a state that the source lacks, with advice if a compaction may be the
 // cause.
 Unexpected SelectedKeys::missing(const std::string& what) {
-  lacks_namespace_ = true;
+  lacks_keys_ = true;
   std::string message = (args_.source.empty() ? to_.endpoint.address : args_.source) + ": " + what;
   if (compacted_ > 0)
     message += "; the history up to revision " + std::to_string(compacted_) + " was compacted; " +
@@ -224,7 +280,7 @@ snaptool::UndeleteSource SelectedKeys::source() {
     for (const snaptool::DbFile& file : files_) TRUSS_TRY(check_unchanged(session_, file));
     return {};
   };
-  return {open_all, unchanged};
+  return {open_all, unchanged, [this] { return check_all_matched(); }};
 }
 
 Error SelectedKeys::with_advice(const Error& error) const {

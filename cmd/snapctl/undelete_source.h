@@ -2,6 +2,7 @@
 
 #include <list>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -19,6 +20,7 @@ struct UndeleteSelection {
   std::string source;  ///< empty: the history of the cluster that receives the keys
   std::int64_t revision = 0;
   std::string at;
+  std::optional<snaptool::RevisionRange> deleted_at;
   ArchiveOptions place;
 };
 
@@ -29,23 +31,29 @@ class SelectedKeys {
   SelectedKeys(Session& session, const UndeleteSelection& selection, tool::Console& console)
       : session_(session), args_(selection), console_(console), unmatched_(selection.range) {}
 
-  /// Opens the source and finds the keys. Except for lacks_namespace(), the functions below may be
+  /// Opens the source and finds the keys. Except for lacks_keys(), the functions below may be
   /// called only after it has succeeded.
   Result<> open();
-  /// Returns whether open() failed because the source has no state of a selected namespace.
-  bool lacks_namespace() const { return lacks_namespace_; }
+  /// Returns whether the last error says that the source lacks a selected key or namespace.
+  bool lacks_keys() const { return lacks_keys_; }
 
   client::Client& cluster() const { return *to_.client; }
   snaptool::KeySet range() const { return snaptool::KeySet::of(ranges_); }
   /// Returns whether KEY, --only or --prefix selects the key.
-  bool is_named(ByteView key) const { return named_ && named_->contains(key); }
-  /// Returns whether source() has all named keys of one revision, and not only the deleted ones.
-  bool has_all_named_keys() const { return named_ && (history_ == nullptr || args_.revision != 0); }
+  bool is_requested(ByteView key) const { return requested_ && requested_->contains(key); }
+  /// Returns whether KEY or --only is exactly this key.
+  bool is_named(ByteView key) const { return named_.contains(key); }
+  /// Returns the deletions that --prefix finds in a cluster's history, unless the user has chosen
+  /// some. If there are several, the user must choose.
+  const std::vector<snaptool::Deletion>& deletions() const { return deletions_.listed; }
+  /// Returns whether source() has all requested keys of one revision, and not only the deleted
+  /// ones.
+  bool has_all_requested_keys() const {
+    return requested_ && (history_ == nullptr || args_.revision != 0);
+  }
   const std::vector<snaptool::NamespaceState>& namespaces() const { return namespaces_; }
   /// The result borrows this object.
   snaptool::UndeleteSource source();
-  /// Returns the selectors that matched no key. It is complete after source() has been read once.
-  const UnmatchedSelectors& unmatched() const { return unmatched_; }
   /// Adds what to do if `error` says that the source is corrupt.
   Error with_advice(const Error& error) const;
 
@@ -53,7 +61,11 @@ class SelectedKeys {
   Result<> check_arguments();
   Result<> connect();
   Result<snaptool::KeyReader> reader_at(std::int64_t revision, std::uint64_t timeline);
-  Result<> add_named_keys();
+  Result<> check_deleted_at() const;
+  Result<> add_requested_keys();
+  Result<> add_deleted_keys();
+  Result<> check_archive_has_no_deletion();
+  Result<> check_all_matched();
   Result<> add_namespace(const std::string& name);
   Result<> search_history(snaptool::NamespaceSearch& search);
   Result<snaptool::NamespaceState> find_namespace(const std::string& name);
@@ -72,12 +84,13 @@ class SelectedKeys {
   bool archived_ = false;              ///< the source is an archive
   std::list<snaptool::DbFile> files_;  ///< one, or one for each selected state of an archive
   std::int64_t compacted_ = 0;         ///< the source's last compaction; 0 if unknown or none
-  bool lacks_namespace_ = false;
-  std::optional<snaptool::KeySet> named_;  ///< the keys that KEY, --only and --prefix select
+  bool lacks_keys_ = false;
+  std::optional<snaptool::KeySet> requested_;  ///< the keys that KEY, --only and --prefix select
+  std::set<std::string, std::less<>> named_;   ///< the values of KEY and --only
   snaptool::Deletions deletions_;
   std::vector<snaptool::KeyRange> ranges_;
   std::vector<snaptool::NamespaceState> namespaces_;
-  /// Each function opens one part of the selection: a namespace, or the named keys.
+  /// Each function opens one part of the selection: a namespace, or the requested keys.
   std::vector<std::function<Result<std::unique_ptr<snaptool::KeySource>>()>> parts_;
 };
 

@@ -23,6 +23,7 @@ truss_library(snaptool
     src/member_options.cc
     src/diff_members.cc
     src/deletions.cc
+    src/deletion_list.cc
     src/object_keys.cc
     src/object_plan.cc
     src/namespaces.cc

@@ -52,10 +52,11 @@ class Shop:
             self.member.call("kv/deleterange", key=self.key(key).encode())
 
     def create(self):
+        self.lease = self.member.call("lease/grant", TTL=600)["ID"]
         for key, value in self.contents.items():
             self.member.put(key, value)
         self.member.put(self.key(REVOKED), stored("RoleBinding", "admin"))
-        self.member.put(self.key(EVENT), stored("Event", "started"), lease=self.member.call("lease/grant", TTL=600)["ID"])
+        self.member.put(self.key(EVENT), stored("Event", "started"), lease=self.lease)
         self.remove(REVOKED)
         return self
 
@@ -65,6 +66,7 @@ class Shop:
     def empty(self):
         self.mark(POD)
         self.remove(*list(CONTENTS)[1:], EVENT)
+        self.member.call("lease/revoke", ID=self.lease)
         self.mark()
 
     def delete(self):
@@ -212,8 +214,19 @@ def test_a_prefix_never_reports_success_for_objects_that_are_deleted_again(shop)
     assert "Kubernetes will delete it again" in result.err and f"{SPACE} does not exist" in result.err
     assert shop.member.items() == {POD: CONTENTS[POD]}
     assert f"marked {SPACE}" in shop.undelete(SPACE, "--rev", revision + 1, code=1).out
-    assert "--namespace shop" in shop.undelete("--prefix=/registry/").err
-    assert shop.member.items().items() > CONTENTS.items()
+    assert "--namespace shop" in shop.undelete("--prefix=/registry/", f"--deleted-at={revision}..{shop.member.revision()}").err
+    assert shop.member.items() == CONTENTS
+
+
+def test_the_deletion_of_a_namespace_counts_as_one(shop):
+    shop.delete()
+    listed = shop.undelete("--prefix=/registry/", "-o", "json", code=5).json["deletions"]
+    assert [(each["keyText"], each["keys"]) for each in listed] == [(REVOKED, 1), (SPACE, len(CONTENTS) + 1)]
+    selectors = ["--prefix=/registry/namespaces/", "--prefix=/registry/example.com/", "--prefix=/registry/services/"]
+    shop.undelete(*selectors)
+    assert set(shop.member.items()) == {SPACE, TOY, SERVICE}
+    shop.remove(TOY)
+    shop.undelete(*selectors, code=5)
 
 
 def test_repeated_selectors_add_up(lab, shop):
@@ -225,9 +238,7 @@ def test_repeated_selectors_add_up(lab, shop):
         assert sorted(change["keyText"] for change in snapctl("history", source, *selectors, "-o", "json").json_lines) == selected
     shop.remove(*list(CONTENTS)[1:])
     assert snapctl("diff", file, shop.member.endpoint, *selectors, "-o", "json", code=1).json["removed"] == 4
-    for empty in "--prefix", "--only", "--namespace":
-        shop.undelete(*selectors, empty, "", code=2)
     for misplaced in file, shop.member.endpoint:
         shop.undelete(misplaced, *selectors, code=2)
-    shop.undelete(*selectors)
+    shop.undelete(*selectors, "--prefix=", "--only=", "--namespace=", f"--deleted-at=1..{shop.member.revision()}")
     assert set(shop.member.items()) == {*selected, SPACE, EVENT}

@@ -58,7 +58,8 @@ def test_a_selector_that_matches_nothing_causes_a_warning(lab):
     warnings = ["snapctl: warning: found no key with the prefix ap/", "snapctl: warning: did not find the key kye"]
     assert snapctl("get", member.endpoint, *selectors).err.splitlines() == warnings
     member.call("kv/deleterange", key=b"app/key")
-    assert snapctl("undelete", "--endpoints", member.endpoint, *selectors).err.splitlines() == warnings
+    error = snapctl("undelete", "--endpoints", member.endpoint, *selectors, code=1).err
+    assert "the prefix ap/" in error and "the key kye" in error and member.count() == 0
 
 
 def test_a_corrupt_record_leads_to_the_check_of_its_own_directory(lab):

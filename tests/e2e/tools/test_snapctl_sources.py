@@ -142,9 +142,10 @@ def test_undelete_finds_the_latest_deletions_in_the_history(lab, kind):
         delete(member, prefix)
     assert "compaction at revision" in undelete(member, "--only=app/compacted", code=1).err
     undelete(member, "--prefix=app/", "--from", "", code=2)
-    assert undelete(member, "--prefix=app/", "--dry-run", "-o", "json").json["restored"] == 3
+    everything = "--prefix=app/", f"--deleted-at={first}..{member.revision()}"
+    assert undelete(member, *everything, "--dry-run", "-o", "json").json["restored"] == 3
     for restored in 3, 0:
-        assert undelete(member, "--prefix=app/", "-o", "json").json["restored"] == restored
+        assert undelete(member, *everything, "-o", "json").json["restored"] == restored
         assert member.items() == {"app/a1": "1", "app/a2": "2", "app/b": "3", "app/kept": "4"}
     assert "1 key has" in undelete(member, "--only=app/a1", "--rev", first, code=5).out
     undelete(member, "--only=app/a1", "--rev", first, "--from", member.endpoint, "--if-changed=overwrite")
@@ -163,6 +164,9 @@ def test_undelete_restores_whatever_the_member_accepted(lab, kind):
     before = member.items()
     snapctl("save", file := lab.dir / "backup.db", "--endpoints", member.endpoint)
     delete(member, "app/")
+    assert undelete(member, "--prefix=app/", "--from", file, "--dry-run", "-o", "json", code=1).json["tooLarge"] == 1
+    undelete(member, "--prefix=app/", "--from", file, "--dry-run", "--unguarded")
+    assert member.count() == 0
     assert "--unguarded" in undelete(member, "--prefix=app/", "--from", file, code=1).err
     assert member.count() == 9
     undelete(member, "--prefix=app/", "--from", file, "--unguarded")

@@ -177,11 +177,6 @@ class KeysBeforeDeletion final : public KeySource {
   std::int64_t revision() const override { return deletions_.revision; }
 
  private:
-  static bool has_deletion_timestamp(ByteView value) {
-    const auto metadata = display::object_metadata(value);
-    return metadata && metadata->marked;
-  }
-
   /// Returns the last version of a Kubernetes object without a deletionTimestamp.
   Result<std::optional<schema::KeyValueView>> before_deletion_timestamp(schema::KeyValueView kv) {
     while (kv.version > 1 && kv.mod_revision > deletions_.compacted &&
@@ -232,26 +227,43 @@ Result<std::int64_t> live_history(MemberReader member, const KeySet& range, cons
   return search.compacted;
 }
 
-Result<Deletions> find_deletions(MemberReader member, const KeySet& range) {
+Result<Deletions> find_deletions(MemberReader member, const KeySet& range,
+                                 const DeletionFilter& filter) {
   constexpr std::uint64_t kMaxKeyMemory = 256 << 20;
-  constexpr std::uint64_t kNodeBytes = 80;  // the estimated overhead of one map entry
-  std::map<std::string, std::int64_t> keys;
+  constexpr std::uint64_t kNodeBytes = 80;  // the estimated overhead of one entry
+  Deletions out;
   std::uint64_t bytes = 0;
+  const auto list = [&](ByteView key, std::int64_t revision) {
+    if (out.listed.empty() || out.listed.back().revisions.last != revision) {
+      out.listed.push_back({{revision, revision}, 0, std::string(key)});
+      bytes += key.size() + kNodeBytes;
+    }
+    ++out.listed.back().keys;
+  };
   const auto add = [&](const schema::KeyValueView& kv, bool deleted) -> Result<> {
-    if (deleted && keys.insert_or_assign(std::string(kv.key), kv.mod_revision).second)
+    if (!deleted || !filter.revisions.contains(kv.mod_revision)) return {};
+    if (out.keys.insert_or_assign(std::string(kv.key), kv.mod_revision).second)
       bytes += kv.key.size() + kNodeBytes;
+    if (filter.is_listed && filter.is_listed(kv.key)) list(kv.key, kv.mod_revision);
     if (bytes <= kMaxKeyMemory) return {};
     return fail(Code::kFailedPrecondition, "too many keys were deleted");
   };
   const auto forget = [&] {
-    keys.clear();
+    out = {};
     bytes = 0;
     return Result<>();
   };
   HistorySearch search{range, add};
   TRUSS_TRY(
       search_history(member, search, forget, "; use --rev to name a revision before the deletion"));
-  return Deletions{std::move(keys), search.compacted, search.revision};
+  out.compacted = search.compacted;
+  out.revision = search.revision;
+  return out;
+}
+
+bool has_deletion_timestamp(ByteView value) {
+  const auto metadata = display::object_metadata(value);
+  return metadata && metadata->marked;
 }
 
 std::unique_ptr<KeySource> keys_before(MemberReader member, Deletions& deletions) {

@@ -1,5 +1,7 @@
 #include "truss/snaptool/undelete.h"
 
+#include <absl/container/flat_hash_map.h>
+
 #include <algorithm>
 #include <map>
 #include <span>
@@ -8,6 +10,7 @@
 
 #include "object_plan.h"
 #include "truss/client/error_kind.h"
+#include "truss/proto/rpc.pb.h"
 #include "truss/snaptool/diff.h"
 
 namespace truss::snaptool {
@@ -24,13 +27,48 @@ constexpr std::uint64_t kMaxBytes = 512u << 10;
 struct Write {
   Client::GuardedPut put;
   Kind kind = Kind::kRestore;
-  bool had_lease = false;
+  bool lease_ended = false;
   bool unreadable = false;
+
+  /// The guard repeats the key.
+  std::uint64_t bytes() const { return 2 * put.key.size() + put.value.size(); }
+};
+
+/// Asks the cluster which leases have ended, once for each lease.
+class EndedLeases {
+ public:
+  explicit EndedLeases(Client& cluster) : cluster_(cluster) {}
+
+  /// Returns false for the ID 0, which is no lease.
+  Result<bool> contains(std::int64_t id) {
+    constexpr std::size_t kMaxRemembered = 1'000'000;
+    if (id == 0) return false;
+    if (const auto found = ended_.find(id); found != ended_.end()) return found->second;
+    if (ended_.size() >= kMaxRemembered) ended_.clear();
+    TRUSS_ASSIGN(const bool ended, ask(id));
+    return ended_[id] = ended;
+  }
+  void add(std::int64_t id) { ended_[id] = true; }
+
+ private:
+  Result<bool> ask(std::int64_t id) {
+    etcdserverpb::LeaseTimeToLiveRequest request;
+    request.set_id(id);
+    TRUSS_ASSIGN(const SharedBytes bytes,
+                 cluster_.call("/etcdserverpb.Lease/LeaseTimeToLive", request.SerializeAsString()));
+    etcdserverpb::LeaseTimeToLiveResponse response;
+    if (!response.ParseFromArray(bytes.view().data(), static_cast<int>(bytes.view().size())))
+      return fail(Code::kInternal, "the member sent a malformed LeaseTimeToLive response");
+    return response.ttl() < 0;
+  }
+
+  Client& cluster_;
+  absl::flat_hash_map<std::int64_t, bool> ended_;
 };
 
 /// Returns what to do about a key of the source (A), apart from the plan for Kubernetes objects.
-Kind first_decision(const Difference& d, const UndeleteOptions& options) {
-  if (d.a.lease != 0 && options.by_namespace(d.a.key)) return Kind::kLeased;
+Kind first_decision(const Difference& d, bool lease_ended, const UndeleteOptions& options) {
+  if (lease_ended && !options.is_named(d.a.key)) return Kind::kLeased;
   if (d.kind == Difference::Kind::kRemoved) return Kind::kRestore;
   if (options.if_changed == IfChanged::kOverwrite) return Kind::kOverwrite;
   if (options.if_changed == IfChanged::kRefuse) return Kind::kChanged;
@@ -64,12 +102,14 @@ struct Survey {
   DiffCounts compared;
 };
 
-Result<Survey> survey_keys(const UndeleteSource& from, Client& to, const UndeleteOptions& options) {
+Result<Survey> survey_keys(const UndeleteSource& from, Client& to, EndedLeases& ended,
+                           const UndeleteOptions& options) {
   constexpr std::size_t kMaxObjects = 2'000'000;
   Survey out;
   MetadataBudget budget;
   const auto add = [&](const Difference& d) -> Result<> {
-    const Kind kind = first_decision(d, options);
+    TRUSS_ASSIGN(const bool lease_ended, ended.contains(d.a.lease));
+    const Kind kind = first_decision(d, lease_ended, options);
     if (kind == Kind::kChanged) ++out.changed;
     auto metadata = writes(kind) ? display::object_metadata(d.a.value) : std::nullopt;
     if (!metadata) return {};
@@ -87,9 +127,10 @@ Result<Survey> survey_keys(const UndeleteSource& from, Client& to, const Undelet
 
 class Undeleter {
  public:
-  Undeleter(const UndeleteSource& from, Client& to, const UndeleteOptions& options,
-            const std::vector<PlannedObject>& objects, const UndeleteSink& sink)
-      : from_(from), to_(to), options_(options), objects_(objects), sink_(sink) {}
+  Undeleter(const UndeleteSource& from, Client& to, EndedLeases& ended,
+            const UndeleteOptions& options, const std::vector<PlannedObject>& objects,
+            const UndeleteSink& sink)
+      : from_(from), to_(to), ended_(ended), options_(options), objects_(objects), sink_(sink) {}
 
   /// Reads the source once for each batch of objects that fits into memory.
   Result<> run() {
@@ -114,8 +155,8 @@ class Undeleter {
     return found != objects_.end() && found->key == key ? &*found : nullptr;
   }
 
-  Kind decide(const Difference& d, const PlannedObject* object) const {
-    const Kind kind = first_decision(d, options_);
+  Kind decide(const Difference& d, bool lease_ended, const PlannedObject* object) const {
+    const Kind kind = first_decision(d, lease_ended, options_);
     if (!writes(kind)) return kind;
     // An object that the plan lacks was deleted or changed after the survey.
     if (object == nullptr) return display::object_metadata(d.a.value) ? Kind::kRaced : kind;
@@ -131,9 +172,11 @@ class Undeleter {
       const PlannedObject* object = planned(d.a.key);
       if (object == nullptr ? first > 0 : object->position < first || object->position >= end)
         return {};
-      Write write{{std::string(d.a.key), std::string(d.a.value), d.b.mod_revision},
-                  decide(d, object),
-                  d.a.lease != 0,
+      TRUSS_ASSIGN(const bool lease_ended, ended_.contains(d.a.lease));
+      Write write{{std::string(d.a.key), std::string(d.a.value), d.b.mod_revision,
+                   lease_ended ? 0 : d.a.lease},
+                  decide(d, lease_ended, object),
+                  lease_ended,
                   object != nullptr && !object->metadata.readable};
       if (object != nullptr && object->fate == Fate::kOwnerless) ++counts.ownerless;
       if (object == nullptr) return add(std::move(write));
@@ -160,8 +203,7 @@ class Undeleter {
 
   Result<> add(Write write) {
     if (!writes(write.kind)) return leave_out(write);
-    // The guard repeats the key.
-    const std::uint64_t bytes = 2 * write.put.key.size() + write.put.value.size();
+    const std::uint64_t bytes = write.bytes();
     if (batch_.size() == kMaxOps || bytes_ + bytes > kMaxBytes) TRUSS_TRY(flush());
     bytes_ += bytes;
     batch_.push_back(std::move(write));
@@ -184,18 +226,24 @@ class Undeleter {
       return tell(write, Kind::kRaced);
     }
     ++(write.kind == Kind::kRestore ? counts.restored : counts.overwritten);
-    counts.had_lease += write.had_lease ? 1 : 0;
+    counts.had_lease += write.lease_ended ? 1 : 0;
     counts.unreadable += write.unreadable ? 1 : 0;
     tell(write, write.kind);
   }
-  /// Halves a batch until its guards hold and it fits the member's limits, which may be lowered.
+  /// Halves a batch until its guards hold, its leases exist, and it fits the member's limits, which
+  /// may be lowered.
   Result<> write_batch(std::span<const Write> batch) {
-    auto done = commit(batch);
+    auto done = options_.dry_run ? rehearse(batch) : commit(batch);
     if (client::failed_with(done, client::ErrorKind::kTooLarge) && batch.size() == 1 &&
         options_.unguarded)
-      done = put_unguarded(batch.front().put);
-    if (!done && !client::failed_with(done, client::ErrorKind::kTooLarge))
+      done =
+          options_.dry_run ? rehearse_unguarded(batch.front()) : put_unguarded(batch.front().put);
+    const bool lease_ended =
+        !done && done.error().code == Code::kNotFound &&
+        std::ranges::any_of(batch, [](const Write& write) { return write.put.lease != 0; });
+    if (!done && !lease_ended && !client::failed_with(done, client::ErrorKind::kTooLarge))
       return Unexpected(done.error());
+    if (batch.size() == 1 && lease_ended) return handle_ended_lease(batch.front());
     if (batch.size() > 1 && !done.value_or(false)) {
       TRUSS_TRY(write_batch(batch.first(batch.size() / 2)));
       return write_batch(batch.subspan(batch.size() / 2));
@@ -208,6 +256,14 @@ class Undeleter {
     }
     return {};
   }
+  /// Decides again about a key whose lease has ended since the first decision.
+  Result<> handle_ended_lease(Write write) {
+    ended_.add(std::exchange(write.put.lease, 0));
+    write.lease_ended = true;
+    if (options_.is_named(write.put.key)) return write_batch({&write, 1});
+    write.kind = Kind::kLeased;
+    return leave_out(write);
+  }
   /// Returns the key at a revision. An absent key has the mod revision 0.
   Result<client::KeyValue> key_at(const std::string& key, std::int64_t revision) {
     TRUSS_ASSIGN(auto found, to_.range(key, {}, 0, revision));
@@ -217,7 +273,7 @@ class Undeleter {
   Result<bool> put_unguarded(const Client::GuardedPut& put) {
     TRUSS_ASSIGN(const auto before, key_at(put.key, 0));
     if (before.mod_revision != put.mod_revision) return false;
-    TRUSS_ASSIGN(const client::Header header, to_.put(put.key, put.value));
+    TRUSS_ASSIGN(const client::Header header, to_.put(put.key, put.value, put.lease));
     ++counts.transactions;
     counts.revision = header.revision;
     TRUSS_ASSIGN(const auto replaced, key_at(put.key, header.revision - 1));
@@ -228,7 +284,6 @@ class Undeleter {
     return false;
   }
   Result<bool> commit(std::span<const Write> batch) {
-    if (options_.dry_run) return true;
     std::vector<Client::GuardedPut> puts;
     for (const Write& write : batch) puts.push_back(write.put);
     TRUSS_ASSIGN(const auto header, to_.put_guarded(puts));
@@ -237,22 +292,49 @@ class Undeleter {
     counts.revision = header->revision;
     return true;
   }
+  /// Has the member check a batch without applying it. The request enters the WAL, so it carries no
+  /// values. Only a write that is larger than all accepted ones gets a filler of its size.
+  Result<bool> rehearse(std::span<const Write> batch) {
+    constexpr std::int64_t kImpossibleRevision = -1;
+    constexpr std::size_t kExtraGuardBytes = 9;  // A negative number has a longer encoding.
+    const Write& largest = *std::ranges::max_element(batch, {}, &Write::bytes);
+    std::vector<Client::GuardedPut> puts;
+    for (const Write& write : batch) {
+      puts.push_back({write.put.key, "", kImpossibleRevision, write.put.lease});
+      if (&write == &largest && write.bytes() > largest_accepted_)
+        puts.back().value.resize(std::max(write.put.value.size(), kExtraGuardBytes) -
+                                 kExtraGuardBytes);
+    }
+    TRUSS_TRY(to_.put_guarded(puts));
+    largest_accepted_ = std::max(largest_accepted_, largest.bytes());
+    return true;
+  }
+  /// Rehearses a guarded write whose request is about as large as the plain put.
+  Result<bool> rehearse_unguarded(Write write) {
+    constexpr std::size_t kTransactionBytes = 16;
+    std::string& value = write.put.value;
+    value.resize(value.size() - std::min(value.size(), write.put.key.size() + kTransactionBytes));
+    return rehearse({&write, 1});
+  }
 
   const UndeleteSource& from_;
   Client& to_;
+  EndedLeases& ended_;
   const UndeleteOptions& options_;
   const std::vector<PlannedObject>& objects_;
   const UndeleteSink& sink_;
   std::vector<Write> batch_;
   std::uint64_t bytes_ = 0;
+  std::uint64_t largest_accepted_ = 0;  ///< in a dry run
 };
 
 /// Reports only the keys that keep the others from being written.
-Result<UndeleteCounts> refuse(const UndeleteSource& from, Client& to,
+Result<UndeleteCounts> refuse(const UndeleteSource& from, Client& to, EndedLeases& ended,
                               const UndeleteOptions& options, const UndeleteSink& sink) {
   UndeleteCounts out;
   const auto report = [&](const Difference& d) -> Result<> {
-    if (first_decision(d, options) != Kind::kChanged) return {};
+    TRUSS_ASSIGN(const bool lease_ended, ended.contains(d.a.lease));
+    if (first_decision(d, lease_ended, options) != Kind::kChanged) return {};
     TRUSS_TRY(from.unchanged());
     ++out.changed;
     sink({Kind::kChanged, std::string(d.a.key), d.a.value.size(), d.b.mod_revision});
@@ -268,11 +350,13 @@ Result<UndeleteCounts> refuse(const UndeleteSource& from, Client& to,
 
 Result<UndeleteCounts> undelete(const UndeleteSource& from, client::Client& to,
                                 const UndeleteOptions& options, const UndeleteSink& sink) {
-  TRUSS_ASSIGN(Survey survey, survey_keys(from, to, options));
+  EndedLeases ended(to);
+  TRUSS_ASSIGN(Survey survey, survey_keys(from, to, ended, options));
+  if (survey.compared.a_has_keys) TRUSS_TRY(from.complete());
   const bool refused = options.if_changed == IfChanged::kRefuse && survey.changed > 0;
-  if (refused && !options.dry_run) return refuse(from, to, options, sink);
+  if (refused && !options.dry_run) return refuse(from, to, ended, options, sink);
   TRUSS_ASSIGN(const ExistingObjects existing, find_related(key_reader({to}), survey.objects));
-  Undeleter undeleter(from, to, options, survey.objects, sink);
+  Undeleter undeleter(from, to, ended, options, survey.objects, sink);
   UndeleteCounts& counts = undeleter.counts;
   counts.notes = plan_objects(survey.objects, existing);
   counts.refused = refused;

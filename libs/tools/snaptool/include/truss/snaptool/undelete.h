@@ -23,7 +23,7 @@ struct UndeleteStep {
     kChanged,      ///< the member has another value, which stays
     kRaced,        ///< somebody wrote it in the meantime; left alone
     kTooLarge,     ///< the member rejects a request of this size
-    kLeased,       ///< belongs to a namespace and had a lease
+    kLeased,       ///< its lease has ended, and the user did not name it
     kMarked,       ///< the source's value has a deletionTimestamp
     kTerminating,  ///< Kubernetes is deleting the object, its namespace or its resource definition
     kOwnerless,    ///< belongs to a namespace, and all of its owners are gone
@@ -45,6 +45,8 @@ struct UndeleteOptions {
   std::uint64_t object_budget_bytes = 256U << 20;
   /// If set, is called once for each key in `range` that only the member has, before any write.
   std::function<void(ByteView key)> on_added = {};
+  /// Returns whether the user gave exactly this key, which then outlives its lease.
+  std::function<bool(ByteView key)> is_named = [](ByteView) { return false; };
 };
 
 struct UndeleteCounts {
@@ -53,7 +55,7 @@ struct UndeleteCounts {
   std::uint64_t changed = 0;
   std::uint64_t raced = 0;
   std::uint64_t too_large = 0;
-  std::uint64_t had_lease = 0;  ///< of those written: they come back without their lease
+  std::uint64_t had_lease = 0;  ///< named keys that were written although their lease has ended
   std::uint64_t leased = 0;
   std::uint64_t marked = 0;
   std::uint64_t terminating = 0;
@@ -75,12 +77,18 @@ struct UndeleteSource {
   std::function<Result<std::unique_ptr<KeySource>>()> open;
   /// Fails if the keys that have been read so far may be wrong.
   std::function<Result<>()> unchanged = [] { return Result<>(); };
+  /// Fails if requested keys are missing. It is called before any write, once a first reading has
+  /// returned at least one key.
+  std::function<Result<>()> complete = [] { return Result<>(); };
 };
 
 /// Puts keys back into a running cluster. Each write is guarded by the mod revision that the member
 /// showed when it was compared, so a concurrent write stays, and is reported as kRaced. A value so
 /// close to the request size limit that the guard does not fit is reported as kTooLarge, or with
 /// `unguarded` is put without one. A concurrent write that this put replaces is written back.
+///
+/// A key is attached to its former lease if the cluster still has that lease. A dry run sends
+/// transactions whose guards never hold, so that the member checks permissions and sizes.
 ///
 /// Kubernetes objects are written after their namespace and their owners. Objects that are marked
 /// for deletion, or whose namespace is, are not written.

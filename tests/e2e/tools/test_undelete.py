@@ -1,0 +1,111 @@
+"""`snapctl undelete` undoes the deletion that the user means."""
+import os
+
+import pytest
+
+from e2e.backup.archive import Archive, against_etcd, compact, transact
+from e2e.manual.machines import compare
+from e2e.manual.pages import block
+from e2e.repair.directories import QUICK
+from e2e.tools.test_snapctl_sources import delete, undelete
+from harness import BIN, TRUSS, run, snapctl, walctl
+from harness.programs import etcd_program
+
+
+@pytest.fixture
+def member(lab):
+    return lab.member(TRUSS, *QUICK)
+
+
+def lease_of(member, key):
+    return member.call("kv/range", key=key.encode())["kvs"][0].get("lease")
+
+
+def test_the_guide(member):
+    path = os.pathsep.join(map(str, [BIN, etcd_program("etcdctl").parent, os.environ["PATH"]]))
+    for name in "undelete-prepare", "undelete-list", "undelete-choose":
+        result = run("bash", "-ec", block(name).text, env={"PATH": path, "ETCDCTL_ENDPOINTS": member.endpoint})
+        compare(block(name), result.out + result.err, None)
+    assert member.items() == {"/shop/color": "blue", "/shop/owner": "alice"}
+    assert "revision 6" in walctl("history", member.data, "/shop/owner").lines[-1]
+
+
+def test_several_deletions_need_a_choice(member):
+    transact(member, {"app/a1": "1", "app/a2": "2", "app/b": "3", "app/c": "4", "app/d": "5"})
+    a, b, c, d = (delete(member, f"app/{name}") for name in "abcd")
+    for flags in [], ["--dry-run"], ["--from", member.endpoint]:
+        report = undelete(member, "--prefix=app/", *flags, "-o", "json", code=5).json
+        assert [(each["firstRevision"], each["keys"]) for each in report["deletions"]] == [(a, 2), (b, 1), (c, 1), (d, 1)]
+    for flags in [""], [f"{b}.."], [f"..{b}"], [f"{c}..{b}"], ["0"], [b, "--rev", a], [b, "--from", member.data]:
+        undelete(member, "--prefix=app/", "--deleted-at", *flags, code=2)
+    undelete(member, "--prefix=app/", "--deleted-at", a - 1, code=1)
+    assert member.count() == 0
+    member.put("app/b", "3")  # An interrupted run has restored this key.
+    for restored in 1, 0:
+        assert undelete(member, "--prefix=app/", f"--deleted-at={b}..{c}", "-o", "json").json["restored"] == restored
+    undelete(member, "--prefix=app/a", "--only=app/b")
+    undelete(member, "--prefix=app/", code=5)  # The remaining deletion is not the one that the user meant before.
+    assert set(member.items()) == {"app/a1", "app/a2", "app/b", "app/c"}
+    compact(member, c)
+    assert "compacted" in undelete(member, "--prefix=app/", f"--deleted-at={c}..{d}", code=1).err
+    assert member.count() == 4
+    undelete(member, "--prefix=app/", "--deleted-at", d)
+    assert member.get("app/d") == "5"
+
+
+def test_a_long_list_shows_the_largest_deletions(member):
+    transact(member, {f"app/{number:02}": "" for number in range(60)} | {"app/x1": "", "app/x2": ""})
+    accident = delete(member, "app/x")
+    for number in range(60):
+        delete(member, f"app/{number:02}")
+    lines = undelete(member, "--prefix=app/", code=5).lines
+    assert lines[0].startswith(f"deleted at revision {accident}: 2 keys") and lines[50].startswith("and 11 ")
+
+
+@against_etcd()
+def test_a_key_gets_its_lease_back_or_stays_deleted(lab, kind):
+    member = lab.member(kind, *QUICK)
+    alive, ended = (member.call("lease/grant", TTL=600)["ID"] for _ in range(2))
+    for key, lease in ("app/alive", alive), ("app/lock", ended), ("app/taken", ended):
+        member.put(key, "old", lease=lease)
+    snapctl("save", file := lab.dir / "backup.db", "--endpoints", member.endpoint)
+    delete(member, "app/")
+    member.call("lease/revoke", ID=ended)
+    member.put("app/taken", "new")
+    for flags in [], ["--from", file]:
+        assert undelete(member, "--prefix=app/", *flags, "-o", "json").json["leased"] == 2
+        assert member.items() == {"app/alive": "old", "app/taken": "new"} and lease_of(member, "app/alive") == alive
+        delete(member, "app/alive")
+    assert undelete(member, "app/lock", "-o", "json").json["withoutLease"] == 1
+    assert lease_of(member, "app/lock") is None
+
+
+def test_the_newest_state_of_an_archive_is_used_only_if_it_lacks_nothing(lab, member):
+    archive = Archive(lab)
+    revision = transact(member, {"app/a": "1", "app/b": "2", "other/c": "3"})
+    archiver = archive.follow(member)
+    archive.reaches(delete(member, "app/a"))
+    archive.finish(archiver)
+    member.call("kv/deleterange", key=b"a", range_end=b"z")
+    assert "--rev 0" in undelete(member, "--from", archive.address, "--prefix=app/", code=5).err
+    undelete(member, "--from", archive.address, "app/a", code=1)
+    assert member.count() == 0
+    for count, flags in enumerate([["--prefix=other/"], ["--prefix=app/", "--rev=0"], ["--prefix=app/", "--rev", revision]], 1):
+        undelete(member, "--from", archive.address, *flags)
+        assert member.count() == count
+
+
+def test_a_dry_run_needs_the_permission_to_write(member):
+    transact(member, {"read/a": "", "write/a": "hidden-value"})
+    member.call("kv/deleterange", key=b"r", range_end=b"x")
+    member.call("auth/role/add", name="app")
+    for access, key, end in ("READ", b"r", b"s"), ("READWRITE", b"w", b"x"):
+        member.call("auth/role/grant", name="app", perm={"permType": access, "key": key, "range_end": end})
+    for name in "root", "app":
+        member.call("auth/user/add", name=name, password="pw")
+        member.call("auth/user/grant", user=name, role=name)
+    member.call("auth/enable")
+    assert "permission denied" in undelete(member, "--user=app:pw", "read/a", "--dry-run", code=3).err
+    for _ in range(2):
+        assert "to restore: 1" in undelete(member, "--user=app:pw", "write/a", "--dry-run").out
+    assert walctl("dump", "--fields", member.data).out.count("hidden-value") == 1
