@@ -32,6 +32,23 @@ macro(truss_find_module name module minimum)
   endif()
 endmacro()
 
+# Records WANTED if truss_find_module() has found the module NAME, but that module lacks the function SYMBOL in HEADER.
+function(truss_check_function name wanted header symbol)
+  if(NOT ${name}_FOUND)
+    return()
+  endif()
+  include(CheckCXXSymbolExists)
+  set(CMAKE_REQUIRED_LIBRARIES PkgConfig::${name})
+  set(CMAKE_REQUIRED_QUIET ON)
+  check_cxx_symbol_exists(${symbol} ${header} truss_has_${symbol})
+  if(NOT truss_has_${symbol})
+    list(APPEND truss_unmet "${wanted} (found ${${name}_VERSION}, which lacks ${symbol})")
+    set(truss_unmet "${truss_unmet}" PARENT_SCOPE)
+    unset(truss_has_${symbol} CACHE)  # Makes the next run search again.
+    unset(${name}_FOUND CACHE)
+  endif()
+endfunction()
+
 # Finds a header-only library by HEADER, and defines the target truss_NAME, with NAME in lower case. The remaining arguments
 # name the macros in HEADER that hold the version: either its parts, or one number such as 107400 for 1.74.0.
 function(truss_find_headers name minimum header)

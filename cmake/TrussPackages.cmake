@@ -33,6 +33,8 @@ if(TRUSS_CLIENT)
   find_package(OpenSSL QUIET)
   truss_check_dependency(OpenSSL 3.0 OPENSSL_FOUND "${OPENSSL_VERSION}")
   truss_find_module(nghttp2 libnghttp2 1.52)
+  # Debian 12 has backported this function from nghttp2 1.61.
+  truss_check_function(nghttp2 "libnghttp2 1.61" nghttp2/nghttp2.h nghttp2_option_set_max_continuations)
   truss_find_module(cares libcares 1.18)
   truss_find_headers(Asio 1.22 asio/version.hpp ASIO_VERSION)
   truss_find_headers(Boost 1.74 boost/version.hpp BOOST_VERSION)

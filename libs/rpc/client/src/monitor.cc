@@ -14,6 +14,8 @@ constexpr Duration kProbeInterval = std::chrono::seconds(1);
 constexpr std::size_t kMaxCandidates = 6;
 /// A load balancer may still have members of the right cluster, so one response proves nothing.
 constexpr std::uint64_t kForeignProbes = 8;
+/// A connection has fewer stream IDs than this. With TLS, etcd 3.7 announces it to mean no limit.
+constexpr std::uint32_t kNoStreamLimit = INT32_MAX;
 
 /// An empty transaction needs no permission, disk or quorum, and a proxy forwards it.
 Request probe_request(bool needs_leader) {
@@ -66,7 +68,7 @@ void Monitor::tick() {
     failures_ = foreign_ = 0;
     // HAProxy and nginx, which limit streams, do not pass on etcd's GOAWAY, so the sentinel would
     // delay its graceful stop. Elsewhere it stays, because etcd's metrics count each cancellation.
-    if (link_.main_channel().stream_limit() != UINT32_MAX) drop_sentinel();
+    if (link_.main_channel().stream_limit() < kNoStreamLimit) drop_sentinel();
     return;
   }
   loop_.after(kProbeInterval, [this] { tick(); });

@@ -85,6 +85,19 @@ TEST_CASE("watches leave streams for other calls") {
   CHECK(member.calls("Watch/Watch") == 90);
 }
 
+TEST_CASE("an idle client cancels its stream only if the server has a real limit of streams") {
+  net::ServerOptions huge, small;
+  huge.max_concurrent_streams = INT32_MAX;
+  small.max_concurrent_streams = 100;
+  ScriptedMember etcd(1, {"127.0.0.1:0"}, huge), proxy(1, {"127.0.0.1:0"}, small);
+  Client first = must(Client::connect(etcd.clock, {etcd.address}, patient_options()));
+  REQUIRE(first.get("k"));
+  Client second = must(Client::connect(proxy.clock, {proxy.address}, patient_options()));
+  REQUIRE(second.get("k"));
+  eventually([&] { return proxy.open_streams == 0; });
+  CHECK(etcd.open_streams == 1);
+}
+
 TEST_CASE("a watch leaves a further connection whose member hangs") {
   const test_support::TempDir directory;
   const std::string path = directory / "socket", aside = directory / "aside";

@@ -98,11 +98,15 @@ class ScriptedMember {
   SystemClock clock;
   std::string address;
   std::atomic<std::int64_t> revision = 10;
+  std::atomic<int> open_streams = 0;
 
  private:
   struct Handler final : net::StreamHandler {
     Handler(ScriptedMember& owner, std::string name, net::ServerStream to)
-        : member(owner), method(std::move(name)), stream(std::move(to)) {}
+        : member(owner), method(std::move(name)), stream(std::move(to)) {
+      ++member.open_streams;
+    }
+    ~Handler() override { --member.open_streams; }
     void on_message(SharedBytes request) override {
       const std::lock_guard lock(member.mutex_);
       ++member.calls_[method];

@@ -15,6 +15,9 @@
 /// This function is null before nghttp2 1.67.
 extern "C" [[gnu::weak]] void nghttp2_option_set_glitch_rate_limit(nghttp2_option*, std::uint64_t,
                                                                    std::uint64_t);
+/// This function is null in the releases of nghttp2 that do not limit their queue of frames.
+extern "C" [[gnu::weak]] void nghttp2_option_set_max_outbound_queue_size(nghttp2_option*,
+                                                                         std::size_t);
 
 namespace truss::net {
 namespace {
@@ -377,6 +380,9 @@ struct Http2Session::Callbacks {
     // Data that crosses the reset of its stream counts as a glitch, but is routine in gRPC.
     if (nghttp2_option_set_glitch_rate_limit != nullptr)
       nghttp2_option_set_glitch_rate_limit(out, kResetBurst, kResetRate);
+    // Calls above the peer's stream limit wait in that queue, and must not fail the connection.
+    if (nghttp2_option_set_max_outbound_queue_size != nullptr)
+      nghttp2_option_set_max_outbound_queue_size(out, SIZE_MAX);
     nghttp2_option_set_peer_max_concurrent_streams(out, 100);
     return out;
   }
